@@ -103,6 +103,10 @@ std::vector<rocksdb::ColumnFamilyDescriptor> column_families(
   // Lists that are compacted go in order: files of such deletions are merged with what they delete.
   families[1].options.table_properties_collector_factories.push_back(
       rocksdb::NewCompactOnDeletionCollectorFactory(1024, 512));
+  // Rows of the index are tiny, so little is flushed at a time, and merged with all of the first
+  // level: that has to be small.
+  families[3].options.max_bytes_for_level_base = 4 << 20;
+  families[3].options.target_file_size_base = 4 << 20;
   return families;
 }
 
