@@ -219,7 +219,9 @@ void Compaction::advance() {
   const auto unsaid = std::ranges::find_if(
       unsaid_, [now](const auto& one) { return now >= one.second + kUnsaidMs; });
   if (open_.empty() && unsaid == unsaid_.end()) applier_.stay();
-  if (now < next_ms_) return;
+  const bool hurries = stepped_ && turn_.writers >= kManyWriters && open_.size() >= kPutOffLists;
+  if (now < next_ms_ && !hurries) return;
+  stepped_ = false;
   if (unsaid != unsaid_.end()) {
     next_ms_ = now + kCompactionPauseMs;
     if (take_back(unsaid->first)) look();
@@ -236,6 +238,7 @@ void Compaction::advance() {
     return wait();
   }
   next_ms_ = now + kCompactionPauseMs;
+  stepped_ = true;
   const access::CompactOp& op = next->op;
   since_ms_ = std::max(since_ms_, op.since_ms);
   // Who follows the channel was not told of what was never here, or came when it could go.

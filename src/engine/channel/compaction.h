@@ -16,7 +16,7 @@ namespace ptwop::engine {
 inline constexpr uint64_t kCompactionPauseMs = 10;  ///< After a turn with a part of it.
 
 /// While so many clients write at once, a few lists (of 16 MiB each) wait until it is quiet: to be
-/// compacted, and to go.
+/// compacted, and to go. Where more wait, each turn of these clients does a part, without a pause.
 inline constexpr size_t kManyWriters = 16, kPutOffLists = 16;
 inline constexpr uint64_t kPutOffMs = 1'000;  ///< Then it is looked at again.
 
@@ -91,6 +91,7 @@ class Compaction : ChannelPart {
   uint64_t next_ms_ = 0;                     ///< Not before then.
   uint64_t clock_ms_ = 0;  ///< One of them waits until then for the clock on the wall.
   bool has_news_ = true;   ///< Something may have come since they were looked at.
+  bool stepped_ = false;   ///< One of them is going: only the pause holds it up.
   uint64_t since_ms_ = 0;
   uint64_t gone_at_ms_ = 0;  ///< The next list is gone then (wall).
 };

@@ -34,6 +34,7 @@ uint64_t Compactor::due_ms() const {
 
 void Compactor::advance() {
   const uint64_t now = world_.now_ms();
+  if (job_ && turn_.writers >= kManyWriters && now < hurries_ms_) next_ms_ = now;
   if (now < due_ms() || turn_.broken || !membership_->readable()) return;
   next_ms_ = now + kCompactionPauseMs;
   if (applier_.is_going()) return;  // not all that counts is in the state
