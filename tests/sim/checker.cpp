@@ -977,6 +977,16 @@ void Checker::take_node(size_t replica, Mirror& mirror, BytesView key, const lis
   if (!made->node.list.control) note_unmet(replica, mirror, *made);
 }
 
+// Nothing is left of that list, and the node before did not name it.
+bool Checker::may_leave_out(const Mirror& mirror, const list::Node& node,
+                            const list::ListId& id) const {
+  const auto is_of_it = [&](const auto& spot) {
+    return made_.at(spot.second.begin()->first).node.id == id;
+  };
+  if (!mirror.lists.at(id).is_gone() || std::ranges::any_of(mirror.again, is_of_it)) return false;
+  return !node.prev || !std::ranges::count(made_.at(node.prev).node.seen, id, &list::At::list);
+}
+
 // What a replica writes has seen all that it shows, and is not where it has heard that its own past
 // is.
 void Checker::check_own(size_t replica, const Mirror& mirror, const Made& made) {
@@ -999,8 +1009,8 @@ void Checker::check_own(size_t replica, const Mirror& mirror, const Made& made) 
     if (id == made.node.id || shown == 0 || taken_now_.contains(id)) continue;
     if (made.node.list.control && !record.name.control) continue;  // only control nodes matter
     const auto& seen = made.node.seen;
-    const auto at = std::find_if(seen.begin(), seen.end(),
-                                 [&id = id](const list::At& a) { return a.list == id; });
+    const auto at = std::ranges::find(seen, id, &list::At::list);
+    if (at == seen.end() && may_leave_out(mirror, made.node, id)) continue;
     if (at == seen.end() || at->position.number < shown)
       return fail("seen", fmt::format("{} wrote {} as if it had not seen list {}", name(replica),
                                       where(made), short_list(id)));

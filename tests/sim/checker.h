@@ -288,6 +288,7 @@ class Checker {
              std::set<const Made*>& changed);
   void check_secrets(const std::vector<size_t>& connected);
   void check_tickets(const std::vector<size_t>& connected);
+  bool may_leave_out(const Mirror& mirror, const list::Node& node, const list::ListId& id) const;
   bool has_again(const Mirror& mirror, const list::At& at) const;
   bool read_again(Made& made, const std::vector<Bytes>& ops);
   bool may_settle(const list::Node& outer) const;

@@ -13,8 +13,10 @@ namespace ptwop::engine {
 
 namespace {
 
-/// Where a channel forgets.
-constexpr uint64_t kOwnBytesMax = 16 << 20, kOwnNodesMax = 32'768;
+/// Where a channel forgets, a list ends at one of these…
+constexpr uint64_t kFullBytes = 16 << 20, kFullNodes = 32'768;
+/// …once so many of its length would hold all that its writer has in the history.
+constexpr uint64_t kListsInHistory = 8;
 constexpr size_t kIdsTried = 64;
 
 }  // namespace
@@ -36,14 +38,52 @@ void Writer::check_own(bool control) {
   if (!state || PTWOP_MUTANT(continue_cut_list)) return;
   const ListRecord& record = state->record;
   // Only a list that has ended can be compacted.
-  if (record.compacted.number > 0 ||
-      (!control && membership_->kept().forgets() &&
-       (own.bytes >= kOwnBytesMax || record.held.number >= kOwnNodesMax)))
-    return renew_own(control);
+  if (record.compacted.number > 0 || (!control && is_full(record))) return renew_own(control);
   const bool behind = membership_->readable() && record.applied.number < record.held.number;
   if (record.cut || record.limit != UINT64_MAX || behind ||
       (record.time >> 16) > world_.wall_ms() + limits::kFutureMs)
     renew_own(control);
+}
+
+// Every node names the other lists, so a long history must not be made of many.
+bool Writer::is_full(const ListRecord& list) const {
+  if (own_[false].bytes < kFullBytes && list.held.number < kFullNodes) return false;
+  const access::KeepOp kept = membership_->kept();
+  if (!kept.forgets()) return false;
+  const uint64_t wall = world_.wall_ms();
+  const uint64_t since_ms = wall - std::min(wall, kept.history_ms.value_or(kept.keep_ms));
+  uint64_t nodes = 0;
+  for (const auto& [id, state] : lists_.all()) {
+    const ListRecord& other = state.record;
+    if (other.name.writer == list.name.writer && !other.name.control && other.time >> 16 > since_ms)
+      nodes += other.held.number - other.compacted.number;
+  }
+  return list.held.number >= nodes / kListsInHistory;
+}
+
+// What a list has named it names to its end: who still has the other one goes by the last write of
+// each list, and would show what that replaced as a sibling.
+Result<void> Writer::find_gone_before() {
+  Own& own = own_[false];
+  if (own.gone_before) {
+    std::erase_if(*own.gone_before, [this](const list::ListId& id) {
+      const ListState* state = lists_.find(id);
+      return !state || !state->record.is_gone() || again_.any(id);
+    });
+    return {};
+  }
+  std::set<list::ListId> gone;
+  for (const auto& [id, state] : lists_.all()) {
+    if (!state.record.is_gone()) continue;
+    PTWOP_CHECK(again_.refresh(id));
+    if (!again_.any(id)) gone.insert(id);
+  }
+  if (const ListState* state = lists_.find(own.id); state && !gone.empty()) {
+    PTWOP_TRY(const list::Node last, lists_.node(own.id, state->record.held.number));
+    for (const list::At& at : last.seen) gone.erase(at.list);
+  }
+  own.gone_before = std::move(gone);
+  return {};
 }
 
 // A new list: the old one ends where it is. `stamped`: for operations that carry stamps, too. Of

@@ -110,6 +110,7 @@ bool Writer::replay(const std::string& key, Done<Written>& done) {
 void Writer::open_node() {
   if (open_) return;
   check_own(false);
+  if (const auto found = find_gone_before(); !found) core_.break_turn(found.error());
   open_ = OpenNode{};
   open_->node = next_node(false);
   if (open_->node.number == 1)
@@ -144,12 +145,13 @@ list::Node Writer::next_node(bool control) const {
   return node;
 }
 
-// The newest first, as far as they fit.
+// The newest first, as far as they fit; none of which nothing is left.
 std::vector<list::At> Writer::seen_by(const list::ListId& own, bool control) const {
+  const auto& gone = own_[control].gone_before;
   std::vector<std::pair<uint64_t, list::At>> all;
   for (const auto& [id, state] : lists_.all())
     if (id != own && state.record.applied.number > 0 && !PTWOP_MUTANT(seen_nothing) &&
-        (state.record.name.control || !control))
+        (state.record.name.control || !control) && !(gone && gone->contains(id)))
       all.push_back({state.record.time, {id, state.record.applied}});
   const size_t count = std::min(all.size(), limits::kSeenMax);
   std::partial_sort(all.begin(), all.begin() + static_cast<ptrdiff_t>(count), all.end(),

@@ -55,6 +55,8 @@ class Writer : ChannelPart {
     bool begun =
         false;  ///< Its name was made since the start: nobody can know more of it than we do.
     size_t bytes = 0;  ///< Of operations that were written since.
+    /// Lists of which nothing has been left since it began. Nothing: not looked for yet.
+    std::optional<std::set<list::ListId>> gone_before = {};
   };
 
   Done<Written> held_by(const Ended& keeper, const types::Type& type, const std::vector<Bytes>& ops,
@@ -74,6 +76,9 @@ class Writer : ChannelPart {
   /// Our data list stands under our grant as an admin from here on.
   void prepare_to_settle();
   void check_own(bool control);
+  /// Our data list is large enough to end.
+  bool is_full(const ListRecord& list) const;
+  Result<void> find_gone_before();
   void renew_own(bool control, bool stamped = false);
 
   Roles& roles_;

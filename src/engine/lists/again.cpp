@@ -34,6 +34,16 @@ Result<void> Again::load() {
                                  });
 }
 
+Result<void> Again::refresh(const list::ListId& list) {
+  if (!any(list)) return {};
+  bool none = true;
+  const Bytes prefix = meta_key(kKind, channel_, list.view());
+  PTWOP_CHECK(world_.turn.txn.scan(Table::meta, prefix, after_prefix(prefix), false,
+                                   [&](BytesView, BytesView) { return none = false; }));
+  if (none) lists_.erase(list);
+  return {};
+}
+
 Bytes Again::key(const list::Node& node, const list::At& by) const {
   Bytes key = place_key(channel_, Place(node));
   key += node.cid.bytes().substr(kCidHeadBytes);
