@@ -70,6 +70,7 @@ export interface ChannelInfoResult {
   space: ChannelInfoResultSpace;
   history_ms?: number;
   keep_ms?: number;
+  older?: Array<string>;
   damaged?: string;
   outdated?: boolean;
 }
@@ -179,6 +180,8 @@ export interface ChannelRevokeResult {
 
 export interface ChannelSetResult {
   at: string;
+  older?: Array<string>;
+  unheard?: Array<string>;
 }
 
 export interface ChannelSettleResult {

@@ -305,6 +305,17 @@ void add_contents(const json::Value& channel, std::vector<Finding>& out) {
                : ""});
 }
 
+void add_older(const json::Value& channel, std::vector<Finding>& out) {
+  const bool sums = member_text(channel, "type") == "count";
+  for (const json::Value& id : member(channel, "older").items)
+    out.push_back({"peers", Verdict::note,
+                   fmt::format("{}: the daemon of {} is older, and may {}",
+                               clean(member_text(channel, "name")), clean(id.text),
+                               sums ? "show sums that lack what was compacted before it came"
+                                    : "keep and show what the channel forgets"),
+                   "Update ptwopd there: it catches up by itself."});
+}
+
 /// What a channel that forgets is not rid of yet, where that can be helped.
 void add_staying(const json::Value& channel, std::vector<Finding>& out) {
   constexpr struct {
@@ -392,6 +403,7 @@ std::vector<Finding> examine(const Facts& facts) {
     add_peers(facts, channel, members, out);
     add_contents(channel, out);
     add_staying(channel, out);
+    add_older(channel, out);
     if (i < facts.groups.size()) add_group(channel, facts.groups[i], out);
     if (out.size() == before)
       out.push_back({"channel", Verdict::good, clean(member_text(channel, "name")), ""});

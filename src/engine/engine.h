@@ -80,6 +80,17 @@ struct Keeping {
   std::optional<uint64_t> history_ms, keep_ms;
 };
 
+/// Members whose daemons may keep what the channel forgets (did:key).
+struct Unready {
+  std::vector<std::string> older;    ///< Of a version that does not say that it can forget.
+  std::vector<std::string> unheard;  ///< Since this daemon's start.
+};
+
+struct KeepingSet {
+  std::string at;  ///< token
+  Unready unready;
+};
+
 struct ListInfo {
   std::string list;    ///< the list's id, hex
   std::string writer;  ///< did:key
@@ -115,6 +126,7 @@ struct ChannelInfo {
   bool listening = true;           ///< To its topic; else its next turn is awaited.
   std::string root;                ///< CID, or empty
   Keeping kept;
+  std::vector<std::string> older;             ///< As in Unready, where the channel forgets.
   uint64_t state_bytes = 0, nodes_bytes = 0;  ///< On the disk, about.
   uint64_t kubo_bytes = 0;                    ///< Of the nodes, those that are in Kubo.
   std::vector<StayingList> staying;           ///< The largest ones.
@@ -219,7 +231,7 @@ class Engine {
   /// `upto`.
   void settle(const std::string& channel, const std::string& list, uint64_t upto,
               Done<Settled> done);
-  void keep(const std::string& channel, const Keeping& kept, Done<std::string> done);
+  void keep(const std::string& channel, const Keeping& kept, Done<KeepingSet> done);
   /// A new key for what is written from now on.
   void rekey(const std::string& channel, Done<std::string> done);
   /// Our roles in all channels go over to `next`, a new key of the same owner, in this turn or not

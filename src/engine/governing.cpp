@@ -115,14 +115,18 @@ void Engine::settle(const std::string& name, const std::string& list, uint64_t u
   e.world.turn.reply<Settled>(std::move(done), *settled);
 }
 
-void Engine::keep(const std::string& name, const Keeping& kept, Done<std::string> done) {
+void Engine::keep(const std::string& name, const Keeping& kept, Done<KeepingSet> done) {
   Impl& e = *impl_;
   const auto channel = e.governed(name);
   if (!channel) return e.refuse(done, channel.error());
   access::KeepOp op = (*channel)->membership()->kept();
   if (kept.history_ms) op.history_ms = kept.history_ms;
   op.keep_ms = kept.keep_ms.value_or(op.keep_ms);
-  e.govern(**channel, std::vector{access::encode(op)}, std::move(done));
+  e.govern(
+      **channel, std::vector{access::encode(op)},
+      [unready = (*channel)->unready(), done = std::move(done)](const Result<std::string>& at) {
+        done(at ? Result<KeepingSet>({*at, unready}) : at.error());
+      });
 }
 
 void Engine::rekey(const std::string& name, Done<std::string> done) {

@@ -70,6 +70,7 @@ bool Replicator::admit(const Message& message, bool member, uint64_t now_ms, uin
     return false;
   }
   peer.member = member;
+  peer.older = message.count < kFirstCount;
   peer.boot = message.boot;
   peer.last_seen_ms = now_ms;
   peer.last_seen_wall_ms = wall_ms;

@@ -26,6 +26,7 @@ struct Window {
 
 struct Peer {
   bool member = false;
+  bool older = false;  ///< Its last message did not say that it knows compaction (kFirstCount).
   uint64_t boot = 0;  ///< Of its last message.
   /// The two latest boots: a copied folder makes two daemons of one identity, and both must be
   /// heard.

@@ -55,6 +55,15 @@ class Offline(offline_test.Offline):
     pass
 
 
+class Forgetting(TrioCase):
+    def test_an_older_daemon_is_named(self):
+        share(self.name, "count", self.a, self.b)
+        wait_for(self.a, self.name, self.b.call("count.add", channel=self.name)["at"])
+        self.assertNotIn("older", self.a.call("channel.info", channel=self.name))
+        self.assertEqual(self.a.call("channel.set", channel=self.name, history_ms=0)["older"], [identity(self.b)])
+        self.assertIn(f"the daemon of {identity(self.b)} is older", " ".join(self.a.ctl("doctor").stdout.split()))
+
+
 class Clocks(TrioCase):
     def test_a_clock_that_is_behind(self):
         """A write that carries a stamp of its own is void to b: that one value only, and until the next write."""

@@ -82,6 +82,7 @@ class ChannelInfoResult(TypedDict):
     space: ChannelInfoResultSpace
     history_ms: NotRequired[int]
     keep_ms: NotRequired[int]
+    older: NotRequired[List[str]]
     damaged: NotRequired[str]
     outdated: NotRequired[bool]
 
@@ -191,6 +192,8 @@ class ChannelRevokeResult(TypedDict):
 
 class ChannelSetResult(TypedDict):
     at: str
+    older: NotRequired[List[str]]
+    unheard: NotRequired[List[str]]
 
 
 ChannelSettleResult = TypedDict("ChannelSettleResult", {"at": "str", "from": "int", "upto": "int"})

@@ -123,6 +123,21 @@ void Channel::add_space(ChannelInfo& to) const {
   to.staying = staying();
 }
 
+Unready Channel::unready() const {
+  Unready out;
+  const auto& peers = core_.talk.replicator().peers();
+  std::set<list::PublicKey> known{core_.world.me.key()};
+  for (const access::Member& member : core_.membership->members()) {
+    if (!known.insert(member.id).second) continue;
+    const auto peer = peers.find(member.id);
+    if (peer == peers.end())
+      out.unheard.push_back(access::did_from(member.id));
+    else if (peer->second.older)
+      out.older.push_back(access::did_from(member.id));
+  }
+  return out;
+}
+
 ChannelInfo Channel::info() const {
   ChannelInfo out;
   out.channel = core_.view;
@@ -161,6 +176,7 @@ ChannelInfo Channel::info() const {
   if (core_.membership) {
     const access::KeepOp kept = core_.membership->kept();
     out.kept = {kept.history_ms, kept.keep_ms ? std::optional(kept.keep_ms) : std::nullopt};
+    if (kept.forgets()) out.older = unready().older;
   }
   out.missing = core_.talk.replicator().missing();
   out.only_here = only_here();

@@ -115,6 +115,8 @@ class Channel {
   /// Nodes of data that no other replica has said that it holds.
   virtual uint64_t only_here() const;
   ChannelInfo info() const;
+  /// Once the manifest is here.
+  Unready unready() const;
   void add_space(ChannelInfo& to) const;
   /// Where a channel forgets: what should be gone, and cannot go yet.
   virtual std::vector<StayingList> staying() const { return {}; }

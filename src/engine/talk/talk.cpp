@@ -178,7 +178,7 @@ Bytes Talk::sealed(Body body, const access::Alias* alias) {
   message.channel = channel_;
   message.sender = alias ? alias->key : world_.me.key();
   message.boot = world_.boot;
-  message.count = ++reach_.messages;
+  message.count = sync::kFirstCount + ++reach_.messages;
   message.body = std::move(body);
   const Bytes covered = sync::encode_unsigned(message);
   message.signature = alias ? access::sign_as(*alias, world_.me, "message", covered)

@@ -22,6 +22,20 @@ void render_summary(json::Writer& w, const ChannelView& channel, uint64_t nodes)
   w.key("writable").boolean(channel.writable.load());
 }
 
+/// Nothing where there are none.
+void render_ids(json::Writer& w, std::string_view key, const std::vector<std::string>& ids) {
+  if (ids.empty()) return;
+  w.key(key).array();
+  for (const std::string& id : ids) w.string(id);
+  w.end_array();
+}
+
+void render_set(json::Writer& w, const engine::KeepingSet& set) {
+  w.key("at").string(set.at);
+  render_ids(w, "older", set.unready.older);
+  render_ids(w, "unheard", set.unready.unheard);
+}
+
 void render_info(json::Writer& w, const engine::ChannelInfo& info) {
   render_summary(w, *info.channel, info.nodes);
   w.key("lists").array();
@@ -63,6 +77,7 @@ void render_info(json::Writer& w, const engine::ChannelInfo& info) {
   w.end_object();
   if (info.kept.history_ms) w.key("history_ms").number(*info.kept.history_ms);
   if (info.kept.keep_ms) w.key("keep_ms").number(*info.kept.keep_ms);
+  render_ids(w, "older", info.older);
   if (!info.damaged.empty()) w.key("damaged").string(info.damaged);
   if (info.outdated) w.key("outdated").boolean(true);
 }
@@ -211,7 +226,7 @@ Result<void> channel_set(Request& request) {
     if (const types::Type* type = channel->type) PTWOP_CHECK(check_keeping(kept, *type));
   return with_channel(
       request, [kept](engine::Engine& engine, const std::string& channel, const Later& later) {
-        engine.keep(channel, kept, done_at(later));
+        engine.keep(channel, kept, later.done<engine::KeepingSet>(render_set));
       });
 }
 

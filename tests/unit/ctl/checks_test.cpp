@@ -253,6 +253,18 @@ TEST_CASE("what should be gone, and waits for somebody, is told once") {
     CHECK(with(for_good).find("cannot go") == std::string::npos);
 }
 
+TEST_CASE("a member whose daemon may not forget is named") {
+  for (const auto& [type, may] : {std::pair("kv", "keep"), {"count", "show sums"}}) {
+    Facts facts = healthy();
+    change(facts, R"({"name":"n","type":")" + std::string(type) +
+                      R"(","readable":true,"writable":true,"older":["did:key:a"],
+                      "peers":[{"id":"y","last_seen_ms":NOW}]})");
+    const std::string said = "n: the daemon of did:key:a is older, and may " + std::string(may);
+    CHECK(findings_text(examine(facts), 1000).find(said) != std::string::npos);
+    CHECK(problems(facts).empty());
+  }
+}
+
 TEST_CASE("where a majority decides it has to be there") {
   Facts facts = healthy();
   change(
