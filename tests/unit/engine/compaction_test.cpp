@@ -171,6 +171,96 @@ TEST_CASE("a list waits while many clients write at once, and goes when they pau
   CHECK(becomes(net, 10'000, [&] { return nodes(net[0]) < before - 300; }));
 }
 
+TEST_CASE("where too many lists wait, they go at the pace of those who write") {
+  constexpr size_t kLists = 40, kOps = 2'000, kTurns = 1'500, kClients = 16;
+  Forgetful net(1, 1);
+  for (size_t list = 0; list < kLists; ++list) {
+    std::vector<Bytes> ops;
+    while (ops.size() < kOps) ops.push_back(put(0, std::to_string(net.random())));
+    REQUIRE(net[0].write("c", types::kv_type(), ops).ok());
+    begin_anew(net[0]);
+  }
+  net.run_ms(15'000);
+  net.keep(0);
+  for (size_t turn = 0; turn < kTurns; ++turn, ++net.now_ms) {
+    for (size_t client = 0; client < kClients; ++client)
+      net[0]->write("c", types::kv_type(), {put(1, "c")}, "", [](const auto&) {});
+    net[0]->turn();
+  }
+  CHECK(net.overwritten(0) < kLists / 2 * kOps + kTurns * kClients);
+}
+
+TEST_CASE("a list of which nothing is left is not named by lists that begin later") {
+  Forgetful net(1, 1);
+  const auto write = [&](int key) {
+    const auto at = list::At::from_token(net[0].write("c", types::kv_type(), {put(key, "")})->at);
+    const Bytes row = engine::node_key(net.channel->number, at->list, at->position.number);
+    return *list::decode(**net[0].store().get(engine::Table::nodes, row));
+  };
+  bool copied = false;
+  SUBCASE("all of it was overwritten") {}
+  SUBCASE("but one of which something was written again is") { copied = true; }
+  const list::ListId first = write(copied ? 77 : 0).id;
+  const auto is_named = [&] {
+    return std::ranges::count(write(0).seen, first, &list::At::list) == 1;
+  };
+  net.compact(0);
+  net.run_ms(1'000);
+  CHECK(is_named());
+  net[0].restart();
+  CHECK(is_named());
+  begin_anew(net[0]);
+  CHECK(is_named() == copied);
+  net[0].restart();
+  CHECK(is_named() == copied);
+}
+
+TEST_CASE("lists grow with the history that is kept") {
+  Forgetful net(1, 1);
+  const Bytes op = put(0, std::string(200 << 10, 'v'));
+  const auto fill_list = [&] {  // gives its length
+    for (uint64_t length = 0;;) {
+      const auto written = net[0].write("c", types::kv_type(), {op, op, op, op});
+      REQUIRE(written.ok());
+      const uint64_t number = list::At::from_token(written->at)->position.number;
+      if (number < length) return length;
+      length = number;
+    }
+  };
+  const uint64_t least = fill_list();
+  for (int list = 0; list < 7; ++list) CHECK(fill_list() == least);
+  CHECK(fill_list() > least);
+  net.now_ms += 2 * kOneMinuteMs;
+  CHECK(fill_list() == least);
+}
+
+TEST_CASE("who says how long a channel keeps its past is told whose daemons may not follow") {
+  Forgetful net(2, 2);
+  net.run_ms(1'000);
+  const auto other = std::move(*access::Identity::from_seed(Bytes(32, 'o')));
+  const std::vector named{access::did_from(other.key())};
+  REQUIRE(net[0].grant("c", named[0], "write").ok());
+  const auto unready = [&] {
+    engine::Unready out;
+    net[0]->keep("c", {0, {}}, [&](const auto& set) { out = set->unready; });
+    net[0]->turn();
+    CHECK(net[0].info("c").older == out.older);
+    return out;
+  };
+  const auto hear = [&](uint64_t boot, uint64_t count) {
+    const ipld::Cid& channel = net.channel->cid;
+    net.inject(channel, test::signed_message(other, channel, boot, count, sync::Nodes{}));
+    net.run_ms(1'000);
+  };
+  CHECK(unready().unheard == named);
+  CHECK(unready().older.empty());
+  hear(1, 1);
+  CHECK(unready().unheard.empty());
+  CHECK(unready().older == named);
+  hear(2, sync::kFirstCount + 1);
+  CHECK(unready().older.empty());
+}
+
 TEST_CASE("who comes later is spared what is gone, and lacks nothing") {
   Forgetful net(3, 2);
   REQUIRE(net[1].write("c", types::kv_type(), {put(77, "still there")}).ok());
