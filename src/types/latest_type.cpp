@@ -11,6 +11,7 @@
 #include <functional>
 #include <set>
 
+#include "base/limits.h"
 #include "base/mutant.h"
 #include "types/keys.h"
 
@@ -67,6 +68,15 @@ std::optional<Rank> rank_at(BytesView place) {
   rank.id.number = read_be64(place.substr(8));
   rank.id.index = read_be32(place.substr(16));
   return rank;
+}
+
+/// Up to which number the node of `by` had seen the list of `of`. A node that had no room to name
+/// all lists counts as having seen the earlier ones of its own writer.
+uint64_t seen_upto(const SourceNode& node, const OpId& by, const OpContext& of) {
+  if (const auto named = node.seen.find(of.id.list); named != node.seen.end())
+    return named->second.number;
+  const bool is_own = node.writer == of.writer && by.time > of.id.time;
+  return is_own && node.seen.size() == limits::kSeenMax ? UINT64_MAX : 0;
 }
 
 }  // namespace
@@ -227,17 +237,15 @@ Result<std::vector<Bytes>> LatestType::siblings(const StateReader& state, const 
   std::erase_if(rest, [&](const Rank& rank) { return rank.id.list == first.id.list; });
   if (rest.empty()) return out;
   std::ranges::sort(rest, std::greater());
-  std::vector<list::ClockMap> seen;
+  std::map<OpId, SourceNode> nodes;
+  PTWOP_TRY(nodes[first.id], source.node(first.id));
   for (const Rank& rank : rest) {
-    PTWOP_TRY(const SourceNode node, source.node(rank.id));
-    seen.push_back(node.seen);
+    PTWOP_TRY(nodes[rank.id], source.node(rank.id));
   }
-  PTWOP_TRY(const SourceNode node, source.node(first.id));
-  seen.push_back(node.seen);
   const auto seen_by_another = [&](const OpId& id) {
-    return std::ranges::any_of(seen, [&](const list::ClockMap& positions) {
-      const auto position = positions.find(id.list);
-      return position != positions.end() && position->second.number >= id.number;
+    const OpContext at{id, nodes.at(id).writer};
+    return std::ranges::any_of(nodes, [&](const auto& other) {
+      return seen_upto(other.second, other.first, at) >= id.number;
     });
   };
   for (const Rank& rank : rest)
@@ -282,17 +290,22 @@ bool is_past(const Rank& rank, const Kept& kept) { return rank.id.time >> 16 < k
 class Replacing {
  public:
   Replacing(const StateReader& state, const NodeSource& source, const Bytes& key, const Rank& rank,
-            const Kept& kept)
-      : state_(state), source_(source), key_(key), rank_(rank), kept_(kept) {}
+            const OpContext& at, Kept& kept)
+      : state_(state), source_(source), key_(key), rank_(rank), at_(at), kept_(kept) {}
 
   /// Its writer had seen all of that list there. Else both are shown, as siblings.
   Result<bool> is(const std::optional<Rank>& other) {
     if (!other || *other <= rank_ || !is_past(*other, kept_)) return false;
+    const bool has_end = kept_.end.list == rank_.id.list;
+    uint64_t& seen_from = kept_.seen_from.try_emplace(other->id.list, UINT64_MAX).first->second;
+    if (has_end && other->id.number >= seen_from) return true;
     PTWOP_TRY(const SourceNode node, source_.node(other->id));
-    const auto seen = node.seen.find(rank_.id.list);
-    if (seen == node.seen.end()) return false;
-    const uint64_t number = seen->second.number;
-    if (kept_.end.list == rank_.id.list && number >= kept_.end.position.number) return true;
+    const uint64_t number = seen_upto(node, other->id, at_);
+    if (number < rank_.id.number) return false;
+    if (has_end && number >= kept_.end.position.number) {
+      seen_from = other->id.number;
+      return true;
+    }
     if (!last_) PTWOP_CHECK(find_last());
     return number >= *last_;
   }
@@ -324,7 +337,8 @@ class Replacing {
   const NodeSource& source_;
   const Bytes& key_;
   const Rank& rank_;
-  const Kept& kept_;
+  const OpContext& at_;
+  Kept& kept_;
   std::optional<uint64_t> last_;  ///< Of what would come to light in its place.
 };
 
@@ -345,20 +359,31 @@ Result<std::optional<OpId>> LatestType::outlived(const StateReader& state, const
     kept.replaced.insert_or_assign(Bytes(op.key), at.id);
   }
   const std::optional<OpId> needed;
+  // Most often one seek says it: a writer's lists follow each other in the index, in a circle.
+  const Bytes key = escaped(op.key);
+  Replacing replacing(state, source, key, rank, at, kept);
+  PTWOP_TRY(auto next, find_rank(state, key, index_key(op.key, rank) + '\0', after_prefix(key)));
+  if (next && next->id.list == at.id.list) return is_past(*next, kept) ? next->id : needed;
+  if (!next) {
+    PTWOP_TRY(next, find_rank(state, key, key, after_prefix(key)));
+  }
+  // Else a stamp may put an operation of that list above it which had seen less.
+  if (next && next->stamp > kept.stamp_max) {
+    PTWOP_TRY(const bool replaced, replacing.is(next));
+    if (replaced) return std::optional(next->id);
+  }
+
   PTWOP_TRY(const auto stored, state.get(Space::state, op.key));
   const auto winner = stored ? winner_from(*stored) : std::nullopt;
   if (!winner) return corrupt_state(name());
   const Rank first = winner->rank();
-  const Bytes key = escaped(op.key), in_list = Bytes(key).append(at.id.list.view());
   if (rank == first) {  // (its stamp may hide what is written later)
     if (!is_past(rank, kept)) return needed;
-    PTWOP_TRY(const auto older, find_rank(state, key, key, after_prefix(key)));
     const bool gone =
-        !older && rank.stamp >> 16 < kept.since_ms &&
+        (!next || PTWOP_MUTANT(deletion_goes_first)) && rank.stamp >> 16 < kept.since_ms &&
         (winner->deleted || (winner->expires_ms && winner->expires_ms <= kept.since_ms));
     return gone ? at.id : needed;
   }
-  Replacing replacing(state, source, key, rank, kept);
   const auto found_in = [&](const list::ListId& list) -> Result<std::optional<OpId>> {
     std::optional<Rank> other = first;
     if (list != first.id.list || !is_past(first, kept)) {
@@ -371,9 +396,6 @@ Result<std::optional<OpId>> LatestType::outlived(const StateReader& state, const
     PTWOP_TRY(const auto gone, found_in(*kept.by));
     if (gone) return gone;
   }
-  PTWOP_TRY(const auto next,
-            find_rank(state, key, index_key(op.key, rank) + '\0', after_prefix(in_list)));
-  if (next) return is_past(*next, kept) ? next->id : needed;
   if (first.id.list == at.id.list) return is_past(first, kept) ? first.id : needed;
   if (!is_past(rank, kept)) return needed;
   PTWOP_TRY(const auto by_first, found_in(first.id.list));

@@ -96,7 +96,8 @@ class Log final : public Type {
     PTWOP_TRY(const Operation op, read(bytes));
     const bool is_add = op.word == kAdd;
     const OpId& id = is_add ? at.id : op.entry;
-    if (id.time >> 16 < kept.entries_since_ms) return std::optional(at.id);
+    if (id.time >> 16 < kept.entries_since_ms && !PTWOP_MUTANT(old_entries_stay))
+      return std::optional(at.id);
     const Bytes entry = op_id_bytes(id);
     PTWOP_TRY(const auto visible, state.get(Space::state, entry));
     if (visible) return needed;

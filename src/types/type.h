@@ -97,6 +97,9 @@ struct Kept {
   std::map<Bytes, OpId, std::less<>> replaced;
   list::At end = {};                    ///< That list's last node.
   std::optional<list::ListId> by = {};  ///< Another one, in which most was replaced.
+  /// Other lists, and from which node on they are known to have seen all of it.
+  std::map<list::ListId, uint64_t> seen_from = {};
+  uint64_t stamp_max = UINT64_MAX;  ///< No operation carries a later one (latest.h).
 };
 
 /// What an operation may have changed: a row of Space::state, or only a part of what that stands

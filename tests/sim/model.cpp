@@ -294,10 +294,11 @@ std::string Model::compare_siblings(const types::StateReader& state,
   for (const auto& [rank, written] : by_key_.at(key)) last[rank.second.list] = {rank, written};
   const auto seen = [&](const Place& place) {
     return std::any_of(last.begin(), last.end(), [&](const auto& item) {
-      const auto& positions = item.second.second->node->seen;
-      return std::any_of(positions.begin(), positions.end(), [&](const list::At& at) {
-        return at.list == place.list && at.position.number >= place.number;
-      });
+      const list::Node& node = *item.second.second->node;
+      const auto named = std::ranges::find(node.seen, place.list, &list::At::list);
+      if (named != node.seen.end()) return named->position.number >= place.number;
+      return node.seen.size() == limits::kSeenMax && node.time > place.time &&
+             node.list.writer == last.at(place.list).second->node->list.writer;
     });
   };
   std::map<Rank, const Written*, std::greater<>> expected;

@@ -268,3 +268,21 @@ TEST_CASE("of a key that is written all the time only what is young is needed") 
   CHECK_FALSE(had_its_day(21));
   CHECK(had_its_day(22));
 }
+
+TEST_CASE("a node that has no room to name an old list of its writer has replaced what is there") {
+  constexpr uint64_t kMillisecond = 1 << 16;
+  for (const size_t named : {limits::kSeenMax - 1, limits::kSeenMax})
+    for (const int writer : {1, 2}) {
+      Channel channel(types::kv_type());
+      const Placed old = channel.write(1, 1, kMillisecond, put("k", "1"));
+      list::ClockMap seen;
+      for (int list = 3; seen.size() < named; ++list) seen[list_id(list)] = {1, 0};
+      channel.write(2, 1, 2 * kMillisecond, put("k", "2"), seen);
+      channel.source.nodes.at({list_id(2), 2 * kMillisecond}).writer = writer_of(writer);
+      const bool replaced = named == limits::kSeenMax && writer == 1;
+      CHECK(types::kv_siblings(channel.state, channel.source, "k")->size() == (replaced ? 1 : 2));
+      types::Kept kept{3};
+      const auto by = channel.type.outlived(channel.state, channel.source, old.at, old.op, kept);
+      CHECK(by->has_value() == replaced);
+    }
+}

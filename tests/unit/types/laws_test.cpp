@@ -203,6 +203,11 @@ TEST_CASE("what has had its day can go: nobody sees a difference, whatever comes
         if (!is_compacted(one) && one.at.id.time >> 16 >= since_ms && random() % 3 == 0)
           taken_back.push_back(&one);
       }
+      std::map<std::string_view, uint64_t> stamp_max;  // each key as if it were alone
+      for (const Placed& one : all) {
+        const auto op = type->read(one.op);
+        stamp_max[op->key] = std::max(stamp_max[op->key], op->stamp);
+      }
       const std::string before = seen_by_clients(whole, rows, since_ms);
       for (int list = 1; list <= lists; ++list) {
         types::Kept kept{since_ms};
@@ -214,6 +219,7 @@ TEST_CASE("what has had its day can go: nobody sees a difference, whatever comes
         std::vector<const Placed*> outlived;
         for (const Placed& one : all) {
           if (one.at.id.list != list_id(list)) continue;
+          kept.stamp_max = stamp_max[type->read(one.op)->key];
           const auto ok = type->outlived(lean.state, lean.source, one.at, one.op, kept);
           REQUIRE(ok.ok());
           if (*ok) outlived.push_back(&one);
