@@ -1,5 +1,5 @@
 # `support` comes first since the rest links it, `unit` second since it makes doctest's main program. The deliberate bugs of
-# the option `mutants` are for the simulator only; the thread sanitizer is for what has threads.
+# the option `mutants` are for `sim` only; the thread sanitizer is for what has threads.
 folders = ['support', 'unit', 'sim', 'kubo', 'crash', 'fuzz', 'live', 'bench']
 rooms = ['base', 'ipld', 'list', 'access', 'types', 'sync', 'raft', 'lane', 'engine', 'store', 'net', 'kubo', 'sql', 'rpc', 'ctl', 'app']
 if get_option('mutants')

@@ -82,6 +82,8 @@ struct KeepOp {
   std::optional<uint64_t> history_ms;
   uint64_t keep_ms = 0;  ///< Entries of a `log` go after so long; 0: never.
   bool forgets() const { return history_ms || keep_ms; }
+  /// Where it forgets: nothing goes that is younger.
+  uint64_t window_ms() const { return history_ms.value_or(keep_ms); }
 };
 /// A data list was compacted: of its nodes up to this one those that anybody can still see
 /// something of were written again, and nobody needs the others.

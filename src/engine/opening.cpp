@@ -40,6 +40,8 @@ Result<void> Engine::Impl::load() {
   channels.clear();
   PTWOP_TRY(const auto next, world.ports.store.get(Table::meta, "n"));
   world.next_number = next && next->size() == 4 ? read_be32(*next) : 1;
+  PTWOP_TRY(const auto restored, world.ports.store.get(Table::meta, "v"));
+  world.restored_ms = restored && restored->size() == 8 ? read_be64(*restored) : 0;
   PTWOP_CHECK(in_kubo.open());
   std::map<uint32_t, ChannelRecord> records;
   Result<void> result;
@@ -79,6 +81,10 @@ Result<void> Engine::Impl::load() {
 void Engine::Impl::begin_anew() {
   for (const auto& [number, channel] : channels) channel->begin_anew();
   in_kubo.start_over();
+  world.restored_ms = world.wall_ms();
+  Bytes restored;
+  append_be64(restored, world.restored_ms);
+  world.turn.txn.put(Table::meta, "v", restored);
   world.turn.must_sync = true;
 }
 

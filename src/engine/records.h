@@ -28,6 +28,7 @@
 //                                               and the state's version (1; channel/stamps.cpp)
 //           "t" channel partition             → PartitionRecord
 //           "u" number state                  → nothing: a state that is still coming
+//           "v"                               → when it last came from a backup (wall, 8 bytes)
 //           "w" identity                      → where its Kubo was (talk/lane.cpp)
 //           "x" block                         → since when nothing links it (blocks/replaced.cpp)
 //           "b" → boot counter (8 bytes)      "n" → the next number (4 bytes)

@@ -817,13 +817,17 @@ void Checker::on_commit(size_t replica, const engine::Changes& changes) {
     refresh_members(replica, it->second);
   }
   std::map<uint32_t, std::vector<Step>> steps;
+  std::map<uint32_t, std::vector<list::ListId>> shortened;
   for (const Change& change : changes)
     if (change.table == Table::meta && change.kind == Change::Kind::put && change.key[0] == 'l')
       if (const auto record = engine::decode_list(change.value))
         if (const auto mirror = facts.mirrors.find(read_be32(BytesView(change.key).substr(1)));
-            mirror != facts.mirrors.end())
-          take_compacted(mirror->second, list::ListId::from(BytesView(change.key).substr(5)),
-                         *record, steps[mirror->first]);
+            mirror != facts.mirrors.end()) {
+          const auto id = list::ListId::from(BytesView(change.key).substr(5));
+          if (take_other_branch(replica, mirror->second, id, *record, steps[mirror->first]))
+            shortened[mirror->first].push_back(id);
+          take_compacted(mirror->second, id, *record, steps[mirror->first]);
+        }
   std::map<uint32_t, std::vector<list::At>> forgotten;
   for (const Change& change : changes)
     if (change.table == Table::meta && change.kind == Change::Kind::erase && change.key[0] == 'l')
@@ -870,6 +874,10 @@ void Checker::on_commit(size_t replica, const engine::Changes& changes) {
     find_orphans(replica, number, mirror, spots);
     refresh_members(replica, mirror);
     check_limits(replica, mirror);
+    for (const list::ListId& id : shortened[number])
+      if (!mirror.members->compactions().contains(id))
+        return fail("clock", fmt::format("{} dropped the end of list {}, which nobody compacted",
+                                         name(replica), short_list(id)));
     for (const list::At& at : forgotten[number])
       if (!at.position.number || mirror.members->is_compacted(at))
         return fail("forgotten", fmt::format("{} begins list {} anew, though nobody took back that "
@@ -1087,6 +1095,31 @@ std::map<std::string, std::string> Checker::shown_by(size_t replica, const Mirro
 // Of these it is enough to know what lists come to.
 bool Checker::sums(const Mirror& mirror) const {
   return types::find_type(channels_.at(mirror.channel).type)->is_sum();
+}
+
+// Of a list that has branches the last nodes went: those that do not lead to where it ends now.
+bool Checker::take_other_branch(size_t replica, Mirror& mirror, const list::ListId& id,
+                                const engine::ListRecord& record, std::vector<Step>& steps) {
+  if (!forks_.contains(id) || !mirror.lists.contains(id)) return false;
+  engine::ListRecord& here = mirror.lists.at(id);
+  auto& chain = mirror.chains[id];
+  if (record.held.number >= chain.size() && record.compacted == here.compacted) return false;
+  const Made* end = find({id, record.held});
+  bool went = false;
+  for (; end && chain.size() > here.compacted.number && forked(id, chain.size());
+       chain.pop_back()) {
+    while (end->node.number > chain.size()) end = &made_.at(end->node.prev);
+    const Made& last = made_.at(chain.back());
+    if (end == &last) break;
+    here.held = {last.node.number - 1, last.node.prev ? last.node.prev.tag() : 0};
+    if (here.applied.number > here.held.number) {
+      steps.push_back({&last, true});
+      here.applied = here.held;
+    }
+    went = true;
+  }
+  if (went) replicas_[replica].promised.erase({mirror.channel, id});
+  return went;
 }
 
 // The first nodes of a list went, or never came: what is needed of them was written again.

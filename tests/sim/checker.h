@@ -272,6 +272,8 @@ class Checker {
   bool sums(const Mirror& mirror) const;
   std::map<std::string, std::string> shown_by(size_t replica, const Mirror& mirror,
                                               const std::vector<Step>& steps) const;
+  bool take_other_branch(size_t replica, Mirror& mirror, const list::ListId& id,
+                         const engine::ListRecord& record, std::vector<Step>& steps);
   void take_compacted(Mirror& mirror, const list::ListId& id, const engine::ListRecord& record,
                       std::vector<Step>& steps);
   list::At take_forgotten(size_t replica, Mirror& mirror, const list::ListId& id,

@@ -20,6 +20,12 @@ Applier::Opened open_plain(const list::Node& node, const types::Type& type, cons
 
 }  // namespace
 
+void Ahead::Batch::make_ready(std::mutex& reading) {
+  const std::lock_guard lock(reading);
+  if (!ready) fill(*this);
+  ready = true;
+}
+
 std::shared_ptr<Ahead::Batch> Ahead::read(const list::ListId& list, uint64_t first) {
   auto batch = std::make_shared<Batch>();
   batch->list = list;
@@ -29,9 +35,10 @@ std::shared_ptr<Ahead::Batch> Ahead::read(const list::ListId& list, uint64_t fir
   const bool back = order_ == Order::newest_first;
   const Bytes from = node_key(core_.number, list, back ? 1 : first);
   const Bytes until = node_key(core_.number, list, back ? first + 1 : UINT64_MAX);
-  world_.ports.aside([batch, back, from, until, epochs = epochs_, &store = world_.ports.store,
-                      is_public = membership_->manifest().is_public,
-                      type = types::find_type(membership_->manifest().type), weigh = weigh_] {
+  batch->fill = [back, from, until, epochs = epochs_, &store = world_.ports.store,
+                 is_public = membership_->manifest().is_public,
+                 type = types::find_type(membership_->manifest().type),
+                 weigh = weigh_](Batch& out) {
     const auto now = store.as_now();
     std::vector<Bytes> blocks;
     size_t bytes = 0;
@@ -39,24 +46,25 @@ std::shared_ptr<Ahead::Batch> Ahead::read(const list::ListId& list, uint64_t fir
       bytes += blocks.emplace_back(block).size();
       return bytes < kBatchBytes;
     });
-    uint64_t next = batch->first;
+    uint64_t next = out.first;
     for (const Bytes& block : blocks) {
       auto node = list::decode(block);
       if (!node || node->number != next) break;
       back ? --next : ++next;
       const bool known = type && static_cast<bool>(node->epoch) != is_public;
       auto opened = known ? open_plain(*node, *type, *epochs) : Applier::Opened{};
-      batch->nodes.push_back({std::move(*node), std::move(opened), {}});
+      out.nodes.push_back({std::move(*node), std::move(opened), {}});
     }
-    if (weigh) weigh(now, batch->nodes);
-    batch->ready = true;
-  });
+    if (weigh) weigh(now, out.nodes);
+  };
+  world_.ports.aside([batch, reading = reading_] { batch->make_ready(*reading); });
   return batch;
 }
 
 Result<std::span<Ahead::Read>> Ahead::from(const list::ListId& list, uint64_t number) {
   if (!now_ || now_->list != list || place(*now_, number) >= now_->nodes.size()) {
     if (!next_ || next_->list != list || next_->first != number) next_ = read(list, number);
+    if (pace_.hurries()) next_->make_ready(*reading_);
     if (!next_->ready) return std::span<Read>();
     now_ = std::exchange(next_, nullptr);
     if (now_->nodes.empty()) {  // it came in this turn, or is damaged

@@ -4,11 +4,13 @@
 #include <atomic>
 #include <functional>
 #include <memory>
+#include <mutex>
 #include <set>
 #include <span>
 #include <vector>
 
 #include "engine/channel/applier.h"
+#include "engine/channel/pace.h"
 #include "engine/channel/source.h"
 
 namespace ptwop::engine {
@@ -31,8 +33,10 @@ class Ahead : ChannelPart {
   using Weigh =
       std::function<void(const std::shared_ptr<const StoreReader>& now, std::vector<Read>&)>;
 
-  Ahead(ChannelCore& core, Order order) : ChannelPart(core), order_(order) {}
-  /// Some nodes from that one on, until the next call. None: they are being read.
+  Ahead(ChannelCore& core, const Pace& pace, Order order)
+      : ChannelPart(core), pace_(pace), order_(order) {}
+  /// Some nodes from that one on, until the next call. None: they are being read, and the turn
+  /// is in no hurry.
   Result<std::span<Read>> from(const list::ListId& list, uint64_t number);
   /// Another list follows.
   void begin(Weigh weigh) {
@@ -51,16 +55,22 @@ class Ahead : ChannelPart {
     uint64_t first = 0;
     std::vector<Read> nodes;
     std::atomic<bool> ready = false;
+    std::function<void(Batch&)> fill;
+    /// On whichever thread comes first.
+    void make_ready(std::mutex& reading);
   };
   std::shared_ptr<Batch> read(const list::ListId& list, uint64_t first);
   uint64_t place(const Batch& batch, uint64_t number) const {
     return order_ == Order::oldest_first ? number - batch.first : batch.first - number;
   }
 
+  const Pace& pace_;
   const Order order_;
   std::shared_ptr<Batch> now_, next_;
   std::shared_ptr<const Epochs> epochs_;
   Weigh weigh_;
+  /// One batch at a time: `weigh_` remembers.
+  const std::shared_ptr<std::mutex> reading_ = std::make_shared<std::mutex>();
 };
 
 }  // namespace ptwop::engine

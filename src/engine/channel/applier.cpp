@@ -144,6 +144,7 @@ void Applier::apply_ops(const list::Node& node, const std::vector<Bytes>& ops) {
   const types::Type& type = *types::find_type(membership_->manifest().type);
   ChannelState state = this->state();
   stamps_.note(ops);
+  core_.note_added(ops);
   for (int times = PTWOP_MUTANT(apply_twice) ? 2 : 1; times > 0; --times)
     for (uint32_t index = 0; index < ops.size(); ++index) {
       if (type.unknown(ops[index]) != types::Type::Unknown::no) continue;

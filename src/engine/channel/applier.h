@@ -12,6 +12,11 @@
 
 namespace ptwop::engine {
 
+/// As far as its number and time say, this node of a compacted list is among those that were.
+inline bool is_covered(const list::Node& node, const access::CompactOp& op) {
+  return node.number <= op.number && node.time <= op.time;
+}
+
 class Applier : ChannelPart {
  public:
   Applier(ChannelCore& core, Roles& roles, Stamps& stamps)
@@ -24,7 +29,7 @@ class Applier : ChannelPart {
   /// There is more than one turn takes: the next one goes on.
   bool behind() const { return behind_; }
   void set_behind(bool behind) { behind_ = behind; }
-  void end_turn() { applied_bytes_ = 0; }
+  void end_turn() { applied_bytes_ = core_.added_ops = core_.added_bytes = 0; }
   /// After what was applied and taken back: see Type::finish.
   void finish();
   /// While a long history is fetched into an empty state.
@@ -56,9 +61,9 @@ class Applier : ChannelPart {
   Result<void> upgrade();
 
   // Forks: recount.cpp.
-  /// What counted of a list counts no more, newest first.
-  void undo_from(const list::ListId& id, ListState& state);
-  /// The nodes that this one writes again.
+  /// What counted of a list beyond that number counts no more, newest first.
+  void undo_beyond(const list::ListId& id, ListState& state, uint64_t last);
+  /// The nodes that this one writes again, but for those that are in a sum.
   Result<std::vector<access::Repeated>> repeated(const list::Node& node,
                                                  const std::vector<Bytes>& ops) const;
   bool apply_again(const list::Node& node, const std::vector<Bytes>& ops);
@@ -106,6 +111,8 @@ class Applier : ChannelPart {
     size_t all = SIZE_MAX;
     recount(node, all, change);
   }
+  /// It counts already, in the sum of its compacted list.
+  bool is_summed(const list::Node& node) const;
   bool count_among_others(const list::Node& node, ListState& state, const std::vector<Bytes>& ops);
   bool undo_again(const list::Node& node, const std::vector<Bytes>& ops, size_t& left,
                   bool for_good);

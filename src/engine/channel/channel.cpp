@@ -25,7 +25,8 @@ Result<bool> Channel::reached(const list::At& at) const {
   const bool readable = core_.membership && core_.membership->readable();
   const uint64_t here =
       readable || record.name.control ? record.applied.number : record.held.number;
-  if (here < at.position.number) return false;
+  // It may have been on another branch than the one that was compacted.
+  if (here < at.position.number) return record.is_gone() && readable ? core_.again.has(at) : false;
   if (at.position.number <= record.compacted.number) return true;
   PTWOP_TRY(const list::Node node, core_.lists.node(at.list, at.position.number));
   if (node.cid.tag() != at.position.tag) return never;

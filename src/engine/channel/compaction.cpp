@@ -10,8 +10,7 @@ namespace {
 
 /// So long after a list was compacted all that follow the channel have met with it.
 constexpr uint64_t kNamedMs = 2 * limits::kFutureMs;
-/// In one turn: nodes, their bytes, and operations that are taken back.
-constexpr size_t kDroppedNodes = 32, kDroppedBytes = 64 << 10, kDroppedOps = 256;
+constexpr size_t kSliceNodes = 32;
 /// Who said it may say it again by then, where it was only a fork that cut it off.
 constexpr uint64_t kUnsaidMs = 30'000;
 constexpr uint64_t kWaitMs = 1'000;  ///< They are looked at again no sooner.
@@ -27,14 +26,15 @@ void Compaction::look() {
     const uint64_t done = state ? state->record.compacted.number : 0;
     const bool open =
         done < op.number ||
-        (done == op.number && (state->record.applied.number < op.number || again_.has_orphans(id)));
+        (done == op.number && (state->record.applied.number < op.number || again_.has_orphans(id) ||
+                               other_branch_.goes_beyond(op, state->record)));
     if (open) open_.push_back(compacted);
     if (!open || op.since_ms <= world_.wall_ms()) since_ms_ = std::max(since_ms_, op.since_ms);
   }
   std::ranges::stable_sort(open_, {}, [](const auto& one) { return one.op.since_ms; });
   auto before = std::exchange(unsaid_, {});
   for (const auto& [id, state] : lists_.all())
-    if (is_unsaid(id, state.record))
+    if (is_unsaid(id, state.record) && !PTWOP_MUTANT(compact_never_undone))
       unsaid_[id] = before.try_emplace(id, world_.now_ms()).first->second;
 }
 
@@ -62,11 +62,11 @@ bool Compaction::take_back(const list::ListId& id) {
     add_rows(*membership_->sums_once(id, added), true);
     applier_.note_traceless(world_.wall_ms() + 1);
   } else if (!copied) {
-    size_t left = kDroppedOps;
+    size_t left = kSliceOps;
     if (!applier_.forget_orphans(id, left)) return false;
   } else {
     applier_.stay();
-    for (size_t bytes = 0; bytes < kDroppedBytes && !list.record.is_gone();) {
+    for (size_t bytes = 0; bytes < kSliceBytes && !list.record.is_gone();) {
       const auto node = lists_.node(id, list.record.compacted.number + 1);
       const bool counts = node && node->number <= list.record.applied.number;
       const auto kept = counts ? applier_.keep(*node) : node ? Result<void>() : node.error();
@@ -102,7 +102,6 @@ bool Compaction::was_said(const list::ListId& id, uint64_t number) const {
                      [&](const auto& said) { return said.second.op.number == number; });
 }
 
-// What was written there beside what others have of it goes on counting here, and there by a copy.
 // Who cannot read (yet, or any more) drops the nodes if what is counted of them is nothing, or a
 // sum that was said, and adds the rest when that changes.
 bool Compaction::sums_ready(const access::CompactOp& op, const list::ListId& id) const {
@@ -110,15 +109,16 @@ bool Compaction::sums_ready(const access::CompactOp& op, const list::ListId& id)
   const ListRecord own = state ? state->record : ListRecord{};
   // Its nodes may go on where its writer was revoked.
   const uint64_t end = std::min(own.held.number, std::max(own.limit, op.number));
-  const bool whole = own.applied.number == end && !again_.any(id);
+  bool copied = false;  // which would count beside the sum
+  const auto scanned =
+      again_.each(id, [&](const list::Node& node) { copied |= is_covered(node, op); });
+  if (!scanned) core_.break_turn(scanned.error());
+  const bool whole = own.applied.number == end && !copied;
   if (own.cut) return false;
-  if (own.held.number > op.number) {  // its writer went on: not in another branch?
-    const auto at = lists_.position(id, *state, op.number);
-    if (!at || *at != op.last()) return false;
-  }
   if (!membership_->readable() || PTWOP_MUTANT(sum_never_added))
     return own.compacted.number < op.number &&
-           (own.applied.number == 0 || (was_said(id, own.applied.number) && !again_.any(id)));
+           (own.applied.number == 0 || (was_said(id, own.applied.number) && !again_.any(id) &&
+                                        !other_branch_.goes_beyond(op, own)));
   const uint64_t added = std::min(own.compacted.number, own.applied.number);
   return (whole || own.applied.number < own.compacted.number) && membership_->sums(id, op.number) &&
          (!added || membership_->sums_once(id, added));
@@ -126,12 +126,12 @@ bool Compaction::sums_ready(const access::CompactOp& op, const list::ListId& id)
 
 // By a clock that is behind the admin's less has expired.
 bool Compaction::ready(const access::CompactOp& op) const {
-  if (op.since_ms > world_.wall_ms()) return false;
+  if (op.since_ms > world_.wall_ms() || PTWOP_MUTANT(list_never_erased)) return false;
   const list::ListId id = list::list_id(record_.cid, op.list);
   const ListState* own = lists_.find(id);
   if (is_sum()) return sums_ready(op, id);
-  // Its owner may have to write again what a fork cut off.
-  if (own && own->record.cut && op.list.writer == world_.me.key()) return false;
+  const uint64_t last = own ? last_to_go(op, own->record) : op.number;
+  if (last < op.number && own->record.compacted.number >= last) return false;
   // Who cannot read any more, or until a new key comes, keeps what it shows.
   if (own && !membership_->readable() && own->record.applied.number > own->record.compacted.number)
     return false;
@@ -139,6 +139,12 @@ bool Compaction::ready(const access::CompactOp& op) const {
   std::set<list::ListId> asked;
   return std::ranges::all_of(op.copy, [&](const list::At& at) { return is_copy(at); }) &&
          std::ranges::all_of(op.after, [&](const list::At& at) { return is_here(at, asked); });
+}
+
+// Its owner may have to write again what a fork cut off.
+uint64_t Compaction::last_to_go(const access::CompactOp& op, const ListRecord& list) const {
+  return list.cut && op.list.writer == world_.me.key() ? std::min(op.number, list.cut - 1)
+                                                       : op.number;
 }
 
 bool Compaction::counts(const list::At& at) const {
@@ -149,8 +155,16 @@ bool Compaction::counts(const list::At& at) const {
 
 // A restored folder of its writer may have gone on there with other nodes.
 bool Compaction::is_copy(const list::At& at) const {
-  if (!counts(at)) return false;
+  if (!lists_.find(at.list)) return false;
   const ListState& list = *lists_.find(at.list);
+  // A fork that is found after that list was compacted does not cut off the copies of the copy.
+  const auto is_copied = [&](const auto& said) {
+    const access::CompactOp& op = said.second.op;
+    return op.number >= at.position.number &&
+           std::ranges::all_of(op.copy, [this](const list::At& copy) { return counts(copy); });
+  };
+  const auto [first, last] = membership_->compactions().equal_range(at.list);
+  if (!counts(at)) return list.record.cut && std::any_of(first, last, is_copied);
   if (at.position.number < list.record.compacted.number) return true;
   const auto there = lists_.position(at.list, list, at.position.number);
   if (!there) core_.break_turn(there.error());
@@ -195,16 +209,16 @@ void Compaction::note_gone() {
 }
 
 uint64_t Compaction::due_ms() const {
-  uint64_t due_ms = open_.empty() ? UINT64_MAX : has_news_ ? next_ms_ : clock_ms_;
+  uint64_t due_ms = open_.empty() ? UINT64_MAX : has_news_ ? pace_.due_ms() : clock_ms_;
   for (const auto& [id, since_ms] : unsaid_)
-    due_ms = std::min(due_ms, std::max(next_ms_, since_ms + kUnsaidMs));
+    due_ms = std::min(due_ms, std::max(pace_.due_ms(), since_ms + kUnsaidMs));
   return due_ms;
 }
 
 // For what is not here yet, or for our clock.
 void Compaction::wait() {
   const uint64_t now = world_.now_ms(), wall = world_.wall_ms();
-  next_ms_ = now + kWaitMs;
+  pace_.rest(kWaitMs);
   clock_ms_ = UINT64_MAX;
   for (const auto& [op, said_ms] : open_)
     if (op.since_ms > wall) clock_ms_ = std::min(clock_ms_, now + (op.since_ms - wall));
@@ -218,18 +232,11 @@ void Compaction::advance() {
   const uint64_t now = world_.now_ms();
   const auto unsaid = std::ranges::find_if(
       unsaid_, [now](const auto& one) { return now >= one.second + kUnsaidMs; });
-  if (open_.empty() && unsaid == unsaid_.end()) applier_.stay();
-  const bool hurries = stepped_ && turn_.writers >= kManyWriters && open_.size() >= kPutOffLists;
-  if (now < next_ms_ && !hurries) return;
-  stepped_ = false;
+  if (open_.empty() && unsaid == unsaid_.end()) return applier_.stay();
+  size_t slices = pace_.take_slices();
+  if (slices == 0) return;
   if (unsaid != unsaid_.end()) {
-    next_ms_ = now + kCompactionPauseMs;
     if (take_back(unsaid->first)) look();
-    return;
-  }
-  if (open_.empty()) return;
-  if (turn_.writers >= kManyWriters && open_.size() < kPutOffLists) {
-    next_ms_ = now + kPutOffMs;
     return;
   }
   const auto next = std::ranges::find_if(open_, [this](const auto& one) { return ready(one.op); });
@@ -237,8 +244,6 @@ void Compaction::advance() {
     applier_.stay();
     return wait();
   }
-  next_ms_ = now + kCompactionPauseMs;
-  stepped_ = true;
   const access::CompactOp& op = next->op;
   since_ms_ = std::max(since_ms_, op.since_ms);
   // Who follows the channel was not told of what was never here, or came when it could go.
@@ -247,7 +252,8 @@ void Compaction::advance() {
   const bool late = wall > next->said_ms + limits::kFutureMs;
   if (!list || list->record.held.number < op.number || (late && !list->record.compacted.number))
     applier_.note_traceless(wall + 1);
-  if (step(op)) look();
+  for (; slices > 0 && !turn_.broken; --slices)
+    if (step(op)) return look();
 }
 
 bool Compaction::take_sums(const access::CompactOp& op) {
@@ -261,7 +267,7 @@ bool Compaction::take_sums(const access::CompactOp& op) {
       const auto nodes = ahead_.from(id, counted_.number + 1);
       if (!nodes) core_.break_turn(nodes.error());
       if (!nodes) return false;
-      for (Ahead::Read& one : nodes->first(std::min(nodes->size(), kDroppedNodes))) {
+      for (Ahead::Read& one : nodes->first(std::min(nodes->size(), kSliceNodes))) {
         if (counted_.number == applied) break;
         const auto counted = applier_.add_up(one.node, one.opened, counted_.rows);
         if (!counted) core_.break_turn(counted.error());
@@ -273,10 +279,10 @@ bool Compaction::take_sums(const access::CompactOp& op) {
     std::vector<std::pair<Bytes, Bytes>> counted;
     for (const auto& [row, sum] : counted_.rows.all()) counted.emplace_back(row.second, sum);
     add_rows(*membership_->sums(id, op.number), false);
-    add_rows(counted, true);
+    if (!PTWOP_MUTANT(sum_counts_twice)) add_rows(counted, true);
     if (added) add_rows(*membership_->sums_once(id, added), true);
-    counted_ = {};
   }
+  counted_ = {};
   if (!list || list->record.held.number <= op.number)
     turn_.txn.erase_prefix(Table::nodes, channel_prefix(core_.number) + Bytes(id.view()));
   else
@@ -287,21 +293,23 @@ bool Compaction::take_sums(const access::CompactOp& op) {
 
 bool Compaction::step(const access::CompactOp& op) {
   const list::ListId id = list::list_id(record_.cid, op.list);
-  size_t left = kDroppedOps;
+  size_t left = kSliceOps;
+  ListState* const state = lists_.find(id);
+  if (state && !other_branch_.drop(op, *state)) return false;
   if (is_sum()) {
     if (!take_sums(op)) return false;
-  } else if (ListState* state = lists_.find(id)) {
-    const uint64_t last = std::min(state->record.held.number, op.number);
+  } else if (state && state->record.held.number > 0) {
+    const uint64_t last = std::min(state->record.held.number, last_to_go(op, state->record));
     if (const uint64_t gone = state->record.compacted.number; gone < last) {
       const auto all = ahead_.from(id, gone + 1);
       if (!all) core_.break_turn(all.error());
       if (!all) return false;
       size_t count = 0;
       for (size_t bytes = 0; count < std::min<uint64_t>(all->size(), last - gone) &&
-                             count < kDroppedNodes && bytes < kDroppedBytes;)
+                             count < kSliceNodes && bytes < kSliceBytes;)
         bytes += (*all)[count++].node.body.size();
       const auto nodes = all->first(count);
-      if (!save_own(op, state->record, nodes)) return false;
+      if (!other_branch_.save(op, state->record, nodes)) return false;
       for (auto& [node, opened, weighed] : nodes) {
         const auto drop = [&, &node = node] { lists_.drop_first(*state, node); };
         if (state->record.applied.number < node.number)
@@ -310,7 +318,8 @@ bool Compaction::step(const access::CompactOp& op) {
           return false;
       }
     }
-    if (state->record.compacted.number < last) return false;
+    if (state->record.compacted.number < last || last_to_go(op, state->record) < op.number)
+      return false;
     if (!applier_.forget_orphans(id, left)) return false;
     // The store gives back soon what goes as a whole.
     if (state->record.is_gone())
@@ -320,43 +329,6 @@ bool Compaction::step(const access::CompactOp& op) {
   lists_.take_compacted(op, *membership_, !is_sum() || membership_->readable());
   applier_.forget_awaited(id, lists_.find(id)->record);
   gone_at_ms_ = 0;
-  return true;
-}
-
-Result<uint64_t> Compaction::same_up_to(const access::CompactOp& op, const ListRecord& own) const {
-  if (own.held == op.last()) return op.number;
-  uint64_t last = own.compacted.number;
-  const list::ListId id = list::list_id(record_.cid, op.list);
-  const auto compare = [&](const list::Position& there) -> Result<void> {
-    if (there.number <= last || there.number > own.held.number) return {};
-    PTWOP_TRY(const list::Node node, lists_.node(id, there.number));
-    if (node.position() == there) last = there.number;
-    return {};
-  };
-  PTWOP_CHECK(compare(op.last()));
-  for (const list::Position& there : op.known) PTWOP_CHECK(compare(there));
-  return last;
-}
-
-// What may be on no other replica is written again, before it goes. False: it cannot be yet.
-bool Compaction::save_own(const access::CompactOp& op, const ListRecord& own,
-                          std::span<const Ahead::Read> nodes) {
-  if (op.list.writer != world_.me.key() || !membership_->readable() ||
-      !membership_->may_write(world_.me.key()))
-    return true;
-  const auto same = same_up_to(op, own);
-  if (!same) core_.break_turn(same.error());
-  if (!same) return false;
-  std::vector<access::Repeated> lost;
-  for (const auto& [node, opened, weighed] : nodes) {
-    if (node.number <= *same || node.number > own.applied.number) continue;
-    const auto saved = again_.has(node.at());  // in the turn before
-    if (!saved) core_.break_turn(saved.error());
-    if (!saved || node.time >= stamps_.next_time(0)) return false;
-    if (*saved) continue;
-    lost.push_back({node, list::encode(node)});
-  }
-  writer_.write_again(lost);
   return true;
 }
 

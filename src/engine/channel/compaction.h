@@ -8,26 +8,22 @@
 #include <vector>
 
 #include "engine/channel/ahead.h"
+#include "engine/channel/other_branch.h"
 #include "engine/channel/writer.h"
 #include "types/some_rows.h"
 
 namespace ptwop::engine {
 
-inline constexpr uint64_t kCompactionPauseMs = 10;  ///< After a turn with a part of it.
-
-/// While so many clients write at once, a few lists (of 16 MiB each) wait until it is quiet: to be
-/// compacted, and to go. Where more wait, each turn of these clients does a part, without a pause.
-inline constexpr size_t kManyWriters = 16, kPutOffLists = 16;
-inline constexpr uint64_t kPutOffMs = 1'000;  ///< Then it is looked at again.
-
 class Compaction : ChannelPart {
  public:
-  Compaction(ChannelCore& core, Stamps& stamps, Applier& applier, Writer& writer)
+  Compaction(ChannelCore& core, Applier& applier, Writer& writer, Repeater& repeater,
+             Pace::Backlog waiting)
       : ChannelPart(core),
-        stamps_(stamps),
         applier_(applier),
         writer_(writer),
-        ahead_(core, Ahead::Order::oldest_first) {}
+        other_branch_(core, applier, writer, repeater),
+        pace_(core, std::move(waiting)),
+        ahead_(core, pace_, Ahead::Order::oldest_first) {}
 
   /// What admins say may have changed.
   void look();
@@ -41,6 +37,8 @@ class Compaction : ChannelPart {
   /// Whether this list, of which an admin said that it was compacted, can go from here now.
   /// Nothing: nobody said so, or it is gone.
   std::optional<bool> can_go(const list::ListId& id) const;
+  /// How many lists are to go.
+  size_t waiting() const { return open_.size(); }
   /// The channel can be read as it was at any time since then.
   uint64_t since_ms() const { return since_ms_; }
 
@@ -56,6 +54,8 @@ class Compaction : ChannelPart {
   void note_gone();
   /// All that was written again is here, and what took the place of the rest.
   bool ready(const access::CompactOp& op) const;
+  /// No node after this one can go from here.
+  uint64_t last_to_go(const access::CompactOp& op, const ListRecord& list) const;
   bool counts(const list::At& at) const;
   bool is_copy(const list::At& at) const;
   /// That stands there, or where it is by now; or it never will count. `asked`: compacted lists of
@@ -70,14 +70,10 @@ class Compaction : ChannelPart {
   bool was_said(const list::ListId& id, uint64_t number) const;
   bool sums_ready(const access::CompactOp& op, const list::ListId& id) const;
 
-  /// An older copy of our folder may have written the nodes of this list of ours after that one.
-  Result<uint64_t> same_up_to(const access::CompactOp& op, const ListRecord& own) const;
-  bool save_own(const access::CompactOp& op, const ListRecord& own,
-                std::span<const Ahead::Read> nodes);
-
-  Stamps& stamps_;
   Applier& applier_;
   Writer& writer_;
+  OtherBranch other_branch_;
+  Pace pace_;
   Ahead ahead_;
   /// Of the list whose sums are taken: what is counted of it here, up to that node.
   struct Counted {
@@ -88,10 +84,8 @@ class Compaction : ChannelPart {
   /// Those that are not carried out, the oldest first.
   std::vector<access::Membership::Compacted> open_;
   std::map<list::ListId, uint64_t> unsaid_;  ///< Since when (mono).
-  uint64_t next_ms_ = 0;                     ///< Not before then.
   uint64_t clock_ms_ = 0;  ///< One of them waits until then for the clock on the wall.
   bool has_news_ = true;   ///< Something may have come since they were looked at.
-  bool stepped_ = false;   ///< One of them is going: only the pause holds it up.
   uint64_t since_ms_ = 0;
   uint64_t gone_at_ms_ = 0;  ///< The next list is gone then (wall).
 };

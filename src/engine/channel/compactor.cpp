@@ -16,10 +16,13 @@ constexpr uint64_t kIdleMsMin = 5'000, kIdleMsMax = 3'600'000;
 constexpr uint64_t kEachAdminMs = 600'000;         ///< So long each lets those before it do it.
 constexpr uint64_t kEndedMs = 30 * 86'400'000ull;  ///< Who writes nothing for so long has ended.
 constexpr uint64_t kLaterMs = 30'000, kLaterDoublings = 12;
+/// After a start: how long others are awaited, and for how long nothing may be missing.
+constexpr uint64_t kAloneMs = 300'000, kLevelMs = 5'000, kLevelLookMs = 1'000;
 constexpr size_t kBytesMin = 8 << 10;  ///< To say that a list was compacted takes a tenth of it.
-/// In one turn: operations, of which a read of the store costs as much as so many; and their bytes.
-constexpr size_t kWeighedAtOnce = 512, kReadCost = 8, kWeighedBytes = 128 << 10;
-constexpr size_t kWrittenBytes = 32 << 10;  ///< Of nodes that are written again in one turn.
+/// In one slice: operations, of which a read of the store costs as much as so many; and their
+/// bytes.
+constexpr size_t kWeighedAtOnce = 2 * kSliceOps, kReadCost = 8, kWeighedBytes = 2 * kSliceBytes;
+constexpr size_t kWrittenBytes = 32 << 10;  ///< Of nodes that are written again in one slice.
 constexpr size_t kStayingMax = 10;
 constexpr size_t kAfterMax = 1'000;  ///< Lists that one `compact` names.
 
@@ -28,35 +31,53 @@ constexpr size_t kAfterMax = 1'000;  ///< Lists that one `compact` names.
 uint64_t Compactor::due_ms() const {
   return membership_ && (membership_->kept().forgets() || again_.has_orphans()) &&
                  membership_->is_admin(world_.me.key())
-             ? next_ms_
+             ? pace_.due_ms()
              : UINT64_MAX;
 }
 
 void Compactor::advance() {
-  const uint64_t now = world_.now_ms();
-  if (job_ && turn_.writers >= kManyWriters && now < hurries_ms_) next_ms_ = now;
-  if (now < due_ms() || turn_.broken || !membership_->readable()) return;
-  next_ms_ = now + kCompactionPauseMs;
-  if (applier_.is_going()) return;  // not all that counts is in the state
+  if (due_ms() == UINT64_MAX || turn_.broken || !membership_->readable()) return;
+  size_t slices = pace_.take_slices();
+  if (slices == 0 || applier_.is_going()) return;  // then not all that counts is in the state
+  if (!catch_up() && !PTWOP_MUTANT(old_image_compacts)) return pace_.rest(kLevelLookMs);
   adopt();
-  if (turn_.writers >= kManyWriters && now >= hurries_ms_) {
-    const auto waits = [this](const auto& item) {
-      return can_be_compacted(item.first, item.second.record);
-    };
-    const auto waiting = static_cast<size_t>(std::ranges::count_if(lists_.all(), waits));
-    (waiting < kPutOffLists ? next_ms_ : hurries_ms_) = now + kPutOffMs;
-    if (waiting < kPutOffLists) return;
-  }
   if (job_ && !unchanged(*job_)) job_.reset();
   if (!job_) job_ = choose();
-  if (!job_) {
-    next_ms_ = now + std::clamp(kept_ms() / 10, kIdleMsMin, kIdleMsMax);
-    return;
+  if (!job_) return pace_.rest(std::clamp(kept_ms() / 10, kIdleMsMin, kIdleMsMax));
+  for (; slices > 0 && job_ && !turn_.broken; --slices) {
+    if (job_->writes)
+      write_again(*job_);
+    else
+      look(*job_);
   }
-  if (job_->writes)
-    write_again(*job_);
-  else
-    look(*job_);
+}
+
+// This folder may be an old image. What is alive in it may have been deleted since, and the
+// deletion forgotten: to write it again would bring it back.
+bool Compactor::catch_up() {
+  const uint64_t now = world_.now_ms();
+  if (now >= std::min(level_ms_, world_.started_ms + kAloneMs)) return true;
+  const auto is_me = [this](const access::Member& member) { return member.id == world_.me.key(); };
+  if (membership_->manifest().created_ms >= world_.boot ||
+      std::ranges::all_of(membership_->members(), is_me))
+    return true;
+  const auto said_clock = [](const auto& peer) {
+    return peer.second.member && peer.second.clock_boot != 0;
+  };
+  const bool level = std::ranges::any_of(talk_.replicator().peers(), said_clock) &&
+                     talk_.replicator().missing() == 0 && !applier_.behind();
+  level_ms_ = level ? std::min(level_ms_, now + kLevelMs) : UINT64_MAX;
+  return false;
+}
+
+size_t Compactor::waiting() const {
+  if (due_ms() == UINT64_MAX) return compaction_.waiting();
+  const auto waits = [this](const auto& item) {
+    const ListRecord& list = item.second.record;
+    return can_be_compacted(item.first, list) &&
+           !membership_->is_compacted({item.first, list.held});
+  };
+  return compaction_.waiting() + static_cast<size_t>(std::ranges::count_if(lists_.all(), waits));
 }
 
 bool Compactor::unchanged(const Job& job) const {
@@ -68,6 +89,7 @@ bool Compactor::unchanged(const Job& job) const {
 // Its writer has gone on in another one, or is gone.
 bool Compactor::has_ended(const list::ListId& id, const ListRecord& list) const {
   if (id == list::list_id(record_.cid, core_.own_list(false))) return false;
+  if (PTWOP_MUTANT(others_lists_stay) && list.name.writer != world_.me.key()) return false;
   return (list.time >> 16) + kEndedMs < world_.wall_ms() ||
          std::ranges::any_of(lists_.all(), [&](const auto& item) {
            const ListRecord& other = item.second.record;
@@ -77,8 +99,8 @@ bool Compactor::has_ended(const list::ListId& id, const ListRecord& list) const 
 }
 
 uint64_t Compactor::kept_ms() const {
-  const access::KeepOp kept = membership_->kept();
-  return std::max(kept.history_ms.value_or(kept.keep_ms), limits::kSeenWaitMs);
+  if (PTWOP_MUTANT(history_not_kept)) return 0;
+  return std::max(membership_->kept().window_ms(), limits::kSeenWaitMs);
 }
 
 bool Compactor::is_old(const ListRecord& list, uint64_t age_ms) const {
@@ -103,7 +125,7 @@ bool Compactor::heard_admin(const ListRecord& list) const {
   });
 }
 
-std::vector<StayingList> Compactor::staying(const Compaction& compaction) const {
+std::vector<StayingList> Compactor::staying() const {
   std::vector<StayingList> out;
   if (!membership_ || !membership_->kept().forgets() || applier_.behind()) return out;
   for (const auto& [id, state] : lists_.all()) {
@@ -112,7 +134,7 @@ std::vector<StayingList> Compactor::staying(const Compaction& compaction) const 
     const Bytes nodes = channel_prefix(core_.number) + Bytes(id.view());
     const uint64_t bytes = world_.ports.store.bytes_in(Table::nodes, nodes, after_prefix(nodes));
     if (bytes < kBytesMin || !has_ended(id, list)) continue;
-    const auto goes = compaction.can_go(id);
+    const auto goes = compaction_.can_go(id);
     if (goes && *goes) continue;
     // Who may not read any more shows what is in it.
     if (!membership_->readable() && list.applied.number > list.compacted.number) continue;
@@ -138,24 +160,27 @@ std::optional<Compactor::Job> Compactor::choose() {
   std::set<std::pair<uint64_t, list::ListId>> by_time;
   for (const auto& [id, state] : lists_.all())
     if (!state.record.name.control) by_time.emplace(state.record.time, id);
-  for (auto at = by_time.begin(); at != by_time.end(); ++at) {
-    const list::ListId& id = at->second;
+  for (const auto& [time, id] : by_time) {
     const ListRecord& list = lists_.find(id)->record;
     if (!can_be_compacted(id, list)) continue;
+    if (compaction_.can_go(id).value_or(false)) {  // it only waits for its turn
+      later_ms_[id] = world_.now_ms() + kLaterMs;
+      continue;
+    }
     Job job{.id = id,
             .list = list,
             .kept = {.since_ms = wall - std::min(wall, kept_ms()),
                      .entries_since_ms = membership_->entries_since_ms(wall),
-                     .end = {id, list.held}},
+                     .end = {id, list.held},
+                     .stamp_max = stamps_.stamp_max()},
             .next = list.held.number,
             .copy = {},
             .source = applier_.make_source(nullptr)};
-    const auto next = std::find_if(at, by_time.end(), [&](const auto& other) {
-      return other.second != id &&
-             lists_.find(other.second)->record.name.writer == list.name.writer;
-    });
-    if (next != by_time.end()) job.kept.by = next->second;
     const bool sums = types::find_type(membership_->manifest().type)->is_sum();
+    if (sums && !begin_sums(job)) {
+      later_ms_[id] = world_.now_ms() + kLaterMs;
+      continue;
+    }
     ahead_.begin(sums ? nullptr : make_weigh(job.kept));
     return job;
   }
@@ -180,10 +205,11 @@ Result<std::vector<access::Repeated>> Compactor::parts_of(const list::Node& node
   auto inner = applier_.repeated(node, ops);
   if (!inner) return out;  // it is void
   for (access::Repeated& one : *inner) {
-    // What counts where it stands needs nobody to write it again.
+    // What counts where it stands needs nobody to write it again, unless it is to go from there.
     const ListState* list = lists_.find(one.node.id);
     if (list && one.node.number > list->record.compacted.number &&
-        one.node.number <= list->record.applied.number) {
+        one.node.number <= list->record.applied.number &&
+        !membership_->is_compacted(one.node.at())) {
       PTWOP_TRY(const list::Node held, lists_.node(one.node.id, one.node.number));
       if (held.cid == one.node.cid) continue;
     }
@@ -302,6 +328,16 @@ Result<void> Compactor::weigh(Job& job, Ahead::Read& read, size_t& left) const {
   return {};
 }
 
+// A sum is of all of a list, also where its writer went on after it was compacted.
+bool Compactor::begin_sums(Job& job) const {
+  if (job.list.compacted.number == 0 || PTWOP_MUTANT(sum_of_the_rest)) return true;
+  const types::Type& type = *types::find_type(membership_->manifest().type);
+  const auto* before = membership_->sums_once(job.id, job.list.compacted.number);
+  return before && std::ranges::all_of(*before, [&](const auto& sum) {
+           return type.add_row(job.sums, sum.first, sum.second, false).ok();
+         });
+}
+
 Result<void> Compactor::add_up(Job& job, Ahead::Read& read, size_t& left) const {
   PTWOP_TRY(const bool all, applier_.add_up(read.node, read.opened, job.sums));
   if (!all || job.sums.all().size() > access::kSumsMax)
@@ -379,7 +415,7 @@ void Compactor::adopt() {
   };
   std::erase_if(*orphans,
                 [&](const auto& one) { return one.node.time >= stamp || is_revoked(one.node); });
-  writer_.write_again(*orphans);
+  if (!PTWOP_MUTANT(orphans_not_adopted)) writer_.write_again(*orphans);
 }
 
 void Compactor::say_so(const Job& job) {
@@ -411,7 +447,7 @@ void Compactor::say_so(const Job& job) {
     for (const auto& [row, sum] : job.sums.all()) sums.rows.emplace_back(row.second, sum);
     ops.push_back(access::make_sums(*membership_, sums, world_.ports.entropy));
   }
-  writer_.write_control(ops);
+  if (!PTWOP_MUTANT(compact_never_said)) writer_.write_control(ops);
   // It goes within a moment; else, some time, it is tried again.
   later_ms_[job.id] = world_.now_ms() + (kLaterMs << std::min(said_[job.id]++, kLaterDoublings));
   log::info("engine", "compacted a list",

@@ -16,21 +16,26 @@ namespace ptwop::engine {
 
 class Compactor : ChannelPart {
  public:
-  Compactor(ChannelCore& core, Stamps& stamps, Applier& applier, Writer& writer)
+  Compactor(ChannelCore& core, Stamps& stamps, Applier& applier, Writer& writer,
+            const Compaction& compaction)
       : ChannelPart(core),
         stamps_(stamps),
         applier_(applier),
         writer_(writer),
-        ahead_(core, Ahead::Order::newest_first) {}
+        compaction_(compaction),
+        pace_(core, [this] { return waiting(); }),
+        ahead_(core, pace_, Ahead::Order::newest_first) {}
 
   void advance();
   /// The channel may keep its history for another time now.
-  void look_again() { next_ms_ = 0; }
+  void look_again() { pace_.wake(); }
   /// When it goes on (mono).
   uint64_t due_ms() const;
+  /// How many lists wait here to be compacted, or to go.
+  size_t waiting() const;
   /// Lists that are over, and why they take room here all the same; the largest ones first. Not
   /// those that are mostly needed, or will go soon.
-  std::vector<StayingList> staying(const Compaction& compaction) const;
+  std::vector<StayingList> staying() const;
 
  private:
   struct Job {
@@ -50,6 +55,8 @@ class Compactor : ChannelPart {
     std::map<list::ListId, uint64_t> after;  ///< Up to there stands what replaced the others.
     std::unique_ptr<types::NodeSource> source;
   };
+  /// Whether we know what others did before this start, as far as anybody says.
+  bool catch_up();
   uint64_t kept_ms() const;
   std::optional<Job> choose();
   bool can_be_compacted(const list::ListId& id, const ListRecord& list) const;
@@ -77,6 +84,8 @@ class Compactor : ChannelPart {
   /// Nothing: it has more operations than one turn looks at.
   Result<std::optional<std::vector<Bytes>>> open(Applier::Opened& opened,
                                                  const list::Node& node) const;
+  /// False: it is not known what the nodes came to that are gone.
+  bool begin_sums(Job& job) const;
   /// These go on with the next node, for `left` operations at most.
   Result<void> add_up(Job& job, Ahead::Read& read, size_t& left) const;
   Result<void> weigh(Job& job, Ahead::Read& read, size_t& left) const;
@@ -88,13 +97,15 @@ class Compactor : ChannelPart {
   Stamps& stamps_;
   Applier& applier_;
   Writer& writer_;
+  const Compaction& compaction_;
+  Pace pace_;
   Ahead ahead_;
   std::optional<Job> job_;
+  /// From then on (mono) we have caught up.
+  uint64_t level_ms_ = UINT64_MAX;
   uint64_t adopts_ms_ = 0;                     ///< Not before (mono); 0: nothing waits for that.
   std::map<list::ListId, uint64_t> later_ms_;  ///< Lists that are not looked at before that (mono).
   std::map<list::ListId, uint64_t> said_;      ///< How often a list was said to be compacted.
-  uint64_t next_ms_ = 0;
-  uint64_t hurries_ms_ = 0;  ///< Until then (mono) too many lists wait to let clients go first.
 };
 
 }  // namespace ptwop::engine

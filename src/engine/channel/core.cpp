@@ -33,6 +33,11 @@ void ChannelCore::break_turn(const Error& error) {
   if (error.code == Code::corrupt) world.turn.damaged = number;
 }
 
+void ChannelCore::note_added(const std::vector<Bytes>& ops) {
+  added_ops += ops.size();
+  for (const Bytes& op : ops) added_bytes += op.size();
+}
+
 void ChannelCore::note_change(const types::Type& type, const types::OpId& id, BytesView op) {
   if (!places_watched) return;
   if (const auto read = type.read(op))

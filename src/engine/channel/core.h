@@ -59,7 +59,9 @@ struct ChannelCore {
   bool places_watched = false;
   std::set<std::string>
       changed_places;  ///< While they are watched: by the names that clients know.
+  size_t added_ops = 0, added_bytes = 0;  ///< Of data, in this turn.
 
+  void note_added(const std::vector<Bytes>& ops);
   void note_change(const types::Type& type, const types::OpId& id, BytesView op);
   void save_record();
   /// The store failed: this turn is discarded.

@@ -97,7 +97,7 @@ void MergingChannel::follow_events() {
   Lists::Events events = core_.lists.take_events();
   for (const list::ListId& id : events.cut)
     if (ListState* state = core_.lists.find(id)) {
-      applier_.undo_from(id, *state);
+      applier_.undo_beyond(id, *state, state->record.countable());
       repeater_.note_cut(id, *state);
       applier_.forget_awaited(id, state->record);
       log::warn(

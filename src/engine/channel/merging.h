@@ -62,7 +62,7 @@ class MergingChannel : public Channel {
     return applier_.make_source(std::move(store));
   }
   std::unique_ptr<History> make_history() const override;
-  std::vector<StayingList> staying() const override { return compactor_.staying(compaction_); }
+  std::vector<StayingList> staying() const override { return compactor_.staying(); }
   void add_to(EngineStats& stats) const override;
 
  protected:
@@ -79,8 +79,9 @@ class MergingChannel : public Channel {
   Writer writer_{core_, roles_, stamps_, applier_};
   Repeater repeater_{core_, stamps_, applier_, writer_};
   Holds holds_{core_, applier_, writer_};
-  Compaction compaction_{core_, stamps_, applier_, writer_};
-  Compactor compactor_{core_, stamps_, applier_, writer_};
+  Compaction compaction_{core_, applier_, writer_, repeater_,
+                         [this] { return compactor_.waiting(); }};
+  Compactor compactor_{core_, stamps_, applier_, writer_, compaction_};
   Invitations invitations_{core_, roles_, writer_};
   Arrivals arrivals_{
       core_,        roles_,

@@ -49,9 +49,9 @@ void Writer::check_own(bool control) {
 bool Writer::is_full(const ListRecord& list) const {
   if (own_[false].bytes < kFullBytes && list.held.number < kFullNodes) return false;
   const access::KeepOp kept = membership_->kept();
-  if (!kept.forgets()) return false;
+  if (!kept.forgets() || PTWOP_MUTANT(list_never_full)) return false;
   const uint64_t wall = world_.wall_ms();
-  const uint64_t since_ms = wall - std::min(wall, kept.history_ms.value_or(kept.keep_ms));
+  const uint64_t since_ms = wall - std::min(wall, kept.window_ms());
   uint64_t nodes = 0;
   for (const auto& [id, state] : lists_.all()) {
     const ListRecord& other = state.record;

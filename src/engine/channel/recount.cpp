@@ -48,9 +48,9 @@ bool Applier::count_among_others(const list::Node& node, ListState& state,
   return true;
 }
 
-void Applier::undo_from(const list::ListId& id, ListState& state) {
+void Applier::undo_beyond(const list::ListId& id, ListState& state, uint64_t last) {
   size_t all = SIZE_MAX;
-  while (state.record.applied.number > state.record.countable() && !turn_.broken) {
+  while (state.record.applied.number > last && !turn_.broken) {
     const uint64_t number = state.record.applied.number;
     const auto node = lists_.node(id, number);
     if (!node) return core_.break_turn(node.error());
@@ -74,7 +74,20 @@ Result<std::vector<access::Repeated>> Applier::repeated(const list::Node& node,
                                                         const std::vector<Bytes>& ops) const {
   const auto list = lists_.all().find(node.id);
   const auto grant = list == lists_.all().end() ? std::nullopt : list->second.record.grant;
-  return access::read_again(node, ops, membership_->settles(node.list.writer, grant));
+  PTWOP_TRY(auto all, access::read_again(node, ops, membership_->settles(node.list.writer, grant)));
+  std::erase_if(all, [this](const access::Repeated& one) { return is_summed(one.node); });
+  return all;
+}
+
+// Who still has that list, and finds it forked, writes its nodes again.
+bool Applier::is_summed(const list::Node& node) const {
+  const ListState* list = lists_.find(node.id);
+  const types::Type* type = types::find_type(membership_->manifest().type);
+  if (!type || !type->is_sum() || (list && list->record.compacted.number < node.number))
+    return false;
+  const auto [first, last] = membership_->compactions().equal_range(node.id);
+  return std::any_of(first, last,
+                     [&](const auto& said) { return is_covered(node, said.second.op); });
 }
 
 bool Applier::apply_again(const list::Node& node, const std::vector<Bytes>& ops) {

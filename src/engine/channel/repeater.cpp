@@ -64,7 +64,7 @@ void Repeater::repeat(bool control) {
     if (!may()) continue;
     bytes += node.body.size();
     // What cannot be written again yet is asked for again: its key may be in one that comes later.
-    if (!repeat(node, nodes)) continue;
+    if (!was_compacted(node) && !repeat(node, nodes)) continue;
     OwnCut& cut = own_cuts_.at(node.id);
     if (cut.done.size() < kDoneMax) cut.done[node.position()] = node.prev ? node.prev.tag() : 0;
     cut.seek_from = std::max(cut.seek_from, node.number + 1);
@@ -74,6 +74,17 @@ void Repeater::repeat(bool control) {
   log::info("engine", "writing again what a fork of our own list cut off",
             {{"channel", core_.view->address}, {"nodes", nodes.size()}, {"control", control}});
   writer_.write_again(nodes);
+}
+
+// What is needed of it has its copies, and the rest may have been deleted since. (A sum never takes
+// the place of a forked list.)
+bool Repeater::was_compacted(const list::Node& stray) const {
+  const types::Type* type = types::find_type(membership_->manifest().type);
+  const uint64_t ours = lists_.find(stray.id)->record.time;
+  const auto [first, last] = membership_->compactions().equal_range(stray.id);
+  return type && !type->is_sum() && std::any_of(first, last, [&](const auto& said) {
+           return ours > said.second.op.time && is_covered(stray, said.second.op);
+         });
 }
 
 // Only that is for good: what an admin settled ends with that admin.

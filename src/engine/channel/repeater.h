@@ -26,6 +26,8 @@ class Repeater : ChannelPart {
   /// Writes it again, as far as it is here and fits into the turn. Control nodes come first: with
   /// them it may change whether we read and write.
   void repeat(bool control);
+  /// Adds to `out` what it takes to write this one again. False: it cannot be yet.
+  bool repeat(const list::Node& node, std::vector<access::Repeated>& out);
   /// Asks for other branches that peers hold.
   void seek();
   size_t strays() const { return strays_[false].size() + strays_[true].size(); }
@@ -45,9 +47,9 @@ class Repeater : ChannelPart {
     /// Strays that were written again, and the tag of the node before each.
     std::map<list::Position, uint64_t> done;
   };
+  /// Its branch was, and not the one that is held here.
+  bool was_compacted(const list::Node& stray) const;
   Result<bool> repeated_by_us(const list::At& at) const;
-  /// Adds to `out` what it takes to write this one again. False: it cannot be yet.
-  bool repeat(const list::Node& node, std::vector<access::Repeated>& out);
   Result<uint64_t> lacking(const list::ListId& list, const ListRecord& record,
                            list::Position end) const;
 

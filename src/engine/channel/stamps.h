@@ -40,6 +40,7 @@ class Stamps : ChannelPart {
   void note(std::span<const Bytes> ops);
   /// Nothing here is later.
   uint64_t latest() const { return std::max(time_max_, stamp_max_); }
+  uint64_t stamp_max() const { return stamp_max_; }
   /// What a writer that cannot read the channel has to be later than: its own writes.
   uint64_t sent() const;
 

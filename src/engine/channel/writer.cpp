@@ -171,6 +171,7 @@ void Writer::close_node() {
     if (!pending.request.empty() && !PTWOP_MUTANT(forget_requests))
       turn_.txn.put(Table::meta, pending.request,
                     encode(RequestRecord{world_.wall_ms(), {at, pending.result}}));
+  core_.note_added(open.ops);
   turn_.writers += open.pending.size();
   turn_.replies.push_back([at = std::move(at), all = std::move(open.pending)](const Error* failed) {
     for (const Pending& pending : all) {

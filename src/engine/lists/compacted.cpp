@@ -12,6 +12,18 @@ void Lists::drop_first(ListState& state, const list::Node& node) {
   to_pack_.try_emplace(node.id, UINT64_MAX);
 }
 
+void Lists::drop_from(ListState& state, const list::Node& node, uint64_t time) {
+  ListRecord& record = state.record;
+  for (uint64_t number = node.number; number <= record.held.number; ++number)
+    world_.turn.txn.erase(Table::nodes, node_key(channel_, node.id, number));
+  record.held = {node.number - 1, node.prev ? node.prev.tag() : 0};
+  record.head = node.prev;
+  record.time = time;
+  (void)tell(node.id, state);  // what cannot be read now is told at the next start
+  dirty_.insert(node.id);
+  to_pack_.try_emplace(node.id, UINT64_MAX);
+}
+
 // It may have gone beyond what a revocation left of it. (That reads nothing, so it cannot fail.)
 void Lists::tell_compacted(const list::ListId& id, const ListState& state) {
   if (state.ceiling() == state.record.compacted.number) (void)tell(id, state);
@@ -23,9 +35,10 @@ void Lists::take_compacted(const access::CompactOp& op, const access::Membership
   const ListState* known = find(id);
   ListRecord& record = (known ? lists_[id] : begin(id, op.list, op.grant, membership)).record;
   record.compacted = op.last();
-  if (counts && record.applied.number < op.number) record.applied = op.last();
+  if (counts && record.applied.number <= op.number) record.applied = op.last();
   tell_compacted(id, lists_.at(id));
-  if (record.held.number < op.number) {
+  if (record.held.number < op.number ||
+      (record.held.number == op.number && record.time != op.time)) {
     world_.turn.must_keep = true;  // others are told that it is here
     record.held = op.last();
     record.head = op.head;

@@ -84,6 +84,8 @@ class Lists {
 
   /// The first node that is left of this list goes, and with it what it says.
   void drop_first(ListState& state, const list::Node& node);
+  /// This node goes, and all after it; none of them is applied. `time`: of the one before it.
+  void drop_from(ListState& state, const list::Node& node, uint64_t time);
   /// As if all of it had been here up to where it was compacted. Nothing is left here of that.
   /// `counts`: the state has what it comes to.
   void take_compacted(const access::CompactOp& op, const access::Membership& membership,

@@ -16,7 +16,9 @@ struct World {
   Turn turn;
   EngineStats stats;
   KuboState kubo;
-  uint64_t boot = 0;  ///< Rises with every start.
+  uint64_t boot = 0;         ///< Rises with every start, and is no less than its time (wall).
+  uint64_t restored_ms = 0;  ///< When the store last came from a backup (wall); 0: never.
+  const uint64_t started_ms = now_ms();
   /// The part below a millisecond of this start's stamps: random, 1 to 2^14.
   uint64_t stamp_tail = 1;
   uint64_t tickets = 0;   ///< The last one given to BlockStore::put.

@@ -1,5 +1,9 @@
 // Lists go, and nobody sees a difference.
 #include <doctest/doctest.h>
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <cstdlib>
 
 #include "access/again.h"
 #include "access/body.h"
@@ -188,6 +192,40 @@ TEST_CASE("where too many lists wait, they go at the pace of those who write") {
     net[0]->turn();
   }
   CHECK(net.overwritten(0) < kLists / 2 * kOps + kTurns * kClients);
+}
+
+TEST_CASE("they keep that pace with one client who writes much at once") {
+  constexpr size_t kLists = 80, kOps = 1'000, kTurns = 100;
+  Forgetful net(1, 1);
+  const auto write = [&](int key) {
+    std::vector<Bytes> ops;
+    while (ops.size() < kOps) ops.push_back(put(key, std::to_string(net.random())));
+    REQUIRE(net[0].write("c", types::kv_type(), ops).ok());
+  };
+  for (size_t list = 0; list < kLists; ++list, begin_anew(net[0])) write(0);
+  net.run_ms(15'000);
+  net.keep(0);
+  for (size_t turn = 0; turn < kTurns; ++turn, net.now_ms += 20) write(1);
+  CHECK(net.overwritten(0) < (kLists / 2 + kTurns) * kOps);
+}
+
+TEST_CASE("nothing goes that is younger than the history") {
+  Forgetful net(1, 1);
+  net.write(0, 40, "a");
+  begin_anew(net[0]);
+  net.write(0, 1, "b");
+  const size_t before = nodes(net[0]);
+  net.run_ms(kOneMinuteMs - 1'000);
+  CHECK(nodes(net[0]) == before);
+  CHECK(becomes(net, kOneMinuteMs, [&] { return nodes(net[0]) < 40; }));
+}
+
+TEST_CASE("a deletion stays as long as what it hides") {
+  Forgetful net(2, 2);
+  REQUIRE(net[1].write("c", types::kv_type(), {put(77, "in a list that goes on")}).ok());
+  net.run_ms(1'000);
+  REQUIRE(net[0].write("c", types::kv_type(), {types::kv_del_op("k77")}).ok());
+  CHECK(net.all_show(net.compact(0)));
 }
 
 TEST_CASE("a list of which nothing is left is not named by lists that begin later") {
@@ -718,6 +756,100 @@ TEST_CASE("an old copy of the writer's folder writes before it hears that its li
   CHECK(net.all_show(shown(net[0])));
 }
 
+TEST_CASE("what an old image wrote beyond the end of its compacted list reaches everybody") {
+  Forgetful net(3, 3);
+  net.write(1, 3, "old");
+  test::MemoryStore old;
+  old.copy_from(net[1].store());
+  net[1].restart();
+  SUBCASE("it was alone") {}
+  SUBCASE("another member has that branch") { net.run_ms(1'000), net[2].set_side(1); }
+  net.compact(1);
+  net[1].set_side(1);
+  net[1].restart_from(old);
+  net.write(1, 50, "image");
+  const auto written = net[1].write("c", types::kv_type(), {put(77, "the last one")});
+  const std::string before = shown(net[1]);
+  net.run_ms(10'000);
+  for (const size_t i : {1u, 2u}) net[i].set_side(0);
+  net.run_ms(kOneMinuteMs);
+  CHECK(net.all_show(before));
+  size_t reached = 0;
+  for (size_t i = 0; i < net.size(); ++i) {
+    net[i]->wait("c", {written->at}, 100, "", [&](const auto& ok) { reached += ok && *ok; });
+    CHECK(nodes(net[i]) == nodes(net[0]));
+  }
+  net.run_ms(1'000);
+  CHECK(reached == net.size());
+}
+
+TEST_CASE("an old backup does not bring back what was deleted since") {
+  Forgetful net(2, 2);
+  size_t who = 0;
+  SUBCASE("of the admin, with a list that can be compacted") {}
+  SUBCASE("of a writer, with the beginning of a list") { who = 1; }
+  REQUIRE(net[who].write("c", types::kv_type(), {put(77, "deleted")}).ok());
+  if (who == 0) net.write(0, 40, "old"), begin_anew(net[0]), net.write(0, 1, "new");
+  test::MemoryStore old;
+  old.copy_from(net[who].store());
+  if (who == 1) net.write(1, 40, "old"), begin_anew(net[1]);
+  REQUIRE(net[who].write("c", types::kv_type(), {types::kv_del_op("k77")}).ok());
+  net.run_ms(2 * kOneMinuteMs);
+  const std::string before = net.compact(who);
+  net.run_ms(5'000);
+  net[who].set_online(false);
+  net[who].restart_from(old, true);
+  net.run_ms(20'000);
+  net[who].set_online(true);
+  net.run_ms(kOneMinuteMs);
+  CHECK(net.all_show(before));
+}
+
+TEST_CASE("an admin who hears nobody after a start compacts all the same, later") {
+  Forgetful net(2, 2);
+  net[1].set_online(false);
+  net.write(0, 40, "a");
+  begin_anew(net[0]);
+  net.write(0, 1, "b");
+  CHECK(becomes(net, 6 * kOneMinuteMs, [&] { return nodes(net[0]) < 40; }));
+}
+
+TEST_CASE("a list of a counter is compacted twice, and nothing of its sum is lost") {
+  Network net(3, 1);
+  const auto channel = net[0].create("c", "count");
+  const auto let_in = [&](size_t i) {
+    net[i].join(channel->address, "c");
+    REQUIRE(net[0].grant("c", net[i].did(), "write").ok());
+    REQUIRE(becomes(net, 30'000, [&] { return net[i]->directory().find("c")->writable.load(); }));
+  };
+  net[0]->keep("c", {kOneMinuteMs, {}}, [&](const auto& at) { CHECK(at.ok()); });
+  let_in(1);
+  const std::string key(100, 'k');
+  const auto add = [&](int times) {
+    for (; times > 0; --times)
+      REQUIRE(net[1].write("c", types::count_type(), {types::count_add_op(key, 1)}).ok());
+    net.run_ms(5'000);
+  };
+  const auto goes = [&] {
+    return becomes(net, 5 * kOneMinuteMs, [&] { return nodes(net[0]) < 40; });
+  };
+  add(150);
+  net[1].set_online(false);
+  net.now_ms += kOneMinuteMs * 60 * 24 * 31;  // it seems to have ended
+  REQUIRE(goes());
+  add(150);
+  net[1].set_online(true);
+  REQUIRE(becomes(net, kOneMinuteMs, [&] { return nodes(net[0]) > 150 && nodes(net[1]) < 200; }));
+  add(1);
+  REQUIRE(goes());
+  let_in(2);
+  net.run_ms(30'000);
+  for (size_t i = 0; i < net.size(); ++i) {
+    const engine::StateView state(net[i].store(), net[i]->directory().find("c")->number);
+    CHECK(types::count_get(state, key)->value == 301);
+  }
+}
+
 namespace {
 
 /// Two channels in which the same is written: one forgets, the other one does not.
@@ -852,19 +984,36 @@ TEST_CASE("whatever happens meanwhile, a channel that forgets shows what one doe
 }
 
 #ifdef PTWOP_MUTANTS
-TEST_CASE("…which each of these bugs would break") {
-  for (const char* mutant : {"compacts_too_much", "compacted_too_early"}) {
-    CAPTURE(mutant);
-    size_t caught = 0;
-    for (uint64_t seed = 1; seed <= 20 && !caught; ++seed)
-      for (const types::Type* type : kForgetful) {
-        Twins net(*type, seed);
-        active_mutant = mutant;
-        net.live();
-        caught += !becomes(net, 60'000, [&] { return net.alike(); });
-        active_mutant = {};
-      }
-    CHECK(caught > 0);
+namespace {
+// This program is started again for each of them.
+const char* const kStartedWith = std::getenv("PTWOP_MUTANT");
+[[maybe_unused]] const std::string_view kActive = active_mutant = kStartedWith ? kStartedWith : "";
+}  // namespace
+
+TEST_CASE("each step of compaction that is dropped fails one of these tests") {
+  const std::pair<const char*, const char*> mutants[] = {
+      {"list_never_full", "lists grow with the history"},
+      {"history_not_kept", "nothing goes that is younger"},
+      {"old_image_compacts", "an old backup"},
+      {"others_lists_stay", "what was overwritten goes"},
+      {"compacts_too_much", "whatever happens meanwhile"},
+      {"deletion_goes_first", "a deletion stays"},
+      {"old_entries_stay", "a log whose entries go"},
+      {"sum_of_the_rest", "a list of a counter is compacted twice"},
+      {"compact_never_said", "what was overwritten goes"},
+      {"compacted_too_early", "a list stays where"},
+      {"list_never_erased", "what was overwritten goes"},
+      {"sum_counts_twice", "who comes later to a counter"},
+      {"own_branch_lost", "an old copy of the writer"},
+      {"other_branch_stays", "what an old image wrote"},
+      {"backup_written_again", "an old backup"},
+      {"compact_never_undone", "what only a revoked admin"},
+      {"orphans_not_adopted", "*revoked"}};
+  for (const auto& [mutant, test] : mutants) {
+    const std::string command =
+        fmt::format("PTWOP_MUTANT={} /proc/{}/exe -aa=1 -tc='{}*' 2>&1 | grep -q 'Status: FAILURE'",
+                    mutant, getpid(), test);
+    CHECK_MESSAGE(std::system(command.c_str()) == 0, command);
   }
 }
 #endif
