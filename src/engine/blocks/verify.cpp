@@ -336,7 +336,7 @@ Result<KuboChecked> check_kubo(const StateStore& store, const ChannelView& chann
   PTWOP_TRY(const auto lists, read_records(store, channel.number, damaged));
   for (const auto& [id, record] : lists) {
     const uint64_t here = record.countable();
-    out.waiting += here - std::min(here, rooted[id]);
+    out.waiting += here - std::min(here, std::max(rooted[id], record.compacted.number));
   }
   PTWOP_TRY(const ipld::Cid pin, stored_pin(store, channel.number));
   if (pin) {

@@ -453,6 +453,19 @@ TEST_CASE("what Kubo has") {
     net.run_ms(20'000);
     CHECK(check().waiting == 0);
   }
+  SUBCASE("what was compacted is not") {
+    net[0]->keep("c", {0, {}}, [](const auto& set) { CHECK(set.ok()); });
+    net[0]->turn();
+    test::MemoryStore same;
+    same.copy_from(store);
+    net[0].restart_from(same, true);  // its list ends
+    std::vector<Bytes> ops;
+    while (ops.size() < 900) ops.push_back(types::kv_del_op("k" + std::to_string(ops.size())));
+    REQUIRE(net[0].write("c", kv, ops).ok());
+    net.run_ms(60'000);
+    REQUIRE(store.size(engine::Table::nodes) < 10);
+    CHECK(check().waiting == 0);
+  }
   SUBCASE("it is put again, and pinned") {
     net[0].lose_blocks();
     CHECK(check().lacking.size() == 2);  // a root and the pin: below them nothing is known
