@@ -1,7 +1,7 @@
 // Engines of a released main among today's, in a channel that forgets; in virtual time and from one
 // seed. Members come late, stay away for longer than the history, lose power, are put back to an
 // old image, revoked or updated. At the end all show the same, but for older ones which say that
-// they lack something. Once these are updated all show what was written.
+// they lack something, or were put back. Once these are updated all show what was written.
 //
 //   older_sim LIBRARY --from S --count N [--trace]    older_test.py builds the library
 #include <dlfcn.h>
@@ -193,8 +193,8 @@ class Mixed {
       may_be_late(who, writes_.size() - std::min(writes_.size(), kOnTheirWay));
     } else if (what < 77) {
       update(who);
-    } else if (what < 80 && who > 1 && !machine.restored) {
-      // Not both: nobody would write again what the fork cut off, and what that replaced is gone.
+    } else if (what < 80 && who > 1 && !machine.restored && !machines_[0].restored) {
+      // After a restore it would take back what compaction has built on (list/README.md).
       say(who, "is revoked");
       machines_[0].daemon->revoke(machine.daemon->id());
       machine.revoked = true;
@@ -242,7 +242,9 @@ class Mixed {
     const Shown first = machines_[0].daemon->shown();
     for (size_t i = 1; i < machines_.size(); ++i) {
       const Machine& machine = machines_[i];
-      if (machine.revoked || lacking.contains(i)) continue;
+      // What an older one wrote into a list that is gone reaches others once it is updated.
+      if (machine.revoked || lacking.contains(i) || (machine.is_older && machine.restored))
+        continue;
       Shown ours = machine.daemon->shown(), admins = first;
       for (const auto& [key, value] : first) ours.try_emplace(key, 0);
       for (const auto& [key, value] : ours)

@@ -222,6 +222,11 @@ Result<std::optional<bool>> Compactor::is_needed(Job& job, const list::Node& nod
                                                  size_t& left) const {
   if (job.ops.empty()) {
     if (node.id != job.id) {
+      // Without a copy its writer would write it again, also once it was deleted.
+      const ListState* list = lists_.find(node.id);
+      if (list && list->record.cut && node.number >= list->record.cut &&
+          !PTWOP_MUTANT(fork_copies_go))
+        return std::optional(true);
       PTWOP_TRY(const auto counted, core_.counted(Place(node)));
       if (!counted || counted->cid != node.cid) return std::optional(true);
     }

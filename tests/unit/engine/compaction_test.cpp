@@ -63,8 +63,8 @@ bool becomes(Network& net, uint64_t ms, const std::function<bool()>& done) {
 struct Forgetful : Network {
   static constexpr int kMany = 3'000;
   engine::ChannelRef channel;
-  explicit Forgetful(size_t size, size_t members) : Network(size, 1) {
-    channel = (*this)[0].create("c", "kv");
+  explicit Forgetful(size_t size, size_t members, const char* type = "kv") : Network(size, 1) {
+    channel = (*this)[0].create("c", type);
     for (size_t i = 1; i < members; ++i) let_in(i);
     keep(kOneMinuteMs);
   }
@@ -263,6 +263,7 @@ TEST_CASE("lists grow with the history that is kept") {
       const uint64_t number = list::At::from_token(written->at)->position.number;
       if (number < length) return length;
       length = number;
+      REQUIRE(length < 100);
     }
   };
   const uint64_t least = fill_list();
@@ -385,12 +386,17 @@ TEST_CASE("what an admin wrote again of a list that is gone stays when they are 
   const std::string before = shown(net[2]);
   REQUIRE(becomes(net, 15 * kOneMinuteMs, [&] { return nodes(net[3]) < 40; }));
   REQUIRE(shown(net[3]) == before);
+  net.run_ms(10'000);  // nobody has that list any more
+  for (size_t i = 0; i < net.size(); ++i) net[i].collect_garbage();
   net[2].set_online(false);
   net[0]->revoke("c", net[1].did(), [](const auto& at) { CHECK(at.ok()); });
   net[0]->turn();
   net[0].set_online(true);
   for (int i = 0; i < 200; ++i, net.run_ms(50)) REQUIRE(shown(net[3]) == before);
   CHECK(!net[1]->directory().find("c")->writable);
+  // Who never had it gets it from an admin who did.
+  REQUIRE(net[0].grant("c", net[3].did(), "admin").ok());
+  CHECK(becomes(net, 5 * kOneMinuteMs, [&] { return shown(net[0]) == before; }));
 }
 
 TEST_CASE("who believed an admin that was revoked shows what the others show") {
@@ -565,6 +571,7 @@ TEST_CASE("who comes later to a counter gets its sum, and who was away the rest 
   let_in(1);
   let_in(2);
   net[0]->keep("c", {kOneMinuteMs, {}}, [&](const auto& at) { CHECK(at.ok()); });
+  net.run_ms(1'000);                // else its first list ends when a writer hears that
   const std::string key(100, 'k');  // that it is worth it
   const auto add = [&](size_t i, int times) {
     for (; times > 0; --times)
@@ -805,6 +812,36 @@ TEST_CASE("an old backup does not bring back what was deleted since") {
   CHECK(net.all_show(before));
 }
 
+TEST_CASE("what a fork cut off, and was deleted since, is not written again at the next start") {
+  Forgetful net(2, 2, "log");
+  const auto add = [&] {
+    const Bytes op = types::log_add_op(ipld::CborWriter().text(net.filled("")).out());
+    return *net[1].write("c", types::log_type(), {op})->result.id;
+  };
+  const auto del = [&](const std::string& id) {
+    REQUIRE(net[1].write("c", types::log_type(), {*types::log_del_op(id)}).ok());
+  };
+  test::MemoryStore old;
+  old.copy_from(net[1].store());
+  del(add());
+  net.run_ms(1'000);
+  net[1].restart_from(old);
+  const std::string cut_off = add();
+  net.run_ms(10'000);
+  for (const bool first :
+       {true, false}) {  // the list with the copy goes, then that with the deletion
+    for (int entry = 0; entry < 200; ++entry) del(add());
+    begin_anew(net[1]);
+    del(first ? cut_off : add());
+    net.run_ms(20'000);
+  }
+  net.run_ms(2 * kOneMinuteMs);
+  REQUIRE(nodes(net[1]) < 100);
+  net[1].restart();
+  net.run_ms(1'000);
+  CHECK(net[0].store().dump(engine::Table::state, net.channel->number).empty());
+}
+
 TEST_CASE("an admin who hears nobody after a start compacts all the same, later") {
   Forgetful net(2, 2);
   net[1].set_online(false);
@@ -1008,7 +1045,8 @@ TEST_CASE("each step of compaction that is dropped fails one of these tests") {
       {"other_branch_stays", "what an old image wrote"},
       {"backup_written_again", "an old backup"},
       {"compact_never_undone", "what only a revoked admin"},
-      {"orphans_not_adopted", "*revoked"}};
+      {"orphans_not_adopted", "what an admin wrote again"},
+      {"fork_copies_go", "what a fork cut off"}};
   for (const auto& [mutant, test] : mutants) {
     const std::string command =
         fmt::format("PTWOP_MUTANT={} /proc/{}/exe -aa=1 -tc='{}*' 2>&1 | grep -q 'Status: FAILURE'",
