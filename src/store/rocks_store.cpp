@@ -7,7 +7,6 @@
 #include <algorithm>
 #include <atomic>
 #include <chrono>
-#include <condition_variable>
 #include <cstring>
 #include <filesystem>
 #include <future>
@@ -26,6 +25,7 @@
 #include "store/file_system.h"
 #include "store/memory_reads.h"
 #include "store/open_on.h"
+#include "store/reclaimer.h"
 #include "store/rocks_options.h"
 #include "store/store_key.h"
 #include "store/value_cache.h"
@@ -46,10 +46,6 @@ constexpr size_t kAheadBytes = 256 << 10;
 constexpr size_t kBatchKeptBytes = 4 << 20;
 constexpr milliseconds kHealEvery{100};
 constexpr milliseconds kReadersWaitMax{2000};
-/// Before more space is given back: so many times as long as it took. What was erased meanwhile
-/// goes together, for little more than the first of it.
-constexpr int kReclaimRests = 10;
-constexpr milliseconds kReclaimRestMax{30'000};
 
 /// A large batch on its way into the database: what it changes is read here.
 struct Ahead {
@@ -81,8 +77,6 @@ std::string_view when_again(Code code) {
   return error_row(code).retryable ? "try again" : "trying again helps once the disk works again";
 }
 
-enum class Reclaim : uint8_t { idle, due, at_once, end };
-
 }  // namespace
 
 class RocksStore::Impl {
@@ -99,8 +93,7 @@ class RocksStore::Impl {
 
   ~Impl() {
     cancel_reclaim_ = true;
-    wake_reclaimer(Reclaim::end);
-    reclaimer_.join();
+    reclaimer_.stop();
     (void)settle();
     close();
   }
@@ -119,7 +112,7 @@ class RocksStore::Impl {
       writable_ = false;
       log::warn("store", "the disk is full: reading only", {{"cause", opened.error().message}});
     }
-    wake_reclaimer(Reclaim::due);
+    reclaimer_.wake();
     return {};
   }
 
@@ -240,7 +233,7 @@ class RocksStore::Impl {
     }
     auto written = write(changes, sync);
     show(changes, written.ok());
-    if (written && prefix) wake_reclaimer(space_ ? Reclaim::due : Reclaim::at_once);
+    if (written && prefix) space_ ? reclaimer_.wake() : reclaimer_.wake_at_once();
     return written;
   }
 
@@ -401,23 +394,6 @@ class RocksStore::Impl {
     return Database::open(options, column_families(cache_), path_, folder_ + "/aside", read_only);
   }
 
-  /// On a thread of its own: the space of what was erased comes back while commits and reads go on.
-  void reclaim_when_due() {
-    std::unique_lock lock(reclaim_mutex_);
-    for (;;) {
-      reclaim_wakes_.wait(lock, [this] { return reclaim_ != Reclaim::idle; });
-      if (reclaim_ == Reclaim::end) return;
-      reclaim_ = Reclaim::idle;
-      lock.unlock();
-      const auto began = steady_clock::now();
-      reclaim();
-      const auto rest = std::min<steady_clock::duration>(
-          kReclaimRests * (steady_clock::now() - began), kReclaimRestMax);
-      lock.lock();
-      reclaim_wakes_.wait_for(lock, rest, [this] { return reclaim_ >= Reclaim::at_once; });
-    }
-  }
-
   /// What is not done by the end (or fails) is done at the next start or erasure.
   void reclaim() {
     std::vector<Bytes> notes;
@@ -439,12 +415,6 @@ class RocksStore::Impl {
     }
     const std::shared_lock reading(database_mutex_);
     if (database_ && writable_) (void)flush();  // it is all in the log, too
-  }
-
-  void wake_reclaimer(Reclaim what) {
-    const std::lock_guard lock(reclaim_mutex_);
-    reclaim_ = std::max(reclaim_, what);
-    reclaim_wakes_.notify_one();
   }
 
   /// True once nothing of a failed write can come back at the next open.
@@ -552,7 +522,7 @@ class RocksStore::Impl {
     failed_.reset();
     writable_ = true;
     log::info("store", "writing again");
-    wake_reclaimer(Reclaim::at_once);
+    reclaimer_.wake_at_once();
     return {};
   }
 
@@ -586,11 +556,8 @@ class RocksStore::Impl {
   bool space_ = false;
   std::atomic<bool> writable_ = true;
 
-  std::mutex reclaim_mutex_;
-  std::condition_variable reclaim_wakes_;
-  Reclaim reclaim_ = Reclaim::idle;
   std::atomic<bool> cancel_reclaim_ = false;
-  std::thread reclaimer_{[this] { reclaim_when_due(); }};  ///< Last: it uses the rest.
+  Reclaimer reclaimer_{[this] { reclaim(); }};  ///< Last: it uses the rest.
 };
 
 RocksStore::RocksStore(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
