@@ -729,6 +729,7 @@ export interface SystemStatsResult {
   blocks: { [name: string]: Value };
   bytes: { [name: string]: Value };
   streams: { [name: string]: Value };
+  compaction: { [name: string]: Value };
   queues: { [name: string]: Value };
 }
 

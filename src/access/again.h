@@ -12,6 +12,9 @@
 // `settle`: how an admin makes the nodes of one branch of another writer's forked list count.
 // Operations ["settle", block] in a data list that was opened under a grant of `admin`, with nodes
 // of other writers' data lists; all else is the same.
+//
+// ["!excerpt", block]: the same for excerpts (excerpt.h), in a list that is named for them: the
+// writer's own and, under a grant of `admin`, those of others.
 #pragma once
 #include "access/body.h"
 
@@ -19,6 +22,7 @@ namespace ptwop::access {
 
 Bytes again_op(BytesView block);
 Bytes settle_op(BytesView block);
+Bytes excerpt_op(BytesView block);
 /// A node of these operations writes others again (read_again says whether it may).
 bool is_again(const std::vector<Bytes>& ops);
 
@@ -27,6 +31,10 @@ struct Repeated {
   list::Node node;
   Bytes block;
 };
+
+/// Of several that are written again for one place the first in this order counts: whole nodes,
+/// then excerpts with more operations; of equal ones that with the smaller CID.
+bool counts_before(const list::Node& a, const list::Node& b);
 
 /// What `ops` of `outer` write again. Errors (the outer node is void): an operation of another
 /// kind, a node of another channel or sort, of another writer (`settle`: of the same), of the same

@@ -313,7 +313,9 @@ void add_older(const json::Value& channel, std::vector<Finding>& out) {
                                clean(member_text(channel, "name")), clean(id.text),
                                sums ? "show sums that lack what was compacted before it came"
                                     : "keep and show what the channel forgets"),
-                   "Update ptwopd there: it catches up by itself."});
+                   sums ? "Update ptwopd there: it catches up by itself."
+                        : "Update ptwopd there: it catches up by itself. Until then a batch stays "
+                          "whole here while anything in it is needed."});
 }
 
 /// What a channel that forgets is not rid of yet, where that can be helped.

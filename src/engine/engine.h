@@ -147,6 +147,8 @@ struct EngineStats {
   uint64_t blocks_put = 0, blocks_fetched = 0;
   uint64_t nodes_fetched = 0;  ///< In packs.
   uint64_t bytes_sent = 0, bytes_received = 0;
+  /// Lists that went, and the most that a channel's compaction took of one turn.
+  uint64_t lists_compacted = 0, compaction_ms_max = 0;
   uint64_t waiting_nodes = 0, outbox = 0, pins = 0, outgoing = 0, waiters = 0;
   /// Lists being fetched by their roots, and blocks of them on their way or not opened yet.
   uint64_t bulk_jobs = 0, bulk_blocks = 0;

@@ -29,8 +29,10 @@ void InKubo::take(Channel& channel) {
   const uint32_t number = channel.view()->number;
   if (channel.membership() && !pins_.knows(number)) pins_.wish(number);
   const auto later = [&](const list::ListId& list) { return channel.bulk().fetches(list); };
-  for (const auto& [list, upto] : channel.lists().take_packable(later))
-    outbox_.held(number, channel.cid(), list, upto);
+  for (const auto& [list, upto] : channel.lists().take_packable(later)) {
+    // What went is not kept pinned until somebody writes again.
+    if (outbox_.held(number, channel.cid(), list, upto)) pins_.wish(number);
+  }
 }
 
 void InKubo::prepare() {

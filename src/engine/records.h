@@ -14,7 +14,8 @@
 //                                             → a node's block: the node that the latter two name
 //                                               wrote it again (lists/again.h)
 //           "d" channel                       → of a node that goes in parts the first operation
-//                                               that still counts (channel/applier.h)
+//                                               that still counts, and a bit for each that stays
+//                                               (channel/applier.h)
 //           "e" channel                       → what others saw until then (wall, 8 bytes) may have
 //                                               gone without a trace
 //           "g" channel                       → what is decided of one order (channel/group.cpp)

@@ -25,6 +25,7 @@ Bytes encode_part(const Node& node, Part part) {
   pairs += node.grant.has_value();
   pairs += sealed ? 2 : 0;
   pairs += !node.key.empty();
+  pairs += node.excerpt > 0;
   ipld::CborWriter w;
   w.map(pairs);
   if (!node.key.empty()) w.key("key").bytes(node.key);
@@ -43,6 +44,7 @@ Bytes encode_part(const Node& node, Part part) {
   if (sealed) w.key("nonce").bytes(node.nonce);
   w.key("number").unsigned_integer(node.number);
   w.key("channel").bytes(node.channel.bytes());
+  if (node.excerpt) w.key("excerpt").unsigned_integer(node.excerpt);
   w.key("version").unsigned_integer(1);
   if (part == Part::all) w.key("signature").bytes(node.signature.view());
   return w.take();
@@ -110,6 +112,12 @@ Bytes encode_unsigned(const Node& node) { return encode_part(node, Part::all_but
 Bytes encode(const Node& node) { return encode_part(node, Part::all); }
 
 Result<Node> decode(BytesView block) {
+  auto node = decode_copy(block);
+  if (node && node->excerpt) return fail(Code::invalid_params, "an excerpt is no node of a list");
+  return node;
+}
+
+Result<Node> decode_copy(BytesView block) {
   if (block.size() > kNodeBytesMax)
     return fail(Code::too_large, "a node is larger than the format allows");
   ipld::CborReader r(block);
@@ -144,6 +152,7 @@ Result<Node> decode(BytesView block) {
   node.number = r.unsigned_integer();
   r.expect_key("channel");
   node.channel = read_cid(r);
+  if (r.try_key("excerpt")) node.excerpt = r.unsigned_integer();
   r.expect_key("version");
   if (r.unsigned_integer() != 1) r.fail();
   r.expect_key("signature");

@@ -38,6 +38,9 @@ struct Node {
   Bytes key;        ///< X25519, 32 bytes: its writer does not hold the epoch's key; else empty.
   Bytes body;       ///< See access/body.h. At most kBodyBytesMax.
   Signature signature;
+  /// Not 0: it is an excerpt of the node at its place, with so many of its operations
+  /// (access/excerpt.h).
+  uint64_t excerpt = 0;
 
   // Not part of the encoding:
   ListId id;      ///< list_id(channel, list)
@@ -58,6 +61,8 @@ Bytes encode(const Node& node);
 /// Reads a block strictly: canonical form, kind, version, limits, prev/number and grant/number
 /// agreement. Does not check the signature.
 Result<Node> decode(BytesView block);
+/// The same for what is written again, which may be an excerpt: no list has one among its nodes.
+Result<Node> decode_copy(BytesView block);
 
 /// A byte string of just that length.
 template <class O>

@@ -88,9 +88,9 @@ struct Message {
   list::Signature signature;
 };
 
-/// A daemon counts its messages from here on to say that it knows compaction. Earlier versions
-/// count from 0, and would refuse a message with one more member.
-inline constexpr uint64_t kFirstCount = uint64_t{1} << 48;
+/// A daemon counts its messages from here on to say that it knows compaction and excerpts. Earlier
+/// versions count from 0 or 2^48, and would refuse a message with one more member.
+inline constexpr uint64_t kFirstCount = uint64_t{1} << 49;
 
 inline constexpr size_t kRangesMax = 64;
 inline constexpr size_t kClockEntriesMax = 8192;

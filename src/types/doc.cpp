@@ -101,6 +101,8 @@ class Doc final : public Type {
     return Document::replaced(state, op.key, *row, rank, kept.since_ms);
   }
 
+  std::optional<BytesView> past_prefix() const override { return "o"; }
+
   Result<uint64_t> stamp(const StateReader& state, const OpId& id, BytesView bytes,
                          uint64_t sent) const override {
     PTWOP_TRY(const Operation op, read(bytes));

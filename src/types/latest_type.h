@@ -38,6 +38,7 @@ class LatestType : public Type {
                          uint64_t time_ms, State& then) const final;
   Result<std::optional<OpId>> outlived(const StateReader& state, const NodeSource& source,
                                        const OpContext& at, BytesView op, Kept& kept) const final;
+  std::optional<BytesView> past_prefix() const final { return ""; }
 
   /// The winner first, then every concurrent loser, each as it would be stored: the last operation
   /// on the key of each other list, unless a remaining one's node had seen it.

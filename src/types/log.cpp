@@ -117,6 +117,8 @@ class Log final : public Type {
     return gone;
   }
 
+  std::optional<BytesView> past_prefix() const override { return ""; }
+
   std::string_view place_word() const override { return "id"; }
   Bytes row_of(const OpId& id, const Operation& op) const override {
     return op_id_bytes(op.word == kAdd ? id : op.entry);

@@ -187,6 +187,8 @@ class Type {
                                                Kept&) const {
     return std::optional<OpId>();
   }
+  /// The rows of Space::index that begin so are about what was overwritten or deleted.
+  virtual std::optional<BytesView> past_prefix() const { return std::nullopt; }
   /// Of a type whose rows are sums: adds to them, or takes from them, what others come to.
   virtual Result<void> add_row(State&, BytesView /*row*/, BytesView /*stored*/,
                                bool /*back*/) const {

@@ -162,13 +162,18 @@ void World::burst(const Action& action) {
   Random random(action.salt);
   const ChannelPlan& channel = plan_.channels[action.channel];
   const uint64_t gap_ms = plan_.turn_ms[action.who] + 4;
-  for (int64_t i = 0; i < action.a; ++i) {
+  // Of batches little stays, but something of most.
+  const int64_t size = channel.forgets && random.percent(50) ? 10 : 1;
+  for (int64_t i = 0; i < action.a; i += size) {
     Write write;
     write.replica = action.who;
     write.channel = action.channel;
-    write.operations.push_back(make_operation(channel, action.channel, random,
-                                              random.percent(channel.forgets ? 95 : 70),
-                                              random.below(action.b)));
+    while (std::ssize(write.operations) < size)
+      write.operations.push_back(make_operation(channel, action.channel, random,
+                                                random.percent(!channel.forgets ? 70
+                                                               : size > 1       ? 88
+                                                                                : 95),
+                                                random.below(action.b)));
     writes_.push_back(std::move(write));
     at(now_ms_ + static_cast<uint64_t>(i) * gap_ms, action.who,
        [this, number = writes_.size() - 1] { submit(number); });

@@ -127,6 +127,11 @@ Made* Checker::learn(const list::Node& node, bool hostile) {
   if (!fresh) return &made;
   made.node = node;
   made.hostile = hostile;
+  if (node.excerpt) {  // it is no branch of its list
+    ++excerpts_;
+    open(made, channels_.at(node.channel));
+    return &made;
+  }
   auto& here = at_[{node.id, node.number}];
   here.push_back(node.cid);
   if (here.size() > 1) {
@@ -167,7 +172,9 @@ void Checker::read_operations(Made& made, const ChannelFacts& facts, BytesView f
   if (!ops || read_again(made, *ops)) return;
   made.good = !ops->empty();
   for (const Bytes& op : *ops) {
-    auto operation = read_operation(facts.type, op);
+    auto operation = made.node.excerpt && op == "\x81\x61?"
+                         ? Operation{.kind = Operation::Kind::left_out}
+                         : read_operation(facts.type, op);
     // Only lists that are named for it have stamps.
     if (!operation ||
         (operation->stamp && !made.node.list.incarnation.view().starts_with("\x57\x1a"))) {
@@ -642,20 +649,25 @@ bool Checker::read_again(Made& made, const std::vector<Bytes>& ops) {
     ipld::CborReader in(op);
     const bool two = in.array() == 2;
     const std::string_view is = in.text();
-    if (word.empty() && (!two || !in.ok() || (is != "again" && is != "settle"))) return false;
-    if (word.empty()) word = is == "again" ? "again" : "settle";
-    const auto node = list::decode(in.bytes());
+    if (word.empty() && (!two || !in.ok() || (is != "again" && is != "settle" && is != "!excerpt")))
+      return false;
+    if (word.empty()) word = is;
+    const auto node = list::decode_copy(in.bytes());
+    const bool excerpts = word == "!excerpt";
+    const bool own = node && node->list.writer == made.node.list.writer;
     good &= two && is == word && node.ok() && node->channel == made.node.channel &&
-            (node->list.writer == made.node.list.writer) == (word == "again") &&
-            (word == "again" || may_settle(made.node)) &&
-            node->list.control == made.node.list.control && node->id != made.node.id &&
-            node->time < made.node.time;
+            (node->excerpt > 0) == excerpts &&
+            (excerpts ? made.node.list.incarnation.view().starts_with("\xe7\xce\x52\x97")
+                      : own == (word == "again")) &&
+            (own || may_settle(made.node)) && node->list.control == made.node.list.control &&
+            node->id != made.node.id && node->time < made.node.time;
     if (!node) break;
     inner.push_back(*node);
   }
   // A node's signature covers the one that it follows.
   for (size_t i = 0; i < inner.size() && good; ++i)
-    good = (i + 1 < inner.size() && inner[i + 1].prev == inner[i].cid) ||
+    good = (i + 1 < inner.size() && inner[i + 1].id == inner[i].id &&
+            inner[i + 1].prev == inner[i].cid) ||
            access::verify(inner[i].list.writer, "node", list::encode_unsigned(inner[i]),
                           inner[i].signature);
   made.good = good;
@@ -1086,9 +1098,14 @@ std::map<std::string, std::string> Checker::shown_by(size_t replica, const Mirro
   if (!facts.revoked.empty() || !std::ranges::all_of(steps, goes) ||
       std::ranges::any_of(mirror.lists, [](const auto& list) { return list.second.cut > 0; }))
     return out;
-  for (const Step& step : steps)
-    for (const Operation& op : step.made->operations)
+  const auto add = [&](const Made& made) {
+    for (const Operation& op : made.operations)
       out[op.key] = mirror.model.shown_at(op.key, subjects_[replica].wall_ms());
+  };
+  for (const Step& step : steps) {
+    add(*step.made);
+    for (const ipld::Cid& cid : step.made->again) add(made_.at(cid));
+  }
   return out;
 }
 
@@ -1226,6 +1243,7 @@ void Checker::check_steps(size_t replica, uint32_t number, Mirror& mirror,
   for (const Step& step : steps) changed.insert(step.made);
   for (const Made* made : changed)
     for (uint32_t i = 0; i < made->operations.size(); ++i) {
+      if (made->operations[i].kind == Operation::Kind::left_out) continue;
       const list::Node& node = made->node;
       const std::string wrong =
           mirror.model.compare(state, made->operations[i], {node.time, node.id, node.number, i});
@@ -1259,7 +1277,7 @@ void Checker::check_seen(size_t replica, const Mirror& mirror, const Made& made)
 }
 
 // At each place one node counts: the one that is applied there, else of those written again the one
-// with the smallest CID.
+// with the smallest CID; an excerpt only where none is whole, and one with the most operations.
 const Made* Checker::what_counts(const Mirror& mirror, const Spot& spot) const {
   const auto& [list, number, time] = spot;
   if (const auto record = mirror.lists.find(list);
@@ -1269,7 +1287,14 @@ const Made* Checker::what_counts(const Mirror& mirror, const Spot& spot) const {
     if (accepted.node.time == time) return &accepted;
   }
   const auto again = mirror.again.find(spot);
-  return again == mirror.again.end() ? nullptr : &made_.at(again->second.begin()->first);
+  if (again == mirror.again.end()) return nullptr;
+  const auto size = [](const Made* made) {
+    return made->node.excerpt ? made->node.excerpt : UINT64_MAX;
+  };
+  const Made* first = nullptr;
+  for (const auto& [cid, by] : again->second)
+    if (!first || size(&made_.at(cid)) > size(first)) first = &made_.at(cid);
+  return first;
 }
 
 // What applied nodes write again; gives the places where something else may count now.
@@ -1307,7 +1332,7 @@ void Checker::find_orphans(size_t replica, uint32_t number, Mirror& mirror, std:
   std::set<ipld::Cid> orphans;
   for (auto row = meta.lower_bound(prefix); row != meta.end() && row->first.starts_with(prefix);
        ++row)
-    if (const list::Node* node = row->first.ends_with(nobody) ? read_node(row->second) : nullptr) {
+    if (const auto node = list::decode_copy(row->first.ends_with(nobody) ? row->second : "")) {
       orphans.insert(node->cid);
       if (mirror.again[spot_of(*node)][node->cid].insert(ipld::Cid()).second)
         spots.insert(spot_of(*node));
@@ -1348,6 +1373,7 @@ bool Checker::replay(size_t replica, Mirror& mirror, const Made& made, bool undo
   }
   for (uint32_t i = 0; i < made.operations.size(); ++i) {
     const Operation& op = made.operations[i];
+    if (op.kind == Operation::Kind::left_out) continue;
     const Place place{node.time, node.id, node.number, i};
     if (undo ? !mirror.model.undo(place, op) : !mirror.model.apply(node, i, op)) {
       fail("once", fmt::format("{} {} {} twice", name(replica), undo ? "took back" : "applied",

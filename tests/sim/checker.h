@@ -151,6 +151,7 @@ class Checker {
   bool was_restored(size_t replica) const { return replicas_[replica].restored; }
   size_t acknowledged() const { return acknowledged_; }
   size_t compacted() const { return compacted_; }
+  size_t excerpts() const { return excerpts_; }
 
  private:
   struct ChannelFacts {
@@ -334,7 +335,7 @@ class Checker {
   std::map<list::ListId, uint64_t> forks_;  ///< The lowest place with two of them.
   std::optional<Failure> failure_;
   uint64_t time_max_ms_ = 0;
-  size_t acknowledged_ = 0, compacted_ = 0;
+  size_t acknowledged_ = 0, compacted_ = 0, excerpts_ = 0;
 };
 
 }  // namespace ptwop::sim

@@ -5,7 +5,8 @@
 //   sim --fixed N --fresh N         the seeds 1 to N, and N that nobody has tried
 //   sim --seconds N [--write DIR]   fresh seeds for so long; each that fails is written down
 //   sim --mutants FILE [--some K]   (option `mutants` only) which deliberate bugs are caught
-// and with each --minutes M: so long are the worlds.
+// and with each --minutes M: so long are the worlds; --forgetting: only those in which a
+// channel forgets.
 //
 // A seed that fails is made smaller: what is printed is the least schedule that still fails in the
 // same way, how to replay it, and what happened in it. The same seed gives the same run, always and
@@ -48,7 +49,7 @@ struct Options {
   std::vector<size_t> only;
   std::string mutant, mutants, write;
   size_t some = 0;
-  bool trace = false, log = false;
+  bool forgetting = false, trace = false, log = false;
 };
 
 constexpr uint64_t kTwiceEvery =
@@ -133,6 +134,7 @@ SeedResult run_seed(const Options& options, uint64_t seed, bool explained) {
                  outcome.messages,
                  outcome.fetched,
                  outcome.compacted,
+                 outcome.excerpts,
                  {}};
   if (outcome.failure) out.text = failure_of(options, plan, outcome);
   if (!out.failed && seed % kTwiceEvery == 0 && World(plan, false).run().digest != outcome.digest) {
@@ -168,21 +170,30 @@ int run_seeds(const Options& options) {
 
   size_t at = 0, passed = 0, failed = 0;
   uint64_t virtual_ms = 0, acknowledged = 0, messages = 0, settle_ms_max = 0;
-  uint64_t fetched = 0, with_packs = 0, compacted = 0, forgetful = 0;
+  uint64_t fetched = 0, with_packs = 0, compacted = 0, forgetful = 0, with_excerpts = 0;
   const auto started = std::chrono::steady_clock::now();
   const auto seconds = [&] {
     return std::chrono::duration<double>(std::chrono::steady_clock::now() - started).count();
   };
+  const auto next = [&](uint64_t& seed) {
+    if (options.seconds > 0) {  // as long as there is time
+      seed = options.from.value_or(base) + at++;
+      return seconds() < options.seconds;
+    }
+    if (at == seeds.size()) return false;
+    seed = seeds[at++];
+    return true;
+  };
+  const auto forgets = [&](uint64_t seed) {
+    return std::ranges::any_of(make_plan(seed, options.minutes * 60'000).channels,
+                               &ChannelPlan::forgets);
+  };
   Pool(options.jobs, kSeedSecondsMax)
       .run(
           [&](uint64_t& seed) {
-            if (options.seconds > 0) {  // as long as there is time
-              seed = options.from.value_or(base) + at++;
-              return seconds() < options.seconds;
-            }
-            if (at == seeds.size()) return false;
-            seed = seeds[at++];
-            return true;
+            while (next(seed))
+              if (!options.forgetting || forgets(seed)) return true;
+            return false;
           },
           [&](uint64_t seed) {
             return run_seed(options, seed, failed < kExplainedMax || !options.write.empty());
@@ -195,6 +206,7 @@ int run_seeds(const Options& options) {
             with_packs += result.fetched > 0;
             compacted += result.compacted;
             forgetful += result.compacted > 0;
+            with_excerpts += result.excerpts > 0;
             settle_ms_max = std::max(settle_ms_max, result.settle_ms);
             ++(result.failed ? failed : passed);
             fmt::print("{}", result.text);
@@ -205,13 +217,14 @@ int run_seeds(const Options& options) {
           });
   fmt::print(
       "{} virtual seconds in {:.1f} s ({:.0f} a second and process, {} at a time); {} writes "
-      "acknowledged, {} messages; {} nodes in packs, in {} seeds; {} compacted, in {}; equal at "
+      "acknowledged, {} messages; {} nodes in packs, in {} seeds; {} compacted, in {}; excerpts in "
+      "{}; equal at "
       "most {:.1f} s after the "
       "faults\n",
       virtual_ms / 1000, seconds(),
       static_cast<double>(virtual_ms) / 1000 / seconds() / static_cast<double>(options.jobs),
       options.jobs, acknowledged, messages, fetched, with_packs, compacted, forgetful,
-      static_cast<double>(settle_ms_max) / 1000);
+      with_excerpts, static_cast<double>(settle_ms_max) / 1000);
   fmt::print("[suite] {} passed, {} failed, 0 skipped\n", passed, failed);
   return failed || !passed ? 1 : 0;
 }
@@ -269,6 +282,8 @@ int main(int argc, char** argv) {
   app.add_option("--mutants", options.mutants, "with each bug of this list");
   app.add_option("--some", options.some, "with --mutants: only so many, others for each commit");
 #endif
+  app.add_flag("--forgetting", options.forgetting,
+               "of these seeds only those with a channel that forgets");
   app.add_flag("--trace", options.trace, "print all that happens");
   app.add_flag("--log", options.log, "let the engines log");
   CLI11_PARSE(app, argc, argv);

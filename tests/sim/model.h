@@ -27,7 +27,7 @@ struct Place {
 };
 
 struct Operation {
-  enum class Kind { put, del, inc, add, hide, other } kind = Kind::put;
+  enum class Kind { put, del, inc, add, hide, other, left_out } kind = Kind::put;
   std::string key;
   Bytes value;
   int64_t by = 0;

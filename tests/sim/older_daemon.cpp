@@ -26,6 +26,8 @@ Bytes bytes_from(uint64_t seed, size_t size) {
   return out;
 }
 
+constexpr size_t kOverwritten = 7;
+
 Bytes make_value(const std::string& key, int64_t value) {
   const auto number = static_cast<uint64_t>(value);
   ipld::CborWriter w;
@@ -82,8 +84,13 @@ class EngineDaemon final : public Daemon, engine::Gossip, engine::BlockStore, Cl
   bool write(const std::string& key, int64_t value) override {
     const Bytes op = type() ? make_op(key, value) : Bytes();
     if (op.empty()) return false;
+    // Of half of the nodes of a `kv` only the last operation is ever needed.
+    std::vector<Bytes> ops;
+    while (type() == &types::kv_type() && value % 2 && ops.size() < kOverwritten)
+      ops.push_back(make_op(key, -value - std::ssize(ops) * 1'000'000));
+    ops.push_back(op);
     const auto ok = std::make_shared<bool>();
-    engine_.write(kChannel, *type(), {op}, {}, [ok](const auto& result) { *ok = result.ok(); });
+    engine_.write(kChannel, *type(), ops, {}, [ok](const auto& result) { *ok = result.ok(); });
     turn();
     return *ok;
   }

@@ -23,7 +23,7 @@ struct Child {
 // The numbers as they are in memory: both ends are one program.
 struct Numbers {
   bool failed;
-  uint64_t virtual_ms, settle_ms, acknowledged, messages, fetched, compacted;
+  uint64_t virtual_ms, settle_ms, acknowledged, messages, fetched, compacted, excerpts;
 };
 
 void write_all(int to, const void* bytes, size_t size) {
@@ -49,6 +49,7 @@ SeedResult result_of(const Child& child, int status) {
   out.messages = numbers.messages;
   out.fetched = numbers.fetched;
   out.compacted = numbers.compacted;
+  out.excerpts = numbers.excerpts;
   if (!WIFEXITED(status) || WEXITSTATUS(status) != 0 || child.said.size() < sizeof numbers) {
     out.failed = true;
     const int signal = WIFSIGNALED(status) ? WTERMSIG(status) : 0;
@@ -83,7 +84,7 @@ void Pool::run(const std::function<bool(uint64_t& seed)>& next,
         const SeedResult result = work(seed);
         const Numbers numbers{result.failed,       result.virtual_ms, result.settle_ms,
                               result.acknowledged, result.messages,   result.fetched,
-                              result.compacted};
+                              result.compacted,    result.excerpts};
         write_all(ends[1], &numbers, sizeof numbers);
         write_all(ends[1], result.text.data(), result.text.size());
         ::_exit(0);

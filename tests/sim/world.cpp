@@ -762,6 +762,7 @@ Outcome World::run() {
   out.acknowledged = checker_->acknowledged();
   out.messages = messages_;
   out.compacted = checker_->compacted();
+  out.excerpts = checker_->excerpts();
   for (const auto& replica : replicas_)
     out.fetched +=
         replica->fetched + (replica->up() ? replica->engine()->stats().nodes_fetched : 0);

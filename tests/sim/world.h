@@ -125,6 +125,7 @@ struct Outcome {
   size_t acknowledged = 0, messages = 0;
   uint64_t fetched = 0;    ///< Nodes that came in packs.
   uint64_t compacted = 0;  ///< Nodes that went.
+  uint64_t excerpts = 0;   ///< That were made.
   std::vector<std::string> trace;
 };
 

@@ -735,6 +735,7 @@ class SystemStatsResult(TypedDict):
     blocks: dict[str, Value]
     bytes: dict[str, Value]
     streams: dict[str, Value]
+    compaction: dict[str, Value]
     queues: dict[str, Value]
 
 

@@ -159,9 +159,9 @@ void Outbox::set_rooted(Shelf& shelf, list::Position position, const ipld::Cid& 
   missing_ += shelf.missing();
 }
 
-void Outbox::held(uint32_t channel, const ipld::Cid& cid, const list::ListId& list,
+bool Outbox::held(uint32_t channel, const ipld::Cid& cid, const list::ListId& list,
                   uint64_t number) {
-  if (PTWOP_MUTANT(no_outbox)) return;
+  if (PTWOP_MUTANT(no_outbox)) return false;
   cids_[channel] = cid;
   const Key key{channel, list};
   Shelf& shelf = shelves_[key];
@@ -172,7 +172,8 @@ void Outbox::held(uint32_t channel, const ipld::Cid& cid, const list::ListId& li
   }
   shelf.held = number;
   missing_ += shelf.missing();
-  if (number < shelf.rooted.number) {  // and what lies beyond must not be packed
+  const bool outdone = number < shelf.rooted.number;
+  if (outdone) {  // and what lies beyond must not be packed
     abandon(key, shelf);
     set_rooted(shelf, {}, {});
     shelf.again = 0;
@@ -182,6 +183,7 @@ void Outbox::held(uint32_t channel, const ipld::Cid& cid, const list::ListId& li
     set_due(key, shelf, 0);
   else if (!shelf.sending)
     plan_root(key, shelf);
+  return outdone;
 }
 
 void Outbox::start_over(uint32_t channel, const std::set<list::ListId>* lists) {
@@ -411,6 +413,13 @@ void Outbox::save() {
       world_.turn.txn.erase(Table::outbox, list_key(key.first, key.second));
     else
       world_.turn.txn.put(Table::outbox, list_key(key.first, key.second), std::move(record));
+}
+
+void Outbox::on_dropped(const list::Node& node) {
+  // Most are far too small to be blocks of their own.
+  if (node.body.size() > limits::kInlineNodeBytesMax / 2 &&
+      list::encode(node).size() > limits::kInlineNodeBytesMax)
+    replaced_.add(node.cid);
 }
 
 void Outbox::forget(uint32_t channel) {

@@ -39,8 +39,9 @@ class Outbox {
   Outbox(World& world, Replaced& replaced) : world_(world), replaced_(replaced) {}
   /// Reads what Kubo has of each list. Then `held` says what is here.
   Result<std::vector<Rooted>> open();
-  /// The nodes of a list that count go up to `number`, as committed.
-  void held(uint32_t channel, const ipld::Cid& cid, const list::ListId& list, uint64_t number);
+  /// The nodes of a list that count go up to `number`, as committed. True: the root that it had
+  /// in Kubo counts no more.
+  bool held(uint32_t channel, const ipld::Cid& cid, const list::ListId& list, uint64_t number);
   /// Nodes that no root in Kubo covers, but for those…
   uint64_t count() const { return missing_ - put_off(); }
   /// …whose root is put off on purpose: few nodes, of which peers hear by messages.
@@ -68,6 +69,8 @@ class Outbox {
   Stored on_stored(uint64_t ticket, bool ok);
   /// Puts what Kubo took into the transaction.
   void save();
+  /// This node is gone for good. Its packs go with its list's root.
+  void on_dropped(const list::Node& node);
   /// The channel was left.
   void forget(uint32_t channel);
   /// Kubo has lost blocks of this channel, or of these lists of it: all of them are made again.

@@ -5,7 +5,6 @@
 #include <functional>
 #include <memory>
 #include <mutex>
-#include <set>
 #include <span>
 #include <vector>
 
@@ -18,12 +17,8 @@ namespace ptwop::engine {
 class Ahead : ChannelPart {
  public:
   enum class Order : uint8_t { oldest_first, newest_first };
-  /// Of the operations of a node: whether somebody may still want to see one; else where stands
-  /// what took their place in other lists (Type::outlived), its index left out.
-  struct Weighed {
-    bool needed = false;
-    std::set<types::OpId> by;
-  };
+  /// For each operation of a node what Type::outlived says.
+  using Weighed = std::vector<std::optional<types::OpId>>;
   struct Read {
     list::Node node;
     Applier::Opened opened;  ///< If nothing about it is out of the ordinary; else the engine looks.

@@ -3,10 +3,12 @@
 #include <algorithm>
 #include <set>
 
+#include "access/excerpt.h"
 #include "base/limits.h"
 #include "base/log.h"
 #include "base/mutant.h"
 #include "engine/channel/source.h"
+#include "types/keys.h"
 #include "types/latest.h"
 
 namespace ptwop::engine {
@@ -168,18 +170,27 @@ Result<bool> Applier::add_up(const list::Node& node, Opened& opened, types::Stat
   return true;
 }
 
-bool Applier::undo_ops(const list::Node& node, const std::vector<Bytes>& ops, size_t& left) {
+bool Applier::has(const Indices& indices, size_t index) {
+  return index / 8 < indices.size() && (static_cast<uint8_t>(indices[index / 8]) >> index % 8 & 1);
+}
+
+bool Applier::undo_ops(const list::Node& node, const std::vector<Bytes>& ops, size_t& left,
+                       const Indices& stay) {
   if (access::is_again(ops) || PTWOP_MUTANT(no_undo)) return true;
+  const auto is_going = [&] { return going_ && Place(going_->next) == Place(node); };
+  if (is_going() && going_->stay != stay && !PTWOP_MUTANT(going_ignores_excerpt))
+    apply_gone(node, ops);
   const types::Type& type = *types::find_type(membership_->manifest().type);
   ChannelState state = this->state();
   const auto source = make_source(nullptr);
   types::OpContext at{{node.time, node.id, node.number, 0}, node.list.writer};
-  const bool goes_on = going_ && Place(*going_) == Place(node);
-  if (goes_on) at.id.index = going_->index;
+  const bool goes_on = is_going();
+  if (goes_on) at.id.index = going_->next.index;
   undoing_ = &node;
-  for (; at.id.index < ops.size() && left > 0 && !turn_.broken; ++at.id.index, --left) {
+  for (; at.id.index < ops.size() && left > 0 && !turn_.broken; ++at.id.index) {
     const Bytes& op = ops[at.id.index];
-    if (type.unknown(op) != types::Type::Unknown::no) continue;
+    if (has(stay, at.id.index) || type.unknown(op) != types::Type::Unknown::no) continue;
+    --left;
     if (const auto ok = type.undo(state, at, op, *source); !ok) core_.break_turn(ok.error());
     core_.note_change(type, at.id, op);
     if (const uint64_t expired_ms = type.expires_ms(op); expired_ms <= world_.wall_ms())
@@ -188,23 +199,41 @@ bool Applier::undo_ops(const list::Node& node, const std::vector<Bytes>& ops, si
   undoing_ = nullptr;
   if (turn_.broken) return false;
   const bool done = at.id.index == ops.size();
-  if (!done && !goes_on) stay();  // another one
-  if (!done || goes_on) set_going(done ? std::nullopt : std::optional(at.id));
+  if (!done && !goes_on) this->stay();  // another one
+  if (!done || goes_on) set_going(done ? std::nullopt : std::optional(Going{at.id, stay}));
   return done;
 }
 
-void Applier::set_going(const std::optional<types::OpId>& next) {
-  going_ = next;
+bool Applier::replace(const list::Node& node, const std::vector<Bytes>& ops,
+                      const std::optional<list::Node>& other, size_t& left) {
+  auto others = other ? open_ops(*other) : std::nullopt;
+  if (!others || access::is_again(*others)) return undo_ops(node, ops, left);
+  Indices stay(others->size() / 8 + 1, '\0');
+  for (size_t index = 0; index < std::min(ops.size(), others->size()); ++index)
+    if (ops[index] == (*others)[index] && !access::is_again(ops)) {
+      stay[index / 8] = static_cast<char>(stay[index / 8] | 1 << index % 8);
+      (*others)[index] = access::kLeftOut;
+    }
+  if (PTWOP_MUTANT(excerpt_never_counts)) stay.clear();
+  if (!undo_ops(node, ops, left, stay)) return false;
+  if (std::ranges::count(*others, access::kLeftOut) < std::ssize(*others))
+    apply_ops(*other, *others);
+  return true;
+}
+
+void Applier::set_going(std::optional<Going> going) {
+  going_ = std::move(going);
   const Bytes key = meta_key('d', core_.number);
-  if (next)
-    turn_.txn.put(Table::meta, key, types::op_id_bytes(*next));
+  if (going_)
+    turn_.txn.put(Table::meta, key, types::op_id_bytes(going_->next) + going_->stay);
   else
     turn_.txn.erase(Table::meta, key);
 }
 
 Result<void> Applier::load() {
-  PTWOP_TRY(const auto next, world_.ports.store.get(Table::meta, meta_key('d', core_.number)));
-  if (next) going_ = types::op_id_from(*next);
+  PTWOP_TRY(const auto row, world_.ports.store.get(Table::meta, meta_key('d', core_.number)));
+  if (const auto next = row ? types::op_id_from(row->substr(0, types::kOpIdBytes)) : std::nullopt)
+    going_ = {*next, row->substr(types::kOpIdBytes)};
   PTWOP_TRY(const auto until, world_.ports.store.get(Table::meta, meta_key('e', core_.number)));
   if (until && until->size() == 8) traceless_ms_ = read_be64(*until);
   return {};
@@ -220,14 +249,19 @@ void Applier::note_traceless(uint64_t until_ms) {
 
 void Applier::stay() {
   if (!going_) return;
-  const types::OpId next = *going_;
-  set_going({});
-  const auto node = core_.counted(Place(next));
+  const auto node = core_.counted(Place(going_->next));
   if (!node) return core_.break_turn(node.error());
-  auto ops = *node ? open_ops(**node) : std::nullopt;
-  if (!ops) return;
-  ops->resize(std::min<size_t>(ops->size(), next.index));
-  apply_ops(**node, *ops);
+  if (auto ops = *node ? open_ops(**node) : std::nullopt) return apply_gone(**node, *ops);
+  set_going({});
+}
+
+void Applier::apply_gone(const list::Node& node, std::vector<Bytes> ops) {
+  ops.resize(std::min<size_t>(ops.size(), going_->next.index));
+  for (size_t index = 0; index < ops.size(); ++index)
+    if (has(going_->stay, index) && !PTWOP_MUTANT(excerpt_applied_twice))
+      ops[index] = access::kLeftOut;
+  set_going({});
+  apply_ops(node, ops);
 }
 
 void Applier::finish() {
@@ -282,6 +316,20 @@ Result<void> Applier::upgrade() {
   ChannelState state = this->state();
   if (type) PTWOP_CHECK(type->upgrade(state));
   stamps_.save();
+  return PTWOP_MUTANT(void_excerpts_stay) ? Result<void>() : apply_unread_excerpts();
+}
+
+Result<void> Applier::apply_unread_excerpts() {
+  for (const auto& [id, state] : lists_.all()) {
+    const ListRecord& list = state.record;
+    if (!access::may_carry_excerpts(list.name)) continue;
+    for (uint64_t number = list.compacted.number + 1; number <= list.applied.number; ++number) {
+      PTWOP_TRY(const list::Node node, lists_.node(id, number));
+      if (const auto ops = open_ops(node); ops && access::is_again(*ops)) apply_again(node, *ops);
+    }
+  }
+  finish();
+  if (turn_.broken) return *std::exchange(turn_.broken, {});
   return {};
 }
 

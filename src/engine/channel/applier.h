@@ -57,7 +57,7 @@ class Applier : ChannelPart {
   /// What a store of a daemon that did not know stamps took for void, and passed over, is applied
   /// once.
   Result<void> apply_unread();
-  /// What versions before did not keep of the state is made of what they did.
+  /// What versions before did not keep of the state, or took for void, is made of what they did.
   Result<void> upgrade();
 
   // Forks: recount.cpp.
@@ -101,9 +101,25 @@ class Applier : ChannelPart {
   bool apply_next(const list::ListId& id, ListState& state);
   bool count_node(const list::Node& node, ListState& state);
   bool seen_met(const list::Node& node);
-  /// The oldest first. False: that were `left` of them, and there are more.
-  bool undo_ops(const list::Node& node, const std::vector<Bytes>& ops, size_t& left);
-  void set_going(const std::optional<types::OpId>& next);
+  /// Some operations of a node: a bit for each index.
+  using Indices = Bytes;
+  /// Of a node that goes in parts: the first operation that still counts, and those that stay.
+  struct Going {
+    types::OpId next;
+    Indices stay;
+  };
+  /// All but `stay`, the oldest first. False: that were `left` of them, and there are more.
+  bool undo_ops(const list::Node& node, const std::vector<Bytes>& ops, size_t& left,
+                const Indices& stay = {});
+  /// `other` counts at its place from now on, if any. What both have stays as it is. False: as
+  /// above, and nothing of `other` counts yet.
+  bool replace(const list::Node& node, const std::vector<Bytes>& ops,
+               const std::optional<list::Node>& other, size_t& left);
+  void set_going(std::optional<Going> going);
+  /// What went of the node that is going counts again.
+  void apply_gone(const list::Node& node, std::vector<Bytes> ops);
+  static bool has(const Indices& indices, size_t index);
+  Result<void> apply_unread_excerpts();
   template <class Change>
   bool recount(const list::Node& node, size_t& left, Change change);
   template <class Change>
@@ -127,8 +143,7 @@ class Applier : ChannelPart {
   size_t applied_bytes_ = 0;  ///< In this turn.
   bool behind_ = false;
   const list::Node* undoing_ = nullptr;
-  /// Of a node that goes in parts the first operation that still counts.
-  std::optional<types::OpId> going_;
+  std::optional<Going> going_;
 };
 
 }  // namespace ptwop::engine

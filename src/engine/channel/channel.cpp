@@ -114,9 +114,15 @@ uint64_t Channel::only_here() const {
 void Channel::add_space(ChannelInfo& to) const {
   const StateStore& store = core_.world.ports.store;
   const auto all = channel_prefix(core_.number);
-  const auto in = [&](Table table) { return store.bytes_in(table, all, after_prefix(all)); };
-  to.state_bytes = in(Table::state) + in(Table::index);
-  to.nodes_bytes = in(Table::nodes);
+  const auto in = [&](Table table, const Bytes& prefix) {
+    return store.bytes_in(table, prefix, after_prefix(prefix));
+  };
+  const types::Type* type = core_.view->type;
+  const auto past = type ? type->past_prefix() : std::nullopt;
+  const uint64_t index = in(Table::index, all);
+  const uint64_t overwritten = past ? std::min(index, in(Table::index, all + Bytes(*past))) : 0;
+  to.state_bytes = in(Table::state, all) + index - overwritten;
+  to.nodes_bytes = in(Table::nodes, all) + overwritten + core_.again.bytes();
   for (const auto& [id, held] : core_.lists.holdings())
     if (held.root)
       to.kubo_bytes += store.bytes_in(Table::nodes, node_key(core_.number, id, 1),

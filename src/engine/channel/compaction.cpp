@@ -11,6 +11,8 @@ namespace {
 /// So long after a list was compacted all that follow the channel have met with it.
 constexpr uint64_t kNamedMs = 2 * limits::kFutureMs;
 constexpr size_t kSliceNodes = 32;
+/// Of lists that were never here one turn takes so many sums, and each list counts for some.
+constexpr size_t kAbsentRows = 2'048, kAbsentCost = 4;
 /// Who said it may say it again by then, where it was only a fork that cut it off.
 constexpr uint64_t kUnsaidMs = 30'000;
 constexpr uint64_t kWaitMs = 1'000;  ///< They are looked at again no sooner.
@@ -125,7 +127,7 @@ bool Compaction::sums_ready(const access::CompactOp& op, const list::ListId& id)
 }
 
 // By a clock that is behind the admin's less has expired.
-bool Compaction::ready(const access::CompactOp& op) const {
+bool Compaction::ready(const access::CompactOp& op, const Covered& covered) const {
   if (op.since_ms > world_.wall_ms() || PTWOP_MUTANT(list_never_erased)) return false;
   const list::ListId id = list::list_id(record_.cid, op.list);
   const ListState* own = lists_.find(id);
@@ -136,9 +138,8 @@ bool Compaction::ready(const access::CompactOp& op) const {
   if (own && !membership_->readable() && own->record.applied.number > own->record.compacted.number)
     return false;
   if (PTWOP_MUTANT(compacted_too_early)) return true;
-  std::set<list::ListId> asked;
   return std::ranges::all_of(op.copy, [&](const list::At& at) { return is_copy(at); }) &&
-         std::ranges::all_of(op.after, [&](const list::At& at) { return is_here(at, asked); });
+         std::ranges::all_of(op.after, [&](const list::At& at) { return is_here(at, covered); });
 }
 
 // Its owner may have to write again what a fork cut off.
@@ -171,24 +172,42 @@ bool Compaction::is_copy(const list::At& at) const {
   return there && *there == at.position;
 }
 
-bool Compaction::is_here(const list::At& at, std::set<list::ListId>& asked) const {
+bool Compaction::is_here(const list::At& at, const Covered& covered) const {
   const uint64_t number = at.position.number;
   const ListState* list = lists_.find(at.list);
-  if (counts(at) || (list && list->record.ends_before(number)) || !asked.insert(at.list).second)
-    return true;
-  const auto [first, last] = membership_->compactions().equal_range(at.list);
-  const auto here = [&](const list::At& other) { return is_here(other, asked); };
-  return std::any_of(first, last, [&](const auto& item) {
-    const access::CompactOp& op = item.second.op;
-    return op.number >= number && std::ranges::all_of(op.copy, here) &&
-           std::ranges::all_of(op.after, here);
-  });
+  const auto found = covered.find(at.list);
+  return counts(at) || (list && list->record.ends_before(number)) ||
+         (found != covered.end() && found->second >= number);
+}
+
+// Lists may take each other's places, in a chain as long as the channel is old, or in a circle: all
+// are taken for covered, and those are struck that lack something, until none does.
+Compaction::Covered Compaction::find_covered() const {
+  std::vector<std::pair<list::ListId, const access::CompactOp*>> left;
+  for (const auto& [op, said_ms] : open_)
+    left.emplace_back(list::list_id(record_.cid, op.list), &op);
+  for (Covered covered;; covered.clear()) {
+    for (const auto& [id, op] : left) covered[id] = std::max(covered[id], op->number);
+    const auto here = [&](const list::At& at) { return is_here(at, covered); };
+    std::ranges::reverse(left);  // mostly the older ones need the newer ones
+    std::map<list::ListId, size_t> said;
+    for (const auto& [id, op] : left) ++said[id];
+    const size_t struck = std::erase_if(left, [&](const auto& one) {
+      const auto& [id, op] = one;
+      if (std::ranges::all_of(op->copy, here) && std::ranges::all_of(op->after, here)) return false;
+      if (--said[id] == 0) covered.erase(id);
+      return true;
+    });
+    if (struck == 0) return covered;
+  }
 }
 
 std::optional<bool> Compaction::can_go(const list::ListId& id) const {
+  if (!membership_->compactions().contains(id)) return std::nullopt;
+  const Covered covered = find_covered();
   std::optional<bool> out;
   for (const auto& [op, said_ms] : open_)
-    if (list::list_id(record_.cid, op.list) == id) out = out.value_or(false) || ready(op);
+    if (list::list_id(record_.cid, op.list) == id) out = out.value_or(false) || ready(op, covered);
   return out;
 }
 
@@ -239,21 +258,43 @@ void Compaction::advance() {
     if (take_back(unsaid->first)) look();
     return;
   }
-  const auto next = std::ranges::find_if(open_, [this](const auto& one) { return ready(one.op); });
+  const Covered covered = find_covered();
+  const auto is_ready = [&](const auto& one) { return ready(one.op, covered); };
+  auto next = std::ranges::find_if(open_, is_ready);
   if (next == open_.end()) {
     applier_.stay();
     return wait();
   }
-  const access::CompactOp& op = next->op;
+  const auto is_absent = [this](const auto& one) {
+    return !lists_.find(list::list_id(record_.cid, one.op.list));
+  };
+  if (!is_absent(*next)) {
+    begin(*next);
+    for (; slices > 0 && !turn_.broken; --slices)
+      if (step(next->op)) return look();
+    return;
+  }
+  // A newcomer hears of all that the channel ever had: these cost little more than their sums.
+  for (size_t rows = 0; next != open_.end() && rows < kAbsentRows && !turn_.broken; ++next) {
+    if (!is_absent(*next) || !is_ready(*next)) continue;
+    begin(*next);
+    step(next->op);
+    const auto* sums =
+        membership_->sums(list::list_id(record_.cid, next->op.list), next->op.number);
+    rows += kAbsentCost + (sums ? sums->size() : 0);
+  }
+  look();
+}
+
+// Who follows the channel was not told of what was never here, or came when it could go.
+void Compaction::begin(const access::Membership::Compacted& compacted) {
+  const access::CompactOp& op = compacted.op;
   since_ms_ = std::max(since_ms_, op.since_ms);
-  // Who follows the channel was not told of what was never here, or came when it could go.
   const ListState* list = lists_.find(list::list_id(record_.cid, op.list));
   const uint64_t wall = world_.wall_ms();
-  const bool late = wall > next->said_ms + limits::kFutureMs;
+  const bool late = wall > compacted.said_ms + limits::kFutureMs;
   if (!list || list->record.held.number < op.number || (late && !list->record.compacted.number))
     applier_.note_traceless(wall + 1);
-  for (; slices > 0 && !turn_.broken; --slices)
-    if (step(op)) return look();
 }
 
 bool Compaction::take_sums(const access::CompactOp& op) {
@@ -283,7 +324,8 @@ bool Compaction::take_sums(const access::CompactOp& op) {
     if (added) add_rows(*membership_->sums_once(id, added), true);
   }
   counted_ = {};
-  if (!list || list->record.held.number <= op.number)
+  if (!list) return true;
+  if (list->record.held.number <= op.number)
     turn_.txn.erase_prefix(Table::nodes, channel_prefix(core_.number) + Bytes(id.view()));
   else
     for (uint64_t n = list->record.compacted.number + 1; n <= op.number; ++n)
@@ -311,7 +353,10 @@ bool Compaction::step(const access::CompactOp& op) {
       const auto nodes = all->first(count);
       if (!other_branch_.save(op, state->record, nodes)) return false;
       for (auto& [node, opened, weighed] : nodes) {
-        const auto drop = [&, &node = node] { lists_.drop_first(*state, node); };
+        const auto drop = [&, &node = node] {
+          core_.outbox.on_dropped(node);
+          lists_.drop_first(*state, node);
+        };
         if (state->record.applied.number < node.number)
           drop();
         else if (!applier_.forget(node, opened, left, drop))
@@ -326,6 +371,7 @@ bool Compaction::step(const access::CompactOp& op) {
       turn_.txn.erase_prefix(Table::nodes, channel_prefix(core_.number) + Bytes(id.view()));
   }
   ahead_.stop();
+  ++world_.stats.lists_compacted;
   lists_.take_compacted(op, *membership_, !is_sum() || membership_->readable());
   applier_.forget_awaited(id, lists_.find(id)->record);
   gone_at_ms_ = 0;

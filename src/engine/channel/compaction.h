@@ -4,7 +4,6 @@
 #pragma once
 #include <map>
 #include <optional>
-#include <set>
 #include <vector>
 
 #include "engine/channel/ahead.h"
@@ -43,6 +42,9 @@ class Compaction : ChannelPart {
   uint64_t since_ms() const { return since_ms_; }
 
  private:
+  /// Lists that are to go, and up to where all is here that takes their place.
+  using Covered = std::map<list::ListId, uint64_t>;
+  Covered find_covered() const;
   void wait();
   /// Who said that it was compacted is no admin any more, nor was by then: others have it whole.
   bool is_unsaid(const list::ListId& id, const ListRecord& list) const;
@@ -53,14 +55,15 @@ class Compaction : ChannelPart {
   /// Which lists nobody has to hear of any more.
   void note_gone();
   /// All that was written again is here, and what took the place of the rest.
-  bool ready(const access::CompactOp& op) const;
+  bool ready(const access::CompactOp& op, const Covered& covered) const;
   /// No node after this one can go from here.
   uint64_t last_to_go(const access::CompactOp& op, const ListRecord& list) const;
   bool counts(const list::At& at) const;
   bool is_copy(const list::At& at) const;
-  /// That stands there, or where it is by now; or it never will count. `asked`: compacted lists of
-  /// which that is being found out.
-  bool is_here(const list::At& at, std::set<list::ListId>& asked) const;
+  /// That stands there, or where it is by now; or it never will count.
+  bool is_here(const list::At& at, const Covered& covered) const;
+  /// Whoever follows the channel is told if they may have missed something of that list.
+  void begin(const access::Membership::Compacted& compacted);
   /// True: nothing is left to be done.
   bool step(const access::CompactOp& op);
   /// The same where rows are sums: all of a list goes at once, and its sum takes its place.

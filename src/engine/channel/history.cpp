@@ -47,7 +47,7 @@ Result<void> History::add_touched(const list::Node& node,
       PTWOP_TRY(const auto block,
                 store_->get(Table::nodes, node_key(channel_, place.list, place.number)));
       PTWOP_TRY(const auto again, Again::at(*store_, channel_, place));
-      if (block) {
+      if (block && !inner.node.excerpt) {
         PTWOP_TRY(const list::Node held, list::decode(*block));
         if (held.cid != inner.node.cid) PTWOP_CHECK(add_touched(held, touched));
       }

@@ -65,12 +65,22 @@ void MergingChannel::apply() {
     for (const bool control : {true, false}) repeater_.repeat(control);
     if (const auto ops = roles_.mend(); !ops.empty()) writer_.write_control(ops);
     invitations_.grant();
-    compactor_.advance();
-    apply_all();
-    compaction_.advance();
+    compact();
   }
   core_.lists.save();
   applier_.end_turn();
+}
+
+void MergingChannel::compact() {
+  World& world = core_.world;
+  uint64_t began_ms = world.now_ms();
+  compactor_.advance();
+  uint64_t took_ms = world.now_ms() - began_ms;
+  apply_all();
+  began_ms = world.now_ms();
+  compaction_.advance();
+  took_ms += world.now_ms() - began_ms;
+  world.stats.compaction_ms_max = std::max(world.stats.compaction_ms_max, took_ms);
 }
 
 void MergingChannel::apply_all() {
@@ -133,11 +143,7 @@ void MergingChannel::follow_events() {
 void MergingChannel::show() {
   core_.lists.end_turn();
   const bool readable = core_.membership && core_.membership->readable();
-  uint64_t nodes = 0;
-  for (const auto& [id, state] : core_.lists.all())
-    nodes += readable || state.record.name.control ? state.record.applied.number
-                                                   : state.record.countable();
-  core_.view->nodes = nodes;
+  core_.view->nodes = core_.lists.count(readable);
   core_.view->since_ms = compaction_.since_ms();
   core_.view->traceless_ms = applier_.traceless_ms();
   core_.view->keep_ms = core_.membership ? core_.membership->kept().keep_ms : 0;

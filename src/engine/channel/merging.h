@@ -71,6 +71,7 @@ class MergingChannel : public Channel {
 
  private:
   void apply_all();
+  void compact();
   void follow_events();
 
   Roles roles_{core_};

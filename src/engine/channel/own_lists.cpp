@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <map>
 
+#include "access/excerpt.h"
 #include "base/mutant.h"
 #include "types/latest.h"
 
@@ -21,9 +22,15 @@ constexpr size_t kIdsTried = 64;
 
 }  // namespace
 
-// Never continue a list that was cut, whose tail is elsewhere (this folder is an older copy), or
+// Not one that was cut or compacted, whose tail is elsewhere (this folder is an older copy), or
 // whose stamps lie so far ahead (the clock was wrong once) that others would let every new node
 // wait.
+bool Writer::may_go_on(const ListRecord& list) const {
+  const bool behind = membership_->readable() && list.applied.number < list.held.number;
+  return !list.cut && !list.compacted.number && list.limit == UINT64_MAX && !behind &&
+         (list.time >> 16) <= world_.wall_ms() + limits::kFutureMs;
+}
+
 void Writer::check_own(bool control) {
   const Own& own = own_[control];
   const ListState* state = lists_.find(own.id);
@@ -36,13 +43,24 @@ void Writer::check_own(bool control) {
   if (!control && !own.begun && membership_->kept().forgets() && type && type->is_sum())
     return renew_own(control);
   if (!state || PTWOP_MUTANT(continue_cut_list)) return;
-  const ListRecord& record = state->record;
   // Only a list that has ended can be compacted.
-  if (record.compacted.number > 0 || (!control && is_full(record))) return renew_own(control);
-  const bool behind = membership_->readable() && record.applied.number < record.held.number;
-  if (record.cut || record.limit != UINT64_MAX || behind ||
-      (record.time >> 16) > world_.wall_ms() + limits::kFutureMs)
-    renew_own(control);
+  if (!may_go_on(state->record) || (!control && is_full(state->record))) renew_own(control);
+}
+
+list::ListName Writer::excerpt_list() {
+  const auto find = [this] { return lists_.find(list::list_id(record_.cid, *excerpts_)); };
+  const list::PublicKey& me = world_.me.key();
+  if (const ListState* state = excerpts_ ? find() : nullptr;
+      state && may_go_on(state->record) &&
+      membership_->settles(me, state->record.grant) == membership_->is_admin(me))
+    return *excerpts_;
+  excerpts_ = core_.own_list(false);
+  do
+    excerpts_->incarnation = list::Incarnation::from(
+        Bytes(access::kExcerptList) +
+        world_.ports.entropy.bytes(list::Incarnation::kSize - access::kExcerptList.size()));
+  while (find());
+  return *excerpts_;
 }
 
 // Every node names the other lists, so a long history must not be made of many.
@@ -53,36 +71,24 @@ bool Writer::is_full(const ListRecord& list) const {
   const uint64_t wall = world_.wall_ms();
   const uint64_t since_ms = wall - std::min(wall, kept.window_ms());
   uint64_t nodes = 0;
-  for (const auto& [id, state] : lists_.all()) {
-    const ListRecord& other = state.record;
+  for (const list::ListId& id : lists_.present()) {
+    const ListRecord& other = lists_.find(id)->record;
     if (other.name.writer == list.name.writer && !other.name.control && other.time >> 16 > since_ms)
       nodes += other.held.number - other.compacted.number;
   }
   return list.held.number >= nodes / kListsInHistory;
 }
 
-// What a list has named it names to its end: who still has the other one goes by the last write of
-// each list, and would show what that replaced as a sibling.
-Result<void> Writer::find_gone_before() {
+Result<void> Writer::find_seen() {
   Own& own = own_[false];
-  if (own.gone_before) {
-    std::erase_if(*own.gone_before, [this](const list::ListId& id) {
-      const ListState* state = lists_.find(id);
-      return !state || !state->record.is_gone() || again_.any(id);
-    });
-    return {};
-  }
-  std::set<list::ListId> gone;
-  for (const auto& [id, state] : lists_.all()) {
-    if (!state.record.is_gone()) continue;
-    PTWOP_CHECK(again_.refresh(id));
-    if (!again_.any(id)) gone.insert(id);
-  }
-  if (const ListState* state = lists_.find(own.id); state && !gone.empty()) {
-    PTWOP_TRY(const list::Node last, lists_.node(own.id, state->record.held.number));
-    for (const list::At& at : last.seen) gone.erase(at.list);
-  }
-  own.gone_before = std::move(gone);
+  if (own.seen) return {};
+  for (const list::ListId& id : std::set(again_.lists()))
+    if (!lists_.present().contains(id)) PTWOP_CHECK(again_.refresh(id));
+  own.seen.emplace();
+  const ListState* state = lists_.find(own.id);
+  if (!state || lists_.present().size() == lists_.all().size()) return {};
+  PTWOP_TRY(const list::Node last, lists_.node(own.id, state->record.held.number));
+  own.seen = last.seen;
   return {};
 }
 

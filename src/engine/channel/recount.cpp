@@ -1,5 +1,5 @@
-// Applier, where lists are forked: which node counts at a place may change (again.h), and the state
-// follows.
+// Applier, where lists are forked or compacted: which node counts at a place may change (again.h),
+// and the state follows.
 #include "engine/channel/applier.h"
 
 #include "base/mutant.h"
@@ -25,7 +25,7 @@ bool Applier::recount(const list::Node& node, size_t& left, Change change) {
   if (*before && *after && (*before)->cid == (*after)->cid && !PTWOP_MUTANT(again_counts_twice))
     return true;
   if (*before && !PTWOP_MUTANT(again_counts_twice))
-    if (const auto ops = open_ops(**before); ops && !undo_ops(**before, *ops, left)) return false;
+    if (const auto ops = open_ops(**before)) return replace(**before, *ops, *after, left);
   if (!*after) return true;
   if (const auto ops = open_ops(**after)) apply_ops(**after, *ops);
   return true;
@@ -152,7 +152,7 @@ bool Applier::forget(const list::Node& node, Opened& opened, size_t& left,
     if (!open(node, opened)) return false;
     const auto& ops = opened.ops;
     const bool gone = !ops || (access::is_again(*ops) ? undo_again(node, *ops, left, true)
-                                                      : undo_ops(node, *ops, left));
+                                                      : replace(node, *ops, *again, left));
     if (!gone) return false;
   }
   drop();

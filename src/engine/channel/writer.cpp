@@ -110,49 +110,63 @@ bool Writer::replay(const std::string& key, Done<Written>& done) {
 void Writer::open_node() {
   if (open_) return;
   check_own(false);
-  if (const auto found = find_gone_before(); !found) core_.break_turn(found.error());
-  open_ = OpenNode{};
-  open_->node = next_node(false);
-  if (open_->node.number == 1)
+  if (const auto found = find_seen(); !found) core_.break_turn(found.error());
+  open_ = next_data_node(core_.own_list(false), own_[false].id);
+}
+
+Writer::OpenNode Writer::next_data_node(const list::ListName& name, const list::ListId& id) const {
+  OpenNode out;
+  out.node = next_node(name, id);
+  if (out.node.number == 1)
     if (const access::Grant* grant = membership_->write_grant(world_.me.key()))
-      open_->node.grant = grant->place.at;
-  if (membership_->manifest().is_public) return;
+      out.node.grant = grant->place.at;
+  if (membership_->manifest().is_public) return out;
   const access::Epoch* old = nullptr;
   for (const auto& [cid, known] : membership_->epochs())
     if (PTWOP_MUTANT(old_key_goes_on) && !known.secret.empty() &&
         (!old || known.place.time < old->place.time))
       old = &known;
   const access::Epoch& epoch = old ? *old : *membership_->current_epoch();
-  open_->node.epoch = epoch.cid;
-  open_->node.nonce = world_.ports.entropy.bytes(access::kNonceBytes);
-  open_->key = membership_->readable()
-                   ? access::body_key(epoch.secret)
-                   : access::make_body_key(open_->node, epoch.key, world_.ports.entropy);
+  out.node.epoch = epoch.cid;
+  out.node.nonce = world_.ports.entropy.bytes(access::kNonceBytes);
+  out.key = membership_->readable()
+                ? access::body_key(epoch.secret)
+                : access::make_body_key(out.node, epoch.key, world_.ports.entropy);
+  return out;
 }
 
-list::Node Writer::next_node(bool control) const {
+list::Node Writer::next_node(const list::ListName& name, const list::ListId& id) const {
   list::Node node;
   node.channel = record_.cid;
-  node.list = core_.own_list(control);
-  node.id = own_[control].id;
-  const auto& lists = lists_.all();
-  const auto it = lists.find(node.id);
-  const ListRecord last = it == lists.end() ? ListRecord{} : it->second.record;
+  node.list = name;
+  node.id = id;
+  const ListState* state = lists_.find(id);
+  const ListRecord last = state ? state->record : ListRecord{};
   node.number = last.held.number + 1;
   node.prev = last.head;
   node.time = stamps_.next_time(last.time);
-  node.seen = seen_by(node.id, control);
+  node.seen = seen_by(id, name.control);
   return node;
 }
 
-// The newest first, as far as they fit; none of which nothing is left.
+// The newest first, as far as they fit; none of which nothing is left. But what a list has named it
+// names to its end: who still has the other one goes by the last write of each list, and would show
+// what that replaced as a sibling.
 std::vector<list::At> Writer::seen_by(const list::ListId& own, bool control) const {
-  const auto& gone = own_[control].gone_before;
+  std::vector<list::ListId> named(lists_.present().begin(), lists_.present().end());
+  if (!control) {
+    named.insert(named.end(), again_.lists().begin(), again_.lists().end());
+    if (const auto& before = own_[false].seen)
+      for (const list::At& at : *before) named.push_back(at.list);
+    std::ranges::sort(named);
+    named.erase(std::unique(named.begin(), named.end()), named.end());
+  }
   std::vector<std::pair<uint64_t, list::At>> all;
-  for (const auto& [id, state] : lists_.all())
-    if (id != own && state.record.applied.number > 0 && !PTWOP_MUTANT(seen_nothing) &&
-        (state.record.name.control || !control) && !(gone && gone->contains(id)))
-      all.push_back({state.record.time, {id, state.record.applied}});
+  for (const list::ListId& id : named)
+    if (const ListState* state = lists_.find(id);
+        state && id != own && state->record.applied.number > 0 && !PTWOP_MUTANT(seen_nothing) &&
+        (state->record.name.control || !control))
+      all.push_back({state->record.time, {id, state->record.applied}});
   const size_t count = std::min(all.size(), limits::kSeenMax);
   std::partial_sort(all.begin(), all.begin() + static_cast<ptrdiff_t>(count), all.end(),
                     [](const auto& a, const auto& b) { return a > b; });
@@ -187,7 +201,10 @@ void Writer::close_node() {
 void Writer::finish_node(list::Node& node, const std::vector<Bytes>& ops, bool one_client,
                          const std::optional<access::Secret>& key) {
   node.body = access::frame_ops(ops, one_client);
-  for (const Bytes& op : ops) own_[node.list.control].bytes += op.size();
+  if (Own& own = own_[node.list.control]; node.id == own.id) {
+    for (const Bytes& op : ops) own.bytes += op.size();
+    own.seen = node.seen;
+  }
   if (key) node.body = access::seal_body(node, node.body, *key);
   node.signature = world_.me.sign("node", list::encode_unsigned(node));
   const Bytes block = list::encode(node);
@@ -207,7 +224,7 @@ void Writer::finish_node(list::Node& node, const std::vector<Bytes>& ops, bool o
 list::At Writer::write_control(const std::vector<Bytes>& ops) {
   close_node();
   check_own(true);
-  list::Node node = next_node(true);
+  list::Node node = next_node(core_.own_list(true), own_[true].id);
   // Also where our clock is far behind what others wrote, or we did before it was set.
   node.time = std::max(node.time, membership_->last_before(ops) + world_.stamp_tail);
   if (node.number == 1)
@@ -225,20 +242,23 @@ list::At Writer::write_control(const std::vector<Bytes>& ops) {
 std::vector<list::At> Writer::write_again(const std::vector<access::Repeated>& nodes) {
   std::vector<list::At> out;
   std::set<ipld::Cid> known;  // one may be given more than once
-  for (const bool ours : {true, false}) {
-    std::vector<Bytes> ops;  // never of both together
+  for (const auto op_of : {access::again_op, access::settle_op, access::excerpt_op}) {
+    std::vector<Bytes> ops;  // never of two kinds together
     size_t bytes = 0;
     const auto flush = [&] {
       if (ops.empty() || turn_.broken) return;
-      if (!ours) prepare_to_settle();
-      out.push_back(nodes[0].node.list.control ? write_control(ops) : append_again(ops));
+      if (op_of == access::settle_op) prepare_to_settle();
+      out.push_back(nodes[0].node.list.control ? write_control(ops)
+                                               : append_again(ops, op_of == access::excerpt_op));
       ops.clear();
       bytes = 0;
     };
     for (const access::Repeated& one : nodes) {
-      if ((one.node.list.writer == world_.me.key()) != ours || !known.insert(one.node.cid).second)
-        continue;
-      Bytes op = ours ? access::again_op(one.block) : access::settle_op(one.block);
+      const auto its = one.node.excerpt                          ? access::excerpt_op
+                       : one.node.list.writer == world_.me.key() ? access::again_op
+                                                                 : access::settle_op;
+      if (its != op_of || !known.insert(one.node.cid).second) continue;
+      Bytes op = op_of(one.block);
       if (bytes + op.size() > kOpsBytesTarget) flush();
       bytes += op.size();
       ops.push_back(std::move(op));
@@ -248,7 +268,12 @@ std::vector<list::At> Writer::write_again(const std::vector<access::Repeated>& n
   return out;
 }
 
-list::At Writer::append_again(const std::vector<Bytes>& ops) {
+list::At Writer::append_again(const std::vector<Bytes>& ops, bool excerpts) {
+  if (excerpts) {
+    close_node();
+    const list::ListName name = excerpt_list();
+    open_ = next_data_node(name, list::list_id(record_.cid, name));
+  }
   open_node();
   OpenNode open = *std::exchange(open_, std::nullopt);
   finish_node(open.node, ops, false, open.key);

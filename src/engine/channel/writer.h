@@ -20,6 +20,8 @@ class Writer : ChannelPart {
   /// Writes these again, as many as fit in each node: either nodes of data lists, own ones and, as
   /// an admin, others', or of our own control lists. Where they are then.
   std::vector<list::At> write_again(const std::vector<access::Repeated>& nodes);
+  /// The next excerpt begins a list.
+  void end_excerpts() { excerpts_.reset(); }
 
   /// Our lists end where they are: others begin.
   void begin_anew();
@@ -55,8 +57,8 @@ class Writer : ChannelPart {
     bool begun =
         false;  ///< Its name was made since the start: nobody can know more of it than we do.
     size_t bytes = 0;  ///< Of operations that were written since.
-    /// Lists of which nothing has been left since it began. Nothing: not looked for yet.
-    std::optional<std::set<list::ListId>> gone_before = {};
+    /// What its last node had seen. Nothing: not looked for yet.
+    std::optional<std::vector<list::At>> seen = {};
   };
 
   Done<Written> held_by(const Ended& keeper, const types::Type& type, const std::vector<Bytes>& ops,
@@ -68,17 +70,22 @@ class Writer : ChannelPart {
   Result<void> open_node_for(const types::Type& type, const types::StateReader& state,
                              const std::vector<Bytes>& ops, size_t& bytes);
   void open_node();
-  list::Node next_node(bool control) const;
+  OpenNode next_data_node(const list::ListName& name, const list::ListId& id) const;
+  list::Node next_node(const list::ListName& name, const list::ListId& id) const;
   std::vector<list::At> seen_by(const list::ListId& own, bool control) const;
   void finish_node(list::Node& node, const std::vector<Bytes>& ops, bool one_client,
                    const std::optional<access::Secret>& key);
-  list::At append_again(const std::vector<Bytes>& ops);
+  list::At append_again(const std::vector<Bytes>& ops, bool excerpts);
+  /// Our list of excerpts: one that this start began, and that may go on.
+  list::ListName excerpt_list();
+  /// Whether a list of ours can be continued.
+  bool may_go_on(const ListRecord& list) const;
   /// Our data list stands under our grant as an admin from here on.
   void prepare_to_settle();
   void check_own(bool control);
   /// Our data list is large enough to end.
   bool is_full(const ListRecord& list) const;
-  Result<void> find_gone_before();
+  Result<void> find_seen();
   void renew_own(bool control, bool stamped = false);
 
   Roles& roles_;
@@ -86,6 +93,7 @@ class Writer : ChannelPart {
   Applier& applier_;
   std::optional<OpenNode> open_;
   Own own_[2];  ///< Our data list and our control list.
+  std::optional<list::ListName> excerpts_;
   std::vector<Bytes> fresh_;
 };
 

@@ -1,5 +1,7 @@
 #include "engine/lists/again.h"
 
+#include <algorithm>
+
 #include "base/mutant.h"
 
 namespace ptwop::engine {
@@ -23,15 +25,30 @@ Bytes Again::place_key(uint32_t channel, const Place& place) {
 
 Result<void> Again::load() {
   lists_.clear();
+  carried_.clear();
   orphans_.clear();
   const Bytes prefix = meta_key(kKind, channel_);
-  return world_.ports.store.scan(Table::meta, prefix, after_prefix(prefix), false,
-                                 [&](BytesView key, BytesView) {
-                                   if (key.size() >= prefix.size() + list::ListId::kSize)
-                                     lists_.insert(list::ListId::from(key.substr(prefix.size())));
-                                   if (key.ends_with(kNobody)) orphans_.emplace(key);
-                                   return true;
-                                 });
+  return world_.ports.store.scan(
+      Table::meta, prefix, after_prefix(prefix), false, [&](BytesView key, BytesView) {
+        if (key.size() < prefix.size() + list::ListId::kSize + kNobody.size()) return true;
+        const auto list = list::ListId::from(key.substr(prefix.size()));
+        lists_.insert(list);
+        carried_.emplace(list::ListId::from(key.substr(key.size() - kNobody.size())), list);
+        if (key.ends_with(kNobody)) orphans_.emplace(key);
+        return true;
+      });
+}
+
+std::vector<list::ListId> Again::carried_by(const list::ListId& list) const {
+  std::vector<list::ListId> out;
+  for (auto it = carried_.lower_bound({list, {}}); it != carried_.end() && it->first == list; ++it)
+    out.push_back(it->second);
+  return out;
+}
+
+uint64_t Again::bytes() const {
+  const Bytes prefix = meta_key(kKind, channel_);
+  return world_.ports.store.bytes_in(Table::meta, prefix, after_prefix(prefix));
 }
 
 Result<void> Again::refresh(const list::ListId& list) {
@@ -54,6 +71,7 @@ Bytes Again::key(const list::Node& node, const list::At& by) const {
 
 void Again::add(const access::Repeated& node, const list::At& by) {
   lists_.insert(node.node.id);
+  carried_.emplace(by.list, node.node.id);
   world_.turn.txn.put(Table::meta, key(node.node, by), node.block);
   if (orphans_.erase(key(node.node, {}))) remove(node.node, {});
 }
@@ -89,7 +107,7 @@ Result<std::vector<access::Repeated>> Again::orphans(BytesView prefix, size_t by
        key != orphans_.end() && key->starts_with(prefix) && bytes < bytes_max; ++key) {
     PTWOP_TRY(const auto block, world_.turn.txn.get(Table::meta, *key));
     if (!block) return fail(Code::corrupt, "a node that should be here is missing from the store");
-    PTWOP_TRY(list::Node node, list::decode(*block));
+    PTWOP_TRY(list::Node node, list::decode_copy(*block));
     bytes += block->size();
     out.push_back({std::move(node), *block});
   }
@@ -107,17 +125,13 @@ Result<bool> Again::has(const list::At& at) const {
 }
 
 Result<std::optional<list::At>> Again::writer(const Place& place) const {
-  std::optional<list::At> first;
-  if (!any(place.list)) return first;
-  const Bytes prefix = place_key(channel_, place);
-  PTWOP_CHECK(world_.turn.txn.scan(
-      Table::meta, prefix, after_prefix(prefix), false, [&](BytesView key, BytesView) {
-        if (key.ends_with(kNobody)) return true;
-        key.remove_prefix(prefix.size() + kDigestBytes);
-        first = {list::ListId::from(key), {read_be64(key.substr(list::ListId::kSize)), 0}};
-        return false;
-      }));
-  return first;
+  const std::optional<list::At> nowhere;
+  if (!any(place.list)) return nowhere;
+  PTWOP_TRY(const auto node, at(place));
+  if (!node) return nowhere;
+  PTWOP_TRY(const auto all, writers(node->at()));
+  const auto first = std::ranges::find_if(all, [](const list::At& by) { return by != list::At{}; });
+  return first == all.end() ? nowhere : *first;
 }
 
 Result<std::vector<list::At>> Again::writers(const list::At& at) const {
@@ -164,7 +178,7 @@ Result<void> Again::each_under(const Bytes& prefix, const list::ListId& list,
   Result<void> decoded;
   PTWOP_CHECK(world_.turn.txn.scan(Table::meta, prefix, after_prefix(prefix), false,
                                    [&](BytesView, BytesView block) {
-                                     auto node = list::decode(block);
+                                     auto node = list::decode_copy(block);
                                      if (node)
                                        use(std::move(*node));
                                      else

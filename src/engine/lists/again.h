@@ -2,10 +2,10 @@
 // they are found.
 //
 // A place is (list, number, time). A node that is accepted where it stands counts at its place;
-// else, of those that applied nodes write again for that place, the one with the smallest CID. So
-// what counts is a function of the set of nodes held, whatever came first. (Two of them at one
-// place need one list to have made two nodes with one number and one stamp: malice, or two copies
-// of a folder that wrote in the same millisecond.)
+// else, of those that applied nodes write again for that place, the first by access::counts_before.
+// So what counts is a function of the set of nodes held, whatever came first. (Two whole ones at
+// one place need one list to have made two nodes with one number and one stamp: malice, or two
+// copies of a folder that wrote in the same millisecond.)
 #pragma once
 #include <optional>
 #include <set>
@@ -34,6 +34,10 @@ class Again {
   /// False: nothing of this list was written again, so nobody has to look.
   bool any(const list::ListId& list) const { return lists_.contains(list); }
   const std::set<list::ListId>& lists() const { return lists_; }
+  /// The lists of which that one writes nodes again, or did since the start.
+  std::vector<list::ListId> carried_by(const list::ListId& list) const;
+  /// About how much they take in the store.
+  uint64_t bytes() const;
   /// Makes `any` false where all that was written again of this list has gone since.
   Result<void> refresh(const list::ListId& list);
   /// `by`: the node that writes it again.
@@ -47,13 +51,14 @@ class Again {
   Result<std::vector<access::Repeated>> orphans(const list::ListId& list) const;
   bool has_orphans(const list::ListId& list) const;
 
-  Result<std::optional<list::Node>> at(const Place& place) const {
-    return at(world_.turn.txn, channel_, place);
+  /// The one that counts of those at this place, or would without `but`.
+  Result<std::optional<list::Node>> at(const Place& place, const ipld::Cid& but = {}) const {
+    return at(world_.turn.txn, channel_, place, but);
   }
   /// As `reader` (a store, or a transaction over it) has it.
   template <class Reader>
   static Result<std::optional<list::Node>> at(const Reader& reader, uint32_t channel,
-                                              const Place& place);
+                                              const Place& place, const ipld::Cid& but = {});
   Result<bool> has(const list::At& at) const;
   Result<std::optional<list::Node>> node(const list::At& at) const;
   /// Where what counts there was written again (without the tag: 0), if somewhere.
@@ -75,22 +80,29 @@ class Again {
   World& world_;
   uint32_t channel_;
   std::set<list::ListId> lists_;
+  std::set<std::pair<list::ListId, list::ListId>> carried_;  ///< By which list, and of which.
   std::set<Bytes> orphans_;  ///< Keys.
 };
 
 template <class Reader>
 Result<std::optional<list::Node>> Again::at(const Reader& reader, uint32_t channel,
-                                            const Place& place) {
-  std::optional<Bytes> first;
+                                            const Place& place, const ipld::Cid& but) {
+  std::vector<Bytes> blocks;
   const Bytes prefix = place_key(channel, place);
   PTWOP_CHECK(reader.scan(Table::meta, prefix, after_prefix(prefix), false,
                           [&](BytesView, BytesView block) {
-                            first = Bytes(block);
-                            return PTWOP_MUTANT(again_biggest);
+                            if (blocks.empty() || blocks.back() != block)
+                              blocks.emplace_back(block);
+                            return true;
                           }));
-  if (!first) return std::optional<list::Node>();
-  PTWOP_TRY(list::Node node, list::decode(*first));
-  return std::optional(std::move(node));
+  std::optional<list::Node> first;
+  for (const Bytes& block : blocks) {
+    PTWOP_TRY(list::Node node, list::decode_copy(block));
+    if (node.cid == but) continue;
+    if (!first || access::counts_before(node, *first) || PTWOP_MUTANT(again_biggest))
+      first = std::move(node);
+  }
+  return first;
 }
 
 }  // namespace ptwop::engine

@@ -1,6 +1,8 @@
 // Lists, where one was compacted (channel/compaction.h): its first nodes go, or all of it.
 #include "engine/lists/lists.h"
 
+#include <algorithm>
+
 namespace ptwop::engine {
 
 void Lists::drop_first(ListState& state, const list::Node& node) {
@@ -8,7 +10,7 @@ void Lists::drop_first(ListState& state, const list::Node& node) {
   state.record.compacted = node.position();
   if (state.record.applied.number < node.number) state.record.applied = node.position();
   tell_compacted(node.id, state);
-  dirty_.insert(node.id);
+  note_changed(node.id);
   to_pack_.try_emplace(node.id, UINT64_MAX);
 }
 
@@ -20,7 +22,7 @@ void Lists::drop_from(ListState& state, const list::Node& node, uint64_t time) {
   record.head = node.prev;
   record.time = time;
   (void)tell(node.id, state);  // what cannot be read now is told at the next start
-  dirty_.insert(node.id);
+  note_changed(node.id);
   to_pack_.try_emplace(node.id, UINT64_MAX);
 }
 
@@ -49,7 +51,7 @@ void Lists::take_compacted(const access::CompactOp& op, const access::Membership
     if (waits(id)) drain(id, membership);
     events_.grown.insert(id);
   }
-  dirty_.insert(id);
+  note_changed(id);
   to_pack_.try_emplace(id, UINT64_MAX);
 }
 
@@ -66,12 +68,35 @@ void Lists::forget(const list::ListId& id, bool copied) {
   for (const char kind : {'l', 'f'})
     world_.turn.txn.erase(Table::meta, meta_key(kind, channel_, id.view()));
   lists_.erase(id);
+  present_.erase(id);
+  std::ranges::fill(gone_nodes_, std::nullopt);
   holdings_.erase(id);
   unapplied_.erase(id);
   dirty_.erase(id);
   events_.cut.erase(id);
   events_.grown.erase(id);
   to_pack_.try_emplace(id, UINT64_MAX);
+}
+
+void Lists::note_changed(const list::ListId& id) {
+  dirty_.insert(id);
+  if (present_.insert(id).second) std::ranges::fill(gone_nodes_, std::nullopt);
+}
+
+// A channel may have had thousands of lists: those that are gone are added up once.
+uint64_t Lists::count(bool readable) const {
+  const auto nodes = [readable](const ListRecord& list) {
+    return readable || list.name.control ? list.applied.number : list.countable();
+  };
+  std::optional<uint64_t>& gone = gone_nodes_[readable];
+  if (!gone) {
+    gone = 0;
+    for (const auto& [id, state] : lists_)
+      if (!present_.contains(id)) *gone += nodes(state.record);
+  }
+  uint64_t sum = *gone;
+  for (const list::ListId& id : present_) sum += nodes(lists_.at(id).record);
+  return sum;
 }
 
 bool Lists::went(const list::ListId& id, uint64_t number) const {

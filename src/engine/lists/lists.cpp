@@ -31,6 +31,7 @@ Result<void> Lists::load() {
     ListState& state = lists_[id];
     state.record = std::move(record);
     if (state.record.applied.number < state.record.countable()) unapplied_.insert(id);
+    if (!state.record.is_gone()) present_.insert(id);
   }
   const Bytes anew = meta_key('m', channel_);
   return world_.ports.store.scan(Table::meta, anew, after_prefix(anew), false,
@@ -63,7 +64,7 @@ void Lists::hold(ListState& state, Arrived arrived) {
   state.record.held = node.position();
   state.record.head = node.cid;
   state.record.time = node.time;
-  dirty_.insert(node.id);
+  note_changed(node.id);
   if (node.number <= state.ceiling()) {
     sync::Held& held = holdings_[node.id];
     held.position = state.record.held;
@@ -178,7 +179,7 @@ Result<void> Lists::set_limit(const list::ListId& id, const access::Limit& limit
   if (state.record.applied.number > now && !PTWOP_MUTANT(revoked_stays_applied))
     events_.cut.insert(id);
   waiting_.drop_beyond(id, state.ceiling());
-  if (!PTWOP_MUTANT(limit_not_kept)) dirty_.insert(id);
+  if (!PTWOP_MUTANT(limit_not_kept)) note_changed(id);
   uint64_t& lowest = to_pack_.try_emplace(id, UINT64_MAX).first->second;
   lowest = std::min(lowest, now);
   events_.grown.insert(id);
@@ -396,7 +397,7 @@ void Lists::fork(ListState& state, const Arrived& other) {
   if (PTWOP_MUTANT(ignore_fork)) return;
   record.cut = node.number;
   waiting_.drop_all(node.id);
-  dirty_.insert(node.id);
+  note_changed(node.id);
   (void)tell(node.id, state);  // what cannot be read now is told at the next start
   to_pack_.try_emplace(node.id, UINT64_MAX);
   world_.turn.txn.put(Table::meta, meta_key('f', channel_, node.id.view()), other.block);
@@ -440,7 +441,7 @@ Result<std::vector<Bytes>> Lists::range(const sync::Range& range, size_t bytes_m
 
 void Lists::set_applied(ListState& state, const list::ListId& id, list::Position position) {
   state.record.applied = position;
-  dirty_.insert(id);
+  note_changed(id);
   if (position.number >= state.record.countable()) unapplied_.erase(id);
 }
 
@@ -499,9 +500,11 @@ std::vector<std::pair<list::ListId, uint64_t>> Lists::take_packable(
 }
 
 void Lists::save() {
-  for (const list::ListId& id : dirty_)
-    world_.turn.txn.put(Table::meta, meta_key('l', channel_, id.view()),
-                        encode(lists_.at(id).record));
+  for (const list::ListId& id : dirty_) {
+    const ListRecord& record = lists_.at(id).record;
+    world_.turn.txn.put(Table::meta, meta_key('l', channel_, id.view()), encode(record));
+    if (record.is_gone() && present_.erase(id)) std::ranges::fill(gone_nodes_, std::nullopt);
+  }
   dirty_.clear();
 }
 

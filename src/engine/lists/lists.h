@@ -43,6 +43,10 @@ class Lists {
   Result<void> load();
 
   const std::map<list::ListId, ListState>& all() const { return lists_; }
+  /// All that are not gone, and those that went in this turn: what each write has to look at.
+  const std::set<list::ListId>& present() const { return present_; }
+  /// Nodes of all lists that are applied; of data where it cannot be read: that may count.
+  uint64_t count(bool readable) const;
   ListState* find(const list::ListId& list);
   const sync::Holdings& holdings() const { return holdings_; }
 
@@ -134,6 +138,7 @@ class Lists {
   ListState& begin(const list::ListId& id, const list::ListName& name,
                    const std::optional<list::At>& grant, const access::Membership& membership);
   void hold(ListState& state, Arrived arrived);
+  void note_changed(const list::ListId& id);
   Result<void> tell(const list::ListId& id, const ListState& state);
   void tell_compacted(const list::ListId& id, const ListState& state);
   void take_stray(Arrived arrived);
@@ -147,6 +152,8 @@ class Lists {
   uint32_t channel_;
   ipld::Cid cid_;
   std::map<list::ListId, ListState> lists_;
+  std::set<list::ListId> present_;
+  mutable std::optional<uint64_t> gone_nodes_[2];  ///< `count` of all others.
   sync::Holdings holdings_;
   Waiting waiting_;
   std::map<list::ListId, uint64_t> begun_anew_;  ///< And up to where they had been compacted.

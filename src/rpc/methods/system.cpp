@@ -106,6 +106,8 @@ std::string render_stats(const Stats& rpc, const Outside& outside,
          {"messages_received", engine.stream_messages_received},
          {"bytes_sent", engine.stream_bytes_sent},
          {"bytes_received", engine.stream_bytes_received}});
+  group(w, "compaction",
+        {{"lists", engine.lists_compacted}, {"longest_ms", engine.compaction_ms_max}});
   group(w, "queues",
         {{"connections", rpc.connections},
          {"in_flight", rpc.in_flight},

@@ -137,6 +137,21 @@ TEST_CASE_FIXTURE(Kv, "another's nodes are settled by an admin only") {
   CHECK_FALSE(access::read_again(outer, ops, false).ok());
 }
 
+TEST_CASE_FIXTURE(Kv, "a signature covers the nodes before it in its own list only") {
+  const auto helper = std::move(*access::Identity::from_seed(Bytes(32, 'h')));
+  list::Node made_up = node({kv_put("a", 1)});
+  made_up.list.writer = access::Identity::from_seed(Bytes(32, 'o'))->key();
+  made_up = signed_(made_up);
+  list::Node cover = node({kv_put("b", 1)}, &made_up);
+  cover.list.writer = helper.key();
+  cover.signature = helper.sign("node", list::encode_unsigned(cover));
+  wall += 10;
+  const std::vector ops{access::settle_op(list::encode(made_up)),
+                        access::settle_op(list::encode(cover))};
+  CHECK(access::read_again(node(ops, nullptr, 9), {ops[1]}, true).ok());
+  CHECK_FALSE(access::read_again(node(ops, nullptr, 9), ops, true).ok());
+}
+
 TEST_CASE_FIXTURE(Kv,
                   "control nodes that are written again count beside the branch accepted here") {
   const auto control = [&](list::Node n) {

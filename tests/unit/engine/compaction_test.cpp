@@ -10,6 +10,7 @@
 #include "base/mutant.h"
 #include "engine/blocks/archive.h"
 #include "engine/change_feed.h"
+#include "forgetful.h"
 #include "ipld/dag_json.h"
 #include "messages.h"
 #include "replicas.h"
@@ -23,121 +24,7 @@
 using namespace ptwop;
 using test::Network;
 using test::Replica;
-
-namespace {
-
-constexpr uint64_t kOneMinuteMs = 60'000;
-
-Bytes put(int key, const std::string& value) {
-  return types::kv_put_op("k" + std::to_string(key), ipld::CborWriter().text(value).out(), {});
-}
-
-std::string shown(Replica& replica) {
-  std::string out;
-  const engine::StateView state(replica.store(), replica->directory().find("c")->number);
-  const auto page = types::kv_list(state, "", std::nullopt, 1000, false, 1);
-  for (const auto& [key, entry] : page->entries)
-    out += key + "=" + std::string(entry.value.substr(0, 8)) + "@" + std::to_string(entry.id.time) +
-           " ";
-  return out;
-}
-
-size_t nodes(Replica& replica) {
-  return replica.store().dump(engine::Table::nodes, replica->directory().find("c")->number).size();
-}
-
-/// Its lists end where they are.
-void begin_anew(Replica& replica) {
-  test::MemoryStore same;
-  same.copy_from(replica.store());
-  replica.restart_from(same, true);
-}
-
-/// Looks at it twice a second only: that takes longer than what happens meanwhile.
-bool becomes(Network& net, uint64_t ms, const std::function<bool()>& done) {
-  for (const uint64_t end = net.now_ms + ms; net.now_ms < end; net.run_ms(500))
-    if (done()) return true;
-  return done();
-}
-
-struct Forgetful : Network {
-  static constexpr int kMany = 3'000;
-  engine::ChannelRef channel;
-  explicit Forgetful(size_t size, size_t members, const char* type = "kv") : Network(size, 1) {
-    channel = (*this)[0].create("c", type);
-    for (size_t i = 1; i < members; ++i) let_in(i);
-    keep(kOneMinuteMs);
-  }
-  void let_in(size_t i) {
-    (*this)[i].join(channel->address, "c");
-    REQUIRE((*this)[0].grant("c", (*this)[i].did(), "write").ok());
-    REQUIRE(run_until(30'000, [&] { return (*this)[i]->directory().find("c")->writable.load(); }));
-  }
-  void keep(uint64_t history_ms) {
-    std::optional<bool> kept;
-    (*this)[0]->keep("c", {history_ms, {}}, [&](const auto& at) { kept = at.ok(); });
-    (*this)[0]->turn();
-    REQUIRE(kept == true);
-  }
-  /// With values that do not get smaller.
-  std::string filled(std::string value) {
-    while (value.size() < 400) value += std::to_string(random());
-    return value;
-  }
-  /// Ten keys, each so often.
-  void write(size_t i, int times, const std::string& what) {
-    for (int n = 0; n < 10 * times; ++n) {
-      const std::string value = filled(what + std::to_string(n));
-      REQUIRE((*this)[i].write("c", types::kv_type(), {put(n % 10, value)}).ok());
-      if (n % 10 == 0) run_ms(5);
-    }
-  }
-  /// Replica `i` gets what the admin's daemon said, and nothing else.
-  void hear_admin(size_t i) {
-    std::vector<Bytes> controls;
-    REQUIRE(engine::read_archive((*this)[0].store(), *(*this)[0]->directory().find("c"), {},
-                                 [&](BytesView block) -> Result<void> {
-                                   const auto node = list::decode(block);
-                                   if (node && node->list.control) controls.emplace_back(block);
-                                   return {};
-                                 })
-                .ok());
-    (*this)[i]->import_blocks(channel->cid, controls, [](const auto& done) { CHECK(done.ok()); });
-    (*this)[i]->turn();
-  }
-  bool all_show(const std::string& what) {
-    for (size_t i = 0; i < size(); ++i)
-      if (!becomes(*this, 30'000, [&] { return shown((*this)[i]) == what; })) return false;
-    return true;
-  }
-  /// More in one node than goes in one turn.
-  void write_many(size_t i, const std::string& what) {
-    std::vector<Bytes> ops;
-    for (int key = 0; key < kMany; ++key) ops.push_back(put(key, what + std::to_string(random())));
-    REQUIRE((*this)[i].write("c", types::kv_type(), ops).ok());
-  }
-  /// A part of it went there.
-  bool goes(size_t i) {
-    const uint32_t number = (*this)[i]->directory().find("c")->number;
-    return (*this)[i].store().get(engine::Table::meta, engine::meta_key('d', number))->has_value();
-  }
-  size_t overwritten(size_t i) {
-    const uint32_t number = (*this)[i]->directory().find("c")->number;
-    return (*this)[i].store().dump(engine::Table::index, number).size();
-  }
-  /// The first list of `writer`, most of which was overwritten, goes.
-  std::string compact(size_t writer) {
-    write(writer, 40, "a");
-    begin_anew((*this)[writer]);
-    write(writer, 1, "b");
-    std::string before = shown((*this)[writer]);
-    REQUIRE(becomes(*this, 3 * kOneMinuteMs, [&] { return nodes((*this)[0]) < 40; }));
-    REQUIRE(shown((*this)[0]) == before);
-    return before;
-  }
-};
-
-}  // namespace
+using namespace test::forgetful;
 
 TEST_CASE("what was overwritten goes from every replica, and all else stays as it was") {
   Forgetful net(3, 3);
@@ -170,7 +57,7 @@ TEST_CASE("a list waits while many clients write at once, and goes when they pau
   const size_t before = nodes(net[0]);
   for (const uint64_t end = net.now_ms + 30'000; net.now_ms < end; net.run_ms(5))
     for (int client = 0; client < 16; ++client)
-      net[0]->write("c", types::kv_type(), {put(client, "c")}, "", [](const auto&) {});
+      net[0]->write("c", types::kv_type(), {put_op(client, "c")}, "", [](const auto&) {});
   CHECK(nodes(net[0]) >= before);
   CHECK(becomes(net, 10'000, [&] { return nodes(net[0]) < before - 300; }));
 }
@@ -180,7 +67,7 @@ TEST_CASE("where too many lists wait, they go at the pace of those who write") {
   Forgetful net(1, 1);
   for (size_t list = 0; list < kLists; ++list) {
     std::vector<Bytes> ops;
-    while (ops.size() < kOps) ops.push_back(put(0, std::to_string(net.random())));
+    while (ops.size() < kOps) ops.push_back(put_op(0, std::to_string(net.random())));
     REQUIRE(net[0].write("c", types::kv_type(), ops).ok());
     begin_anew(net[0]);
   }
@@ -188,7 +75,7 @@ TEST_CASE("where too many lists wait, they go at the pace of those who write") {
   net.keep(0);
   for (size_t turn = 0; turn < kTurns; ++turn, ++net.now_ms) {
     for (size_t client = 0; client < kClients; ++client)
-      net[0]->write("c", types::kv_type(), {put(1, "c")}, "", [](const auto&) {});
+      net[0]->write("c", types::kv_type(), {put_op(1, "c")}, "", [](const auto&) {});
     net[0]->turn();
   }
   CHECK(net.overwritten(0) < kLists / 2 * kOps + kTurns * kClients);
@@ -199,7 +86,7 @@ TEST_CASE("they keep that pace with one client who writes much at once") {
   Forgetful net(1, 1);
   const auto write = [&](int key) {
     std::vector<Bytes> ops;
-    while (ops.size() < kOps) ops.push_back(put(key, std::to_string(net.random())));
+    while (ops.size() < kOps) ops.push_back(put_op(key, std::to_string(net.random())));
     REQUIRE(net[0].write("c", types::kv_type(), ops).ok());
   };
   for (size_t list = 0; list < kLists; ++list, begin_anew(net[0])) write(0);
@@ -222,7 +109,7 @@ TEST_CASE("nothing goes that is younger than the history") {
 
 TEST_CASE("a deletion stays as long as what it hides") {
   Forgetful net(2, 2);
-  REQUIRE(net[1].write("c", types::kv_type(), {put(77, "in a list that goes on")}).ok());
+  REQUIRE(net[1].write("c", types::kv_type(), {put_op(77, "in a list that goes on")}).ok());
   net.run_ms(1'000);
   REQUIRE(net[0].write("c", types::kv_type(), {types::kv_del_op("k77")}).ok());
   CHECK(net.all_show(net.compact(0)));
@@ -231,7 +118,8 @@ TEST_CASE("a deletion stays as long as what it hides") {
 TEST_CASE("a list of which nothing is left is not named by lists that begin later") {
   Forgetful net(1, 1);
   const auto write = [&](int key) {
-    const auto at = list::At::from_token(net[0].write("c", types::kv_type(), {put(key, "")})->at);
+    const auto at =
+        list::At::from_token(net[0].write("c", types::kv_type(), {put_op(key, "")})->at);
     const Bytes row = engine::node_key(net.channel->number, at->list, at->position.number);
     return *list::decode(**net[0].store().get(engine::Table::nodes, row));
   };
@@ -255,7 +143,7 @@ TEST_CASE("a list of which nothing is left is not named by lists that begin late
 
 TEST_CASE("lists grow with the history that is kept") {
   Forgetful net(1, 1);
-  const Bytes op = put(0, std::string(200 << 10, 'v'));
+  const Bytes op = put_op(0, std::string(200 << 10, 'v'));
   const auto fill_list = [&] {  // gives its length
     for (uint64_t length = 0;;) {
       const auto written = net[0].write("c", types::kv_type(), {op, op, op, op});
@@ -302,7 +190,7 @@ TEST_CASE("who says how long a channel keeps its past is told whose daemons may 
 
 TEST_CASE("who comes later is spared what is gone, and lacks nothing") {
   Forgetful net(3, 2);
-  REQUIRE(net[1].write("c", types::kv_type(), {put(77, "still there")}).ok());
+  REQUIRE(net[1].write("c", types::kv_type(), {put_op(77, "still there")}).ok());
   const std::string before = net.compact(1);
   REQUIRE(becomes(net, kOneMinuteMs, [&] { return nodes(net[1]) < 40; }));
   net.let_in(2);
@@ -310,6 +198,49 @@ TEST_CASE("who comes later is spared what is gone, and lacks nothing") {
   CHECK(net[2]->stats().nodes_received < 100);
   CHECK(becomes(net, 30'000, [&] { return net[2].info("c").missing == 0; }));
   CHECK(becomes(net, kOneMinuteMs, [&] { return nodes(net[2]) < 40; }));
+}
+
+TEST_CASE("who comes later is not held up by each list that the channel ever had") {
+  constexpr int kLists = 400, kAdds = 10;
+  Forgetful net(2, 1, "count");
+  net.keep(0);
+  const std::string key = net.filled("") + net.filled("");
+  for (int list = 0; list < kLists; ++list, net[0].restart())
+    for (int n = 0; n < 2 * kAdds; ++n)
+      REQUIRE(net[0].write("c", types::count_type(), {types::count_add_op(key, 1)}).ok());
+  REQUIRE(becomes(net, 5 * kOneMinuteMs, [&] { return nodes(net[0]) < kLists + 5 * kAdds; }));
+  net.let_in(1);
+  const engine::StateView state(net[1].store(), net[1]->directory().find("c")->number);
+  CHECK(net.run_until(2'000,
+                      [&] { return types::count_get(state, key)->value == 2 * kAdds * kLists; }));
+}
+
+TEST_CASE("what was overwritten takes the room of the history, not of what is there") {
+  Forgetful net(1, 1);
+  net.write(0, 1, "a");
+  const engine::ChannelInfo once = net[0].info("c");
+  net.write(0, 20, "b");
+  CHECK(net[0].info("c").state_bytes < once.state_bytes * 11 / 10);
+  CHECK(net[0].info("c").nodes_bytes > once.nodes_bytes * 10);
+}
+
+TEST_CASE("nodes that are blocks of their own leave Kubo with their list") {
+  Forgetful net(1, 1);
+  const auto large_blocks = [&] {
+    return std::ranges::count_if(net[0].blocks(),
+                                 [](const auto& block) { return block.second.size() > 65'536; });
+  };
+  for (int n = 0; n < 4; ++n) {
+    std::string value;
+    while (value.size() < 200'000) value += std::to_string(net.random());
+    REQUIRE(net[0].write("c", types::kv_type(), {put_op(0, value)}).ok());
+  }
+  net.write(0, 1, "a");
+  net.run_ms(10'000);
+  REQUIRE(large_blocks() == 4);
+  begin_anew(net[0]);
+  net.write(0, 1, "b");
+  CHECK(becomes(net, 2 * test::kHourMs, [&] { return large_blocks() == 0; }));
 }
 
 TEST_CASE("who was away meanwhile is heard") {
@@ -379,7 +310,7 @@ TEST_CASE("what an admin wrote again of a list that is gone stays when they are 
   REQUIRE(net[0].grant("c", net[1].did(), "admin").ok());
   net.run_ms(1'000);
   net[0].set_online(false);  // so the next admin does it, ten minutes later
-  REQUIRE(net[2].write("c", types::kv_type(), {put(77, "still there")}).ok());
+  REQUIRE(net[2].write("c", types::kv_type(), {put_op(77, "still there")}).ok());
   net.write(2, 40, "a");
   begin_anew(net[2]);
   net.write(2, 1, "b");
@@ -402,7 +333,7 @@ TEST_CASE("what an admin wrote again of a list that is gone stays when they are 
 TEST_CASE("who believed an admin that was revoked shows what the others show") {
   Forgetful net(4, 4);
   REQUIRE(net[0].grant("c", net[1].did(), "admin").ok());
-  REQUIRE(net[3].write("c", types::kv_type(), {put(77, "still there")}).ok());
+  REQUIRE(net[3].write("c", types::kv_type(), {put_op(77, "still there")}).ok());
   SUBCASE("of the admin's list nothing counts") {}
   SUBCASE("some of it counts") { net.write(1, 1, "a"); }
   bool many = false;
@@ -429,12 +360,12 @@ TEST_CASE("what only a revoked admin had overwritten is there again, though its 
   REQUIRE(net[0].grant("c", net[1].did(), "admin").ok());
   const auto write_all = [&](size_t i, const std::string& value) {
     for (int key = 0; key < 100; ++key)
-      REQUIRE(net[i].write("c", types::kv_type(), {put(key, value)}).ok());
+      REQUIRE(net[i].write("c", types::kv_type(), {put_op(key, value)}).ok());
     net.run_ms(1'000);
   };
   write_all(3, net.filled("a"));
   begin_anew(net[3]);
-  REQUIRE(net[3].write("c", types::kv_type(), {put(777, "still there")}).ok());
+  REQUIRE(net[3].write("c", types::kv_type(), {put_op(777, "still there")}).ok());
   net.run_ms(1'000);
   const std::string before = shown(net[0]);
   net[0].set_online(false);
@@ -500,7 +431,7 @@ TEST_CASE("a list goes of which all was overwritten by nodes that a fork cut off
   net[2].set_online(false);
   net[1].restart_from(old, false);
   net[0].set_online(true);
-  REQUIRE(net[1].write("c", types::kv_type(), {put(77, "in its place")}).ok());
+  REQUIRE(net[1].write("c", types::kv_type(), {put_op(77, "in its place")}).ok());
   net.run_ms(5'000);
   net[2].set_online(true);
   REQUIRE(becomes(net, 20'000, [&] { return shown(net[0]).starts_with(after.substr(0, 40)); }));
@@ -676,19 +607,19 @@ TEST_CASE("a list goes in which a node is written again that writes others again
     return list::encode(n);
   };
   net.run_ms(10);
-  const Bytes inner = node(access::again_op(node(put(1, std::string(10'000, 'v')))));
-  const sync::Nodes sent{{node(access::again_op(inner)), node(put(2, "later"))}, {}, {}, true};
+  const Bytes inner = node(access::again_op(node(put_op(1, std::string(10'000, 'v')))));
+  const sync::Nodes sent{{node(access::again_op(inner)), node(put_op(2, "later"))}, {}, {}, true};
   net.inject(channel->cid, test::signed_message(writer, channel->cid, 1, 1, sent));
   const Bytes key = engine::node_key(channel->number, list::decode(sent.nodes[0])->id, 1);
   const auto here = [&] { return net[0].store().get(engine::Table::nodes, key)->has_value(); };
   REQUIRE(becomes(net, 1'000, here));
   CHECK(becomes(net, 3 * kOneMinuteMs, [&] { return !here(); }));
-  CHECK(net[0].write("c", types::kv_type(), {put(3, "goes on")}).ok());
+  CHECK(net[0].write("c", types::kv_type(), {put_op(3, "goes on")}).ok());
 }
 
 TEST_CASE("a list that should be gone and cannot go is named, with the reason") {
   Forgetful net(3, 3);
-  REQUIRE(net[1].write("c", types::kv_type(), {put(77, "still there")}).ok());
+  REQUIRE(net[1].write("c", types::kv_type(), {put_op(77, "still there")}).ok());
   net.write(1, 40, "a");
   begin_anew(net[1]);
   net.write(1, 1, "b");
@@ -722,7 +653,7 @@ TEST_CASE("a list that should be gone and cannot go is named, with the reason") 
 TEST_CASE("a list that is mostly needed is none that should be gone") {
   Forgetful net(2, 2);
   for (int key = 0; key < 100; ++key)
-    REQUIRE(net[1].write("c", types::kv_type(), {put(key, std::string(400, 'v'))}).ok());
+    REQUIRE(net[1].write("c", types::kv_type(), {put_op(key, std::string(400, 'v'))}).ok());
   begin_anew(net[1]);
   net.write(1, 1, "b");
   for (int looks = 0; looks < 30; ++looks) {
@@ -756,7 +687,7 @@ TEST_CASE("an old copy of the writer's folder writes before it hears that its li
   net.compact(1);
   net[1].set_online(false);
   net[1].restart_from(old);
-  REQUIRE(net[1].write("c", types::kv_type(), {put(77, "from the copy")}).ok());
+  REQUIRE(net[1].write("c", types::kv_type(), {put_op(77, "from the copy")}).ok());
   net[1].set_online(true);
   CHECK(becomes(net, 2 * kOneMinuteMs,
                 [&] { return shown(net[0]).find("k77") != std::string::npos; }));
@@ -775,7 +706,7 @@ TEST_CASE("what an old image wrote beyond the end of its compacted list reaches 
   net[1].set_side(1);
   net[1].restart_from(old);
   net.write(1, 50, "image");
-  const auto written = net[1].write("c", types::kv_type(), {put(77, "the last one")});
+  const auto written = net[1].write("c", types::kv_type(), {put_op(77, "the last one")});
   const std::string before = shown(net[1]);
   net.run_ms(10'000);
   for (const size_t i : {1u, 2u}) net[i].set_side(0);
@@ -795,7 +726,7 @@ TEST_CASE("an old backup does not bring back what was deleted since") {
   size_t who = 0;
   SUBCASE("of the admin, with a list that can be compacted") {}
   SUBCASE("of a writer, with the beginning of a list") { who = 1; }
-  REQUIRE(net[who].write("c", types::kv_type(), {put(77, "deleted")}).ok());
+  REQUIRE(net[who].write("c", types::kv_type(), {put_op(77, "deleted")}).ok());
   if (who == 0) net.write(0, 40, "old"), begin_anew(net[0]), net.write(0, 1, "new");
   test::MemoryStore old;
   old.copy_from(net[who].store());
@@ -892,6 +823,7 @@ namespace {
 /// Two channels in which the same is written: one forgets, the other one does not.
 struct Twins : Network {
   const types::Type& type;
+  size_t batch = 1;  ///< Operations in a write; of several some are on keys of their own.
   std::map<std::string, std::vector<std::string>>
       entries;  ///< Of `log`: ids by channel and writer.
 
@@ -915,7 +847,8 @@ struct Twins : Network {
 
   std::vector<Bytes> random_ops(std::vector<std::string>& entries_there, uint64_t draw,
                                 const std::string& value) {
-    const std::string key = "k" + std::to_string(draw % 5);
+    const bool rare = batch > 1 && draw / 40 % 8 == 0;
+    const std::string key = "k" + std::to_string(rare ? draw % 500 : draw % 5);
     const Bytes text = ipld::CborWriter().text(value).out();
     const uint64_t what = draw / 5 % 8;
     if (type.is_sum())
@@ -938,12 +871,14 @@ struct Twins : Network {
 
   /// The same in both.
   void write(size_t i) {
-    const uint64_t draw = random();
-    std::string value = std::to_string(draw);
-    while (value.size() < 300) value += std::to_string(random());
+    std::vector<std::pair<uint64_t, std::string>> draws(batch);
+    for (auto& [draw, value] : draws)
+      for (draw = random(); value.size() < 300;) value += std::to_string(random());
     for (const char* name : {"lean", "whole"}) {
       auto& its = entries[name + std::to_string(i)];
-      const auto written = (*this)[i].write(name, type, random_ops(its, draw, value));
+      std::vector<Bytes> ops;
+      for (const auto& [draw, value] : draws) ops.push_back(random_ops(its, draw, value)[0]);
+      const auto written = (*this)[i].write(name, type, ops);
       REQUIRE((written.ok() || written.error().code == Code::not_found));
       if (written && written->result.id) its.push_back(*written->result.id);
     }
@@ -972,7 +907,7 @@ struct Twins : Network {
   void live() {
     for (int round = 0; round < 12; ++round) {
       const size_t who = random() % size(), other = random() % size();
-      for (uint64_t left = 40 + random() % 40; left > 0; --left) write(who);
+      for (uint64_t left = (40 + random() % 40) / (batch > 1 ? 4 : 1); left > 0; --left) write(who);
       const uint64_t what = random() % 5;
       if (what == 0)
         (*this)[other].set_online(!(*this)[other].online());
@@ -1020,6 +955,24 @@ TEST_CASE("whatever happens meanwhile, a channel that forgets shows what one doe
   }
 }
 
+TEST_CASE("so does one in which little of each node is needed") {
+  for (const types::Type* type : {&types::kv_type(), &types::doc_type()}) {
+    CAPTURE(type->name());
+    size_t made = 0;
+    for (uint64_t seed = 1; seed <= test::seeds(3); ++seed) {
+      CAPTURE(seed);
+      Twins net(*type, seed);
+      net.batch = 12;
+      net.live();
+      CHECK(becomes(net, 60'000, [&] { return net.alike(); }));
+      net.run_ms(120'000);
+      CHECK(net.alike());
+      made += excerpts(net[0], "lean");
+    }
+    CHECK(made > 0);
+  }
+}
+
 #ifdef PTWOP_MUTANTS
 namespace {
 // This program is started again for each of them.
@@ -1046,7 +999,16 @@ TEST_CASE("each step of compaction that is dropped fails one of these tests") {
       {"backup_written_again", "an old backup"},
       {"compact_never_undone", "what only a revoked admin"},
       {"orphans_not_adopted", "what an admin wrote again"},
-      {"fork_copies_go", "what a fork cut off"}};
+      {"fork_copies_go", "what a fork cut off"},
+      {"only_admins_excerpt", "batches of which most was deleted"},
+      {"excerpt_never_counts", "batches of which most was deleted"},
+      {"excerpt_unchecked", "an excerpt that lacks"},
+      {"least_excerpt_counts", "of several excerpts"},
+      {"excerpt_applied_twice", "a large node gives way"},
+      {"going_ignores_excerpt", "a large node gives way"},
+      {"excerpts_beside_older", "no excerpts are written"},
+      {"excerpts_while_away", "no excerpts are written"},
+      {"void_excerpts_stay", "excerpts that an older version"}};
   for (const auto& [mutant, test] : mutants) {
     const std::string command =
         fmt::format("PTWOP_MUTANT={} /proc/{}/exe -aa=1 -tc='{}*' 2>&1 | grep -q 'Status: FAILURE'",

@@ -1,0 +1,286 @@
+// Of nodes of which little is needed only that stays.
+#include "access/excerpt.h"
+
+#include "alone.h"
+#include "forgetful.h"
+#include "types/log.h"
+
+using namespace ptwop;
+using namespace test::forgetful;
+
+namespace {
+
+/// Keys that were written in batches, of each of which some stay.
+struct Thinned : Forgetful {
+  static constexpr int kKeys = 1'000, kBatch = 50;
+  int one_in = 1;  ///< Of these is there.
+  using Forgetful::Forgetful;
+
+  void import(size_t i, int batch = kBatch, int keys = kKeys) {
+    for (int first = 0; first < keys; first += batch) {
+      std::vector<Bytes> ops;
+      for (int key = first; key < first + batch; ++key) ops.push_back(put_op(key, filled("")));
+      REQUIRE((*this)[i].write("c", types::kv_type(), ops).ok());
+    }
+    begin_anew((*this)[i]);
+  }
+  /// Of the keys that are there one in `every` stays.
+  std::string keep_one_in(size_t i, int every, int keys = kKeys) {
+    std::vector<Bytes> ops;
+    for (int key = 0; key < keys; ++key)
+      if (key % every && key % one_in == 0)
+        ops.push_back(types::kv_del_op("k" + std::to_string(key)));
+    one_in = every;
+    REQUIRE((*this)[i].write("c", types::kv_type(), ops).ok());
+    return shown((*this)[i]);
+  }
+  uint64_t bytes(size_t i) { return (*this)[i].info("c").nodes_bytes; }
+  auto rows(size_t i) {
+    const uint32_t number = (*this)[i]->directory().find("c")->number;
+    test::MemoryStore& store = (*this)[i].store();
+    return std::pair(store.dump(engine::Table::state, number),
+                     store.dump(engine::Table::index, number));
+  }
+  uint64_t gone(size_t i) { return (*this)[i]->stats().lists_compacted; }
+  std::vector<list::Node> data_nodes(size_t i) {
+    std::vector<list::Node> out;
+    for (const auto& [key, block] : (*this)[i].store().dump(engine::Table::nodes, channel->number))
+      if (const auto node = list::decode(block); !node->list.control) out.push_back(*node);
+    return out;
+  }
+  /// In a public channel: `writer` begins a list with that operation, and replica 0 gets it.
+  void write_by_hand(size_t writer, const list::Node& first, const Bytes& op) {
+    list::Node node = first;
+    node.list.incarnation = list::Incarnation::from(Bytes(access::kExcerptList) + "hand");
+    node.time = (*this)[writer].clock().wall_ms() << 16;
+    node.body = access::frame_ops({op}, false);
+    node.signature = (*this)[writer]->identity().sign("node", list::encode_unsigned(node));
+    (*this)[0]->import_blocks(channel->cid, {list::encode(node)},
+                              [](const auto& done) { CHECK(done.ok()); });
+    (*this)[0]->turn();
+  }
+  Bytes excerpt_by_hand(size_t writer, const list::Node& node,
+                        const std::vector<uint32_t>& indices) {
+    return access::excerpt_op(access::make_excerpt(node, *access::unframe_ops(node.body), indices,
+                                                   "", (*this)[writer]->identity(),
+                                                   (*this)[writer].entropy())
+                                  .block);
+  }
+};
+
+/// A node of three operations that the replica never had, and excerpts of it.
+struct ByHand : test::Alone {
+  engine::ChannelRef ref = join("kv");
+  std::vector<Bytes> ops{put_op(0, "a"), put_op(1, "b"), put_op(2, "c")};
+  list::Node whole = node(ops);
+  test::Network chance{1, 1};
+  uint8_t lists = 0;
+
+  access::Repeated excerpt(const std::vector<uint32_t>& indices, const access::Identity& by) {
+    return access::make_excerpt(whole, ops, indices, "", by, chance[0].entropy());
+  }
+  /// The first node of a list of the creator's.
+  list::Node outer(const Bytes& op, bool named = true) {
+    ++wall;
+    list::Node out = node({op}, nullptr, ++lists);
+    if (named)
+      out.list.incarnation =
+          list::Incarnation::from(Bytes(access::kExcerptList) + Bytes(4, static_cast<char>(lists)));
+    return signed_(out);
+  }
+  std::string keys() {
+    engine->turn();
+    std::string out;
+    const auto page = types::kv_list(engine::StateView(disk, ref->number), "", {}, 10, false, 1);
+    for (const auto& [key, entry] : page->entries)
+      out += key + "#" + std::to_string(entry.id.index) + " ";
+    return out;
+  }
+};
+
+}  // namespace
+
+TEST_CASE("batches of which most was deleted shrink to what is left of them") {
+  Thinned net(4, 3);
+  size_t writer = 0;
+  SUBCASE("those of an admin") {}
+  SUBCASE("those of who only writes") { writer = 1; }
+  net.import(writer);
+  const uint64_t before = net.bytes(writer);
+  const std::string left = net.keep_one_in(writer, 5);
+  REQUIRE(net.all_show(left, 3));
+  for (const uint64_t end = net.now_ms + 4 * kOneMinuteMs; net.now_ms < end; net.run_ms(500))
+    for (size_t i = 0; i < 3; ++i) REQUIRE(shown(net[i]) == left);
+  net.let_in(3);
+  CHECK(net.all_show(left));
+  net.run_ms(5'000);
+  for (size_t i = 0; i < net.size(); ++i) {
+    CAPTURE(i);
+    CHECK(net.bytes(i) < before * 3 / 5);  // a fifth, in its new list and by its place
+    CHECK(excerpts(net[i]) == net.kKeys / net.kBatch);
+    net[i].restart();
+    CHECK(net.rows(i) == net.rows(0));
+  }
+
+  const uint64_t first = net.bytes(0);
+  begin_anew(net[writer]);
+  const std::string less = net.keep_one_in(writer, 50);
+  net.run_ms(20 * kOneMinuteMs);
+  CHECK(net.all_show(less));
+  for (size_t i = 0; i < net.size(); ++i) CHECK(net.bytes(i) < first * 3 / 4);
+}
+
+TEST_CASE("entries of a log that were written together go one by one") {
+  Thinned net(2, 2, "log");
+  std::vector<Bytes> adds, dels;
+  while (adds.size() < 100)
+    adds.push_back(types::log_add_op(ipld::CborWriter().text(net.filled("")).out()));
+  REQUIRE(net[1].write("c", types::log_type(), adds).ok());
+  begin_anew(net[1]);
+  const engine::StateView state(net[1].store(), net[1]->directory().find("c")->number);
+  const auto all = *types::log_list(state, {}, 100, false);
+  for (const types::LogEntry& entry : all.entries)
+    if (entry.id.index % 10 != 7) dels.push_back(*types::log_del_op(types::log_id(entry.id)));
+  REQUIRE(net[1].write("c", types::log_type(), dels).ok());
+  const auto left = net.rows(1).first;
+  for (size_t i = 0; i < 2; ++i) {
+    CHECK(becomes(net, 4 * kOneMinuteMs, [&] { return net.gone(i) == 1; }));
+    CHECK(net.rows(i).first == left);
+  }
+}
+
+TEST_CASE("a writer makes excerpts of its nodes that an admin wrote again") {
+  Thinned net(2, 2);
+  net.import(1);
+  std::vector<Bytes> ops;
+  for (int key = 0; key < net.kKeys; ++key)
+    if (key % (4 * net.kBatch)) ops.push_back(put_op(key, ""));
+  REQUIRE(net[1].write("c", types::kv_type(), ops).ok());
+  const std::string left = shown(net[1]);
+  REQUIRE(becomes(net, 2 * kOneMinuteMs, [&] { return net.gone(1) == 1; }));
+  CHECK(excerpts(net[0]) == 0);
+  const uint64_t whole = net.bytes(0);
+  begin_anew(net[0]);
+  REQUIRE(net[0].write("c", types::kv_type(), {put_op(1, "")}).ok());
+  CHECK(becomes(net, 5 * kOneMinuteMs, [&] { return net.gone(1) == 2; }));
+  CHECK(excerpts(net[0]) == 5);
+  CHECK(net.bytes(0) < whole / 2);
+  CHECK(shown(net[0]).substr(0, 20) == left.substr(0, 20));
+}
+
+TEST_CASE("a large node gives way to its excerpt in parts") {
+  constexpr int kLarge = 2'000;
+  Thinned net(2, 2, "kv", true);
+  net.import(1, kLarge, kLarge);
+  const list::Node large = net.data_nodes(1)[0];
+  net.keep_one_in(1, 10, kLarge);
+  net.run_ms(1'000);
+  const auto before = net.rows(0);
+  REQUIRE(net.run_until(4 * kOneMinuteMs, [&] { return net.goes(0); }));
+  REQUIRE(net.rows(0).first == before.first);
+  size_t overwritten = 0;
+  SUBCASE("its replica dies between them") { net[0].restart(); }
+  SUBCASE("a fuller one comes between them") {
+    std::vector<uint32_t> indices{1};
+    for (uint32_t index = 0; index < kLarge; index += 10) indices.push_back(index);
+    net.write_by_hand(1, large, net.excerpt_by_hand(1, large, indices));
+    overwritten = 1;
+  }
+  CHECK(net.run_until(5'000, [&] { return net.gone(0) == 1; }));
+  CHECK(net.rows(0).first == before.first);
+  CHECK(net.overwritten(0) == overwritten);
+}
+
+TEST_CASE("an excerpt that lacks what is needed is not believed") {
+  Thinned net(2, 2, "kv", true);
+  net.import(1);
+  const std::vector<list::Node> all = net.data_nodes(1);
+  const std::string left = net.keep_one_in(1, 10);
+  net.run_ms(1'000);
+  net.write_by_hand(1, all[0], net.excerpt_by_hand(1, all[0], {1, 2, 3, 4, 5, 6}));
+  CHECK(becomes(net, 4 * kOneMinuteMs, [&] { return net.gone(0) > 0; }));
+  CHECK(net.all_show(left));
+}
+
+TEST_CASE("no excerpts are written") {
+  Thinned net(2, 2);
+  net.import(1);
+  net.keep_one_in(1, 10);
+  net.run_ms(1'000);
+  const auto other = std::move(*access::Identity::from_seed(Bytes(32, 'o')));
+  const auto hear = [&](uint64_t boot, uint64_t count) {
+    net.inject(net.channel->cid,
+               test::signed_message(other, net.channel->cid, boot, count, sync::Nodes{}));
+  };
+  REQUIRE(net[0].grant("c", access::did_from(other.key()), "write").ok());
+  net.run_ms(1'000);
+  SUBCASE("while a member has an older daemon") { hear(1, (uint64_t{1} << 48) + 1); }
+  SUBCASE("while their writer hears no admin") { net[1].set_online(false); }
+  net.run_ms(5 * kOneMinuteMs);
+  CHECK(excerpts(net[1]) == 0);
+  net[1].set_online(true);
+  hear(2, sync::kFirstCount + 1);
+  CHECK(becomes(net, 10 * kOneMinuteMs, [&] { return net.gone(1) > 0; }));
+}
+
+TEST_CASE("excerpts that an older version took for void count after the update") {
+  Thinned net(2, 2);
+  net.import(0);
+  const std::string left = net.keep_one_in(0, 10);
+  REQUIRE(net.run_until(2 * kOneMinuteMs, [&] { return excerpts(net[1]) > 0; }));
+  REQUIRE(net.gone(1) == 0);
+  const uint32_t number = net[1]->directory().find("c")->number;
+  using Kind = engine::Change::Kind;
+  REQUIRE(net[1]
+              .store()
+              .commit({{Kind::erase_prefix, engine::Table::meta, engine::meta_key('a', number), {}},
+                       {Kind::erase, engine::Table::meta, engine::meta_key('s', number), {}}},
+                      true)
+              .ok());
+  net[1].restart();
+  CHECK(becomes(net, kOneMinuteMs, [&] { return net.gone(1) == 1; }));
+  CHECK(shown(net[1]) == left);
+}
+
+TEST_CASE("of several excerpts the fullest one counts, and the whole node before all") {
+  for (const bool reversed : {false, true}) {
+    ByHand its;
+    std::vector all{its.outer(access::excerpt_op(its.excerpt({2}, its.creator).block)),
+                    its.outer(access::excerpt_op(its.excerpt({0, 2}, its.creator).block))};
+    its.deliver({all[reversed]});
+    CHECK(its.keys() == (reversed ? "k0#0 k2#2 " : "k2#2 "));
+    its.deliver({all[!reversed]});
+    CHECK(its.keys() == "k0#0 k2#2 ");
+    its.deliver(
+        {reversed ? its.whole : its.outer(access::again_op(list::encode(its.whole)), false)});
+    CHECK(its.keys() == "k0#0 k1#1 k2#2 ");
+    CHECK(its.disk.dump(engine::Table::index, its.ref->number).empty());
+  }
+}
+
+TEST_CASE_FIXTURE(ByHand, "an excerpt counts only as one, and only with its writer's signature") {
+  const access::Repeated good = excerpt({1}, creator);
+  SUBCASE("as a node of its list") {
+    deliver({whole, good.node});
+    CHECK(keys() == "k0#0 k1#1 k2#2 ");
+    CHECK(info().lists.at(0).cut.empty());
+    return;
+  }
+  SUBCASE("as a whole node") { deliver({outer(access::again_op(good.block))}); }
+  SUBCASE("a whole node as one") { deliver({outer(access::excerpt_op(list::encode(whole)))}); }
+  SUBCASE("in another list") { deliver({outer(access::excerpt_op(good.block), false)}); }
+  SUBCASE("made up by an admin") {
+    whole.list.writer = access::Identity::from_seed(Bytes(32, 'o'))->key();
+    deliver({outer(access::excerpt_op(excerpt({1}, creator).block))});
+  }
+  CHECK(keys().empty());
+  CHECK(refused("void") > 0);
+}
+
+TEST_CASE_FIXTURE(ByHand, "only an admin carries the excerpts of others") {
+  const auto other = std::move(*access::Identity::from_seed(Bytes(32, 'o')));
+  whole.list.writer = other.key();
+  const std::vector theirs{access::excerpt_op(excerpt({1}, other).block)};
+  CHECK(access::read_again(outer(theirs[0]), theirs, true).ok());
+  CHECK_FALSE(access::read_again(outer(theirs[0]), theirs, false).ok());
+}
