@@ -29,11 +29,6 @@ bool is_again(const std::vector<Bytes>& ops) {
   return starts_with(ops, kAgain) || starts_with(ops, kSettle) || starts_with(ops, kExcerpt);
 }
 
-bool counts_before(const list::Node& a, const list::Node& b) {
-  if (a.excerpt == b.excerpt) return a.cid < b.cid;
-  return !a.excerpt || (b.excerpt && (a.excerpt > b.excerpt) != PTWOP_MUTANT(least_excerpt_counts));
-}
-
 Result<std::vector<Repeated>> read_again(const list::Node& outer, const std::vector<Bytes>& ops,
                                          bool by_admin) {
   const bool settles = starts_with(ops, kSettle), excerpts = starts_with(ops, kExcerpt);

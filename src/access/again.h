@@ -32,10 +32,6 @@ struct Repeated {
   Bytes block;
 };
 
-/// Of several that are written again for one place the first in this order counts: whole nodes,
-/// then excerpts with more operations; of equal ones that with the smaller CID.
-bool counts_before(const list::Node& a, const list::Node& b);
-
 /// What `ops` of `outer` write again. Errors (the outer node is void): an operation of another
 /// kind, a node of another channel or sort, of another writer (`settle`: of the same), of the same
 /// list, not older, or of no valid signature. `by_admin`: whether `outer` may settle.

@@ -6,6 +6,7 @@
 #include <tuple>
 #include <utility>
 
+#include "access/excerpt.h"
 #include "base/limits.h"
 #include "base/mutant.h"
 
@@ -277,6 +278,7 @@ void Membership::take_seats() {
   invites_.clear();
   kept_.reset();
   compactions_.clear();
+  copies_.clear();
   sums_.clear();
   used_.clear();
   revocations_.clear();
@@ -358,6 +360,8 @@ void Membership::take(Control& control, size_t rank, std::vector<size_t>& seats)
     } else if (const auto* compact = std::get_if<CompactOp>(&op)) {
       compactions_.emplace(list::list_id(manifest_.cid, compact->list),
                            Compacted{*compact, place.time >> 16});
+      for (const list::At& at : compact->copy)
+        copies_[at.list] = std::max(copies_[at.list], at.position.number);
     } else if (auto* sums = std::get_if<SumsOp>(&op)) {
       sums_.emplace(std::pair(sums->list, sums->number), sums->rows);
     } else if (const auto* revoke = std::get_if<RevokeOp>(&op)) {
@@ -438,8 +442,18 @@ uint64_t Membership::cut(const list::ListId& list, const std::vector<size_t>& cl
   return out;
 }
 
+// Excerpts that an admin named as copies count as that admin's own copies would.
 Limit Membership::limit(const list::ListId& list, const list::ListName& name,
                         const std::optional<list::At>& grant) const {
+  Limit out = limit_of_role(list, name, grant);
+  if (const auto named = copies_.find(list);
+      named != copies_.end() && may_carry_excerpts(name) && !PTWOP_MUTANT(named_excerpts_revoked))
+    out.number = std::max(out.number, named->second);
+  return out;
+}
+
+Limit Membership::limit_of_role(const list::ListId& list, const list::ListName& name,
+                                const std::optional<list::At>& grant) const {
   const auto old = old_creators_.find(name.writer);
   const uint64_t last =
       old == old_creators_.end() || name.control ? UINT64_MAX : cut(list, {old->second});

@@ -253,6 +253,8 @@ class Membership {
   void open(ControlOp& op) const;
   void take_epochs();
   bool bound(const Control& control, const Grant* seat) const;
+  Limit limit_of_role(const list::ListId& list, const list::ListName& name,
+                      const std::optional<list::At>& grant) const;
   uint64_t cut(const list::ListId& list, const std::vector<size_t>& closed_by) const;
   std::vector<size_t> closing(const Grant& grant, bool by_sealed) const;
   /// `counted`: and did it count there by then? Not if a fork had cut it off.
@@ -299,6 +301,7 @@ class Membership {
   };
   std::optional<Kept> kept_;  ///< The last one.
   std::multimap<list::ListId, Compacted> compactions_;
+  std::map<list::ListId, uint64_t> copies_;  ///< Up to where these name copies.
   std::map<std::pair<list::ListId, uint64_t>, std::vector<std::pair<Bytes, Bytes>>> sums_;
   /// One-use tickets, and the grant that counts for each.
   std::map<std::pair<PublicKey, bool>, size_t> used_;  ///< True: sealed.

@@ -12,7 +12,8 @@
 //           "f" channel list                  → the other node of the lowest fork known
 //           "a" channel list number(8) time(8) digest(32) list number(8)
 //                                             → a node's block: the node that the latter two name
-//                                               wrote it again (lists/again.h)
+//                                               wrote it again (lists/again.h). Of an excerpt
+//                                               its rank (40) stands before the digest
 //           "d" channel                       → of a node that goes in parts the first operation
 //                                               that still counts, and a bit for each that stays
 //                                               (channel/applier.h)

@@ -803,6 +803,7 @@ void Checker::on_commit(size_t replica, const engine::Changes& changes) {
   ReplicaFacts& facts = replicas_[replica];
   applied_now_.clear();
   taken_now_.clear();
+  forgotten_now_.clear();
   new_epochs_.clear();
   for (auto& [number, mirror] : facts.mirrors) mirror.members_before.reset();
   for (const Change& change : changes)
@@ -1176,6 +1177,7 @@ list::At Checker::take_forgotten(size_t replica, Mirror& mirror, const list::Lis
   if (list == mirror.lists.end()) return {id, {}};
   const engine::ListRecord record = list->second;
   mirror.forgotten[id] = record.name;
+  forgotten_now_[id] = record.applied.number;
   for (uint64_t n = record.applied.number; n > 0 && sums(mirror); --n)
     steps.push_back({&made_.at(mirror.chains.at(id)[n - 1]), true, true});
   mirror.lists.erase(list);
@@ -1259,6 +1261,10 @@ void Checker::check_seen(size_t replica, const Mirror& mirror, const Made& made)
   for (const list::At& at : made.node.seen) {
     const auto other = mirror.lists.find(at.list);
     if (other == mirror.lists.end() && mirror.members && mirror.members->is_compacted(at)) continue;
+    // A list begins anew at the end of a turn.
+    if (const auto was = forgotten_now_.find(at.list);
+        was != forgotten_now_.end() && was->second >= at.position.number)
+      continue;
     if (other != mirror.lists.end() &&
         (other->second.applied.number >= at.position.number ||
          (other->second.cut && at.position.number >= other->second.cut) ||

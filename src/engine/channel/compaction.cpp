@@ -1,6 +1,7 @@
 #include "engine/channel/compaction.h"
 
 #include <algorithm>
+#include <set>
 
 #include "base/limits.h"
 #include "base/mutant.h"
@@ -138,7 +139,7 @@ bool Compaction::ready(const access::CompactOp& op, const Covered& covered) cons
   if (own && !membership_->readable() && own->record.applied.number > own->record.compacted.number)
     return false;
   if (PTWOP_MUTANT(compacted_too_early)) return true;
-  return std::ranges::all_of(op.copy, [&](const list::At& at) { return is_copy(at); }) &&
+  return has_copies(op, own && !PTWOP_MUTANT(copy_of_copy_unasked)) &&
          std::ranges::all_of(op.after, [&](const list::At& at) { return is_here(at, covered); });
 }
 
@@ -152,6 +153,26 @@ bool Compaction::counts(const list::At& at) const {
   const ListState* list = lists_.find(at.list);
   return list && list->record.countable() >= at.position.number &&
          (!membership_->readable() || list->record.applied.number >= at.position.number);
+}
+
+bool Compaction::has_copies(const access::CompactOp& op, bool deep) const {
+  const auto has = [this](const access::CompactOp& one) {
+    return std::ranges::all_of(one.copy, [this](const list::At& at) { return is_copy(at); });
+  };
+  if (!has(op)) return false;
+  std::set<list::ListId> asked;
+  for (std::vector<list::At> left = op.copy; deep && !left.empty();) {
+    const list::At at = left.back();
+    left.pop_back();
+    if (!lists_.went(at.list, at.position.number) || !asked.insert(at.list).second) continue;
+    const auto [first, last] = membership_->compactions().equal_range(at.list);
+    const auto next = std::find_if(first, last, [&](const auto& said) {
+      return said.second.op.number >= at.position.number && has(said.second.op);
+    });
+    if (next == last) return false;
+    left.insert(left.end(), next->second.op.copy.begin(), next->second.op.copy.end());
+  }
+  return true;
 }
 
 // A restored folder of its writer may have gone on there with other nodes.

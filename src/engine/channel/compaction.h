@@ -59,6 +59,8 @@ class Compaction : ChannelPart {
   /// No node after this one can go from here.
   uint64_t last_to_go(const access::CompactOp& op, const ListRecord& list) const;
   bool counts(const list::At& at) const;
+  /// Its copies count. `deep`: so do theirs, where they went in their turn.
+  bool has_copies(const access::CompactOp& op, bool deep) const;
   bool is_copy(const list::At& at) const;
   /// That stands there, or where it is by now; or it never will count.
   bool is_here(const list::At& at, const Covered& covered) const;

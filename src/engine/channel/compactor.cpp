@@ -20,12 +20,14 @@ constexpr uint64_t kEndedMs = 30 * 86'400'000ull;  ///< Who writes nothing for s
 constexpr uint64_t kLaterMs = 30'000, kLaterDoublings = 12;
 /// After a start: how long others are awaited, and for how long nothing may be missing.
 constexpr uint64_t kAloneMs = 300'000, kLevelMs = 5'000, kLevelLookMs = 1'000;
+constexpr uint64_t kAnswerMs = 2'000;  ///< Others have that long to say what they hold.
 constexpr size_t kBytesMin = 8 << 10;  ///< To say that a list was compacted takes a tenth of it.
 constexpr size_t kWorthIt = 3;         ///< It is compacted if it has so many times what is needed.
 /// The store says only about how large a list is: of less than that it may know nothing.
 constexpr size_t kSizeKnown = 1 << 20;
 constexpr size_t kWrittenBytes = 32 << 10;  ///< Of nodes that are written again in one slice.
 constexpr size_t kStayingMax = 10;
+constexpr size_t kExcerptListsMax = 100;  ///< That one `compact` names for older daemons alone.
 
 }  // namespace
 
@@ -33,8 +35,8 @@ bool Compactor::takes_part() const {
   if (!membership_) return false;
   if (is_admin()) return membership_->kept().forgets() || again_.has_orphans();
   const types::Type* type = types::find_type(membership_->manifest().type);
-  return membership_->kept().forgets() && core_.view->writable && membership_->readable() && type &&
-         !type->is_sum() && !PTWOP_MUTANT(only_admins_excerpt);
+  return membership_->kept().forgets() && membership_->readable() && type && !type->is_sum() &&
+         membership_->may_write(world_.me.key()) && !PTWOP_MUTANT(only_admins_excerpt);
 }
 
 uint64_t Compactor::due_ms() const { return takes_part() ? pace_.due_ms() : UINT64_MAX; }
@@ -164,17 +166,20 @@ bool Compactor::has_ours(const list::ListId& id, const ListRecord& list) const {
          });
 }
 
-// Older daemons could not read them. And who does not hear the others may take for needed what was
-// deleted, and forgotten there: its excerpt would bring that back.
-bool Compactor::may_write_excerpts() const {
+// Older daemons could not read them, and an admin's would forget what hides their values. And who
+// is behind may take for needed what was deleted, and forgotten: an excerpt would bring that back.
+bool Compactor::may_write_excerpts(const Job& job) const {
   const sync::Replicator& replicator = talk_.replicator();
-  bool hears = is_admin() || PTWOP_MUTANT(excerpts_while_away);
-  for (const auto& [key, peer] : replicator.peers()) {
-    if (peer.older && core_.is_member(key) && !PTWOP_MUTANT(excerpts_beside_older)) return false;
-    hears |= world_.now_ms() < peer.last_seen_ms + kLaterMs && replicator.missing() == 0 &&
-             membership_->is_admin(key);
+  bool answered = is_admin() || PTWOP_MUTANT(excerpts_while_away);
+  for (const access::Member& member : membership_->members()) {
+    const auto peer = replicator.peers().find(member.id);
+    const bool admin = member.id != world_.me.key() && membership_->is_admin(member.id);
+    const bool known = peer != replicator.peers().end();
+    if ((known ? peer->second.older : admin) && !PTWOP_MUTANT(excerpts_beside_older)) return false;
+    answered |= admin && known && peer->second.last_seen_ms >= job.asked_ms;
   }
-  return hears;
+  return answered && replicator.missing() == 0 && !applier_.behind() &&
+         !membership_->is_compacted({job.id, job.list.held});
 }
 
 // Most often the first admin's daemon leaves nothing to do for the others.
@@ -190,7 +195,6 @@ bool Compactor::can_be_compacted(const list::ListId& id, const ListRecord& list)
 
 // The oldest first: what replaced it is still here.
 std::optional<Compactor::Job> Compactor::choose() {
-  if (!is_admin() && !may_write_excerpts()) return std::nullopt;
   const uint64_t wall = world_.wall_ms();
   std::set<std::pair<uint64_t, list::ListId>> by_time;
   for (const list::ListId& id : lists_.present()) by_time.emplace(lists_.find(id)->record.time, id);
@@ -230,6 +234,8 @@ void Compactor::weigh(Job& job) {
     put_off(std::max(kLaterMs, world_.wall_ms() - (job.list.time >> 16)));
   } else if (weight.whole > weight.bytes / kWorthIt) {
     job.step = Step::write_excerpts;
+    job.asked_ms = world_.now_ms();
+    talk_.replicator().ask(job.asked_ms);
     writer_.end_excerpts();
   } else if (is_admin()) {
     job.step = Step::write_copies;
@@ -252,7 +258,10 @@ std::optional<access::Repeated> Compactor::copy_of(const Job& job, access::Repea
 }
 
 void Compactor::write_again(Job& job) {
-  if (job.step == Step::write_excerpts && !may_write_excerpts()) return try_again();
+  if (job.step == Step::write_excerpts && job.copy.empty()) {
+    if (world_.now_ms() < job.asked_ms + kAnswerMs) return pace_.rest(kAnswerMs / 4);
+    if (!may_write_excerpts(job)) return try_again();
+  }
   auto& needed = job.weighing->weight().needed;
   std::vector<access::Repeated> copies;
   const uint64_t stamp = stamps_.next_time(0);
@@ -314,7 +323,14 @@ void Compactor::say_so(Job& job) {
       }
     return {};
   };
-  for (const auto& named : {name(job.copy, op.copy), name(weight.after, op.after)})
+  // Daemons that cannot read excerpts keep what these are of, and must keep what hides that, too.
+  auto after = weight.after;
+  for (const list::ListId& id : lists_.present())
+    if (const ListRecord& list = lists_.find(id)->record;
+        access::may_carry_excerpts(list.name) && weight.forgets_hiding && id != job.id &&
+        list.countable() > 0 && after.size() < kExcerptListsMax)
+      after.try_emplace(id, 1);
+  for (const auto& named : {name(job.copy, op.copy), name(after, op.after)})
     if (!named) return core_.break_turn(named.error());
   for (uint64_t back = 1; op.number > job.list.compacted.number + back; back *= 2) {
     const auto node = lists_.node(job.id, op.number - back);

@@ -45,6 +45,7 @@ class Compactor : ChannelPart {
     uint64_t since_ms = 0;
     std::unique_ptr<Weighing> weighing;
     Step step = Step::weigh;
+    uint64_t asked_ms = 0;                  ///< When others were asked what they hold (mono).
     Applier::Opened opened;                 ///< The next node that is written again.
     std::map<list::ListId, uint64_t> copy;  ///< Up to where that was done.
   };
@@ -68,7 +69,7 @@ class Compactor : ChannelPart {
   bool unchanged(const Job& job) const;
   /// That list has nodes of ours, or writes some again.
   bool has_ours(const list::ListId& id, const ListRecord& list) const;
-  bool may_write_excerpts() const;
+  bool may_write_excerpts(const Job& job) const;
   void weigh(Job& job);
   void write_again(Job& job);
   /// What of that part is written again in this step.

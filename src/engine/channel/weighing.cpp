@@ -169,7 +169,7 @@ Result<bool> Weighing::weigh_part(const list::Node& part, const Ahead::Weighed* 
   if (ops_.empty()) {
     if (left == 0) return false;
     PTWOP_TRY(const bool stays, stays_whole(part));
-    if (stays) add(part, part.body.size(), {});
+    if (stays) add();
     if (stays) return true;
     PTWOP_TRY(auto ops, open_in_parts(applier_, part, opened_));
     if (!ops) return false;
@@ -194,6 +194,7 @@ Result<bool> Weighing::weigh_part(const list::Node& part, const Ahead::Weighed* 
     }
     bool goes = PTWOP_MUTANT(compacts_too_much);
     if (gone) {
+      weight_.forgets_hiding |= Place(*gone) == Place(part) && gone->index == index;
       PTWOP_TRY(goes, note_after(*gone));
     }
     if (!goes) needed_.push_back(index);
@@ -230,10 +231,10 @@ Result<void> Weighing::take_needed(const list::Node& part) {
     if (noted) return {};
   }
   const size_t least = excerpt_bytes(part, ops_, needed_);
-  if (other || least >= part.body.size())
-    add(part, part.body.size(), {});
+  if (other || least >= whole_bytes())
+    add();
   else
-    add(part, least, needed_);
+    add(least, needed_);
   return {};
 }
 
@@ -256,12 +257,19 @@ Result<bool> Weighing::note_excerpt(const list::Node& excerpt) {
   return false;
 }
 
-void Weighing::add(const list::Node& part, size_t least, std::vector<uint32_t> indices) {
+// Of one that was written again all is in the body of a node of this list.
+size_t Weighing::whole_bytes() const {
+  const auto& [node, block] = parts_.back();
+  return PTWOP_MUTANT(copied_for_ever) ? node.body.size()
+                                       : std::max(node.body.size(), block.size());
+}
+
+void Weighing::add(size_t least, std::vector<uint32_t> indices) {
   if (weight_.needed.empty() || weight_.needed.front().first != next_)
     weight_.needed.emplace_front(next_, Weight::Parts());
-  weight_.needed.front().second[part.cid] = std::move(indices);
-  weight_.whole += part.body.size();
-  weight_.least += least;
+  weight_.needed.front().second[parts_.back().node.cid] = std::move(indices);
+  weight_.whole += whole_bytes();
+  weight_.least += std::min(least, whole_bytes());
 }
 
 }  // namespace ptwop::engine

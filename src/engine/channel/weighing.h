@@ -27,6 +27,7 @@ struct Weight {
   types::SomeRows sums;                           ///< Instead, of a type whose rows are sums.
   std::map<list::ListId, uint64_t> excerpts;      ///< Up to there stand excerpts of the others.
   std::map<list::ListId, uint64_t> after;         ///< Up to there stands what replaced the rest.
+  bool forgets_hiding = false;  ///< Something goes of which nothing took the place.
   size_t bytes = 0;                               ///< Of all nodes.
   size_t whole = 0;                               ///< Of what has to be written again…
   size_t least = 0;                               ///< …and of that as excerpts.
@@ -60,7 +61,10 @@ class Weighing : ChannelPart {
   Result<void> take_needed(const list::Node& part);
   /// That excerpt has what is needed of the part. False: it has not, or may go itself.
   Result<bool> note_excerpt(const list::Node& excerpt);
-  void add(const list::Node& part, size_t least, std::vector<uint32_t> indices);
+  /// Of the last part.
+  size_t whole_bytes() const;
+  /// That is needed: whole, or an excerpt of about so many bytes would do.
+  void add(size_t least = SIZE_MAX, std::vector<uint32_t> indices = {});
 
   const Applier& applier_;
   Ahead& ahead_;

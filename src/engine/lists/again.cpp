@@ -1,7 +1,5 @@
 #include "engine/lists/again.h"
 
-#include <algorithm>
-
 #include "base/mutant.h"
 
 namespace ptwop::engine {
@@ -13,6 +11,12 @@ constexpr size_t kCidHeadBytes = 4;  // the same in all of our CIDs; the digest 
 constexpr size_t kDigestBytes = 32;
 /// How the key of an orphan ends, in place of who wrote it again.
 const Bytes kNobody(list::ListId::kSize + 8, '\0');
+
+/// Who wrote it again, without the tag.
+list::At writer_in(BytesView key) {
+  key.remove_prefix(key.size() - kNobody.size());
+  return {list::ListId::from(key), {read_be64(key.substr(list::ListId::kSize)), 0}};
+}
 
 }  // namespace
 
@@ -33,7 +37,7 @@ Result<void> Again::load() {
         if (key.size() < prefix.size() + list::ListId::kSize + kNobody.size()) return true;
         const auto list = list::ListId::from(key.substr(prefix.size()));
         lists_.insert(list);
-        carried_.emplace(list::ListId::from(key.substr(key.size() - kNobody.size())), list);
+        carried_.emplace(writer_in(key).list, list);
         if (key.ends_with(kNobody)) orphans_.emplace(key);
         return true;
       });
@@ -63,6 +67,10 @@ Result<void> Again::refresh(const list::ListId& list) {
 
 Bytes Again::key(const list::Node& node, const list::At& by) const {
   Bytes key = place_key(channel_, Place(node));
+  if (node.excerpt) {  // after all whole ones
+    key.append(kDigestBytes, '\xff');
+    append_be64(key, PTWOP_MUTANT(least_excerpt_counts) ? node.excerpt : ~node.excerpt);
+  }
   key += node.cid.bytes().substr(kCidHeadBytes);
   key += by.list.view();
   append_be64(key, by.position.number);
@@ -125,13 +133,15 @@ Result<bool> Again::has(const list::At& at) const {
 }
 
 Result<std::optional<list::At>> Again::writer(const Place& place) const {
-  const std::optional<list::At> nowhere;
-  if (!any(place.list)) return nowhere;
-  PTWOP_TRY(const auto node, at(place));
-  if (!node) return nowhere;
-  PTWOP_TRY(const auto all, writers(node->at()));
-  const auto first = std::ranges::find_if(all, [](const list::At& by) { return by != list::At{}; });
-  return first == all.end() ? nowhere : *first;
+  std::optional<list::At> first;
+  if (!any(place.list)) return first;
+  const Bytes prefix = place_key(channel_, place);
+  PTWOP_CHECK(world_.turn.txn.scan(Table::meta, prefix, after_prefix(prefix), false,
+                                   [&](BytesView key, BytesView) {
+                                     if (!key.ends_with(kNobody)) first = writer_in(key);
+                                     return !first;
+                                   }));
+  return first;
 }
 
 Result<std::vector<list::At>> Again::writers(const list::At& at) const {
@@ -139,16 +149,14 @@ Result<std::vector<list::At>> Again::writers(const list::At& at) const {
   if (!any(at.list)) return found;
   Bytes prefix = meta_key(kKind, channel_, at.list.view());
   append_be64(prefix, at.position.number);
-  PTWOP_CHECK(world_.turn.txn.scan(
-      Table::meta, prefix, after_prefix(prefix), false, [&](BytesView key, BytesView) {
-        key.remove_prefix(prefix.size() + 8);
-        if (key.size() != kDigestBytes + list::ListId::kSize + 8 ||
-            read_be64(key) != at.position.tag)
-          return true;
-        key.remove_prefix(kDigestBytes);
-        found.push_back({list::ListId::from(key), {read_be64(key.substr(list::ListId::kSize)), 0}});
-        return true;
-      }));
+  PTWOP_CHECK(world_.turn.txn.scan(Table::meta, prefix, after_prefix(prefix), false,
+                                   [&](BytesView key, BytesView) {
+                                     const size_t end = kDigestBytes + kNobody.size();
+                                     if (key.size() >= prefix.size() + 8 + end &&
+                                         read_be64(key.substr(key.size() - end)) == at.position.tag)
+                                       found.push_back(writer_in(key));
+                                     return true;
+                                   }));
   return found;
 }
 

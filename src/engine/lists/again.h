@@ -2,10 +2,11 @@
 // they are found.
 //
 // A place is (list, number, time). A node that is accepted where it stands counts at its place;
-// else, of those that applied nodes write again for that place, the first by access::counts_before.
-// So what counts is a function of the set of nodes held, whatever came first. (Two whole ones at
-// one place need one list to have made two nodes with one number and one stamp: malice, or two
-// copies of a folder that wrote in the same millisecond.)
+// else one that applied nodes write again for that place: a whole one, else the excerpt with the
+// most operations; of equals the one with the smallest CID. So what counts is a function of the set
+// of nodes held, whatever came first. (Two whole ones at one place need one list to have made two
+// nodes with one number and one stamp: malice, or two copies of a folder that wrote in the same
+// millisecond.)
 #pragma once
 #include <optional>
 #include <set>
@@ -87,22 +88,17 @@ class Again {
 template <class Reader>
 Result<std::optional<list::Node>> Again::at(const Reader& reader, uint32_t channel,
                                             const Place& place, const ipld::Cid& but) {
-  std::vector<Bytes> blocks;
+  std::optional<Bytes> first;
   const Bytes prefix = place_key(channel, place);
   PTWOP_CHECK(reader.scan(Table::meta, prefix, after_prefix(prefix), false,
                           [&](BytesView, BytesView block) {
-                            if (blocks.empty() || blocks.back() != block)
-                              blocks.emplace_back(block);
-                            return true;
+                            if (but && ipld::Cid::of(block) == but) return true;
+                            first = Bytes(block);
+                            return PTWOP_MUTANT(again_biggest);
                           }));
-  std::optional<list::Node> first;
-  for (const Bytes& block : blocks) {
-    PTWOP_TRY(list::Node node, list::decode_copy(block));
-    if (node.cid == but) continue;
-    if (!first || access::counts_before(node, *first) || PTWOP_MUTANT(again_biggest))
-      first = std::move(node);
-  }
-  return first;
+  if (!first) return std::optional<list::Node>();
+  PTWOP_TRY(list::Node node, list::decode_copy(*first));
+  return std::optional(std::move(node));
 }
 
 }  // namespace ptwop::engine

@@ -1008,6 +1008,9 @@ TEST_CASE("each step of compaction that is dropped fails one of these tests") {
       {"going_ignores_excerpt", "a large node gives way"},
       {"excerpts_beside_older", "no excerpts are written"},
       {"excerpts_while_away", "no excerpts are written"},
+      {"copied_for_ever", "excerpts of which all is needed"},
+      {"named_excerpts_revoked", "excerpts that an admin named"},
+      {"copy_of_copy_unasked", "a list stays whose copies"},
       {"void_excerpts_stay", "excerpts that an older version"}};
   for (const auto& [mutant, test] : mutants) {
     const std::string command =

@@ -202,6 +202,78 @@ TEST_CASE("an excerpt that lacks what is needed is not believed") {
   CHECK(net.all_show(left));
 }
 
+TEST_CASE("excerpts of which all is needed stay where they are, however small") {
+  Thinned net(1, 1);
+  for (int batch = 0; batch < 40; ++batch) {
+    std::vector<Bytes> ops{put_op(100 + batch, "")};
+    while (ops.size() < 10) ops.push_back(put_op(0, net.filled("")));
+    REQUIRE(net[0].write("c", types::kv_type(), ops).ok());
+  }
+  begin_anew(net[0]);
+  net.write(0, 1, "b");
+  net.run_ms(10 * kOneMinuteMs);
+  CHECK(excerpts(net[0]) == 40);
+  CHECK(net.gone(0) == 1);
+}
+
+TEST_CASE("excerpts that an admin named count when another one revokes their writer unawares") {
+  Thinned net(4, 3);
+  REQUIRE(net[0].grant("c", net[2].did(), "admin").ok());
+  net.import(1);
+  const std::string left = net.keep_one_in(1, 10);
+  REQUIRE(net.all_show(left, 3));
+  net.run_ms(20'000);
+  net[2].set_online(false);
+  REQUIRE(becomes(net, 4 * kOneMinuteMs, [&] { return net.gone(0) == 1; }));
+  net[2]->revoke("c", net[1].did(), [](const auto& at) { CHECK(at.ok()); });
+  net[2]->turn();
+  net[2].set_online(true);
+  CHECK(becomes(net, kOneMinuteMs, [&] { return net.gone(2) == 1; }));
+  net.let_in(3);
+  for (const size_t i : {0u, 2u, 3u})
+    CHECK(becomes(net, kOneMinuteMs, [&] { return shown(net[i]) == left; }));
+}
+
+TEST_CASE("a list stays whose copies went, and theirs were cut off") {
+  Thinned net(2, 2, "kv", true);
+  net.import(1);
+  net.keep_one_in(1, 5);
+  REQUIRE(becomes(net, 4 * kOneMinuteMs, [&] { return net.gone(0) == 1; }));
+  const std::string left = net.keep_one_in(1, 50);
+  REQUIRE(becomes(net, 20 * kOneMinuteMs, [&] { return net.gone(0) == 2; }));
+  for (list::Node node : net.data_nodes(0))
+    if (access::may_carry_excerpts(node.list) && node.number == 1) {
+      ++node.time;
+      node.signature = net[1]->identity().sign("node", list::encode_unsigned(node));
+      net[0]->import_blocks(net.channel->cid, {list::encode(node)}, [](const auto&) {});
+    }
+  net[1].set_online(false);
+  net[0]->turn();
+  REQUIRE(std::ranges::count(net[0].info("c").lists, "fork", &engine::ListInfo::cut) == 1);
+  for (int look = 0; look < 100; ++look, net.run_ms(1'000)) REQUIRE(shown(net[0]) == left);
+}
+
+TEST_CASE("a list whose deletions are forgotten names the excerpts, for who cannot read them") {
+  Thinned net(1, 1, "kv", true);
+  net.import(0);
+  std::vector<Bytes> ops;
+  while (ops.size() < 100) ops.push_back(put_op(1, net.filled("")));
+  REQUIRE(net[0].write("c", types::kv_type(), ops).ok());
+  net.keep_one_in(0, 10);
+  begin_anew(net[0]);
+  REQUIRE(net[0].write("c", types::kv_type(), {put_op(-1, "")}).ok());
+  REQUIRE(becomes(net, 4 * kOneMinuteMs, [&] { return net.gone(0) == 2; }));
+  std::vector<access::CompactOp> said;
+  for (const auto& [key, block] : net[0].store().dump(engine::Table::nodes, net.channel->number))
+    if (const auto node = list::decode(block); node->list.control) {
+      const auto op = access::read_control(access::unframe_ops(node->body)->at(0));
+      if (const auto* compact = std::get_if<access::CompactOp>(&*op)) said.push_back(*compact);
+    }
+  REQUIRE(said.size() == 2);
+  std::ranges::sort(said, {}, &access::CompactOp::time);
+  CHECK(std::ranges::count(said[1].after, said[0].copy.at(0).list, &list::At::list) == 1);
+}
+
 TEST_CASE("no excerpts are written") {
   Thinned net(2, 2);
   net.import(1);
@@ -215,6 +287,9 @@ TEST_CASE("no excerpts are written") {
   REQUIRE(net[0].grant("c", access::did_from(other.key()), "write").ok());
   net.run_ms(1'000);
   SUBCASE("while a member has an older daemon") { hear(1, (uint64_t{1} << 48) + 1); }
+  SUBCASE("while an admin's was not heard") {
+    REQUIRE(net[0].grant("c", access::did_from(other.key()), "admin").ok());
+  }
   SUBCASE("while their writer hears no admin") { net[1].set_online(false); }
   net.run_ms(5 * kOneMinuteMs);
   CHECK(excerpts(net[1]) == 0);
