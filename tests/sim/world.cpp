@@ -120,6 +120,7 @@ void Replica::look_at_kubo(bool reset) {
     engine_->on_streams(state.connected, state.connected ? fmt::format("kubo{}", index_) : "");
   }
   if (reset) engine_->on_kubo({});
+  kubo_starts_ += reset;
   engine_->on_kubo(state);
   kubo_state_ = state;
   touch();
@@ -289,9 +290,13 @@ void Replica::put(uint64_t ticket, std::vector<engine::Block> blocks_put) {
 void Replica::pin(const ipld::Cid& last, const ipld::Cid& next) {
   if (disk_.dead() || !kubo_state_.connected) return;
   const bool ok = pins.pin(blocks, last, next);
-  answer(
-      3, [next, ok](engine::Engine& e) { e.on_pinned(next, ok); },
-      [next](engine::Engine& e) { e.on_pinned(next, false); });
+  // As kubo::Pins, which cancels its call when Kubo goes.
+  const auto say = [this, next, start = kubo_starts_](bool pinned) {
+    return [=, this](engine::Engine& e) {
+      if (start == kubo_starts_) e.on_pinned(next, pinned);
+    };
+  };
+  answer(3, say(ok), say(false));
 }
 
 Bytes Replica::as_told(const Bytes& block) {

@@ -109,6 +109,7 @@ class Replica : engine::Gossip, engine::BlockStore, engine::PeerStream, Clock, E
   Disk disk_;
   std::unique_ptr<engine::Engine> engine_;
   engine::KuboState kubo_state_;
+  uint64_t kubo_starts_ = 0;
   uint64_t last_said_ = 0;  ///< Hash of the message that was last sent over a stream.
   int64_t offset_ms_ = 0, drift_ppm_ = 0;
   uint64_t drift_since_ms_ = 0;
