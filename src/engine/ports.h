@@ -62,6 +62,9 @@ class StateStore : public StoreReader {
     });
     return sum;
   }
+  /// Much was erased or replaced of the keys that begin so: its space should come back soon, also
+  /// if nothing is written near them any more.
+  virtual void reclaim(Table, BytesView /*prefix*/) {}
   /// One atomic batch. With `sync` it is durable when this returns. Errors: disk_full, corrupt,
   /// internal; then nothing of it is visible, now or after a restart, and perhaps nothing of the
   /// one before, if that was not durable: it may have failed meanwhile.

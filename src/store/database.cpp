@@ -25,11 +25,6 @@ Bytes prefix_end(BytesView prefix) {
   return end;
 }
 
-/// Of an erased prefix, in the table that the engine does not use.
-Bytes note_of(engine::Table table, BytesView prefix) {
-  return static_cast<char>(table) + Bytes(prefix);
-}
-
 /// Files torn inside their nonce hold nothing that was ever acknowledged; RocksDB cannot read them
 /// (list/README.md).
 Result<void> set_torn_aside(const fs::path& database, const fs::path& aside) {
@@ -97,6 +92,10 @@ Result<void> Database::collect(rocksdb::WriteBatch& batch, const engine::Changes
     if (!status.ok()) return error_from(status, "collect the changes");
   }
   return {};
+}
+
+Bytes Database::note_of(engine::Table table, BytesView prefix) {
+  return static_cast<char>(table) + Bytes(prefix);
 }
 
 std::vector<Bytes> Database::erased() const {

@@ -35,6 +35,8 @@ class Database {
 
   Result<void> collect(rocksdb::WriteBatch& batch, const engine::Changes& changes) const;
 
+  /// Names a prefix; if that was erased, in the table that the engine does not use.
+  static Bytes note_of(engine::Table table, BytesView prefix);
   /// Prefixes that were erased and take up space still: a note of each is in the database, so a
   /// restart forgets none.
   std::vector<Bytes> erased() const;

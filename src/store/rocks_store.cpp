@@ -11,6 +11,7 @@
 #include <filesystem>
 #include <future>
 #include <mutex>
+#include <set>
 #include <shared_mutex>
 #include <thread>
 #include <unordered_map>
@@ -291,6 +292,12 @@ class RocksStore::Impl {
     return status.ok() ? size : 0;
   }
 
+  void ask_to_reclaim(Table table, BytesView prefix) {
+    const std::lock_guard lock(asked_mutex_);
+    asked_.insert(Database::note_of(table, prefix));
+    reclaimer_.wake();
+  }
+
   bool writing() const { return !std::unique_lock(commit_mutex_, std::try_to_lock).owns_lock(); }
 
   StoreStats stats() const {
@@ -400,6 +407,10 @@ class RocksStore::Impl {
     {
       const std::shared_lock reading(database_mutex_);
       if (!database_ || !writable_) return;
+      std::unique_lock asking(asked_mutex_);
+      const auto asked = std::exchange(asked_, {});
+      asking.unlock();
+      for (const Bytes& note : asked) database_->reclaim(note, cancel_reclaim_);
       notes = database_->erased();
       for (const Bytes& note : notes)
         if (!database_->reclaim(note, cancel_reclaim_)) return;
@@ -556,6 +567,8 @@ class RocksStore::Impl {
   bool space_ = false;
   std::atomic<bool> writable_ = true;
 
+  std::mutex asked_mutex_;
+  std::set<Bytes> asked_;  ///< Prefixes to be reclaimed that the database has no note of.
   std::atomic<bool> cancel_reclaim_ = false;
   Reclaimer reclaimer_{[this] { reclaim(); }};  ///< Last: it uses the rest.
 };
@@ -575,6 +588,7 @@ std::shared_ptr<const engine::StoreReader> RocksStore::as_now() const { return i
 uint64_t RocksStore::bytes_in(engine::Table table, BytesView from, BytesView until) const {
   return impl_->bytes_in(table, from, until);
 }
+void RocksStore::reclaim(Table table, BytesView prefix) { impl_->ask_to_reclaim(table, prefix); }
 Result<void> RocksStore::commit(engine::Changes changes, bool sync) {
   return impl_->commit(std::move(changes), sync);
 }

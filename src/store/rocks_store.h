@@ -45,6 +45,7 @@ class RocksStore final : public engine::StateStore {
                     const Visit& visit) const override;
   std::shared_ptr<const engine::StoreReader> as_now() const override;
   uint64_t bytes_in(engine::Table table, BytesView from, BytesView until) const override;
+  void reclaim(engine::Table table, BytesView prefix) override;
   /// Keys are at most 4 KiB (else too_large).
   Result<void> commit(engine::Changes changes, bool sync) override;
   Result<void> sync() override;

@@ -65,6 +65,9 @@ class MemoryStore : public engine::StateStore {
     }
     return {};
   }
+  void reclaim(engine::Table table, BytesView) override { reclaimed.push_back(table); }
+  std::vector<engine::Table> reclaimed;
+
   Result<void> sync() override { return {}; }
 
   void copy_from(const MemoryStore& other) { maps_ = other.maps_; }

@@ -122,7 +122,7 @@ void Channel::add_space(ChannelInfo& to) const {
   const uint64_t index = in(Table::index, all);
   const uint64_t overwritten = past ? std::min(index, in(Table::index, all + Bytes(*past))) : 0;
   to.state_bytes = in(Table::state, all) + index - overwritten;
-  to.nodes_bytes = in(Table::nodes, all) + overwritten + core_.again.bytes();
+  to.nodes_bytes = in(Table::nodes, all) + overwritten + in(Table::meta, core_.again.prefix());
   for (const auto& [id, held] : core_.lists.holdings())
     if (held.root)
       to.kubo_bytes += store.bytes_in(Table::nodes, node_key(core_.number, id, 1),

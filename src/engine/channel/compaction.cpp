@@ -11,11 +11,13 @@ namespace {
 
 /// So long after a list was compacted all that follow the channel have met with it.
 constexpr uint64_t kNamedMs = 2 * limits::kFutureMs;
-constexpr size_t kSliceNodes = 32;
+constexpr size_t kSliceNodes = 8;
 /// Of lists that were never here one turn takes so many sums, and each list counts for some.
 constexpr size_t kAbsentRows = 2'048, kAbsentCost = 4;
 /// Who said it may say it again by then, where it was only a fork that cut it off.
 constexpr uint64_t kUnsaidMs = 30'000;
+constexpr uint64_t kQuietMs = 10'000;  ///< No list went for so long: that was all for now.
+constexpr size_t kRowBytes = 64;       ///< What an operation takes in state or index beside itself.
 constexpr uint64_t kWaitMs = 1'000;  ///< They are looked at again no sooner.
 
 }  // namespace
@@ -249,7 +251,9 @@ void Compaction::note_gone() {
 }
 
 uint64_t Compaction::due_ms() const {
-  uint64_t due_ms = open_.empty() ? UINT64_MAX : has_news_ ? pace_.due_ms() : clock_ms_;
+  uint64_t due_ms = std::min(reclaims_ms_, open_.empty() ? UINT64_MAX
+                                           : has_news_   ? pace_.due_ms()
+                                                         : clock_ms_);
   for (const auto& [id, since_ms] : unsaid_)
     due_ms = std::min(due_ms, std::max(pace_.due_ms(), since_ms + kUnsaidMs));
   return due_ms;
@@ -265,8 +269,26 @@ void Compaction::wait() {
   has_news_ = false;
 }
 
+// The store keeps rows that went until more is written near them. To give them back it rewrites
+// all that is left, so it is asked only once about half as much has gone.
+void Compaction::reclaim() {
+  if (world_.now_ms() < reclaims_ms_) return;
+  reclaims_ms_ = UINT64_MAX;
+  StateStore& store = world_.ports.store;
+  const std::pair<Table, Bytes> rows[] = {{Table::state, channel_prefix(core_.number)},
+                                          {Table::index, channel_prefix(core_.number)},
+                                          {Table::meta, again_.prefix()}};
+  uint64_t bytes = 0;
+  for (const auto& [table, prefix] : rows)
+    bytes += store.bytes_in(table, prefix, after_prefix(prefix));
+  if (dropped_bytes_ < bytes / 2) return;
+  dropped_bytes_ = 0;
+  for (const auto& [table, prefix] : rows) store.reclaim(table, prefix);
+}
+
 void Compaction::advance() {
   note_gone();
+  reclaim();
   has_news_ = true;
   if (turn_.broken) return;
   const uint64_t now = world_.now_ms();
@@ -291,8 +313,9 @@ void Compaction::advance() {
   };
   if (!is_absent(*next)) {
     begin(*next);
-    for (; slices > 0 && !turn_.broken; --slices)
+    do {
       if (step(next->op)) return look();
+    } while (--slices > 0 && !turn_.broken && pace_.has_time());
     return;
   }
   // A newcomer hears of all that the channel ever had: these cost little more than their sums.
@@ -374,7 +397,8 @@ bool Compaction::step(const access::CompactOp& op) {
       const auto nodes = all->first(count);
       if (!other_branch_.save(op, state->record, nodes)) return false;
       for (auto& [node, opened, weighed] : nodes) {
-        const auto drop = [&, &node = node] {
+        const auto drop = [&, &node = node, &opened = opened] {
+          dropped_bytes_ += node.body.size() + (opened.ops ? opened.ops->size() * kRowBytes : 0);
           core_.outbox.on_dropped(node);
           lists_.drop_first(*state, node);
         };
@@ -393,6 +417,7 @@ bool Compaction::step(const access::CompactOp& op) {
   }
   ahead_.stop();
   ++world_.stats.lists_compacted;
+  if (dropped_bytes_) reclaims_ms_ = world_.now_ms() + kQuietMs;
   lists_.take_compacted(op, *membership_, !is_sum() || membership_->readable());
   applier_.forget_awaited(id, lists_.find(id)->record);
   gone_at_ms_ = 0;

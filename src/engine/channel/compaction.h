@@ -46,6 +46,7 @@ class Compaction : ChannelPart {
   using Covered = std::map<list::ListId, uint64_t>;
   Covered find_covered() const;
   void wait();
+  void reclaim();
   /// Who said that it was compacted is no admin any more, nor was by then: others have it whole.
   bool is_unsaid(const list::ListId& id, const ListRecord& list) const;
   /// It begins anew, and is fetched from these; until then its copies count. False: it goes on in
@@ -92,6 +93,8 @@ class Compaction : ChannelPart {
   uint64_t clock_ms_ = 0;  ///< One of them waits until then for the clock on the wall.
   bool has_news_ = true;   ///< Something may have come since they were looked at.
   uint64_t since_ms_ = 0;
+  uint64_t dropped_bytes_ = 0;         ///< Since the store was last asked to give their rows back.
+  uint64_t reclaims_ms_ = UINT64_MAX;  ///< Then (mono) that is looked at.
   uint64_t gone_at_ms_ = 0;  ///< The next list is gone then (wall).
 };
 

@@ -50,12 +50,12 @@ void Compactor::advance() {
   if (job_ && !unchanged(*job_)) job_.reset();
   if (!job_) job_ = choose();
   if (!job_) return pace_.rest(std::clamp(kept_ms() / 10, kIdleMsMin, kIdleMsMax));
-  for (; slices > 0 && job_ && !turn_.broken; --slices) {
+  do {
     if (job_->step == Step::weigh)
       weigh(*job_);
     else
       write_again(*job_);
-  }
+  } while (--slices > 0 && job_ && !turn_.broken && pace_.has_time());
 }
 
 // This folder may be an old image. What is alive in it may have been deleted since, and the
@@ -228,11 +228,15 @@ void Compactor::weigh(Job& job) {
   if (!through && through.error().code == Code::no_read_key) return put_off(UINT64_MAX);
   if (!through) return core_.break_turn(through.error());
   if (!*through) return;
-  const Weight& weight = job.weighing->weight();
+  Weight& weight = job.weighing->weight();
   if (weight.bytes < kBytesMin || weight.least > weight.bytes / kWorthIt) {
     // The older a list, the less it changes.
     put_off(std::max(kLaterMs, world_.wall_ms() - (job.list.time >> 16)));
   } else if (weight.whole > weight.bytes / kWorthIt) {
+    for (auto& [number, parts] : weight.needed)
+      std::erase_if(parts, [](const auto& part) { return part.second.empty(); });
+    std::erase_if(weight.needed, [](const auto& node) { return node.second.empty(); });
+    if (weight.needed.empty()) return try_again();  // it waits for the excerpts of others
     job.step = Step::write_excerpts;
     job.asked_ms = world_.now_ms();
     talk_.replicator().ask(job.asked_ms);
@@ -247,14 +251,12 @@ void Compactor::weigh(Job& job) {
   }
 }
 
-std::optional<access::Repeated> Compactor::copy_of(const Job& job, access::Repeated part,
-                                                   const std::vector<uint32_t>& indices) const {
-  if (job.step == Step::write_copies) return part;
-  if (indices.empty() || part.node.list.writer != world_.me.key()) return std::nullopt;
-  const auto ops = applier_.open_ops(part.node);
-  const access::Epoch* epoch = membership_->epoch(part.node.epoch);
-  return access::make_excerpt(part.node, *ops, indices, epoch ? BytesView(epoch->secret) : "",
-                              world_.me, world_.ports.entropy);
+access::Repeated Compactor::make_excerpt(const list::Node& part,
+                                         const std::vector<uint32_t>& indices) const {
+  const auto ops = applier_.open_ops(part);
+  const access::Epoch* epoch = membership_->epoch(part.epoch);
+  return access::make_excerpt(part, *ops, indices, epoch ? BytesView(epoch->secret) : "", world_.me,
+                              world_.ports.entropy);
 }
 
 void Compactor::write_again(Job& job) {
@@ -276,13 +278,12 @@ void Compactor::write_again(Job& job) {
     if (!parts || node->time >= stamp) return job_.reset();
     for (access::Repeated& part : *parts)
       if (const auto found = its.find(part.node.cid); found != its.end())
-        if (auto copy = copy_of(job, std::move(part), found->second))
-          copies.push_back(std::move(*copy));
+        copies.push_back(job.step == Step::write_copies ? std::move(part)
+                                                        : make_excerpt(part.node, found->second));
   }
   for (const list::At& at : writer_.write_again(copies)) job.copy[at.list] = at.position.number;
   if (!needed.empty() || turn_.broken) return;
   if (job.step == Step::write_copies) return say_so(job);
-  if (job.copy.empty()) return try_again();  // it waits for the excerpts of others
   log::info("engine", "wrote excerpts of a list",
             {{"channel", core_.view->address}, {"list", hex(job.id.view())}});
   put_off(is_admin() ? 0 : kLaterMs);

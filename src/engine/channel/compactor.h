@@ -72,9 +72,7 @@ class Compactor : ChannelPart {
   bool may_write_excerpts(const Job& job) const;
   void weigh(Job& job);
   void write_again(Job& job);
-  /// What of that part is written again in this step.
-  std::optional<access::Repeated> copy_of(const Job& job, access::Repeated part,
-                                          const std::vector<uint32_t>& indices) const;
+  access::Repeated make_excerpt(const list::Node& part, const std::vector<uint32_t>& indices) const;
   /// What nobody who counts wrote again of lists that are gone.
   void adopt();
   void say_so(Job& job);

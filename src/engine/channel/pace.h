@@ -1,6 +1,6 @@
 // How much a turn does of the work on lists that are compacted. It comes in small slices, with
 // pauses, and who writes goes first; but where too many lists wait it keeps up with the writers,
-// who wait for it.
+// who wait for it: briefly, unless that does not do.
 #pragma once
 #include <functional>
 
@@ -16,8 +16,10 @@ class Pace : ChannelPart {
 
   /// How many slices this turn does. Asked once in each.
   size_t take_slices();
-  /// This turn does them even if it has to wait for the disk.
-  bool hurries() const { return behind_ && core_.added_ops > 0; }
+  /// This turn may do another one.
+  bool has_time() const;
+  /// This turn does them however long that takes, and even if it has to wait for the disk.
+  bool hurries() const;
   /// There is nothing to do for so long.
   void rest(uint64_t ms);
   void wake() { due_ms_ = count_ms_ = 0; }
@@ -25,12 +27,13 @@ class Pace : ChannelPart {
 
  private:
   const Backlog waiting_;
-  bool behind_ = false;
+  size_t behind_ = 0;  ///< So many lists waited when they were last counted.
+  uint64_t began_ms_ = 0;
   uint64_t due_ms_ = 0;
   uint64_t count_ms_ = 0;  ///< The lists are not counted again before that.
 };
 
 /// Of a list that goes one slice has so many operations and bytes at most.
-inline constexpr size_t kSliceOps = 256, kSliceBytes = 64 << 10;
+inline constexpr size_t kSliceOps = 64, kSliceBytes = 16 << 10;
 
 }  // namespace ptwop::engine

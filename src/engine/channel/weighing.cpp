@@ -11,6 +11,7 @@ namespace {
 /// In one slice: operations, of which a read of the store costs as much as so many; and their
 /// bytes.
 constexpr size_t kWeighedAtOnce = 2 * kSliceOps, kReadCost = 8, kWeighedBytes = 2 * kSliceBytes;
+constexpr size_t kAsideOpsMax = 512;  ///< Of a node that is weighed on the other thread.
 constexpr size_t kAfterMax = 1'000;  ///< Lists that one `compact` names.
 /// Of a node beside its body, about, and for each list that it names.
 constexpr size_t kClearBytes = 400, kSeenBytes = 30;
@@ -80,7 +81,7 @@ Ahead::Weigh Weighing::make_weigh() const {
     const StateView state(*now, channel);
     const Source source(load_from(now, channel), {});
     for (Ahead::Read& read : nodes) {
-      if (!read.opened.ops || read.opened.ops->size() > kWeighedAtOnce) continue;
+      if (!read.opened.ops || read.opened.ops->size() > kAsideOpsMax) continue;
       const list::Node& node = read.node;
       Ahead::Weighed weighed(read.opened.ops->size());
       for (auto index = static_cast<uint32_t>(weighed.size()); index-- > 0;) {
@@ -234,7 +235,7 @@ Result<void> Weighing::take_needed(const list::Node& part) {
   if (other || least >= whole_bytes())
     add();
   else
-    add(least, needed_);
+    add(least, part.list.writer == world_.me.key() ? needed_ : std::vector<uint32_t>());
   return {};
 }
 

@@ -20,8 +20,8 @@ Result<std::optional<std::vector<Bytes>>> open_in_parts(const Applier& applier,
 
 /// What was found out.
 struct Weight {
-  /// Parts of a node of the list. Where an excerpt of one would be smaller, and there is none: the
-  /// indices of the operations that it needs.
+  /// Parts of a node of the list. Of ours of which an excerpt would be smaller, and there is none:
+  /// the indices of the operations that it needs.
   using Parts = std::map<ipld::Cid, std::vector<uint32_t>>;
   std::deque<std::pair<uint64_t, Parts>> needed;  ///< By number: these have to be written again.
   types::SomeRows sums;                           ///< Instead, of a type whose rows are sums.

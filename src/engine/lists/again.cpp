@@ -50,10 +50,7 @@ std::vector<list::ListId> Again::carried_by(const list::ListId& list) const {
   return out;
 }
 
-uint64_t Again::bytes() const {
-  const Bytes prefix = meta_key(kKind, channel_);
-  return world_.ports.store.bytes_in(Table::meta, prefix, after_prefix(prefix));
-}
+Bytes Again::prefix() const { return meta_key(kKind, channel_); }
 
 Result<void> Again::refresh(const list::ListId& list) {
   if (!any(list)) return {};

@@ -37,8 +37,8 @@ class Again {
   const std::set<list::ListId>& lists() const { return lists_; }
   /// The lists of which that one writes nodes again, or did since the start.
   std::vector<list::ListId> carried_by(const list::ListId& list) const;
-  /// About how much they take in the store.
-  uint64_t bytes() const;
+  /// Of their rows in Table::meta.
+  Bytes prefix() const;
   /// Makes `any` false where all that was written again of this list has gone since.
   Result<void> refresh(const list::ListId& list);
   /// `by`: the node that writes it again.

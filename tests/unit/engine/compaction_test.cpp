@@ -224,6 +224,22 @@ TEST_CASE("what was overwritten takes the room of the history, not of what is th
   CHECK(net[0].info("c").nodes_bytes > once.nodes_bytes * 10);
 }
 
+TEST_CASE("the store is asked for the space of rows that went, unless it has far more that stay") {
+  Forgetful net(1, 1);
+  bool many_stay = false;
+  SUBCASE("few stay") {}
+  SUBCASE("many stay") { many_stay = true; }
+  for (int key = 10; many_stay && key < 1'010; ++key)
+    REQUIRE(net[0].write("c", types::kv_type(), {put_op(key, net.filled(""))}).ok());
+  begin_anew(net[0]);
+  net.write(0, 40, "a");
+  begin_anew(net[0]);
+  net.write(0, 1, "b");
+  net.run_ms(2 * kOneMinuteMs);
+  REQUIRE(net[0]->stats().lists_compacted == 1);
+  CHECK(std::ranges::count(net[0].store().reclaimed, engine::Table::state) == !many_stay);
+}
+
 TEST_CASE("nodes that are blocks of their own leave Kubo with their list") {
   Forgetful net(1, 1);
   const auto large_blocks = [&] {

@@ -1,5 +1,6 @@
 #include "store/rocks_store.h"
 
+#include <random>
 #include <thread>
 
 #include "faulty_disk.h"
@@ -243,6 +244,27 @@ TEST_CASE("the space of what was erased comes back, also after a restart") {
     CHECK(value_of(*rig.store, Table::nodes, "kept") == value);
     CHECK(value_of(*rig.store, Table::nodes, "gone1") == "-");
   }
+}
+
+TEST_CASE("the space of rows that were erased one by one comes back when that is asked for") {
+  Rig rig;
+  engine::Changes erasures;
+  std::mt19937_64 random(1);
+  for (int i = 0; i < 400; ++i) {
+    Bytes value(50'000, '\0');
+    for (char& byte : value) byte = static_cast<char>(random());
+    const Bytes key = "row" + std::to_string(i);
+    REQUIRE(rig.store->commit({put(Table::state, key, value)}, false).ok());
+    if (i > 0) erasures.push_back({engine::Change::Kind::erase, Table::state, key, {}});
+  }
+  REQUIRE(rig.store->compact().ok());
+  const uint64_t before = rig.store->stats().disk_bytes;
+  REQUIRE(rig.store->commit(erasures, true).ok());
+  rig.store->reclaim(Table::state, "row");
+  for (int i = 0; i < 6000 && rig.store->stats().disk_bytes > before / 10; ++i)
+    std::this_thread::sleep_for(std::chrono::milliseconds(10));
+  CHECK(rig.store->stats().disk_bytes < before / 10);
+  CHECK(value_of(*rig.store, Table::state, "row0").size() == 50'000);
 }
 
 TEST_CASE("the wrong key opens nothing") {
