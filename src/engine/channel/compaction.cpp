@@ -18,7 +18,7 @@ constexpr size_t kAbsentRows = 2'048, kAbsentCost = 4;
 constexpr uint64_t kUnsaidMs = 30'000;
 constexpr uint64_t kQuietMs = 10'000;  ///< No list went for so long: that was all for now.
 constexpr size_t kRowBytes = 64;       ///< What an operation takes in state or index beside itself.
-constexpr uint64_t kWaitMs = 1'000;  ///< They are looked at again no sooner.
+constexpr uint64_t kWaitMs = 1'000;    ///< They are looked at again no sooner.
 
 }  // namespace
 

@@ -95,7 +95,7 @@ class Compaction : ChannelPart {
   uint64_t since_ms_ = 0;
   uint64_t dropped_bytes_ = 0;         ///< Since the store was last asked to give their rows back.
   uint64_t reclaims_ms_ = UINT64_MAX;  ///< Then (mono) that is looked at.
-  uint64_t gone_at_ms_ = 0;  ///< The next list is gone then (wall).
+  uint64_t gone_at_ms_ = 0;            ///< The next list is gone then (wall).
 };
 
 }  // namespace ptwop::engine

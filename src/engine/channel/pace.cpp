@@ -5,7 +5,7 @@
 namespace ptwop::engine {
 namespace {
 
-constexpr uint64_t kSlicePauseMs = 10, kTurnMs = 10;
+constexpr uint64_t kSlicePauseMs = 10, kSlicesMs = 10;
 constexpr size_t kSlices = 4;
 /// While so many clients write at once, so many lists (of 16 MiB each) wait until it is quiet.
 constexpr size_t kManyWriters = 16, kPutOffLists = 16;
@@ -35,7 +35,7 @@ size_t Pace::take_slices() {
   return put_off ? 0 : kSlices;
 }
 
-bool Pace::has_time() const { return hurries() || world_.now_ms() < began_ms_ + kTurnMs; }
+bool Pace::has_time() const { return hurries() || world_.now_ms() < began_ms_ + kSlicesMs; }
 
 bool Pace::hurries() const { return behind_ >= kHurryLists && core_.added_ops > 0; }
 

@@ -12,7 +12,7 @@ namespace {
 /// bytes.
 constexpr size_t kWeighedAtOnce = 2 * kSliceOps, kReadCost = 8, kWeighedBytes = 2 * kSliceBytes;
 constexpr size_t kAsideOpsMax = 512;  ///< Of a node that is weighed on the other thread.
-constexpr size_t kAfterMax = 1'000;  ///< Lists that one `compact` names.
+constexpr size_t kAfterMax = 1'000;   ///< Lists that one `compact` names.
 /// Of a node beside its body, about, and for each list that it names.
 constexpr size_t kClearBytes = 400, kSeenBytes = 30;
 

@@ -28,9 +28,9 @@ struct Weight {
   std::map<list::ListId, uint64_t> excerpts;      ///< Up to there stand excerpts of the others.
   std::map<list::ListId, uint64_t> after;         ///< Up to there stands what replaced the rest.
   bool forgets_hiding = false;  ///< Something goes of which nothing took the place.
-  size_t bytes = 0;                               ///< Of all nodes.
-  size_t whole = 0;                               ///< Of what has to be written again…
-  size_t least = 0;                               ///< …and of that as excerpts.
+  size_t bytes = 0;             ///< Of all nodes.
+  size_t whole = 0;             ///< Of what has to be written again…
+  size_t least = 0;             ///< …and of that as excerpts.
 };
 
 class Weighing : ChannelPart {

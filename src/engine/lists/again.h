@@ -82,7 +82,7 @@ class Again {
   uint32_t channel_;
   std::set<list::ListId> lists_;
   std::set<std::pair<list::ListId, list::ListId>> carried_;  ///< By which list, and of which.
-  std::set<Bytes> orphans_;  ///< Keys.
+  std::set<Bytes> orphans_;                                  ///< Keys.
 };
 
 template <class Reader>

@@ -250,6 +250,7 @@ TEST_CASE("a list stays whose copies went, and theirs were cut off") {
   net[1].set_online(false);
   net[0]->turn();
   REQUIRE(std::ranges::count(net[0].info("c").lists, "fork", &engine::ListInfo::cut) == 1);
+  net[0].restart();
   for (int look = 0; look < 100; ++look, net.run_ms(1'000)) REQUIRE(shown(net[0]) == left);
 }
 
