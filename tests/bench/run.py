@@ -30,6 +30,7 @@ import daemon as ptwop  # noqa: E402
 import databases  # noqa: E402
 import kubo_nodes  # noqa: E402
 import order  # noqa: E402
+import space  # noqa: E402
 
 DRIVER = ptwop.BUILD / "tests/bench/bench_driver"
 KEYS = 100_000
@@ -42,7 +43,6 @@ LIVE_RATES = (50_000, 40_000, 30_000, 20_000, 10_000)
 LIVE_LAG_S = 1.0
 STREAMS = 1_000
 LIST_BYTES = 16 << 20  # after which a writer begins a new one
-QUIET_LOOKS = 12  # so often nothing has gone: then nothing will
 SECTIONS = ("reads", "writes", "encryption", "growth", "memory", "visible", "replicated", "cold", "live", "gap", "million", "http", "order", "databases",
             "space")
 
@@ -315,64 +315,51 @@ class Bench:
 
     def space(self):
         """What is left of what was overwritten, where nobody wants to read it any more."""
-        for op, keys, writes, what in (
-            ("put", 1, 30 * 86_400, "a month of one value a second"),
-            ("cache", 10_000, 1_000_000, "1,000,000 writes to a cache of 10,000 keys that live for a minute"),
-            ("add", 1, 1_000_000, "1,000,000 additions to a counter"),
-        ):
-            with self.offline("space", kind="count" if op == "add" else "kv") as one:
-                one.call("channel.set", channel="bench", history_ms=0)
-                wrote = driver("loop", op=op, connections=CONNECTIONS, keys=keys, count=writes // self.scale, value=VALUE_BYTES, ptwop=one.socket_path)
-                left, busy_ms, quiet_ms = self.forget(one, op)
-                bound = 3 * keys * VALUE_BYTES + 2 * LIST_BYTES
-                self.table.add(f"on disk after {what}, `history_ms=0`", f"{left / 2**20:.1f} MiB", f"written at {per_s(wrote['ptwop']['per_s'][0])}", "",
-                               f"≤ {bound / 2**20:.0f} MiB", left <= bound)
-                self.table.add("…the slowest write of one client while lists are compacted", f"{busy_ms:.0f} ms", f"afterwards {quiet_ms:.0f} ms", "",
-                               "≤ 50 ms more", busy_ms <= quiet_ms + 50)
-        count = 1_000_000 // self.scale
-        (lean, beside), (whole, alone) = (self.newcomer_after(count, history_ms) for history_ms in (0, None))
-        self.table.add(f"`kv.put`, {CONNECTIONS} connections, {count:,} in a row, `history_ms=0`", per_s(beside), f"all is kept: {per_s(alone)}", f"{beside / alone:.2f}×",
-                       "≥ 0.9×", beside >= 0.9 * alone)
-        self.table.add(f"a newcomer to one value, written {count:,} times, `history_ms=0`", f"{lean:.2f} s", f"all is kept: {whole:.2f} s",
-                       f"{lean / whole:.2f}×", "≤ 0.5×", lean <= whole / 2)
+        million = 1_000_000 // self.scale
 
-    @staticmethod
-    def forget(one, op="put"):
-        """Waits until nothing goes any more: how many bytes are left, and the longest that a client waited for a write, before and after that."""
-        write = {"channel": "bench", "key": "meanwhile"} | ({} if op == "add" else {"value": 0})
-        left, slowest_ms = [], []
-        with one.connect(validate=False) as connection:
-            while len(left) <= QUIET_LOOKS or left[-1] < left[-QUIET_LOOKS]:
-                slowest_ms.append(0)
-                until = time.monotonic() + SETTLE_S
-                while (started := time.monotonic()) < until:
-                    connection.call("count.add" if op == "add" else "kv.put", **write)
-                    slowest_ms[-1] = max(slowest_ms[-1], (time.monotonic() - started) * 1000)
-                    time.sleep(0.05)
-                left.append(sum(connection.call("channel.info", channel="bench")["space"][part] for part in ("state", "nodes")))
-        return left[-1], max(slowest_ms[:-QUIET_LOOKS]), max(slowest_ms[-QUIET_LOOKS:])
+        def loop(op, keys, count, rounds=1):
+            return lambda one: driver("loop", op=op, connections=CONNECTIONS, keys=keys, count=count // rounds, rounds=rounds, value=VALUE_BYTES,
+                                      ptwop=one.socket_path)["ptwop"]["per_s"]
 
-    def newcomer_after(self, count, history_ms):
-        """Until it shows one value that was written so often; and how fast that was."""
+        rates, lean = self.left_of("a month of one value a second", "kv", 1, loop("put", 1, 30 * 86_400 // self.scale, rounds=13))
         with self.beside_own_kubo("writer") as (source, writer):
-            address = writer.call("channel.create", name="bench", type="kv", history_ms=history_ms)["address"]
-            wrote = driver("loop", op="put", connections=CONNECTIONS, keys=1, count=count, value=VALUE_BYTES, ptwop=writer.socket_path)
-            if history_ms is not None:
-                self.forget(writer)
-            ptwop.wait_until(lambda: writer.call("system.info")["outbox"] == 0, timeout_s=300)
-            if history_ms is not None:
-                time.sleep(2 * SETTLE_S)  # a pin follows what was written within five seconds
-                source.rpc("repo/gc")
-                blocks = json.loads(source.rpc("repo/stat"))["RepoSize"]
-                self.table.add(f"in Kubo after {count:,} writes to one value, `history_ms=0`, and `ipfs repo gc`", f"{blocks / 2**20:.1f} MiB", "", "",
-                               f"≤ {2 * LIST_BYTES >> 20} MiB", blocks <= 2 * LIST_BYTES)
-            at = writer.call("channel.clock", channel="bench")["at"]
-            times = []
-            for _ in range(3):
-                with self.newcomer(source, writer, address, at) as (_, newcomer, took):
-                    must_have(newcomer, 1, "key-")
-                    times.append(took)
-        return statistics.median(times), wrote["ptwop"]["per_s"][0]
+            writer.call("channel.create", name="bench", type="kv")
+            (alone,) = loop("put", 1, million)(writer)
+            whole = self.newcomer_takes(source, writer)
+        for which, rate in (("first", statistics.harmonic_mean(rates[:5])), ("last", statistics.harmonic_mean(rates[-5:]))):
+            self.table.add(f"…the {which} {million:,} of these, from {CONNECTIONS} connections without a pause", per_s(rate),
+                           f"all is kept: {per_s(alone)}", f"{rate / alone:.2f}×", "≥ 0.9×", rate >= 0.9 * alone)
+        self.table.add("…a newcomer", f"{lean:.1f} s", f"to {million:,} that are all kept: {whole:.1f} s", f"{lean / whole:.2f}×", "≤ 0.5×",
+                       lean <= whole / 2)
+        self.left_of(f"{million:,} writes to a cache of 10,000 keys that live for a minute", "kv", 10_000, loop("cache", 10_000, million), 60)
+        self.left_of(f"{million:,} additions to a counter", "count", 1, loop("add", 1, million))
+        self.left_of(f"{million:,} keys in batches of 500, of which nine in ten were deleted", "kv", million // 10,
+                     lambda one: space.thin_out(one, million, value_of))
+
+    def left_of(self, what, kind, alive, write, ttl_s=0):
+        """In a channel without a history, of which so many keys stay. Gives what `write` does, and how long a newcomer takes."""
+        with self.beside_own_kubo("writer") as (source, writer):
+            writer.call("channel.create", name="bench", type=kind, history_ms=0)
+            written = write(writer)
+            disk = space.settled_bytes(writer, ttl_s)
+            blocks = space.kubo_bytes(source, writer)
+            turn_ms = writer.call("system.stats")["compaction"]["longest_ms"]
+            took = self.newcomer_takes(source, writer)
+        bound = 3 * alive * VALUE_BYTES + 2 * LIST_BYTES
+        self.table.add(f"after {what}: on disk; in Kubo; the longest turn; a newcomer",
+                       f"{disk / 2**20:.1f}; {blocks / 2**20:.1f} MiB; {turn_ms} ms; {took:.1f} s", "", "", f"≤ {bound / 2**20:.0f} MiB; ≤ 50 ms",
+                       max(disk, blocks) <= bound and turn_ms <= 50)
+        return written, took
+
+    def newcomer_takes(self, source, writer):
+        """Until it has all, and shows the same."""
+        ptwop.wait_until(lambda: writer.call("system.info")["outbox"] == 0, timeout_s=300)
+        info = writer.call("channel.info", channel="bench")
+        with self.newcomer(source, writer, info["address"], writer.call("channel.clock", channel="bench")["at"]) as (_, newcomer, took):
+            pages = [one.call(f"{info['type']}.list", channel="bench", limit=1_000)["entries"] for one in (writer, newcomer)]
+            if pages[0] != pages[1]:
+                sys.exit("channel.wait says that all is there, but the newcomer shows something else")
+            return took
 
     @contextlib.contextmanager
     def beside_own_kubo(self, name):
