@@ -207,6 +207,7 @@ bool Compaction::is_here(const list::At& at, const Covered& covered) const {
 // are taken for covered, and those are struck that lack something, until none does.
 Compaction::Covered Compaction::find_covered() const {
   std::vector<std::pair<list::ListId, const access::CompactOp*>> left;
+  left.reserve(open_.size());
   for (const auto& [op, said_ms] : open_)
     left.emplace_back(list::list_id(record_.cid, op.list), &op);
   for (Covered covered;; covered.clear()) {
