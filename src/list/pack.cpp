@@ -80,9 +80,12 @@ uint64_t Packed::number() const {
 }
 
 Bytes item_of(BytesView node) {
-  if (node.size() <= limits::kInlineNodeBytesMax) return Bytes(node);
+  return node.size() <= limits::kInlineNodeBytesMax ? Bytes(node) : link_to(ipld::Cid::of(node));
+}
+
+Bytes link_to(const ipld::Cid& node) {
   CborWriter w;
-  w.link(ipld::Cid::of(node));
+  w.link(node);
   return w.take();
 }
 

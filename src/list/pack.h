@@ -54,6 +54,8 @@ struct Root {
 
 /// How a node stands in a pack or a tail.
 Bytes item_of(BytesView node);
+/// The same, of a node that is a block of its own.
+Bytes link_to(const ipld::Cid& node);
 /// The block of an item that is a link; none: the item is the node.
 ipld::Cid linked(BytesView item);
 

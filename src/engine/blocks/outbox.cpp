@@ -10,7 +10,7 @@
 namespace ptwop::engine {
 namespace {
 
-constexpr size_t kPackedBytesMax = 2 << 20;  ///< Of nodes that are packed in one turn.
+constexpr size_t kPackedBytesMax = 1 << 20;  ///< Of nodes that are packed in one turn.
 constexpr unsigned kPutsMax = 2;
 constexpr size_t kLargeBatchesMax = 8;
 constexpr size_t kFetchedMax = 4096;
@@ -69,22 +69,19 @@ Result<std::vector<Rooted>> stored_roots(const StateStore& store, std::optional<
   return roots;
 }
 
-Result<Bytes> stored_root(const StateStore& store, uint32_t channel, const ipld::Cid& cid,
-                          const list::ListId& list) {
+Result<Bytes> stored_root(const StateStore& store, Items& items, uint32_t channel,
+                          const ipld::Cid& cid, const list::ListId& list) {
   PTWOP_TRY(const auto stored, store.get(Table::outbox, list_key(channel, list)));
   PTWOP_TRY(const Record record, decode(stored.value_or("")));
-  list::Root root{cid, list, record.position, record.packed.levels, {}};
-  PTWOP_CHECK(store.scan(Table::nodes, node_key(channel, list, record.packed.number() + 1),
-                         after_prefix(node_key(channel, list, record.position.number)), false,
-                         [&](BytesView, BytesView node) {
-                           root.tail.push_back(list::item_of(node));
-                           return true;
-                         }));
-  return list::encode(root);
+  const uint64_t last = record.position.number;
+  PTWOP_TRY(auto tail, items.all({channel, list, record.packed.number() + 1, last, last}));
+  return list::encode(
+      list::Root{cid, list, record.position, record.packed.levels, std::move(tail)});
 }
 
 Result<std::vector<Rooted>> Outbox::open() {
   shelves_.clear();
+  items_.clear();
   due_.clear();
   large_.clear();
   saved_.clear();
@@ -266,7 +263,6 @@ void Outbox::send() {
 Result<Outbox::Step> Outbox::advance(const Key& key, const Shelf& shelf, std::vector<Block>& out,
                                      size_t& bytes) {
   const auto& [channel, list] = key;
-  const StateStore& store = world_.ports.store;
   Record last;
   std::vector<ipld::Cid> outdone;
   if (shelf.rooted.number > 0) {
@@ -276,26 +272,10 @@ Result<Outbox::Step> Outbox::advance(const Key& key, const Shelf& shelf, std::ve
     if (PTWOP_MUTANT(packs_by_step)) last.packed.levels = {{{1, shelf.rooted, shelf.root}}};
   }
   std::map<ipld::Cid, Bytes> made;
-  const auto read = [&, channel = channel, &list = list](
-                        uint64_t first, uint64_t end, const std::function<bool(BytesView)>& use) {
-    // One that is missing ends it: what comes after would stand in its place.
-    return store.scan(Table::nodes, node_key(channel, list, first),
-                      after_prefix(node_key(channel, list, end)), false,
-                      [&](BytesView at, BytesView node) {
-                        return at == node_key(channel, list, first++) && use(node);
-                      });
-  };
   list::Packer packer(
       last.packed,
-      [&](uint64_t first, uint64_t end) -> Result<std::vector<Bytes>> {
-        std::vector<Bytes> items;
-        PTWOP_CHECK(read(first, end, [&](BytesView node) {
-          items.push_back(list::item_of(node));
-          return true;
-        }));
-        if (items.size() != end - first + 1)
-          return fail(Code::corrupt, "a node that should be here is missing from the store");
-        return items;
+      [&](uint64_t first, uint64_t end) {
+        return items_.all({key.first, key.second, first, end, end});
       },
       [&](const ipld::Cid& cid, Bytes block, const std::vector<list::Run>& inner) {
         for (const list::Run& run : inner)
@@ -304,14 +284,14 @@ Result<Outbox::Step> Outbox::advance(const Key& key, const Shelf& shelf, std::ve
       });
   Result<void> added;
   uint64_t number = last.packed.number();
-  PTWOP_CHECK(read(number + 1, shelf.held, [&](BytesView node) {
-    const ipld::Cid cid = ipld::Cid::of(node);
-    Bytes item = list::item_of(node);
+  const Items::Span span{channel, list, number + 1, shelf.held, shelf.rooted.number};
+  PTWOP_CHECK(items_.each(span, [&](Items::Item item) {
     if (++number > shelf.rooted.number) {
-      bytes += node.size();
-      if (node.size() > limits::kInlineNodeBytesMax) made[cid] = Bytes(node);
+      bytes += item.node.size();
+      if (item.cid) made[item.cid] = Bytes(item.node);
     }
-    added = packer.add(std::move(item), {number, cid.tag()});
+    const list::Position position = item.position();
+    added = packer.add(std::move(item.bytes), position);
     return added.ok() && (bytes < kPackedBytesMax || number <= shelf.rooted.number);
   }));
   PTWOP_CHECK(added);

@@ -7,6 +7,7 @@
 #include <set>
 #include <vector>
 
+#include "engine/blocks/items.h"
 #include "engine/blocks/replaced.h"
 #include "engine/turn/world.h"
 #include "list/pack.h"
@@ -31,12 +32,14 @@ Result<std::vector<Rooted>> stored_roots(const StateStore& store,
                                          std::optional<uint32_t> channel = {});
 
 /// The block of the newest root of a list that Kubo has.
-Result<Bytes> stored_root(const StateStore& store, uint32_t channel, const ipld::Cid& cid,
-                          const list::ListId& list);
+Result<Bytes> stored_root(const StateStore& store, Items& items, uint32_t channel,
+                          const ipld::Cid& cid, const list::ListId& list);
 
 class Outbox {
  public:
-  Outbox(World& world, Replaced& replaced) : world_(world), replaced_(replaced) {}
+  Outbox(World& world, Replaced& replaced)
+      : world_(world), replaced_(replaced), items_(world.ports.store) {}
+  Items& items() { return items_; }
   /// Reads what Kubo has of each list. Then `held` says what is here.
   Result<std::vector<Rooted>> open();
   /// The nodes of a list that count go up to `number`, as committed. True: the root that it had
@@ -120,6 +123,7 @@ class Outbox {
 
   World& world_;
   Replaced& replaced_;
+  Items items_;
   std::map<Key, Shelf> shelves_;
   std::map<uint32_t, ipld::Cid> cids_;
   std::set<std::pair<uint64_t, Key>> due_;

@@ -164,7 +164,8 @@ void MergingChannel::show() {
 void MergingChannel::publish() {
   for (Bytes& block : writer_.take_fresh()) core_.talk.announce(std::move(block));
   core_.talk.flush(core_.membership.has_value(), [this](const list::ListId& list) {
-    auto root = stored_root(core_.world.ports.store, core_.number, core_.record.cid, list);
+    auto root = stored_root(core_.world.ports.store, core_.outbox.items(), core_.number,
+                            core_.record.cid, list);
     return root ? std::move(*root) : Bytes{};
   });
 }
