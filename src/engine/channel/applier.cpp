@@ -16,7 +16,7 @@ namespace {
 
 // What of others one turn applies: whoever writes waits for it, and until the commit it is in
 // memory.
-constexpr size_t kApplyBytesMax = 8 << 20;
+constexpr size_t kApplyBytesMax = 8 << 20, kApplyOpsMax = 32'768;
 constexpr size_t kAwaitedMax = 4096;
 constexpr uint64_t kAwaitedTickMs = 250;
 
@@ -30,7 +30,7 @@ bool Applier::apply(bool control) {
     if (state->record.name.control != control) continue;
     while (state->record.applied.number < state->record.countable() && apply_next(id, *state)) {
       progress = true;
-      behind_ = applied_bytes_ >= kApplyBytesMax && !control;
+      behind_ = (applied_bytes_ >= kApplyBytesMax || core_.added_ops >= kApplyOpsMax) && !control;
       if (behind_) return true;
     }
     if (state->record.applied.number >= state->record.countable()) lists_.unapplied().erase(id);

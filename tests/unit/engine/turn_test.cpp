@@ -140,6 +140,27 @@ TEST_CASE_FIXTURE(Own, "a write that cannot be made durable is refused, and is n
   CHECK(value() == 6);
 }
 
+TEST_CASE("many small operations of others are applied in several turns") {
+  Alone a;
+  const auto ref = a.join("count");
+  const std::vector<Bytes> ops(1'000, types::count_add_op("k", 1));
+  std::vector<Bytes> blocks;
+  std::optional<list::Node> last;
+  while (blocks.size() < 100) {
+    ++a.wall;
+    last = a.node(ops, last ? &*last : nullptr);
+    blocks.push_back(list::encode(*last));
+  }
+  a.engine->import_blocks(ref->cid, blocks, [](const auto& done) { CHECK(done.ok()); });
+  const auto value = [&] {
+    return types::count_get(engine::StateView(a.disk, ref->number), "k")->value;
+  };
+  a.engine->turn();
+  CHECK(value() < 40'000);
+  a.run_ms(1'000);
+  CHECK(value() == 100'000);
+}
+
 TEST_CASE("what others sent is durable before anything says that it is here") {
   Alone a;
   const auto ref = a.join("count");
