@@ -71,6 +71,7 @@ export interface ChannelInfoResult {
   history_ms?: number;
   keep_ms?: number;
   older?: Array<string>;
+  not_for_older?: boolean;
   damaged?: string;
   outdated?: boolean;
 }

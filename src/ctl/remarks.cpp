@@ -28,16 +28,29 @@ std::string about_import(const json::Value& result) {
   return out;
 }
 
+/// Of the channel that this call names; null if the daemon does not say.
+json::Value info_of(const Call& call, Connection& connection) {
+  json::Value params = object_value();
+  set(params, "channel", text_value(std::string(member_text(call.params, "channel"))));
+  auto info = connection.call("channel.info", params);
+  return info ? std::move(info->body) : json::Value();
+}
+
+/// Released daemons have no words for it, so whoever lets one in has to say it.
+std::string about_newcomer(const Call& call, Connection& connection) {
+  if (!member_true(info_of(call, connection), "not_for_older")) return "";
+  return "Tell them to update ptwopd first: an older one than this joins, but lacks values that "
+         "were compacted here, and only says that nodes are missing.";
+}
+
 /// A file whose name promises what an export is not.
 std::string about_export(const Call& call, Connection& connection) {
   constexpr std::array<std::string_view, 5> kOther = {".json", ".jsonl", ".ndjson", ".csv", ".txt"};
   const std::filesystem::path file = member_text(call.params, "to");
   if (std::ranges::find(kOther, file.extension()) == kOther.end()) return "";
   const std::string_view channel = member_text(call.params, "channel");
-  json::Value params = object_value();
-  set(params, "channel", text_value(std::string(channel)));
-  const auto info = connection.call("channel.info", params);
-  const std::string_view type = info ? member_text(info->body, "type") : "";
+  const json::Value info = info_of(call, connection);
+  const std::string_view type = member_text(info, "type");
   return fmt::format(
       "{} is a CAR file for channel import, whatever its name says. The channel's data as JSON, an "
       "entry a line:\n  ptwopctl {} list {} --all",
@@ -69,6 +82,8 @@ std::string about_partitions(const json::Value& differs) {
 std::string remark(const Call& call, const json::Value& result, Connection& connection) {
   if (call.method == "channel.import") return about_import(result);
   if (call.method == "channel.export") return about_export(call, connection);
+  if (call.method == "channel.invite" || call.method == "channel.grant")
+    return about_newcomer(call, connection);
   if (call.method == "doc.put" && member_true(call.params, "held"))
     return "The document goes now, with the connection that held it: ptwopctl keep holds one.";
   if (const json::Value* differs = result.find("differs"); call.method == "sql.query" && differs)

@@ -131,6 +131,7 @@ struct ChannelInfo {
   uint64_t kubo_bytes = 0;                    ///< Of the nodes, those that are in Kubo.
   std::vector<StayingList> staying;           ///< The largest ones.
   std::string damaged;  ///< What is the matter with its part of the store; empty: nothing.
+  bool not_for_older = false;  ///< An older daemon that joins now lacks some of what is shown.
   bool outdated = false;  ///< This version is too old for some or all of what is written there.
 };
 

@@ -6,7 +6,7 @@ import members_test
 import offline_test
 import older
 import sync_test
-from daemon import BUILD
+from daemon import BUILD, wait_until
 from fixtures import TrioCase, identity, share, wait_for
 
 TIME_LIMIT_S = 1800  # it may have to be built
@@ -59,9 +59,27 @@ class Forgetting(TrioCase):
     def test_an_older_daemon_is_named(self):
         share(self.name, "count", self.a, self.b)
         wait_for(self.a, self.name, self.b.call("count.add", channel=self.name)["at"])
-        self.assertNotIn("older", self.a.call("channel.info", channel=self.name))
+        self.assertEqual(self.a.call("channel.info", channel=self.name)["older"], [identity(self.b)])
         self.assertEqual(self.a.call("channel.set", channel=self.name, history_ms=0)["older"], [identity(self.b)])
         self.assertIn(f"the daemon of {identity(self.b)} is older", " ".join(self.a.ctl("doctor").stdout.split()))
+
+    def test_who_invites_is_told_once_an_older_daemon_would_lack_something(self):
+        def invite():
+            return self.a.ctl("channel", "invite", self.name, "read", "--raw")
+
+        self.a.call("channel.create", name=self.name, type="count", history_ms=0)
+        for _ in range(300):
+            self.a.call("count.add", channel=self.name)
+        self.assertEqual(invite().stderr, "")
+        self.a.restart()  # which ends its list
+        at = self.a.call("count.add", channel=self.name)["at"]
+        wait_until(lambda: self.a.call("system.stats")["compaction"]["lists"], timeout_s=90)
+        invited = invite()
+        self.assertIn("update ptwopd first", invited.stderr)
+        self.b.call("channel.join", address=invited.stdout.strip())
+        wait_for(self.b, self.name, at)
+        wait_until(lambda: self.b.call("channel.info", channel=self.name)["missing"] == 300)
+        self.assertIn("lack what was compacted", " ".join(self.a.ctl("doctor").stdout.split()))
 
 
 class Clocks(TrioCase):

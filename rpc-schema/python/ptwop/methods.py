@@ -83,6 +83,7 @@ class ChannelInfoResult(TypedDict):
     history_ms: NotRequired[int]
     keep_ms: NotRequired[int]
     older: NotRequired[List[str]]
+    not_for_older: NotRequired[bool]
     damaged: NotRequired[str]
     outdated: NotRequired[bool]
 

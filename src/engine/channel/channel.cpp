@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <set>
 
+#include "access/excerpt.h"
 #include "base/mutant.h"
 
 namespace ptwop::engine {
@@ -145,6 +146,15 @@ Unready Channel::unready() const {
   return out;
 }
 
+// Sums and excerpts: what else takes the place of compacted lists every version reads.
+bool Channel::has_new_forms() const {
+  const types::Type* type = types::find_type(core_.membership->manifest().type);
+  if (type && type->is_sum()) return !core_.membership->compactions().empty();
+  return std::ranges::any_of(core_.lists.all(), [](const auto& list) {
+    return access::may_carry_excerpts(list.second.record.name);
+  });
+}
+
 ChannelInfo Channel::info() const {
   ChannelInfo out;
   out.channel = core_.view;
@@ -184,6 +194,7 @@ ChannelInfo Channel::info() const {
     const access::KeepOp kept = core_.membership->kept();
     out.kept = {kept.history_ms, kept.keep_ms ? std::optional(kept.keep_ms) : std::nullopt};
     if (kept.forgets()) out.older = unready().older;
+    out.not_for_older = has_new_forms();
   }
   out.missing = core_.talk.replicator().missing();
   out.only_here = only_here();

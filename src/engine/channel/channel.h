@@ -118,6 +118,7 @@ class Channel {
   /// Once the manifest is here.
   Unready unready() const;
   void add_space(ChannelInfo& to) const;
+  bool has_new_forms() const;
   /// Where a channel forgets: what should be gone, and cannot go yet.
   virtual std::vector<StayingList> staying() const { return {}; }
 

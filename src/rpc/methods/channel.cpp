@@ -78,6 +78,7 @@ void render_info(json::Writer& w, const engine::ChannelInfo& info) {
   if (info.kept.history_ms) w.key("history_ms").number(*info.kept.history_ms);
   if (info.kept.keep_ms) w.key("keep_ms").number(*info.kept.keep_ms);
   render_ids(w, "older", info.older);
+  if (info.not_for_older) w.key("not_for_older").boolean(true);
   if (!info.damaged.empty()) w.key("damaged").string(info.damaged);
   if (info.outdated) w.key("outdated").boolean(true);
 }
@@ -123,10 +124,6 @@ engine::Keeping keeping_of(const Request& request, size_t first) {
   if (request.has(first + 1)) out.keep_ms = wait_of(request, first + 1);
   return out;
 }
-
-/// Whether it does so without being told. (Who joins with a released version would not see what was
-/// compacted of a `count`.)
-bool forgets(const types::Type& type) { return type.merges() && !type.is_sum(); }
 
 Result<void> check_keeping(const engine::Keeping& kept, const types::Type& type) {
   if (kept.history_ms && !type.merges())
@@ -205,7 +202,7 @@ Result<void> channel_create(Request& request) {
                                                   shown(type), fmt::join(names, ", ")));
   }
   engine::Keeping kept = keeping_of(request, 3);
-  if (!kept.history_ms && forgets(*types::find_type(type))) kept.history_ms = kHistoryMs;
+  if (!kept.history_ms && types::find_type(type)->merges()) kept.history_ms = kHistoryMs;
   PTWOP_CHECK(check_keeping(kept, *types::find_type(type)));
   request.backend.submit([name = std::string(request.text(0)), type = std::string(type),
                           is_public = request.boolean(2), kept,
