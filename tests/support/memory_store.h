@@ -25,6 +25,7 @@ class MemoryStore : public engine::StateStore {
     Map copy;
     {
       const std::lock_guard lock(mutex_);
+      ++scans[static_cast<size_t>(table)];
       const Map& map = at(table);
       if (until.empty() || from < until)
         copy = Map(map.lower_bound(Bytes(from)),
@@ -67,6 +68,7 @@ class MemoryStore : public engine::StateStore {
   }
   void reclaim(engine::Table table, BytesView) override { reclaimed.push_back(table); }
   std::vector<engine::Table> reclaimed;
+  mutable std::array<size_t, engine::kTables> scans{};
 
   Result<void> sync() override { return {}; }
 

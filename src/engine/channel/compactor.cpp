@@ -229,7 +229,7 @@ void Compactor::weigh(Job& job) {
   if (!through) return core_.break_turn(through.error());
   if (!*through) return;
   Weight& weight = job.weighing->weight();
-  if (weight.bytes < kBytesMin || weight.least > weight.bytes / kWorthIt) {
+  if (weight.given_up || weight.bytes < kBytesMin || weight.least > weight.bytes / kWorthIt) {
     // The older a list, the less it changes.
     put_off(std::max(kLaterMs, world_.wall_ms() - (job.list.time >> 16)));
   } else if (weight.whole > weight.bytes / kWorthIt) {

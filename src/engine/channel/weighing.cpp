@@ -104,7 +104,7 @@ Result<bool> Weighing::advance() {
     PTWOP_CHECK(type_.is_sum() ? add_up(nodes.front(), left) : weigh(nodes.front(), left));
   }
   ahead_.stop();
-  if (next_ >= first_) weight_.bytes = 0;  // not worth it
+  weight_.given_up = next_ >= first_;
   for (const auto& [row, sum] : weight_.sums.all())
     weight_.least = weight_.whole += row.second.size() + sum.size();
   return true;
@@ -179,7 +179,8 @@ Result<bool> Weighing::weigh_part(const list::Node& part, const Ahead::Weighed* 
   }
   const ChannelState state = applier_.state();
   for (; unweighed_ > 0; --unweighed_) {
-    if (left == 0 && !known) return false;
+    if (left == 0) return false;
+    const uint64_t reads = turn_.txn.reads();
     const auto index = static_cast<uint32_t>(unweighed_ - 1);
     const Bytes& op = ops_[index];
     std::optional<types::OpId> gone;
@@ -189,9 +190,7 @@ Result<bool> Weighing::weigh_part(const list::Node& part, const Ahead::Weighed* 
       continue;
     } else if (type_.unknown(op) == types::Type::Unknown::no) {  // else others may need it
       const types::OpContext at{{part.time, part.id, part.number, index}, part.list.writer};
-      const uint64_t reads = turn_.txn.reads();
       PTWOP_TRY(gone, type_.outlived(state, *source_, at, op, kept_));
-      left -= std::min(left, 1 + kReadCost * (turn_.txn.reads() - reads));
     }
     bool goes = PTWOP_MUTANT(compacts_too_much);
     if (gone) {
@@ -199,6 +198,7 @@ Result<bool> Weighing::weigh_part(const list::Node& part, const Ahead::Weighed* 
       PTWOP_TRY(goes, note_after(*gone));
     }
     if (!goes) needed_.push_back(index);
+    left -= std::min(left, (known ? 0 : 1) + kReadCost * (turn_.txn.reads() - reads));
   }
   if (!needed_.empty()) PTWOP_CHECK(take_needed(part));
   return true;
@@ -213,10 +213,11 @@ Result<bool> Weighing::note_after(const types::OpId& by) {
       !lists_.went(by.list, by.number))
     writer.reset();
   const list::ListId& list = writer ? writer->list : by.list;
-  if (list == id_) return true;
-  if (weight_.after.size() == kAfterMax && !weight_.after.contains(list)) return false;
-  uint64_t& after = weight_.after[list];
-  after = std::max(after, writer ? writer->position.number : by.number);
+  if (list != id_) {
+    if (weight_.after.size() == kAfterMax && !weight_.after.contains(list)) return false;
+    uint64_t& after = weight_.after[list];
+    after = std::max(after, writer ? writer->position.number : by.number);
+  }
   noted_ = Place(by);
   return true;
 }

@@ -28,6 +28,7 @@ struct Weight {
   std::map<list::ListId, uint64_t> excerpts;      ///< Up to there stand excerpts of the others.
   std::map<list::ListId, uint64_t> after;         ///< Up to there stands what replaced the rest.
   bool forgets_hiding = false;  ///< Something goes of which nothing took the place.
+  bool given_up = false;        ///< Too much is needed: the rest was not looked at.
   size_t bytes = 0;             ///< Of all nodes.
   size_t whole = 0;             ///< Of what has to be written again…
   size_t least = 0;             ///< …and of that as excerpts.
@@ -81,7 +82,7 @@ class Weighing : ChannelPart {
   size_t unweighed_ = 0;                 ///< so many at their start are still to be weighed,
   std::vector<uint32_t> needed_;         ///< and these of the others are needed.
   Applier::Opened opened_;
-  std::optional<Place> noted_;  ///< The last one in `after`.
+  std::optional<Place> noted_;  ///< The last one that note_after took.
 };
 
 }  // namespace ptwop::engine

@@ -106,6 +106,7 @@ TEST_CASE("batches of which most was deleted shrink to what is left of them") {
   SUBCASE("those of an admin") {}
   SUBCASE("those of who only writes") { writer = 1; }
   net.import(writer);
+  CHECK_FALSE(net[0].info("c").not_for_older);
   const uint64_t before = net.bytes(writer);
   const std::string left = net.keep_one_in(writer, 5);
   REQUIRE(net.all_show(left, 3));
@@ -118,6 +119,7 @@ TEST_CASE("batches of which most was deleted shrink to what is left of them") {
     CAPTURE(i);
     CHECK(net.bytes(i) < before * 3 / 5);  // a fifth, in its new list and by its place
     CHECK(excerpts(net[i]) == net.kKeys / net.kBatch);
+    CHECK(net[i].info("c").not_for_older);
     net[i].restart();
     CHECK(net.rows(i) == net.rows(0));
   }
@@ -128,6 +130,35 @@ TEST_CASE("batches of which most was deleted shrink to what is left of them") {
   net.run_ms(20 * kOneMinuteMs);
   CHECK(net.all_show(less));
   for (size_t i = 0; i < net.size(); ++i) CHECK(net.bytes(i) < first * 3 / 4);
+}
+
+TEST_CASE("a list of deletions that has excerpts is weighed with few reads in each turn") {
+  Thinned net(1, 1);
+  constexpr int kKeys = 2'000, kBatch = 500;
+  std::vector<std::string> keys(kKeys);
+  for (std::string& key : keys) key = net.filled("").substr(0, 40);
+  for (const bool deletes : {false, true}) {
+    for (int first = 0; first < kKeys; first += kBatch) {
+      std::vector<Bytes> ops{put_op(first, "stays")};
+      for (const std::string& key : std::span(keys).subspan(first, kBatch))
+        ops.push_back(deletes ? types::kv_del_op(key) : types::kv_put_op(key, "\x01", {}));
+      REQUIRE(net[0].write("c", types::kv_type(), ops).ok());
+    }
+    begin_anew(net[0]);
+  }
+  REQUIRE(net[0].write("c", types::kv_type(), {put_op(1, "new")}).ok());
+  size_t most = 0;
+  const auto in_meta = [&] {
+    return net[0].store().scans[static_cast<size_t>(engine::Table::meta)];
+  };
+  for (const uint64_t end = net.now_ms + 10 * kOneMinuteMs; net.now_ms < end && net.gone(0) < 2;) {
+    const size_t before = in_meta();
+    net.run_ms(5);
+    most = std::max(most, in_meta() - before);
+  }
+  CHECK(net.gone(0) == 2);
+  CHECK(excerpts(net[0]) == kKeys / kBatch);
+  CHECK(most < kBatch / 2);
 }
 
 TEST_CASE("entries of a log that were written together go one by one") {
