@@ -16,7 +16,7 @@ constexpr size_t kSliceNodes = 8;
 constexpr size_t kAbsentRows = 2'048, kAbsentCost = 4;
 /// Who said it may say it again by then, where it was only a fork that cut it off.
 constexpr uint64_t kUnsaidMs = 30'000;
-constexpr uint64_t kQuietMs = 10'000;  ///< No list went for so long: that was all for now.
+constexpr uint64_t kQuietMs = 10'000;  ///< No list went for so long: the channel is quiet.
 constexpr size_t kRowBytes = 64;       ///< What an operation takes in state or index beside itself.
 constexpr uint64_t kWaitMs = 1'000;    ///< They are looked at again no sooner.
 

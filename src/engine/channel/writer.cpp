@@ -242,22 +242,27 @@ list::At Writer::write_control(const std::vector<Bytes>& ops) {
 std::vector<list::At> Writer::write_again(const std::vector<access::Repeated>& nodes) {
   std::vector<list::At> out;
   std::set<ipld::Cid> known;  // one may be given more than once
-  for (const auto op_of : {access::again_op, access::settle_op, access::excerpt_op}) {
+  enum class Kind : uint8_t { ours, others, excerpt };
+  const auto kind_of = [this](const list::Node& node) {
+    return node.excerpt                          ? Kind::excerpt
+           : node.list.writer == world_.me.key() ? Kind::ours
+                                                 : Kind::others;
+  };
+  for (const auto& [kind, op_of] : {std::pair(Kind::ours, &access::again_op),
+                                    {Kind::others, &access::settle_op},
+                                    {Kind::excerpt, &access::excerpt_op}}) {
     std::vector<Bytes> ops;  // never of two kinds together
     size_t bytes = 0;
-    const auto flush = [&] {
+    const auto flush = [&, kind = kind] {
       if (ops.empty() || turn_.broken) return;
-      if (op_of == access::settle_op) prepare_to_settle();
+      if (kind == Kind::others) prepare_to_settle();
       out.push_back(nodes[0].node.list.control ? write_control(ops)
-                                               : append_again(ops, op_of == access::excerpt_op));
+                                               : append_again(ops, kind == Kind::excerpt));
       ops.clear();
       bytes = 0;
     };
     for (const access::Repeated& one : nodes) {
-      const auto its = one.node.excerpt                          ? access::excerpt_op
-                       : one.node.list.writer == world_.me.key() ? access::again_op
-                                                                 : access::settle_op;
-      if (its != op_of || !known.insert(one.node.cid).second) continue;
+      if (kind_of(one.node) != kind || !known.insert(one.node.cid).second) continue;
       Bytes op = op_of(one.block);
       if (bytes + op.size() > kOpsBytesTarget) flush();
       bytes += op.size();
