@@ -307,13 +307,14 @@ void add_contents(const json::Value& channel, std::vector<Finding>& out) {
 
 void add_older(const json::Value& channel, std::vector<Finding>& out) {
   const bool sums = member_text(channel, "type") == "count";
-  const bool lacks = sums || member_true(channel, "not_for_older");
+  const bool lacks = !sums && member_true(channel, "not_for_older");
   for (const json::Value& id : member(channel, "older").items)
     out.push_back({"peers", Verdict::note,
-                   fmt::format("{}: the daemon of {} is older, and may {}",
+                   fmt::format("{}: the daemon of {} is older, and may {}{}",
                                clean(member_text(channel, "name")), clean(id.text),
-                               lacks ? "lack what was compacted before it came"
-                                     : "keep and show what the channel forgets"),
+                               sums ? "show sums that lack what was compacted before it came"
+                                    : "keep and show what the channel forgets",
+                               lacks ? ", and lack what was compacted before it came" : ""),
                    sums ? "Update ptwopd there: it catches up by itself."
                         : "Update ptwopd there: it catches up by itself. Until then a batch stays "
                           "whole here while anything in it is needed."});

@@ -36,11 +36,12 @@ json::Value info_of(const Call& call, Connection& connection) {
   return info ? std::move(info->body) : json::Value();
 }
 
-/// Released daemons have no words for it, so whoever lets one in has to say it.
+/// An older daemon may have no words for it, so whoever lets one in has to say it.
 std::string about_newcomer(const Call& call, Connection& connection) {
   if (!member_true(info_of(call, connection), "not_for_older")) return "";
-  return "Tell them to update ptwopd first: an older one than this joins, but lacks values that "
-         "were compacted here, and only says that nodes are missing.";
+  return "Tell them to update ptwopd first: an older one joins, but lacks values that were "
+         "compacted "
+         "here, and may not say so.";
 }
 
 /// A file whose name promises what an export is not.

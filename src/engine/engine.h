@@ -139,6 +139,7 @@ struct Imported {
   uint64_t here = 0, refused = 0;  ///< Of the blocks given.
   uint64_t cut_off = 0;  ///< The same: of another's forked list, on a branch that does not count.
   uint64_t held = 0;     ///< Nodes of the channel now.
+  bool behind = false;   ///< More of them can be applied than the last turn took.
 };
 
 /// Counters since start. Plain values: copied out on the engine's thread.

@@ -119,6 +119,16 @@ class Stick(Case):
                 self.assertFalse(self.cuts(one, self.a.call("channel.info", channel=kind)["address"]))
         self.assertEqual(self.b.call("kv.get", channel="a's kv", key="large")["value"], large)
 
+    def test_all_counts_when_it_answers(self):
+        """Also more operations than a turn applies."""
+        self.a.call("channel.create", name="c", type="kv", public=True)
+        with self.a.connect(validate=False) as connection:
+            for value in range(200):
+                connection.call("kv.batch", channel="c", ops=[{"put": {"key": str(key), "value": value}} for key in range(1_000)])
+        self.export(self.a)
+        self.take(self.b, name="c")
+        self.assertEqual(self.b.call("kv.get", channel="c", key="0")["value"], 199)
+
     def test_by_commands(self):
         self.a.call("channel.create", name="c", type="kv", public=True)
         self.a.call("kv.put", channel="c", key="k", value=1)

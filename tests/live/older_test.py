@@ -59,7 +59,7 @@ class Forgetting(TrioCase):
     def test_an_older_daemon_is_named(self):
         share(self.name, "count", self.a, self.b)
         wait_for(self.a, self.name, self.b.call("count.add", channel=self.name)["at"])
-        self.assertEqual(self.a.call("channel.info", channel=self.name)["older"], [identity(self.b)])
+        self.assertNotIn("older", self.a.call("channel.info", channel=self.name))
         self.assertEqual(self.a.call("channel.set", channel=self.name, history_ms=0)["older"], [identity(self.b)])
         self.assertIn(f"the daemon of {identity(self.b)} is older", " ".join(self.a.ctl("doctor").stdout.split()))
 
@@ -79,7 +79,7 @@ class Forgetting(TrioCase):
         self.b.call("channel.join", address=invited.stdout.strip())
         wait_for(self.b, self.name, at)
         wait_until(lambda: self.b.call("channel.info", channel=self.name)["missing"] == 300)
-        self.assertIn("lack what was compacted", " ".join(self.a.ctl("doctor").stdout.split()))
+        self.assertIn("sums that lack what was compacted", " ".join(self.a.ctl("doctor").stdout.split()))
 
 
 class Clocks(TrioCase):

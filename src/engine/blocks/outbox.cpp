@@ -10,7 +10,7 @@
 namespace ptwop::engine {
 namespace {
 
-constexpr size_t kPackedBytesMax = 1 << 20;  ///< Of nodes that are packed in one turn.
+constexpr size_t kPackedBytesMax = 2 << 20;  ///< Of nodes and packs that one turn hashes.
 constexpr unsigned kPutsMax = 2;
 constexpr size_t kLargeBatchesMax = 8;
 constexpr size_t kFetchedMax = 4096;
@@ -252,6 +252,7 @@ void Outbox::prepare() {
 }
 
 void Outbox::send() {
+  if (std::exchange(world_.mended, false)) items_.clear();
   send_large();
   for (auto& [ticket, blocks] : std::exchange(prepared_, {})) {
     world_.stats.blocks_put += blocks.size();
@@ -280,6 +281,7 @@ Result<Outbox::Step> Outbox::advance(const Key& key, const Shelf& shelf, std::ve
       [&](const ipld::Cid& cid, Bytes block, const std::vector<list::Run>& inner) {
         for (const list::Run& run : inner)
           if (!made.erase(run.cid)) outdone.push_back(run.cid);
+        bytes += block.size();
         made[cid] = std::move(block);
       });
   Result<void> added;

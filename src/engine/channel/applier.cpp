@@ -30,7 +30,7 @@ bool Applier::apply(bool control) {
     if (state->record.name.control != control) continue;
     while (state->record.applied.number < state->record.countable() && apply_next(id, *state)) {
       progress = true;
-      behind_ = (applied_bytes_ >= kApplyBytesMax || core_.added_ops >= kApplyOpsMax) && !control;
+      behind_ = (applied_bytes_ >= kApplyBytesMax || applied_ops_ >= kApplyOpsMax) && !control;
       if (behind_) return true;
     }
     if (state->record.applied.number >= state->record.countable()) lists_.unapplied().erase(id);
@@ -45,9 +45,11 @@ bool Applier::apply_next(const list::ListId& id, ListState& state) {
     core_.break_turn(node.error());
     return false;
   }
+  const size_t ops_before = core_.added_ops;
   if (!(node->list.control || seen_met(*node)) || !count_node(*node, state)) return false;
   forget_awaited(id, state.record);
   applied_bytes_ += node->body.size() + kNodeBytes;
+  applied_ops_ += core_.added_ops - ops_before;
   return true;
 }
 

@@ -29,7 +29,7 @@ class Applier : ChannelPart {
   /// There is more than one turn takes: the next one goes on.
   bool behind() const { return behind_; }
   void set_behind(bool behind) { behind_ = behind; }
-  void end_turn() { applied_bytes_ = core_.added_ops = core_.added_bytes = 0; }
+  void end_turn() { applied_bytes_ = applied_ops_ = core_.added_ops = core_.added_bytes = 0; }
   /// After what was applied and taken back: see Type::finish.
   void finish();
   /// While a long history is fetched into an empty state.
@@ -140,7 +140,7 @@ class Applier : ChannelPart {
   /// Lists of which applied nodes name later positions than are held here.
   std::map<list::ListId, Awaited> awaited_;
   uint64_t traceless_ms_ = 0;
-  size_t applied_bytes_ = 0;  ///< In this turn.
+  size_t applied_bytes_ = 0, applied_ops_ = 0;  ///< In this turn.
   bool behind_ = false;
   const list::Node* undoing_ = nullptr;
   std::optional<Going> going_;

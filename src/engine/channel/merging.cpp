@@ -217,7 +217,9 @@ Result<void> MergingChannel::arrange(const std::function<Result<void>(types::Sta
 }
 
 Imported MergingChannel::import_blocks(std::vector<Bytes> blocks) {
-  return arrivals_.import_blocks(std::move(blocks), [this] { apply_all(); });
+  Imported out = arrivals_.import_blocks(std::move(blocks), [this] { apply_all(); });
+  out.behind = applier_.behind();
+  return out;
 }
 
 std::unique_ptr<History> MergingChannel::make_history() const {

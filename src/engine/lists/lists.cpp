@@ -386,7 +386,7 @@ bool Lists::mend(const list::Node& node, BytesView block) {
       held && *held && ipld::Cid::of(**held) == node.cid)
     return false;
   world_.turn.txn.put(Table::nodes, key, Bytes(block));
-  world_.turn.must_keep = true;
+  world_.turn.must_keep = world_.mended = true;
   return true;
 }
 

@@ -24,6 +24,7 @@ struct World {
   uint64_t tickets = 0;   ///< The last one given to BlockStore::put.
   uint64_t refusals = 0;  ///< All kinds together.
   uint32_t next_number = 1;
+  bool mended = false;  ///< A damaged node was replaced: what was made of it holds no more.
 
   /// Under which the rows of a new channel, or of a partition, are to lie.
   uint32_t take_number() {

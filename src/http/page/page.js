@@ -18,12 +18,13 @@ function code(text) {
     svg("path", {d: path}));
 }
 
-async function invite(channel) {
+async function invite(channel, info) {
   const role = h("select", {id: "role"}, ["read", "write", "admin"].map((name) => h("option", {}, name)));
   const out = h("div", {});
   dialog(`Invite to ${channel}`, h("label", {for: "role"}, "Role"), h("div", {class: "row"}, role, action("Make a ticket", async () => {
     const {ticket} = await call("channel.invite", {channel, role: role.value});
     out.replaceChildren(code(ticket), h("pre", {}, `ptwopctl channel join ${ticket}`));
+    if (info.not_for_older) out.append(h("p", {class: "bad"}, "Tell them to update ptwopd first: an older one lacks values that were compacted here."));
   }, {class: "main"})), out);
 }
 
@@ -31,7 +32,7 @@ function people(channel, info, members) {
   const seen = Object.fromEntries(info.peers.map((peer) => [peer.id, peer]));
   return h("div", {}, table(["Member", "Role", "Last heard"], members.map(({id, role}) =>
     [h("span", {title: id}, who(id)), role, seen[id] ? when(seen[id].last_seen_ms) : ""])),
-  h("p", {}, h("button", {onclick: () => invite(channel)}, "Invite somebody")));
+  h("p", {}, h("button", {onclick: () => invite(channel, info)}, "Invite somebody")));
 }
 
 function about(info) {

@@ -125,6 +125,9 @@ engine::Keeping keeping_of(const Request& request, size_t first) {
   return out;
 }
 
+/// Whether it does so without being told. (Why a `count` does not: DECISIONS.md.)
+bool forgets(const types::Type& type) { return type.merges() && !type.is_sum(); }
+
 Result<void> check_keeping(const engine::Keeping& kept, const types::Type& type) {
   if (kept.history_ms && !type.merges())
     return fail(Code::wrong_type,
@@ -202,7 +205,7 @@ Result<void> channel_create(Request& request) {
                                                   shown(type), fmt::join(names, ", ")));
   }
   engine::Keeping kept = keeping_of(request, 3);
-  if (!kept.history_ms && types::find_type(type)->merges()) kept.history_ms = kHistoryMs;
+  if (!kept.history_ms && forgets(*types::find_type(type))) kept.history_ms = kHistoryMs;
   PTWOP_CHECK(check_keeping(kept, *types::find_type(type)));
   request.backend.submit([name = std::string(request.text(0)), type = std::string(type),
                           is_public = request.boolean(2), kept,

@@ -86,7 +86,10 @@ class Import {
       if (batch_.size() >= kBatchBlocksMax || batch_bytes_ >= kBatchBytesMax) PTWOP_CHECK(send());
     }
     PTWOP_CHECK(send());
-    PTWOP_CHECK(send());  // nothing more: what became of the last ones
+    do {  // nothing more: what became of the last ones
+      if (backend_.ending()) return ending();
+      PTWOP_CHECK(send());
+    } while (behind_);
     return render(held_ - before);
   }
 
@@ -143,6 +146,7 @@ class Import {
     refused_ += done.refused;
     cut_off_ += done.cut_off;
     held_ = done.held;
+    behind_ = done.behind;
     return {};
   }
 
@@ -174,6 +178,7 @@ class Import {
   std::vector<Bytes> batch_;
   size_t batch_bytes_ = 0;
   uint64_t blocks_ = 0, here_ = 0, refused_ = 0, cut_off_ = 0, held_ = 0;
+  bool behind_ = false;
 };
 
 }  // namespace

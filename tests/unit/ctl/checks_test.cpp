@@ -265,6 +265,17 @@ TEST_CASE("a member whose daemon may not forget is named") {
   }
 }
 
+TEST_CASE("an older daemon is said to lack values only where it may") {
+  for (const bool lacks : {false, true}) {
+    Facts facts = healthy();
+    change(facts, std::string(R"({"name":"n","type":"kv","older":["did:key:a"],)") +
+                      (lacks ? R"("not_for_older":true,)" : "") +
+                      R"("readable":true,"writable":true,"peers":[]})");
+    CHECK((findings_text(examine(facts), 1000).find("and lack what") != std::string::npos) ==
+          lacks);
+  }
+}
+
 TEST_CASE("where a majority decides it has to be there") {
   Facts facts = healthy();
   change(

@@ -311,6 +311,32 @@ TEST_CASE_FIXTURE(Five, "only what is missed takes its place") {
   CHECK(refused("forged") == 0);
 }
 
+TEST_CASE_FIXTURE(Five, "a large node that was mended is linked as it is by the next root") {
+  const auto next_root = [&](size_t bytes) {
+    nodes.push_back(node(add(), &nodes.back()));
+    nodes.back().body.resize(nodes.back().body.size() + bytes);  // void, but a node
+    nodes.back() = signed_(nodes.back());
+    engine->import_blocks(ref->cid, {list::encode(nodes.back())},
+                          [](const auto& done) { CHECK(done.ok()); });
+    run_ms(700'000);
+    list::Root root;
+    for (const auto& [ticket, blocks] : std::exchange(puts, {})) {
+      if (auto found = list::decode_root(blocks.back().bytes)) root = std::move(*found);
+      engine->on_stored(ticket, true);
+    }
+    engine->turn();
+    return root;
+  };
+  run_ms(2'000);
+  for (const auto& [ticket, blocks] : std::exchange(puts, {})) engine->on_stored(ticket, true);
+  next_root(limits::kInlineNodeBytesMax);
+  start();
+  set(Table::nodes, key(6), Bytes(limits::kInlineNodeBytesMax + 1, 'x'));
+  REQUIRE(list::linked(next_root(0).tail.at(5)) != nodes[5].cid);
+  REQUIRE(mend({nodes[5]}) == 1);
+  CHECK(list::linked(next_root(0).tail.at(5)) == nodes[5].cid);
+}
+
 TEST_CASE_FIXTURE(Five, "what the store spoiled is no fork, and mended by whoever sends the node") {
   list::Node other = nodes[2];
   other.body = access::frame_ops(add(7), false);
