@@ -5,8 +5,7 @@ import time
 
 import daemon as ptwop
 
-LOOK_S = 5
-QUIET_S = 45  # longer than it takes for one list to go
+LOOK_S = 0.005
 BATCH = 500
 
 
@@ -25,17 +24,17 @@ def folder_bytes(folder):
     return sum(path.stat().st_size for path in folder.rglob("*") if path.is_file())
 
 
-def settled_bytes(one, ttl_s):
-    """Of the whole data folder, once no list has gone for a while."""
-    gone, since = None, 0
-    time.sleep(ttl_s / 2)
-    while True:
-        lists = one.call("system.stats")["compaction"]["lists"]
-        if lists != gone:
-            gone, since = lists, time.monotonic()
-        if time.monotonic() >= since + QUIET_S:
-            return folder_bytes(one.data)
-        time.sleep(LOOK_S)
+def settle(one, quiet_s):
+    """Until no list has gone for so long. Gives the longest that a call waited for the engine meanwhile, in ms."""
+    gone, since, longest_s = None, time.monotonic(), 0
+    with one.connect(validate=False) as connection:
+        while (asked := time.monotonic()) < since + quiet_s:
+            lists = connection.call("system.stats")["compaction"]["lists"]
+            longest_s = max(longest_s, time.monotonic() - asked)
+            if lists != gone:
+                gone, since = lists, asked
+            time.sleep(LOOK_S)
+    return longest_s * 1000
 
 
 def kubo_bytes(node, one):
