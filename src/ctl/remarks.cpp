@@ -40,8 +40,7 @@ json::Value info_of(const Call& call, Connection& connection) {
 std::string about_newcomer(const Call& call, Connection& connection) {
   if (!member_true(info_of(call, connection), "not_for_older")) return "";
   return "Tell them to update ptwopd first: an older one joins, but lacks values that were "
-         "compacted "
-         "here, and may not say so.";
+         "compacted here, and may not say so.";
 }
 
 /// A file whose name promises what an export is not.
