@@ -309,8 +309,10 @@ void Compaction::advance() {
     applier_.stay();
     return wait();
   }
+  // (A sum may still have to be added of one that went before its key came.)
   const auto is_absent = [this](const auto& one) {
-    return !lists_.find(list::list_id(record_.cid, one.op.list));
+    const ListState* list = lists_.find(list::list_id(record_.cid, one.op.list));
+    return !list || (is_sum() && list->record.is_gone());
   };
   if (!is_absent(*next)) {
     begin(*next);
@@ -369,7 +371,7 @@ bool Compaction::take_sums(const access::CompactOp& op) {
     if (added) add_rows(*membership_->sums_once(id, added), true);
   }
   counted_ = {};
-  if (!list) return true;
+  if (!list || list->record.is_gone()) return true;
   if (list->record.held.number <= op.number)
     turn_.txn.erase_prefix(Table::nodes, channel_prefix(core_.number) + Bytes(id.view()));
   else
@@ -421,6 +423,7 @@ bool Compaction::step(const access::CompactOp& op) {
   if (dropped_bytes_) reclaims_ms_ = world_.now_ms() + kQuietMs;
   lists_.take_compacted(op, *membership_, !is_sum() || membership_->readable());
   applier_.forget_awaited(id, lists_.find(id)->record);
+  if (!lists_.unapplied().empty()) applier_.set_behind(true);  // they may have waited for this one
   gone_at_ms_ = 0;
   return true;
 }

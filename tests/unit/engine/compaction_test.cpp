@@ -202,17 +202,27 @@ TEST_CASE("who comes later is spared what is gone, and lacks nothing") {
 
 TEST_CASE("who comes later is not held up by each list that the channel ever had") {
   constexpr int kLists = 400, kAdds = 10;
-  Forgetful net(2, 1, "count");
+  Forgetful net(3, 1, "count");
   net.keep(0);
   const std::string key = net.filled("") + net.filled("");
   for (int list = 0; list < kLists; ++list, net[0].restart())
     for (int n = 0; n < 2 * kAdds; ++n)
       REQUIRE(net[0].write("c", types::count_type(), {types::count_add_op(key, 1)}).ok());
   REQUIRE(becomes(net, 5 * kOneMinuteMs, [&] { return nodes(net[0]) < kLists + 5 * kAdds; }));
+  const auto has_all = [&](size_t i) {
+    const engine::StateView state(net[i].store(), net[i]->directory().find("c")->number);
+    return net.run_until(2'000,
+                         [&] { return types::count_get(state, key)->value == 2 * kAdds * kLists; });
+  };
   net.let_in(1);
-  const engine::StateView state(net[1].store(), net[1]->directory().find("c")->number);
-  CHECK(net.run_until(2'000,
-                      [&] { return types::count_get(state, key)->value == 2 * kAdds * kLists; }));
+  CHECK(has_all(1));
+  // Also who heard of them all before they had a key.
+  net[2].join(net.channel->address, "c");
+  REQUIRE(
+      becomes(net, kOneMinuteMs, [&] { return net[2]->stats().lists_compacted >= kLists - 1; }));
+  REQUIRE(net[0].grant("c", net[2].did(), "read").ok());
+  REQUIRE(net.run_until(30'000, [&] { return net[2]->directory().find("c")->readable.load(); }));
+  CHECK(has_all(2));
 }
 
 TEST_CASE("what was overwritten takes the room of the history, not of what is there") {
