@@ -1663,6 +1663,11 @@ void Checker::on_reached(size_t replica, const ipld::Cid& channel, const std::st
                        name(replica), name(*peer)));
     return;
   }
+  // Of a list that went only the end is known: what was lost on another branch counts as met.
+  if (mirror && !holds(*mirror, *at))
+    if (const auto here = mirror->lists.find(at->list);
+        here != mirror->lists.end() && at->position.number <= here->second.compacted.number)
+      return;
   if (!mirror || !holds(*mirror, *at) ||
       (!subjects_[replica].disk->durable(engine::Table::nodes, key) &&
        mirror->lists.at(at->list).compacted.number < at->position.number) ||
