@@ -36,8 +36,7 @@ std::shared_ptr<Ahead::Batch> Ahead::read(const list::ListId& list, uint64_t fir
   const Bytes from = node_key(core_.number, list, back ? 1 : first);
   const Bytes until = node_key(core_.number, list, back ? first + 1 : UINT64_MAX);
   batch->fill = [back, from, until, epochs = epochs_, &store = world_.ports.store,
-                 is_public = membership_->manifest().is_public,
-                 type = types::find_type(membership_->manifest().type),
+                 is_public = membership_->manifest().is_public, type = core_.type(),
                  weigh = weigh_](Batch& out) {
     const auto now = store.as_now();
     std::vector<Bytes> blocks;

@@ -98,7 +98,7 @@ bool Applier::open(const list::Node& node, Opened& opened, size_t most) const {
   if (opened.node != node.cid) opened = {node.cid, decrypt(node)};
   auto& ops = opened.ops;
   if (!ops || node.list.control || access::is_again(*ops)) return true;
-  const types::Type& type = *types::find_type(membership_->manifest().type);
+  const types::Type& type = *core_.type();
   for (; opened.checked < ops->size(); ++opened.checked) {
     if (most-- == 0) return false;
     const Bytes& op = (*ops)[opened.checked];
@@ -117,7 +117,7 @@ std::optional<std::vector<Bytes>> Applier::decrypt(const list::Node& node) const
     world_.refuse("void");
     return std::vector<Bytes>{};
   };
-  const types::Type* type = types::find_type(membership_->manifest().type);
+  const types::Type* type = core_.type();
   if (!node.list.control && !type) return std::nullopt;
   if (!node.list.control && static_cast<bool>(node.epoch) == membership_->manifest().is_public)
     return void_node();
@@ -145,7 +145,7 @@ std::optional<std::vector<Bytes>> Applier::decrypt(const list::Node& node) const
 void Applier::apply_ops(const list::Node& node, const std::vector<Bytes>& ops) {
   if (ops.empty() || access::is_again(ops)) return;
   if (node.list.control) return roles_.apply(node);
-  const types::Type& type = *types::find_type(membership_->manifest().type);
+  const types::Type& type = *core_.type();
   ChannelState state = this->state();
   stamps_.note(ops);
   core_.note_added(ops);
@@ -160,7 +160,7 @@ void Applier::apply_ops(const list::Node& node, const std::vector<Bytes>& ops) {
 }
 
 Result<bool> Applier::add_up(const list::Node& node, Opened& opened, types::State& sums) const {
-  const types::Type& type = *types::find_type(membership_->manifest().type);
+  const types::Type& type = *core_.type();
   open(node, opened, SIZE_MAX);
   const auto& ops = opened.ops;
   if (!ops || access::is_again(*ops)) return false;
@@ -182,7 +182,7 @@ bool Applier::undo_ops(const list::Node& node, const std::vector<Bytes>& ops, si
   const auto is_going = [&] { return going_ && Place(going_->next) == Place(node); };
   if (is_going() && going_->stay != stay && !PTWOP_MUTANT(going_ignores_excerpt))
     apply_gone(node, ops);
-  const types::Type& type = *types::find_type(membership_->manifest().type);
+  const types::Type& type = *core_.type();
   ChannelState state = this->state();
   const auto source = make_source(nullptr);
   types::OpContext at{{node.time, node.id, node.number, 0}, node.list.writer};
@@ -267,7 +267,7 @@ void Applier::apply_gone(const list::Node& node, std::vector<Bytes> ops) {
 }
 
 void Applier::finish() {
-  const types::Type* type = membership_ ? types::find_type(membership_->manifest().type) : nullptr;
+  const types::Type* type = core_.type();
   if (!type || turn_.broken) return;
   ChannelState state = this->state();
   const auto unfinished = type->unfinished(state);
@@ -314,7 +314,7 @@ std::unique_ptr<types::NodeSource> Applier::make_source(
 }
 
 Result<void> Applier::upgrade() {
-  const types::Type* type = membership_ ? types::find_type(membership_->manifest().type) : nullptr;
+  const types::Type* type = core_.type();
   ChannelState state = this->state();
   if (type) PTWOP_CHECK(type->upgrade(state));
   stamps_.save();

@@ -148,8 +148,7 @@ Unready Channel::unready() const {
 
 // Sums and excerpts: what else takes the place of compacted lists every version reads.
 bool Channel::has_new_forms() const {
-  const types::Type* type = types::find_type(core_.membership->manifest().type);
-  if (type && type->is_sum()) return !core_.membership->compactions().empty();
+  if (core_.is_sum()) return !core_.membership->compactions().empty();
   return std::ranges::any_of(core_.lists.all(), [](const auto& list) {
     return access::may_carry_excerpts(list.second.record.name);
   });
@@ -204,8 +203,7 @@ ChannelInfo Channel::info() const {
       own != holdings.end() && own->second.root)
     out.root = own->second.root.text();
   if (core_.aside) out.damaged = core_.aside->message;
-  out.outdated =
-      core_.outdated || (core_.membership && !types::find_type(core_.membership->manifest().type));
+  out.outdated = core_.outdated || (core_.membership && !core_.type());
   return out;
 }
 

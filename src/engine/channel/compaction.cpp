@@ -50,11 +50,11 @@ bool Compaction::is_unsaid(const list::ListId& id, const ListRecord& list) const
   const uint64_t added = std::min(list.compacted.number, list.applied.number);
   const access::PublicKey& me = world_.me.key();
   if (!list.compacted.number || membership_->is_compacted({id, list.compacted}) ||
-      (is_sum() && added && !membership_->sums_once(id, added)) ||
+      (core_.is_sum() && added && !membership_->sums_once(id, added)) ||
       (list.cut && list.name.writer == me))
     return false;
   if (list.limit < list.compacted.number) return list.limit == 0 || !membership_->revoked(me);
-  return !is_sum() && !list.cut && list.applied.number >= list.countable() &&
+  return !core_.is_sum() && !list.cut && list.applied.number >= list.countable() &&
          (membership_->readable() || (list.is_gone() && !membership_->revoked(me)));
 }
 
@@ -62,8 +62,8 @@ bool Compaction::take_back(const list::ListId& id) {
   ListState& list = *lists_.find(id);
   if (!is_unsaid(id, list.record)) return true;
   const uint64_t added = std::min(list.record.compacted.number, list.record.applied.number);
-  const bool copied = !is_sum() && list.record.limit >= list.record.compacted.number;
-  if (is_sum() && added) {
+  const bool copied = !core_.is_sum() && list.record.limit >= list.record.compacted.number;
+  if (core_.is_sum() && added) {
     add_rows(*membership_->sums_once(id, added), true);
     applier_.note_traceless(world_.wall_ms() + 1);
   } else if (!copied) {
@@ -90,15 +90,10 @@ bool Compaction::take_back(const list::ListId& id) {
 }
 
 void Compaction::add_rows(const std::vector<std::pair<Bytes, Bytes>>& rows, bool back) {
-  const types::Type& type = *types::find_type(membership_->manifest().type);
+  const types::Type& type = *core_.type();
   ChannelState state = applier_.state();
   for (const auto& [row, sum] : rows)
     if (const auto ok = type.add_row(state, row, sum, back); !ok) core_.break_turn(ok.error());
-}
-
-bool Compaction::is_sum() const {
-  const types::Type* type = types::find_type(membership_->manifest().type);
-  return type && type->is_sum();
 }
 
 bool Compaction::was_said(const list::ListId& id, uint64_t number) const {
@@ -134,7 +129,7 @@ bool Compaction::ready(const access::CompactOp& op, const Covered& covered) cons
   if (op.since_ms > world_.wall_ms() || PTWOP_MUTANT(list_never_erased)) return false;
   const list::ListId id = list::list_id(record_.cid, op.list);
   const ListState* own = lists_.find(id);
-  if (is_sum()) return sums_ready(op, id);
+  if (core_.is_sum()) return sums_ready(op, id);
   const uint64_t last = own ? last_to_go(op, own->record) : op.number;
   if (last < op.number && own->record.compacted.number >= last) return false;
   // Who cannot read any more, or until a new key comes, keeps what it shows.
@@ -312,7 +307,7 @@ void Compaction::advance() {
   // (A sum may still have to be added of one that went before its key came.)
   const auto is_absent = [this](const auto& one) {
     const ListState* list = lists_.find(list::list_id(record_.cid, one.op.list));
-    return !list || (is_sum() && list->record.is_gone());
+    return !list || (core_.is_sum() && list->record.is_gone());
   };
   if (!is_absent(*next)) {
     begin(*next);
@@ -385,7 +380,7 @@ bool Compaction::step(const access::CompactOp& op) {
   size_t left = kSliceOps;
   ListState* const state = lists_.find(id);
   if (state && !other_branch_.drop(op, *state)) return false;
-  if (is_sum()) {
+  if (core_.is_sum()) {
     if (!take_sums(op)) return false;
   } else if (state && state->record.held.number > 0) {
     const uint64_t last = std::min(state->record.held.number, last_to_go(op, state->record));
@@ -421,7 +416,7 @@ bool Compaction::step(const access::CompactOp& op) {
   ahead_.stop();
   ++world_.stats.lists_compacted;
   if (dropped_bytes_) reclaims_ms_ = world_.now_ms() + kQuietMs;
-  lists_.take_compacted(op, *membership_, !is_sum() || membership_->readable());
+  lists_.take_compacted(op, *membership_, !core_.is_sum() || membership_->readable());
   applier_.forget_awaited(id, lists_.find(id)->record);
   if (!lists_.unapplied().empty()) applier_.set_behind(true);  // they may have waited for this one
   gone_at_ms_ = 0;

@@ -71,7 +71,6 @@ class Compaction : ChannelPart {
   bool step(const access::CompactOp& op);
   /// The same where rows are sums: all of a list goes at once, and its sum takes its place.
   bool take_sums(const access::CompactOp& op);
-  bool is_sum() const;
   /// That list was compacted up to this node.
   bool was_said(const list::ListId& id, uint64_t number) const;
   bool sums_ready(const access::CompactOp& op, const list::ListId& id) const;

@@ -34,7 +34,7 @@ constexpr size_t kExcerptListsMax = 100;  ///< That one `compact` names for olde
 bool Compactor::takes_part() const {
   if (!membership_) return false;
   if (is_admin()) return membership_->kept().forgets() || again_.has_orphans();
-  const types::Type* type = types::find_type(membership_->manifest().type);
+  const types::Type* type = core_.type();
   return membership_->kept().forgets() && membership_->readable() && type && !type->is_sum() &&
          membership_->may_write(world_.me.key()) && !PTWOP_MUTANT(only_admins_excerpt);
 }
@@ -121,7 +121,7 @@ std::string_view Compactor::obstacle(const list::ListId& id, const ListRecord& l
   if (list.applied != list.held) return "unread";
   const auto later = later_ms_.find(id);
   if (later == later_ms_.end() || later->second != UINT64_MAX) return "";
-  return types::find_type(membership_->manifest().type)->is_sum() ? "many_keys" : "unread";
+  return core_.is_sum() ? "many_keys" : "unread";
 }
 
 bool Compactor::heard_admin(const ListRecord& list) const {
@@ -208,7 +208,7 @@ std::optional<Compactor::Job> Compactor::choose() {
                              .stamp_max = stamps_.stamp_max()};
       auto weighing = std::make_unique<Weighing>(core_, applier_, ahead_, list, kept,
                                                  std::max(bytes_of(id) / kWorthIt, kSizeKnown));
-      if (!types::find_type(membership_->manifest().type)->is_sum() || weighing->begin_sums())
+      if (!core_.is_sum() || weighing->begin_sums())
         return Job{id, list, kept.since_ms, std::move(weighing)};
     }
     later_ms_[id] = world_.now_ms() + kLaterMs;

@@ -44,6 +44,15 @@ void ChannelCore::note_change(const types::Type& type, const types::OpId& id, By
     changed_places.insert(type.place_name(type.row_of(id, *read)));
 }
 
+const types::Type* ChannelCore::type() const {
+  return membership ? types::find_type(membership->manifest().type) : nullptr;
+}
+
+bool ChannelCore::is_sum() const {
+  const types::Type* known = type();
+  return known && known->is_sum();
+}
+
 bool ChannelCore::is_member(const list::PublicKey& key) const {
   return membership && membership->role(key) != access::Role::none;
 }

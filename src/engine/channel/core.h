@@ -66,6 +66,10 @@ struct ChannelCore {
   void save_record();
   /// The store failed: this turn is discarded.
   void break_turn(const Error& error);
+  /// None: the manifest is not here, or names one that this version does not know.
+  const types::Type* type() const;
+  /// The rows of its type are sums.
+  bool is_sum() const;
   bool is_member(const list::PublicKey& key) const;
   /// A stream leads there, or it is us.
   bool reaches(const list::PublicKey& key) const;

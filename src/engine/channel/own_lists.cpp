@@ -39,8 +39,7 @@ void Writer::check_own(bool control) {
   if (!control && !own.begun && !membership_->readable()) return renew_own(control);
   // A list that was compacted is a sum: an older copy of this folder may not have added to it
   // since.
-  const types::Type* type = types::find_type(membership_->manifest().type);
-  if (!control && !own.begun && membership_->kept().forgets() && type && type->is_sum())
+  if (!control && !own.begun && membership_->kept().forgets() && core_.is_sum())
     return renew_own(control);
   if (!state || PTWOP_MUTANT(continue_cut_list)) return;
   // Only a list that has ended can be compacted.

@@ -82,9 +82,7 @@ Result<std::vector<access::Repeated>> Applier::repeated(const list::Node& node,
 // Who still has that list, and finds it forked, writes its nodes again.
 bool Applier::is_summed(const list::Node& node) const {
   const ListState* list = lists_.find(node.id);
-  const types::Type* type = types::find_type(membership_->manifest().type);
-  if (!type || !type->is_sum() || (list && list->record.compacted.number < node.number))
-    return false;
+  if (!core_.is_sum() || (list && list->record.compacted.number < node.number)) return false;
   const auto [first, last] = membership_->compactions().equal_range(node.id);
   return std::any_of(first, last,
                      [&](const auto& said) { return is_covered(node, said.second.op); });

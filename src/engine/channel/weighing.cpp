@@ -65,7 +65,7 @@ Weighing::Weighing(ChannelCore& core, const Applier& applier, Ahead& ahead, cons
     : ChannelPart(core),
       applier_(applier),
       ahead_(ahead),
-      type_(*types::find_type(membership_->manifest().type)),
+      type_(*core_.type()),
       id_(kept.end.list),
       first_(list.compacted.number + 1),
       most_(most),
