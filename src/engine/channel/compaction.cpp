@@ -107,13 +107,11 @@ bool Compaction::was_said(const list::ListId& id, uint64_t number) const {
 bool Compaction::sums_ready(const access::CompactOp& op, const list::ListId& id) const {
   const ListState* state = lists_.find(id);
   const ListRecord own = state ? state->record : ListRecord{};
-  // Its nodes may go on where its writer was revoked.
-  const uint64_t end = std::min(own.held.number, std::max(own.limit, op.number));
   bool copied = false;  // which would count beside the sum
   const auto scanned =
       again_.each(id, [&](const list::Node& node) { copied |= is_covered(node, op); });
   if (!scanned) core_.break_turn(scanned.error());
-  const bool whole = own.applied.number == end && !copied;
+  const bool whole = own.applied.number == own.countable() && !copied;
   if (own.cut) return false;
   if (!membership_->readable() || PTWOP_MUTANT(sum_never_added))
     return own.compacted.number < op.number &&

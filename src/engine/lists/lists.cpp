@@ -456,9 +456,11 @@ bool Lists::met(const list::At& seen) const {
 
 void Lists::set_root(const list::ListId& id, uint64_t number, const ipld::Cid& root) {
   const auto it = holdings_.find(id);
-  if (it == holdings_.end() || number > it->second.position.number ||
-      (number > lists_.at(id).record.countable() && !PTWOP_MUTANT(pack_beyond_cut)))
-    return;
+  if (it == holdings_.end() || number > it->second.position.number) return;
+  const ListRecord& record = lists_.at(id).record;
+  // The store may have the root of a list that had begun to go when the daemon stopped.
+  if (record.compacted.number > 0) return;
+  if (number > record.countable() && !PTWOP_MUTANT(pack_beyond_cut)) return;
   it->second.root_number = number;
   it->second.root = root;
 }

@@ -269,6 +269,29 @@ TEST_CASE("nodes that are blocks of their own leave Kubo with their list") {
   CHECK(becomes(net, 2 * test::kHourMs, [&] { return large_blocks() == 0; }));
 }
 
+TEST_CASE("a list leaves Kubo though the daemon stopped just as it began to go") {
+  Forgetful net(1, 1);
+  const auto written = net[0].write("c", types::kv_type(), {put_op(0, "")});
+  const list::ListId list = list::At::from_token(written->at)->list;
+  net.write(0, 40, "a");
+  begin_anew(net[0]);
+  net.write(0, 1, "b");
+  net.run_ms(kOneMinuteMs - 1'000);
+  const auto in_kubo = [&] {
+    net[0].collect_garbage();
+    size_t bytes = 0;
+    for (const auto& [cid, block] : net[0].blocks()) bytes += block.size();
+    return bytes;
+  };
+  const size_t before = in_kubo();
+  const Bytes first = engine::node_key(net.channel->number, list, 1);
+  for (const uint64_t end = net.now_ms + kOneMinuteMs;
+       *net[0].store().get(engine::Table::nodes, first); net.run_ms(1))
+    REQUIRE(net.now_ms < end);
+  net[0].restart();
+  CHECK(becomes(net, kOneMinuteMs, [&] { return in_kubo() < before / 4; }));
+}
+
 TEST_CASE("who was away meanwhile is heard") {
   Forgetful net(3, 3);
   net.write(1, 1, "first");
@@ -596,6 +619,40 @@ TEST_CASE("who believed what a revoked admin said of a counter counts what the o
   net[0].set_online(true);
   for (const size_t i : {0u, 2u})
     CHECK(becomes(net, kOneMinuteMs, [&] { return is(i, 3 + 3 * known); }));
+}
+
+TEST_CASE("a sum counts also for who heard first that its writer was revoked") {
+  Forgetful net(4, 4, "count");
+  REQUIRE(net[0].grant("c", net[1].did(), "admin").ok());
+  net.run_ms(1'000);
+  const std::string key(100, 'k');
+  const auto add = [&](int times) {
+    for (; times > 0; --times)
+      REQUIRE(net[2].write("c", types::count_type(), {types::count_add_op(key, 1)}).ok());
+    net.run_ms(1'000);
+  };
+  const auto total = [&](size_t i) {
+    const engine::StateView state(net[i].store(), net[i]->directory().find("c")->number);
+    return types::count_get(state, key)->value;
+  };
+  add(20);
+  net[0].set_online(false);
+  add(280);
+  REQUIRE(becomes(net, 30'000, [&] { return total(3) == 300; }));
+  net[3].set_online(false);
+  begin_anew(net[2]);
+  add(1);
+  REQUIRE(becomes(net, 15 * kOneMinuteMs, [&] { return nodes(net[1]) < 40; }));
+  net[0]->revoke("c", net[2].did(), [](const auto& at) { CHECK(at.ok()); });
+  net[0]->turn();
+  net.hear_admin(3);
+  REQUIRE(becomes(net, 10'000, [&] { return total(3) == 20; }));
+  net[0].set_online(true);
+  net[3].set_online(true);
+  for (const size_t i : {0u, 1u, 3u}) {
+    CAPTURE(i);
+    CHECK(becomes(net, 2 * kOneMinuteMs, [&] { return total(i) == 300 && nodes(net[i]) < 40; }));
+  }
 }
 
 namespace {
