@@ -104,11 +104,11 @@ class Doc final : public Type {
   std::optional<BytesView> past_prefix() const override { return "o"; }
 
   Result<uint64_t> stamp(const StateReader& state, const OpId& id, BytesView bytes,
-                         uint64_t sent) const override {
+                         uint64_t unseen) const override {
     PTWOP_TRY(const Operation op, read(bytes));
     PTWOP_TRY(const auto row, Document::row(state, op.key));
-    const Rank unseen{sent, {.time = UINT64_MAX}};
-    return stamp_above(row ? std::max(row->last, unseen) : unseen, id);
+    const Rank least{unseen, {.time = UINT64_MAX}};
+    return stamp_above(row ? std::max(row->last, least) : least, id);
   }
 };
 

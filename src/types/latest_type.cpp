@@ -197,11 +197,11 @@ Result<void> LatestType::admit(const StateReader& state, BytesView bytes) const 
 }
 
 Result<uint64_t> LatestType::stamp(const StateReader& state, const OpId& id, BytesView bytes,
-                                   uint64_t sent) const {
+                                   uint64_t unseen) const {
   PTWOP_TRY(const Operation op, read(bytes));
   PTWOP_TRY(const auto winner, known(state, op.key));
-  const Rank unseen{sent, {.time = UINT64_MAX}};
-  return stamp_above(winner ? std::max(winner->rank, unseen) : unseen, id);
+  const Rank least{unseen, {.time = UINT64_MAX}};
+  return stamp_above(winner ? std::max(winner->rank, least) : least, id);
 }
 
 Result<std::optional<Shown>> LatestType::show(const StateReader&, BytesView, BytesView stored,

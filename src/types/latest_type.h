@@ -29,7 +29,7 @@ class LatestType : public Type {
                     const NodeSource& source) const final;
   Result<void> admit(const StateReader& state, BytesView op) const final;
   Result<uint64_t> stamp(const StateReader& state, const OpId& id, BytesView op,
-                         uint64_t sent) const final;
+                         uint64_t unseen) const final;
 
   Result<std::optional<Shown>> show(const StateReader& state, BytesView row, BytesView stored,
                                     uint64_t now_ms) const final;

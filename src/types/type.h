@@ -200,10 +200,9 @@ class Type {
   /// For a local write, before it is applied: overflow (106), no such key or entry (102).
   virtual Result<void> admit(const StateReader&, BytesView /*op*/) const { return {}; }
   /// For a local write at `id`, before it is applied, where the latest counts: the stamp that `op`
-  /// has to carry; 0: none. `sent`: the last stamp of what its writer
-  /// wrote here and does not see in the state.
+  /// has to carry; 0: none. `unseen`: the last stamp of what it replaces and the state lacks.
   virtual Result<uint64_t> stamp(const StateReader&, const OpId& /*id*/, BytesView /*op*/,
-                                 uint64_t /*sent*/) const {
+                                 uint64_t /*unseen*/) const {
     return 0;
   }
   /// For a local write, after it was applied.

@@ -34,6 +34,7 @@ void Compaction::look() {
         (done == op.number && (state->record.applied.number < op.number || again_.has_orphans(id) ||
                                other_branch_.goes_beyond(op, state->record)));
     if (open) open_.push_back(compacted);
+    if (done >= op.number) stamps_.note_compacted(op);
     if (!open || op.since_ms <= world_.wall_ms()) since_ms_ = std::max(since_ms_, op.since_ms);
   }
   std::ranges::stable_sort(open_, {}, [](const auto& one) { return one.op.since_ms; });
@@ -330,6 +331,7 @@ void Compaction::advance() {
 void Compaction::begin(const access::Membership::Compacted& compacted) {
   const access::CompactOp& op = compacted.op;
   since_ms_ = std::max(since_ms_, op.since_ms);
+  stamps_.note_compacted(op);
   const ListState* list = lists_.find(list::list_id(record_.cid, op.list));
   const uint64_t wall = world_.wall_ms();
   const bool late = wall > compacted.said_ms + limits::kFutureMs;

@@ -15,9 +15,10 @@ namespace ptwop::engine {
 
 class Compaction : ChannelPart {
  public:
-  Compaction(ChannelCore& core, Applier& applier, Writer& writer, Repeater& repeater,
-             Pace::Backlog waiting)
+  Compaction(ChannelCore& core, Stamps& stamps, Applier& applier, Writer& writer,
+             Repeater& repeater, Pace::Backlog waiting)
       : ChannelPart(core),
+        stamps_(stamps),
         applier_(applier),
         writer_(writer),
         other_branch_(core, applier, writer, repeater),
@@ -75,6 +76,7 @@ class Compaction : ChannelPart {
   bool was_said(const list::ListId& id, uint64_t number) const;
   bool sums_ready(const access::CompactOp& op, const list::ListId& id) const;
 
+  Stamps& stamps_;
   Applier& applier_;
   Writer& writer_;
   OtherBranch other_branch_;

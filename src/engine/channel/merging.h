@@ -80,8 +80,8 @@ class MergingChannel : public Channel {
   Writer writer_{core_, roles_, stamps_, applier_};
   Repeater repeater_{core_, stamps_, applier_, writer_};
   Holds holds_{core_, applier_, writer_};
-  Compaction compaction_{core_, applier_, writer_, repeater_,
-                         [this] { return compactor_.waiting(); }};
+  Compaction compaction_{core_,   stamps_,   applier_,
+                         writer_, repeater_, [this] { return compactor_.waiting(); }};
   Compactor compactor_{core_, stamps_, applier_, writer_, compaction_};
   Invitations invitations_{core_, roles_, writer_};
   Arrivals arrivals_{

@@ -152,7 +152,7 @@ Result<bool> Writer::needs_stamps(const types::Type& type, const types::StateRea
   if (open_->node.time > stamps_.latest()) return false;
   bool needs = false;
   for (const Bytes& op : ops) {
-    PTWOP_TRY(const uint64_t stamp, type.stamp(state, next_id(), op, stamps_.sent()));
+    PTWOP_TRY(const uint64_t stamp, type.stamp(state, next_id(), op, stamps_.unseen()));
     needs |= stamp != 0;
   }
   return needs;

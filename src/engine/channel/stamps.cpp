@@ -24,8 +24,12 @@ uint64_t Stamps::next_time(uint64_t last) const {
       {last + world_.stamp_tail, wall, std::min(follow, wall + (limits::kOwnLeadMs << 16))});
 }
 
-uint64_t Stamps::sent() const {
-  if (membership_->readable()) return 0;
+void Stamps::note_compacted(const access::CompactOp& op) {
+  forgotten_ = std::max(forgotten_, std::min(op.since_ms << 16, std::max(op.time, stamp_max_)));
+}
+
+uint64_t Stamps::unseen() const {
+  if (membership_->readable()) return PTWOP_MUTANT(below_forgotten) ? 0 : forgotten_;
   uint64_t last = stamp_max_;
   for (const auto& [id, state] : lists_.all())
     if (state.record.name.writer == world_.me.key() && !state.record.name.control)

@@ -41,12 +41,16 @@ class Stamps : ChannelPart {
   /// Nothing here is later.
   uint64_t latest() const { return std::max(time_max_, stamp_max_); }
   uint64_t stamp_max() const { return stamp_max_; }
-  /// What a writer that cannot read the channel has to be later than: its own writes.
-  uint64_t sent() const;
+  /// This list goes from here, and with it deletions that others may still have.
+  void note_compacted(const access::CompactOp& op);
+  /// What a write has to be later than, though the state does not show it: such deletions, and the
+  /// own writes of who cannot read the channel.
+  uint64_t unseen() const;
 
  private:
   uint64_t time_max_ = 0;   ///< Of all nodes held: own stamps follow it.
   uint64_t stamp_max_ = 0;  ///< Of all that operations carry here.
+  uint64_t forgotten_ = 0;  ///< No deletion that went had a later stamp.
   bool upgraded_ = true;
 };
 

@@ -48,7 +48,7 @@ void Writer::write(Write&& write) {
   for (Bytes& op : ops) {
     const types::OpContext at{next_id(), world_.me.key()};
     if (open_->stamped) {
-      const auto stamp = type.stamp(state, at.id, op, stamps_.sent());
+      const auto stamp = type.stamp(state, at.id, op, stamps_.unseen());
       if (!stamp) core_.break_turn(stamp.error());
       if (stamp && *stamp) op = types::with_stamp(op, *stamp);
       stamps_.note({&op, 1});

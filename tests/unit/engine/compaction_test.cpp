@@ -354,6 +354,20 @@ TEST_CASE("what has expired for an admin whose clock is ahead stays until it has
   CHECK(shown(net[1]).find("k77") == std::string::npos);
 }
 
+TEST_CASE("a write replaces a deletion that its writer forgot before its clock was set back") {
+  Forgetful net(2, 2);
+  net[0].clock_offset_ms = 4 * kOneMinuteMs;  // so the other one keeps the list for longer
+  REQUIRE(net[0].write("c", types::kv_type(), {put_op(77, "first")}).ok());
+  REQUIRE(net[0].write("c", types::kv_type(), {types::kv_del_op("k77")}).ok());
+  REQUIRE(net.all_show(net.compact(0)));
+  net[0].clock_offset_ms = -static_cast<int64_t>(test::kHourMs);
+  SUBCASE("") {}
+  SUBCASE("after a start") { net[0].restart(); }
+  REQUIRE(net[0].write("c", types::kv_type(), {put_op(77, "again")}).ok());
+  CHECK(net.all_show(shown(net[0])));
+  CHECK(nodes(net[1]) > 400);
+}
+
 TEST_CASE("what an admin wrote again of a list that is gone stays when they are revoked") {
   Forgetful net(4, 4);
   REQUIRE(net[0].grant("c", net[1].did(), "admin").ok());
@@ -1071,6 +1085,7 @@ TEST_CASE("each step of compaction that is dropped fails one of these tests") {
       {"others_lists_stay", "what was overwritten goes"},
       {"compacts_too_much", "whatever happens meanwhile"},
       {"deletion_goes_first", "a deletion stays"},
+      {"below_forgotten", "a write replaces a deletion"},
       {"old_entries_stay", "a log whose entries go"},
       {"sum_of_the_rest", "a list of a counter is compacted twice"},
       {"compact_never_said", "what was overwritten goes"},
