@@ -6,8 +6,10 @@
 #include <ranges>
 
 #include "base/limits.h"
+#include "base/mutant.h"
 #include "ipld/dag_cbor.h"
 #include "types/doc_holds.h"
+#include "types/doc_patches.h"
 #include "types/keys.h"
 
 namespace ptwop::types {
@@ -88,17 +90,21 @@ class Doc final : public Type {
 
   // Of what came before a `put`, or before the end of what was there, nothing is left. (But that
   // end stays: patches made upon what it ended may still come. And who holds a document follows
-  // from all that was said of it.)
-  Result<std::optional<OpId>> outlived(const StateReader& state, const NodeSource&,
+  // from all that was said of it.) Nor of a patch whose places were all patched again.
+  Result<std::optional<OpId>> outlived(const StateReader& state, const NodeSource& source,
                                        const OpContext& at, BytesView bytes,
                                        Kept& kept) const override {
     PTWOP_TRY(const Operation op, read(bytes));
     PTWOP_TRY(const auto row, Document::row(state, op.key));
     if (!row) return corrupt_state(name());
     const Rank rank = rank_of(at.id, op.stamp);
-    if (row->holds || rank >= std::max(row->over, row->root) || rank == row->over)
-      return std::optional<OpId>();
-    return Document::replaced(state, op.key, *row, rank, kept.since_ms);
+    std::optional<OpId> by;
+    if (row->holds) return by;
+    if (rank < std::max(row->over, row->root) && rank != row->over) {
+      PTWOP_TRY(by, Document::replaced(state, op.key, *row, rank, kept.since_ms));
+    }
+    if (by || op.word != "patch" || PTWOP_MUTANT(patches_stay)) return by;
+    return patch_replaced(state, source, *row, rank, op, kept);
   }
 
   std::optional<BytesView> past_prefix() const override { return "o"; }

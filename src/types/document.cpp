@@ -22,6 +22,7 @@ DocWord doc_word(const Operation& op) {
 
 constexpr size_t kFewPlaces = 16;  ///< Are looked for one by one.
 constexpr size_t kOperationsAhead = 64;
+constexpr size_t kPatchesAhead = 4;  ///< Each is read from its node.
 
 Bytes index_key(char kind, std::string_view id, BytesView rest = {}) {
   Bytes out(1, kind);
@@ -47,6 +48,15 @@ Result<void> each_patched(const StateReader& state, std::string_view id, BytesVi
                            return !damaged;
                          }));
   return damaged ? Result<void>(corrupt_state("doc")) : Result<void>();
+}
+
+/// Of the patch that counts at just this place; kNone: none does.
+Result<Rank> patched_by(const StateReader& state, std::string_view id, BytesView path) {
+  PTWOP_TRY(const auto stored, state.get(Space::index, index_key('p', id, path)));
+  if (!stored) return kNone;
+  const auto by = rank_from(BytesView(*stored).substr(0, kRankBytes));
+  if (!by) return corrupt_state("doc");
+  return *by;
 }
 
 Result<Bytes> patched(const StateReader& state, std::string_view id, BytesView base) {
@@ -113,6 +123,28 @@ Result<std::optional<OpId>> Document::replaced(const StateReader& state, std::st
                            return !found && --left > 0;
                          }));
   return found;
+}
+
+Result<std::vector<Rank>> Document::later_patches(const StateReader& state, std::string_view id,
+                                                  const Row& row, const Rank& rank,
+                                                  BytesView path) {
+  std::vector<Rank> out;
+  for (const BytesView place : way_to(path)) {
+    PTWOP_TRY(const Rank by, patched_by(state, id, place));
+    if (by == rank) return std::vector<Rank>();
+    if (by > rank) out.push_back(by);
+  }
+  size_t left = kPatchesAhead;
+  const Bytes prefix = index_key('o', id);
+  PTWOP_CHECK(state.scan(Space::index, prefix + rank_bytes(rank) + '\0', after_prefix(prefix),
+                         false, [&](BytesView key, BytesView word) {
+                           const auto one = rank_from(key.substr(prefix.size()));
+                           if (one && word == Bytes(1, static_cast<char>(DocWord::patch)))
+                             out.push_back(*one);
+                           return --left > 0;
+                         }));
+  if (left > 0 && row.last > rank && row.last_word == DocWord::patch) out.push_back(row.last);
+  return out;
 }
 
 Result<Document> Document::open(State& state, std::string_view id) {
@@ -253,13 +285,20 @@ Result<bool> Document::replaced(BytesView path, const Rank& rank) const {
       if (known != places_->end() && known->second.rank > rank) return true;
       continue;
     }
-    PTWOP_TRY(const auto stored, state_.get(Space::index, key('p', place)));
-    if (!stored) continue;
-    const auto by = rank_from(BytesView(*stored).substr(0, kRankBytes));
-    if (!by) return corrupt_state("doc");
-    if (*by > rank) return true;
+    PTWOP_TRY(const Rank by, patched_by(state_, id_, place));
+    if (by > rank) return true;
   }
   return false;
+}
+
+Result<bool> Document::shows(const Rank& rank, const Operation& patch) const {
+  Result<bool> found = false;
+  each_place(patch.value, [&](const Path& path, BytesView) {
+    if (!found || *found) return;
+    const auto by = patched_by(state_, id_, path);
+    found = by ? Result<bool>(*by == rank) : by.error();
+  });
+  return found;
 }
 
 Result<void> Document::drop_places(BytesView path, const std::optional<Rank>& until) {
@@ -374,10 +413,13 @@ Result<void> Document::undo(const OpContext& at, const Operation& op, const Node
   }
   PTWOP_CHECK(state_.erase(Space::index, key('o', rank_bytes(gone))));
   const DocWord word = doc_word(op);
-  const bool mattered = row_.holds              ? true
-                        : word == DocWord::del  ? rank == row_.del
-                        : word == DocWord::over ? rank == row_.over
-                                                : rank > row_.over && rank >= row_.root;
+  bool mattered = row_.holds              ? true
+                  : word == DocWord::del  ? rank == row_.del
+                  : word == DocWord::over ? rank == row_.over
+                                          : rank > row_.over && rank >= row_.root;
+  if (mattered && !row_.holds && word == DocWord::patch && rank < row_.shown) {
+    PTWOP_TRY(mattered, shows(rank, op));
+  }
   if (mattered && !PTWOP_MUTANT(undo_forgets_others)) PTWOP_CHECK(mark());
   return state_.put(Space::state, id_, encode(row_));
 }

@@ -49,6 +49,10 @@ class Document {
   static Result<std::optional<OpId>> replaced(const StateReader& state, std::string_view id,
                                               const Row& row, const Rank& rank, uint64_t until_ms);
 
+  /// Some patches above that rank: those that count at `path` and above it, then the next few.
+  static Result<std::vector<Rank>> later_patches(const StateReader& state, std::string_view id,
+                                                 const Row& row, const Rank& rank, BytesView path);
+
   static Result<Document> open(State& state, std::string_view id);
   Result<void> apply(const OpContext& at, const Operation& op);
   /// `rebuild` has to follow, once for many, where any are marked.
@@ -80,6 +84,8 @@ class Document {
   /// From then on they are looked for in memory.
   Result<void> read_places();
   Result<bool> replaced(BytesView path, const Rank& rank) const;
+  /// This patch is the one that counts at one of its places.
+  Result<bool> shows(const Rank& rank, const Operation& patch) const;
   Result<void> load_base();
   Result<void> save();
   Result<void> name_holders();

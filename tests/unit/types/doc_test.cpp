@@ -1,6 +1,7 @@
 #include "types/doc.h"
 
 #include <random>
+#include <ranges>
 #include <set>
 
 #include "channel.h"
@@ -274,6 +275,39 @@ TEST_CASE("what ended a document stays while the next end of it may be taken bac
   channel.write(4, 1, 12 * kMillisecond,
                 types::with_stamp(cbor(R"(["patch","d",{"c":3},65536])"), 21 * kMillisecond));
   CHECK(read(channel.state) == R"({"b":2})");
+}
+
+TEST_CASE("a patch has had its day when later ones that count with it replaced all its places") {
+  constexpr uint64_t kMillisecond = 1 << 16;
+  const std::pair<std::vector<const char*>, bool> cases[] = {
+      {{R"({"a":3,"b":4},7)"}, true},
+      {{R"({"a":3},7)", R"({"b":null},7)"}, true},
+      {{R"({"a":3,"b":4},8)"}, true},
+      {{R"({"a":3,"b":4})"}, true},
+      {{R"({"a":3,"b":4},6)"}, false},  // an end that comes late may take this one alone
+      {{R"({"a":3},7)"}, false},
+      {{R"({"b":4},7)"}, false},
+      {{R"({"a":3,"b":{"c":4}},7)"}, false}};
+  for (const auto& [later, goes] : cases) {
+    CAPTURE(std::string(later.back()));
+    Channel channel(*types::find_type("doc"));
+    std::vector<Placed> all;
+    const auto patch = [&](const std::string& what) {
+      const uint64_t number = all.size() + 1;
+      all.push_back(
+          channel.write(1, number, number * kMillisecond, cbor(R"(["patch","d",)" + what + "]")));
+    };
+    patch(R"({"a":1,"b":2},7)");
+    for (const char* what : later) patch(what);
+    for (const uint64_t since_ms : {2u, 10u}) {
+      types::Kept kept{since_ms};
+      bool gone = false;
+      for (const Placed& one : all | std::views::reverse)
+        gone =
+            channel.type.outlived(channel.state, channel.source, one.at, one.op, kept)->has_value();
+      CHECK(gone == (goes && since_ms == 10));
+    }
+  }
 }
 
 TEST_CASE("a document that is held ends with the last who holds it") {

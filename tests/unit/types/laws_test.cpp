@@ -20,8 +20,9 @@ using Random = std::mt19937_64;
 constexpr int kLists = 4;
 
 /// An operation of this type on a few keys; `ids` are all places that operations will have.
+/// `patches`: most are patches, of one document that nobody holds.
 Bytes random_op(const types::Type& type, Random& random, const std::vector<types::OpId>& ids,
-                uint64_t tick) {
+                uint64_t tick, bool patches) {
   using namespace std::string_literals;
   static const std::string kKeys[] = {"a", "b", "a\0"s, "a\0b"s};
   static const Bytes kObjects[] = {cbor("{}"),
@@ -34,15 +35,17 @@ Bytes random_op(const types::Type& type, Random& random, const std::vector<types
                                    cbor(R"({"a":{"b":{"c":4}},"b":{"a":5}})")};
   static constexpr int64_t kIntegers[] = {INT64_MAX, INT64_MIN, 1, -1, 0};
   const auto forms = type.forms();
-  const Bytes op = operation(forms[random() % forms.size()],
-                             {.key = kKeys[random() % std::size(kKeys)],
-                              .value = cbor(std::to_string(random() % 1000)),
-                              .integer = kIntegers[random() % std::size(kIntegers)],
-                              .time_ms = 1 + random() % 5,
-                              .entry = ids[random() % ids.size()],
-                              .object = kObjects[random() % std::size(kObjects)],
-                              .upon = random() % 20,
-                              .holder = writer_of(1 + static_cast<int>(random() % kLists))});
+  const auto* form = &forms[random() % forms.size()];
+  while (patches && form->word != "patch" && (form->word[0] == '!' || random() % 3))
+    form = &forms[random() % forms.size()];
+  const Bytes op = operation(*form, {.key = kKeys[random() % (patches ? 1 : std::size(kKeys))],
+                                     .value = cbor(std::to_string(random() % 1000)),
+                                     .integer = kIntegers[random() % std::size(kIntegers)],
+                                     .time_ms = 1 + random() % 5,
+                                     .entry = ids[random() % ids.size()],
+                                     .object = kObjects[random() % std::size(kObjects)],
+                                     .upon = tick * (random() % 20),
+                                     .holder = writer_of(1 + static_cast<int>(random() % kLists))});
   if (!type.latest_counts() || random() % 3) return op;
   // Any stamp that somebody may write: around the times of the nodes, or the last there is.
   return types::with_stamp(op, random() % 8 ? tick * (1 + random() % 20) : UINT64_MAX);
@@ -50,7 +53,8 @@ Bytes random_op(const types::Type& type, Random& random, const std::vector<types
 
 /// Nodes of several lists with colliding times, each of one to three operations. `tick`: times and
 /// stamps are multiples of it.
-std::vector<Placed> random_channel(Channel& channel, Random& random, uint64_t tick = 1) {
+std::vector<Placed> random_channel(Channel& channel, Random& random, uint64_t tick = 1,
+                                   bool patches = false) {
   struct Shape {
     int list;
     uint64_t number, time;
@@ -90,7 +94,7 @@ std::vector<Placed> random_channel(Channel& channel, Random& random, uint64_t ti
   for (const Shape& shape : shapes) {
     std::vector<Bytes> ops;
     for (size_t i = 0; i < shape.ops; ++i)
-      ops.push_back(random_op(channel.type, random, ids, tick));
+      ops.push_back(random_op(channel.type, random, ids, tick, patches));
     for (Placed& placed :
          channel.node(shape.list, shape.number, shape.time, std::move(ops), shape.seen))
       all.push_back(std::move(placed));
@@ -181,11 +185,11 @@ TEST_CASE("what has had its day can go: nobody sees a difference, whatever comes
   for (const types::Type* type : types::merging_types()) {
     CAPTURE(type->name());
     size_t gone = 0;
-    for (uint64_t seed = 0; seed < 1000; ++seed) {
+    for (uint64_t seed = 0; seed < (type->name() == "doc" ? 3000 : 1000); ++seed) {
       CAPTURE(seed);
       Random random(seed);
       Channel whole(*type);
-      const std::vector<Placed> all = random_channel(whole, random, kMillisecond);
+      const std::vector<Placed> all = random_channel(whole, random, kMillisecond, seed >= 1000);
       Channel lean = whole;
       const uint64_t since_ms = 1 + random() % 12;
       const int lists = static_cast<int>(random() % (kLists + 1));  // that are compacted
@@ -217,7 +221,8 @@ TEST_CASE("what has had its day can go: nobody sees a difference, whatever comes
             if (one.at.id.list == list_id(list))
               kept.end = {list_id(list), {std::max(one.at.id.number, kept.end.position.number), 0}};
         std::vector<const Placed*> outlived;
-        for (const Placed& one : all) {
+        for (size_t n = 0; n < all.size(); ++n) {
+          const Placed& one = all[seed % 2 ? n : all.size() - 1 - n];  // the engine: latest first
           if (one.at.id.list != list_id(list)) continue;
           kept.stamp_max = stamp_max[type->read(one.op)->key];
           const auto ok = type->outlived(lean.state, lean.source, one.at, one.op, kept);

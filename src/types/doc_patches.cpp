@@ -1,0 +1,67 @@
+#include "types/doc_patches.h"
+
+#include <algorithm>
+
+#include "ipld/dag_cbor.h"
+#include "types/doc.h"
+
+namespace ptwop::types {
+namespace {
+
+constexpr size_t kPlacesKnownMax = 10'000;
+
+/// In byte order.
+std::vector<Path> paths_of(const Operation& patch) {
+  std::vector<Path> paths;
+  each_place(patch.value, [&](const Path& path, BytesView) { paths.push_back(path); });
+  return paths;
+}
+
+/// `later` counts whenever `patch` does, whatever ends the document, and replaces all these places.
+bool covers(const Operation& later, const Operation& patch, const std::vector<Path>& paths) {
+  if (later.upon && !(patch.upon && *patch.upon <= *later.upon)) return false;
+  const std::vector<Path> its = paths_of(later);
+  return std::ranges::all_of(paths, [&](const Path& path) {
+    return std::ranges::any_of(way_to(path), [&](BytesView place) {
+      return std::ranges::binary_search(its, place, std::less<>());
+    });
+  });
+}
+
+/// By what is known of later patches in its own list, to which it is added.
+std::optional<OpId> replaced_in_list(const Rank& rank, const Operation& patch,
+                                     const std::vector<Path>& paths, Kept& kept) {
+  if (rank.id.time >> 16 >= kept.since_ms) return std::nullopt;
+  if (kept.replaced.size() >= kPlacesKnownMax) kept.replaced.clear();
+  ipld::CborWriter document;
+  document.text(patch.key).array(patch.upon.has_value()).unsigned_integer(patch.upon.value_or(0));
+  std::optional<OpId> by;
+  bool all = true;
+  for (const Path& path : paths) {
+    OpId& known = kept.replaced.try_emplace(document.out() + path, rank.id).first->second;
+    if (known.list != rank.id.list) known = rank.id;
+    all &= rank < rank_of(known, 0);
+    by = known;
+  }
+  return all ? by : std::nullopt;
+}
+
+}  // namespace
+
+Result<std::optional<OpId>> patch_replaced(const StateReader& state, const NodeSource& source,
+                                           const DocRow& row, const Rank& rank,
+                                           const Operation& patch, Kept& kept) {
+  const std::vector<Path> paths = paths_of(patch);
+  if (const auto by = replaced_in_list(rank, patch, paths, kept)) return by;
+  PTWOP_TRY(const auto others, Document::later_patches(state, patch.key, row, rank,
+                                                       paths.empty() ? Path() : paths[0]));
+  for (const Rank& other : others) {
+    if (other.id.time >> 16 >= kept.since_ms) continue;
+    PTWOP_TRY(const Bytes bytes, source.operation(other.id));
+    PTWOP_TRY(const Operation later, doc_type().read(bytes));
+    if (covers(later, patch, paths)) return std::optional(other.id);
+  }
+  return std::optional<OpId>();
+}
+
+}  // namespace ptwop::types

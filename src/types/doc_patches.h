@@ -1,0 +1,14 @@
+// Which patches of a document have had their day (Type::outlived): those of which later patches
+// replaced every place.
+#pragma once
+#include "types/document.h"
+#include "types/type.h"
+
+namespace ptwop::types {
+
+/// A patch from before `kept.since_ms` that took the place of this one. (It does not look far.)
+Result<std::optional<OpId>> patch_replaced(const StateReader& state, const NodeSource& source,
+                                           const DocRow& row, const Rank& rank,
+                                           const Operation& patch, Kept& kept);
+
+}  // namespace ptwop::types
