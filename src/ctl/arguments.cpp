@@ -238,6 +238,10 @@ Result<json::Value> read_arguments(const Method& method, std::span<const Word> w
     if (!param) {
       if (const Param* near = nearly_named(method, word))
         return no_such_name(method, unknown_name(method, word), near);
+      // As a key or a prefix it would give an answer that looks right.
+      if (unknown_name(method, word) == "as_of" &&
+          (method.name.ends_with(".get") || method.name.ends_with(".list")))
+        return no_such_name(method, "as_of", nullptr);
       positional.push_back(&word);
       continue;
     }

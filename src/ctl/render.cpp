@@ -6,6 +6,7 @@
 #include <optional>
 
 #include "base/bytes.h"
+#include "ctl/status.h"
 #include "ctl/text.h"
 #include "ctl/values.h"
 
@@ -198,7 +199,8 @@ std::string render_human(const json::Value& result, size_t columns) {
           add_table(std::string(name).append(" ").append(inner_name), inner_value);
         else
           inner += (inner.empty() ? "" : ", ") + clean(inner_name) + " " +
-                   render_cell(inner_name, inner_value);
+                   (name == "space" ? size_text(inner_value.integer)
+                                    : render_cell(inner_name, inner_value));
       out += padded(shown_name(name), name_width) + std::string(kGap) +
              (inner.empty() ? "-" : inner) + '\n';
     } else {

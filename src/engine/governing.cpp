@@ -19,7 +19,8 @@ Result<Channel*> Engine::Impl::governed(const std::string& name) {
   const access::Membership* membership = channel->membership();
   if (!membership) return no_manifest();
   if (!membership->is_admin(world.me.key()))
-    return fail(Code::not_admin, "only an admin of the channel may change who is in it");
+    return fail(Code::not_admin,
+                "only an admin of the channel may change who is in it, or what it keeps");
   return channel;
 }
 

@@ -20,8 +20,9 @@ std::string_view type_words(ParamType type) {
       return "a string";
     case ParamType::integer:
     case ParamType::moment:
-    case ParamType::span:
       return "an integer from -2^63 to 2^63-1";
+    case ParamType::span:
+      return "a length of time in milliseconds, from 0 to 2^53-1";
     case ParamType::boolean:
       return "true or false";
     case ParamType::object:
@@ -44,8 +45,9 @@ bool fits(ParamType type, const json::Value& value) {
       return value.is(Kind::string);
     case ParamType::integer:
     case ParamType::moment:
-    case ParamType::span:
       return value.is(Kind::integer);
+    case ParamType::span:
+      return value.is(Kind::integer) && value.integer >= 0 && value.integer < int64_t{1} << 53;
     case ParamType::boolean:
       return value.is(Kind::boolean);
     case ParamType::object:

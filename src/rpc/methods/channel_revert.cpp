@@ -27,7 +27,8 @@ constexpr size_t kRowsLooked = 10'000;  ///< Meanwhile the store keeps what it h
 
 /// What to do instead, by type.
 std::string_view instead_of_reverting(std::string_view type) {
-  if (type == "log") return "it keeps all its entries: take out the wrong ones with log.del";
+  if (type == "log")
+    return "its entries are never overwritten: take out the wrong ones with log.del";
   if (type == "count") return "add what is missing, or too much, with count.add";
   return "its past is not kept: write again what was there, or take it from a backup";
 }

@@ -23,7 +23,10 @@ Result<std::optional<uint64_t>> moment(const Request& request, size_t index) {
   const auto time_ms = static_cast<uint64_t>(ms);
   // Others' clocks may be ahead, and what they write now is of then.
   if (time_ms > request.backend.clock->wall_ms() + limits::kFutureMs)
-    return fail(Code::invalid_params, fmt::format("{} has not been yet.", ms));
+    return fail(Code::invalid_params,
+                fmt::format("That time is in the future: here it is {:%F %T} UTC.",
+                            fmt::gmtime(static_cast<std::time_t>(request.backend.clock->wall_ms() /
+                                                                 1000))));
   return std::optional(time_ms);
 }
 

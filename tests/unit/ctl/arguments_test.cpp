@@ -123,6 +123,7 @@ TEST_CASE("a name that is nearly a parameter's is refused, and data after --") {
   CHECK(near("kv.list", "limt=500", "Did you mean limit=?"));
   CHECK(near("kv.list", "Limit=500", "Did you mean limit=?"));
   CHECK(near("count.add", "kye=front", "Did you mean key=?"));
+  CHECK(near("count.get", "as_of=1m", "has no parameter \"as_of\""));
   CHECK(near("channel.wait", "timeout=5", "Did you mean timeout_ms=?"));
   CHECK(params("kv.list", {{"c"}, {"limt=500", true}}) == R"({"channel":"c","prefix":"limt=500"})");
   for (const char* key : {"a=b", "colour=red", "key1=x", "=", "kye", "https://x/?kye=1", "k y=1"}) {

@@ -29,6 +29,11 @@ TEST_CASE("a list of objects is a table with aligned columns") {
   CHECK(human(R"({"at":["t1","t2"]})") == "t1\nt2\n");
 }
 
+TEST_CASE("what a channel takes is shown with units") {
+  CHECK(human(R"({"space":{"state":703141,"nodes":15085750}})") ==
+        "space  state 686 KiB, nodes 14 MiB\n");
+}
+
 TEST_CASE("long values are cut to the width, ids never") {
   const std::string id(60, 'i');
   const std::string value(200, 'v');
@@ -58,7 +63,7 @@ TEST_CASE("fields, then tables") {
 
 TEST_CASE("a list within a field is a table, too") {
   CHECK(human(R"({"name":"n","space":{"state":1,"stays":[{"why":"fork"}]}})") ==
-        "name   n\nspace  state 1\n\nspace stays:\nWHY\nfork\n");
+        "name   n\nspace  state 0 KiB\n\nspace stays:\nWHY\nfork\n");
 }
 
 TEST_CASE("a stored value is shown as it was written") {

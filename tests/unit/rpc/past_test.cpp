@@ -278,6 +278,9 @@ TEST_CASE("a channel forgets what it is told to, and says so") {
   CHECK(channel.client.call("channel.set", "{" + channel.in() + "}").starts_with("error -32602"));
   CHECK(channel.client.call("channel.set", "{" + channel.in(R"(,"keep_ms":1)") + "}")
             .starts_with("error 103"));
+  for (const std::string ms : {"-1", "9007199254740992"})
+    CHECK(channel.client.call("channel.set", "{" + channel.in(R"(,"history_ms":)" + ms) + "}") ==
+          "error -32602");
   channel.ask("channel.set", channel.in(R"(,"history_ms":60000)"));
   CHECK(member(channel.ask("channel.info", channel.in()), "history_ms") == "60000");
   fill(0, 5);
