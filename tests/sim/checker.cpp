@@ -1260,7 +1260,9 @@ void Checker::check_seen(size_t replica, const Mirror& mirror, const Made& made)
   if (made.node.list.writer == subjects_[replica].key) return;
   for (const list::At& at : made.node.seen) {
     const auto other = mirror.lists.find(at.list);
-    if (other == mirror.lists.end() && mirror.members && mirror.members->is_compacted(at)) continue;
+    const bool lacks =
+        other == mirror.lists.end() || other->second.held.number < at.position.number;
+    if (lacks && mirror.members && mirror.members->is_compacted(at)) continue;
     // A list begins anew at the end of a turn.
     if (const auto was = forgotten_now_.find(at.list);
         was != forgotten_now_.end() && was->second >= at.position.number)

@@ -60,8 +60,12 @@ bool Applier::seen_met(const list::Node& node) {
   const uint64_t now = world_.now_ms();
   bool all_met = true;
   for (const list::At& at : node.seen) {
-    // Of a list that went before we came what is needed may stand behind this node.
-    if (lists_.met(at) || (!lists_.find(at.list) && membership_->is_compacted(at))) continue;
+    if (lists_.met(at)) continue;
+    // Of a list that went before we had all of it what is needed may stand behind this node.
+    const ListState* list = lists_.find(at.list);
+    const bool lacking = !list || (list->record.applied == list->record.held &&
+                                   !PTWOP_MUTANT(rest_of_compacted_awaited));
+    if (lacking && membership_->is_compacted(at)) continue;
     talk_.replicator().on_claim(at, now);
     if (awaited_.size() >= kAwaitedMax && !awaited_.contains(at.list)) {
       std::erase_if(awaited_, [now](const auto& item) {

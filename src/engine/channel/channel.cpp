@@ -100,7 +100,7 @@ uint64_t Channel::only_here() const {
   for (const auto& [id, state] : core_.lists.all()) {
     const uint64_t here = state.record.held.number;
     if (state.record.name.control) continue;
-    uint64_t there = 0;
+    uint64_t there = core_.is_sum() ? 0 : state.record.compacted.number;  // copies count instead
     for (const auto& [key, peer] : core_.talk.replicator().peers())
       if (const auto entry = peer.clock.find(id);
           entry != peer.clock.end() && (is_public || peer.member)) {

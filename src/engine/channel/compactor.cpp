@@ -89,14 +89,15 @@ size_t Compactor::waiting() const {
 bool Compactor::unchanged(const Job& job) const {
   const ListState* state = lists_.find(job.id);
   return state && state->record.held == job.list.held && state->record.cut == 0 &&
-         state->record.limit == UINT64_MAX && state->record.compacted == job.list.compacted &&
+         state->record.limit == job.list.limit && state->record.compacted == job.list.compacted &&
          (job.step != Step::write_copies || is_admin());
 }
 
-// Its writer has gone on in another one, or is gone.
+// Its writer has gone on in another one, or is gone, or may write no more.
 bool Compactor::has_ended(const list::ListId& id, const ListRecord& list) const {
   if (id == list::list_id(record_.cid, core_.own_list(false))) return false;
   if (PTWOP_MUTANT(others_lists_stay) && list.name.writer != world_.me.key()) return false;
+  if (list.limit != UINT64_MAX && !PTWOP_MUTANT(revoked_lists_stay)) return true;
   return access::may_carry_excerpts(list.name) || (list.time >> 16) + kEndedMs < world_.wall_ms() ||
          std::ranges::any_of(lists_.all(), [&](const auto& item) {
            const ListRecord& other = item.second.record;
@@ -116,7 +117,7 @@ bool Compactor::is_old(const ListRecord& list, uint64_t age_ms) const {
 
 std::string_view Compactor::obstacle(const list::ListId& id, const ListRecord& list) const {
   if (list.cut) return "fork";
-  if (list.limit != UINT64_MAX) return "revoked";
+  if (list.limit != UINT64_MAX && list.limit != list.held.number) return "revoked";
   if (!is_admin()) return heard_admin(list) ? "" : "admin_away";
   if (list.applied != list.held) return "unread";
   const auto later = later_ms_.find(id);

@@ -104,7 +104,9 @@ TEST_CASE("nothing goes that is younger than the history") {
   const size_t before = nodes(net[0]);
   net.run_ms(kOneMinuteMs - 1'000);
   CHECK(nodes(net[0]) == before);
+  CHECK(net[0].info("c").only_here == 410);
   CHECK(becomes(net, kOneMinuteMs, [&] { return nodes(net[0]) < 40; }));
+  CHECK(net[0].info("c").only_here == 10);
 }
 
 TEST_CASE("a deletion stays as long as what it hides") {
@@ -741,10 +743,74 @@ TEST_CASE("a list that should be gone and cannot go is named, with the reason") 
     CHECK(becomes(net, kOneMinuteMs, [&] { return nodes(net[2]) < 40; }));
     CHECK(staying(net[2]).empty());
   }
-  SUBCASE("its writer's role was revoked") {
+  SUBCASE("it goes on beyond where its writer's role was revoked") {
+    net[0].set_online(false);
+    net.write(1, 40, "c");
+    net.run_ms(1'000);
     net[0]->revoke("c", writer, [](const auto& at) { CHECK(at.ok()); });
-    CHECK(becomes(net, 2 * kOneMinuteMs, [&] { return staying(net[0]) == writer + " revoked "; }));
+    net[0]->turn();
+    net[0].set_online(true);
+    CHECK(becomes(net, 3 * kOneMinuteMs, [&] { return staying(net[2]) == writer + " revoked "; }));
   }
+}
+
+TEST_CASE("the lists of who was revoked, or has another key now, go too") {
+  Forgetful net(4, 3);
+  REQUIRE(net[1].write("c", types::kv_type(), {put_op(77, "still there")}).ok());
+  net.write(1, 40, "a");
+  const std::string before = shown(net[1]);
+  REQUIRE(net.all_show(before, 3));
+  SUBCASE("revoked") {
+    net[0]->revoke("c", net[1].did(), [](const auto& at) { CHECK(at.ok()); });
+  }
+  SUBCASE("another key") { net[1].rotate(); }
+  CHECK(becomes(net, 3 * kOneMinuteMs, [&] { return nodes(net[0]) + nodes(net[2]) < 60; }));
+  net.let_in(3);
+  CHECK(net.all_show(before));
+}
+
+TEST_CASE("who has the beginning of a list that went does not wait for the rest") {
+  Forgetful net(3, 3);
+  net.write(0, 1, "first");
+  REQUIRE(net.all_show(shown(net[0])));
+  net[1].set_online(false);
+  const std::string after = net.compact(0);
+  std::vector<Bytes> blocks;
+  REQUIRE(engine::read_archive(net[0].store(), *net[0]->directory().find("c"), {},
+                               [&](BytesView block) -> Result<void> {
+                                 if (list::decode(block)) blocks.emplace_back(block);
+                                 return {};
+                               })
+              .ok());
+  net[1]->import_blocks(net.channel->cid, blocks, [](const auto& done) { CHECK(done.ok()); });
+  net[1]->turn();
+  CHECK(shown(net[1]) == after);
+}
+
+TEST_CASE("patches go whose places were all patched again") {
+  Forgetful net(3, 2, "doc");
+  const auto patch = [&](size_t i, const std::string& field, const std::string& value) {
+    const Bytes object = ipld::CborWriter().map(1).key(field).text(net.filled(value)).out();
+    REQUIRE(net[i].write("c", types::doc_type(), {types::doc_patch_op("d", object)}).ok());
+  };
+  const auto document = [&](size_t i) {
+    const engine::StateView state(net[i].store(), net[i]->directory().find("c")->number);
+    const auto entry = *types::doc_get(state, "d", 1);
+    return entry ? entry->value + std::to_string(entry->version) : "";
+  };
+  patch(1, "once", "stays");
+  for (const size_t i : {1u, 0u}) {
+    for (int n = 0; n < 300; ++n) patch(i, "f" + std::to_string(n % 20), std::to_string(n));
+    net.run_ms(1'000);
+    begin_anew(net[i]);
+    patch(i, "last", "");
+  }
+  net.run_ms(1'000);
+  const std::string before = document(0);
+  CHECK(becomes(net, 3 * kOneMinuteMs, [&] { return nodes(net[0]) + nodes(net[1]) < 40; }));
+  net.let_in(2);
+  for (const size_t i : {0u, 1u, 2u})
+    CHECK(becomes(net, 30'000, [&] { return document(i) == before; }));
 }
 
 TEST_CASE("a list that is mostly needed is none that should be gone") {
@@ -1086,6 +1152,9 @@ TEST_CASE("each step of compaction that is dropped fails one of these tests") {
       {"compacts_too_much", "whatever happens meanwhile"},
       {"deletion_goes_first", "a deletion stays"},
       {"below_forgotten", "a write replaces a deletion"},
+      {"patches_stay", "patches go"},
+      {"revoked_lists_stay", "the lists of who was revoked"},
+      {"rest_of_compacted_awaited", "who has the beginning"},
       {"old_entries_stay", "a log whose entries go"},
       {"sum_of_the_rest", "a list of a counter is compacted twice"},
       {"compact_never_said", "what was overwritten goes"},
