@@ -15,6 +15,7 @@ struct Held {
   uint64_t root_number = 0;       ///< Up to where its newest root goes…
   ipld::Cid root;                 ///< …and that root, which our Kubo has; or none.
   uint64_t ceiling = UINT64_MAX;  ///< Nothing beyond it is wanted: the writer's role was revoked.
+  uint64_t compacted = 0;         ///< Up to here its nodes went: no fork can be proved there.
 };
 using Holdings = std::map<list::ListId, Held>;
 /// How many nodes of a list.

@@ -244,8 +244,8 @@ void Replicator::give_up(std::map<list::ListId, Wanted>::iterator& it, uint64_t 
 bool Replicator::satisfied(const list::ListId& list, const Wanted& wanted) const {
   const auto mine = holdings_.find(list);
   if (mine == holdings_.end()) return false;
-  const bool cut_known =
-      wanted.cuts.empty() || (mine->second.cut && mine->second.cut <= *wanted.cuts.begin());
+  const bool cut_known = wanted.cuts.empty() || *wanted.cuts.rbegin() <= mine->second.compacted ||
+                         (mine->second.cut && mine->second.cut <= *wanted.cuts.begin());
   return mine->second.position.number >= useful_to(list, wanted) && cut_known;
 }
 

@@ -1958,7 +1958,13 @@ std::string Checker::difference(const std::vector<size_t>& connected) const {
             const auto cut = [end](const engine::ListRecord& l) {
               return l.cut <= end ? l.cut : 0;
             };
-            if (cut(record) != cut(it->second))
+            // Who has dropped a list has nothing to hold against another branch.
+            const auto missed = [&](const engine::ListRecord& l,
+                                    const engine::ListRecord& knows_it) {
+              return cut(knows_it) && cut(knows_it) <= l.compacted.number;
+            };
+            if (cut(record) != cut(it->second) && !missed(record, it->second) &&
+                !missed(it->second, record))
               return fmt::format("list {} is cut at {} by {}, at {} by {}", short_list(id),
                                  record.cut, name(ra), it->second.cut, name(rb));
             const uint64_t ha = std::min(record.held.number, end),

@@ -492,6 +492,7 @@ std::vector<std::pair<list::ListId, uint64_t>> Lists::take_packable(
       sync::Held& held = holdings_[id];
       held.root = {};
       held.root_number = 0;
+      held.compacted = record.compacted.number;
       out.emplace_back(id, 0);
       continue;
     }

@@ -604,6 +604,17 @@ TEST_CASE_FIXTURE(Stage, "whoever went back behind a fork and names it is asked 
   CHECK(wants[0].second.to == key(2));
 }
 
+TEST_CASE_FIXTURE(Stage, "no proof is asked for of a fork among nodes that were compacted") {
+  holdings[id(1)] = {.position = {9, 9}, .compacted = 5};
+  quiet();
+  clock(2, {{{id(1), {9, 9}}, 5}});
+  run(200);
+  CHECK(wants.empty());
+  clock(2, {{{id(1), {9, 9}}, 6}});
+  run(200);
+  CHECK(wants.size() == 1);
+}
+
 TEST_CASE_FIXTURE(Stage, "another branch is asked of who does not hold the same as we do") {
   holdings[id(1)] = {{9, 9}, 0};
   quiet();
