@@ -356,11 +356,11 @@ TEST_CASE("what has expired for an admin whose clock is ahead stays until it has
   CHECK(shown(net[1]).find("k77") == std::string::npos);
 }
 
-TEST_CASE("a write replaces a deletion that its writer forgot before its clock was set back") {
+TEST_CASE("a write replaces what its writer forgot before its clock was set back") {
   Forgetful net(2, 2);
   net[0].clock_offset_ms = 4 * kOneMinuteMs;  // so the other one keeps the list for longer
-  REQUIRE(net[0].write("c", types::kv_type(), {put_op(77, "first")}).ok());
-  REQUIRE(net[0].write("c", types::kv_type(), {types::kv_del_op("k77")}).ok());
+  const Bytes expired = types::kv_put_op("k77", ipld::CborWriter().text("first").out(), 1);
+  REQUIRE(net[0].write("c", types::kv_type(), {expired}).ok());
   REQUIRE(net.all_show(net.compact(0)));
   net[0].clock_offset_ms = -static_cast<int64_t>(test::kHourMs);
   SUBCASE("") {}
@@ -1151,7 +1151,7 @@ TEST_CASE("each step of compaction that is dropped fails one of these tests") {
       {"others_lists_stay", "what was overwritten goes"},
       {"compacts_too_much", "whatever happens meanwhile"},
       {"deletion_goes_first", "a deletion stays"},
-      {"below_forgotten", "a write replaces a deletion"},
+      {"below_forgotten", "a write replaces what its writer forgot"},
       {"patches_stay", "patches go"},
       {"revoked_lists_stay", "the lists of who was revoked"},
       {"rest_of_compacted_awaited", "who has the beginning"},
