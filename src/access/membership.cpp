@@ -62,8 +62,6 @@ Result<void> Membership::add(const list::Node& node, const std::vector<Bytes>& o
   }
   const auto [it, fresh] = controls_.emplace(std::pair(counts_at, node.cid), std::move(control));
   if (!fresh) return good;
-  before_[node.at()] = it->second.prev_tag;
-  if (counts_at.list != node.id) repeated_.insert(node.at());
   for (size_t i = 0; i < it->second.ops.size(); ++i) {
     if (const auto* offer = std::get_if<GrantOp>(&it->second.ops[i]))
       offers_.emplace(node.at(), std::pair(offer->id, offer->role));
@@ -169,7 +167,9 @@ void Membership::evaluate() {
   for (auto& [place, op] : sums_once_) open(op);
   take_seats();
   for (Grant& grant : grants_) {
-    grant.closed_by = closing(grant, !grant.sealed.empty());
+    const bool is_seat = grant.role == Role::admin && !grant.undone_by;
+    if (!is_seat || PTWOP_MUTANT(junior_revokes_senior))
+      grant.closed_by = closing(grant, !grant.sealed.empty());
     grant.left = old_creators_.contains(grant.id);
     for (const size_t i : grant.closed_by) revocations_[i].of_reader |= reads(grant.role);
   }
@@ -184,7 +184,7 @@ void Membership::evaluate() {
 void Membership::find_past(const Control& control, const Grant* seat) {
   auto& trunk = last_[control.at.list];
   // On a branch that is written again: what was known where it began, and nothing of the others.
-  const bool again = control.at.list != control.counts_at.list;
+  const bool again = control.is_again();
   const auto before =
       pasts_.find({control.at.list, {control.at.position.number - 1, control.prev_tag}});
   std::shared_ptr<const Past> last = before != pasts_.end() ? before->second
@@ -288,23 +288,22 @@ void Membership::take_seats() {
   pasts_.clear();
   clocks_.clear();
   last_.clear();
+  before_.clear();
+  repeated_.clear();
+  places_.clear();
   std::map<PublicKey, std::vector<Control*>> by_writer;
   for (auto& [key, control] : controls_) by_writer[control.writer].push_back(&control);
   std::vector<size_t> seats;  // of rank 1 and on: their grants
   for (size_t rank = 0; rank <= seats.size(); ++rank) {
-    if (rank) grants_[seats[rank - 1]].rank = rank;  // a successor's seat moved the others on
-    // By value: grants_ grows.
-    const std::optional<Grant> seat = rank ? std::optional(grants_[seats[rank - 1]]) : std::nullopt;
-    const auto closed_by = seat ? closing(*seat, false) : std::vector<size_t>{};
-    std::vector<Control*> bound_to;
-    for (Control* control : by_writer[seat ? seat->id : manifest_.creator])
-      if (bound(*control, seat ? &*seat : nullptr) && !counted_.contains(control->cid) &&
-          control->counts_at.position.number <= cut(control->counts_at.list, closed_by))
-        bound_to.push_back(control);
-    std::sort(bound_to.begin(), bound_to.end(), [](const Control* a, const Control* b) {
-      return std::tie(a->time, a->at, a->counts_at) < std::tie(b->time, b->at, b->counts_at);
-    });
-    for (Control* control : bound_to) {
+    std::optional<Grant> seat;  // by value: grants_ grows
+    if (rank) {
+      Grant& grant = grants_[seats[rank - 1]];
+      grant.rank = rank;  // a successor's seat moved the others on
+      grant.closed_by = closing(grant, false);
+      seat = grant;
+    }
+    for (Control* control :
+         take_places(by_writer[seat ? seat->id : manifest_.creator], seat ? &*seat : nullptr)) {
       if (!counted_.emplace(control->cid, std::pair(place_of(*control, 0), rank)).second) continue;
       find_past(*control, seat ? &*seat : nullptr);
       take(*control, rank, seats);
@@ -312,9 +311,37 @@ void Membership::take_seats() {
   }
 }
 
+// Those of its owner's nodes that count by this seat, in their order. Of several at one place that
+// is a senior seat's, else the one that stands there, else the lowest.
+std::vector<Membership::Control*> Membership::take_places(std::vector<Control*> controls,
+                                                          const Grant* seat) {
+  std::erase_if(controls, [&](const Control* control) {
+    const list::At& at = control->counts_at;
+    return !bound(*control, seat) || (seat && at.position.number > cut(at.list, seat->closed_by));
+  });
+  std::sort(controls.begin(), controls.end(), [](const Control* a, const Control* b) {
+    return std::tie(a->time, a->at, a->counts_at) < std::tie(b->time, b->at, b->counts_at);
+  });
+  const auto takes_place = [this](const Control* control) {
+    const list::At& at = control->at;
+    return places_.try_emplace({at.list, at.position.number, control->time}, at.position.tag)
+               .first->second == at.position.tag;
+  };
+  for (const Control* control : controls)
+    if (!control->is_again()) takes_place(control);
+  std::vector<Control*> out;
+  for (Control* control : controls) {
+    if (!takes_place(control)) continue;
+    before_[control->at] = control->prev_tag;
+    if (control->is_again()) repeated_.insert(control->at);
+    out.push_back(control);
+  }
+  return out;
+}
+
 ControlPlace Membership::place_of(const Control& control, size_t index) {
   ControlPlace place{control.at, control.time, index};
-  if (control.counts_at.list != control.at.list) place.again = control.counts_at;
+  if (control.is_again()) place.again = control.counts_at;
   return place;
 }
 

@@ -6,9 +6,10 @@
 //   Seats are ranked breadth-first from the creator: by the granter's rank, then time, then place.
 //   A control list is bound to the seat whose grant its first node names (the creator's to none).
 // - A revocation closes the grants of an identity that had not seen it: all lists under these,
-//   from the positions named on. Seats are closed by those of a lower rank only, so there are no
-//   cycles; other grants by any admin. Of several revocations those count that no other one had
-//   seen; of these the lowest position.
+//   from the positions named on. Of several revocations those count that no other one had seen; of
+//   these the lowest position.
+// - Whether a seat counts, and how far, follows from the nodes of lower ranks alone: else its nodes
+//   would be applied and taken back without end. Other grants are closed by any admin.
 // - The creator may hand their place on to another key: that key's seat is next to theirs, and
 //   nobody revokes it. The old one is no member any more, and its data lists end where it says. Its
 //   control lists go on counting: of two keys that it names, each ending the other's node, who was
@@ -26,6 +27,7 @@
 #include <memory>
 #include <optional>
 #include <set>
+#include <tuple>
 #include <vector>
 
 #include "access/control.h"
@@ -230,6 +232,7 @@ class Membership {
     std::vector<list::At> seen;
     std::vector<ControlOp> ops;  ///< Opened, as far as they could be…
     std::vector<Bytes> sealed;   ///< …and the epoch's key that each was under; empty: none.
+    bool is_again() const { return counts_at.list != at.list; }
   };
   struct Revocation {
     ControlPlace place;
@@ -245,6 +248,7 @@ class Membership {
   void learn(const list::Node& node, size_t index, const ControlOp& op, const Identity& me);
   void unlock();
   void take_seats();
+  std::vector<Control*> take_places(std::vector<Control*> controls, const Grant* seat);
   void find_past(const Control& control, const Grant* seat);
   static ControlPlace place_of(const Control& control, size_t index);
   void take(Control& control, size_t rank, std::vector<size_t>& seats);
@@ -269,9 +273,6 @@ class Membership {
   Manifest manifest_;
   /// By where they count, and what they are.
   std::map<std::pair<list::At, ipld::Cid>, Control> controls_;
-  /// Of control nodes, the tag of the one before.
-  std::map<list::At, uint64_t> before_;
-  std::set<list::At> repeated_;  ///< Control nodes that are written again.
   /// Whom which node offers what, whether it counts or not.
   std::multimap<list::At, std::pair<PublicKey, Role>> offers_;
   // What is kept, come what may:
@@ -291,6 +292,10 @@ class Membership {
   std::map<list::At, std::shared_ptr<const Past>> pasts_;     ///< Of the nodes that count…
   std::map<list::At, const std::vector<list::At>*> clocks_;   ///< …and what each itself names.
   std::map<list::ListId, std::shared_ptr<const Past>> last_;  ///< Of the last one in each list.
+  std::map<list::At, uint64_t> before_;  ///< Of each, the tag of the one before.
+  std::set<list::At> repeated_;          ///< Those that are written again.
+  /// By list, number and time: the tag of the one that counts there.
+  std::map<std::tuple<list::ListId, uint64_t, uint64_t>, uint64_t> places_;
   std::vector<Grant> grants_;
   std::multimap<list::At, size_t> grants_at_;
   std::multimap<list::ListId, size_t> adopting_;

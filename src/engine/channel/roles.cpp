@@ -79,13 +79,10 @@ Result<void> Roles::evaluate() {
     Result<void> result;
     PTWOP_CHECK(again_.each(id, [&](const list::Node& node) {
       if (!node.list.control) return;
-      const auto counts = core_.counted(Place(node));
       const auto ops = access::unframe_ops(node.body);
       const auto writers = again_.writers(node.at());
-      if (!counts || !writers) result = (counts ? writers.error() : counts.error());
-      if (!result.ok() || !ops || !*counts || (*counts)->cid != node.cid ||
-          PTWOP_MUTANT(control_never_again))
-        return;
+      if (!writers) result = writers.error();
+      if (!result.ok() || !ops || PTWOP_MUTANT(control_never_again)) return;
       for (const list::At& outer : *writers)
         if (const ListState* list = lists_.find(outer.list))
           if (!membership_->apply_again(node, *ops, outer, list->record.grant, world_.me))

@@ -1170,6 +1170,72 @@ TEST_CASE("of a forked control list one branch has not seen the other") {
   CHECK(m.limit(w.data_id('w'), w.data('w'), write.at()).number == 5);
 }
 
+// Else they are applied, end their own seat, are taken back, and count again, without end.
+TEST_CASE("the nodes of a seat have no say in whether it counts") {
+  World w(true);
+  const auto senior = w.grant('c', 'a', Role::admin);
+  w.hear_all();
+  const auto admin = access::encode(access::GrantOp{w.key('a'), Role::admin, {}});
+  const auto& me = w.people.at('x').me;
+  access::Membership m(w.manifest);
+  w.take(m, senior, me);
+  const auto write_again = [&](const list::Node& node, const list::Node& outer) {
+    REQUIRE(m.apply_again(node, *access::unframe_ops(node.body), outer.at(), outer.grant, me).ok());
+  };
+  list::Node seat, repeated;
+  SUBCASE("by the end of a branch with a gap") {
+    w.take(m, w.say('a', {access::encode(access::RevokeOp{w.key('a'), {}})}), me);
+    w.grant('a', 'r', Role::write);
+    repeated = w.grant('a', 'w', Role::write);
+    w.renew('a');
+    seat = w.say('a', {admin});
+    w.take(m, seat, me);
+  }
+  SUBCASE("by a lower node in the place of its grant") {
+    seat = w.say('a', {admin});
+    for (uint8_t salt = 0; !repeated.cid || seat.cid < repeated.cid; ++salt) {
+      w.people.at('a').mine.clear();
+      --w.now;
+      repeated = w.say('a', {access::encode(access::GrantOp{w.key('w'), Role::write, {{{salt}}}})});
+    }
+    REQUIRE(repeated.time == seat.time);
+    w.renew('a');
+    write_again(seat, w.grant('a', 'r', Role::write));
+  }
+  w.renew('a');
+  const auto outer = w.say('a', {admin}, {}, seat.at());
+  m.evaluate();
+  REQUIRE(m.limit(outer.id, outer.list, outer.grant).number == kAll);
+  write_again(repeated, outer);
+  m.evaluate();
+  CHECK(m.limit(outer.id, outer.list, outer.grant).number == kAll);
+  CHECK(m.may_write(w.key('w')) == (repeated.time != seat.time));
+}
+
+TEST_CASE("of two control nodes at one place that which stands there counts, else the lower") {
+  World w(true);
+  const auto first = w.grant('c', 'a', Role::write);
+  w.people.at('c').mine.clear();
+  --w.now;
+  const auto second = w.grant('c', 'b', Role::write);
+  const auto& [lower, higher] =
+      first.cid < second.cid ? std::tie(first, second) : std::tie(second, first);
+  w.renew('c');
+  const auto outer = w.grant('c', 'r', Role::write);
+  const auto& me = w.people.at('x').me;
+  access::Membership m(w.manifest);
+  const auto counts = [&] {
+    m.evaluate();
+    REQUIRE(m.members().size() == 2);
+    return m.write_grant(m.members()[1].id)->place.at;
+  };
+  for (const list::Node& node : {higher, lower})
+    REQUIRE(m.apply_again(node, *access::unframe_ops(node.body), outer.at(), {}, me).ok());
+  CHECK(counts() == lower.at());
+  w.take(m, higher, me);
+  CHECK(counts() == higher.at());
+}
+
 TEST_CASE("the creator's place goes over to another key of theirs") {
   World w;
   const auto seat = w.grant('c', 'a', Role::admin);
