@@ -364,7 +364,6 @@ void Checker::refresh_members(size_t replica, Mirror& mirror) {
   if (mirror.members && !std::exchange(mirror.control_changed, false)) return limit_lists(mirror);
   ChannelFacts& facts = channels_.at(mirror.channel);
   std::set<Fed> feed;
-  std::map<ipld::Cid, std::vector<list::At>> writers;  // of what is written again by what counts
   for (const auto& [id, chain] : mirror.chains) {
     if (chain.empty() || !made_.at(chain[0]).node.list.control) continue;
     const auto record = mirror.lists.find(id);
@@ -376,14 +375,9 @@ void Checker::refresh_members(size_t replica, Mirror& mirror) {
       else if (made.good)
         for (const ipld::Cid& cid : made.again) {
           feed.emplace(Feed::keys, cid, list::At{});
-          if (n <= applied) writers[cid].push_back({id, {n, 0}});
+          if (n <= applied) feed.emplace(Feed::again, cid, list::At{id, {n, 0}});
         }
     }
-  }
-  for (const auto& [cid, outers] : writers) {
-    const Made& made = made_.at(cid);
-    if (what_counts(mirror, spot_of(made.node)) != &made) continue;
-    for (const list::At& outer : outers) feed.emplace(Feed::again, cid, outer);
   }
   if (!mirror.members || feed != mirror.fed) {
     mirror.members_before = mirror.members;
@@ -898,11 +892,7 @@ void Checker::on_commit(size_t replica, const engine::Changes& changes) {
                                              name(replica), short_list(at.list)));
     const auto before = shown_by(replica, mirror, taken);
     check_steps(replica, number, mirror, taken, spots);
-    for (const auto& [key, place] : shown_by(replica, mirror, taken))
-      if (before.at(key) != place)
-        return fail("forgotten", fmt::format("{} showed what was written at {}, and then '{}', as "
-                                             "it dropped a compacted list",
-                                             name(replica), before.at(key), place));
+    check_shown(replica, mirror, taken, before);
     // What waits may have to wait for what was taken back.
     if (std::any_of(taken.begin(), taken.end(), [](const Step& step) { return step.undone; }))
       note_unapplied(replica, mirror);
@@ -962,6 +952,7 @@ void Checker::take_node(size_t replica, Mirror& mirror, BytesView key, const lis
     made = learn(*node, false);
     made->fresh = !reopened;
     if (!reopened) check_own(replica, mirror, *made);
+    if (node->list.control) note_compactions(mirror, *node);
     for (const Operation& op : made->operations)
       if (replicas_[replica].refused.contains(op.encoded))
         return fail("refused", fmt::format("{} answered a write with an error and then made it: {}",
@@ -1091,9 +1082,9 @@ void Checker::note_unapplied(size_t replica, Mirror& mirror) {
 
 // What clients see of what goes in this commit: of a `kv` in which nobody was revoked, nor a list
 // forked.
-std::map<std::string, std::string> Checker::shown_by(size_t replica, const Mirror& mirror,
-                                                     const std::vector<Step>& steps) const {
-  std::map<std::string, std::string> out;
+Checker::Shown Checker::shown_by(size_t replica, const Mirror& mirror,
+                                 const std::vector<Step>& steps) const {
+  Shown out;
   const ChannelFacts& facts = channels_.at(mirror.channel);
   const auto goes = [](const Step& step) { return step.compacted; };
   if (!facts.revoked.empty() || !std::ranges::all_of(steps, goes) ||
@@ -1108,6 +1099,46 @@ std::map<std::string, std::string> Checker::shown_by(size_t replica, const Mirro
     for (const ipld::Cid& cid : step.made->again) add(made_.at(cid));
   }
   return out;
+}
+
+void Checker::note_compactions(const Mirror& mirror, const list::Node& node) {
+  const auto ops = access::unframe_ops(node.body);
+  if (!ops) return;
+  for (const Bytes& bytes : *ops) {
+    const auto op = access::read_control(bytes);
+    const auto* compact = op ? std::get_if<access::CompactOp>(&*op) : nullptr;
+    if (!compact) continue;
+    list::ClockMap applied;
+    for (const auto& [id, record] : mirror.lists) applied[id] = record.applied;
+    channels_.at(mirror.channel)
+        .compacted_after.emplace(list::list_id(mirror.channel, compact->list), std::move(applied));
+  }
+}
+
+// Nothing changes for clients. But a deletion goes once it hides nothing that its admin has: an
+// earlier write that came later is shown then.
+void Checker::check_shown(size_t replica, const Mirror& mirror, const std::vector<Step>& steps,
+                          const Shown& before) {
+  const auto& compacted_after = channels_.at(mirror.channel).compacted_after;
+  const auto came_late = [&](const Place& write) {
+    return std::ranges::any_of(steps, [&](const Step& step) {
+      const auto [first, last] = compacted_after.equal_range(step.made->node.id);
+      return std::any_of(first, last, [&](const auto& said) {
+        const auto had = said.second.find(write.list);
+        return had == said.second.end() || had->second.number < write.number;
+      });
+    });
+  };
+  const auto text = [](const std::optional<Place>& write) {
+    return write ? fmt::format("what node {} of list {} wrote", write->number,
+                               short_list(write->list))
+                 : "nothing";
+  };
+  for (const auto& [key, now] : shown_by(replica, mirror, steps))
+    if (const auto& was = before.at(key); was != now && (was || !came_late(*now)))
+      return fail("forgotten",
+                  fmt::format("{} showed {}, and then {}, as it dropped a compacted list",
+                              name(replica), text(was), text(now)));
 }
 
 // Of these it is enough to know what lists come to.

@@ -177,6 +177,8 @@ class Checker {
     /// Whom honest admins let in by which one-use tickets, or (nothing) otherwise.
     std::map<list::PublicKey, std::set<std::optional<list::PublicKey>>> let_in;
     std::map<list::ListId, ipld::Cid> last;  ///< Of honest lists.
+    /// By a compacted list: what its admin had applied by then.
+    std::multimap<list::ListId, list::ClockMap> compacted_after;
   };
   struct Unmet {
     uint64_t since_ms = 0;
@@ -271,8 +273,11 @@ class Checker {
   void take_record(size_t replica, Mirror& mirror, const list::ListId& id,
                    const engine::ListRecord& record, std::vector<Step>& steps);
   bool sums(const Mirror& mirror) const;
-  std::map<std::string, std::string> shown_by(size_t replica, const Mirror& mirror,
-                                              const std::vector<Step>& steps) const;
+  using Shown = std::map<std::string, std::optional<Place>>;
+  Shown shown_by(size_t replica, const Mirror& mirror, const std::vector<Step>& steps) const;
+  void check_shown(size_t replica, const Mirror& mirror, const std::vector<Step>& steps,
+                   const Shown& before);
+  void note_compactions(const Mirror& mirror, const list::Node& node);
   bool take_other_branch(size_t replica, Mirror& mirror, const list::ListId& id,
                          const engine::ListRecord& record, std::vector<Step>& steps);
   void take_compacted(Mirror& mirror, const list::ListId& id, const engine::ListRecord& record,

@@ -92,13 +92,13 @@ std::string Model::not_replaced(const Operation& operation, const Place& place) 
   return last < rank(place, operation) ? "" : shown(last.second);
 }
 
-std::string Model::shown_at(const std::string& key, uint64_t now_ms) const {
+std::optional<Place> Model::shown_at(const std::string& key, uint64_t now_ms) const {
   const auto known = by_key_.find(key);
   if (type_ != "kv" || known == by_key_.end()) return {};
   const auto& [last, written] = *known->second.rbegin();
   const Operation& op = written->operation;
   const bool live = op.kind == Operation::Kind::put && (!op.expires_ms || now_ms < op.expires_ms);
-  return live ? shown(last.second) : "";
+  return live ? std::optional(last.second) : std::nullopt;
 }
 
 bool Model::apply(const list::Node& node, uint32_t index, const Operation& operation) {

@@ -67,8 +67,8 @@ class Model {
   /// What reads show at the key of this operation, which is about to be written at `place`, and
   /// would go on showing after it; empty: nothing.
   std::string not_replaced(const Operation& operation, const Place& place) const;
-  /// Of `kv`: which write reads show at that key; empty: none.
-  std::string shown_at(const std::string& key, uint64_t now_ms) const;
+  /// Of `kv`: which write reads show at that key.
+  std::optional<Place> shown_at(const std::string& key, uint64_t now_ms) const;
 
  private:
   struct Written {
