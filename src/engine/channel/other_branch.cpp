@@ -49,35 +49,51 @@ bool OtherBranch::drop(const access::CompactOp& op, ListState& state) {
   return !more && !turn_.broken;
 }
 
-Result<uint64_t> OtherBranch::same_up_to(const access::CompactOp& op,
-                                         const ListRecord& list) const {
-  if (list.held == op.last()) return op.number;
-  uint64_t last = list.compacted.number;
+Result<OtherBranch::Compared> OtherBranch::compare(const access::CompactOp& op,
+                                                   const ListRecord& list) const {
+  if (list.held == op.last()) return Compared{op.number};
+  Compared out{list.compacted.number};
   const list::ListId id = list::list_id(record_.cid, op.list);
-  const auto compare = [&](const list::Position& there) -> Result<void> {
-    if (there.number <= last || there.number > list.held.number) return {};
+  const auto look_at = [&](const list::Position& there) -> Result<void> {
+    if (there.number <= out.same || there.number > list.held.number) return {};
     PTWOP_TRY(const list::Node node, lists_.node(id, there.number));
-    if (node.position() == there) last = there.number;
+    if (node.position() == there)
+      out.same = there.number;
+    else
+      out.parted = true;
     return {};
   };
-  PTWOP_CHECK(compare(op.last()));
-  for (const list::Position& there : op.known) PTWOP_CHECK(compare(there));
-  return last;
+  PTWOP_CHECK(look_at(op.last()));
+  for (const list::Position& there : op.known) PTWOP_CHECK(look_at(there));
+  return out;
 }
 
 // In doubt nothing is lost, though that may bring back what was deleted since. There is no doubt of
 // what came with a backup, whose daemon went on from there, nor of what lies before a known fork.
 bool OtherBranch::save(const access::CompactOp& op, const ListRecord& list,
                        std::span<const Ahead::Read> nodes) {
-  if (!is_own(op)) return true;
-  const auto same = same_up_to(op, list);
-  if (!same) core_.break_turn(same.error());
-  if (!same) return false;
+  const auto compared = compare(op, list);
+  if (!compared) core_.break_turn(compared.error());
+  if (!compared) return false;
+  if (!is_own(op)) {
+    if (list.cut || !membership_->readable()) return true;
+    const list::ListId id = list::list_id(record_.cid, op.list);
+    const bool admin = membership_->is_admin(world_.me.key());
+    if (compared->parted && parted_.insert(id).second && !admin)
+      log::warn("engine",
+                "a list was compacted on another branch, since its writer's folder was copied: the "
+                "branch that is here goes, and is lost unless that writer or an admin has it",
+                {{"channel", core_.view->address},
+                 {"list", hex(id.view())},
+                 {"nodes", list.held.number - compared->same}});
+    if (!admin || !parted_.contains(id)) return true;
+  }
   std::vector<list::Node> lost;
   for (const auto& [node, opened, weighed] : nodes) {
     const bool restored =
         node.time_ms() < world_.restored_ms && !PTWOP_MUTANT(backup_written_again);
-    const bool is_same = node.number <= *same || (is_covered(node, op) && (restored || list.cut));
+    const bool is_same =
+        node.number <= compared->same || (is_covered(node, op) && (restored || list.cut));
     if (!is_same && node.number <= list.applied.number) lost.push_back(node);
   }
   return write_again(lost);
@@ -88,7 +104,7 @@ bool OtherBranch::write_again(const std::vector<list::Node>& nodes) {
   for (const list::Node& node : nodes)
     if (!repeater_.repeat(node, lost)) return false;
   if (lost.empty() || PTWOP_MUTANT(own_branch_lost)) return true;
-  log::info("engine", "writing again what others may lack of our own list that was compacted",
+  log::info("engine", "writing again what others may lack of a list that was compacted",
             {{"channel", core_.view->address}, {"nodes", lost.size()}});
   writer_.note_came({nodes.front().id});  // not into that list
   writer_.write_again(lost);

@@ -2,6 +2,7 @@
 // folder went on in it. That is a fork which nobody can prove any more, since the nodes to compare
 // are gone. The compacted branch counts; the other one goes, and its writer writes it again.
 #pragma once
+#include <set>
 #include <span>
 
 #include "engine/channel/ahead.h"
@@ -18,20 +19,24 @@ class OtherBranch : ChannelPart {
   bool goes_beyond(const access::CompactOp& op, const ListRecord& list) const;
   /// Drops a slice of what surely is on another branch, the newest first. True: nothing is left.
   bool drop(const access::CompactOp& op, ListState& state);
-  /// Of these nodes, which are about to go, own ones that may be on another branch are written
-  /// again. False: they cannot be yet.
+  /// Of these nodes, which are about to go, those that may be on another branch are written again:
+  /// by their writer, and by an admin who has proof of that branch. False: they cannot be yet.
   bool save(const access::CompactOp& op, const ListRecord& list,
             std::span<const Ahead::Read> nodes);
 
  private:
   bool is_own(const access::CompactOp& op) const;
-  /// Up to there it is known to be the compacted branch.
-  Result<uint64_t> same_up_to(const access::CompactOp& op, const ListRecord& list) const;
+  struct Compared {
+    uint64_t same = 0;    ///< Up to there it is known to be the compacted branch…
+    bool parted = false;  ///< …and further on it is known not to be.
+  };
+  Result<Compared> compare(const access::CompactOp& op, const ListRecord& list) const;
   bool write_again(const std::vector<list::Node>& nodes);
 
   Applier& applier_;
   Writer& writer_;
   Repeater& repeater_;
+  std::set<list::ListId> parted_;  ///< The proof goes with the nodes, before the last of them.
 };
 
 }  // namespace ptwop::engine

@@ -884,6 +884,27 @@ TEST_CASE("what an old image wrote beyond the end of its compacted list reaches 
   CHECK(reached == net.size());
 }
 
+TEST_CASE("where an old image compacts its own branch, an admin who has the other one saves it") {
+  Forgetful net(3, 3);
+  REQUIRE(net[0].grant("c", net[1].did(), "admin").ok());
+  net.write(0, 1, "old");
+  test::MemoryStore old;
+  old.copy_from(net[0].store());
+  net.write(0, 33, "other");
+  REQUIRE(net[0].write("c", types::kv_type(), {put_op(77, "only there")}).ok());
+  net.run_ms(10'000);
+  net[0].set_side(1);
+  net[0].restart_from(old);
+  net.write(0, 40, "image");
+  begin_anew(net[0]);
+  net.write(0, 1, "new");
+  REQUIRE(becomes(net, 7 * kOneMinuteMs, [&] { return nodes(net[0]) < 40; }));
+  net[0].set_side(0);
+  net.run_ms(kOneMinuteMs);
+  CHECK(shown(net[0]).find("k77") != std::string::npos);
+  CHECK(net.all_show(shown(net[0])));
+}
+
 TEST_CASE("an old backup does not bring back what was deleted since") {
   Forgetful net(2, 2);
   size_t who = 0;
