@@ -8,19 +8,10 @@
 namespace ptwop::types {
 namespace {
 
-constexpr size_t kPlacesKnownMax = 10'000;
-
-/// In byte order.
-std::vector<Path> paths_of(const Operation& patch) {
-  std::vector<Path> paths;
-  each_place(patch.value, [&](const Path& path, BytesView) { paths.push_back(path); });
-  return paths;
-}
-
 /// `later` counts whenever `patch` does, whatever ends the document, and replaces all these places.
 bool covers(const Operation& later, const Operation& patch, const std::vector<Path>& paths) {
   if (later.upon && !(patch.upon && *patch.upon <= *later.upon)) return false;
-  const std::vector<Path> its = paths_of(later);
+  const std::vector<Path> its = paths_of(later.value);
   return std::ranges::all_of(paths, [&](const Path& path) {
     return std::ranges::any_of(way_to(path), [&](BytesView place) {
       return std::ranges::binary_search(its, place, std::less<>());
@@ -31,8 +22,8 @@ bool covers(const Operation& later, const Operation& patch, const std::vector<Pa
 /// By what is known of later patches in its own list, to which it is added.
 std::optional<OpId> replaced_in_list(const Rank& rank, const Operation& patch,
                                      const std::vector<Path>& paths, Kept& kept) {
-  if (rank.id.time >> 16 >= kept.since_ms) return std::nullopt;
-  if (kept.replaced.size() >= kPlacesKnownMax) kept.replaced.clear();
+  if (!kept.is_past(rank.id)) return std::nullopt;
+  kept.make_room();
   ipld::CborWriter document;
   document.text(patch.key).array(patch.upon.has_value()).unsigned_integer(patch.upon.value_or(0));
   std::optional<OpId> by;
@@ -51,12 +42,12 @@ std::optional<OpId> replaced_in_list(const Rank& rank, const Operation& patch,
 Result<std::optional<OpId>> patch_replaced(const StateReader& state, const NodeSource& source,
                                            const DocRow& row, const Rank& rank,
                                            const Operation& patch, Kept& kept) {
-  const std::vector<Path> paths = paths_of(patch);
+  const std::vector<Path> paths = paths_of(patch.value);
   if (const auto by = replaced_in_list(rank, patch, paths, kept)) return by;
   PTWOP_TRY(const auto others, Document::later_patches(state, patch.key, row, rank,
                                                        paths.empty() ? Path() : paths[0]));
   for (const Rank& other : others) {
-    if (other.id.time >> 16 >= kept.since_ms) continue;
+    if (!kept.is_past(other.id)) continue;
     PTWOP_TRY(const Bytes bytes, source.operation(other.id));
     PTWOP_TRY(const Operation later, doc_type().read(bytes));
     if (covers(later, patch, paths)) return std::optional(other.id);

@@ -292,13 +292,11 @@ Result<bool> Document::replaced(BytesView path, const Rank& rank) const {
 }
 
 Result<bool> Document::shows(const Rank& rank, const Operation& patch) const {
-  Result<bool> found = false;
-  each_place(patch.value, [&](const Path& path, BytesView) {
-    if (!found || *found) return;
-    const auto by = patched_by(state_, id_, path);
-    found = by ? Result<bool>(*by == rank) : by.error();
-  });
-  return found;
+  for (const Path& path : paths_of(patch.value)) {
+    PTWOP_TRY(const Rank by, patched_by(state_, id_, path));
+    if (by == rank) return true;
+  }
+  return false;
 }
 
 Result<void> Document::drop_places(BytesView path, const std::optional<Rank>& until) {

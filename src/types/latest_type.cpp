@@ -21,7 +21,6 @@ namespace {
 constexpr uint8_t kDeleted = 1, kExpires = 2, kStamped = 4;
 constexpr size_t kPlaceBytes = list::ListId::kSize + 8 + 8 + 4;  // list, time, number, index
 constexpr size_t kStampedPlaceBytes = kPlaceBytes + 8 + 8;
-constexpr size_t kReplacedMax = 10'000;
 constexpr size_t kInListMax = 256;  ///< Of a key that was written more often one operation stays.
 
 Bytes winner_bytes(const OpContext& at, const Operation& op) {
@@ -284,8 +283,6 @@ Result<std::optional<Rank>> find_rank(const StateReader& state, const Bytes& key
   return found;
 }
 
-bool is_past(const Rank& rank, const Kept& kept) { return rank.id.time >> 16 < kept.since_ms; }
-
 /// Looks for what replaced the last operation on a key in its list, and stands in another one.
 class Replacing {
  public:
@@ -295,7 +292,7 @@ class Replacing {
 
   /// Its writer had seen all of that list there. Else both are shown, as siblings.
   Result<bool> is(const std::optional<Rank>& other) {
-    if (!other || *other <= rank_ || !is_past(*other, kept_)) return false;
+    if (!other || *other <= rank_ || !kept_.is_past(other->id)) return false;
     const bool has_end = kept_.end.list == rank_.id.list;
     uint64_t& seen_from = kept_.seen_from.try_emplace(other->id.list, UINT64_MAX).first->second;
     if (has_end && other->id.number >= seen_from) return true;
@@ -354,8 +351,8 @@ Result<std::optional<OpId>> LatestType::outlived(const StateReader& state, const
   const auto by = kept.replaced.find(op.key);
   if (by != kept.replaced.end() && by->second.list == at.id.list && rank < rank_of(by->second, 0))
     return std::optional(by->second);
-  if (is_past(rank, kept)) {
-    if (kept.replaced.size() == kReplacedMax) kept.replaced.clear();
+  if (kept.is_past(rank.id)) {
+    kept.make_room();
     kept.replaced.insert_or_assign(Bytes(op.key), at.id);
   }
   const std::optional<OpId> needed;
@@ -363,7 +360,7 @@ Result<std::optional<OpId>> LatestType::outlived(const StateReader& state, const
   const Bytes key = escaped(op.key);
   Replacing replacing(state, source, key, rank, at, kept);
   PTWOP_TRY(auto next, find_rank(state, key, index_key(op.key, rank) + '\0', after_prefix(key)));
-  if (next && next->id.list == at.id.list) return is_past(*next, kept) ? next->id : needed;
+  if (next && next->id.list == at.id.list) return kept.is_past(next->id) ? next->id : needed;
   if (!next) {
     PTWOP_TRY(next, find_rank(state, key, key, after_prefix(key)));
   }
@@ -378,7 +375,7 @@ Result<std::optional<OpId>> LatestType::outlived(const StateReader& state, const
   if (!winner) return corrupt_state(name());
   const Rank first = winner->rank();
   if (rank == first) {  // (its stamp may hide what is written later)
-    if (!is_past(rank, kept)) return needed;
+    if (!kept.is_past(rank.id)) return needed;
     const bool gone =
         (!next || PTWOP_MUTANT(deletion_goes_first)) && rank.stamp >> 16 < kept.since_ms &&
         (winner->deleted || (winner->expires_ms && winner->expires_ms <= kept.since_ms));
@@ -386,18 +383,18 @@ Result<std::optional<OpId>> LatestType::outlived(const StateReader& state, const
   }
   const auto found_in = [&](const list::ListId& list) -> Result<std::optional<OpId>> {
     std::optional<Rank> other = first;
-    if (list != first.id.list || !is_past(first, kept)) {
+    if (list != first.id.list || !kept.is_past(first.id)) {
       PTWOP_TRY(other, replacing.last_past_in(list));
     }
     PTWOP_TRY(const bool replaced, replacing.is(other));
     return replaced ? std::optional(other->id) : std::nullopt;
   };
-  if (kept.by && *kept.by != at.id.list && is_past(rank, kept)) {
+  if (kept.by && *kept.by != at.id.list && kept.is_past(rank.id)) {
     PTWOP_TRY(const auto gone, found_in(*kept.by));
     if (gone) return gone;
   }
-  if (first.id.list == at.id.list) return is_past(first, kept) ? first.id : needed;
-  if (!is_past(rank, kept)) return needed;
+  if (first.id.list == at.id.list) return kept.is_past(first.id) ? first.id : needed;
+  if (!kept.is_past(rank.id)) return needed;
   PTWOP_TRY(const auto by_first, found_in(first.id.list));
   if (by_first) return by_first;
   PTWOP_TRY(const auto others, last_by_list(state, op.key));

@@ -155,6 +155,12 @@ void each_place(BytesView patch, const std::function<void(const Path&, BytesView
   });
 }
 
+std::vector<Path> paths_of(BytesView patch) {
+  std::vector<Path> paths;
+  each_place(patch, [&](const Path& path, BytesView) { paths.push_back(path); });
+  return paths;
+}
+
 bool has_short_paths(BytesView patch) {
   Path path;
   return each_below(path, patch,

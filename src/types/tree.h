@@ -20,6 +20,8 @@ inline constexpr std::string_view kBeObject = "\xff\xff";
 /// The places that a JSON Merge Patch (RFC 7396) changes, in byte order, with what they become;
 /// empty: nothing.
 void each_place(BytesView patch, const std::function<void(const Path&, BytesView value)>& visit);
+/// These places alone.
+std::vector<Path> paths_of(BytesView patch);
 /// Whether the path to each of them has kPathBytesMax at most.
 bool has_short_paths(BytesView patch);
 /// A JSON Merge Patch that makes `to` of `from`, both objects; nothing where there is none.

@@ -100,6 +100,12 @@ struct Kept {
   /// Other lists, and from which node on they are known to have seen all of it.
   std::map<list::ListId, uint64_t> seen_from = {};
   uint64_t stamp_max = UINT64_MAX;  ///< No operation carries a later one (latest.h).
+
+  bool is_past(const OpId& id) const { return id.time >> 16 < since_ms; }
+  /// Before more is put into `replaced`.
+  void make_room() {
+    if (replaced.size() >= 10'000) replaced.clear();
+  }
 };
 
 /// What an operation may have changed: a row of Space::state, or only a part of what that stands

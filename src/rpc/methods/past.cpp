@@ -11,6 +11,10 @@ namespace {
 constexpr int64_t kEarliestMs = 1'000'000'000'000;  ///< In 2001: a number below is in seconds.
 constexpr uint64_t kLookMs = 50;                    ///< Others read on the same thread.
 
+std::string utc(uint64_t ms) {
+  return fmt::format("{:%F %T} UTC", fmt::gmtime(static_cast<std::time_t>(ms / 1000)));
+}
+
 }  // namespace
 
 Result<std::optional<uint64_t>> moment(const Request& request, size_t index) {
@@ -23,19 +27,17 @@ Result<std::optional<uint64_t>> moment(const Request& request, size_t index) {
   const auto time_ms = static_cast<uint64_t>(ms);
   // Others' clocks may be ahead, and what they write now is of then.
   if (time_ms > request.backend.clock->wall_ms() + limits::kFutureMs)
-    return fail(Code::invalid_params,
-                fmt::format("That time is in the future: here it is {:%F %T} UTC.",
-                            fmt::gmtime(static_cast<std::time_t>(request.backend.clock->wall_ms() /
-                                                                 1000))));
+    return fail(Code::invalid_params, fmt::format("That time is in the future: here it is {}.",
+                                                  utc(request.backend.clock->wall_ms())));
   return std::optional(time_ms);
 }
 
 Result<void> check_kept(const engine::ChannelView& channel, uint64_t time_ms) {
   const uint64_t since_ms = channel.since_ms;
   if (time_ms >= since_ms) return {};
-  return fail(Code::forgotten, fmt::format("The channel can be read as it was since {:%F %T} UTC, "
+  return fail(Code::forgotten, fmt::format("The channel can be read as it was since {}, "
                                            "and not before: channel.info shows its history_ms.",
-                                           fmt::gmtime(static_cast<std::time_t>(since_ms / 1000))));
+                                           utc(since_ms)));
 }
 
 // The engine's thread knows which nodes count, and their keys.
