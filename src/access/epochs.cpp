@@ -123,8 +123,10 @@ bool Membership::wants_epoch() const {
 
 std::vector<PublicKey> Membership::half_revoked() const {
   std::set<PublicKey> out;
+  const auto is_sealed = [this](size_t i) { return !revocations_[i].sealed.empty(); };
   for (const Grant& grant : grants_)
-    if (grant.active() && grant.sealed.empty() && !closing(grant, true).empty())
+    if (grant.active() && grant.sealed.empty() &&
+        std::ranges::any_of(closing(grant, true), is_sealed))
       out.insert(grant.id);
   return {out.begin(), out.end()};
 }

@@ -1209,6 +1209,7 @@ TEST_CASE("the nodes of a seat have no say in whether it counts") {
   write_again(repeated, outer);
   m.evaluate();
   CHECK(m.limit(outer.id, outer.list, outer.grant).number == kAll);
+  CHECK(m.half_revoked().empty());
   CHECK(m.may_write(w.key('w')) == (repeated.time != seat.time));
 }
 
