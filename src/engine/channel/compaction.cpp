@@ -30,9 +30,9 @@ void Compaction::look() {
     const ListState* state = lists_.find(id);
     const uint64_t done = state ? state->record.compacted.number : 0;
     const bool open =
-        done < op.number ||
-        (done == op.number && (state->record.applied.number < op.number || again_.has_orphans(id) ||
-                               other_branch_.goes_beyond(op, state->record)));
+        done < op.number || (done == op.number && (state->record.applied.number < op.number ||
+                                                   (again_.has_orphans(id) && !core_.is_sum()) ||
+                                                   other_branch_.goes_beyond(op, state->record)));
     if (open) open_.push_back(compacted);
     if (done >= op.number) stamps_.note_compacted(op);
     if (!open || op.since_ms <= world_.wall_ms()) since_ms_ = std::max(since_ms_, op.since_ms);

@@ -32,25 +32,27 @@ void Repeater::take(list::Node stray) {
     strays.push_back(std::move(stray));  // else it will be wanted again
 }
 
+bool Repeater::may_write(bool control) const {
+  const list::PublicKey& me = world_.me.key();
+  return control ? membership_->is_admin(me)
+                 : membership_->readable() && membership_->may_write(me);
+}
+
 bool Repeater::waits() const {
   return !strays_[false].empty() || !strays_[true].empty() ||
          std::any_of(own_cuts_.begin(), own_cuts_.end(), [this](const auto& item) {
-           return item.second.next <= lists_.all().at(item.first).record.held.number;
+           const ListRecord& list = lists_.all().at(item.first).record;
+           return item.second.next <= list.held.number && may_write(list.name.control);
          });
 }
 
 void Repeater::repeat(bool control) {
   if (own_cuts_.empty() || PTWOP_MUTANT(never_again)) return;
-  const auto may = [&] {
-    const list::PublicKey& me = world_.me.key();
-    return control ? membership_->is_admin(me)
-                   : membership_->readable() && membership_->may_write(me);
-  };
   size_t bytes = 0;
   std::vector<access::Repeated> nodes;
   for (auto& [id, cut] : own_cuts_) {
     const ListRecord record = lists_.find(id)->record;
-    if (record.name.control != control || !may()) continue;
+    if (record.name.control != control || !may_write(control)) continue;
     for (; cut.next <= record.held.number && bytes < kRepeatBytesMax; ++cut.next) {
       const auto node = lists_.node(id, cut.next);
       if (!node) return core_.break_turn(node.error());
@@ -61,7 +63,7 @@ void Repeater::repeat(bool control) {
   std::deque<list::Node>& strays = strays_[control];
   for (; !strays.empty() && bytes < kRepeatBytesMax; strays.pop_front()) {
     const list::Node& node = strays.front();
-    if (!may()) continue;
+    if (!may_write(control)) continue;
     bytes += node.body.size();
     // What cannot be written again yet is asked for again: its key may be in one that comes later.
     if (!was_compacted(node) && !repeat(node, nodes)) continue;

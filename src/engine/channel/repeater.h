@@ -47,6 +47,7 @@ class Repeater : ChannelPart {
     /// Strays that were written again, and the tag of the node before each.
     std::map<list::Position, uint64_t> done;
   };
+  bool may_write(bool control) const;
   /// Its branch was, and not the one that is held here.
   bool was_compacted(const list::Node& stray) const;
   Result<bool> repeated_by_us(const list::At& at) const;

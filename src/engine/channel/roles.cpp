@@ -80,7 +80,7 @@ Result<void> Roles::evaluate() {
     PTWOP_CHECK(again_.each(id, [&](const list::Node& node) {
       if (!node.list.control) return;
       const auto ops = access::unframe_ops(node.body);
-      const auto writers = again_.writers(node.at());
+      const auto writers = again_.writers(node);
       if (!writers) result = writers.error();
       if (!result.ok() || !ops || PTWOP_MUTANT(control_never_again)) return;
       for (const list::At& outer : *writers)

@@ -157,6 +157,18 @@ Result<std::vector<list::At>> Again::writers(const list::At& at) const {
   return found;
 }
 
+Result<std::vector<list::At>> Again::writers(const list::Node& node) const {
+  std::vector<list::At> found;
+  Bytes prefix = key(node, {});
+  prefix.resize(prefix.size() - kNobody.size());
+  PTWOP_CHECK(world_.turn.txn.scan(Table::meta, prefix, after_prefix(prefix), false,
+                                   [&](BytesView key, BytesView) {
+                                     found.push_back(writer_in(key));
+                                     return true;
+                                   }));
+  return found;
+}
+
 Result<std::optional<list::Node>> Again::node(const list::At& at) const {
   std::optional<list::Node> found;
   PTWOP_CHECK(each(at.list, at.position.number, [&](list::Node node) {

@@ -66,6 +66,8 @@ class Again {
   Result<std::optional<list::At>> writer(const Place& place) const;
   /// Where that node was written again, wherever that was (without the tag: 0).
   Result<std::vector<list::At>> writers(const list::At& at) const;
+  /// The same by all of its CID: a hostile writer can make two nodes of one tag.
+  Result<std::vector<list::At>> writers(const list::Node& node) const;
   /// All nodes of a list that were written again; one that several wrote again more than once.
   Result<void> each(const list::ListId& list, const std::function<void(list::Node)>& use) const;
   Result<void> each(const list::ListId& list, uint64_t number,

@@ -156,7 +156,8 @@ access::Limit Lists::limit(const list::ListId& id, const list::ListName& name,
                            const std::optional<list::At>& grant,
                            const access::Membership& membership) const {
   access::Limit out = membership.limit(id, name, grant);
-  for (std::optional<list::At> at = grant; at && out.number == 0 && !out.revoked;) {
+  size_t steps = lists_.size();  // a hostile admin's grants may go in a circle
+  for (auto at = grant; at && out.number == 0 && !out.revoked && steps > 0; --steps) {
     const auto by = lists_.find(at->list);
     if (by == lists_.end()) break;
     const ListRecord& record = by->second.record;

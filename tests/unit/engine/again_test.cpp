@@ -270,3 +270,66 @@ TEST_CASE(
     }
   }
 }
+
+namespace {
+
+struct Controlled : Alone {
+  list::Node control(const access::ControlOp& op, const list::Node* last = nullptr) {
+    list::Node n = node({access::encode(op)}, last);
+    n.list.control = true;
+    return signed_(n);
+  }
+  static access::CompactOp compact(const list::Node& last) {
+    return {last.list, last.number, last.cid, last.time, {}, {}, {}, {}, 0};
+  }
+};
+
+}  // namespace
+
+TEST_CASE_FIXTURE(Controlled, "a list whose grant is said to stand in itself holds up no turn") {
+  join("kv");
+  access::CompactOp op = compact(node({kv_put("a", 1)}));
+  op.list.writer = access::Identity::from_seed(Bytes(32, 'y'))->key();
+  op.grant = {list::list_id(manifest.cid, op.list), op.last()};
+  deliver({control(op)});
+  run_ms(1'000);
+  CHECK(engine->stats().lists_compacted == 1);
+}
+
+TEST_CASE_FIXTURE(Controlled, "a sum is taken once, though a fork cuts off a copy from its list") {
+  join("count");
+  const list::Node summed = node(test::add(1));
+  const list::Node said = control(compact(summed));
+  const list::Node sums = control(access::SumsOp{summed.id, 1, {}}, &said);
+  deliver({said, sums});
+  run_ms(1'000);
+  const list::Node later = node(test::add(2));
+  ++wall;
+  deliver({node({access::again_op(list::encode(later))}, nullptr, 9)});
+  run_ms(1'000);
+  deliver({node(test::add(3), nullptr, 9), control(access::KeepOp{}, &sums)});
+  run_ms(1'000);
+  CHECK(engine->stats().lists_compacted == 1);
+}
+
+TEST_CASE_FIXTURE(Controlled, "who may not write again what a fork cut off does not wake for it") {
+  const auto me = access::Identity::from_seed(Bytes(32, 'm'));
+  join("count");
+  const list::Node grant = control(access::GrantOp{me->key(), access::Role::write, {}});
+  const auto own = [&](int64_t by) {
+    list::Node n = node(test::add(by));
+    n.list.writer = me->key();
+    n.grant = grant.at();
+    n.signature = me->sign("node", list::encode_unsigned(n));
+    return *list::decode(list::encode(n));
+  };
+  const list::Node one = own(1), other = own(2);
+  deliver({grant, one});
+  engine->turn();
+  deliver({control(access::RevokeOp{me->key(), {{one.id, one.position()}}}, &grant), other});
+  run_ms(120'000);
+  uint64_t longest_ms = 0;
+  for (int turn = 0; turn < 100; ++turn, run_ms(50))
+    longest_ms = std::max(longest_ms, std::max(engine->turn(), mono) - mono);
+  CHECK(longest_ms > 250);
+}
