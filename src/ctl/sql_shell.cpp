@@ -80,8 +80,7 @@ std::string rows_changed(int64_t count) {
 }  // namespace
 
 SqlShell::SqlShell(const Options& options, std::string channel, std::string partition, Output& out)
-    : options_(options),
-      session_(options, std::move(channel), std::move(partition)),
+    : session_(options, std::move(channel), std::move(partition)),
       out_(out),
       mode_(mode_of(options, out)) {}
 

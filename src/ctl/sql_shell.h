@@ -72,7 +72,6 @@ class SqlShell {
              std::string_view kept);
   std::vector<std::string> complete(std::string_view before, size_t& begin);
 
-  const Options& options_;
   SqlSession session_;
   Output& out_;
   SqlMode mode_;

@@ -289,7 +289,7 @@ int PartitionCursor::filter(sqlite3_vtab_cursor* base, int plan, const char*, in
     const std::string name(text, static_cast<size_t>(sqlite3_value_bytes(values[i])));
     const auto& places = table.its.places;
     const auto found = std::ranges::lower_bound(
-        places, name, {}, [](const auto& place) { return std::string_view(place.first); });
+        places, name, {}, [](const auto& one) { return std::string_view(one.first); });
     self.next_place = static_cast<size_t>(found - places.begin());
     self.until = self.next_place + (found != places.end() && found->first == name ? 1 : 0);
   }
