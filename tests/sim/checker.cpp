@@ -606,6 +606,14 @@ bool Checker::stuck(const Mirror& mirror, const list::ListId& list,
          stuck(mirror, made_.at(mirror.chains.at(list)[record.applied.number]), connected);
 }
 
+bool Checker::lacks_key(size_t replica, const ipld::Cid& channel, const list::PublicKey& writer,
+                        const std::vector<size_t>& connected) const {
+  const Mirror& mirror = *mirror_of(replica, channel);
+  return std::ranges::any_of(mirror.lists, [&](const auto& list) {
+    return list.second.name.writer == writer && stuck(mirror, list.first, connected);
+  });
+}
+
 // --- nodes that are written again ----------------------------------------------------------------
 
 // A control node is here that writes it again, whether or not that counts.

@@ -106,6 +106,9 @@ class Checker {
       size_t replica, const ipld::Cid& channel) const;
   /// All nodes of this list were compacted.
   bool is_gone(size_t replica, const ipld::Cid& channel, const std::string& list) const;
+  /// The replica will never get the key to some of what `writer` wrote.
+  bool lacks_key(size_t replica, const ipld::Cid& channel, const list::PublicKey& writer,
+                 const std::vector<size_t>& connected) const;
   /// Some of what reading shows, or (without `random`) all siblings; empty: it is right.
   std::string look(size_t replica, const ipld::Cid& channel, const types::NodeSource& source,
                    Random* random) const;

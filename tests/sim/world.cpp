@@ -727,6 +727,7 @@ std::string World::still_held(const std::vector<size_t>& connected) {
       if (!holding || !channel->readable || !channel->writable || streams_->pubsub_off(i)) continue;
       const engine::StateView state(replicas_[i]->disk(), channel->number);
       (void)holding->each(state, [&](const list::PublicKey& holder, std::string_view place) {
+        if (checker_->lacks_key(i, channel->cid, holder, connected)) return true;
         // Who cannot read there does not know what it holds.
         for (const size_t other : connected) {
           const auto there = replicas_[other]->engine()->directory().find(channel->address);
