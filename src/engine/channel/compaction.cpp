@@ -335,7 +335,10 @@ void Compaction::begin(const access::Membership::Compacted& compacted) {
   const ListState* list = lists_.find(list::list_id(record_.cid, op.list));
   const uint64_t wall = world_.wall_ms();
   const bool late = wall > compacted.said_ms + limits::kFutureMs;
-  if (!list || list->record.held.number < op.number || (late && !list->record.compacted.number))
+  const auto is_news = [](const ListRecord& its) {  // also a sum that waited for its key
+    return !its.compacted.number || its.applied.number < its.compacted.number;
+  };
+  if (!list || list->record.held.number < op.number || (late && is_news(list->record)))
     applier_.note_traceless(wall + 1);
 }
 

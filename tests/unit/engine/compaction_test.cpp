@@ -966,6 +966,26 @@ TEST_CASE("an admin who hears nobody after a start compacts all the same, later"
   CHECK(becomes(net, 6 * kOneMinuteMs, [&] { return nodes(net[0]) < 40; }));
 }
 
+TEST_CASE("who follows a counter is told of a sum that is added long after its list went") {
+  Forgetful net(2, 1, "count");
+  net[1].join(net.channel->address, "c");
+  for (int times = 0; times < 150; ++times)
+    REQUIRE(net[0]
+                .write("c", types::count_type(), {types::count_add_op(std::string(100, 'k'), 1)})
+                .ok());
+  REQUIRE(becomes(net, kOneMinuteMs, [&] { return nodes(net[1]) > 150; }));
+  begin_anew(net[0]);
+  REQUIRE(net[0].write("c", types::count_type(), {types::count_add_op("other", 1)}).ok());
+  REQUIRE(becomes(net, 5 * kOneMinuteMs, [&] { return nodes(net[1]) < 40; }));
+  net.now_ms += 20 * kOneMinuteMs;
+  const auto channel = net[1]->directory().find("c");
+  const uint64_t before = channel->traceless_ms;
+  REQUIRE(net[0].grant("c", net[1].did(), "read").ok());
+  net.run_ms(30'000);
+  REQUIRE(channel->readable);
+  CHECK(channel->traceless_ms > before);
+}
+
 TEST_CASE("a list of a counter is compacted twice, and nothing of its sum is lost") {
   Network net(3, 1);
   const auto channel = net[0].create("c", "count");
