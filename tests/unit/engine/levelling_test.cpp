@@ -47,7 +47,7 @@ struct Uneven : Places {
   size_t joining() {
     size_t out = 0;
     for (const std::string& partition : partitions)
-      for (const auto& voter : status(0, partition).group->voters)
+      for (const auto now = status(0, partition); const auto& voter : now.group->voters)
         out += voter.state == "catching up";
     return out;
   }
