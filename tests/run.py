@@ -24,7 +24,7 @@ REPO = pathlib.Path(__file__).resolve().parents[1]
 PYTHON_KINDS = ("live", "kubo", "crash", "sim", "fuzz")
 SUITE_LIMIT_S = 900  # ends what hangs
 LINT_LIMIT_S = 1800
-QUICK_LIVE = ("live changes", "live clients", "live clocks", "live ctl", "live data", "live dbapi", "live documents", "live http", "live lock", "live members", "live past", "live query", "live raft", "live released", "live rpc",
+QUICK_LIVE = ("live changes", "live clients", "live clocks", "live ctl", "live data", "live dbapi", "live documents", "live http", "live lock", "live members", "live node", "live past", "live query", "live raft", "live released", "live rpc",
               "live sql", "live sql_shell", "live start", "live streams", "live sync", "live typed", "crash kill", "crash order", "sim beside")
 QUICK_KILLS = "8"
 THREADED = ("live rpc", "live streams", "live sync")  # also with the daemon of a sanitized build: there it has all its threads
@@ -77,6 +77,18 @@ def python_suites():
             name = f"{kind} {path.stem.removesuffix('_test')}"
             yield Suite(name, [sys.executable, str(REPO / "tests/support/run_suite.py"), str(path)],
                         int(limit[1]) if limit else SUITE_LIMIT_S, {}, quick=name in QUICK_LIVE)
+
+
+def lint_suite():
+    """The quick check includes the linters only in CI."""
+    return Suite("lint", [str(REPO / "scripts/lint")], LINT_LIMIT_S, {}, quick=bool(os.environ.get("CI")))
+
+
+def package_purposes(suites):
+    """The purposes in scripts/packages.txt that name one of these suites: `live-page` names `live page`."""
+    lines = (REPO / "scripts/packages.txt").read_text().splitlines()
+    known = {purpose for line in lines if line.strip() and not line.startswith("#") for purpose in line.split()[1].split(",")}
+    return sorted(known & {suite.name.replace(" ", "-") for suite in suites})
 
 
 def with_daemon_of(build):
@@ -196,17 +208,28 @@ def main():
     parser.add_argument("--all", action="store_true", help="not only the quick check")
     parser.add_argument("--before", action="append", nargs=2, default=[], metavar=("NAME", "SECONDS"),
                         help="what was done before, for the list of what took longest")
-    parser.add_argument("--list", action="store_true", help="name the suites and end")
+    parser.add_argument("--list", action="store_true", help="name all suites, or those selected by name, and end")
+    parser.add_argument("--purposes", action="store_true",
+                        help="print the value of `scripts/setup --for` that the selected suites need, and end")
     parser.add_argument("names", nargs="*", help="run the suites whose name contains one of these")
     arguments = parser.parse_args()
     build = arguments.build.resolve()
 
     # Those that take long and use little of the processor come first.
-    suites = [*python_suites(), Suite("lint", [str(REPO / "scripts/lint")], LINT_LIMIT_S, {}), *meson_suites(build)]
+    suites = [*python_suites(), lint_suite()]
+    if arguments.purposes:  # before the build; meson's suites need no packages of their own
+        print(",".join(package_purposes(chosen(suites, arguments.names, arguments.all))))
+        return 0
+    suites += meson_suites(build)
     for folder in arguments.sanitized:
         suites += with_daemon_of(folder.resolve())
         suites += meson_suites(folder.resolve(), f" [{folder.name}]", compiled_only=True)
-    suites = chosen(suites, arguments.names, arguments.all)
+    for name in arguments.names:
+        if not chosen(suites, [name], True):
+            print(f"No suite's name contains '{name}', so nothing was run. --list shows the names; "
+                  "the mutants and the sanitized builds also need --all.", file=sys.stderr)
+            return 1
+    suites = chosen(suites, arguments.names, arguments.all or arguments.list)
     if arguments.list:
         print("\n".join(suite.name for suite in suites))
         return 0

@@ -3,7 +3,9 @@
 import contextlib
 import os
 import pathlib
+import pty
 import re
+import shutil
 import signal
 import subprocess
 import sys
@@ -34,6 +36,58 @@ class Arguments(unittest.TestCase):
             done = run(REPO / "scripts/setup", *arguments)
             self.assertEqual(done.returncode, USAGE, done.stderr)
             self.assertTrue(done.stderr.startswith("setup: --"), done.stderr)
+
+
+class Packages(fixtures.FolderCase):
+    """A copy of the scripts on a system where none of our packages is installed and apt-get only records its arguments."""
+
+    def setUp(self):
+        super().setUp()
+        shutil.copytree(REPO / "scripts", self.folder / "scripts")
+        self.log = self.folder / "apt.log"
+        self.log.touch()
+        (self.folder / "bin").mkdir()
+        for name, script in {"dpkg-query": "echo ii dpkg", "apt-cache": "echo known", "apt-get": f'echo "$@" >>{self.log}',
+                             "sudo": '[ "$1" != -n ] || shift; exec "$@"'}.items():
+            (self.folder / "bin" / name).write_text(f"#!/bin/sh\n{script}\n")
+            (self.folder / "bin" / name).chmod(0o755)
+
+    def setup(self, purposes, typed=None, **environment):
+        """Runs scripts/setup, on a terminal if something is typed. Returns its exit code and what it installed."""
+        self.log.write_text("")
+        keyboard, terminal = pty.openpty()
+        self.addCleanup(os.close, keyboard)
+        self.addCleanup(os.close, terminal)
+        os.write(keyboard, typed or b"")
+        stream = subprocess.DEVNULL if typed is None else terminal
+        code = subprocess.call([self.folder / "scripts/setup", "--for", purposes, "--packages-only"], stdin=stream, stderr=stream,
+                               env={"PATH": f"{self.folder}/bin:/usr/bin:/bin", **environment}, timeout=PATIENCE_S)
+        return code, [word for line in re.findall("^install (.*)", self.log.read_text(), re.MULTILINE)
+                      for word in line.split() if not word.startswith("-")]
+
+    def test_it_installs_each_package_of_the_purposes_once(self):
+        self.assertEqual(self.setup("live-page"), (0, ["chromium"]))
+        code, installed = self.setup("test,lint")
+        self.assertEqual((code, installed.count("python3-venv"), "shellcheck" in installed, "chromium" in installed), (0, 1, True, False))
+
+    def test_on_a_terminal_it_asks_first(self):
+        for typed in (b"n\n", b"\x04"):
+            self.assertEqual(self.setup("live-page", typed), (1, []))
+            self.assertEqual(self.log.read_text(), "")
+        for typed in (b"y\n", b"\n"):
+            self.assertEqual(self.setup("live-page", typed), (0, ["chromium"]))
+
+    def test_unattended_it_does_not_ask(self):
+        self.assertEqual(self.setup("live-page", b"n\n", CI="true"), (0, ["chromium"]))
+        self.assertEqual(self.setup("live-page", b"n\n", DEBIAN_FRONTEND="noninteractive"), (0, ["chromium"]))
+
+    def test_lint_installs_the_linters_and_names_a_missing_program(self):
+        for program in ("awk", "bash", "cut", "dirname", "env", "flock", "grep", "paste", "sed"):  # but no git
+            (self.folder / "bin" / program).symlink_to(shutil.which(program))
+        done = run(self.folder / "scripts/lint", env={"PATH": str(self.folder / "bin")})
+        self.assertIn(" shellcheck", self.log.read_text())
+        self.assertEqual(done.returncode, 1)
+        self.assertRegex(done.stderr.splitlines()[-1], "^lint: git is not installed")
 
 
 class Started(fixtures.FolderCase):

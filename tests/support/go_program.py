@@ -5,8 +5,17 @@ import os
 import pathlib
 import subprocess
 import tempfile
+import unittest
 
 from daemon import REPO
+
+
+def run_or_skip(failure, command, **options):
+    """Returns the output of a command that needs the network. If it fails, the test is skipped; in CI it fails."""
+    done = subprocess.run(command, capture_output=True, text=True, **options)
+    if done.returncode:
+        raise (AssertionError if os.environ.get("CI") else unittest.SkipTest)(f"{failure}: {done.stderr.strip()[-300:]}")
+    return done.stdout
 
 
 def go_program(folder):
@@ -16,9 +25,11 @@ def go_program(folder):
     cache = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "ptwopdb/bin"
     built = cache / f"{folder}-{version}"
     if not built.exists():
-        go = subprocess.run([REPO / "scripts/kubo", "--go"], check=True, stdout=subprocess.PIPE, text=True).stdout.strip()
+        go = run_or_skip("no suitable Go could be found or installed", [REPO / "scripts/kubo", "--go"]).strip()
         cache.mkdir(parents=True, exist_ok=True)
         with tempfile.TemporaryDirectory(dir=cache) as new:
+            run_or_skip(f"the Go modules of {folder} could not be downloaded", [go, "list", "-deps", "."], cwd=source,
+                        env={**os.environ, "GOTOOLCHAIN": "local"})
             subprocess.run([go, "build", "-trimpath", "-buildvcs=false", "-o", f"{new}/new", "."], cwd=source, check=True,
                            env={**os.environ, "GOTOOLCHAIN": "local"})
             os.replace(f"{new}/new", built)

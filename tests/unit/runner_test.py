@@ -1,9 +1,11 @@
 #!/usr/bin/python3
 """tests/run.py and support/run_suite.py: nothing that goes wrong may be counted as passed."""
 
+import json
 import os
 import pathlib
 import re
+import subprocess
 import sys
 import tempfile
 import unittest
@@ -84,6 +86,45 @@ class Counting(unittest.TestCase):
             path = pathlib.Path(folder) / "mixed_test.py"
             path.write_text(SUITE)
             self.assertEqual(outcome(sys.executable, str(TESTS / "support/run_suite.py"), str(path)), (1, 4, 1))
+
+
+class Selection(unittest.TestCase):
+    def run_py(self, *arguments, ci=""):
+        """Runs tests/run.py with a meson that lists one long test."""
+        with tempfile.TemporaryDirectory() as folder:
+            listed = [{"name": "sim long", "cmd": ["false"], "timeout": 1, "env": {}, "workdir": None, "suite": ["ptwopdb:long"]}]
+            meson = pathlib.Path(folder) / "meson"
+            meson.write_text(f"#!/bin/sh\necho '{json.dumps(listed)}'\n")
+            meson.chmod(0o755)
+            return subprocess.run([sys.executable, TESTS / "run.py", *arguments], capture_output=True, text=True,
+                                  env=os.environ | {"CI": ci, "PATH": f"{folder}:{os.environ['PATH']}"})
+
+    def purposes(self, *arguments, ci=""):
+        done = self.run_py("--purposes", *arguments, ci=ci)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        return set(done.stdout.replace(",", " ").split())
+
+    def test_the_quick_check_has_the_linters_only_in_ci(self):
+        self.assertNotIn("lint", self.purposes())
+        self.assertIn("lint", self.purposes(ci="true"))
+
+    def test_selected_suites_get_their_packages(self):
+        self.assertEqual(self.purposes("lint"), {"lint"})
+        self.assertEqual(self.purposes("live page", "live kubo", ci="true"), {"live-page", "live-kubo"})
+        self.assertEqual(self.purposes("live rpc"), set())
+
+    def test_every_purpose_for_a_suite_names_one(self):
+        packages = re.sub("#.*", "", (TESTS.parent / "scripts/packages.txt").read_text())
+        named = set(re.findall(rf"[ ,]((?:{'|'.join(run.PYTHON_KINDS)})-\w+)", packages))
+        self.assertEqual(self.purposes("--all"), named | {"lint"})
+
+    def test_list_names_suites_outside_the_quick_check(self):
+        self.assertLessEqual({"live rpc", "live page", "lint", "sim long"}, set(self.run_py("--list").stdout.splitlines()))
+
+    def test_a_name_that_selects_nothing_is_an_error(self):
+        done = self.run_py("--list", "live rpc", "live rcp")
+        self.assertEqual((done.returncode, done.stdout), (1, ""))
+        self.assertIn("'live rcp'", done.stderr)
 
 
 class Table(unittest.TestCase):
