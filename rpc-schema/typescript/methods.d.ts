@@ -453,10 +453,22 @@ export interface LogListResult {
   next: string | null;
 }
 
+export interface QueryCloseResult {
+  closed: boolean;
+}
+
+export interface QueryNextResult {
+  columns: Array<string>;
+  rows: Array<Array<Value>>;
+  more: boolean;
+  cursor?: string;
+}
+
 export interface QueryRunResult {
   columns: Array<string>;
   rows: Array<Array<Value>>;
   more: boolean;
+  cursor?: string;
 }
 
 export interface RaftAddResult {
@@ -863,8 +875,12 @@ export interface Methods {
     list(channel: string, more?: { after?: string; limit?: number; reverse?: boolean }): Promise<LogListResult>;
   };
   query: {
+    /** Close a cursor before its last row. */
+    close(cursor: string): Promise<QueryCloseResult>;
+    /** Read the next rows of a query. */
+    next(cursor: string, more?: { limit?: number; timeout_ms?: number }): Promise<QueryNextResult>;
     /** Ask a question in SQL over the channels that are here. */
-    run(sql: string, more?: { args?: Value; limit?: number; timeout_ms?: number }): Promise<QueryRunResult>;
+    run(sql: string, more?: { args?: Value; limit?: number; timeout_ms?: number; cursor?: boolean }): Promise<QueryRunResult>;
   };
   raft: {
     /** Let a member vote. */

@@ -44,6 +44,8 @@ export const METHODS = {
   "log.del": {"given": ["channel", "id"], "reads": false, "once": false},
   "log.get": {"given": ["channel", "id"], "reads": true, "once": false},
   "log.list": {"given": ["channel"], "reads": true, "once": false},
+  "query.close": {"given": ["cursor"], "reads": true, "once": false},
+  "query.next": {"given": ["cursor"], "reads": true, "once": false},
   "query.run": {"given": ["sql"], "reads": true, "once": false},
   "raft.add": {"given": ["channel", "id"], "reads": false, "once": false},
   "raft.aside": {"given": ["channel"], "reads": true, "once": false},

@@ -6,6 +6,7 @@
 #include <mutex>
 #include <string>
 
+#include "query/cursors.h"
 #include "query/readers.h"
 #include "query/writer.h"
 
@@ -23,6 +24,7 @@ class Databases {
   /// What another daemon asks of this one. On the engine's thread.
   void serve(const engine::Call& call) { elsewhere_.serve(call); }
   const Elsewhere& elsewhere() const { return elsewhere_; }
+  Cursors& cursors() { return cursors_; }
   /// For a transaction.
   Bytes new_id() const;
   /// Why a database did not get the channel's next schema, as far as it is known here; empty: it is
@@ -36,6 +38,7 @@ class Databases {
   const Ports ports_;
   Elsewhere elsewhere_{ports_, [this](SqlTask task) { run(std::move(task)); }};
   Readers readers_;
+  Cursors cursors_{ports_};
   std::mutex mutex_;
   std::map<std::pair<uint32_t, std::string>, std::shared_ptr<Writer>> writers_;
   /// Where each transaction was begun that stays open between calls, by `tx`; and the last of them.

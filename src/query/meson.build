@@ -1,2 +1,2 @@
-query_lib = static_library('query', 'channel_table.cpp', 'databases.cpp', 'elsewhere.cpp', 'migrations.cpp', 'pages.cpp', 'partition_table.cpp', 'partitions.cpp', 'question.cpp', 'readers.cpp', 'rows.cpp', 'rows_now.cpp', 'served_rows.cpp', 'table_kind.cpp', 'value.cpp', 'writer.cpp', dependencies: [engine_dep, sql_dep, sqlite_dep])
+query_lib = static_library('query', 'channel_table.cpp', 'cursors.cpp', 'databases.cpp', 'elsewhere.cpp', 'migrations.cpp', 'pages.cpp', 'partition_table.cpp', 'partitions.cpp', 'question.cpp', 'readers.cpp', 'rows.cpp', 'rows_now.cpp', 'served_rows.cpp', 'table_kind.cpp', 'value.cpp', 'writer.cpp', dependencies: [engine_dep, sql_dep, sqlite_dep])
 query_dep = declare_dependency(link_with: query_lib, dependencies: [engine_dep, sql_dep])

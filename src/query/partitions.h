@@ -32,6 +32,9 @@ class Partitions {
   /// `{"table":…,"columns":[…]|null,"partitions":[…],"count":n}`, with commas between.
   const std::string& differences() const { return differences_; }
 
+  /// Passes the moment's current deadline on to requests to other daemons.
+  void renew_deadline() { far_.until_ms = moment_.until_ms; }
+
   bool hidden() const { return hidden_; }
   Moment& moment() const { return moment_; }
   bool is_here(const std::string& partition) const { return !elsewhere_.contains(partition); }
@@ -51,7 +54,7 @@ class Partitions {
   const bool hidden_;
   Moment& moment_;
   const sql::Bounds bounds_{0, 0, UINT64_MAX, moment_.late};
-  const Far far_{moment_.elsewhere, channel_, moment_.stale, moment_.until_ms, moment_.late};
+  Far far_{moment_.elsewhere, channel_, moment_.stale, moment_.until_ms, moment_.late};
   std::vector<std::string> names_;   ///< Of all, in order; empty: not looked for yet.
   std::set<std::string> elsewhere_;  ///< Of these.
   std::map<std::string, std::weak_ptr<sql::Connection>> open_;

@@ -38,7 +38,7 @@ int authorize(void* schema, int action, const char* table, const char* function,
   }
 }
 
-class Question {
+class Question final : public OpenQuery {
  public:
   Question(std::shared_ptr<const engine::StoreReader> store, const Elsewhere* elsewhere, bool stale,
            const Bounds& bounds, const Clock& clock)
@@ -56,10 +56,10 @@ class Question {
   Question(const Question&) = delete;
   Question& operator=(const Question&) = delete;
 
-  Result<void> of_channels(const Channels& channels, std::string_view sql, const json::Value* args,
-                           std::string& out);
+  Result<void> of_channels(const Channels& channels, std::string_view sql, const json::Value* args);
   Result<void> of_partitions(const engine::ChannelRef& channel, std::string_view sql,
                              const json::Value* args, std::string& out);
+  Result<bool> append_page(const Bounds& bounds, std::string& out) override;
 
  private:
   Result<void> open();
@@ -69,15 +69,17 @@ class Question {
   using Find = std::function<Result<bool>(const std::string& table)>;
   Result<bool> add_named(const std::string& table);
   Result<sql::Statement> prepare(std::string_view sql, const Find& find);
-  Result<void> answer(std::string_view sql, const json::Value* args, bool exact, const Find& find,
-                      std::string& out);
+  Result<void> start(std::string_view sql, const json::Value* args, bool exact, const Find& find);
+  Error explain(Error error) const;
 
   Moment moment_;
-  const Bounds bounds_;
+  Bounds bounds_;  ///< Of the current call.
+  bool schema_read_ = false;
   /// By their names in lower case: channels that are tables, and those that have some.
   std::map<std::string, engine::ChannelRef> tables_, databases_;
   std::map<std::string, Partitions> partitions_;  ///< Of those that are asked.
   sql::Handle connection_;
+  sql::Statement statement_;
 };
 
 Result<void> Question::open() {
@@ -190,55 +192,65 @@ Result<sql::Statement> Question::prepare(std::string_view sql, const Find& find)
   }
 }
 
-Result<void> Question::answer(std::string_view sql, const json::Value* args, bool exact,
-                              const Find& find, std::string& out) {
-  bool schema = false;
-  sqlite3_set_authorizer(connection_.get(), authorize, exact ? &schema : nullptr);
-  auto answered = [&]() -> Result<void> {
-    PTWOP_TRY(const sql::Statement statement, prepare(sql, find));
-    PTWOP_CHECK(sql::bind(statement.get(), args, exact));
-    out += '{';
-    PTWOP_CHECK(sql::append_rows(out, statement.get(), bounds_));
-    out += '}';
-    return {};
-  }();
-  if (answered) return {};
+Result<void> Question::start(std::string_view sql, const json::Value* args, bool exact,
+                             const Find& find) {
+  sqlite3_set_authorizer(connection_.get(), authorize, exact ? &schema_read_ : nullptr);
+  auto prepared = prepare(sql, find);
+  if (!prepared) return explain(prepared.error());
+  statement_ = std::move(*prepared);
+  return sql::bind(statement_.get(), args, exact);
+}
+
+/// Replaces SQLite's error with its cause, where a table or the authorizer knows that.
+Error Question::explain(Error error) const {
   if (moment_.failed) return *moment_.failed;
-  if (schema)
+  if (schema_read_)
     return fail(Code::invalid_params, "Each partition has a sqlite_schema: ask one for its own.");
   if (sqlite3_errcode(connection_.get()) == SQLITE_AUTH)
     return fail(Code::invalid_params, "A question can do nothing but read channels: SELECT.");
-  return answered;
+  return error;
+}
+
+Result<bool> Question::append_page(const Bounds& bounds, std::string& out) {
+  bounds_ = bounds;
+  moment_.until_ms = bounds.until_ms;
+  for (auto& [name, partitions] : partitions_) partitions.renew_deadline();
+  sqlite3_stmt* const statement = statement_.get();
+  const auto on_row = [statement] { return sqlite3_data_count(statement) > 0; };
+  if (const auto done = sql::append_rows(out, statement, bounds_, on_row()); !done)
+    return explain(done.error());
+  return on_row();
 }
 
 Result<void> Question::of_channels(const Channels& channels, std::string_view sql,
-                                   const json::Value* args, std::string& out) {
+                                   const json::Value* args) {
   PTWOP_CHECK(open());
   PTWOP_CHECK(add_channels(channels, sql));
-  return answer(
-      sql, args, false, [this](const std::string& table) { return add_named(table); }, out);
+  return start(sql, args, false, [this](const std::string& table) { return add_named(table); });
 }
 
 Result<void> Question::of_partitions(const engine::ChannelRef& channel, std::string_view sql,
                                      const json::Value* args, std::string& out) {
   PTWOP_CHECK(open());
   Partitions& all = partitions_.try_emplace("", channel, false, moment_).first->second;
-  PTWOP_CHECK(answer(
-      sql, args, true,
-      [&](const std::string& table) { return all.add_table(connection_.get(), table, table); },
-      out));
-  if (all.differences().empty()) return {};
-  out.back() = ',';
-  out += fmt::format(R"("differs":[{}]}})", all.differences());
+  PTWOP_CHECK(start(sql, args, true, [&](const std::string& table) {
+    return all.add_table(connection_.get(), table, table);
+  }));
+  out += '{';
+  PTWOP_CHECK(append_page(bounds_, out));
+  if (!all.differences().empty()) out += fmt::format(R"(,"differs":[{}])", all.differences());
+  out += '}';
   return {};
 }
 
 }  // namespace
 
-Result<void> ask(const Channels& channels, std::string_view sql, const json::Value* args,
-                 const Bounds& bounds, const Clock& clock, std::string& out) {
-  Question question(channels.store, channels.elsewhere, true, bounds, clock);
-  return question.of_channels(channels, sql, args, out);
+Result<std::unique_ptr<OpenQuery>> open_query(const Channels& channels, std::string_view sql,
+                                              const json::Value* args, const Bounds& bounds,
+                                              const Clock& clock) {
+  auto query = std::make_unique<Question>(channels.store, channels.elsewhere, true, bounds, clock);
+  PTWOP_CHECK(query->of_channels(channels, sql, args));
+  return std::unique_ptr<OpenQuery>(std::move(query));
 }
 
 Result<void> ask_partitions(std::shared_ptr<const engine::StoreReader> store,

@@ -25,13 +25,24 @@ struct Channels {
 
 using sql::Bounds;
 
-/// Appends `{"columns":[…],"rows":[[…],…],"more":…}`. `args`: a list or an object, or null. Errors:
-/// invalid_params (a mistake in the SQL, and where it is), timed_out, too_large, and the store's.
-Result<void> ask(const Channels& channels, std::string_view sql, const json::Value* args,
-                 const Bounds& bounds, const Clock& clock, std::string& out);
+/// A query that has rows left to read. One thread at a time may use it.
+class OpenQuery {
+ public:
+  virtual ~OpenQuery() = default;
+  /// Appends the next rows as `"columns":[…],"rows":[[…],…],"more":…` and returns `more`. Must not
+  /// be called again after false or an error: timed_out, too_large, invalid_params, the store's.
+  virtual Result<bool> append_page(const Bounds& bounds, std::string& out) = 0;
+};
 
-/// The same of all databases of a `sql` channel as one: each table has a column `partition` more,
-/// in front. `args` as for one database. Where tables are not alike, the answer has `differs` also.
+/// Prepares a query. `args`: a list or an object, or null. Errors: invalid_params (a mistake in the
+/// SQL, and where it is), timed_out, too_large, and the store's.
+Result<std::unique_ptr<OpenQuery>> open_query(const Channels& channels, std::string_view sql,
+                                              const json::Value* args, const Bounds& bounds,
+                                              const Clock& clock);
+
+/// Queries all databases of a `sql` channel as one, and appends the first page as an object. Each
+/// table has an extra first column, `partition`. `args` as for one database. Where tables are not
+/// alike, the object has `differs` also.
 /// `stale`: of partitions that are elsewhere what is applied there will do.
 Result<void> ask_partitions(std::shared_ptr<const engine::StoreReader> store,
                             const Elsewhere* elsewhere, bool stale,

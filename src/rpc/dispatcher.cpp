@@ -149,7 +149,7 @@ Result<void> Dispatcher::permitted(const Method& method, const Bound& bound,
                 fmt::format("{} is there on the unix socket only: it is about files or keys of "
                             "this machine.",
                             method.name));
-  if (token.channels.empty() || method.name == "channel.list" || method.name == "query.run")
+  if (token.channels.empty() || method.name == "channel.list" || method.name.starts_with("query."))
     return {};
   const auto param = std::ranges::find(method.params, "channel", &Param::name);
   if (param == method.params.end())

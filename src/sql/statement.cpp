@@ -240,7 +240,7 @@ Result<void> append_object(std::string& out, sqlite3_stmt* row) {
   return {};
 }
 
-Result<void> append_rows(std::string& out, sqlite3_stmt* row, const Bounds& bounds) {
+Result<void> append_rows(std::string& out, sqlite3_stmt* row, const Bounds& bounds, bool resume) {
   const int columns = sqlite3_column_count(row);
   const bool writes = !sqlite3_stmt_readonly(row);
   out += R"("columns":[)";
@@ -252,8 +252,8 @@ Result<void> append_rows(std::string& out, sqlite3_stmt* row, const Bounds& boun
   const size_t begun = out.size();
   size_t rows = 0;
   bool more = false;
-  int code = SQLITE_ROW;
-  while ((code = sqlite3_step(row)) == SQLITE_ROW) {
+  int code = resume ? SQLITE_ROW : sqlite3_step(row);
+  for (; code == SQLITE_ROW; code = sqlite3_step(row)) {
     more = more || rows == bounds.rows || out.size() - begun >= bounds.bytes;
     if (more && writes) continue;
     if (more) break;

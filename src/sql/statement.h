@@ -44,6 +44,8 @@ Result<void> bind(sqlite3_stmt* statement, const json::Value* args, bool exact);
 Result<void> append_object(std::string& out, sqlite3_stmt* row);
 
 /// Appends `"columns":[…],"rows":[[…],…],"more":…`. What writes is run to its end.
-Result<void> append_rows(std::string& out, sqlite3_stmt* statement, const Bounds& bounds);
+/// `resume`: starts with the current row, which an earlier call left out when it reported `more`.
+Result<void> append_rows(std::string& out, sqlite3_stmt* statement, const Bounds& bounds,
+                         bool resume = false);
 
 }  // namespace ptwop::sql

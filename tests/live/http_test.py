@@ -206,6 +206,12 @@ class Http(fixtures.FolderCase):
         rpc = lambda method, **params: self.ask("POST", "/rpc", {"jsonrpc": "2.0", "id": 1, "method": method, "params": params}, token=reader)[2]
         self.assertEqual([one["name"] for one in rpc("channel.list")["result"]["channels"]], ["kv"])
         self.assertEqual(rpc("query.run", sql="SELECT name FROM channels")["result"]["rows"], [["kv"]])
+        pages = {"sql": "VALUES (1), (2), (3)", "limit": 1, "cursor": True}
+        others = self.daemon.call("query.run", **pages)["cursor"]
+        self.assertEqual(rpc("query.next", cursor=others)["error"]["data"]["kind"], "not_found")
+        cursors = [rpc("query.run", **pages)["result"]["cursor"] for _ in range(33)]
+        self.assertEqual(rpc("query.next", cursor=cursors[-1])["result"]["rows"], [[2], [3]])
+        self.assertEqual(self.daemon.call("query.next", cursor=others)["rows"], [[2], [3]])  # tokens displace only each other's
         self.assertEqual(rpc("channel.info", channel="doc")["error"]["code"], 101)
         self.assertEqual(rpc("identity.show")["error"]["code"], -32003)
         self.daemon.call("token.remove", name="reader")

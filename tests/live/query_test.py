@@ -3,6 +3,7 @@
 import threading
 import time
 
+from daemon import PATIENCE_S, Daemon
 from fixtures import OfflineCase
 
 
@@ -186,3 +187,67 @@ class Questions(OfflineCase):
         self.assertEqual(self.ask("SELECT value FROM meanwhile"), [[1]])
         self.assertLess(time.monotonic() - started, 2)
         slow.join()
+
+
+class Cursors(OfflineCase):
+    ENDLESS = "WITH RECURSIVE t(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM t) "
+
+    def first_page(self, sql, limit=1, **more):
+        return self.connection.call("query.run", sql=sql, limit=limit, cursor=True, **more)
+
+    def read_all(self, page, limit):
+        pages = [page]
+        while page["more"]:
+            page = self.connection.call("query.next", cursor=page["cursor"], limit=limit)
+            self.assertEqual(page["columns"], pages[0]["columns"])
+            pages.append(page)
+        self.assertNotIn("cursor", page)
+        return [row for page in pages for row in page["rows"]], len(pages)
+
+    def test_pages_come_from_one_snapshot(self):
+        keys = [f"k{i:04}" for i in range(900)]
+        self.connection.call("kv.batch", channel="kv", ops=[{"put": {"key": key, "value": 0}} for key in keys])
+        self.connection.call("sql.exec", channel="sql", statements=[{"sql": "create table t(a)"}, {"sql": "insert into t values ('x'), ('y')"}])
+        page = self.first_page('SELECT key FROM kv UNION ALL SELECT a FROM "sql.t"', limit=2)
+        self.connection.call("kv.del", channel="kv", key="k0800")
+        self.connection.call("kv.put", channel="kv", key="new", value=1)
+        self.connection.call("sql.exec", channel="sql", statements=[{"sql": "delete from t"}])
+        self.assertEqual(self.read_all(page, 300), ([[key] for key in [*keys, "x", "y"]], 4))
+
+    def test_no_row_is_lost_at_the_size_limit(self):
+        """Row 3 is left out of a page after it was rendered; the others end a page before that."""
+        wide = ", ".join(["CASE x WHEN 3 THEN ?1 END"] * 7)
+        page = self.first_page(f"{self.ENDLESS} SELECT x, ?1, {wide} FROM t LIMIT 12", limit=100, args=["x" * 900_000])
+        rows, pages = self.read_all(page, 100)
+        self.assertEqual([row[0] for row in rows], list(range(1, 13)))
+        self.assertEqual(pages, 4)
+
+    def test_a_cursor_is_returned_only_on_request(self):
+        self.assertNotIn("cursor", self.connection.call("query.run", sql="VALUES (1), (2)", limit=1))
+        self.assertNotIn("cursor", self.first_page("VALUES (1), (2)", limit=2))
+
+    def test_a_cursor_works_once(self):
+        first = self.first_page(self.ENDLESS + "SELECT x FROM t")["cursor"]
+        self.refused("invalid_params", "query.next", {"cursor": first, "limit": 0})
+        second = self.daemon.call("query.next", cursor=first)["cursor"]
+        self.assertIn("Run the query again", self.refused("not_found", "query.next", {"cursor": first})["message"])
+        self.assertEqual([self.connection.call("query.close", cursor=second)["closed"] for _ in range(2)], [True, False])
+        self.refused("not_found", "query.next", {"cursor": second})
+
+    def test_a_failed_page_closes_the_cursor(self):
+        for kind, rest in (("timed_out", "SELECT x FROM t WHERE x < 3"), ("too_large", "SELECT length(randomblob(iif(x < 3, 1, 1e8))) FROM t")):
+            cursor = self.first_page(self.ENDLESS + rest)["cursor"]
+            self.refused(kind, "query.next", {"cursor": cursor, "timeout_ms": 50 if kind == "timed_out" else 60_000})
+            self.refused("not_found", "query.next", {"cursor": cursor})
+
+    def test_the_oldest_cursor_gives_way(self):
+        cursors = [self.first_page("VALUES (1), (2)")["cursor"] for _ in range(33)]
+        self.refused("not_found", "query.next", {"cursor": cursors[0]})
+        for cursor in cursors[1:]:
+            self.assertEqual(self.connection.call("query.next", cursor=cursor)["rows"], [[2]])
+
+    def test_the_daemon_stops_with_open_cursors(self):
+        with Daemon(self.folder / "stopping") as daemon:
+            self.assertIn("cursor", daemon.call("query.run", sql="VALUES (1), (2)", limit=1, cursor=True))
+            daemon.call("system.stop")
+            self.assertEqual(daemon.process.wait(PATIENCE_S), 0)

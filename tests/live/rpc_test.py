@@ -209,6 +209,9 @@ class Methods(OfflineCase):
             ("channel.changes", "wrong_type"): None,  # only for a type of a later version
             ("query.run", "too_large"): {"sql": "SELECT randomblob(100000000)"},
             ("query.run", "timed_out"): {"sql": endless, "timeout_ms": 1},
+            ("query.next", "not_found"): {"cursor": "nothing"},
+            ("query.next", "too_large"): None,  # query_test.py
+            ("query.next", "timed_out"): None,
             ("kv.batch", "too_large"): {"channel": "kv", "ops": [{"put": {"key": "k", "value": large}}]},
             ("log.add", "too_large"): {"channel": "log", "value": large},
             ("channel.grant", "too_large"): None,  # for the 4,097th reader: unit access

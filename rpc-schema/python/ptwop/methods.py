@@ -9,7 +9,7 @@ from ptwop.values import Value
 Call = Callable[[str, dict[str, Any]], Any]
 AsyncCall = Callable[[str, dict[str, Any]], Awaitable[Any]]
 
-READS = frozenset(["channel.changes", "channel.clock", "channel.info", "channel.list", "channel.members", "channel.wait", "count.get", "count.list", "doc.get", "doc.history", "doc.list", "identity.show", "kv.get", "kv.history", "kv.list", "log.get", "log.list", "query.run", "raft.aside", "raft.get", "raft.list", "raft.status", "rpc.discover", "sql.partitions", "sql.query", "system.info", "system.ready", "system.stats"])
+READS = frozenset(["channel.changes", "channel.clock", "channel.info", "channel.list", "channel.members", "channel.wait", "count.get", "count.list", "doc.get", "doc.history", "doc.list", "identity.show", "kv.get", "kv.history", "kv.list", "log.get", "log.list", "query.close", "query.next", "query.run", "raft.aside", "raft.get", "raft.list", "raft.status", "rpc.discover", "sql.partitions", "sql.query", "system.info", "system.ready", "system.stats"])
 ONCE = frozenset(["channel.revert", "count.add", "doc.batch", "doc.patch", "doc.put", "kv.batch", "kv.put", "log.add", "raft.del", "raft.lock", "raft.put", "raft.txn", "sql.exec"])  # a `request` makes them happen once
 
 
@@ -460,10 +460,22 @@ class LogListResult(TypedDict):
     next: str | None
 
 
+class QueryCloseResult(TypedDict):
+    closed: bool
+
+
+class QueryNextResult(TypedDict):
+    columns: List[str]
+    rows: List[List[Value]]
+    more: bool
+    cursor: NotRequired[str]
+
+
 class QueryRunResult(TypedDict):
     columns: List[str]
     rows: List[List[Value]]
     more: bool
+    cursor: NotRequired[str]
 
 
 class RaftAddResult(TypedDict):
@@ -977,9 +989,17 @@ class Query:
     def __init__(self, call: Call) -> None:
         self._call = call
 
-    def run(self, sql: str, *, args: Value | None = None, limit: int | None = None, timeout_ms: int | None = None) -> QueryRunResult:
+    def close(self, cursor: str) -> QueryCloseResult:
+        """Close a cursor before its last row."""
+        return cast("QueryCloseResult", self._call("query.close", {"cursor": cursor}))
+
+    def next(self, cursor: str, *, limit: int | None = None, timeout_ms: int | None = None) -> QueryNextResult:
+        """Read the next rows of a query."""
+        return cast("QueryNextResult", self._call("query.next", {"cursor": cursor, "limit": limit, "timeout_ms": timeout_ms}))
+
+    def run(self, sql: str, *, args: Value | None = None, limit: int | None = None, timeout_ms: int | None = None, cursor: bool | None = None) -> QueryRunResult:
         """Ask a question in SQL over the channels that are here."""
-        return cast("QueryRunResult", self._call("query.run", {"sql": sql, "args": args, "limit": limit, "timeout_ms": timeout_ms}))
+        return cast("QueryRunResult", self._call("query.run", {"sql": sql, "args": args, "limit": limit, "timeout_ms": timeout_ms, "cursor": cursor}))
 
 
 class Raft:
@@ -1365,9 +1385,17 @@ class AsyncQuery:
     def __init__(self, call: AsyncCall) -> None:
         self._call = call
 
-    async def run(self, sql: str, *, args: Value | None = None, limit: int | None = None, timeout_ms: int | None = None) -> QueryRunResult:
+    async def close(self, cursor: str) -> QueryCloseResult:
+        """Close a cursor before its last row."""
+        return cast("QueryCloseResult", await self._call("query.close", {"cursor": cursor}))
+
+    async def next(self, cursor: str, *, limit: int | None = None, timeout_ms: int | None = None) -> QueryNextResult:
+        """Read the next rows of a query."""
+        return cast("QueryNextResult", await self._call("query.next", {"cursor": cursor, "limit": limit, "timeout_ms": timeout_ms}))
+
+    async def run(self, sql: str, *, args: Value | None = None, limit: int | None = None, timeout_ms: int | None = None, cursor: bool | None = None) -> QueryRunResult:
         """Ask a question in SQL over the channels that are here."""
-        return cast("QueryRunResult", await self._call("query.run", {"sql": sql, "args": args, "limit": limit, "timeout_ms": timeout_ms}))
+        return cast("QueryRunResult", await self._call("query.run", {"sql": sql, "args": args, "limit": limit, "timeout_ms": timeout_ms, "cursor": cursor}))
 
 
 class AsyncRaft:

@@ -1,10 +1,8 @@
-#include "query/databases.h"
-#include "query/question.h"
-
-#include "base/json_value.h"
-
 #include <fmt/format.h>
 
+#include "base/json_value.h"
+#include "query/databases.h"
+#include "query/question.h"
 #include "rpc/methods/channels.h"
 
 namespace ptwop::rpc {
@@ -25,36 +23,72 @@ query::Channels readable(const Backend& backend, const AccessToken& token) {
   return out;
 }
 
-}  // namespace
+using QueryToRead = std::function<Result<std::unique_ptr<query::OpenQuery>>(const query::Bounds&)>;
 
-Result<void> query_run(Request& request) {
-  const int64_t rows = request.integer(2), time_ms = request.integer(3);
-  if (request.has(1) && !request.value(1).is(json::Kind::array) &&
-      !request.value(1).is(json::Kind::object))
-    return fail(Code::invalid_params, "\"args\" is a list, or an object for :name.");
+/// Responds with the next page of the query that `open` returns, on one of the query threads.
+/// `limit_param`: the index of "limit", which "timeout_ms" follows. `keep`: return a cursor if
+/// rows remain.
+Result<void> respond_with_page(Request& request, size_t limit_param, bool keep, QueryToRead open) {
+  const int64_t rows = request.integer(limit_param), time_ms = request.integer(limit_param + 1);
   if (rows < 1 || rows > kRowsMax)
     return fail(Code::invalid_params, fmt::format("\"limit\" is 1 to {}.", kRowsMax));
   if (time_ms < 1 || time_ms > kTimeMsMax)
     return fail(Code::invalid_params, fmt::format("\"timeout_ms\" is 1 to {}.", kTimeMsMax));
   Backend& backend = request.backend;
-  // As text, since a list of numbers takes fifty times as much when it is read.
-  std::string args = "null";
-  if (request.has(1)) args = json::to_json(request.value(1));
   const Later later = request.later(AnswerSize::large);
-  const auto question = [&backend, token = request.token(), later, rows, time_ms,
-                         sql = std::string(request.text(0)), args = std::move(args)] {
+  const auto page = [&backend, owner = request.token().name, later, rows, time_ms, keep,
+                     open = std::move(open)]() -> Result<std::string> {
     const query::Bounds bounds{static_cast<size_t>(rows), kAnswerBytesMax,
                                backend.clock->mono_ms() + static_cast<uint64_t>(time_ms),
                                [&] { return backend.ending() || later.left(); }};
-    std::string answer;
+    PTWOP_TRY(auto query, open(bounds));
+    std::string out = "{";
+    PTWOP_TRY(const bool more, query->append_page(bounds, out));
+    if (more && keep)
+      out += fmt::format(R"(,"cursor":"{}")",
+                         backend.databases->cursors().add(owner, std::move(query)));
+    return out += '}';
+  };
+  if (!backend.ask([later, page] { later.answer(page()); }, !request.on_socket()))
+    later.fail(fail(Code::overloaded, "Too many questions wait already: ask again soon."));
+  return {};
+}
+
+}  // namespace
+
+Result<void> query_run(Request& request) {
+  if (request.has(1) && !request.value(1).is(json::Kind::array) &&
+      !request.value(1).is(json::Kind::object))
+    return fail(Code::invalid_params, "\"args\" is a list, or an object for :name.");
+  // As text, since a list of numbers takes fifty times as much when it is read.
+  std::string args = "null";
+  if (request.has(1)) args = json::to_json(request.value(1));
+  const auto open = [&backend = request.backend, token = request.token(),
+                     sql = std::string(request.text(0)),
+                     args = std::move(args)](const query::Bounds& bounds) {
     const auto given = json::parse(args);
     const json::Value* const its = given && !given->is(json::Kind::null) ? &*given : nullptr;
-    const auto asked =
-        query::ask(readable(backend, token), sql, its, bounds, *backend.clock, answer);
-    later.answer(asked, answer);
+    return query::open_query(readable(backend, token), sql, its, bounds, *backend.clock);
   };
-  if (!backend.ask(question, !request.on_socket()))
-    later.fail(fail(Code::overloaded, "Too many questions wait already: ask again soon."));
+  return respond_with_page(request, 2, request.boolean(4), open);
+}
+
+Result<void> query_next(Request& request) {
+  const auto take = [&backend = request.backend, owner = request.token().name,
+                     cursor = std::string(request.text(0))](
+                        const query::Bounds&) -> Result<std::unique_ptr<query::OpenQuery>> {
+    if (auto query = backend.databases->cursors().take(owner, cursor)) return query;
+    return fail(Code::not_found,
+                "This cursor is not open. A cursor works once, and closes after 60 s without use, "
+                "when 32 newer ones are open, or when the daemon stops. Run the query again.");
+  };
+  return respond_with_page(request, 1, true, take);
+}
+
+Result<void> query_close(Request& request) {
+  const bool closed = request.backend.databases->cursors().take(
+                          request.token().name, std::string(request.text(0))) != nullptr;
+  json::Writer(request.result()).object().key("closed").boolean(closed).end_object();
   return {};
 }
 
