@@ -148,11 +148,30 @@ def python(document: dict[str, Any]) -> str:
             + "\n\n".join(types.made.values()) + classes)
 
 
+PYTHON_ERROR = '''from typing import Any
+
+
+class Error(Exception):
+    """A refused call. `kind` and `code` name the error; `retryable` says whether it may succeed later.
+
+    `request` is the idempotency key of a write: a call that passes it again is applied only once.
+    """
+
+    def __init__(self, error: dict[str, Any]) -> None:
+        super().__init__(error["message"])
+        self.code: int = error["code"]
+        self.data: dict[str, Any] = error.get("data", {})
+        self.kind: str = self.data.get("kind", "")
+        self.retryable: bool = self.data.get("retryable", False)
+        self.request: str | None = None
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return type(self), ({"code": self.code, "message": str(self), "data": self.data},), self.__dict__
+'''
+
+
 def python_errors(errors: dict[str, Any]) -> str:
-    out = (f'"""{HEAD}"""\nfrom typing import Any\n\n\nclass Error(Exception):\n    """What the daemon refused; `kind` and `code` name it, `retryable` says if the '
-           'same may succeed later."""\n\n    def __init__(self, error: dict[str, Any]) -> None:\n        super().__init__(error["message"])\n'
-           '        self.code: int = error["code"]\n        self.data: dict[str, Any] = error.get("data", {})\n'
-           '        self.kind: str = self.data.get("kind", "")\n        self.retryable: bool = self.data.get("retryable", False)\n')
+    out = f'"""{HEAD}"""\n{PYTHON_ERROR}'
     for kind, error in errors.items():
         out += f'\n\nclass {camel(kind)}(Error):\n    """{error["message"]}"""\n'
     return out + "\n\nBY_CODE: dict[int, type[Error]] = {" + ", ".join(f"{error['code']}: {camel(kind)}" for kind, error in errors.items()) + "}\n"

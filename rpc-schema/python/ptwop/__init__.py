@@ -1,6 +1,7 @@
 """PtwopDB for Python: `ptwop.Client().kv.put("notes", "greeting", "hello")`."""
 from ptwop import errors
-from ptwop.client import AsyncClient, Change, Client
+from ptwop.changes import Change
+from ptwop.client import AsyncClient, Client
 from ptwop.errors import Error
 from ptwop.values import Link, Value
 from ptwop.wire import Disconnected

@@ -3,7 +3,10 @@ from typing import Any
 
 
 class Error(Exception):
-    """What the daemon refused; `kind` and `code` name it, `retryable` says if the same may succeed later."""
+    """A refused call. `kind` and `code` name the error; `retryable` says whether it may succeed later.
+
+    `request` is the idempotency key of a write: a call that passes it again is applied only once.
+    """
 
     def __init__(self, error: dict[str, Any]) -> None:
         super().__init__(error["message"])
@@ -11,6 +14,10 @@ class Error(Exception):
         self.data: dict[str, Any] = error.get("data", {})
         self.kind: str = self.data.get("kind", "")
         self.retryable: bool = self.data.get("retryable", False)
+        self.request: str | None = None
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return type(self), ({"code": self.code, "message": str(self), "data": self.data},), self.__dict__
 
 
 class ParseError(Error):

@@ -1,25 +1,37 @@
-"""One request and its answer: over the unix socket, or over HTTP."""
-import http.client
+"""How a request reaches the daemon: the interface, and the unix socket."""
 import json
 import os
 import pathlib
 import socket
-import urllib.parse
 from typing import Any, Protocol
+
+from ptwop.runtime import Runtime
+from ptwop.stream import Broken, Stream
 
 
 class Disconnected(ConnectionError):
-    """The daemon went away. `sent`: whether the request took effect is not known."""
+    """The daemon did not answer. If `sent` is true, the call may have taken effect.
+
+    `request` is the idempotency key of a write: a call that passes it again is applied only once.
+    """
 
     def __init__(self, message: str, sent: bool) -> None:
         super().__init__(message + (": whether it took effect is not known" if sent else ": nothing was sent"))
+        self.reason = message
         self.sent = sent
+        self.request: str | None = None
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return type(self), (self.reason, self.sent), self.__dict__
 
 
 class Wire(Protocol):
-    def ask(self, request: dict[str, Any], timeout_s: float) -> dict[str, Any]: ...
+    """Both methods raise Broken if another attempt may succeed, and Disconnected if not."""
 
-    def close(self) -> None: ...
+    async def connect(self, runtime: Runtime, timeout_s: float) -> Stream: ...
+
+    async def exchange(self, stream: Stream, request: bytes) -> Any:
+        """Sends one JSON-RPC request and returns the parsed response."""
 
 
 def socket_paths() -> list[str]:
@@ -31,74 +43,45 @@ def socket_paths() -> list[str]:
     return [f"{run}/ptwop/rpc.sock", "/run/ptwop/rpc.sock", f"{state}/ptwop/rpc.sock", "/var/lib/ptwop/rpc.sock"]
 
 
+async def send_request(stream: Stream, data: bytes) -> None:
+    """A peer that refuses a request may close before it has read all of it. Its answer says why,
+    so the caller reads on after a failed send. If there is no answer, that read fails."""
+    try:
+        await stream.send(data)
+    except Broken as error:
+        if not isinstance(error.__cause__, ConnectionError):
+            raise
+
+
+def parse_json(data: bytes) -> Any:
+    """None if it is not JSON."""
+    try:
+        return json.loads(data.decode())
+    except (ValueError, RecursionError):
+        return None
+
+
 class Socket:
     def __init__(self, path: str = "") -> None:
         self._paths = [path] if path else socket_paths()
-        self._open: socket.socket | None = None
-        self._unread = b""
 
-    def _connect(self) -> socket.socket:
-        why = ""
+    async def connect(self, runtime: Runtime, timeout_s: float) -> Stream:
+        tried = ""
         for path in self._paths:
-            one = socket.socket(socket.AF_UNIX)
+            stream = Stream(runtime, socket.AF_UNIX, timeout_s)
             try:
-                one.connect(path)
-            except OSError as error:
-                one.close()
-                why += f"\n  {path}: {error.strerror}"
+                await stream.connect(path)
+            except BaseException as error:
+                stream.close()
+                if not isinstance(error, Broken):
+                    raise
+                tried += f"\n  {path}: {error}"
             else:
-                return one
-        raise Disconnected(f"No ptwopd answers. Tried:{why}\n", sent=False)
+                # While this daemon restarts, another one on the list must not take its place.
+                self._paths = [path]
+                return stream
+        raise Broken(f"No ptwopd answers. Tried:{tried}\n")
 
-    def ask(self, request: dict[str, Any], timeout_s: float) -> dict[str, Any]:
-        self._open = self._open or self._connect()
-        try:
-            self._open.settimeout(timeout_s)
-            self._open.sendall(json.dumps(request).encode() + b"\n")
-            while b"\n" not in self._unread:
-                chunk = self._open.recv(1 << 16)
-                if not chunk:
-                    raise ConnectionError("The connection ended")
-                self._unread += chunk
-        except OSError as error:
-            self.close()
-            raise Disconnected(str(error) or "No answer in time", sent=True) from error
-        line, _, self._unread = self._unread.partition(b"\n")
-        answer: dict[str, Any] = json.loads(line)
-        return answer
-
-    def close(self) -> None:
-        if self._open:
-            self._open.close()
-        self._open, self._unread = None, b""
-
-
-class Http:
-    def __init__(self, url: str, token: str) -> None:
-        self._url = urllib.parse.urlsplit(url)
-        self._headers = {"Authorization": f"Bearer {token}", "Content-Type": "application/json"}
-        self._open: http.client.HTTPConnection | None = None
-
-    def ask(self, request: dict[str, Any], timeout_s: float) -> dict[str, Any]:
-        kind = http.client.HTTPSConnection if self._url.scheme == "https" else http.client.HTTPConnection
-        self._open = self._open or kind(self._url.netloc, timeout=timeout_s)
-        sent = False
-        try:
-            self._open.connect() if self._open.sock is None else self._open.sock.settimeout(timeout_s)
-            sent = True
-            self._open.request("POST", self._url.path.rstrip("/") + "/rpc", json.dumps(request), self._headers)
-            answer = self._open.getresponse()
-            content = json.loads(answer.read())
-        except (OSError, http.client.HTTPException) as error:
-            self.close()
-            raise Disconnected(str(error) or "No answer in time", sent) from error
-        if answer.status != 200:  # refused at the door
-            return {"error": {"code": content["code"], "message": content["detail"],
-                              "data": {"kind": content["kind"], "retryable": content["retryable"]}}}
-        result: dict[str, Any] = content
-        return result
-
-    def close(self) -> None:
-        if self._open:
-            self._open.close()
-        self._open = None
+    async def exchange(self, stream: Stream, request: bytes) -> Any:
+        await send_request(stream, request + b"\n")
+        return parse_json(await stream.read_line())

@@ -1,0 +1,85 @@
+"""One call, encoded: what is sent, how long it may take, and whether it may be sent twice."""
+import enum
+import itertools
+import json
+import math
+import re
+import uuid
+from typing import Any
+
+from ptwop import errors
+from ptwop.methods import ONCE, READS
+from ptwop.values import to_json
+
+IDS = itertools.count(1)
+ENCODER = json.JSONEncoder(ensure_ascii=False, separators=(",", ":"))
+STRING_OR_INFINITY = re.compile(r'("[^"\\]*(?:\\.[^"\\]*)*")|Infinity')
+SURROGATE = re.compile(r"[\ud800-\udfff]")
+
+
+class Lane(enum.Enum):
+    """Calls queue only behind calls of the same lane."""
+
+    ORDINARY = enum.auto()
+    WAITING = enum.auto()  # Long polls and lock requests.
+    TRANSACTION = enum.auto()  # Others may be waiting for this transaction to end.
+    HELD = enum.auto()  # Held documents last as long as their connection, so it serves nothing else.
+
+
+def fault(value: Any) -> str:
+    """The first part that JSON would change or cannot express, as its path and the reason; else ""."""
+    if isinstance(value, str):
+        if not value.isascii() and SURROGATE.search(value):
+            return " contains a surrogate, which UTF-8 cannot encode: pass bytes instead"
+    elif isinstance(value, int):
+        if not -(1 << 63) <= value < 1 << 63:
+            return " does not fit a signed 64-bit integer: pass it as a string"
+    elif isinstance(value, float):
+        if math.isnan(value):
+            return " is NaN, which cannot be stored: pass None or a string"
+    elif isinstance(value, dict):
+        for key, part in value.items():
+            if not isinstance(key, str):
+                return f" has the key {key!r}, which is not a string: convert it with str()"
+            if found := fault(key) or fault(part):
+                return f"[{key!r}]{found}"
+    elif isinstance(value, (list, tuple)):
+        for index, part in enumerate(value):
+            if found := fault(part):
+                return f"[{index}]{found}"
+    return ""
+
+
+def encode(document: dict[str, Any]) -> bytes:
+    """Writes infinity as 9e999. JSON has no word for it; the daemon decides where it is allowed."""
+    text = ENCODER.encode(document)
+    if "Infinity" in text:
+        text = STRING_OR_INFINITY.sub(lambda found: found[1] or "9e999", text)
+    return text.encode()
+
+
+class Request:
+    def __init__(self, method: str, params: dict[str, Any]) -> None:
+        given = {name: value for name, value in params.items() if value is not None or name == "value"}
+        for name, value in given.items():
+            if found := fault(value):
+                raise errors.InvalidParams({"code": -32602, "message": f"{name}{found}. Nothing was sent.",
+                                            "data": {"kind": "invalid_params", "retryable": False}})
+        if given.get("held"):
+            self.lane = Lane.HELD
+        elif "tx" in given:
+            self.lane = Lane.TRANSACTION
+        elif given.get("wait_ms") or method == "channel.wait":
+            self.lane = Lane.WAITING
+        else:
+            self.lane = Lane.ORDINARY
+        # The daemon does not deduplicate statements within a transaction. A deduplicated held put
+        # would succeed although the document went with the first connection.
+        once = method in ONCE and self.lane not in (Lane.TRANSACTION, Lane.HELD)
+        self.key: str | None = given.setdefault("request", uuid.uuid4().hex) if once else None
+        self.repeatable = once or method in READS or method == "sql.begin"  # An unused transaction expires.
+        waits = (given.get("wait_ms"), given.get("timeout_ms"))
+        self.wait_s = max([0, *(ms for ms in waits if isinstance(ms, (int, float)) and math.isfinite(ms))]) / 1000
+        self.id = next(IDS)
+        self.data = encode({"jsonrpc": "2.0", "id": self.id, "method": method,
+                            "params": {name: to_json(value) for name, value in given.items()}})

@@ -1,0 +1,84 @@
+"""The operations that wait, once for blocking code and once for asyncio.
+
+The rest of the client is written once, as coroutines that wait only through a `Runtime`. With
+`Blocking` those coroutines never suspend, so `finish` runs them without an event loop.
+"""
+import asyncio
+import socket
+import time
+from collections.abc import Callable, Coroutine
+from typing import Any, Protocol, TypeVar, cast
+
+T = TypeVar("T")
+RECEIVE_BYTES = 1 << 16
+
+
+class Runtime(Protocol):
+    """The socket operations raise TimeoutError after `timeout_s`."""
+
+    async def connect(self, sock: socket.socket, address: Any, timeout_s: float) -> None: ...
+
+    async def send(self, sock: socket.socket, data: bytes, timeout_s: float) -> None: ...
+
+    async def receive(self, sock: socket.socket, timeout_s: float) -> bytes: ...
+
+    async def sleep(self, seconds: float) -> None: ...
+
+    async def run_blocking(self, work: Callable[[], T]) -> T:
+        """For short work that has no non-blocking form: resolving a name, syncing a file."""
+
+
+class Blocking:
+    async def connect(self, sock: socket.socket, address: Any, timeout_s: float) -> None:
+        sock.settimeout(timeout_s)
+        sock.connect(address)
+
+    async def send(self, sock: socket.socket, data: bytes, timeout_s: float) -> None:
+        sock.settimeout(timeout_s)
+        sock.sendall(data)
+
+    async def receive(self, sock: socket.socket, timeout_s: float) -> bytes:
+        sock.settimeout(timeout_s)
+        return sock.recv(RECEIVE_BYTES)
+
+    async def sleep(self, seconds: float) -> None:
+        time.sleep(seconds)
+
+    async def run_blocking(self, work: Callable[[], T]) -> T:
+        return work()
+
+
+class Asyncio:
+    """Uses bare non-blocking sockets. Unlike transports, they belong to no event loop while idle,
+    so a client can outlive `asyncio.run` and a forked child can close them safely."""
+
+    async def connect(self, sock: socket.socket, address: Any, timeout_s: float) -> None:
+        async with asyncio.timeout(timeout_s):
+            await asyncio.get_running_loop().sock_connect(sock, address)
+        sock.getpeername()  # sock_connect reports success when a unix socket's backlog is full.
+
+    async def send(self, sock: socket.socket, data: bytes, timeout_s: float) -> None:
+        # If every answer is there at once, nothing else suspends, and a loop of calls would
+        # starve other tasks and never see its cancellation.
+        await asyncio.sleep(0)
+        async with asyncio.timeout(timeout_s):
+            await asyncio.get_running_loop().sock_sendall(sock, data)
+
+    async def receive(self, sock: socket.socket, timeout_s: float) -> bytes:
+        async with asyncio.timeout(timeout_s):
+            return await asyncio.get_running_loop().sock_recv(sock, RECEIVE_BYTES)
+
+    async def sleep(self, seconds: float) -> None:
+        await asyncio.sleep(seconds)
+
+    async def run_blocking(self, work: Callable[[], T]) -> T:
+        return await asyncio.to_thread(work)
+
+
+def finish(coroutine: Coroutine[Any, Any, T]) -> T:
+    """Runs a coroutine that waits only through `Blocking`, and returns its result."""
+    try:
+        coroutine.send(None)
+    except StopIteration as end:
+        return cast(T, end.value)
+    raise AssertionError("A blocking call suspended")

@@ -1,0 +1,117 @@
+"""Sends requests over pooled connections, and repeats them where that is safe."""
+import contextlib
+import time
+import weakref
+from typing import Any
+
+from ptwop import errors
+from ptwop.request import Lane, Request
+from ptwop.runtime import Runtime
+from ptwop.stream import Broken, Stream
+from ptwop.values import from_json
+from ptwop.wire import Disconnected, Wire
+
+IDLE_MAX = 8
+PAUSE_S = 0.1
+
+
+class Pool:
+    """Idle connections. A call takes one out and returns it only after reading its own answer, so
+    no exception can leave an answer for the next call. There is no lock for a fork to inherit."""
+
+    def __init__(self) -> None:
+        self._idle: list[Stream] = []
+        self.closed = False
+
+    def take(self) -> Stream | None:
+        while True:
+            try:
+                stream = self._idle.pop()
+            except IndexError:
+                return None
+            if stream.ready():
+                return stream
+            stream.close()
+
+    def put(self, stream: Stream) -> None:
+        if not stream.reusable or len(self._idle) >= IDLE_MAX:
+            return stream.close()
+        self._idle.append(stream)
+        if self.closed:
+            self.close()
+
+    def close(self) -> None:
+        self.closed = True
+        with contextlib.suppress(IndexError):
+            while True:
+                self._idle.pop().close()
+
+
+class Session:
+    """Threads and tasks may share it. Each call has a connection to itself while it runs."""
+
+    def __init__(self, wire: Wire, runtime: Runtime) -> None:
+        self.wire, self.runtime = wire, runtime
+        self._shared, self._held = Pool(), Pool()
+        self._answered: weakref.WeakSet[Stream] = weakref.WeakSet()
+
+    async def call(self, request: Request, timeout_s: float, started: float) -> Any:
+        """Returns the result. Retries until `timeout_s`, plus the time that the request itself asks
+        the daemon to wait, have passed since `started`."""
+        limit_s = timeout_s + request.wait_s
+        in_doubt = False  # An attempt may have taken effect.
+        while True:
+            failure: errors.Error | Disconnected
+            pool = self._held if request.lane is Lane.HELD else self._shared
+            stream = None
+            try:
+                stream = pool.take() or await self.wire.connect(self.runtime, limit_s)
+                response = await self._exchange(stream, pool, request, limit_s)
+            except Disconnected as error:
+                failure, transient = Disconnected(error.reason, in_doubt), False
+            except Broken as error:
+                in_doubt = in_doubt or stream is not None
+                failure, transient = Disconnected(str(error), in_doubt), True
+                failure.__cause__ = error.__cause__
+            else:
+                if "error" not in response:
+                    return from_json(response["result"])
+                failure = errors.BY_CODE.get(response["error"]["code"], errors.Error)(response["error"])
+                transient = isinstance(failure, (errors.Starting, errors.ShuttingDown)) or self._no_room(failure, response)
+                if in_doubt and request.key and failure.retryable and not isinstance(failure, (errors.LockHeld, errors.OutcomeUnknown)):
+                    # "Nothing was written" holds only for this attempt, not for the earlier one.
+                    cause, failure = failure, Disconnected(f"The first attempt got no result, and a retry failed ({failure})", sent=True)
+                    failure.__cause__ = cause
+                in_doubt = in_doubt or isinstance(failure, errors.ShuttingDown)
+            if not transient or (in_doubt and not request.repeatable) or time.monotonic() > started + limit_s:
+                failure.request = request.key
+                raise failure
+            await self.runtime.sleep(PAUSE_S)
+
+    def close(self) -> None:
+        """Closes idle connections now, and the others when their calls end. Later calls reconnect."""
+        pools = self._shared, self._held
+        self._shared, self._held = Pool(), Pool()
+        for pool in pools:
+            pool.close()
+
+    async def _exchange(self, stream: Stream, pool: Pool, request: Request, limit_s: float) -> dict[str, Any]:
+        try:
+            stream.timeout_s = limit_s
+            response: dict[str, Any] = await self.wire.exchange(stream, request.data)
+            match response:
+                case {"id": None, "error": {"code": int(), "message": str()}}:
+                    stream.reusable = False  # The daemon could not read the request, or refuses the connection.
+                case {"id": request.id, "result": _} | {"id": request.id, "error": {"code": int(), "message": str()}}:
+                    self._answered.add(stream)
+                case _:
+                    raise Broken("The response is not the daemon's answer to this call")
+        except BaseException:
+            stream.close()
+            raise
+        pool.put(stream)
+        return response
+
+    def _no_room(self, failure: errors.Error, response: dict[str, Any]) -> bool:
+        """Whether the daemon refused a further connection, so the call can wait for one of ours."""
+        return isinstance(failure, errors.Overloaded) and response["id"] is None and len(self._answered) > 0
