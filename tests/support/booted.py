@@ -5,7 +5,6 @@ loopback of its own and no other network.
 """
 
 import contextlib
-import hashlib
 import os
 import pathlib
 import shutil
@@ -13,6 +12,7 @@ import subprocess
 import time
 import unittest
 
+import debian_root
 from daemon import BUILD, PATIENCE_S, PTWOPCTL, PTWOPD, wait_until
 
 RELEASE = "trixie"  # newer systemds enforce more: SocketBindDeny=, credentials with an access control list
@@ -32,27 +32,9 @@ exit $?
 
 def cached_root(release=RELEASE, packages=PACKAGES):
     """Debian's own files, made when first asked for. Skips where the machine cannot make or boot them."""
-    if os.geteuid() != 0:
-        raise unittest.SkipTest("booting a systemd takes root")
-    for program in ("mmdebstrap", "systemd-nspawn"):
-        if not shutil.which(program):
-            raise unittest.SkipTest(f"no {program} here (scripts/packages.txt)")
-    cache = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "ptwopdb"
-    root = cache / f"root-{release}-{hashlib.sha256(packages.encode()).hexdigest()[:8]}"
-    if root.exists():
-        return root
-    cache.mkdir(parents=True, exist_ok=True)
-    fresh = root.with_suffix(f".{os.getpid()}")
-    try:
-        made = subprocess.run(["unshare", "--mount", "mmdebstrap", "--mode=root", "--variant=minbase", "--format=directory",
-                               f"--include={packages}", release, fresh], capture_output=True, text=True)
-        if made.returncode:
-            raise unittest.SkipTest(f"no root of Debian {release} can be made: {made.stderr.strip()[-300:]}")
-        with contextlib.suppress(OSError):  # another run was quicker
-            fresh.rename(root)
-    finally:
-        shutil.rmtree(fresh, ignore_errors=True)
-    return root
+    if not shutil.which("systemd-nspawn"):
+        raise unittest.SkipTest("systemd-nspawn is not installed (scripts/packages.txt)")
+    return debian_root.cached(release, packages)
 
 
 def install_into(folder):

@@ -1,0 +1,154 @@
+"""A minimal Debian bookworm with one ordinary user, who has sudo and reaches the same package registries as this machine.
+
+The system has its own mount and process namespaces and shares this machine's network. Its changes are kept in memory. Its
+first process waits on a pipe from the test, so the kernel removes its processes and mounts however the test ends.
+"""
+
+import contextlib
+import os
+import pathlib
+import pty
+import secrets
+import shutil
+import subprocess
+import unittest
+
+import debian_root
+from daemon import PATIENCE_S
+
+USER, UID = "newcomer", 1000
+HOME = f"/home/{USER}"
+SHARED = "/mnt/shared"
+PROXY_VARIABLES = ("http_proxy", "https_proxy", "no_proxy", "HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY")
+REGISTRY_VARIABLES = (*PROXY_VARIABLES, "PIP_INDEX_URL", "PIP_EXTRA_INDEX_URL", "PIP_TRUSTED_HOST", "PIP_DEFAULT_TIMEOUT",
+                      "GOPROXY", "GOSUMDB")
+
+# Arguments: an empty folder, the overlay's lower folders, a folder to share.
+START = f"""
+set -e
+mount -t tmpfs -o mode=755 none "$1"
+cd "$1"
+mkdir upper work root
+mount -t overlay -o "lowerdir=$2,upperdir=upper,workdir=work" none root
+cd root
+mkdir -p old .{SHARED}
+mount -t proc none proc
+mount -t sysfs -o ro none sys
+mount --bind /dev/pts dev/pts
+mount --bind -o ro "$3" .{SHARED}
+pivot_root . old
+umount --lazy /old
+echo ready
+read -r _
+"""
+ADD_USER = f"""
+set -e
+chmod 1777 /tmp /var/tmp /dev/shm
+useradd --uid {UID} --groups sudo --shell /bin/bash {USER}
+chpasswd
+install -d {HOME}
+chown -R {USER}: {HOME} "$@"
+if command -v update-ca-certificates; then update-ca-certificates; fi
+"""
+
+
+class Terminal:
+    """A command on a terminal of its own. Its output is copied to standard output."""
+
+    def __init__(self, command, answers):
+        """`answers` maps each prompt to the line that is typed in reply."""
+        self.answers = answers
+        self.screen = ""
+        self.descriptor, other_end = pty.openpty()
+        self.process = subprocess.Popen(["setsid", "--ctty", *command], stdin=other_end, stdout=other_end, stderr=other_end)
+        os.close(other_end)
+
+    def read(self):
+        """Waits for more output and answers a prompt at its end. Returns false once the command has closed the terminal."""
+        text = ""
+        with contextlib.suppress(OSError):
+            text = os.read(self.descriptor, 65536).decode(errors="replace").replace("\r", "")
+        print(text, end="", flush=True)
+        self.screen += text
+        for prompt, answer in self.answers.items():
+            if text and self.screen.endswith(prompt):
+                self.type(answer + "\n")
+        return bool(text)
+
+    def type(self, text):
+        os.write(self.descriptor, text.encode())
+
+    def wait_for(self, text):
+        while text not in self.screen:
+            assert self.read(), f"the command ended with {self.process.wait()} before it printed {text!r}"
+
+    def finish(self):
+        """Reads the remaining output and returns the exit code."""
+        while self.read():
+            pass
+        os.close(self.descriptor)
+        return self.process.wait()
+
+
+class FreshSystem:
+    """Add files under `path()`, then call `start`. `stop` ends everything that runs in it."""
+
+    def __init__(self, folder, pins=""):
+        self.root = debian_root.cached("bookworm", "sudo", pins)
+        self.folder = folder
+        self.password = secrets.token_hex(8)
+        self.environment = {"HOME": HOME, "USER": USER, "PATH": "/usr/local/bin:/usr/bin:/bin", "TERM": "xterm"}
+        self._copy_registry_settings()
+
+    def path(self, inside):
+        """Where to put a file, before `start`, so that the system has it at the path `inside`."""
+        path = self.folder / "files" / str(inside).lstrip("/")
+        path.parent.mkdir(parents=True, exist_ok=True)
+        return path
+
+    def _copy_registry_settings(self):
+        config = pathlib.Path(os.environ.get("XDG_CONFIG_HOME") or pathlib.Path.home() / ".config")
+        files = {name: name for name in ("/etc/hosts", "/etc/resolv.conf", "/etc/pip.conf")}
+        files |= {path: path for path in pathlib.Path("/usr/local/share/ca-certificates").rglob("*.crt")}
+        files[config / "pip/pip.conf"] = f"{HOME}/.config/pip/pip.conf"
+        files[config / "go/env"] = f"{HOME}/.config/go/env"
+        for source, inside in files.items():
+            if os.path.exists(source):
+                shutil.copyfile(source, self.path(inside))
+        self.path("/etc/apt/apt.conf.d/99host").write_text(debian_root.apt_options())
+        self.path("/etc/sudoers.d/proxy").write_text(f'Defaults env_keep += "{" ".join(PROXY_VARIABLES)}"\n')
+        self.environment |= {name: os.environ[name] for name in REGISTRY_VARIABLES if name in os.environ}
+
+    def start(self, owned, shared=None):
+        """Gives the folder `owned` to the user, and mounts this machine's folder `shared` read-only at SHARED."""
+        for name in ("mounts", "empty"):
+            (self.folder / name).mkdir()
+        self.process = subprocess.Popen(
+            ["unshare", "--mount", "--pid", "--fork", "--kill-child", "bash", "-c", START, "bash", self.folder / "mounts",
+             f"{self.folder}/files:{self.root}", shared or self.folder / "empty"],
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        if (line := self.process.stdout.readline()) != "ready\n":
+            self.stop()
+            raise unittest.SkipTest(f"this machine does not allow the namespaces or mounts of the test: {line.strip()}")
+        subprocess.run(self._enter("sh", "-c", ADD_USER, "sh", owned), input=f"{USER}:{self.password}\n", text=True, check=True)
+
+    def stop(self):
+        self.process.communicate()
+
+    def _enter(self, *command):
+        namespaces = f"/proc/{self.process.pid}/ns"
+        return ["nsenter", f"--mount={namespaces}/mnt", f"--pid={namespaces}/pid_for_children",
+                "/usr/bin/env", "-i", "PATH=/usr/sbin:/usr/bin", *map(str, command)]
+
+    def _as_user(self, line, folder):
+        return self._enter("setpriv", "--reuid", USER, "--regid", USER, "--init-groups", "env", "--chdir", folder,
+                           *(f"{name}={value}" for name, value in self.environment.items()), "bash", "-c", line)
+
+    def run(self, line, folder):
+        """Runs a shell command as the user and returns its output."""
+        return subprocess.run(self._as_user(line, folder), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True,
+                              check=True, timeout=PATIENCE_S).stdout
+
+    def terminal(self, line, folder, answers):
+        """Starts a shell command as the user on a terminal, where sudo's prompt is answered too."""
+        return Terminal(self._as_user(line, folder), {f"password for {USER}: ": self.password, **answers})
