@@ -293,6 +293,7 @@ class Http(fixtures.FolderCase):
         self.assertNotIn(b"\r\n\r\n:", self.raw(self.head("HEAD /changes/kv", "Accept: text/event-stream")))
 
     def test_who_has_gone_holds_nothing(self):
+        fixtures.needs_root("only root can count the daemon's open files")
         files = lambda: len(list(pathlib.Path(f"/proc/{self.daemon.process.pid}/fd").iterdir()))
         before = files()
         endless = json.dumps({"sql": "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT max(i) FROM n", "timeout_ms": 600_000})
