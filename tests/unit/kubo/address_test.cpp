@@ -3,6 +3,7 @@
 #include <doctest/doctest.h>
 
 #include <cstdlib>
+#include <filesystem>
 
 #include "support/temp_folder.h"
 
@@ -106,6 +107,7 @@ TEST_CASE("the address that a running Kubo wrote down") {
 TEST_CASE("the secret comes from a file that only its owner reads") {
   const test::TempFolder folder;
   auto read = [&](const std::string& text, int mode = 0600) {
+    std::filesystem::remove(folder.path + "/secret");  // Only root can overwrite a read-only file.
     return kubo::read_authorization(folder.file("secret", text, mode));
   };
   CHECK(*read("bearer:tok-1") == "Bearer tok-1");
