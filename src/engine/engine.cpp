@@ -291,7 +291,7 @@ void Engine::on_ended() {
 }
 
 void Engine::wait(const std::string& name, std::vector<std::string> tokens, uint64_t timeout_ms,
-                  std::string peer, Done<bool> done) {
+                  std::string peer, Done<bool> done, std::function<bool()> left) {
   Impl& e = *impl_;
   std::vector<list::At> ats;
   for (const std::string& token : tokens) {
@@ -304,7 +304,8 @@ void Engine::wait(const std::string& name, std::vector<std::string> tokens, uint
   Channel* channel = e.channels.find(name);
   if (!channel) return e.refuse(done, no_channel(name));
   e.talks.use(*channel);
-  e.waiters.add(*channel, std::move(ats), std::move(peer), timeout_ms, std::move(done));
+  e.waiters.add(*channel, std::move(ats), std::move(peer), timeout_ms, std::move(done),
+                std::move(left));
 }
 
 void Engine::clock(const std::string& name, Done<std::vector<std::string>> done) {

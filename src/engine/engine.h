@@ -261,9 +261,11 @@ class Engine {
   /// order then. Errors: no_majority (nothing was written), outcome_unknown.
   void order(const OrderOf& of, const types::Type* type, Result<Bytes> op, uint64_t timeout_ms,
              Done<Ordered> done);
-  /// The lock `name`, for which to wait so long while somebody else has it.
+  /// The lock `name`, for which to wait so long while somebody else has it. The wait ends
+  /// without the lock once `left` returns true.
   void lock(const std::string& channel, std::string name, std::string request, uint64_t ttl_ms,
-            uint64_t wait_ms, uint64_t timeout_ms, Done<Ordered> done);
+            uint64_t wait_ms, uint64_t timeout_ms, Done<Ordered> done,
+            std::function<bool()> left = nullptr);
   /// Answered once all is applied here that anybody was told of before this call: a token of that.
   void catch_up(const OrderOf& of, uint64_t timeout_ms, Done<std::string> done);
   /// What is applied here; of a partition that was not held, once it is here.
@@ -302,9 +304,9 @@ class Engine {
   void arrange(const std::string& channel, const std::function<Result<void>(types::State&)>& change,
                Done<bool> done);
   /// `peer`: "", or reached only when that peer (a did:key, or "any") has said that it holds the
-  /// tokens too.
+  /// tokens too. The wait ends early once `left` returns true.
   void wait(const std::string& channel, std::vector<std::string> tokens, uint64_t timeout_ms,
-            std::string peer, Done<bool> done);
+            std::string peer, Done<bool> done, std::function<bool()> left = nullptr);
   void clock(const std::string& channel, Done<std::vector<std::string>> done);
   /// The channel as it is durably, once it is another one than `since`, or at `until_ms` (mono).
   /// Who waits is told of places whose names start with `prefix` only. `left`: nobody awaits the

@@ -17,7 +17,7 @@ bool Followers::full() {
 }
 
 bool Followers::ready(Follower& follower, const Channel& channel, uint64_t now_ms) {
-  if (now_ms >= follower.until_ms) return true;
+  if (now_ms >= follower.until_ms || (follower.left && follower.left())) return true;
   if (const auto since = std::exchange(follower.since, {})) return channel.differs(*since);
   return std::ranges::any_of(channel.changed_places(), [&](const std::string& place) {
     return place.starts_with(follower.prefix);

@@ -16,7 +16,7 @@ class Followers {
   static constexpr size_t kMost = 4096;
   bool full();
   /// `since`: answered at once where the channel is another one by now; else when a place changes
-  /// whose name starts with `prefix`, or at `until_ms` (mono).
+  /// whose name starts with `prefix`, at `until_ms` (mono), or once `left` returns true.
   void add(const Channel& channel, list::ClockMap since, std::string prefix, uint64_t until_ms,
            Done<Followed> done, std::function<bool()> left);
   /// After what changed is durable.

@@ -73,7 +73,8 @@ void Engine::order(const OrderOf& of, const types::Type* type, Result<Bytes> op,
 }
 
 void Engine::lock(const std::string& name, std::string lock, std::string request, uint64_t ttl_ms,
-                  uint64_t wait_ms, uint64_t timeout_ms, Done<Ordered> done) {
+                  uint64_t wait_ms, uint64_t timeout_ms, Done<Ordered> done,
+                  std::function<bool()> left) {
   Impl& e = *impl_;
   const auto channel = e.ordered(name);
   if (!channel) return e.refuse(done, channel.error());
@@ -81,8 +82,9 @@ void Engine::lock(const std::string& name, std::string lock, std::string request
     return e.refuse(done, may.error());
   if (lock.size() > limits::kKeyBytesMax)
     return e.refuse(done, fail(Code::too_large, "a lock's name has at most 1 KiB"));
-  (*channel)->group()->asked().lock({std::move(lock), std::move(request), ttl_ms, wait_ms},
-                                    timeout_ms, std::move(done));
+  (*channel)->group()->asked().lock(
+      {std::move(lock), std::move(request), ttl_ms, wait_ms, std::move(left)}, timeout_ms,
+      std::move(done));
 }
 
 void Engine::applied(const OrderOf& of, Done<std::string> done) {

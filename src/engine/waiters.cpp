@@ -7,12 +7,12 @@
 namespace ptwop::engine {
 
 void Waiters::add(const Channel& channel, std::vector<list::At> tokens, std::string peer,
-                  uint64_t timeout_ms, Done<bool> done) {
+                  uint64_t timeout_ms, Done<bool> done, std::function<bool()> left) {
   // Usually a token's node is on its way already; who waits for a peer's word has to ask for it.
   const uint64_t now = world_.now_ms();
   const uint64_t ask_at = peer.empty() ? now + kAskMs : now;
   waiters_.push_back({channel.view()->number, std::move(tokens), std::move(peer), now + timeout_ms,
-                      ask_at, std::move(done)});
+                      ask_at, std::move(done), std::move(left)});
 }
 
 Result<bool> Waiters::reached(Waiter& waiter) const {
@@ -31,6 +31,7 @@ Result<bool> Waiters::reached(Waiter& waiter) const {
 void Waiters::check(const std::set<uint32_t>& changed) {
   const uint64_t now = world_.now_ms();
   for (Waiter& waiter : waiters_) {
+    if (waiter.left && waiter.left()) waiter.deadline_ms = now;
     if (!std::exchange(waiter.fresh, false) && !changed.contains(waiter.channel) &&
         now < waiter.deadline_ms && now < waiter.ask_at_ms)
       continue;

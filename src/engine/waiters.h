@@ -15,8 +15,9 @@ class Waiters {
   Waiters(World& world, Channels& channels, std::function<void(Channel&)> ask)
       : world_(world), channels_(channels), ask_(std::move(ask)) {}
 
+  /// The wait times out early once `left` returns true. `left` may be null.
   void add(const Channel& channel, std::vector<list::At> tokens, std::string peer,
-           uint64_t timeout_ms, Done<bool> done);
+           uint64_t timeout_ms, Done<bool> done, std::function<bool()> left);
   /// Answers those whose tokens are reached, or whose time is over. Looked at are those of these
   /// channels, which changed, and whoever's time has come.
   void check(const std::set<uint32_t>& changed);
@@ -35,6 +36,7 @@ class Waiters {
     uint64_t deadline_ms = 0;
     uint64_t ask_at_ms = 0;  ///< When peers are asked (again) for their clocks…
     Done<bool> done;
+    std::function<bool()> left;
     bool fresh = true;               ///< Not looked at yet.
     uint64_t ask_again_ms = kAskMs;  ///< …and how long after that once more.
   };

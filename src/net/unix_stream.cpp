@@ -96,6 +96,7 @@ struct UnixStream::Io {
   void flush() {
     if (closed || waiting) return;
     std::string& out = stream.out_;
+    if (hung_up) stream.sent_ = out.size();
     while (stream.unsent() > 0) {
       error_code error;
       stream.sent_ +=
@@ -122,6 +123,22 @@ struct UnixStream::Io {
     });
   }
 
+  /// Whether the socket reports one of `events`, a hang-up or an error.
+  bool reports(short events) {
+    pollfd one{socket.native_handle(), events, 0};
+    return ::poll(&one, 1, 0) > 0;
+  }
+
+  void watch_for_hang_up() {
+    if (closed || std::exchange(watching, true)) return;
+    // This wait also ends on urgent data, which is not a hang-up.
+    socket.async_wait(Socket::wait_error, [this, self = stream.shared_from_this()](error_code) {
+      if (closed || !reports(0)) return;
+      hung_up = true;
+      stream.on_hang_up();
+    });
+  }
+
   void shut_down() {
     if (shut) return;
     shut = true;
@@ -143,6 +160,7 @@ struct UnixStream::Io {
   size_t lingered = 0;
   bool reading = false, paused = false, waiting = false;
   bool ended = false, shut = false, closed = false;
+  bool watching = false, hung_up = false;
 };
 
 UnixStream::UnixStream(asio::io_context& loop, int fd)
@@ -166,10 +184,8 @@ void UnixStream::pause_reading(bool paused) {
   if (resumed) io_->read();
 }
 
-bool UnixStream::other_side_ended() const {
-  pollfd one{io_->socket.native_handle(), POLLRDHUP, 0};
-  return io_->ended || ::poll(&one, 1, 0) > 0;
-}
+bool UnixStream::other_side_ended() const { return io_->ended || io_->reports(POLLRDHUP); }
+void UnixStream::watch_for_hang_up() { io_->watch_for_hang_up(); }
 
 void UnixStream::finish() {
   if (!open_.exchange(false)) return;

@@ -38,6 +38,12 @@ class UnixStream : public Connection {
   void pause_reading(bool paused);
   /// As `on_end` says it, also while reading is paused.
   bool other_side_ended() const;
+  /// Calls `on_hang_up` once the other side can neither send nor read, also while reading is
+  /// paused. From then on output is discarded; input that was sent before can still be read.
+  /// A unix socket reports this when its peer closes. TCP reports it only after data was sent to a
+  /// peer that has closed. Further calls do nothing.
+  void watch_for_hang_up();
+  virtual void on_hang_up() {}
 
  private:
   struct Io;

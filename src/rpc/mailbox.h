@@ -55,6 +55,9 @@ class Caller {
 
   // From any thread.
   virtual bool left() const = 0;  ///< Nobody reads its answers any more.
+  /// Its unfinished writes may be dropped too. Implies `left`, but stays false for a client that
+  /// sent its requests to the unix socket and then closed it.
+  virtual bool cancelled() const { return left(); }
   /// So much is unread that no more pages are to be made for it.
   virtual bool behind() const = 0;
 

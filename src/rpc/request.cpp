@@ -159,6 +159,7 @@ Later::Later(std::shared_ptr<Mailbox> mailbox, std::shared_ptr<Caller> caller, u
                                      std::move(id))) {}
 void Later::result(std::string_view object) const { state_->result(object); }
 bool Later::left() const { return state_->caller->left(); }
+bool Later::cancelled() const { return state_->caller->cancelled(); }
 bool Later::behind() const { return state_->caller->behind(); }
 void Later::fail(const Error& error) const { state_->fail(error); }
 void Later::answer(const Result<void>& outcome, std::string_view object) const {

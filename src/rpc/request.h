@@ -41,6 +41,7 @@ class Later {
 
   // Whoever waits for it, as in Caller. Not after it was given.
   bool left() const;
+  bool cancelled() const;
   bool behind() const;
 
   /// A callback that renders what it is given: `render(json::Writer&, T&)` inside an open object.

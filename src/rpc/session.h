@@ -39,6 +39,11 @@ class Session final : public Caller {
   size_t unread() const { return connection_.unsent() + held_.size() + kept_; }
   /// Gives one error of the protocol and ends the connection.
   void refuse(Code code, std::string message);
+  /// A batch has elements that were not started yet.
+  bool batch_left() const;
+  /// The client has closed its socket. Its reads and waits are abandoned; its writes complete.
+  void hang_up() { hung_up_ = true; }
+  bool hung_up() const { return hung_up_; }
 
  private:
   /// A batch under way. Its elements start in order; its answers come as they finish.
@@ -55,10 +60,10 @@ class Session final : public Caller {
 
   void on_answer(uint64_t tag, AnswerSize size, std::string text) override;
   void on_answers_end() override;
-  bool left() const override { return !connection_.open(); }
+  bool left() const override { return hung_up_ || !connection_.open(); }
+  bool cancelled() const override { return !connection_.open() && !hung_up_; }
   bool behind() const override { return behind_; }
 
-  bool batch_left() const;
   bool took(Dispatcher::Outcome outcome);
   void start_batch(json::Value document, std::string_view source);
   void start_next_of_batch();
@@ -86,6 +91,7 @@ class Session final : public Caller {
       0;  ///< The batch whose array is half written; others' answers are held meanwhile.
   std::string held_;
   std::atomic<bool> behind_ = false;
+  std::atomic<bool> hung_up_ = false;
 };
 
 }  // namespace ptwop::rpc

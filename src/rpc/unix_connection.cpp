@@ -20,6 +20,11 @@ void UnixConnection::on_closed() {
   if (on_gone) std::exchange(on_gone, nullptr)();
 }
 
+void UnixConnection::on_hang_up() {
+  session.hang_up();
+  on_room();
+}
+
 /// Starts whatever may be started, and reads on unless too much is under way.
 void UnixConnection::on_room() {
   bool ready = session.ready();
@@ -28,6 +33,9 @@ void UnixConnection::on_room() {
     ready = session.ready();
   }
   if (ended_ && input().empty() && session.idle()) return finish();
+  // A client that closed its socket gets no answers, but every request that it sent is started.
+  if (ended_ && input().empty() && session.hung_up() && !session.batch_left()) return close();
+  if (ended_ || !ready) watch_for_hang_up();  // reading would not notice it
   pause_reading(!ready);
 }
 

@@ -24,6 +24,7 @@ class UnixConnection final : public net::UnixStream {
   void on_end() override;
   void on_room() override;
   void on_closed() override;
+  void on_hang_up() override;
   bool start_next_line();
 
   Framing framing_;

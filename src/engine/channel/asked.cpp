@@ -66,6 +66,11 @@ void Asked::wake_waiting() {
   const ChannelState state = state_now();
   std::set<std::string> free;  // one of those here is enough for each
   for (Ask& ask : waiting_) {
+    if (ask.lock->left && ask.lock->left()) {
+      turn_.reply<Ordered>(std::exchange(ask.done, nullptr),
+                           fail(Code::lock_held, "the client disconnected while it waited"));
+      continue;
+    }
     const auto held = types::order_lock(state, ask.lock->name);
     if (!held) return core_.break_turn(held.error());
     if ((!*held && free.insert(ask.lock->name).second) || world_.now_ms() >= ask.wait_until_ms)

@@ -35,6 +35,7 @@ class Asked : GroupPart {
     std::string name;
     Bytes request;  ///< Exactly-once id, or empty.
     uint64_t ttl_ms = 0, wait_ms = 0;
+    std::function<bool()> left = nullptr;  ///< True once the client is gone; may be null.
   };
   void lock(LockWanted wanted, uint64_t timeout_ms, Done<Ordered> done);
   /// Answered once all is applied here that anybody was told of before: a token of that.

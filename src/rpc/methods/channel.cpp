@@ -357,12 +357,13 @@ Result<void> channel_wait(Request& request) {
   if (!request.on_socket()) timeout_ms = std::min(timeout_ms, kGuestWaitMsMax);
   const std::string_view peer = request.text(3);
   if (request.has(3) && peer != "any") PTWOP_CHECK(access::key_from_did(peer));
-  return with_channel(request, [tokens = std::move(tokens), timeout_ms, peer = std::string(peer)](
-                                   engine::Engine& engine, const std::string& channel,
-                                   const Later& later) {
-    engine.wait(channel, tokens, static_cast<uint64_t>(timeout_ms), peer,
-                later.done<bool>([](json::Writer& w, bool) { w.key("reached").boolean(true); }));
-  });
+  return with_channel(
+      request, [tokens = std::move(tokens), timeout_ms, peer = std::string(peer)](
+                   engine::Engine& engine, const std::string& channel, const Later& later) {
+        engine.wait(channel, tokens, static_cast<uint64_t>(timeout_ms), peer,
+                    later.done<bool>([](json::Writer& w, bool) { w.key("reached").boolean(true); }),
+                    [later] { return later.left(); });
+      });
 }
 
 Result<void> channel_clock(Request& request) {

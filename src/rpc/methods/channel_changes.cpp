@@ -266,7 +266,7 @@ void Call::look(const engine::Followed& now) {
   // Many may have waited for the same change: who does not read gets no more pages for it.
   const auto all = waits && later.behind() ? Result<bool>(false) : changes.tell(*at);
   if (!all) return later.fail(all.error());
-  if (changes.told().empty() && *all && !anew && mono_ms < until_ms) {
+  if (changes.told().empty() && *all && !anew && mono_ms < until_ms && !later.left()) {
     const auto wake_ms = changes.next_expiry_ms(wall_ms + (until_ms - mono_ms));
     if (!wake_ms) return later.fail(wake_ms.error());
     return follow(at->clock, mono_ms + (*wake_ms - wall_ms));

@@ -202,7 +202,7 @@ Result<void> channel_revert(Request& request) {
                         revert = std::make_shared<Revert>(
                             request.backend, channel, *to, std::string(request.text(2)),
                             request.boolean(3), std::string(request.text(4)))] {
-    if (later.left()) return;
+    if (later.cancelled()) return;
     later.answer(revert->run());
   });
   return {};

@@ -44,8 +44,8 @@ Result<void> append_value(std::string& out, const OrderEntry& entry) {
 
 /// Answers what `render(const Ordered&, std::string& out) -> Result<void>` says of the outcome.
 template <class Render>
-engine::Done<Ordered> answered(Request& request, Render render) {
-  return [later = request.later(AnswerSize::large), render](const Result<Ordered>& outcome) {
+engine::Done<Ordered> answered(const Later& later, Render render) {
+  return [later, render](const Result<Ordered>& outcome) {
     if (!outcome) return later.fail(outcome.error());
     std::string object;
     const Result<void> rendered = render(*outcome, object);
@@ -57,11 +57,11 @@ engine::Done<Ordered> answered(Request& request, Render render) {
 template <class Render>
 Result<void> submit(Request& request, const types::Type* type, Result<Bytes> op,
                     uint64_t timeout_ms, Render render) {
-  request.backend.submit([channel = std::string(request.text(kChannelParam)), type,
-                          op = std::move(op), timeout_ms,
-                          done = answered(request, render)](engine::Engine& engine) {
-    engine.order(channel, type, op, timeout_ms, done);
-  });
+  request.backend.submit(
+      [channel = std::string(request.text(kChannelParam)), type, op = std::move(op), timeout_ms,
+       done = answered(request.later(AnswerSize::large), render)](engine::Engine& engine) {
+        engine.order(channel, type, op, timeout_ms, done);
+      });
   return {};
 }
 
@@ -327,13 +327,14 @@ Result<void> raft_lock(Request& request) {
     out = fmt::format(R"({{"token":{},"left_ms":{}}})", ordered.outcome.lock.token, left);
     return {};
   };
-  request.backend.submit([channel = std::string(request.text(kChannelParam)),
-                          name = std::string(request.text(1)), ttl_ms = wait_of(request, 2),
-                          wait_ms = wait_of(request, 3), id = std::string(request.text(4)),
-                          timeout_ms = wait_of(request, 5),
-                          done = answered(request, render)](engine::Engine& engine) {
-    engine.lock(channel, name, id, ttl_ms, wait_ms, timeout_ms, done);
-  });
+  request.backend.submit(
+      [channel = std::string(request.text(kChannelParam)), name = std::string(request.text(1)),
+       ttl_ms = wait_of(request, 2), wait_ms = wait_of(request, 3),
+       id = std::string(request.text(4)), timeout_ms = wait_of(request, 5),
+       later = request.later(AnswerSize::large), render](engine::Engine& engine) {
+        engine.lock(channel, name, id, ttl_ms, wait_ms, timeout_ms, answered(later, render),
+                    [later] { return later.left(); });
+      });
   return {};
 }
 

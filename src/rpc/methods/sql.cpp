@@ -54,7 +54,11 @@ SqlTask task_of(Request& request, uint64_t timeout_ms) {
   const Later later = request.later(AnswerSize::large);
   SqlTask task;
   task.until_ms = backend.clock->mono_ms() + timeout_ms;
-  task.left = [&backend, later] { return backend.ending() || later.left(); };
+  // A write completes even if its client closed the socket after sending it.
+  const bool writes = request.method() != "sql.query" && request.method() != "sql.begin";
+  task.left = [&backend, later, writes] {
+    return backend.ending() || (writes ? later.cancelled() : later.left());
+  };
   task.done = [later](const Result<std::string>& answer) { later.answer(answer); };
   return task;
 }
@@ -216,7 +220,7 @@ Result<void> sql_migrate(Request& request) {
        .partition = std::string(query::kMigrations),
        .statements = query::add_migration(version, statements),
        .until_ms = until_ms,
-       .left = [&backend, later] { return backend.ending() || later.left(); },
+       .left = [&backend, later] { return backend.ending() || later.cancelled(); },
        .done =
            [&backend, later, version, bring_along](const Result<std::string>& answer) {
              const auto read = answer ? json::parse(*answer) : answer.error();

@@ -25,10 +25,12 @@ struct Echo final : net::UnixStream {
   void on_end() override { ended = true; }
   void on_room() override { ++rooms; }
   void on_closed() override { ++closes; }
+  void on_hang_up() override { ++hang_ups; }
   using UnixStream::pause_reading;
+  using UnixStream::watch_for_hang_up;
   std::string inputs;
   bool echo = true, ended = false;
-  size_t pause_after = 0, rooms = 0, closes = 0;
+  size_t pause_after = 0, rooms = 0, closes = 0, hang_ups = 0;
 };
 
 struct Streamed {
@@ -133,6 +135,27 @@ TEST_CASE_FIXTURE(Streamed,
     run(1300);
     CHECK(stream->closed());
   }
+}
+
+TEST_CASE_FIXTURE(Streamed, "a hang-up is noticed while reading is paused; a half-close is none") {
+  stream->pause_after = 3;
+  send(client, "abc", 3, 0);
+  run();
+  REQUIRE(read_all() == "abc");
+  stream->watch_for_hang_up();
+  send(client, "def", 3, 0);
+  shutdown(client, SHUT_WR);
+  run();
+  CHECK(stream->hang_ups == 0);
+  close(std::exchange(client, -1));
+  run();
+  CHECK(stream->hang_ups == 1);
+  stream->pause_after = 0;
+  stream->pause_reading(false);
+  run();
+  CHECK(stream->inputs == "abcdef");
+  CHECK(stream->ended);
+  CHECK(!stream->closed());  // the echo was discarded, not sent
 }
 
 TEST_CASE_FIXTURE(Streamed, "a vanished peer closes it") {
