@@ -25,16 +25,41 @@ def body_of(name: str, params: dict[str, Any], in_path: list[str]) -> dict[str, 
     return content(params[name]["schema"], *TYPES)
 
 
+def optional(name: str, place: str, description: str, schema: dict[str, Any]) -> dict[str, Any]:
+    return {"name": name, "in": place, "required": False, "description": description, "schema": schema}
+
+
+def http_parameters(method: dict[str, Any], params: dict[str, Any]) -> list[dict[str, Any]]:
+    """The query parameters and headers that a route takes in addition to its method's parameters."""
+    text = {"type": "string"}
+    if method["x-http"]["route"].startswith("GET "):
+        out = [optional("at", "query", "Wait until the writes with these tokens (Ptwop-At, separated by commas) are here", text),
+               optional("If-Match", "header", "Respond with 412 unless the response has one of these ETags", text),
+               optional("If-None-Match", "header", "Respond with 304 if the response has one of these ETags", text)]
+        if "wait_ms" not in params:
+            out.append(optional("wait_ms", "query", "How long to wait for `at`", {"type": "integer", "minimum": 0, "default": 5000}))
+        return out
+    out = []
+    if "request" in params or "if_version" in params:
+        out.append(optional("Idempotency-Key", "header", "A retry with the same key returns the first result and writes nothing", text))
+    if "if_version" in params:
+        out.append(optional("If-None-Match", "header", "Write only if the key has none of these ETags; `*`: only if it does not exist", text))
+        if method["name"].startswith("raft."):
+            out.append(optional("If-Match", "header", "Write only if the key has one of these ETags; `*`: only if it exists", text))
+    return out
+
+
 def operation(method: dict[str, Any], in_path: list[str]) -> dict[str, Any]:
     http, params = method["x-http"], {param["name"]: param for param in method["params"]}
     body = http.get("body")
-    behind = [] if body == "*" else [name for name in params if name not in (*in_path, body, "request", "held")]
+    behind = [] if body == "*" else [name for name in params if name not in (*in_path, body, "request", "held", "siblings")]
     answers = http.get("answer") == "value"
     result = method["result"]["schema"]
     out = {
         "operationId": method["name"], "summary": method["summary"], "description": method["description"],
         "parameters": [{"name": name, "in": "path" if name in in_path else "query", "required": name in in_path,
-                        "description": params[name]["summary"], "schema": params[name]["schema"]} for name in (*in_path, *behind)],
+                        "description": params[name]["summary"], "schema": params[name]["schema"]} for name in (*in_path, *behind)]
+                      + http_parameters(method, params),
         "responses": {"200": {"description": "The value itself" if answers else "The result",
                               "content": content({} if answers else result, *(TYPES if answers else TYPES[1:2]))},
                       "default": {"description": "What went wrong", "content": content({"$ref": "#/components/schemas/problem"},

@@ -21,10 +21,32 @@ void Caller::call(const rpc::Method& method, const json::Value& params, Then the
     on_answer(0, rpc::AnswerSize::small, std::move(answer));
 }
 
+void Caller::wait(const json::Value& params, std::function<void()> then) {
+  call(*rpc::find_method("channel.wait"), params,
+       [this, then = std::move(then)](const Outcome& reached) {
+         if (!reached.error.empty()) return peer_.answer(problem_from(reached.error));
+         then();
+       });
+}
+
+engine::ChannelRef Caller::find_channel(const Target& target) const {
+  const engine::Directory* directory = services_.backend.directory;
+  const auto channel = directory && target.channel ? directory->find(*target.channel) : nullptr;
+  return channel && token()->sees(channel->address) ? channel : nullptr;
+}
+
 void Caller::on_answer(uint64_t, rpc::AnswerSize, std::string text) {
   const std::string_view result = rpc::result_in(text, kId);
   const std::string_view error = result.empty() ? json::member_text(text, "error") : "";
   std::exchange(then_, nullptr)({result, error});
+}
+
+Answer write_answer(std::string_view result) {
+  Answer answer{.type = kJson, .body = std::string(result)};
+  if (const auto at = json::parse(json::member_text(result, "at"));
+      at && at->is(json::Kind::string))
+    answer.headers += "Ptwop-At: " + at->text + "\r\n";
+  return answer;
 }
 
 }  // namespace ptwop::http

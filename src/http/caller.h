@@ -22,6 +22,10 @@ class Caller : public Exchange, protected rpc::Caller {
   using Then = std::function<void(const Outcome& outcome)>;
   /// `then` may be called before this returns.
   void call(const rpc::Method& method, const json::Value& params, Then then);
+  /// Calls channel.wait with these parameters, and `then` once it succeeds. Answers its errors.
+  void wait(const json::Value& params, std::function<void()> then);
+  /// The channel that the target names. Null if it does not exist or the token may not see it.
+  engine::ChannelRef find_channel(const Target& target) const;
 
   Peer& peer_;
   const Services& services_;
@@ -34,5 +38,8 @@ class Caller : public Exchange, protected rpc::Caller {
 
   Then then_;
 };
+
+/// The response to a write: its result as JSON, and its position token in Ptwop-At.
+Answer write_answer(std::string_view result);
 
 }  // namespace ptwop::http

@@ -8,6 +8,9 @@
 
 #include "base/limits.h"
 #include "base/result.h"
+#include "http/fields.h"
+#include "http/negotiation.h"
+#include "http/unsupported.h"
 
 namespace ptwop::http {
 namespace {
@@ -18,9 +21,10 @@ constexpr uint32_t kHeadBytesMax = 32 << 10;
 constexpr size_t kUnsentMax = 1 << 20;       ///< Beyond this no further request is begun.
 constexpr size_t kTogetherBytes = 16 << 10;  ///< More than this is sent at once.
 constexpr uint64_t kTurnMs = 2;              ///< Then others have theirs.
-/// So long a request may take to come, an answer to be taken, a connection to say nothing, and what
-/// was asked to go on for who has ended his side.
+/// How long a request may take to arrive, a response to be read and a connection to stay idle, and
+/// how long a waiting client that has stopped sending goes without a probe.
 constexpr uint64_t kComingMs = 30'000, kTakingMs = 60'000, kIdleMs = 120'000, kLeftMs = 1'000;
+constexpr std::string_view kContinue = "HTTP/1.1 100 Continue\r\n\r\n";
 
 }  // namespace
 
@@ -56,6 +60,7 @@ void Connection::go_on() {
       parser_.reset();
       state_ = State::coming;
       chunked_ = false;
+      filler_ = {};
       if (!keep_) finish();
       continue;
     }
@@ -74,7 +79,10 @@ void Connection::go_on() {
     if (!read_request()) break;
     if (state_ != State::coming) continue;  // refused
     state_ = State::under_way;
-    exchange_->start();
+    if (auto refusal = unsupported_headers(parser_->message))
+      answer(std::move(*refusal));
+    else
+      exchange_->start();
   }
   going_on_ = false;
   if (later && !std::exchange(posted_, true))
@@ -173,7 +181,7 @@ bool Connection::on_head() {
     return refuse(400, "A request names its Host, once."), false;
   // Where others read a message to its end, we do.
   if (message.count(Field::transfer_encoding) > 0 &&
-      !boost::beast::iequals(message[Field::transfer_encoding], "chunked"))
+      !same_letters(message.list(Field::transfer_encoding), "chunked"))
     return refuse(501, "The only Transfer-Encoding is chunked."), false;
   auto begun = begin(*this, *house_);
   if (auto* refused = std::get_if<Answer>(&begun)) {
@@ -184,7 +192,7 @@ bool Connection::on_head() {
   exchange_ = std::move(std::get<std::unique_ptr<Exchange>>(begun));
   if (!parser_->is_done() && message.version >= 11 &&
       beast_http::token_list(message[Field::expect]).exists("100-continue"))
-    out() += "HTTP/1.1 100 Continue\r\n\r\n";
+    out() += kContinue;
   return true;
 }
 
@@ -198,8 +206,8 @@ void Connection::answer(Answer answer) {
   if (!open() || state_ == State::answered) return;
   Message& message = parser_->message;
   if (!keep_) message.keep_alive = false;
-  answer.headers += house_->guard.headers(message);
   fit(answer, message);
+  answer.headers += house_->guard.headers(message);
   append(out(), answer, message);
   if (!answer.to_pack()) return done();
   state_ = State::under_way;
@@ -207,11 +215,13 @@ void Connection::answer(Answer answer) {
   packing_ = std::make_unique<Gzip>(std::move(answer.body));
 }
 
-void Connection::begin_stream(std::string_view type) {
+void Connection::begin_stream(std::string_view type, std::string_view filler) {
   const Message& message = parser_->message;
+  filler_ = filler;
   chunked_ = message.version >= 11;
   keep_ = keep_ && chunked_;
   append_head(out(), 200);
+  out() += "X-Accel-Buffering: no\r\n";  // nginx would hold back the parts otherwise
   out() +=
       fmt::format("Content-Type: {}\r\nCache-Control: no-store\r\n{}{}{}\r\n", type,
                   house_->guard.headers(message), chunked_ ? "Transfer-Encoding: chunked\r\n" : "",
@@ -237,11 +247,25 @@ void Connection::done() {
 
 void Connection::look(uint64_t now_ms) {
   const bool waits = state_ == State::under_way && unsent() == 0;  // for us
-  if (waits && input().size() > kHeadBytesMax) ended_ = ended_ || other_side_ended();
+  const bool ended = ended_ || (waits && input().size() > kHeadBytesMax && other_side_ended());
   const bool moved = unsent() != std::exchange(seen_unsent_, unsent());
-  if (since_ms_ == 0 || moved || (waits && !ended_)) since_ms_ = now_ms;
+  if (since_ms_ == 0 || moved || (waits && !ended)) since_ms_ = now_ms;
   const uint64_t most = waits ? kLeftMs : unsent() > 0 ? kTakingMs : parser_ ? kComingMs : kIdleMs;
-  if (now_ms - since_ms_ > most) close();
+  if (now_ms - since_ms_ > most) waits ? probe() : close();
+}
+
+/// Over TCP a client that closed its socket looks like one that only shut down its sending side,
+/// until data is sent to it. This sends data that the second kind ignores (RFC 9110, 15.2).
+void Connection::probe() {
+  if (packing_) return;  // the response is being sent
+  if (!filler_.empty())
+    stream(filler_);
+  else if (parser_->message.version >= 11)
+    out() += kContinue;
+  else
+    return close();  // HTTP/1.0 has no interim responses
+  watch_for_hang_up();
+  flush();
 }
 
 }  // namespace ptwop::http

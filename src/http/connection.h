@@ -26,11 +26,12 @@ class Connection final : public net::UnixStream, Peer {
   void on_end() override;
   void on_room() override;
   void on_closed() override;
+  void on_hang_up() override { close(); }
 
   net::Connection& connection() override { return *this; }
   const Message& message() const override { return parser_->message; }
   void answer(Answer answer) override;
-  void begin_stream(std::string_view type) override;
+  void begin_stream(std::string_view type, std::string_view filler) override;
   void stream(std::string_view part) override;
   void end_stream() override;
   void resume() override { go_on(); }
@@ -44,6 +45,7 @@ class Connection final : public net::UnixStream, Peer {
   void pack();
   void done();
   void count();
+  void probe();
 
   /// Of the request that is read or answered.
   enum class State : uint8_t { coming, under_way, answered };
@@ -59,6 +61,7 @@ class Connection final : public net::UnixStream, Peer {
   size_t held_bytes_ = 0;
   bool keep_ = true;  ///< Another request may follow.
   bool chunked_ = false;
+  std::string_view filler_;  ///< Of the stream that is being sent; empty if there is none.
   bool ended_ = false;  ///< Nothing more will come.
   bool going_on_ = false;
   uint64_t since_ms_ = 0;  ///< When this state of things was first seen (mono); 0: not yet.

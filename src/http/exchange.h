@@ -20,7 +20,8 @@ class Peer {
   virtual const Message& message() const = 0;
   /// The whole answer; or, of one that is made bit by bit, its headers, some of it, and the end.
   virtual void answer(Answer answer) = 0;
-  virtual void begin_stream(std::string_view type) = 0;
+  /// `filler`: text without meaning that may be sent between any two parts.
+  virtual void begin_stream(std::string_view type, std::string_view filler) = 0;
   virtual void stream(std::string_view part) = 0;
   virtual void end_stream() = 0;
   /// Something was answered outside of a call from the connection: it goes on.
@@ -51,9 +52,14 @@ std::unique_ptr<Exchange> rpc_exchange(Peer& peer, const Services& services, Tok
 /// One of the routes that methods have.
 std::unique_ptr<Exchange> call_exchange(Peer& peer, const Services& services, Token token,
                                         const rpc::Method& method, Target target);
+/// Whether the request needs `conditional_write_exchange` instead.
+bool is_conditional_write(const rpc::Method& method, const Message& message);
+std::unique_ptr<Exchange> conditional_write_exchange(Peer& peer, const Services& services,
+                                                     Token token, const rpc::Method& method,
+                                                     Target target);
 /// GET /changes/CHANNEL as server-sent events.
 std::unique_ptr<Exchange> events_exchange(Peer& peer, const Services& services, Token token,
-                                          const Target& target);
+                                          const rpc::Method& method, Target target);
 /// GET /metrics
 std::unique_ptr<Exchange> metrics_exchange(Peer& peer, const Services& services, Token token);
 

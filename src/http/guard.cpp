@@ -47,8 +47,9 @@ Answer Guard::preflight() const {
   return {.status = 204,
           .headers =
               "Access-Control-Allow-Methods: GET, PUT, POST, PATCH, DELETE\r\n"
-              "Access-Control-Allow-Headers: Authorization, Content-Type, Idempotency-Key, "
-              "If-None-Match, Last-Event-ID\r\nAccess-Control-Max-Age: 600\r\n"};
+              "Access-Control-Allow-Headers: Authorization, Content-Encoding, Content-Range, "
+              "Content-Type, Idempotency-Key, If-Match, If-Modified-Since, If-None-Match, "
+              "If-Unmodified-Since, Last-Event-ID\r\nAccess-Control-Max-Age: 600\r\n"};
 }
 
 }  // namespace ptwop::http

@@ -8,13 +8,12 @@
 #include <charconv>
 #include <ctime>
 
-#include "base/bytes.h"
 #include "base/json_value.h"
+#include "http/fields.h"
 
 namespace ptwop::http {
 namespace {
 
-constexpr size_t kPackedFrom = 1024;
 constexpr std::string_view
     kNoStore = "Cache-Control: no-store\r\nVary: Accept, Accept-Encoding\r\n",
     kNoCache = "Cache-Control: private, no-cache\r\nVary: Accept, Accept-Encoding\r\n";
@@ -83,6 +82,18 @@ size_t Message::count(Field name) const {
   return static_cast<size_t>(std::ranges::count(lines_, name, &Line::field));
 }
 
+size_t Message::count(std::string_view name) const {
+  return static_cast<size_t>(std::ranges::count_if(
+      lines_, [&](const Line& one) { return same_letters(part(one.name, one.value), name); }));
+}
+
+std::string Message::list(Field name) const {
+  std::string all;
+  for (const Line& line : lines_)
+    if (line.field == name) all.append(all.empty() ? "" : ", ").append(part(line.value, line.end));
+  return all;
+}
+
 const std::string* Target::find(std::string_view name) const {
   const auto found = std::ranges::find(query, name, &std::pair<std::string, std::string>::first);
   return found == query.end() ? nullptr : &found->second;
@@ -113,29 +124,9 @@ std::optional<Target> read_target(std::string_view text) {
     std::string_view pair = next(query, '&');
     const auto name = decoded(next(pair, '='), true), value = decoded(pair, true);
     if (!name || !value) return std::nullopt;
-    if (!name->empty()) target.query.emplace_back(*name, *value);
+    if (!name->empty() || !value->empty()) target.query.emplace_back(*name, *value);
   }
   return target;
-}
-
-bool same_letters(std::string_view a, std::string_view b) {
-  return std::ranges::equal(
-      a, b, {}, [](char c) { return lower(c); }, [](char c) { return lower(c); });
-}
-
-bool names(std::string_view list, std::string_view name) {
-  for (size_t from = 0; from <= list.size();) {
-    const size_t end = std::min(list.find(',', from), list.size());
-    std::string_view item = list.substr(from, end - from);
-    item.remove_prefix(std::min(item.find_first_not_of(" \t"), item.size()));
-    const std::string_view its = item.substr(0, item.find_first_of("; \t"));
-    const size_t q = item.find("q=");
-    const bool refused =
-        q != item.npos && item.substr(q + 2).find_first_not_of("0. \t") == item.npos;
-    if (same_letters(its, name) && !refused) return true;
-    from = end + 1;
-  }
-  return false;
 }
 
 Answer problem(const Error& error, int status) {
@@ -166,22 +157,6 @@ void append_head(std::string& out, int status) {
       boost::beast::http::obsolete_reason(static_cast<boost::beast::http::status>(status));
   out.append("HTTP/1.1 ").append(std::to_string(status)).append(" ");
   out.append(reason.data(), reason.size()).append("\r\n").append(common_lines());
-}
-
-void fit(Answer& answer, const Message& to) {
-  const bool heads = to.method == Verb::head;
-  const bool worth =
-      !answer.packed.empty() || (answer.body.size() >= kPackedFrom && answer.type != kBytes);
-  answer.packs = worth && !heads && to.version >= 11 && names(to[Field::accept_encoding], "gzip");
-  if (answer.tag.empty()) return;
-  answer.tag = '"' + answer.tag + (answer.packs ? "-z\"" : "\"");
-  const std::string_view known = to[Field::if_none_match];
-  if (answer.status != 200 || !(heads || to.method == Verb::get) ||
-      (known != "*" && known.find(answer.tag) == known.npos))
-    return;
-  answer.status = 304;
-  answer.type = {};
-  answer.packs = false;
 }
 
 void append(std::string& out, const Answer& answer, const Message& to) {

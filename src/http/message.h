@@ -16,6 +16,8 @@ namespace ptwop::http {
 using Field = boost::beast::http::field;
 using Verb = boost::beast::http::verb;
 
+inline std::string_view name_of(Field field) { return boost::beast::http::to_string(field); }
+
 /// A request as far as it was read; `Parser` fills it. Views are good until more is read.
 class Message {
  public:
@@ -30,6 +32,10 @@ class Message {
   std::string_view operator[](Field name) const;
   std::string_view operator[](std::string_view name) const;
   size_t count(Field name) const;
+  size_t count(std::string_view name) const;
+  /// All fields of that name as one list, joined by commas.
+  std::string list(Field name) const;
+  bool reads() const { return method == Verb::get || method == Verb::head; }
 
   void begin(std::string_view method_text, std::string_view target);
   void add(Field field, std::string_view name, std::string_view value);
@@ -60,11 +66,6 @@ struct Target {
 /// Nothing: a % is followed by no two digits, or it is no path.
 std::optional<Target> read_target(std::string_view text);
 
-/// In whatever case.
-bool same_letters(std::string_view a, std::string_view b);
-/// Whether the field (Accept, Accept-Encoding) names this, and not with q=0.
-bool names(std::string_view list, std::string_view name);
-
 struct Answer {
   int status = 200;
   std::string_view type;  ///< Empty: no body.
@@ -77,7 +78,7 @@ struct Answer {
 };
 
 constexpr std::string_view kJson = "application/json", kText = "text/plain; charset=utf-8",
-                           kBytes = "application/octet-stream";
+                           kBytes = "application/octet-stream", kEvents = "text/event-stream";
 
 /// RFC 9457, with what the error says on the socket. `status` 0: that of the table.
 Answer problem(const Error& error, int status = 0);
@@ -86,8 +87,6 @@ Answer problem_from(std::string_view error);
 
 /// Appends the status line, and the headers that every answer has.
 void append_head(std::string& out, int status);
-/// Makes it what the client asked for: a 304 where it has it, compressed where that is worth it.
-void fit(Answer& answer, const Message& to);
 /// Appends it, without the body where that is still to be compressed.
 void append(std::string& out, const Answer& answer, const Message& to);
 

@@ -8,6 +8,8 @@
 
 #include "base/json.h"
 #include "base/result.h"
+#include "http/fields.h"
+#include "http/unsupported.h"
 
 namespace ptwop::http {
 namespace {
@@ -20,10 +22,6 @@ constexpr std::string_view kPageHeaders =
     "connect-src 'self'; img-src 'self' data:; base-uri 'none'; form-action 'none'; "
     "frame-ancestors 'none'\r\nReferrer-Policy: no-referrer\r\n"
     "Cross-Origin-Opener-Policy: same-origin\r\nCross-Origin-Resource-Policy: same-origin\r\n";
-
-bool reads(const Message& message) {
-  return message.method == Verb::get || message.method == Verb::head;
-}
 
 Answer no_route() {
   return problem(fail(Code::method_not_found, "There is nothing here: see /openapi.json."));
@@ -78,6 +76,7 @@ Answer file(const Asset& asset) {
 Answer session(const Message& message, const House& house) {
   rpc::Backend& backend = house.services.backend;
   if (message.method != Verb::post) return wrong_verb("POST");
+  if (auto refusal = unsupported_conditions(message)) return std::move(*refusal);
   const auto token = backend.tokens.exchange(secret_of(message), backend.clock->wall_ms());
   if (!token) return who_are_you();
   Answer answer{.type = kJson};
@@ -99,6 +98,12 @@ const Routes& routes() {
   return all;
 }
 
+/// A stream never ends, so a wildcard does not ask for one.
+bool wants_events(const Message& message) {
+  const std::string accept = message.list(Field::accept);
+  return preference(accept, kEvents).named && prefers(accept, kEvents, kJson);
+}
+
 Begun by_method(Peer& peer, const House& house, Token token, Target target) {
   const Message& message = peer.message();
   const std::string_view asked = message.method == Verb::head ? "GET" : message.method_text();
@@ -108,11 +113,12 @@ Begun by_method(Peer& peer, const House& house, Token token, Target target) {
   for (const auto& [place, known] : std::ranges::subrange(from, end)) {
     const rpc::Method& method = *known;
     if (method.http.verb == asked) {
-      const bool follows = method.name == "channel.changes" && message.method == Verb::get &&
-                           names(message[Field::accept], "text/event-stream");
-      return follows
-                 ? events_exchange(peer, house.services, std::move(token), target)
-                 : call_exchange(peer, house.services, std::move(token), method, std::move(target));
+      const bool follows =
+          method.name == "channel.changes" && message.method == Verb::get && wants_events(message);
+      const auto exchange = follows                                 ? events_exchange
+                            : is_conditional_write(method, message) ? conditional_write_exchange
+                                                                    : call_exchange;
+      return exchange(peer, house.services, std::move(token), method, std::move(target));
     }
     allowed += (allowed.empty() ? "" : ", ") + std::string(method.http.verb);
   }
@@ -131,15 +137,21 @@ Begun begin(Peer& peer, const House& house) {
   const auto asset =
       target->channel ? files.end() : std::ranges::find(files, target->noun, &Asset::name);
   const bool contract = target->noun == "openapi.json";
-  if (asset != files.end() && !contract) return reads(message) ? file(*asset) : wrong_verb("GET");
+  if (asset != files.end() && !contract) return message.reads() ? file(*asset) : wrong_verb("GET");
   if (!target->channel && target->noun == "healthz") return health(house.services.backend);
   if (!target->channel && target->noun == "session") return session(message, house);
   Token token = token_of(message, house.services.backend);
   if (!token) return who_are_you();
-  if (asset != files.end()) return reads(message) ? file(*asset) : wrong_verb("GET");
+  if (asset != files.end()) return message.reads() ? file(*asset) : wrong_verb("GET");
+  if (!target->channel && !target->query.empty() &&
+      (target->noun == "metrics" || target->noun == "rpc"))
+    return problem(
+        fail(Code::invalid_params,
+             fmt::format("/{} takes no query parameters, so the request was not carried out.",
+                         target->noun)));
   if (!target->channel && target->noun == "metrics")
-    return reads(message) ? Begun(metrics_exchange(peer, house.services, std::move(token)))
-                          : wrong_verb("GET");
+    return message.reads() ? Begun(metrics_exchange(peer, house.services, std::move(token)))
+                           : wrong_verb("GET");
   if (!target->channel && target->noun == "rpc")
     return message.method == Verb::post
                ? Begun(rpc_exchange(peer, house.services, std::move(token)))

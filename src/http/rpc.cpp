@@ -1,5 +1,6 @@
 // JSON-RPC as on the unix socket, with the body as the line.
 #include "http/exchange.h"
+#include "http/unsupported.h"
 
 namespace ptwop::http {
 namespace {
@@ -16,12 +17,10 @@ class Rpc final : public Exchange {
   ~Rpc() override { body_->let_go(); }
 
   void start() override {
-    const std::string_view type = peer_.message()[Field::content_type];
-    if (!names(type, "application/json"))
-      return peer_.answer(
-          problem(fail(Code::invalid_request,
-                       "The body's Content-Type is to be application/json. (With curl: --json.)"),
-                  415));
+    if (auto refusal = unsupported_conditions(peer_.message()))
+      return peer_.answer(std::move(*refusal));
+    if (auto refusal = unsupported_body(peer_.message(), {kJson}))
+      return peer_.answer(std::move(*refusal));
     body_->session.start(peer_.message().body);
     go_on();
   }
@@ -82,7 +81,7 @@ class Rpc final : public Exchange {
     if (done_ || out.empty() || peer_.connection().unsent() > kWhole ||
         (!begun_ && out.size() < kWhole))
       return;
-    if (!std::exchange(begun_, true)) peer_.begin_stream(kJson);
+    if (!std::exchange(begun_, true)) peer_.begin_stream(kJson, " ");
     peer_.stream(std::exchange(out, {}));
     peer_.connection().flush();  // what stays unsent is what there was no room for
   }

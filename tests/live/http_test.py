@@ -1,6 +1,5 @@
 """The HTTP door: routes, who may, and what the web could try."""
 
-import contextlib
 import gzip
 import http.client
 import json
@@ -14,55 +13,12 @@ import time
 
 import fixtures
 from daemon import PTWOPCTL, Daemon, wait_until
+from http_case import BYTES, JSON, PLAIN, HttpCase
 from kubo_nodes import free_port
 from terminal import on_terminal
 
-PLAIN, BYTES, JSON = "text/plain; charset=utf-8", "application/octet-stream", "application/json"
 
-
-class Http(fixtures.FolderCase):
-    @classmethod
-    def setUpClass(cls):
-        cls.shared = contextlib.ExitStack()
-        cls.addClassCleanup(cls.shared.close)
-        cls.port = free_port()
-        folder = fixtures.temporary_folder(cls.shared)
-        cls.daemon = cls.shared.enter_context(Daemon(folder / "d", extra=["--http", f"127.0.0.1:{cls.port}", "--http-host", "db.test",
-                                                                          "--http-origin", "https://other.test"]))
-        for kind in ("kv", "doc", "count", "log", "raft"):
-            cls.daemon.call("channel.create", name=kind, type=kind)
-        cls.token = cls.daemon.call("token.add", name="all", role="admin")["token"]
-
-    def ask(self, verb, target, body=None, token=None, connection=None, **headers):
-        """Status, headers, and the body: read where it is JSON."""
-        fields = {"Authorization": f"Bearer {token or self.token}"} if token != "" else {}
-        fields |= {name.replace("_", "-"): value for name, value in headers.items()}
-        if isinstance(body, (dict, list)):
-            body, fields = json.dumps(body), {"Content-Type": JSON, **fields}
-        one = connection or http.client.HTTPConnection("127.0.0.1", self.port, timeout=30)
-        one.request(verb, target, body=body, headers=fields)
-        answer = one.getresponse()
-        content = answer.read()
-        if not connection:
-            one.close()
-        if "json" in (answer.getheader("Content-Type") or "") and verb != "HEAD" and not answer.getheader("Content-Encoding"):
-            content = json.loads(content)
-        self.assertEqual(answer.getheader("X-Content-Type-Options"), "nosniff")
-        return answer.status, answer, content
-
-    def refused(self, status, code, verb, target, body=None, **more):
-        got, answer, problem = self.ask(verb, target, body, **more)
-        self.assertEqual((got, problem["code"], problem["status"]), (status, code, status), problem)
-        self.assertEqual(answer.getheader("Content-Type"), "application/problem+json")
-        return answer
-
-    def raw(self, data, end=True):
-        with socket.create_connection(("127.0.0.1", self.port), 30) as one:
-            one.sendall(data)
-            if end:
-                one.shutdown(socket.SHUT_WR)
-            return b"".join(iter(lambda: one.recv(65536), b""))
-
+class Http(HttpCase):
     def test_values_are_what_they_are(self):
         for kind, sent, value in ((PLAIN, "grüße", "grüße"), (BYTES, b"\0\xff", {"/": {"bytes": "AP8"}}), (JSON, '{"a":[1.5,null]}', {"a": [1.5, None]})):
             sent = sent if isinstance(sent, bytes) else sent.encode()
@@ -115,7 +71,7 @@ class Http(fixtures.FolderCase):
         self.assertEqual(self.ask("PUT", "/raft/raft/k", {"a": 2}, If_Match=tag)[0], 200)
         self.refused(412, 603, "PUT", "/raft/raft/k", {"a": 3}, If_Match=tag)
         self.refused(412, 603, "DELETE", "/raft/raft/k", If_Match=tag)
-        self.refused(400, -32602, "PUT", "/raft/raft/k", {"a": 3}, If_Match="*")
+        self.refused(400, -32602, "PUT", "/raft/raft/k", {"a": 3}, If_Match="1")
         self.assertEqual(self.ask("GET", "/raft/raft?prefix=k")[2]["entries"][0]["value"], {"a": 2})
 
     def test_pages(self):
@@ -244,21 +200,6 @@ class Http(fixtures.FolderCase):
         self.assertEqual((status, answer.getheader("Access-Control-Allow-Origin")), (204, "https://other.test"))
         self.assertIsNone(self.ask("GET", "/healthz", token="")[1].getheader("Access-Control-Allow-Origin"))
 
-    def events(self, target, token=None, **headers):
-        one = http.client.HTTPConnection("127.0.0.1", self.port, timeout=30)
-        self.addCleanup(one.close)
-        one.request("GET", target, headers={"Authorization": f"Bearer {token or self.token}", "Accept": "text/event-stream", **headers})
-        answer = one.getresponse()
-        self.assertEqual((answer.status, answer.getheader("Content-Type")), (200, "text/event-stream"))
-        return answer
-
-    def next_event(self, answer):
-        event = {}
-        while line := answer.readline().decode().rstrip("\n"):
-            name, _, text = line.partition(": ")
-            event[name] = text
-        return event if "data" in event else self.next_event(answer)
-
     def test_events(self):
         self.daemon.call("channel.create", name="followed", type="kv")
         self.ask("PUT", "/kv/followed/a", {"n": 1})
@@ -271,16 +212,6 @@ class Http(fixtures.FolderCase):
         again = self.events("/changes/followed?since=now", **{"Last-Event-ID": first["id"]})
         self.assertEqual(len(json.loads(self.next_event(again)["data"])["changes"]), 1)
         self.refused(404, 101, "GET", "/changes/none", Accept="text/event-stream")
-
-    def open(self, data):
-        """A connection on which this was sent."""
-        one = socket.create_connection(("127.0.0.1", self.port), 30)
-        self.addCleanup(one.close)
-        one.sendall(data)
-        return one
-
-    def head(self, line, *more):
-        return "\r\n".join((f"{line} HTTP/1.1", "Host: localhost", f"Authorization: Bearer {self.token}", *more, "", "")).encode()
 
     def test_broken_bodies_do_nothing(self):
         for body in (b"ZZ\r\n", b"4\r\nhalf\r\nZZ\r\n", b"1;" + b"a" * 200_000):

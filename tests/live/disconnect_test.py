@@ -1,0 +1,85 @@
+"""A client that closes its socket releases what it held. One that only stops sending still gets its responses."""
+
+import json
+import socket
+
+from daemon import wait_until
+from fixtures import NO_TOKEN
+from http_case import HttpCase
+
+HOUR_MS = 3_600_000
+BEFORE_WAITS_END_S = 45  # the daemon itself ends some waits after 60 s
+CHANGES = ("channel.changes", {"channel": "kv", "since": "now", "wait_ms": 60_000})
+WAIT = ("channel.wait", {"channel": "kv", "at": NO_TOKEN, "timeout_ms": HOUR_MS})
+ENDLESS = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT max(i) FROM n"
+
+
+def request(method, params, **more):
+    return json.dumps({"jsonrpc": "2.0", "method": method, "params": params, **more}).encode() + b"\n"
+
+
+class Disconnect(HttpCase):
+    def wait_for(self, **expected):
+        """Until system.stats shows these queues."""
+        wait_until(lambda: expected.items() <= self.daemon.call("system.stats")["queues"].items(), BEFORE_WAITS_END_S)
+
+    def client(self, data):
+        one = self.stack.enter_context(self.daemon.connect())
+        one.send(data)
+        return one
+
+    def test_closed_sockets_release_their_waits(self):
+        lock = {"channel": "raft", "name": "lock", "ttl_ms": HOUR_MS}
+        held = self.daemon.call("raft.lock", **lock)["token"]
+        calls = (CHANGES, WAIT, ("raft.lock", {**lock, "wait_ms": HOUR_MS}), ("query.run", {"sql": ENDLESS, "timeout_ms": 600_000}))
+        clients = [self.client(request(*call, id=1)) for call in calls]
+        clients.append(self.client(request(*WAIT, id=1) * 200))  # the daemon stops reading after 64
+        clients.append(self.client(request(*CHANGES, id=1)))
+        clients[-1].shut_down_sending()
+        self.wait_for(in_flight=len(calls) + 64 + 1)
+        for one in clients:
+            one.close()
+        self.wait_for(connections=1, in_flight=0, waiters=0)
+        self.daemon.call("raft.unlock", channel="raft", name="lock", token=held)
+        self.daemon.call("raft.lock", **lock)  # the client that closed did not get it
+
+    def test_writes_of_a_closed_socket_complete(self):
+        self.daemon.call("sql.exec", channel="sql", statements=[{"sql": "CREATE TABLE t(n)"}])
+        slow = "INSERT INTO t WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 100000) SELECT max(i) FROM n"
+        insert = ("sql.exec", {"channel": "sql", "statements": [{"sql": slow}], "timeout_ms": 60_000})
+        add = request("count.add", {"channel": "count", "key": "sent"})
+        self.client(request(*insert, id=1)).close()
+        self.client(request(*CHANGES, id=1) + request(*insert) * 6 + add * 300).close()
+        wait_until(lambda: self.daemon.call("count.get", channel="count", key="sent")["value"] == 300)
+        wait_until(lambda: self.daemon.call("sql.query", channel="sql", sql="SELECT count(*) FROM t")["rows"] == [[7]])
+
+    def test_half_closed_socket_gets_its_response(self):
+        one = self.client(request(*CHANGES, id=1))
+        one.shut_down_sending()
+        other = self.client(request(*CHANGES, id=1))
+        self.wait_for(in_flight=2)
+        other.close()
+        self.wait_for(in_flight=1)
+        self.daemon.call("kv.put", channel="kv", key="socket", value=1)
+        self.assertEqual(one.read_reply()["result"]["changes"][0]["key"], "socket")
+        self.assertIsNone(one.read_line())
+
+    def test_http(self):
+        body = request(*CHANGES, id=1)
+        polls = (self.head("GET /changes/kv?since=now&wait_ms=60000"), self.head("GET /changes/kv?since=now", "Accept: text/event-stream"),
+                 self.head("POST /rpc", "Content-Type: application/json", f"Content-Length: {len(body)}") + body)
+        closing = [self.open(data) for data in (*polls, self.head(f"GET /kv/kv/k?at={NO_TOKEN}&wait_ms=60000"), polls[0].replace(b"HTTP/1.1", b"HTTP/1.0"))]
+        staying = [self.open(data) for data in polls]
+        for one in (*staying, closing[0]):
+            one.shutdown(socket.SHUT_WR)
+        self.wait_for(in_flight=len(closing) + len(staying))
+        self.assertEqual(closing[0].recv(25), b"HTTP/1.1 100 Continue\r\n\r\n")
+        for one in closing:
+            one.close()
+        self.wait_for(in_flight=len(staying), waiters=0)
+        self.daemon.call("kv.put", channel="kv", key="http", value=1)
+        for one in staying:
+            with one, one.makefile("rb") as lines:
+                self.assertTrue(any(b'"key":"http"' in line for line in lines))
+        self.daemon.call("kv.put", channel="kv", key="http", value=2)
+        self.wait_for(in_flight=0)
