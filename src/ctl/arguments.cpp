@@ -103,7 +103,7 @@ Result<json::Value> path(const Param& param, const std::string& text) {
 /// The content of one argument as the JSON that its type asks for.
 Result<json::Value> typed(const Param& param, Given given, ValueAs as) {
   const std::string& text = given.text;
-  switch (param.type) {
+  switch (argument_type(param)) {
     case ParamType::string:
     case ParamType::secret:
       if (!valid_utf8(text)) return wrong(fmt::format("{} is no valid UTF-8.", param.name));
@@ -226,8 +226,8 @@ Result<const Method*> find_command(std::span<const Word> words) {
                                : fmt::format("Did you mean {} {}?", words[0].text, near)));
 }
 
-Result<json::Value> read_arguments(const Method& method, std::span<const Word> words, ValueAs as,
-                                   Input& input) {
+Result<Arguments> read_arguments(const Method& method, std::span<const Word> words, ValueAs as,
+                                 Input& input) {
   if (as != ValueAs::json_or_text && !param_of_type(method, ParamType::value))
     return wrong(fmt::format("{} takes no value that --{} could send.", words_of(method),
                              as == ValueAs::bytes ? "bytes" : "text"));
@@ -249,6 +249,7 @@ Result<json::Value> read_arguments(const Method& method, std::span<const Word> w
     if (slot) return wrong(fmt::format("{} is given twice.", param->name));
     PTWOP_TRY(slot, argument(*param, word.text.substr(param->name.size() + 1), false, as, input));
   }
+  Arguments out{object_value(), {}};
   size_t at = 0;
   for (const Word* word : positional) {
     while (at < given.size() && given[at]) ++at;
@@ -260,15 +261,36 @@ Result<json::Value> read_arguments(const Method& method, std::span<const Word> w
     if (const auto name = unknown_name(method, *word); !value && !name.empty())
       return no_such_name(method, name, nullptr);
     PTWOP_TRY(given[at], std::move(value));
+    if (should_be_named(method, method.params[at]))
+      out.stray_words.push_back({&method.params[at], word->text});
   }
-  json::Value params = object_value();
   for (size_t i = 0; i < given.size(); ++i) {
     if (!given[i] && method.params[i].required)
       return wrong(
           fmt::format("{} is missing.\nUsage: {}", method.params[i].name, usage_of(method)));
-    if (given[i]) set(params, method.params[i].name, std::move(*given[i]));
+    if (given[i]) set(out.params, method.params[i].name, std::move(*given[i]));
   }
-  return params;
+  return out;
+}
+
+bool should_be_named(const Method& method, const Param& param) {
+  // `channel join ADDRESS NAME` and `channel import FILE NAME` are the documented forms. The name
+  // is only a local label, and the result shows it.
+  const bool is_local_name =
+      param.name == "name" && (method.name == "channel.join" || method.name == "channel.import");
+  return !param.required && method.role != rpc::ClientRole::read && !is_local_name;
+}
+
+std::string stray_word_warning(const StrayWord& word) {
+  return fmt::format(
+      "\"{0}\" is used as the optional parameter {1}. If that is intended, write {1}={2}. If it "
+      "belongs to the previous argument, put quotes around both.",
+      clean(cut(word.text, 60)), word.param->name, shell_quoted(clean(cut(word.text, 60))));
+}
+
+ParamType argument_type(const Param& param) {
+  return param.type == ParamType::integer && param.name.ends_with("_ms") ? ParamType::span
+                                                                         : param.type;
 }
 
 const Param* find_param(const Method& method, std::string_view name) {
@@ -309,7 +331,7 @@ std::string_view type_name(ParamType type) {
     case ParamType::moment:
       return "TIME";
     case ParamType::span:
-      return "30d|12h|45m|90s";
+      return "DURATION";
   }
   return "";
 }
@@ -320,8 +342,8 @@ std::string usage_of(const Method& method) {
     std::string upper(param.name);
     for (char& c : upper)
       if (c >= 'a' && c <= 'z') c = static_cast<char>(c - 'a' + 'A');
-    out +=
-        param.required ? " " + upper : fmt::format(" [{}={}]", param.name, type_name(param.type));
+    out += param.required ? " " + upper
+                          : fmt::format(" [{}={}]", param.name, type_name(argument_type(param)));
   }
   return out;
 }

@@ -2,6 +2,7 @@
 #pragma once
 #include <span>
 #include <string>
+#include <vector>
 
 #include "base/json.h"
 #include "ctl/input.h"
@@ -14,7 +15,19 @@ namespace ptwop::ctl {
 /// The method that the first two words name. The error lists what there is, or what is near.
 Result<const rpc::Method*> find_command(std::span<const Word> words);
 
-/// The parameters (an object) that the words after noun and verb stand for:
+/// A word without `name=` that filled an optional parameter of a write. It is often the rest of a
+/// value whose quotes were forgotten.
+struct StrayWord {
+  const rpc::Param* param;
+  std::string text;
+};
+
+struct Arguments {
+  json::Value params;  ///< An object.
+  std::vector<StrayWord> stray_words;
+};
+
+/// The parameters that the words after noun and verb stand for:
 /// - `name=value` sets that parameter if the method has one of that name, and is refused if it has
 ///   one that is nearly called so; all other words fill, in order, the parameters that were not set
 ///   by name.
@@ -22,13 +35,23 @@ Result<const rpc::Method*> find_command(std::span<const Word> words);
 /// it
 ///   is refused. Tokens are one token, a JSON list of them, one a line, or a result that holds them
 ///   as `at`.
+/// - A parameter whose name ends in `_ms` takes milliseconds or a duration such as `10m`.
 /// - For values, tokens, objects and lists `@path` stands for a file's content and `-` for standard
 ///   input, without a final line end.
 /// - After `--` a word is data: no name=value, no @file, no -, and JSON with a mistake is text.
-Result<json::Value> read_arguments(const rpc::Method& method, std::span<const Word> words,
-                                   ValueAs as, Input& input);
+Result<Arguments> read_arguments(const rpc::Method& method, std::span<const Word> words, ValueAs as,
+                                 Input& input);
 
-/// `ptwopctl kv put CHANNEL KEY VALUE [ttl_ms=INTEGER] …`
+/// Whether giving the parameter by position causes a warning.
+bool should_be_named(const rpc::Method& method, const rpc::Param& param);
+/// The warning, which names the parameter.
+std::string stray_word_warning(const StrayWord& word);
+
+/// The type as it is read from the command line, where every `_ms` integer is a duration. A point
+/// in time is declared as `moment` in the schema and stays one.
+rpc::ParamType argument_type(const rpc::Param& param);
+
+/// `ptwopctl kv put CHANNEL KEY VALUE [ttl_ms=DURATION] …`
 std::string usage_of(const rpc::Method& method);
 /// The words of a command that read_arguments turns into `params`, quoted for a shell: `kv put
 /// notes greeting hello`.

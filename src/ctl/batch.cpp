@@ -6,6 +6,7 @@
 
 #include <cerrno>
 #include <deque>
+#include <map>
 #include <optional>
 #include <utility>
 
@@ -19,6 +20,8 @@ namespace ptwop::ctl {
 namespace {
 
 constexpr size_t kReadBytes = 64 << 10;
+/// For each parameter of a command, so that a bulk load does not flood standard error.
+constexpr size_t kStrayWarningsMax = 5;
 
 Error too_long() {
   return fail(Code::too_large, fmt::format("The request is longer than {} MiB: it was not sent.",
@@ -75,9 +78,9 @@ Result<Call> read_command(std::string_view line, Input& input) {
   PTWOP_TRY(std::vector<std::string> words, split_words(line));
   if (!words.empty() && words.front() == "ptwopctl") words.erase(words.begin());
   PTWOP_TRY(const Options options, parse_options(words));
-  const bool other_flags = options.json || options.raw || options.all || options.help ||
-                           options.version || options.fallback || options.sync || options.wait_ms ||
-                           options.timeout_ms || !options.socket.empty();
+  const bool other_flags = options.json || options.raw || options.csv || options.all ||
+                           options.help || options.version || options.fallback || options.sync ||
+                           options.wait_ms || options.timeout_ms || !options.socket.empty();
   if (other_flags)
     return wrong("Of the flags, a line of a batch can have --text, --bytes and --repair only.");
   PTWOP_TRY(Call call, read_call(options, input));
@@ -156,6 +159,15 @@ class Batch {
                  connection_.limit_ms(answer_ms(call)), lane_of(call.method)};
     if (next.request.size() > limits::kRequestBytesMax) return refuse(next.id, too_long());
     pending_ = std::move(next);
+    for (const StrayWord& word : call.stray_words) warn_about(word, line.number);
+  }
+
+  void warn_about(const StrayWord& word, uint64_t line) {
+    const size_t count = ++stray_words_[word.param];
+    if (count > kStrayWarningsMax) return;
+    warn(fmt::format(
+        "line {}: {}{}", line, stray_word_warning(word),
+        count == kStrayWarningsMax ? " Further lines like this are not reported." : ""));
   }
 
   void start_pending() {
@@ -261,6 +273,7 @@ class Batch {
   BatchLines lines_;
   bool end_of_input_ = false;
   bool failed_ = false;
+  std::map<const rpc::Param*, size_t> stray_words_;  ///< How many filled each parameter.
   std::optional<Pending> pending_;  ///< Read, and waits for its lane. Its id counts on being next.
   Lane lane_ = Lane::alone;         ///< Of those under way.
   size_t under_way_ = 0;            ///< Sent and not answered.

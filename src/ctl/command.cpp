@@ -16,7 +16,10 @@ Result<Call> read_direct(const Options& options, Input& input) {
   const auto& words = options.words;
   if (words.size() < 2 || words.size() > 3)
     return wrong("Usage: ptwopctl call METHOD [JSON|@file|-]");
-  if (options.csv) return wrong("--csv goes with query only.");
+  Options others = options;
+  others.yes = false;  // `call` never asks, which is what --yes requests
+  if (const auto flag = misplaced_flag(others, "call"); !flag.empty())
+    return wrong(fmt::format("{} does not go with call: nothing was sent.", flag));
   if (options.value_as == ValueAs::bytes)
     return wrong("--bytes does not go with call: write {\"/\":{\"bytes\":\"…\"}}.");
   if (options.value_as == ValueAs::text)
@@ -36,6 +39,16 @@ Result<Call> read_direct(const Options& options, Input& input) {
   return call;
 }
 
+/// Sets the parameter that a flag stands for, unless an argument gave it another value.
+Result<void> set_by_flag(json::Value& params, std::string_view name, json::Value value,
+                         std::string_view flag) {
+  if (const json::Value* given = params.find(name); given && to_json(*given) != to_json(value))
+    return wrong(fmt::format(
+        "{} and {}= contradict each other: nothing was sent. Give one of them.", flag, name));
+  set(params, name, std::move(value));
+  return {};
+}
+
 }  // namespace
 
 Result<Call> read_call(const Options& options, Input& input) {
@@ -43,26 +56,28 @@ Result<Call> read_call(const Options& options, Input& input) {
   PTWOP_TRY(const rpc::Method* method, find_command(options.words));
   if (const auto flag = misplaced_flag(options, method->name); !flag.empty())
     return wrong(fmt::format("{} does not go with {}.", flag, words_of(*method)));
-  if (options.csv && method->name != "query.run") return wrong("--csv goes with query only.");
   std::vector<Word> words(options.words.begin() + 2, options.words.end());
   if (!options.role.empty()) words.push_back({"role=" + options.role});
   if (options.to) words.push_back({"to=" + *options.to});
-  PTWOP_TRY(json::Value params, read_arguments(*method, words, options.value_as, input));
+  PTWOP_TRY(Arguments arguments, read_arguments(*method, words, options.value_as, input));
+  json::Value& params = arguments.params;
   if (!options.channels.empty()) {
     json::Value channels;
     channels.kind = json::Kind::array;
     for (const std::string& channel : options.channels)
       channels.items.push_back(text_value(channel));
-    set(params, "channels", std::move(channels));
+    PTWOP_CHECK(set_by_flag(params, "channels", std::move(channels), "--channel"));
   }
   if (options.expires_ms)
-    set(params, "ttl_ms", integer_value(static_cast<int64_t>(*options.expires_ms)));
+    PTWOP_CHECK(set_by_flag(params, "ttl_ms",
+                            integer_value(static_cast<int64_t>(*options.expires_ms)), "--expires"));
   if (options.repair) {
     const rpc::Param* repair = find_param(*method, "repair");
     if (!repair) return wrong("--repair does not go with " + words_of(*method) + ".");
-    set(params, "repair", boolean_value(true));
+    PTWOP_CHECK(set_by_flag(params, "repair", boolean_value(true), "--repair"));
   }
-  return Call{std::string(method->name), std::move(params)};
+  return Call{std::string(method->name), std::move(params), false,
+              std::move(arguments.stray_words)};
 }
 
 Result<std::vector<std::string>> split_words(std::string_view line) {

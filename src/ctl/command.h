@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "base/json.h"
+#include "ctl/arguments.h"
 #include "ctl/input.h"
 #include "ctl/options.h"
 
@@ -14,6 +15,7 @@ struct Call {
   std::string method;
   json::Value params;   ///< An object; for `call` perhaps a list.
   bool direct = false;  ///< It came by `call`: what goes out and what comes back is JSON.
+  std::vector<StrayWord> stray_words = {};  ///< The caller warns about each.
 };
 
 /// Reads `<noun> <verb> …` or `call METHOD [JSON]`. The error is wrong usage.

@@ -99,10 +99,19 @@ std::vector<std::string> without_flags(std::span<const std::string> words) {
   return out;
 }
 
+/// A number with each unit, or examples if nothing is typed yet.
+std::vector<std::string> durations_like(std::string_view begun) {
+  if (begun.empty()) return {"30s", "10m", "12h", "7d"};
+  const std::string number(begun.substr(0, begun.find_first_not_of("0123456789")));
+  if (number.empty()) return {};
+  return {number + "ms", number + "s", number + "m", number + "h", number + "d"};
+}
+
 /// `begun`: what there is of the value.
 std::vector<std::string> values_of(const Method& method, const Param& param, std::string_view begun,
                                    const ChannelNames& channels) {
   if (param.name == "channel") return channels();
+  if (argument_type(param) == rpc::ParamType::span) return durations_like(begun);
   return param.type == rpc::ParamType::path ? paths_like(begun)
                                             : Schemas::get().choices(method.name, param.name);
 }
@@ -138,7 +147,10 @@ std::vector<std::string> arguments_of(const Method& method, std::span<const std:
       continue;
     }
     const Param& param = method.params[i];
-    if (is_next)
+    // A value without its name is offered only where that is the expected form.
+    const bool by_position = param.required || (!should_be_named(method, param) &&
+                                                argument_type(param) != rpc::ParamType::span);
+    if (is_next && by_position)
       for (std::string& value : values_of(method, param, current, channels))
         out.push_back(std::move(value));
     if (!is_next || !param.required) out.push_back(std::string(param.name) + '=');

@@ -51,6 +51,7 @@ Result<Facts> gather(Connection& connection) {
       slash == std::string::npos ? "." : facts.socket.substr(0, std::max<size_t>(slash, 1));
   if (::stat(path.c_str(), &folder) == 0) facts.folder_mode = folder.st_mode & 07777;
   PTWOP_TRY(facts.overview, read_overview(connection));
+  warn_if_channels_left(facts.overview);
   for (const json::Value& channel : facts.overview.channels) {
     json::Value params = object_value();
     set(params, "channel", text_value(std::string(member_text(channel, "address"))));

@@ -114,7 +114,8 @@ constexpr std::array kExtras = {
         "the first\n"
         "mistake, which it names with its line: ptwopctl sql shop < file.sql. What has rows prints "
         "them, by\n"
-        "--csv and --raw too. A line that begins with a dot is a command: .help lists them.\n\n"
+        "--csv, --spreadsheet and --raw too. A line that begins with a dot is a command: .help "
+        "lists them.\n\n"
         "What stands between BEGIN and COMMIT is written at COMMIT, all of it or nothing. At the "
         "terminal\n"
         "each statement is tried before, on what is there then: nobody waits for somebody who "
@@ -132,10 +133,19 @@ constexpr std::array kExtras = {
           "fish:  ptwopctl completion fish | source"},
 };
 
-constexpr std::array<std::string_view, 6> kArgumentRules = {
+constexpr std::string_view kDurationRule =
+    "A DURATION (every parameter whose name ends in _ms) is milliseconds, or a whole number with a "
+    "unit: 500ms, 90s, 10m, 12h, 30d. Inside JSON it is always milliseconds.";
+
+constexpr std::array<std::string_view, 8> kArgumentRules = {
     "name=value sets that parameter; all other words fill, in order, those that were not set by "
     "name. Only the command's own parameters count as names: the key a=b is a key. What is nearly "
     "such a name is refused.",
+    "Give the optional parameters of a write by name. A word without a name still fills the next "
+    "one, with a warning on standard error: `kv put notes title Chapter 12` sets ttl_ms=12. The "
+    "NAME "
+    "in `channel join ADDRESS NAME` and `channel import FILE NAME` causes no warning.",
+    kDurationRule,
     "Texts (channels, keys, ids) are taken as they are: the key 123 is the text 123. A value is "
     "JSON where it would be shown again as it was typed (42, true, {\"a\":1}), else text (1.10, "
     "007); '\"123\"' and --text 123 are the text 123. JSON with a mistake in it is refused.",
@@ -150,7 +160,8 @@ constexpr std::array<std::string_view, 6> kArgumentRules = {
 
 constexpr std::array<std::string_view, 8> kExitCodes = {
     "0  done",
-    "1  the daemon answered with an error (doctor: found something; batch: a request failed)",
+    "1  the daemon answered with an error (doctor: found something; batch: a request failed; "
+    "--csv: rows are missing)",
     "2  the daemon cannot be reached, or did not answer in time",
     "3  wrong usage: nothing was sent",
     "4  there is no such key, entry or document",
@@ -245,7 +256,7 @@ std::string presence(const Param& param) {
 
 std::string takes(const Method& method, const Param& param) {
   const auto choices = Schemas::get().choices(method.name, param.name);
-  return choices.empty() ? std::string(type_name(param.type))
+  return choices.empty() ? std::string(type_name(argument_type(param)))
                          : fmt::format("{}", fmt::join(choices, "|"));
 }
 
@@ -270,6 +281,8 @@ std::string method_help(const Method& method) {
                  ? ": 10m, 2h or 30d ago, or at \"2026-12-19 14:00\" by the clock here"
                  : ""));
   if (!rows.empty()) out += "\nParameters:\n" + rows_of(rows);
+  if (std::ranges::find(method.params, rpc::ParamType::span, argument_type) != method.params.end())
+    out += '\n' + wrapped(kDurationRule, kColumns, 0) + '\n';
   const auto members = schemas.result_members(method.name);
   out += fmt::format("\nRole needed: {}\nResult: {}\n", rpc::role_name(method.role),
                      members.empty() ? "nothing" : fmt::format("{}", fmt::join(members, ", ")));

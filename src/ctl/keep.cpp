@@ -110,9 +110,12 @@ int run_keep(const Options& options) {
   as_put.words.push_back({"held=true"});
   SystemInput input;
   auto put = read_call(as_put, input);
-  if (put) return Keep(options, std::move(*put)).run();
-  complain(put.error().message);
-  return kUsage;
+  if (!put) {
+    complain(put.error().message);
+    return kUsage;
+  }
+  for (const StrayWord& word : put->stray_words) warn(stray_word_warning(word));
+  return Keep(options, std::move(*put)).run();
 }
 
 }  // namespace ptwop::ctl

@@ -28,6 +28,7 @@ constexpr std::string_view kCtlExamples =
     "ptwopctl kv get notes greeting \\-\\-raw\n"
     "ptwopctl kv get notes color \\-\\-raw \\-\\-default blue\n"
     "ptwopctl kv put notes photo \\-\\-bytes @photo.jpg\n"
+    "ptwopctl kv put notes session 'two words' ttl_ms=10m\n"
     "ptwopctl count add visits by=5\n"
     "ptwopctl log list journal \\-\\-all\n"
     "printf '%s\\en' 'kv put notes a 1' 'kv put notes b 2' | ptwopctl batch\n"
@@ -36,6 +37,7 @@ constexpr std::string_view kCtlExamples =
     "http://localhost:8080'\n"
     "ptwopctl lock seats nightly \\-\\-hold 10m \\-\\- /usr/local/bin/nightly\n"
     "ptwopctl sql shop 'select name from people' \\-\\-csv\n"
+    "ptwopctl query 'select key, value from notes' \\-\\-spreadsheet > notes.csv\n"
     "ptwopctl sql shop .dump > shop.sql\n"
     "ptwopctl call kv.put '{\"channel\":\"notes\",\"key\":\"k\",\"value\":null}'\n.fi\n";
 

@@ -1,5 +1,5 @@
 ctl_lib = static_library('ctl',
-  'arguments.cpp', 'batch.cpp', 'batch_lines.cpp', 'checks.cpp', 'client.cpp', 'command.cpp', 'completion.cpp', 'connection.cpp', 'csv.cpp', 'decode.cpp',
+  'arguments.cpp', 'batch.cpp', 'batch_lines.cpp', 'checks.cpp', 'client.cpp', 'command.cpp', 'completion.cpp', 'connection.cpp', 'csv.cpp', 'csv_writer.cpp', 'decode.cpp',
   'doctor.cpp', 'help.cpp', 'input.cpp', 'keep.cpp', 'leaving.cpp', 'line_editor.cpp', 'lock.cpp', 'man.cpp', 'nearest.cpp', 'options.cpp', 'progress.cpp', 'reverting.cpp',
   'output.cpp', 'remarks.cpp', 'render.cpp', 'requests.cpp', 'run.cpp', 'schemas.cpp', 'shell.cpp', 'socket_path.cpp', 'sql.cpp',
   'sql_commands.cpp', 'sql_dump.cpp', 'sql_import.cpp', 'sql_rows.cpp', 'sql_session.cpp', 'sql_shell.cpp', 'sql_text.cpp',

@@ -17,7 +17,12 @@ constexpr std::array kFlags = {
     Flag{"--json", Takes::nothing, "", "The result as one line of JSON (what a pipe gets anyway)"},
     Flag{"--raw", Takes::nothing, "", "Only the value: text without quotes, bytes as they are"},
     Flag{"--all", Takes::nothing, "", "Every page of a list, one entry a line"},
-    Flag{"--csv", Takes::nothing, "", "With query and sql: the rows as CSV"},
+    Flag{"--csv", Takes::nothing, "",
+         "With query and sql: all rows as exact CSV, or a non-zero exit code. Warns if a cell "
+         "looks like a formula"},
+    Flag{"--spreadsheet", Takes::nothing, "",
+         "Like --csv, for Excel: marked as UTF-8, with an apostrophe before each cell that it "
+         "would run, convert or round (=A1, 007, 1/2, integers of over 15 digits)"},
     Flag{"--bytes", Takes::nothing, "",
          "Send the value's argument, @file or - as bytes, not as JSON or text"},
     Flag{"--text", Takes::nothing, "",
@@ -81,7 +86,8 @@ Result<void> apply(Options& options, std::string_view flag,
     options.value_as = as;
   }
   if (flag == "--all") options.all = true;
-  if (flag == "--csv") options.csv = true;
+  if (flag == "--csv" && !options.csv) options.csv = CsvStyle::exact;
+  if (flag == "--spreadsheet") options.csv = CsvStyle::spreadsheet;
   if (flag == "--repair") options.repair = true;
   if (flag == "--partition") options.partition = *value;
   if (flag == "--help") options.help = true;
@@ -140,7 +146,13 @@ std::string instead_of(std::string_view flag) {
 
 std::span<const Flag> flags() { return kFlags; }
 
+std::string_view csv_flag(const Options& options) {
+  return options.csv == CsvStyle::spreadsheet ? "--spreadsheet" : "--csv";
+}
+
 std::string_view misplaced_flag(const Options& options, std::string_view command) {
+  if (command != "sql" && command != "sql.query" && command != "query.run" && options.csv)
+    return csv_flag(options);
   if (command != "sql" && !options.partition.empty()) return "--partition";
   if (command != "watch" && !options.state.empty()) return "--state";
   if (command != "watch" && !options.exec.empty()) return "--exec";
@@ -184,8 +196,8 @@ Result<Options> parse_options(std::span<const std::string> arguments) {
     }
     PTWOP_CHECK(apply(options, name, value));
   }
-  if (options.json + options.raw + options.csv > 1)
-    return wrong("--json, --raw and --csv exclude each other.");
+  if (options.json + options.raw + options.csv.has_value() > 1)
+    return wrong(fmt::format("--json, --raw and {} exclude each other.", csv_flag(options)));
   return options;
 }
 

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/result.h"
+#include "ctl/csv_writer.h"
 #include "ctl/typed_value.h"
 
 namespace ptwop::ctl {
@@ -53,7 +54,7 @@ struct Options {
   bool raw = false;
   ValueAs value_as = ValueAs::json_or_text;  ///< --text, --bytes
   bool all = false;
-  bool csv = false;
+  std::optional<CsvStyle> csv;  ///< --csv, --spreadsheet
   bool repair = false;
   std::string partition;  ///< --partition
   bool help = false;
@@ -70,6 +71,9 @@ struct Options {
   std::optional<std::string> sync;      ///< --sync: a did:key, or "any".
   std::vector<Word> words;
 };
+
+/// "--csv" or "--spreadsheet", whichever set `options.csv`.
+std::string_view csv_flag(const Options& options);
 
 /// A flag that was given and goes with another command only; "" = none.
 std::string_view misplaced_flag(const Options& options, std::string_view command);

@@ -58,6 +58,8 @@ size_t Output::columns() const {
 
 void complain(std::string_view message) { note("ptwopctl: " + std::string(message)); }
 
+void warn(std::string_view message) { complain("warning: " + std::string(message)); }
+
 void note(std::string_view message) { write_all(STDERR_FILENO, clean_lines(message) + "\n"); }
 
 std::string_view next_step(Code code) {

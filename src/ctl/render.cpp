@@ -143,29 +143,6 @@ std::string render_table(const std::vector<std::string>& headings,
   return out;
 }
 
-std::string render_csv(const json::Value& result, bool headings) {
-  std::string out;
-  const auto line = [&](const std::vector<json::Value>& cells) {
-    for (const json::Value& cell : cells) {
-      if (&cell != &cells.front()) out += ',';
-      const std::string text = cell.is(Kind::null)     ? ""
-                               : cell.is(Kind::string) ? cell.text
-                                                       : to_json(cell);
-      if (text.find_first_of(",\"\r\n") == std::string::npos) {
-        out += text;
-        continue;
-      }
-      out += '"';
-      for (const char c : text) out += c == '"' ? "\"\"" : std::string(1, c);
-      out += '"';
-    }
-    out += "\r\n";
-  };
-  if (headings) line(member(result, "columns").items);
-  for (const json::Value& row : member(result, "rows").items) line(row.items);
-  return out;
-}
-
 std::string render_human(const json::Value& result, size_t columns) {
   if (const json::Value* rows = rows_of_query(result)) {
     std::vector<std::string> headings;
@@ -214,7 +191,7 @@ std::string render_human(const json::Value& result, size_t columns) {
 const json::Value& bare_part(const json::Value& result) {
   constexpr std::array<std::string_view, 10> kNames = {
       "value", "ticket", "token", "id", "address", "at", "ready", "reached", "left", "stopping"};
-  if (!result.is(Kind::object)) return result;
+  if (!result.is(Kind::object) || rows_of_query(result)) return result;
   if (const json::Value* list = only_list(result)) return *list;
   const json::Value* part = first_of(result, kNames);
   return part ? *part : result;

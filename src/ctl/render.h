@@ -16,14 +16,13 @@ std::string render_table(const std::vector<std::string>& headings,
 /// A result for a person: its fields, lists of objects as tables. Ends with a line end unless
 /// empty.
 std::string render_human(const json::Value& result, size_t columns);
-/// What query.run answers as CSV (RFC 4180); null is an empty field.
-std::string render_csv(const json::Value& result, bool headings = true);
 /// One value as it stands in a table: text without quotes, times (names that end with _ms and are
 /// of the clock) as dates, yes and no; but a stored `value` as its JSON.
 std::string render_cell(std::string_view name, const json::Value& value);
 
 /// The part of a result that --raw shows: `value`, else `id`, `address`, `at`, a yes or no; of a
-/// list's entries likewise `value`, `name` or `id`. What has none of them is the bare value itself.
+/// list's entries likewise `value`, `name` or `id`. What has none of them is the bare value itself,
+/// and so is a result with rows.
 const json::Value& bare_part(const json::Value& result);
 /// A value as --raw shows it.
 std::string raw_text(const json::Value& value);

@@ -3,10 +3,12 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <limits>
 
 #include "base/limits.h"
 #include "ctl/command.h"
 #include "ctl/connection.h"
+#include "ctl/csv_writer.h"
 #include "ctl/help.h"
 #include "ctl/leaving.h"
 #include "ctl/progress.h"
@@ -21,6 +23,8 @@ namespace ptwop::ctl {
 namespace {
 
 constexpr uint64_t kSyncDefaultMs = 10'000;
+constexpr int64_t kResponseRowsMax = 100'000;  // the largest `limit` of query.run and sql.query
+constexpr int64_t kCursorPageRows = 10'000;
 
 class Request {
  public:
@@ -29,6 +33,8 @@ class Request {
 
   int run() {
     if (options_.all) return all_pages();
+    if (options_.csv) return all_rows();
+    if (!options_.json) warn_about_stray_words();
     if (asks_first(options_, call_)) {
       const auto may = may_revert(connection_, call_.params, out_.columns());
       if (!may) complain(may.error().message);
@@ -48,6 +54,8 @@ class Request {
     progress.reset();
     if (!answer) return lost(answer.error());
     if (!answer->ok) return refused(answer->body);
+    // With --json, standard error holds nothing but the error object if the request fails.
+    if (options_.json) warn_about_stray_words();
     show(answer->body);
     if (const std::string more = remark(call_, answer->body, connection_); !more.empty())
       note(more);
@@ -56,10 +64,16 @@ class Request {
     if (const json::Value* ok = answer->body.find("ok");
         ok && ok->is(json::Kind::boolean) && !ok->boolean)
       return kFailed;
-    return options_.sync && answer->body.find("at") ? sync(answer->body) : kDone;
+    if (options_.sync && answer->body.find("at")) return sync(answer->body);
+    if (options_.sync) warn("--sync had no effect, because this request committed nothing.");
+    return kDone;
   }
 
  private:
+  void warn_about_stray_words() const {
+    for (const StrayWord& word : call_.stray_words) warn(stray_word_warning(word));
+  }
+
   int lost(const Error& error) {
     complain(error.message);
     return kUnreachable;
@@ -95,9 +109,7 @@ class Request {
 
   void show(const json::Value& result) {
     const bool table = !options_.raw && !options_.json && !call_.direct && out_.terminal();
-    if (options_.csv) {
-      out_.write(out_.terminal() ? clean_lines(render_csv(result)) : render_csv(result));
-    } else if (options_.raw) {
+    if (options_.raw) {
       const std::string raw = render_raw(result);
       // What was stored must not act on a terminal; a file or a pipe gets it as it is.
       out_.write(out_.terminal() ? clean_lines(raw) : raw);
@@ -108,9 +120,81 @@ class Request {
     }
     out_.flush();  // what is said about it stands below it
     if (member_true(result, "more") && result.find("rows"))
-      note("There are more rows: ask for less, or give a larger limit=.");
-    if (const std::string_view next = member_text(result, "next"); table && !next.empty())
+      note(fmt::format(
+          "There are more rows: ask for less, or give a larger limit=.{}",
+          call_.method == "query.run" && !call_.direct ? " --csv writes all rows." : ""));
+    // JSON shows `next` itself. A script that got as many entries as it asked for needs no note.
+    const bool limit_reached =
+        std::ssize(member(result, "entries").items) == member_integer(call_.params, "limit", -1);
+    if (const std::string_view next = member_text(result, "next");
+        !next.empty() && (table || (options_.raw && !limit_reached)))
       note(fmt::format("There are more: --all, or after={}", next));
+  }
+
+  /// Requests the first `wanted` rows: with a cursor if the daemon has one, else as many as fit
+  /// into one response.
+  Result<Answer> first_rows(int64_t wanted) {
+    json::Value params = call_.params;
+    if (call_.method == "query.run") {
+      set(params, "cursor", boolean_value(true));
+      set(params, "limit", integer_value(std::min(wanted, kCursorPageRows)));
+      auto answer = connection_.call(call_.method, params, answer_ms(call_));
+      const bool older_daemon =
+          says(answer, Code::invalid_params) &&
+          member_text(answer->body, "message") == "query.run has no parameter \"cursor\".";
+      if (!older_daemon) return answer;
+      params = call_.params;
+    }
+    set(params, "limit", integer_value(std::min(wanted, kResponseRowsMax)));
+    return connection_.call(call_.method, params, answer_ms(call_));
+  }
+
+  /// Writes all rows, or the first `limit`, as CSV, holding one page at a time. Fails if any are
+  /// missing.
+  int all_rows() {
+    const int64_t limit =
+        member_integer(call_.params, "limit", std::numeric_limits<int64_t>::max());
+    CsvWriter csv(out_.terminal());
+    int64_t written = 0;
+    const auto incomplete = [&](int code) {
+      complain(fmt::format("The output is incomplete: it ends after {} rows.", written));
+      return code;
+    };
+    auto page = first_rows(limit);
+    for (bool first = true;; first = false) {
+      if (!page || !page->ok) {
+        const int code = page ? refused(page->body) : lost(page.error());
+        // An expired cursor is `not_found`, whose exit code would mean a missing key.
+        return first ? code : incomplete(page ? kFailed : code);
+      }
+      out_.write(csv.format(page->body, *options_.csv, first));
+      const bool writable = out_.flush();  // Output::finish reports a failure.
+      const int64_t count = std::ssize(member(page->body, "rows").items);
+      written += count;
+      if (const std::string more = remark(call_, page->body, connection_); !more.empty())
+        note(more);
+      if (!member_true(page->body, "more")) return kDone;
+      const json::Value* cursor = page->body.find("cursor");
+      json::Value params = object_value();
+      if (cursor) set(params, "cursor", *cursor);
+      if (!writable || written >= limit) {
+        if (cursor) (void)connection_.call("query.close", params);
+        return kDone;
+      }
+      if (!cursor || count == 0) {
+        complain(call_.method == "query.run"
+                     ? "This ptwopd cannot send the remaining rows. Update it, or select the rows "
+                       "in parts."
+                     : "The rows do not fit into one response of sql query. Select them in parts, "
+                       "or use ptwopctl query, which reads the table as \"CHANNEL.TABLE\" and has "
+                       "no such limit.");
+        return incomplete(kFailed);
+      }
+      set(params, "limit", integer_value(std::min(limit - written, kCursorPageRows)));
+      if (const json::Value* timeout = call_.params.find("timeout_ms"))
+        set(params, "timeout_ms", *timeout);
+      page = connection_.call("query.next", params, answer_ms(call_));
+    }
   }
 
   /// Entries one a line, page after page.
@@ -118,7 +202,7 @@ class Request {
     json::Value params = call_.params;
     if (!params.find("limit")) set(params, "limit", integer_value(limits::kPageMax));
     for (;;) {
-      const auto answer = connection_.call(call_.method, params);
+      const auto answer = connection_.call(call_.method, params, answer_ms(call_));
       if (!answer) return lost(answer.error());
       if (!answer->ok) return refused(answer->body);
       const json::Value* entries = answer->body.find("entries");
@@ -182,6 +266,8 @@ std::string misfit(const Options& options, const Call& call) {
   if (options.sync && !schemas.is_write(call.method))
     return fmt::format("--sync does not go with {}: it writes nothing.", call.method);
   if (options.sync && !call.params.find("channel")) return "--sync needs the channel by name.";
+  if (options.sync && options.csv)
+    return fmt::format("--sync does not go with {}.", csv_flag(options));
   if (options.fallback &&
       !(schemas.can_fail_with(call.method, "not_found") && shows_value(call.method)))
     return fmt::format("--default does not go with {}: it is for reading one key or entry.",

@@ -108,10 +108,12 @@ int print_status(Connection& connection, const Options& options, Output& out) {
     note(next_step(Code::not_permitted));
     return error_row(Code::not_permitted).exit_code;
   }
-  if (options.json)
-    out.line(status_json(*overview));
-  else
+  if (!options.json) {
     out.write(status_text(*overview, unix_now_ms(), out.columns()));
+    return kDone;
+  }
+  out.line(status_json(*overview));
+  warn_if_channels_left(*overview);
   return kDone;
 }
 
@@ -156,7 +158,6 @@ std::string_view unused_flag(const Options& options, bool may_json) {
   if (options.value_as == ValueAs::bytes) return "--bytes";
   if (options.value_as == ValueAs::text) return "--text";
   if (options.all) return "--all";
-  if (options.csv && !shows_rows) return "--csv";
   if (options.fallback) return "--default";
   if (options.sync) return "--sync";
   if (options.repair) return "--repair";
@@ -235,11 +236,16 @@ int dispatch(const Options& options, Output& out) {
   if (words.empty()) return wrong_usage("A command is missing. ptwopctl help lists them.");
   const auto rest = std::span(words).subspan(1);
   if (words[0].text == "__complete") return print_candidates(rest, out);
-  if (words[0].text == "man") return print_man(rest, out);
-  if (words[0].text == "identity" && words.size() > 1 && words[1].text == "passphrase")
-    return run_passphrase(rest.subspan(1), out);
-  if (words[0].text == "query" && words.size() > 1 && words[1].text != "run") {
-    Options same = options;  // `run` is the only thing that can be done with one
+  const bool passphrase =
+      words[0].text == "identity" && words.size() > 1 && words[1].text == "passphrase";
+  if (passphrase || words[0].text == "man") {
+    if (const auto flag = unused_flag(options, false); !flag.empty())
+      return wrong_usage(
+          fmt::format("{} does not go with {}.", flag, passphrase ? "identity passphrase" : "man"));
+    return passphrase ? run_passphrase(rest.subspan(1), out) : print_man(rest, out);
+  }
+  if (words[0].text == "query" && words.size() > 1 && !rpc::find_method("query." + words[1].text)) {
+    Options same = options;  // `query SQL` is short for `query run SQL`
     same.words.insert(same.words.begin() + 1, Word{"run"});
     return run_request(same, out);
   }

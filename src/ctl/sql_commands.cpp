@@ -23,7 +23,8 @@ using Words = std::span<const std::string>;
 constexpr std::array kSqlCommands = {
     SqlCommand{".tables", "[LIKE]", "Tables and views"},
     SqlCommand{".schema", "[TABLE]", "The statements that made them"},
-    SqlCommand{".mode", "MODE", "Show rows as list, column, table, box, csv, json or line"},
+    SqlCommand{".mode", "MODE",
+               "Show rows as list, column, table, box, csv, spreadsheet, json or line"},
     SqlCommand{".headers", "on|off", "Show the columns' names"},
     SqlCommand{".import", "[--skip N] FILE TABLE", "Add a CSV file's rows to a table, new or not"},
     SqlCommand{".dump", "[TABLE]", "All of it as SQL"},
@@ -144,7 +145,8 @@ int SqlShell::show_partitions() {
 int SqlShell::set_mode(Words words, const SqlPiece& piece) {
   const auto mode = sql_mode(words[0]);
   if (!mode)
-    return mistake(piece.line, "The modes are list, column, table, box, csv, json and line.",
+    return mistake(piece.line,
+                   "The modes are list, column, table, box, csv, spreadsheet, json and line.",
                    kUsage);
   mode_ = *mode;
   return kDone;

@@ -15,12 +15,13 @@ namespace {
 
 using Lines = std::vector<std::vector<std::string>>;
 
-constexpr std::array<std::pair<std::string_view, SqlMode>, 7> kModes = {
+constexpr std::array<std::pair<std::string_view, SqlMode>, 8> kModes = {
     {{"list", SqlMode::list},
      {"column", SqlMode::column},
      {"table", SqlMode::table},
      {"box", SqlMode::box},
      {"csv", SqlMode::csv},
+     {"spreadsheet", SqlMode::spreadsheet},
      {"json", SqlMode::json},
      {"line", SqlMode::line}}};
 
@@ -145,13 +146,12 @@ std::optional<SqlMode> sql_mode(std::string_view name) {
   return found == kModes.end() ? std::nullopt : std::optional(found->second);
 }
 
-std::string sql_rows(const json::Value& answer, SqlMode mode, bool headings, bool terminal) {
+std::string sql_rows(const json::Value& answer, SqlMode mode, bool headings, bool terminal,
+                     CsvWriter& csv) {
   if (mode == SqlMode::answer) return clean_json(to_json(answer)) + '\n';
   if (mode == SqlMode::json) return clean_json(objects_text(answer));
-  if (mode == SqlMode::csv) {
-    const std::string csv = render_csv(answer, headings);
-    return terminal ? clean_lines(csv) : csv;
-  }
+  if (mode == SqlMode::csv) return csv.format(answer, CsvStyle::exact, headings);
+  if (mode == SqlMode::spreadsheet) return csv.format(answer, CsvStyle::spreadsheet, headings);
   const auto& rows = member(answer, "rows").items;
   if (mode == SqlMode::raw && rows.size() == 1 && rows[0].items.size() == 1 &&
       rows[0].items[0].is(json::Kind::object)) {

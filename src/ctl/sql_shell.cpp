@@ -42,7 +42,7 @@ std::string history_path() {
 }
 
 SqlMode mode_of(const Options& options, const Output& out) {
-  if (options.csv) return SqlMode::csv;
+  if (options.csv) return options.csv == CsvStyle::exact ? SqlMode::csv : SqlMode::spreadsheet;
   if (options.raw) return SqlMode::raw;
   return options.json || !out.terminal() ? SqlMode::answer : SqlMode::column;
 }
@@ -365,7 +365,7 @@ int SqlShell::vacuum(const SqlPiece& piece) {
 // ---------------------------------------------------------------------------------
 
 void SqlShell::show(const json::Value& answer) {
-  out_.write(sql_rows(answer, mode_, headings_, out_.terminal()));
+  out_.write(sql_rows(answer, mode_, headings_, out_.terminal(), csv_));
   out_.flush();  // what is said about it stands below it
 }
 

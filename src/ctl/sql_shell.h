@@ -75,6 +75,7 @@ class SqlShell {
   SqlSession session_;
   Output& out_;
   SqlMode mode_;
+  CsvWriter csv_{out_.terminal()};
   bool headings_ = true;
   std::optional<Open> open_;
   /// Of a file, each to be written by itself: as many as wait go together, which is faster.

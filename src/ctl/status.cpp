@@ -6,6 +6,7 @@
 #include <chrono>
 
 #include "ctl/help.h"
+#include "ctl/output.h"
 #include "ctl/render.h"
 #include "ctl/text.h"
 #include "ctl/values.h"
@@ -149,6 +150,13 @@ std::string status_text(const Overview& overview, int64_t now_ms, size_t columns
                      plural(member_integer(overview.info, "outbox"), "node"), missing,
                      member_integer(*queues, "waiting_nodes"));
   return out + channel_table(overview, now_ms, columns);
+}
+
+void warn_if_channels_left(const Overview& overview) {
+  if (overview.channels_left > 0)
+    warn(fmt::format(
+        "only the first {} of {} channels are covered. ptwopctl channel list shows all.",
+        overview.channels.size(), overview.channels.size() + overview.channels_left));
 }
 
 std::string status_json(const Overview& overview) {

@@ -20,6 +20,8 @@ inline constexpr size_t kChannelsShown = 1000;
 Result<Overview> read_overview(Connection& connection);
 std::string status_text(const Overview& overview, int64_t now_ms, size_t columns);
 std::string status_json(const Overview& overview);
+/// Warns on standard error if the overview does not cover all channels.
+void warn_if_channels_left(const Overview& overview);
 
 /// "just now", "40 s", "3 min", "2 h", "5 days"
 std::string duration(int64_t ms);

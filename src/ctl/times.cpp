@@ -61,8 +61,13 @@ Result<uint64_t> time_span(std::string_view name, std::string_view text, uint64_
 
 Result<int64_t> span_from(std::string_view name, std::string_view text) {
   if (const auto ms = integer_from(text)) return *ms;
-  PTWOP_TRY(const uint64_t ms, time_span(name, text, kSpanDaysMax));
-  return static_cast<int64_t>(ms);
+  // As for other integers, white space around the number is allowed.
+  if (const auto ms = json::parse(text); ms && ms->is(json::Kind::integer)) return ms->integer;
+  if (const auto ms = time_span(name, text, kSpanDaysMax)) return static_cast<int64_t>(*ms);
+  return wrong(fmt::format(
+      "{} takes milliseconds, or a whole number with a unit (500ms, 90s, 10m, 12h, 30d) up to {}d, "
+      "not \"{}\".",
+      name, kSpanDaysMax, clean(cut(text, 60))));
 }
 
 Result<int64_t> moment_from(std::string_view name, std::string_view text, int64_t now_ms) {

@@ -69,8 +69,11 @@ class Watch {
 
   /// Until the connection ends (kUnreachable), or watching does.
   int follow(Connection& connection) {
+    // The daemon must answer within --timeout, or a quiet channel looks like a lost connection.
+    const int64_t wait_ms =
+        std::min(kWaitMs, static_cast<int64_t>(connection.limit_ms(kWaitMs) / 2));
     for (;;) {
-      set(params_, "wait_ms", integer_value(changed_ ? 0 : kWaitMs));
+      set(params_, "wait_ms", integer_value(changed_ ? 0 : wait_ms));
       const auto answer = connection.call("channel.changes", params_, kWaitMs);
       if (!answer) return kUnreachable;
       if (!answer->ok && member_true(member(answer->body, "data"), "retryable"))

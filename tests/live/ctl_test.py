@@ -222,7 +222,8 @@ class Values(Live):
             refused = run(self.daemon.socket_path, *words)
             self.assertEqual((refused.returncode, refused.stdout), (USAGE, b""))
             self.assertIn(name, refused.stderr)
-        self.assertEqual(self.json("count", "add", "visits", "--", "kye=front")["value"], 1)
+        self.assertEqual(run(self.daemon.socket_path, "count", "add", "visits", "--", "kye=front").returncode, DONE)
+        self.assertEqual(self.json("count", "get", "visits", "key=kye=front")["value"], 1)
 
     def test_names_and_their_end(self):
         self.ctl("kv", "put", "notes", "a=b", "--", "value=5")
@@ -278,6 +279,35 @@ class Values(Live):
         self.ctl("call", "no.such", "{}", code=FAILED)
         self.ctl("call", "kv.get", '{"channel":"notes","key":"c","more":1}', code=FAILED)
         self.ctl("call", "kv.get", "{", code=USAGE)
+
+
+class StrayWords(Live):
+    def test_the_write_runs_and_the_warning_names_the_parameter(self):
+        for flags in ([], ["--json"], ["--raw"]):
+            result = run(self.daemon.socket_path, "kv", "put", "notes", "title", "Chapter", "1200000", *flags)
+            self.assertEqual(result.returncode, DONE)
+            self.assertRegex(result.stderr, rb"^ptwopctl: warning: .*ttl_ms=1200000.*\n$")
+        self.assertEqual(self.raw("kv", "get", "notes", "title"), b"Chapter\n")
+        self.ctl("kv", "put", "notes", "title", "Chapter 12", "ttl_ms=20m")
+
+    def test_an_error_stays_one_json_object(self):
+        result = run(self.daemon.socket_path, "--json", "kv", "put", "nowhere", "title", "Chapter", "12")
+        self.assertEqual(json.loads(result.stderr)["data"]["kind"], "no_channel")
+
+    def test_batch_names_the_line_and_does_not_flood(self):
+        result = run(self.daemon.socket_path, "batch", stdin=b"count add visits page\n" * 100 + b"log add journal door opened\n")
+        self.assertEqual((result.returncode, len(result.stdout.splitlines())), (DONE, 101))
+        warnings = result.stderr.decode().splitlines()
+        self.assertEqual(len(warnings), 6)
+        self.assertRegex(warnings[4], "line 5: .*key=page.*Further lines")
+        self.assertRegex(warnings[5], "line 101: .*request=opened")
+
+    def test_keep_warns_too(self):
+        self.assertIn(b"ttl_ms=12", run(self.daemon.socket_path, "keep", "nowhere", "web", "{}", "12").stderr)
+
+    def test_help_explains_durations(self):
+        for words in (["help"], ["help", "kv", "put"], ["man", "ptwopctl"]):
+            self.assertRegex(self.ctl(*words), rb"(?s)A DURATION .*10m")
 
 
 class Outcomes(Live):
@@ -444,6 +474,9 @@ class Outcomes(Live):
         self.assertEqual(self.raw("log", "list", "long", "--all", "limit=7", "reverse=true").split(),
                          [str(n).encode() for n in reversed(range(2345))])
         self.ctl("channel", "list", "--all", code=USAGE)
+        # --raw hides `next`, so a first page must not pass for the whole list.
+        self.assertIn(b"--all", run(self.daemon.socket_path, "log", "list", "long", "--raw").stderr)
+        self.assertEqual(self.raw("log", "list", "long", "limit=2"), b"0\n1\n")
 
     def test_status(self):
         text = self.ctl("status").decode()
@@ -841,6 +874,22 @@ class Fakes(Folder):
             self.ctl("kv", "put", "notes", "k", "v", "--sync=did:key:z6Mk", "--timeout=2", code=DONE)
             self.assertEqual(fake.calls[-1][1]["peer"], "did:key:z6Mk")
             self.assertEqual(fake.calls[-1][1]["timeout_ms"], 2000)
+
+    def test_sync_warns_if_nothing_was_committed(self):
+        with self.fake(sql__exec={"results": []}):
+            self.assertIn(b"--sync had no effect", self.ctl("sql", "exec", "shop", "[]", "tx=1", "--sync", code=DONE).stderr)
+
+    def test_watch_asks_for_an_answer_within_its_timeout(self):
+        with self.fake(channel__changes=Exception({"code": -32602, "message": "No."})) as fake:
+            self.ctl("watch", "notes", "--timeout", "20", code=FAILED)
+            self.assertEqual(fake.calls[0][1]["wait_ms"], 10000)
+
+    def test_status_and_doctor_say_if_they_skip_channels(self):
+        channel = {"name": "c", "address": "/ptwop/c", "type": "kv"}
+        with self.fake(system__ready={}, system__info={}, system__stats={}, channel__list={"channels": [channel] * 1001},
+                       channel__info=channel, channel__members={}):
+            for words in (["status", "--json"], ["doctor"]):
+                self.assertIn(b"first 1000 of 1001 channels", run(self.path, *words).stderr)
 
     def test_a_daemon_that_turns_the_same_page_for_ever(self):
         with self.fake(kv__list={"entries": [{"key": "k", "value": 1}], "next": "same"}):

@@ -29,7 +29,19 @@ FakeInput typed;
 
 Result<json::Value> read(std::string_view method, const std::vector<Word>& words,
                          ValueAs as = ValueAs::json_or_text) {
-  return read_arguments(*rpc::find_method(method), words, as, typed);
+  PTWOP_TRY(Arguments arguments, read_arguments(*rpc::find_method(method), words, as, typed));
+  return std::move(arguments.params);
+}
+
+/// `parameter=word ` for each word that causes a warning.
+std::string stray_words(std::string_view method, const std::vector<Word>& words) {
+  const auto arguments =
+      read_arguments(*rpc::find_method(method), words, ValueAs::json_or_text, typed);
+  REQUIRE(arguments);
+  std::string out;
+  for (const StrayWord& word : arguments->stray_words)
+    out += std::string(word.param->name) + '=' + word.text + ' ';
+  return out;
 }
 
 /// The parameters as JSON, or "wrong".
@@ -55,6 +67,45 @@ TEST_CASE("words fill what was not set by name, in order") {
   CHECK(params("count.add", {{"visits"}, {"clicks"}, {"-5"}}) ==
         R"({"channel":"visits","key":"clicks","by":-5})");
   CHECK(params("system.info", {}) == "{}");
+}
+
+TEST_CASE("a word without a name is reported if it fills an optional parameter of a write") {
+  CHECK(stray_words("kv.put", {{"c"}, {"k"}, {"Chapter"}, {"12"}, {"b"}}) ==
+        "ttl_ms=12 request=b ");
+  CHECK(stray_words("kv.put", {{"c"}, {"k"}, {"Chapter", true}, {"12", true}}) == "ttl_ms=12 ");
+  CHECK(stray_words("count.add", {{"visits"}, {"5"}}) == "key=5 ");
+  CHECK(stray_words("channel.create", {{"c"}, {"kv"}, {"true"}}) == "public=true ");
+  CHECK(stray_words("kv.put", {{"c"}, {"k"}, {"v"}, {"ttl_ms=12"}}).empty());
+  CHECK(stray_words("kv.list", {{"c"}, {"prefix"}}).empty());
+  CHECK(stray_words("channel.join", {{"/ptwop/x"}, {"notes"}}).empty());
+  CHECK(stray_words("channel.import", {{"/x.car"}, {"notes"}}).empty());
+}
+
+TEST_CASE("every _ms parameter takes a duration") {
+  size_t seen = 0;
+  for (const rpc::Method& method : rpc::methods())
+    for (const rpc::Param& param : method.params) {
+      if (!param.name.ends_with("_ms")) continue;
+      ++seen;
+      CAPTURE(method.name);
+      json::Value example = Schemas::get().examples(method.name).at(0).params;
+      set(example, param.name, text_value("10m"));
+      const auto options = parse_options(*split_words(command_line(method, example)));
+      REQUIRE(options);
+      const auto back = read(method.name, {options->words.begin() + 2, options->words.end()});
+      REQUIRE(back);
+      CHECK(member_integer(*back, param.name) == 600'000);
+    }
+  CHECK(seen > 20);
+  const auto ttl = [](const std::string& text) {
+    const auto back = read("kv.put", {{"c"}, {"k"}, {"v"}, {"ttl_ms=" + text}});
+    return back ? member_integer(*back, "ttl_ms") : -1;
+  };
+  CHECK(ttl("1500") == 1500);
+  CHECK(ttl(" 1500\r") == 1500);
+  CHECK(ttl("500ms") == 500);
+  for (const char* text : {"", "m", "10M", "1.5h", "1h30m", "-5s", "99999999999999999d"})
+    CHECK(ttl(text) == -1);
 }
 
 TEST_CASE("only the method's own parameters are names, and -- ends that") {
@@ -214,9 +265,10 @@ TEST_CASE("every example of the schemas goes through the grammar and comes back"
       const auto back = read_arguments(**command, std::span(options->words).subspan(2),
                                        ValueAs::json_or_text, typed);
       REQUIRE(back);
+      CHECK(back->stray_words.empty());
       for (const auto& [name, value] : example.params.members) {
-        REQUIRE(back->find(name));
-        CHECK(to_json(*back->find(name)) == to_json(value));
+        REQUIRE(back->params.find(name));
+        CHECK(to_json(*back->params.find(name)) == to_json(value));
       }
     }
   }
@@ -238,6 +290,6 @@ TEST_CASE("a command line keeps what could be read as something else") {
     const auto back =
         read_arguments(put, std::span(options->words).subspan(2), ValueAs::json_or_text, typed);
     REQUIRE(back);
-    CHECK(to_json(*back) == to_json(wanted));
+    CHECK(to_json(back->params) == to_json(wanted));
   }
 }

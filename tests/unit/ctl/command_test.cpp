@@ -52,6 +52,16 @@ TEST_CASE("call takes an object or a list") {
   CHECK(called({"call", "m", "{}", "x"}) == "wrong");
 }
 
+TEST_CASE("a flag that would be ignored, or would override an argument, is refused") {
+  CHECK(called({"call", "token.add", "{}", "--expires", "1d"}) == "wrong");
+  CHECK(called({"call", "sql.query", "{}", "--partition", "p"}) == "wrong");
+  CHECK(called({"call", "channel.revert", "{}", "--yes"}) == "channel.revert {}");
+  CHECK(called({"token", "add", "t", "read", "ttl_ms=1h", "--expires", "1d"}) == "wrong");
+  CHECK(called({"token", "add", "t", "read", R"(channels=["a"])", "--channel", "b"}) == "wrong");
+  CHECK(called({"channel", "verify", "c", "repair=false", "--repair"}) == "wrong");
+  CHECK(called({"channel", "verify", "c", "repair=true", "--repair"}) != "wrong");
+}
+
 TEST_CASE("lines of a batch") {
   CHECK(request("kv put notes a 1") == R"(7 kv.put {"channel":"notes","key":"a","value":1})");
   CHECK(request("ptwopctl kv del notes 'a b'") == R"(7 kv.del {"channel":"notes","key":"a b"})");

@@ -42,6 +42,13 @@ TEST_CASE("arguments") {
   CHECK(after({"--socket", "/s", "kv", "--raw", "get", "v"}) == Words{"visits"});
 }
 
+TEST_CASE("durations, and the optional parameters of a write by name only") {
+  CHECK(after({"kv", "put", "c", "k", "v", "ttl_ms=10m"}) == Words{"ttl_ms=10m", "ttl_ms=10ms"});
+  CHECK(after({"channel", "set", "c", "keep_ms=7"}) ==
+        Words{"keep_ms=7d", "keep_ms=7h", "keep_ms=7m", "keep_ms=7ms", "keep_ms=7s"});
+  CHECK(after({"channel", "create", "x", "kv", ""}) == Words{"history_ms=", "keep_ms=", "public="});
+}
+
 TEST_CASE("paths") {
   CHECK(after({"channel", "import", "/et"}) == Words{"/etc/"});
   CHECK(after({"channel", "export", "notes", "/etc/hostn"}) == Words{"/etc/hostname"});

@@ -136,8 +136,9 @@ TEST_CASE("rows as they are shown") {
   const auto answer = json::parse(
       R"({"columns":["a","long"],"rows":[[1,"x\u001b[2J"],[null,{"/":{"bytes":"AP8"}}]],"more":false})");
   REQUIRE(answer);
+  CsvWriter writer(true);
   const auto shown = [&](SqlMode mode, bool terminal = true) {
-    return sql_rows(*answer, mode, true, terminal);
+    return sql_rows(*answer, mode, true, terminal, writer);
   };
   CHECK(shown(SqlMode::column) == "a  long\n-  ----------\n1  x\\u001b[2J\n   x'00ff'\n");
   CHECK(shown(SqlMode::list) == "a|long\n1|x\\u001b[2J\n|x'00ff'\n");
@@ -146,12 +147,12 @@ TEST_CASE("rows as they are shown") {
   CHECK(
       shown(SqlMode::json) ==
       "[{\"a\":1,\"long\":\"x\\u001b[2J\"},\n{\"a\":null,\"long\":{\"/\":{\"bytes\":\"AP8\"}}}]\n");
-  CHECK(sql_rows(*answer, SqlMode::table, false, true) ==
+  CHECK(sql_rows(*answer, SqlMode::table, false, true, writer) ==
         "+---+------------+\n| 1 | x\\u001b[2J |\n|   | x'00ff'    |\n+---+------------+\n");
   CHECK(shown(SqlMode::csv).find('\x1b') == std::string::npos);
   const auto bytes =
       json::parse(R"({"columns":["b"],"rows":[[{"/":{"bytes":"AP8"}}]],"more":false})");
   REQUIRE(bytes);
-  CHECK(sql_rows(*bytes, SqlMode::raw, true, false) == std::string("\0\xff", 2));
+  CHECK(sql_rows(*bytes, SqlMode::raw, true, false, writer) == std::string("\0\xff", 2));
   CHECK(in_columns({"a", "bb", "c"}, 7) == "a   c\nbb\n");
 }

@@ -1,0 +1,37 @@
+// Writes query results as CSV (RFC 4180). Every command that prints CSV uses this writer.
+#pragma once
+#include <cstdint>
+#include <string>
+
+#include "base/json.h"
+
+namespace ptwop::ctl {
+
+enum class CsvStyle : uint8_t {
+  /// Every cell as it is stored, for programs.
+  exact,
+  /// With a byte-order mark, and an apostrophe before each cell that a spreadsheet would run as a
+  /// formula, convert or round. Removing one leading apostrophe restores the exact cell.
+  spreadsheet,
+};
+
+/// One output, which may consist of several results or of the pages of one result.
+class CsvWriter {
+ public:
+  /// A terminal gets plain line ends, no byte-order mark, and control characters escaped.
+  explicit CsvWriter(bool terminal) : terminal_(terminal) {}
+
+  /// Formats the `rows` of a result, after its `columns` if `headings` is set. NULL is an empty
+  /// cell. In the exact style, the first cell that looks like a formula causes one warning on
+  /// standard error.
+  std::string format(const json::Value& result, CsvStyle style, bool headings);
+
+ private:
+  void append_row(std::string& out, const json::Value& row, CsvStyle style);
+
+  bool terminal_;
+  bool started_ = false;
+  bool warned_ = false;
+};
+
+}  // namespace ptwop::ctl
