@@ -1,4 +1,4 @@
-// What one member's daemon asks of another that holds a partition (channel/calls.h). To this room
+// What one member's daemon asks of another that holds a partition (consensus/calls.h). To this room
 // question and answer are bytes.
 #pragma once
 #include <atomic>

@@ -9,7 +9,7 @@
 #include "base/limits.h"
 #include "base/log.h"
 #include "base/mutant.h"
-#include "engine/channel/partitions.h"
+#include "engine/consensus/partitions.h"
 #include "engine/impl.h"
 #include "engine/records.h"
 

@@ -1,5 +1,5 @@
 // What comes in from Kubo and from other replicas, and the time.
-#include "engine/channel/calls.h"
+#include "engine/consensus/calls.h"
 #include "engine/impl.h"
 
 namespace ptwop::engine {

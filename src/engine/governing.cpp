@@ -1,6 +1,6 @@
 // Who is in a channel: the use cases of its admins.
 #include "access/ticket.h"
-#include "engine/channel/group.h"
+#include "engine/consensus/group.h"
 #include "engine/engine.h"
 #include "engine/impl.h"
 

@@ -1,8 +1,8 @@
 // How an engine opens: from its store alone.
 #include "base/log.h"
 #include "base/mutant.h"
-#include "engine/channel/raft.h"
 #include "engine/impl.h"
+#include "engine/raft_channel.h"
 #include "engine/records.h"
 
 namespace ptwop::engine {

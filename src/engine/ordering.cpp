@@ -5,7 +5,7 @@
 
 #include "access/identity.h"
 #include "base/limits.h"
-#include "engine/channel/calls.h"
+#include "engine/consensus/calls.h"
 #include "engine/impl.h"
 
 namespace ptwop::engine {

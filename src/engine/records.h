@@ -19,7 +19,7 @@
 //                                               (channel/applier.h)
 //           "e" channel                       → what others saw until then (wall, 8 bytes) may have
 //                                               gone without a trace
-//           "g" channel                       → what is decided of one order (channel/group.cpp)
+//           "g" channel                       → what is decided of one order (consensus/group.cpp)
 //           "k" channel key                   → what a group wrote that was replaced meanwhile, as
 //                                               in `state`; empty: it was deleted
 //           "m" channel list                  → up to where a list that began anew had been
@@ -79,7 +79,7 @@ struct ListRecord {
   uint64_t limit = UINT64_MAX;    ///< Up to which number it counts, by the channel's membership.
   std::optional<list::At> grant;  ///< The one that its first node names.
   /// Up to here the store has none of its nodes: what anybody can see of them counts where it was
-  /// written again (channel/compaction.h).
+  /// written again (compaction/compaction.h).
   list::Position compacted;
 
   /// A fork or the channel's membership ends it before that node.
@@ -98,7 +98,7 @@ Result<std::map<list::ListId, ListRecord>> read_lists(const StateStore& store, u
 
 /// Of a partition with an order of its own; of the channel's order where its state was moved.
 struct PartitionRecord {
-  uint32_t number = 0, state = 0;  ///< engine/channel/home.h
+  uint32_t number = 0, state = 0;  ///< engine/consensus/home.h
   uint64_t made = 0;               ///< types::Placement::made
 };
 Bytes encode(const PartitionRecord& record);

@@ -1,5 +1,5 @@
 // What is asked of a database that is not on this machine runs where it is: at a member's daemon
-// that holds it (engine/channel/calls.h). Strict DAG-CBOR:
+// that holds it (engine/consensus/calls.h). Strict DAG-CBOR:
 //   question  ["ask", statements, rows, stale] or ["exec", statements, request], or one for rows
 //             (served_rows.h)
 //   answer    [text], or [what the rows' question gives]; or what was wrong: [code, message, data]

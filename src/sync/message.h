@@ -73,7 +73,7 @@ struct Redeem {
 };
 
 /// Kind "direct": for one member alone, where no stream leads to it: what a group says
-/// (engine/channel/group.h).
+/// (engine/consensus/group.h).
 struct Direct {
   list::PublicKey to;
   Bytes bytes;

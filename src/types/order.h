@@ -1,5 +1,5 @@
 // What the types have in common whose operations all replicas decide in one order
-// (engine/channel/group), and so alike: nothing is merged or taken back. Beside what a type adds,
+// (engine/consensus/group), and so alike: nothing is merged or taken back. Beside what a type adds,
 // its operations (DAG-CBOR) are:
 //   ["lock", request, name, ttl_ms, last]   `last`: whoever asks waits no longer
 //   ["renew", name, token, ttl_ms]   ttl_ms 0: as long as before

@@ -1,5 +1,5 @@
 // Which partitions of an ordered channel have an order, and voters, of their own
-// (engine/channel/partitions). The channel's own order has it, as operations
+// (engine/consensus/partitions). The channel's own order has it, as operations
 //   ["place", partition, version, [voter…], bytes, kept, move]   `version`: of what it replaces;
 //       0: there is none. `move`: [to, from], or [].
 // Without voters the partition ends.

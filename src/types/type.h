@@ -128,7 +128,7 @@ class Type {
   virtual std::string_view name() const = 0;  ///< "kv"
 
   /// All replicas come to the same state in whatever order operations are applied. Else somebody
-  /// has to say in which (engine/channel/ordered.h), and nothing is taken back.
+  /// has to say in which (engine/consensus/group.h), and nothing is taken back.
   virtual bool merges() const { return true; }
 
   /// All that its operations may look like.

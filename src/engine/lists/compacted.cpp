@@ -1,4 +1,4 @@
-// Lists, where one was compacted (channel/compaction.h): its first nodes go, or all of it.
+// Lists, where one was compacted (compaction/compaction.h): its first nodes go, or all of it.
 #include "engine/lists/lists.h"
 
 #include <algorithm>

@@ -1,0 +1,390 @@
+#include "engine/consensus/partitions.h"
+
+#include <algorithm>
+#include <iterator>
+
+#include "access/identity.h"
+#include "types/sql.h"
+
+namespace ptwop::engine {
+namespace {
+
+/// So long somebody else's partition stays here after it was last asked for.
+constexpr uint64_t kUnusedMs = 3'600'000, kLookAfterMs = 60'000;
+constexpr uint64_t kMoveStepMs =
+    1'000;  ///< One of a move is tried again when it is next looked after.
+/// By which a partition has grown or shrunk before others are told.
+constexpr uint64_t kSizeSaidBytes = 1 << 20;
+
+}  // namespace
+
+// --- which are here ------------------------------------------------------------------------------
+
+Home Partitions::home_of(const std::string& name, uint64_t made, uint32_t number) const {
+  Bytes what = "ptwop/order/1" + Bytes(record_.cid.bytes()) + name;
+  append_be64(what, made);
+  const auto order = list::ListId::from(ipld::sha256(what));
+  return {number, number, order, 'P' + Bytes(order.view())};
+}
+
+Result<void> Partitions::load() {
+  const Bytes prefix = meta_key('t', core_.number);
+  Result<void> damage;
+  PTWOP_CHECK(world_.ports.store.scan(
+      Table::meta, prefix, after_prefix(prefix), false, [&](BytesView key, BytesView value) {
+        const std::string name(key.substr(prefix.size()));
+        if (name.empty()) return true;
+        const auto row = decode_partition(value);
+        const auto applied = row ? Group::applied_in(world_.ports.store, row->number)
+                                 : Result<list::Position>(row.error());
+        if (!applied) damage = applied.error();
+        if (!damage) return false;
+        Held& held = held_[name];
+        held.home = home_of(name, row->made, row->number);
+        held.home.state = held.stored = row->state;
+        held.made = row->made;
+        held.applied = *applied;
+        held.used_ms = world_.now_ms();
+        names_[held.home.order] = name;
+        return true;
+      }));
+  return damage;
+}
+
+Partitions::Held& Partitions::hold(const std::string& name, const types::Placement& placement,
+                                   bool forgot) {
+  Held& held = held_[name];
+  held.home = home_of(name, placement.made, world_.take_number());
+  held.made = placement.made;
+  held.used_ms = world_.now_ms();
+  held.group = std::make_unique<Group>(core_, held.home);
+  held.group->begin_with(placement.voters, forgot);
+  names_[held.home.order] = name;
+  awake_.insert(name);
+  save(name, held);
+  return held;
+}
+
+void Partitions::save(const std::string& name, Held& held) {
+  held.stored = held.home.state;
+  turn_.txn.put(Table::meta, meta_key('t', core_.number, name),
+                encode(PartitionRecord{held.home.number, held.home.state, held.made}));
+}
+
+void Partitions::advance() {
+  for (const std::string& name : awake_) {
+    Held& held = held_.at(name);
+    held.group->advance();
+    if (held.home.state != held.stored) save(name, held);
+  }
+}
+
+void Partitions::drop(const std::string& name) {
+  const auto held = held_.find(name);
+  for (const uint32_t number : numbers_of(held->second))
+    for (const Table table : {Table::nodes, Table::state, Table::index})
+      turn_.txn.erase_prefix(table, channel_prefix(number));
+  const uint32_t number = held->second.home.number;
+  turn_.txn.erase(Table::meta, meta_key('g', number));
+  turn_.txn.erase_prefix(Table::meta, meta_key('u', number));
+  turn_.txn.erase(Table::meta, meta_key('t', core_.number, name));
+  turn_.must_sync = true;
+  names_.erase(held->second.home.order);
+  awake_.erase(name);
+  held_.erase(held);
+}
+
+Result<Group*> Partitions::wake(Held& held) {
+  if (!held.group) {
+    auto group = std::make_unique<Group>(core_, held.home);
+    PTWOP_CHECK(group->load());
+    held.group = std::move(group);
+    awake_.insert(names_.at(held.home.order));
+  }
+  return held.group.get();
+}
+
+void Partitions::each(const std::function<void(Group&)>& use) {
+  for (auto& [name, held] : held_) {
+    const auto group = wake(held);
+    if (!group) return core_.break_turn(group.error());
+    use(**group);
+  }
+}
+
+Result<Group*> Partitions::find(const std::string& name) {
+  auto held = held_.find(name);
+  if (held == held_.end()) {
+    PTWOP_TRY(const auto placement, types::placement(main_.state_now(), name));
+    if (!placement) return nullptr;
+    hold(name, *placement, true);
+    held = held_.find(name);
+  }
+  held->second.used_ms = world_.now_ms();
+  return wake(held->second);
+}
+
+std::vector<list::PublicKey> Partitions::nearest() const {
+  std::vector<std::pair<uint64_t, list::PublicKey>> near;
+  for (const list::PublicKey& id : main_.voters()) {
+    const auto ms = core_.reach.lane.round_trip_ms(id, record_.cid);
+    if (membership_->may_write(id))
+      near.emplace_back(id == world_.me.key() ? 0 : 1 + ms.value_or(UINT64_MAX - 1), id);
+  }
+  std::ranges::sort(near);
+  std::vector<list::PublicKey> voters;
+  voters.reserve(near.size());
+  for (const auto& [ms, id] : near) voters.push_back(id);
+  return voters;
+}
+
+Result<std::vector<list::PublicKey>> Partitions::voters_of(const std::string& name) const {
+  PTWOP_TRY(auto placement, types::placement(main_.state_now(), name));
+  return placement ? std::move(placement->voters) : std::vector<list::PublicKey>();
+}
+
+Result<Bytes> Partitions::end_op(const std::string& name) const {
+  PTWOP_TRY(const auto placement, types::placement(main_.state_now(), name));
+  return placement ? types::placement_op(name, {.version = placement->version}) : Bytes();
+}
+
+Result<Bytes> Partitions::keep_op(const std::string& name, bool kept) const {
+  PTWOP_TRY(auto placement, types::placement(main_.state_now(), name));
+  if (!placement || (placement->kept == kept && !placement->move)) return Bytes();
+  placement->kept = kept;
+  placement->move.reset();
+  return types::placement_op(name, *placement);
+}
+
+/// Its leader sees to it that others know where it is, and how large; and that it moves where the
+/// channel's order says so (levelling.h).
+void Partitions::look_after(const std::string& name, Held& held, bool again) {
+  Group& group = *held.group;
+  if (!group.leads() || (held.told == group.voters() && !again)) return;
+  held.told = group.voters();
+  const auto placement = types::placement(main_.state_now(), name);
+  if (!placement) return core_.break_turn(placement.error());
+  const auto head = types::sql_head(group.state_now(), name);  // no other type has partitions
+  if (!head) return core_.break_turn(head.error());
+  if (!*placement) return;
+  types::Placement next = **placement;
+  next.voters = held.told;
+  if (next.move && !go_on_moving(group, *next.move)) next.move.reset();
+  const uint64_t bytes = uint64_t{head->count} * types::kSqlPageBytes;
+  const auto [less, more] = std::minmax(bytes, next.bytes);
+  if (more - less > std::max(kSizeSaidBytes, more / 8)) next.bytes = bytes;
+  if (next.bytes == (*placement)->bytes && next.move == (*placement)->move &&
+      std::ranges::is_permutation((*placement)->voters, next.voters))
+    return;
+  main_.asked().submit(types::placement_op(name, next), kLookAfterMs,
+                       [](const Result<Ordered>&) {});
+}
+
+/// False: it is over, or given up where the new one is gone.
+bool Partitions::go_on_moving(Group& group, const types::Placement::Move& move) {
+  const bool there = group.votes(move.to);
+  if (there && !group.votes(move.from)) return false;
+  const bool goes = main_.votes(move.to) && core_.reaches(move.to);
+  group.change(there && goes ? move.from : move.to, goes && !there, kMoveStepMs,
+               [](const Result<std::string>&) {});
+  return goes;
+}
+
+Result<std::vector<PartitionStatus>> Partitions::status(const std::string& after, size_t limit) {
+  std::vector<PartitionStatus> out;
+  PTWOP_CHECK(types::each_placement(
+      main_.state_now(), after, [&](std::string_view name, const types::Placement& placement) {
+        PartitionStatus& one = out.emplace_back(PartitionStatus{std::string(name), {}, {}});
+        for (const list::PublicKey& voter : placement.voters) {
+          one.voters.push_back(access::did_from(voter));
+          one.reached |= core_.reach.lane.reaches(voter, record_.cid);
+        }
+        return out.size() < limit;
+      }));
+  for (PartitionStatus& one : out) {
+    const auto held = held_.find(one.name);
+    if (held == held_.end()) continue;
+    PTWOP_TRY(Group* const group, wake(held->second));
+    group->wake();
+    one.group = group->status();
+  }
+  return out;
+}
+
+void Partitions::follow(const Decided::Placed& placed) {
+  if (placed.any || !placed.names.empty()) unknown_.clear();
+  std::map<std::string, bool> names = placed.names;
+  if (placed.any) {  // what had been said of each is not known
+    for (const auto& [name, held] : held_) names.emplace(name, true);
+    const auto read = types::each_placement(
+        main_.state_now(), "", [&](std::string_view name, const types::Placement& placement) {
+          if (std::ranges::find(placement.voters, world_.me.key()) != placement.voters.end())
+            names.emplace(name, true);
+          return true;
+        });
+    if (!read) return core_.break_turn(read.error());
+  }
+  for (const auto& [name, forgot] : names) {
+    const auto placement = types::placement(main_.state_now(), name);
+    if (!placement) return core_.break_turn(placement.error());
+    const auto held = held_.find(name);
+    if (held != held_.end() && (!*placement || (*placement)->made != held->second.made)) drop(name);
+    if (*placement && !held_.contains(name) &&
+        std::ranges::find((*placement)->voters, world_.me.key()) != (*placement)->voters.end())
+      // Where others vote by now than at its beginning, somebody has led since.
+      hold(name, **placement, forgot || (*placement)->version != (*placement)->made);
+    const auto now_held = held_.find(name);
+    if (now_held == held_.end()) continue;
+    now_held->second.told.clear();  // it is looked after anew
+    if (!(*placement)->move) continue;
+    const auto group = wake(now_held->second);
+    if (!group) return core_.break_turn(group.error());
+    (*group)->wake();
+  }
+}
+
+void Partitions::rest(Held& held) {
+  held.applied = held.group->applied().position;
+  awake_.erase(names_.at(held.home.order));
+  held.group.reset();
+  held.told.clear();  // it may have been lost
+}
+
+void Partitions::drop_unused() {
+  const uint64_t now = world_.now_ms();
+  std::vector<std::string> unused;
+  for (auto& [name, held] : held_) {
+    if (now < held.used_ms + kUnusedMs) continue;
+    held.used_ms = now;
+    const auto placement = types::placement(main_.state_now(), name);
+    if (!placement) return core_.break_turn(placement.error());
+    const auto group = wake(held);
+    if (!group) return core_.break_turn(group.error());
+    if (*placement && !(*group)->votes(world_.me.key())) unused.push_back(name);
+  }
+  for (const std::string& name : unused) drop(name);
+}
+
+/// Somebody wants us to have it. The channel's order may not be here yet up to where it says so.
+void Partitions::meet(const list::ListId& order) {
+  if (!unknown_.insert(order).second) return;
+  const auto found = whose(order);
+  if (!found) return core_.break_turn(found.error());
+  if (*found && !held_.contains((*found)->first)) hold((*found)->first, (*found)->second, true);
+}
+
+Result<std::optional<std::pair<std::string, types::Placement>>> Partitions::whose(
+    const list::ListId& order) const {
+  std::optional<std::pair<std::string, types::Placement>> found;
+  PTWOP_CHECK(types::each_placement(
+      main_.state_now(), "", [&](std::string_view name, const types::Placement& placement) {
+        if (home_of(std::string(name), placement.made, 0).order == order)
+          found.emplace(name, placement);
+        return !found;
+      }));
+  return found;
+}
+
+// --- what happens there --------------------------------------------------------------------------
+
+void Partitions::on_message(const list::PublicKey& from, BytesView message) {
+  if (!core_.is_member(from)) return world_.refuse("stranger");
+  if (message.size() <= 1 + list::ListId::kSize) return world_.refuse("malformed_message");
+  const BytesView rest = message.substr(1 + list::ListId::kSize);
+  const auto order = list::ListId::from(message.substr(1, list::ListId::kSize));
+  if (!names_.contains(order) && rest[0] == 'r')
+    if (const auto said = raft::decode(rest.substr(1));
+        said && said->kind == raft::Message::Kind::append)
+      meet(order);
+  const auto name = names_.find(order);
+  if (name == names_.end()) return;
+  const auto group = wake(held_.at(name->second));
+  if (!group) return core_.break_turn(group.error());
+  if (Group::is_for(rest) && rest[0] != 'P') (*group)->on_message(from, rest);
+}
+
+bool Partitions::on_block(const ipld::Cid& cid, const Result<Bytes>& block) {
+  for (const std::string& name : awake_)
+    if (Transfer& transfer = held_.at(name).group->transfer(); transfer.wants(cid)) {
+      transfer.on_block(cid, block);
+      return true;
+    }
+  return false;
+}
+
+bool Partitions::on_stored(const list::ListId& order) {
+  const auto name = names_.find(order);
+  if (name == names_.end()) return false;
+  if (Group* const group = held_.at(name->second).group.get()) group->transfer().on_stored();
+  return true;
+}
+
+void Partitions::tick() {
+  for (const std::string& name : std::vector(awake_.begin(), awake_.end())) {
+    Held& held = held_.at(name);
+    held.group->tick();
+    held.group->replace_lost([this] { return nearest(); });
+    look_after(name, held, world_.now_ms() >= look_at_ms_);
+    if (held.group->asleep()) rest(held);
+  }
+  if (world_.now_ms() < look_at_ms_) return;
+  look_at_ms_ = world_.now_ms() + kLookAfterMs;
+  drop_unused();
+}
+
+uint64_t Partitions::due_ms() const {
+  uint64_t due = UINT64_MAX;
+  for (const std::string& name : awake_) due = std::min(due, held_.at(name).group->due_ms());
+  return due;
+}
+
+// --- how far each is -----------------------------------------------------------------------------
+
+std::optional<Result<bool>> Partitions::reached(const list::At& at) const {
+  const auto name = names_.find(at.list);
+  if (name == names_.end()) {  // those who have it gave this place, and are asked again
+    const auto elsewhere = whose(at.list);
+    if (!elsewhere) return Result<bool>(elsewhere.error());
+    return *elsewhere ? std::optional(Result<bool>(true)) : std::nullopt;
+  }
+  const Held& held = held_.at(name->second);
+  return held.group ? held.group->reached(at)
+                    : Result<bool>(at.position.number <= held.applied.number);
+}
+
+std::vector<list::At> Partitions::clock() const {
+  std::vector<list::At> out;
+  for (const auto& [name, held] : held_) {
+    const list::Position at = held.group ? held.group->applied().position : held.applied;
+    if (at.number > 0) out.push_back({held.home.order, at});
+  }
+  return out;
+}
+
+std::set<uint32_t> Partitions::numbers_of(const Held& held) {
+  std::set<uint32_t> out{held.home.number, held.home.state};
+  if (held.group)
+    if (const auto coming = held.group->coming()) out.insert(*coming);
+  return out;
+}
+
+std::vector<uint32_t> Partitions::all_numbers() const {
+  std::vector<uint32_t> out;
+  for (const auto& [name, held] : held_)
+    std::ranges::copy(numbers_of(held), std::back_inserter(out));
+  return out;
+}
+
+std::map<list::ListId, uint32_t> Partitions::numbers() const {
+  std::map<list::ListId, uint32_t> out;
+  for (const auto& [name, held] : held_) out[held.home.order] = held.home.number;
+  return out;
+}
+
+uint64_t Partitions::only_here() const {
+  uint64_t count = 0;
+  for (const std::string& name : awake_) count += held_.at(name).group->only_here();
+  return count;
+}
+
+}  // namespace ptwop::engine

@@ -1,0 +1,141 @@
+#include "engine/consensus/snapshot.h"
+
+#include <iterator>
+
+#include "access/body.h"
+#include "access/identity.h"
+#include "engine/channel/source.h"
+#include "raft/message.h"
+
+namespace ptwop::engine {
+namespace {
+
+struct ChunkBytes {
+  size_t least, most;
+};
+constexpr ChunkBytes kChunk{256 << 10, 512 << 10};
+/// One message names them all: where there are many, the others are larger. So it has room for
+/// those of 14 GB.
+constexpr ChunkBytes kLargeChunk{640 << 10, 900 << 10};
+constexpr size_t kManyChunks = 4096;
+constexpr size_t kTurnBytes = 1 << 20;
+constexpr types::Space kSpaces[] = {types::Space::state, types::Space::index};
+
+/// One row in so many ends a chunk that is large enough: which ones does not depend on what lies
+/// before.
+constexpr size_t kEndEvery = 64;
+
+list::Node nobodys(const ipld::Cid& channel) {
+  list::Node node;
+  node.channel = channel;
+  node.number = 1;
+  node.time = 1;
+  return node;
+}
+
+}  // namespace
+
+Result<Block> SnapshotMaker::seal(const std::vector<Bytes>& rows) const {
+  list::Node node = nobodys(core_.record.cid);
+  node.body = access::frame_ops(rows, false);
+  if (!core_.membership->manifest().is_public) {
+    const access::Epoch* epoch = core_.membership->current_epoch();
+    if (!epoch || epoch->secret.empty()) return fail(Code::no_read_key, "there is no key");
+    const access::Secret key = access::body_key(epoch->secret);
+    node.epoch = epoch->cid;
+    node.nonce = access::nonce_for(node.body, key);
+    node.body = access::seal_body(node, node.body, key);
+  }
+  Bytes block = list::encode(node);
+  const ipld::Cid cid = ipld::Cid::of(block);
+  return Block{cid, std::move(block)};
+}
+
+Result<std::vector<Block>> SnapshotMaker::make() {
+  std::vector<Block> out;
+  size_t made = 0;
+  while (made < kTurnBytes && space_ < std::size(kSpaces)) {
+    const types::Space space = kSpaces[space_];
+    const StateBounds bounds(number_, std::exchange(next_, {}), {});
+    const auto [least, most] = snapshot_.chunks.size() < kManyChunks ? kChunk : kLargeChunk;
+    std::vector<Bytes> rows;
+    size_t bytes = 0;
+    bool full = false;
+    PTWOP_CHECK(store_->scan(
+        table_of(space), bounds.from, bounds.until, false, [&](BytesView key, BytesView value) {
+          const BytesView its_key = key.substr(state_key(number_, {}).size());
+          if (full || (bytes > 0 && bytes + its_key.size() + value.size() > most)) {
+            next_ = Bytes(its_key);
+            return false;
+          }
+          ipld::CborWriter row;
+          row.array(3).unsigned_integer(space_).bytes(its_key).bytes(value);
+          rows.push_back(row.take());
+          bytes += rows.back().size();
+          full = bytes >= least && std::hash<BytesView>()(rows.back()) % kEndEvery == 0;
+          return true;
+        }));
+    made += bytes;
+    if (!rows.empty()) {
+      PTWOP_TRY(Block block, seal(rows));
+      snapshot_.chunks.push_back(block.cid);
+      out.push_back(std::move(block));
+    }
+    if (next_.empty()) ++space_;
+  }
+  if (space_ < std::size(kSpaces)) return out;
+  ipld::CborWriter names;
+  names.array(7).unsigned_integer(snapshot_.at.term).unsigned_integer(snapshot_.at.index);
+  names.unsigned_integer(snapshot_.tag).unsigned_integer(snapshot_.time_ms);
+  write_members(names, snapshot_.members);
+  names.array(snapshot_.chunks.size());
+  for (const ipld::Cid& cid : snapshot_.chunks) names.bytes(cid.bytes());
+  list::Node node = nobodys(core_.record.cid);
+  node.list.writer = core_.world.me.key();
+  node.body = access::frame_ops({names.take()}, false);
+  node.signature = core_.world.me.sign("order", list::encode_unsigned(node));
+  block_ = list::encode(node);
+  store_.reset();
+  done_ = true;
+  return out;
+}
+
+Result<Snapshot> snapshot_from(const ChannelCore& core, const list::PublicKey& maker,
+                               BytesView block) {
+  PTWOP_TRY(const list::Node node, list::decode(block));
+  if (node.channel != core.record.cid || node.list.writer != maker || node.epoch ||
+      !access::verify(maker, "order", list::encode_unsigned(node), node.signature))
+    return fail(Code::invalid_params, "no snapshot of this channel");
+  PTWOP_TRY(const auto ops, access::unframe_ops(node.body));
+  if (ops.size() != 1) return fail(Code::invalid_params, "no snapshot");
+  ipld::CborReader in(ops[0]);
+  Snapshot out;
+  in.array(7);
+  out.at.term = in.unsigned_integer();
+  out.at.index = in.unsigned_integer();
+  out.tag = in.unsigned_integer();
+  out.time_ms = in.unsigned_integer();
+  out.members = raft::read_members(in);
+  for (size_t count = in.array(); in.ok() && count > 0; --count)
+    out.chunks.push_back(list::read_cid(in));
+  PTWOP_CHECK(in.finish("snapshot"));
+  return out;
+}
+
+Result<std::vector<SnapshotRow>> rows_in(const ChannelCore& core, BytesView chunk) {
+  PTWOP_TRY(const list::Node node, list::decode(chunk));
+  PTWOP_TRY(const auto ops, open_operations(node, core.membership->epochs()));
+  std::vector<SnapshotRow> out;
+  for (const Bytes& op : ops) {
+    ipld::CborReader in(op);
+    in.array(3);
+    const uint64_t space = in.unsigned_integer();
+    const BytesView key = in.bytes(), value = in.bytes();
+    if (space >= std::size(kSpaces)) in.fail();
+    PTWOP_CHECK(in.finish("row"));
+    out.push_back({kSpaces[space], Bytes(key), Bytes(value)});
+  }
+  return out;
+}
+
+}  // namespace ptwop::engine

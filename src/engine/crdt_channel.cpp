@@ -1,0 +1,237 @@
+#include "engine/crdt_channel.h"
+
+#include <algorithm>
+
+#include "base/limits.h"
+#include "base/log.h"
+#include "base/mutant.h"
+
+namespace ptwop::engine {
+namespace {
+
+constexpr uint64_t kWaitingTickMs = 250;
+constexpr uint64_t kRetryMs = 250;
+
+}  // namespace
+
+Result<void> MergingChannel::load() {
+  if (!core_.record.manifest.empty()) {
+    PTWOP_TRY(auto manifest, access::read_manifest(core_.record.manifest));
+    core_.membership.emplace(std::move(manifest));
+  }
+  PTWOP_CHECK(invitations_.load());
+  PTWOP_CHECK(core_.lists.load());
+  PTWOP_CHECK(core_.again.load());
+  PTWOP_CHECK(applier_.load());
+  for (const auto& [id, state] : core_.lists.all()) {
+    stamps_.note_time(state.record.time);
+    repeater_.note_cut(id, state);
+  }
+  PTWOP_CHECK(roles_.evaluate());
+  if (core_.membership) PTWOP_CHECK(roles_.set_limits());
+  PTWOP_TRY(const bool known, stamps_.load());
+  if (!known) PTWOP_CHECK(applier_.apply_unread());
+  if (!stamps_.upgraded()) PTWOP_CHECK(applier_.upgrade());
+  if (core_.membership) compaction_.look();
+  if (applier_.traceless_ms() == 0) applier_.note_traceless(compaction_.since_ms());
+  applier_.set_behind(core_.membership && !core_.lists.unapplied().empty());
+  show();
+  return {};
+}
+
+void MergingChannel::save() {
+  core_.save_record();
+  stamps_.save();
+}
+
+void MergingChannel::apply() {
+  if (core_.aside) return;
+  writer_.close_node();
+  if (core_.membership) {
+    core_.bulk.advance(*core_.membership);
+    applier_.watch_keys();
+    apply_all();
+    const bool changed = roles_.changed();
+    if (changed) {
+      compaction_.look();
+      compactor_.look_again();
+    }
+    if (changed || core_.world.now_ms() >= retry_at_ms_) {
+      retry_at_ms_ = core_.world.now_ms() + kRetryMs;
+      const bool waited = core_.lists.waiting() > 0;
+      if (!PTWOP_MUTANT(no_retry)) core_.lists.retry(*core_.membership);
+      if (waited) apply_all();
+    }
+    for (const bool control : {true, false}) repeater_.repeat(control);
+    if (const auto ops = roles_.mend(); !ops.empty()) writer_.write_control(ops);
+    invitations_.grant();
+    compact();
+  }
+  core_.lists.save();
+  applier_.end_turn();
+}
+
+void MergingChannel::compact() {
+  World& world = core_.world;
+  uint64_t began_ms = world.now_ms();
+  compactor_.advance();
+  uint64_t took_ms = world.now_ms() - began_ms;
+  apply_all();
+  began_ms = world.now_ms();
+  compaction_.advance();
+  took_ms += world.now_ms() - began_ms;
+  world.stats.compaction_ms_max = std::max(world.stats.compaction_ms_max, took_ms);
+}
+
+void MergingChannel::apply_all() {
+  applier_.set_behind(false);
+  bool progress = true;
+  while (progress && !core_.world.turn.broken) {
+    do follow_events();
+    while (roles_.refresh());
+    progress = false;
+    for (const bool control : {true, false}) {
+      // Who may write, and with which keys, has to be known before what was written counts.
+      if (progress || (!control && !core_.membership->readable())) break;
+      progress = applier_.apply(control);
+      if (progress) holds_.look_soon();
+      if (applier_.behind()) return applier_.finish();
+    }
+  }
+  applier_.finish();
+}
+
+void MergingChannel::follow_events() {
+  const uint64_t now = core_.world.now_ms();
+  sync::Replicator& replicator = core_.talk.replicator();
+  Lists::Events events = core_.lists.take_events();
+  for (const list::ListId& id : events.cut)
+    if (ListState* state = core_.lists.find(id)) {
+      applier_.undo_beyond(id, *state, state->record.countable());
+      repeater_.note_cut(id, *state);
+      applier_.forget_awaited(id, state->record);
+      log::warn(
+          "engine",
+          state->record.cut
+              ? "a list is forked: from there on it counts only where its owner writes it again"
+              : "what was written here under a role that does not hold any more does not count",
+          {{"channel", core_.view->address},
+           {"list", hex(id.view())},
+           {"from", state->record.countable() + 1}});
+    }
+  for (list::Node& stray : events.strays) {
+    stamps_.note_time(stray.time);  // what writes it again has to be later
+    repeater_.take(std::move(stray));
+  }
+  writer_.note_came(events.came);
+  if (!events.grown.empty()) core_.reach.topics.use(core_.record.cid, now);
+  for (const list::ListId& id : events.grown) {
+    const ListState* state = core_.lists.find(id);
+    stamps_.note_time(state->record.time);
+    // Beyond a cut no control node takes effect, but the keys that it gives are given.
+    if (state->record.name.control && state->record.held.number > state->record.countable() &&
+        !PTWOP_MUTANT(late_key_unseen))
+      roles_.make_anew();
+    replicator.on_held(id, state->record.name.writer == core_.world.me.key(), now);
+    holds_.on_grown(state->record.name.writer);
+    compaction_.note_grown(id);
+  }
+  for (const list::At& at : events.claims) replicator.on_claim(at, now);
+  for (const list::At& at : events.branches) replicator.on_branch(at, now);
+}
+
+void MergingChannel::show() {
+  core_.lists.end_turn();
+  const bool readable = core_.membership && core_.membership->readable();
+  core_.view->nodes = core_.lists.count(readable);
+  core_.view->since_ms = compaction_.since_ms();
+  core_.view->traceless_ms = applier_.traceless_ms();
+  core_.view->keep_ms = core_.membership ? core_.membership->kept().keep_ms : 0;
+  if (core_.membership) {
+    const access::PublicKey& me = core_.world.me.key();
+    core_.view->is_public = core_.membership->manifest().is_public;
+    core_.view->readable = readable;
+    core_.view->writable =
+        !core_.aside && (readable ? core_.membership->may_write(me) : core_.membership->sends(me));
+    core_.view->revoked =
+        !(core_.view->readable && core_.view->writable) && core_.membership->revoked(me);
+    const std::string& type = core_.membership->manifest().type;
+    const types::Type* known = types::find_type(type);
+    core_.view->type = known ? known : types::unknown_type(type);
+  }
+}
+
+void MergingChannel::publish() {
+  for (Bytes& block : writer_.take_fresh()) core_.talk.announce(std::move(block));
+  core_.talk.flush(core_.membership.has_value(), [this](const list::ListId& list) {
+    auto root = stored_root(core_.world.ports.store, core_.outbox.items(), core_.number,
+                            core_.record.cid, list);
+    return root ? std::move(*root) : Bytes{};
+  });
+}
+
+uint64_t MergingChannel::due_ms() const {
+  if (core_.aside) return UINT64_MAX;
+  const uint64_t now = core_.world.now_ms();
+  const uint64_t bulk_due_ms = core_.membership ? core_.bulk.due_ms() : UINT64_MAX;
+  if (applier_.behind()) return now;
+  const bool waits = core_.lists.waiting() > 0 || applier_.waits(now) || repeater_.waits();
+  // What is overdue waits for what other admins knew.
+  const uint64_t mend_due_ms =
+      roles_.mend_due_ms() <= now ? now + kWaitingTickMs : roles_.mend_due_ms();
+  const uint64_t soon =
+      std::min({waits ? now + kWaitingTickMs : UINT64_MAX, bulk_due_ms, mend_due_ms,
+                invitations_.due_ms(), holds_.due_ms(), compactor_.due_ms(), compaction_.due_ms()});
+  if (!core_.talk.online()) return soon;
+  return std::min(soon, core_.talk.replicator().next_tick_ms());
+}
+
+void MergingChannel::tick() {
+  if (core_.aside) return;
+  const auto fetch = [this](const list::ListId& list, const list::PublicKey& peer,
+                            const ipld::Cid& root, uint64_t number) {
+    return core_.is_member(peer) && core_.bulk.fetch(list, peer, root, number);
+  };
+  // What is being fetched by a root already goes on so.
+  const auto reaches = [this](const list::ListId& list, const list::PublicKey& peer) {
+    return !core_.bulk.fetches(list) && core_.is_member(peer) &&
+           core_.reach.lane.reaches(peer, core_.record.cid);
+  };
+  core_.talk.tick(core_.membership.has_value(), fetch, reaches);
+  core_.bulk.forget_offers();
+  if (core_.membership) repeater_.seek();
+  invitations_.redeem();
+  holds_.tick();
+}
+
+Result<std::vector<Bytes>> MergingChannel::revocation_of(const list::PublicKey& id) {
+  writer_.close_node();  // what is being written counts
+  return roles_.revocation_of(id);
+}
+
+Result<void> MergingChannel::arrange(const std::function<Result<void>(types::State&)>& change) {
+  ChannelState state = applier_.state();
+  auto changed = change(state);
+  if (!changed && changed.error().code != Code::invalid_params) core_.break_turn(changed.error());
+  return changed;
+}
+
+Imported MergingChannel::import_blocks(std::vector<Bytes> blocks) {
+  Imported out = arrivals_.import_blocks(std::move(blocks), [this] { apply_all(); });
+  out.behind = applier_.behind();
+  return out;
+}
+
+std::unique_ptr<History> MergingChannel::make_history() const {
+  return std::make_unique<History>(core_.world.ports.store.as_now(), *core_.view,
+                                   core_.membership ? core_.membership->epochs() : Epochs{},
+                                   first_shown(*core_.view, core_.world.wall_ms()));
+}
+
+void MergingChannel::add_to(EngineStats& stats) const {
+  Channel::add_to(stats);
+  stats.awaited += applier_.awaited();
+  stats.strays += repeater_.strays();
+}
+
+}  // namespace ptwop::engine

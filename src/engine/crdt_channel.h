@@ -1,0 +1,94 @@
+// A channel whose writers write without asking anybody: all replicas come to the same state by the
+// laws of its type (types/type.h).
+#pragma once
+#include "engine/channel/arrivals.h"
+#include "engine/channel/channel.h"
+#include "engine/channel/holds.h"
+#include "engine/compaction/compaction.h"
+#include "engine/compaction/compactor.h"
+
+namespace ptwop::engine {
+
+class MergingChannel : public Channel {
+ public:
+  MergingChannel(const Shared& shared, uint32_t number, ChannelRecord record)
+      : Channel(shared, number, std::move(record)) {}
+
+  Result<void> load() override;
+  void save() override;
+  void begin_anew() override { writer_.begin_anew(); }
+
+  void submit(Write write) override {
+    if (write.keeper) holds_.look_soon();
+    writer_.write(std::move(write));
+  }
+  void on_message(std::string_view from, const list::PublicKey* peer, BytesView bytes) override {
+    arrivals_.on_message(from, peer, bytes);
+  }
+  void on_block(const ipld::Cid& cid, const Result<Bytes>& block) override {
+    arrivals_.on_block(cid, block);
+  }
+  void on_stored(const std::vector<sync::LargeNode>& large) override { arrivals_.on_stored(large); }
+  void tick() override;
+  void look_after_holds() override {
+    if (!core_.aside) holds_.look();
+  }
+  uint64_t due_ms() const override;
+  void apply() override;
+  void show() override;
+  void publish() override;
+
+  void take_manifest(BytesView block) override { roles_.take_manifest(block); }
+  list::At govern(const std::vector<Bytes>& ops) override { return writer_.write_control(ops); }
+  Result<std::vector<Bytes>> revocation_of(const list::PublicKey& id) override;
+  std::vector<list::ListId> limited_of(const list::PublicKey& writer, bool control) const override {
+    return roles_.limited_of(writer, control);
+  }
+  void set_ticket(std::optional<access::Ticket> ticket) override {
+    invitations_.set_ticket(std::move(ticket));
+  }
+  Result<void> hand_over(const list::PublicKey& next) override {
+    holds_.look();  // whoever held something by our old key has no connection any more
+    return invitations_.hand_over(next);
+  }
+  Result<Settled> settle(const list::ListId& id, uint64_t upto) override {
+    return repeater_.settle(id, upto);
+  }
+
+  Result<void> arrange(const std::function<Result<void>(types::State&)>& change) override;
+  Imported import_blocks(std::vector<Bytes> blocks) override;
+  std::unique_ptr<types::NodeSource> make_source(
+      std::shared_ptr<const StoreReader> store) const override {
+    return applier_.make_source(std::move(store));
+  }
+  std::unique_ptr<History> make_history() const override;
+  std::vector<StayingList> staying() const override { return compactor_.staying(); }
+  void add_to(EngineStats& stats) const override;
+
+ protected:
+  /// What a member said to us alone.
+  virtual void on_direct(const list::PublicKey& /*from*/, BytesView /*bytes*/) {}
+
+ private:
+  void apply_all();
+  void compact();
+  void follow_events();
+
+  Roles roles_{core_};
+  Stamps stamps_{core_};
+  Applier applier_{core_, roles_, stamps_};
+  Writer writer_{core_, roles_, stamps_, applier_};
+  Repeater repeater_{core_, stamps_, applier_, writer_};
+  Holds holds_{core_, applier_, writer_};
+  Compaction compaction_{core_,   stamps_,   applier_,
+                         writer_, repeater_, [this] { return compactor_.waiting(); }};
+  Compactor compactor_{core_, stamps_, applier_, writer_, compaction_};
+  Invitations invitations_{core_, roles_, writer_};
+  Arrivals arrivals_{
+      core_,        roles_,
+      writer_,      repeater_,
+      invitations_, [this](const auto& from, BytesView bytes) { on_direct(from, bytes); }};
+  uint64_t retry_at_ms_ = 0;
+};
+
+}  // namespace ptwop::engine

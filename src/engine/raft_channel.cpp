@@ -1,0 +1,227 @@
+#include "engine/raft_channel.h"
+
+#include <algorithm>
+#include <iterator>
+
+#include "engine/records.h"
+
+namespace ptwop::engine {
+namespace {
+
+/// The channel's state, and behind it each partition that has one of its own.
+class State final : public types::StateReader {
+ public:
+  State(const StoreReader& store, uint32_t channel)
+      : store_(store), main_(store, state_of(store, channel)) {
+    if (const auto held = partitions_held(store, channel))
+      for (const std::string& name : *held)
+        if (const auto number = partition_number(store, channel, name); number && *number)
+          numbers_[name] = **number;
+  }
+  Result<std::optional<Bytes>> get(types::Space space, BytesView key) const override {
+    const auto its = numbers_.find(key);
+    return its == numbers_.end() ? main_.get(space, key)
+                                 : StateView(store_, its->second).get(space, key);
+  }
+  Result<void> scan(types::Space space, BytesView from, BytesView until, bool reverse,
+                    const types::Visit& visit) const override {
+    std::map<Bytes, Bytes, std::less<>> rows;  // one for each database, and they are small
+    const auto add = [&](BytesView key, BytesView value) {
+      rows.emplace(key, value);
+      return true;
+    };
+    PTWOP_CHECK(main_.scan(space, from, until, reverse, add));
+    for (const auto& [name, number] : numbers_)
+      PTWOP_CHECK(StateView(store_, number).scan(space, from, until, reverse, add));
+    for (const auto& [key, value] : rows)
+      if (!visit(key, value)) break;
+    return {};
+  }
+
+ private:
+  static uint32_t state_of(const StoreReader& store, uint32_t channel) {
+    const auto moved = partition_number(store, channel, "");
+    return moved && *moved ? **moved : channel;
+  }
+
+  const StoreReader& store_;
+  const StateView main_;
+  std::map<Bytes, uint32_t, std::less<>> numbers_;
+};
+
+/// The entries of orders in the place of a list's nodes.
+class Order final : public History {
+ public:
+  /// `numbers`: under which the entries of each order lie.
+  Order(std::shared_ptr<const StoreReader> store, const ChannelView& channel, Epochs epochs,
+        std::map<list::ListId, uint32_t> numbers)
+      : History(std::move(store), channel, std::move(epochs)), numbers_(std::move(numbers)) {}
+
+  Result<std::optional<Written>> node(const list::ListId& list, uint64_t number) const override {
+    const auto its = numbers_.find(list);
+    if (its == numbers_.end()) return History::node(list, number);
+    PTWOP_TRY(const auto stored, store_->get(Table::nodes, node_key(its->second, list, number)));
+    if (!stored) return std::optional<Written>();
+    PTWOP_TRY(const raft::Entry entry, raft::entry_from(*stored, number));
+    Written out{{}, 0, {}, stored->size()};
+    if (const auto node = list::decode(entry.data)) {
+      out.writer = node->list.writer;
+      out.time_ms = node->time_ms();
+      PTWOP_CHECK(add_touched(*node, out.touched));
+    }
+    return std::optional(std::move(out));
+  }
+
+  std::unique_ptr<types::StateReader> state() const override {
+    return std::make_unique<State>(*store_, channel_);
+  }
+
+  Result<uint64_t> forgotten(const list::ListId& list) const override {
+    uint64_t first = 1;
+    const auto its = numbers_.find(list);
+    if (its == numbers_.end()) return 0;
+    PTWOP_CHECK(store_->scan(Table::nodes, node_key(its->second, list, 1),
+                             node_key(its->second, list, UINT64_MAX), false,
+                             [&](BytesView key, BytesView) {
+                               first = read_be64(key.substr(key.size() - 8));
+                               return false;
+                             }));
+    return first - 1;
+  }
+
+ private:
+  const std::map<list::ListId, uint32_t> numbers_;
+};
+
+}  // namespace
+
+void RaftChannel::begin(access::Manifest manifest) {
+  MergingChannel::begin(std::move(manifest));
+  group_.begin();
+}
+
+Result<void> RaftChannel::load() {
+  PTWOP_CHECK(MergingChannel::load());
+  PTWOP_TRY(const auto state, partition_number(core_.world.ports.store, core_.number, ""));
+  stored_ = home_.state = state.value_or(core_.number);
+  PTWOP_CHECK(group_.load());
+  return partitions_.load();
+}
+
+void RaftChannel::on_message(std::string_view from, const list::PublicKey* peer, BytesView bytes) {
+  if (peer && Calls::is_for(bytes)) {
+    if (!core_.aside) calls_.on_message(*peer, bytes);
+    return;
+  }
+  if (!peer || !Group::is_for(bytes)) return MergingChannel::on_message(from, peer, bytes);
+  if (!core_.aside) on_direct(*peer, bytes);
+}
+
+void RaftChannel::on_block(const ipld::Cid& cid, const Result<Bytes>& block) {
+  if (!core_.aside && group_.transfer().wants(cid)) return group_.transfer().on_block(cid, block);
+  if (!core_.aside && partitions_.on_block(cid, block)) return;
+  MergingChannel::on_block(cid, block);
+}
+
+void RaftChannel::on_stored(const std::vector<sync::LargeNode>& large) {
+  if (!large.empty() && large.front().list == group_.applied().list)
+    return group_.transfer().on_stored();
+  if (!large.empty() && partitions_.on_stored(large.front().list)) return;
+  MergingChannel::on_stored(large);
+}
+
+void RaftChannel::tick() {
+  MergingChannel::tick();
+  if (core_.aside) return;
+  group_.tick();
+  partitions_.tick();
+  calls_.tick();
+  levelling_.tick();
+}
+
+void RaftChannel::apply() {
+  MergingChannel::apply();
+  if (core_.aside) return;
+  group_.advance();
+  if (home_.state != stored_) {
+    stored_ = home_.state;
+    core_.world.turn.txn.put(Table::meta, meta_key('t', core_.number),
+                             encode(PartitionRecord{core_.number, stored_, 0}));
+  }
+  if (auto roles = group_.decided().take_roles(); !roles.empty()) {
+    import_blocks(std::move(roles));
+    MergingChannel::apply();
+    group_.look_after_voters();
+  }
+  partitions_.follow(group_.decided().take_placed());
+  partitions_.advance();
+}
+
+void RaftChannel::show() {
+  MergingChannel::show();
+  if (const uint64_t applied = group_.applied().position.number; applied != shown_) {
+    const auto written = types::order_last_version(StateView(core_.world.ports.store, home_.state));
+    if (written) written_ = *written;
+    shown_ = applied;
+  }
+  core_.view->nodes += written_;
+  group_.show();
+  partitions_.each_awake([](Group& its) { its.show(); });
+}
+
+void RaftChannel::publish() {
+  group_.publish();  // others wait for it
+  partitions_.each_awake([](Group& its) { its.publish(); });
+  calls_.publish();
+  MergingChannel::publish();
+}
+
+bool RaftChannel::catch_up() {
+  partitions_.each_awake([](Group& its) { its.catch_up(); });
+  return group_.catch_up();  // it may have said something of partitions
+}
+
+void RaftChannel::on_direct(const list::PublicKey& from, BytesView bytes) {
+  if (!Group::is_for(bytes)) return;
+  bytes[0] == 'P' ? partitions_.on_message(from, bytes) : group_.on_message(from, bytes);
+}
+
+std::vector<uint32_t> RaftChannel::numbers() const {
+  std::vector<uint32_t> out = partitions_.all_numbers();
+  out.push_back(core_.number);
+  if (home_.state != core_.number) out.push_back(home_.state);
+  if (const auto coming = group_.coming()) out.push_back(*coming);
+  return out;
+}
+
+Result<bool> RaftChannel::reached(const list::At& at) const {
+  if (at.list == group_.applied().list) return group_.reached(at);
+  const auto partition = partitions_.reached(at);
+  return partition ? *partition : MergingChannel::reached(at);
+}
+
+std::vector<list::At> RaftChannel::clock() const {
+  auto out = MergingChannel::clock();
+  if (group_.applied().position.number > 0) out.push_back(group_.applied());
+  std::ranges::copy(partitions_.clock(), std::back_inserter(out));
+  return out;
+}
+
+bool RaftChannel::differs(const list::ClockMap& since) const {
+  std::vector<list::At> orders = partitions_.clock();
+  orders.push_back(group_.applied());
+  const auto later = [&](const list::At& now) {
+    const auto then = since.find(now.list);
+    return (then == since.end() ? 0 : then->second.number) < now.position.number;
+  };
+  return std::ranges::any_of(orders, later) || MergingChannel::differs(since);
+}
+
+std::unique_ptr<History> RaftChannel::make_history() const {
+  std::map<list::ListId, uint32_t> numbers = partitions_.numbers();
+  numbers[group_.applied().list] = core_.number;
+  return std::make_unique<Order>(core_.world.ports.store.as_now(), *core_.view,
+                                 core_.membership->epochs(), std::move(numbers));
+}
+
+}  // namespace ptwop::engine

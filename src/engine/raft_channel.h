@@ -1,0 +1,64 @@
+// A channel whose members decide on one order for all its writes (group.h). Who is in it, and with
+// which keys, merges as in any other.
+#pragma once
+#include "engine/consensus/calls.h"
+#include "engine/consensus/group.h"
+#include "engine/consensus/levelling.h"
+#include "engine/consensus/partitions.h"
+#include "engine/crdt_channel.h"
+
+namespace ptwop::engine {
+
+class RaftChannel final : public MergingChannel {
+ public:
+  using MergingChannel::MergingChannel;
+
+  void begin(access::Manifest manifest) override;
+  Result<void> load() override;
+  void begin_anew() override {
+    MergingChannel::begin_anew();
+    group_.begin_anew();
+    partitions_.each([](Group& its) { its.begin_anew(); });
+  }
+  Result<void> hand_over(const list::PublicKey& next) override {
+    group_.hand_over(next);
+    partitions_.each([&](Group& its) { its.hand_over(next); });
+    return MergingChannel::hand_over(next);
+  }
+  Group* group() override { return &group_; }
+  Partitions* partitions() override { return &partitions_; }
+  Calls* calls() override { return &calls_; }
+  std::vector<uint32_t> numbers() const override;
+
+  void on_message(std::string_view from, const list::PublicKey* peer, BytesView bytes) override;
+  void on_block(const ipld::Cid& cid, const Result<Bytes>& block) override;
+  void on_stored(const std::vector<sync::LargeNode>& large) override;
+  void tick() override;
+  uint64_t due_ms() const override {
+    return std::min({MergingChannel::due_ms(), group_.due_ms(), partitions_.due_ms(),
+                     calls_.due_ms(), levelling_.due_ms()});
+  }
+  void apply() override;
+  void show() override;
+  void publish() override;
+  bool catch_up() override;
+
+  Result<bool> reached(const list::At& at) const override;
+  std::vector<list::At> clock() const override;
+  bool differs(const list::ClockMap& since) const override;
+  std::unique_ptr<History> make_history() const override;
+  uint64_t only_here() const override { return group_.only_here() + partitions_.only_here(); }
+
+ private:
+  void on_direct(const list::PublicKey& from, BytesView bytes) override;
+
+  Home home_{core_.number, core_.number, Group::order_of(core_.record.cid), {}};
+  Group group_{core_, home_};
+  Partitions partitions_{core_, group_};
+  Calls calls_{core_, partitions_};
+  Levelling levelling_{core_, group_};
+  uint32_t stored_ = core_.number;    ///< home_.state, as the store has it.
+  uint64_t shown_ = 0, written_ = 0;  ///< How far it was applied when it had so many writes.
+};
+
+}  // namespace ptwop::engine
