@@ -174,7 +174,7 @@ void Engine::mend(const ipld::Cid& cid, std::vector<Bytes> blocks, Done<uint64_t
   uint64_t mended = 0;
   for (const Bytes& block : blocks)
     if (const auto node = list::decode(block)) mended += channel->lists().mend(*node, block);
-  if (mended > 0) e.world.turn.must_sync = true;
+  if (mended > 0) e.world.turn.sync_with_commit();
   if (mended > 0) e.channels.try_soon(*channel);  // it may have been set aside for just these
   e.world.turn.reply<uint64_t>(std::move(done), mended);
 }
@@ -187,7 +187,7 @@ void Engine::arrange(const std::string& name,
   if (channel->aside()) return e.refuse(done, *channel->aside());
   if (const auto changed = e.touch(*channel).arrange(change); !changed)
     return e.refuse(done, changed.error());
-  e.world.turn.must_sync = true;
+  e.world.turn.sync_with_commit();
   e.world.turn.reply<bool>(std::move(done), true);
 }
 
@@ -235,7 +235,7 @@ void Engine::leave(const std::string& name, Done<uint64_t> done) {
     for (const char kind : {'c', 'd', 'e', 'g', 's'})
       world.turn.txn.erase(Table::meta, meta_key(kind, its));
   }
-  world.turn.must_sync = true;
+  world.turn.sync_with_commit();
   e.left.push_back(number);
   e.in_kubo.forget(number);
   e.touched.erase(number);

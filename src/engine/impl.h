@@ -85,7 +85,7 @@ struct Engine::Impl {
 
   Result<void> commit();
   void discard(Error error);
-  void conclude(const std::set<uint32_t>& applied, bool must_end_kept);
+  void conclude(const std::set<uint32_t>& applied, bool sync_now);
   bool more_comes(const std::set<uint32_t>& applied) const;
   void answer(const Error* failed);
 };

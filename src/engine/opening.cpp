@@ -85,7 +85,7 @@ void Engine::Impl::begin_anew() {
   Bytes restored;
   append_be64(restored, world.restored_ms);
   world.turn.txn.put(Table::meta, "v", restored);
-  world.turn.must_sync = true;
+  world.turn.sync_with_commit();
 }
 
 std::unique_ptr<Channel> Engine::Impl::make_channel(uint32_t number, ChannelRecord record) {

@@ -30,13 +30,10 @@ uint64_t Engine::turn() {
     for (const uint32_t number : touched)
       if (Channel* channel = e.channels.at(number)) channel->publish();
   const auto committed = e.commit();
-  world.turn.txn.clear();
-  world.turn.broken.reset();
-  world.turn.must_sync = world.turn.must_keep = false;
-  world.turn.writers = 0;
-  const bool must_end_kept = std::exchange(world.turn.must_end_kept, false);
+  const bool sync_now = world.turn.durability() == Durability::by_turn_end;
+  world.turn.reset();
   if (committed)
-    e.conclude(touched, must_end_kept);
+    e.conclude(touched, sync_now);
   else
     e.discard(committed.error());
 
@@ -62,24 +59,25 @@ Result<void> Engine::Impl::commit() {
     PTWOP_CHECK(world.ports.store.commit({changes.begin(), rest.begin()}, false));
     changes.erase(changes.begin(), rest.begin());
   }
-  PTWOP_CHECK(world.ports.store.commit(
-      std::move(changes), world.turn.must_sync && !PTWOP_MUTANT(acknowledge_unsynced)));
+  const bool sync = world.turn.durability() == Durability::with_commit;
+  PTWOP_CHECK(
+      world.ports.store.commit(std::move(changes), sync && !PTWOP_MUTANT(acknowledge_unsynced)));
   boot_due = anew_due = false;
-  if (world.turn.must_sync)
+  if (sync)
     unsynced_ms.reset();
-  else if ((world.turn.must_keep || world.turn.must_end_kept) && !unsynced_ms)
+  else if (world.turn.durability() != Durability::none && !unsynced_ms)
     unsynced_ms = world.now_ms();
   return {};
 }
 
 // After the commit: show it, make it durable, then answer and send.
-void Engine::Impl::conclude(const std::set<uint32_t>& applied, bool must_end_kept) {
+void Engine::Impl::conclude(const std::set<uint32_t>& applied, bool sync_now) {
   show_channels();
   for (const uint32_t number : applied)
     if (Channel* channel = channels.at(number)) channel->show();
   unsaid.insert(applied.begin(), applied.end());
   if (unsynced_ms) {
-    if (!must_end_kept && world.turn.replies.empty() && world.now_ms() < *unsynced_ms + kSyncMs &&
+    if (!sync_now && world.turn.replies.empty() && world.now_ms() < *unsynced_ms + kSyncMs &&
         more_comes(applied)) {
       for (const uint32_t number : applied)
         if (Channel* channel = channels.at(number)) channels.schedule(*channel);

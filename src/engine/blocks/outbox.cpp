@@ -246,7 +246,7 @@ void Outbox::prepare() {
   batches_[ticket] = std::move(batch);
   if (!PTWOP_MUTANT(put_unrecorded)) {
     for (const Block& block : blocks) replaced_.add(block.cid);  // until the record says that it is
-    world_.turn.must_keep = true;
+    world_.turn.sync_before_sending();
   }
   prepared_[ticket] = std::move(blocks);
 }

@@ -155,7 +155,7 @@ void Pins::prepare(uint32_t channel, const ipld::Cid& manifest, BytesView manife
     }
     pin.next = block.cid;
     record(channel, pin);
-    if (!PTWOP_MUTANT(pin_unrecorded)) world_.turn.must_keep = true;  // before Kubo pins it
+    if (!PTWOP_MUTANT(pin_unrecorded)) world_.turn.sync_before_sending();  // before Kubo pins it
   }
   pin.done = false;
   pin.under_way = true;

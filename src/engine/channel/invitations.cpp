@@ -59,7 +59,7 @@ void Invitations::save_kept(const list::PublicKey* next) {
   }
   if (next) keep(*next, world_.me.seed());
   core_.save_record();
-  turn_.must_sync = true;
+  turn_.sync_with_commit();
 }
 
 void Invitations::set_ticket(std::optional<access::Ticket> ticket) {

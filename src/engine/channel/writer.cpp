@@ -214,7 +214,7 @@ void Writer::finish_node(list::Node& node, const std::vector<Bytes>& ops, bool o
   lists_.append_own(node, block, node.key.empty());
   applier_.forget_awaited(node.id, lists_.find(node.id)->record);
   ++world_.stats.nodes_written;
-  turn_.must_sync = true;
+  turn_.sync_with_commit();
   if (block.size() <= limits::kInlineNodeBytesMax)
     fresh_.push_back(block);
   else

@@ -61,7 +61,7 @@ void Group::begin_with(const std::vector<list::PublicKey>& voters, bool forgot) 
   group_.emplace(std::move(start));
   time_seen_at_ms_ = world_.now_ms();
   wake();
-  turn_.must_sync = true;
+  turn_.sync_with_commit();
   save();
 }
 
@@ -197,7 +197,7 @@ void Group::keep(const raft::Output& out) {
   }
   // A leader's entries count by the others' copies, too: these may be made meanwhile.
   early_ = early_ && leads() && !out.keep && !alone_;
-  if (out.changed_from || out.keep) (early_ ? turn_.must_end_kept : turn_.must_sync) = true;
+  if (out.changed_from || out.keep) early_ ? turn_.sync_by_turn_end() : turn_.sync_with_commit();
   if (out.changed_from || out.keep || !out.committed.empty()) save();
   if (log.last_time_ms() == time_seen_ms_) return;
   time_seen_ms_ = log.last_time_ms();
@@ -272,7 +272,7 @@ void Group::restore(const Snapshot& snapshot) {
     turn_.txn.erase(Table::nodes, entry_key(index));
   stored_to_ = std::max(snapshot.at.index, until < stored_to_ ? stored_to_ : 0);
   group_->restore(snapshot.at, snapshot.time_ms, snapshot.members);
-  turn_.must_sync = true;
+  turn_.sync_with_commit();
   save();
 }
 

@@ -88,7 +88,7 @@ void Partitions::drop(const std::string& name) {
   turn_.txn.erase(Table::meta, meta_key('g', number));
   turn_.txn.erase_prefix(Table::meta, meta_key('u', number));
   turn_.txn.erase(Table::meta, meta_key('t', core_.number, name));
-  turn_.must_sync = true;
+  turn_.sync_with_commit();
   names_.erase(held->second.home.order);
   awake_.erase(name);
   held_.erase(held);

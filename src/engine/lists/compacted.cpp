@@ -41,7 +41,7 @@ void Lists::take_compacted(const access::CompactOp& op, const access::Membership
   tell_compacted(id, lists_.at(id));
   if (record.held.number < op.number ||
       (record.held.number == op.number && record.time != op.time)) {
-    world_.turn.must_keep = true;  // others are told that it is here
+    world_.turn.sync_before_sending();  // others are told that it is here
     record.held = op.last();
     record.head = op.head;
     record.time = op.time;

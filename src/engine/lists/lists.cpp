@@ -340,7 +340,7 @@ bool Lists::drain_run(const list::ListId& id, const access::Membership& membersh
   for (uint64_t number = before.held.number + 1; number <= last; ++number) {
     ++world_.stats.nodes_received;
     events_.came.insert(id);
-    if (!PTWOP_MUTANT(promise_unsynced)) world_.turn.must_keep = true;
+    if (!PTWOP_MUTANT(promise_unsynced)) world_.turn.sync_before_sending();
     hold(*state, std::move(*waiting_.drop(id, number)));
   }
   waiting_.drop_beyond(id, state->ceiling());
@@ -387,7 +387,8 @@ bool Lists::mend(const list::Node& node, BytesView block) {
       held && *held && ipld::Cid::of(**held) == node.cid)
     return false;
   world_.turn.txn.put(Table::nodes, key, Bytes(block));
-  world_.turn.must_keep = world_.mended = true;
+  world_.turn.sync_before_sending();
+  world_.mended = true;
   return true;
 }
 
@@ -403,7 +404,7 @@ void Lists::fork(ListState& state, const Arrived& other) {
   to_pack_.try_emplace(node.id, UINT64_MAX);
   world_.turn.txn.put(Table::meta, meta_key('f', channel_, node.id.view()), other.block);
   if (!PTWOP_MUTANT(promise_unsynced))
-    world_.turn.must_keep = true;  // others are given it as the proof
+    world_.turn.sync_before_sending();  // others are given it as the proof
   events_.cut.insert(node.id);
   events_.grown.insert(node.id);
   if (node.list.writer == world_.me.key()) events_.strays.push_back(node);

@@ -1,6 +1,7 @@
 // What one turn gathers: all that changes is committed in one batch, made durable by one sync, and
 // only then answered.
 #pragma once
+#include <algorithm>
 #include <functional>
 #include <optional>
 #include <vector>
@@ -10,16 +11,13 @@
 
 namespace ptwop::engine {
 
+/// When a turn's changes must be on disk, from the weakest requirement to the strictest.
+enum class Durability : uint8_t { none, before_sending, by_turn_end, with_commit };
+
 struct Turn {
   explicit Turn(const StateStore& store) : txn(store) {}
 
   Transaction txn;
-  /// Something must be durable before the turn ends.
-  bool must_sync = false;
-  /// It took in what clocks and tokens will promise: durable before anything goes out.
-  bool must_keep = false;
-  /// Durable by the end of the turn, though some messages go before.
-  bool must_end_kept = false;
   /// A read or write of the store failed: the turn is discarded…
   std::optional<Error> broken;
   /// …because this channel's part of the store is damaged.
@@ -27,6 +25,24 @@ struct Turn {
   /// Called after the commit with null, or with why it failed.
   std::vector<std::function<void(const Error*)>> replies;
   size_t writers = 0;  ///< Clients whose writes these answer.
+
+  /// The changes must be durable before a reply or message reveals them. Readers may see them
+  /// earlier, and during a bulk fetch several turns may share one sync.
+  void sync_before_sending() { require(Durability::before_sending); }
+  /// The changes must be durable when this turn ends. A Raft leader may send them before that.
+  void sync_by_turn_end() { require(Durability::by_turn_end); }
+  /// The commit itself is synced, so nothing sees the changes before they are durable.
+  void sync_with_commit() { require(Durability::with_commit); }
+  /// The strictest requirement made in this turn.
+  Durability durability() const { return durability_; }
+
+  /// Resets the turn after its commit, successful or not. Keeps `replies` and `damaged`.
+  void reset() {
+    txn.clear();
+    broken.reset();
+    writers = 0;
+    durability_ = Durability::none;
+  }
 
   template <class T>
   void reply(Done<T> done, Result<T> result) {
@@ -38,6 +54,11 @@ struct Turn {
             done(std::move(result));
         });
   }
+
+ private:
+  void require(Durability level) { durability_ = std::max(durability_, level); }
+
+  Durability durability_ = Durability::none;
 };
 
 }  // namespace ptwop::engine

@@ -31,7 +31,7 @@ struct World {
     Bytes next;
     append_be32(next, next_number + 1);
     turn.txn.put(Table::meta, "n", next);
-    turn.must_sync = true;
+    turn.sync_with_commit();
     return next_number++;
   }
 
