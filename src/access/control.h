@@ -101,7 +101,8 @@ struct CompactOp {
   uint64_t since_ms = 0;  ///< All that could be seen since then can still be.
   list::Position last() const { return {number, head.tag()}; }
 };
-/// What the operations of a list whose type adds up come to, to this node (types::Type::add_row).
+/// What the operations of a list whose type adds up come to, to this node
+/// (types::CrdtType::add_row).
 inline constexpr size_t kSumsMax = 500;
 struct SumsOp {
   list::ListId list;

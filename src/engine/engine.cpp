@@ -9,8 +9,8 @@
 #include "base/limits.h"
 #include "base/log.h"
 #include "base/mutant.h"
-#include "engine/consensus/partitions.h"
 #include "engine/impl.h"
+#include "engine/raft_channel.h"
 #include "engine/records.h"
 
 namespace ptwop::engine {
@@ -275,7 +275,7 @@ Result<Channel*> Engine::Impl::writable(const std::string& name, const types::Ty
   return channel;
 }
 
-void Engine::write(const std::string& name, const types::Type& type, std::vector<Bytes> ops,
+void Engine::write(const std::string& name, const types::CrdtType& type, std::vector<Bytes> ops,
                    std::string request, Done<Written> done, const Admit& admit, Ended keeper,
                    std::optional<int64_t> value) {
   const auto channel = impl_->writable(name, type);
@@ -328,8 +328,8 @@ void Engine::follow(const std::string& name, list::ClockMap since, std::string p
                     fail(Code::overloaded, "so many follow channels that nobody else may wait"));
   e.talks.use(*channel);
   // Who follows a single partition wants it here.
-  if (Partitions* const partitions = channel->partitions(); partitions && !prefix.empty())
-    if (const auto found = partitions->find(prefix); found && *found) e.touch(*channel);
+  if (RaftChannel* const raft = as_raft(channel); raft && !prefix.empty())
+    if (const auto found = raft->partitions().find(prefix); found && *found) e.touch(*channel);
   e.followers.add(*channel, std::move(since), std::move(prefix), until_ms, std::move(done),
                   std::move(left));
 }

@@ -252,7 +252,7 @@ class Engine {
   /// of a write of one operation. `keeper`: it holds the place of the first one (types::Holding)
   /// as long as this connection is there. `value`: is answered as such. Without
   /// operations it only answers for an earlier write of this `request` (else: not_found).
-  void write(const std::string& channel, const types::Type& type, std::vector<Bytes> ops,
+  void write(const std::string& channel, const types::CrdtType& type, std::vector<Bytes> ops,
              std::string request, Done<Written> done, const Admit& admit = nullptr,
              Ended keeper = nullptr, std::optional<int64_t> value = {});
   /// The same in a channel of one order: answered once it is decided there and applied here.

@@ -1,6 +1,6 @@
 // What comes in from Kubo and from other replicas, and the time.
-#include "engine/consensus/calls.h"
 #include "engine/impl.h"
+#include "engine/raft_channel.h"
 
 namespace ptwop::engine {
 namespace {
@@ -23,10 +23,10 @@ void Engine::on_peer(const list::PublicKey& peer, bool up, BytesView binding,
   impl_->talks.lane().on_peer(peer, up, binding, round_trip_ms);
   if (up) return;
   for (const auto& [number, channel] : impl_->channels)
-    if (Group* group = channel->group()) {
-      group->on_gone(peer);
-      channel->partitions()->each_awake([&](Group& its) { its.on_gone(peer); });
-      channel->calls()->on_gone(peer);
+    if (RaftChannel* raft = as_raft(channel.get())) {
+      raft->group().on_gone(peer);
+      raft->partitions().each_awake([&](Group& its) { its.on_gone(peer); });
+      raft->calls().on_gone(peer);
       impl_->channels.schedule(*channel);
     }
 }

@@ -1,8 +1,8 @@
 // Who is in a channel: the use cases of its admins.
 #include "access/ticket.h"
-#include "engine/consensus/group.h"
 #include "engine/engine.h"
 #include "engine/impl.h"
+#include "engine/raft_channel.h"
 
 namespace ptwop::engine {
 namespace {
@@ -29,7 +29,7 @@ void Engine::Impl::govern(Channel& channel, const Result<std::vector<Bytes>>& op
                           Done<std::string> done) {
   if (!ops) return refuse(done, ops.error());
   const list::At at = touch(channel).govern(*ops);
-  if (Group* group = channel.group()) return group->order_roles(at, std::move(done));
+  if (RaftChannel* raft = as_raft(&channel)) return raft->group().order_roles(at, std::move(done));
   world.turn.reply<std::string>(std::move(done), at.token());
 }
 

@@ -17,6 +17,9 @@
 
 namespace ptwop::engine {
 
+class Group;
+class RaftChannel;
+
 Error no_channel(std::string_view name);
 Error no_manifest();
 
@@ -75,7 +78,7 @@ struct Engine::Impl {
   Result<Channel*> writable(const std::string& name, const types::Type& type);
   Result<Channel*> governed(const std::string& name);
   /// One that has one order, here, now; of this type, unless it is null.
-  Result<Channel*> ordered(const std::string& name, const types::Type* type = nullptr);
+  Result<RaftChannel*> ordered(const std::string& name, const types::Type* type = nullptr);
   /// `use` is called once the order is here. Null: there is no such partition; `begin`: then there
   /// is to be.
   using UseGroup = std::function<void(Result<Group*>)>;

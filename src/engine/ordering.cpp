@@ -5,8 +5,8 @@
 
 #include "access/identity.h"
 #include "base/limits.h"
-#include "engine/consensus/calls.h"
 #include "engine/impl.h"
+#include "engine/raft_channel.h"
 
 namespace ptwop::engine {
 
@@ -28,13 +28,16 @@ Result<void> may_vote(const Channel& channel, const list::PublicKey& id) {
 
 }  // namespace
 
-Result<Channel*> Engine::Impl::ordered(const std::string& name, const types::Type* type) {
+Result<RaftChannel*> Engine::Impl::ordered(const std::string& name, const types::Type* type) {
   Channel* channel = channels.find(name);
   if (!channel) return no_channel(name);
   if (channel->aside()) return *channel->aside();
   if (!channel->membership()) return no_manifest();
   const std::string& its = channel->membership()->manifest().type;
-  if (channel->group() && (!type || type->name() == its)) return &touch(*channel);
+  if (RaftChannel* raft = as_raft(channel); raft && (!type || type->name() == its)) {
+    touch(*raft);
+    return raft;
+  }
   return fail(Code::wrong_type, fmt::format("the channel is of type {}, not {}", its,
                                             type ? type->name() : "raft or sql"));
 }
@@ -43,15 +46,15 @@ void Engine::Impl::with_group(const OrderOf& of, bool begin, uint64_t timeout_ms
                               const UseGroup& use, bool looked) {
   const auto channel = ordered(of.channel);
   if (!channel) return use(channel.error());
-  Group& main = *(*channel)->group();
+  Group& main = (*channel)->group();
   if (of.partition.empty()) return use(&main);
-  const auto group = (*channel)->partitions()->find(of.partition);
+  const auto group = (*channel)->partitions().find(of.partition);
   if (!group || *group || (looked && !begin)) return use(group);
   const auto again = [=, this](const auto& done) {
     done ? with_group(of, begin, timeout_ms, use, true) : use(done.error());
   };
   if (begin)  // if somebody else was first, it is theirs
-    main.asked().submit((*channel)->partitions()->begin_op(of.partition), timeout_ms, again);
+    main.asked().submit((*channel)->partitions().begin_op(of.partition), timeout_ms, again);
   else  // others may have begun it
     main.asked().read(timeout_ms, again);
 }
@@ -82,7 +85,7 @@ void Engine::lock(const std::string& name, std::string lock, std::string request
     return e.refuse(done, may.error());
   if (lock.size() > limits::kKeyBytesMax)
     return e.refuse(done, fail(Code::too_large, "a lock's name has at most 1 KiB"));
-  (*channel)->group()->asked().lock(
+  (*channel)->group().asked().lock(
       {std::move(lock), std::move(request), ttl_ms, wait_ms, std::move(left)}, timeout_ms,
       std::move(done));
 }
@@ -90,7 +93,7 @@ void Engine::lock(const std::string& name, std::string lock, std::string request
 void Engine::applied(const OrderOf& of, Done<std::string> done) {
   const auto channel = impl_->ordered(of.channel);
   if (!channel) return impl_->refuse(done, channel.error());
-  if (!of.partition.empty() && !(*channel)->partitions()->holds(of.partition))
+  if (!of.partition.empty() && !(*channel)->partitions().holds(of.partition))
     return catch_up(of, kComesMs, std::move(done));
   impl_->with_group(of, false, kComesMs, [this, done](const Result<Group*>& group) mutable {
     if (!group) return impl_->refuse(done, group.error());
@@ -108,7 +111,7 @@ void Engine::catch_up(const OrderOf& of, uint64_t timeout_ms, Done<std::string> 
 
 bool Engine::holds(const OrderOf& of) {
   const auto channel = impl_->ordered(of.channel);
-  return !channel || of.partition.empty() || (*channel)->partitions()->holds(of.partition);
+  return !channel || of.partition.empty() || (*channel)->partitions().holds(of.partition);
 }
 
 void Engine::call(const std::string& name, Question question, Done<std::optional<Answer>> done) {
@@ -118,25 +121,27 @@ void Engine::call(const std::string& name, Question question, Done<std::optional
   if (question.writes)
     if (const auto may = e.writable(name, *(*channel)->view()->type.load()); !may)
       return e.refuse(done, may.error());
-  const auto voters = (*channel)->partitions()->voters_of(question.partition);
+  const auto voters = (*channel)->partitions().voters_of(question.partition);
   if (!voters) return e.refuse(done, voters.error());
-  if (!voters->empty()) return (*channel)->calls()->ask(std::move(question), *voters, done);
+  if (!voters->empty()) return (*channel)->calls().ask(std::move(question), *voters, done);
   // Others may have begun it.
   const uint64_t timeout_ms = question.timeout_ms, until_ms = e.world.now_ms() + timeout_ms;
-  (*channel)->group()->asked().read(timeout_ms, [=, &e](const Result<std::string>& at) mutable {
+  (*channel)->group().asked().read(timeout_ms, [=, &e](const Result<std::string>& at) mutable {
     const auto now = at ? e.ordered(name) : at.error();
     if (!now) return done(now.error());
-    const auto found = (*now)->partitions()->voters_of(question.partition);
+    const auto found = (*now)->partitions().voters_of(question.partition);
     if (!found || found->empty())
       return done(found ? Result<std::optional<Answer>>(std::nullopt) : found.error());
     question.timeout_ms = until_ms - std::min(until_ms, e.world.now_ms());
-    (*now)->calls()->ask(std::move(question), *found, done);
+    (*now)->calls().ask(std::move(question), *found, done);
   });
 }
 
 void Engine::answer(const Call& call, const std::optional<Bytes>& answer) {
-  Channel* const channel = impl_->channels.find(call.channel->cid);
-  if (channel && channel->calls()) impl_->touch(*channel).calls()->answer(call, answer);
+  RaftChannel* const channel = as_raft(impl_->channels.find(call.channel->cid));
+  if (!channel) return;
+  impl_->touch(*channel);
+  channel->calls().answer(call, answer);
 }
 
 void Engine::set_voter(const OrderOf& of, const std::string& id, bool votes, uint64_t timeout_ms,
@@ -168,7 +173,7 @@ void Engine::partitions(const std::string& name, const std::string& after, size_
   const auto channel = impl_->ordered(name);
   if (!channel) return impl_->refuse(done, channel.error());
   impl_->world.turn.reply<std::vector<PartitionStatus>>(
-      std::move(done), (*channel)->partitions()->status(after, limit));
+      std::move(done), (*channel)->partitions().status(after, limit));
 }
 
 void Engine::begin_partition(const OrderOf& of, const std::vector<std::string>& voters,
@@ -186,18 +191,18 @@ void Engine::begin_partition(const OrderOf& of, const std::vector<std::string>& 
   e.with_group(of, true, timeout_ms, [=, this, &e](const Result<Group*>& group) mutable {
     const auto now = group ? e.ordered(of.channel) : group.error();
     const auto keep =
-        now ? (*now)->partitions()->keep_op(of.partition, !voters.empty()) : now.error();
+        now ? (*now)->partitions().keep_op(of.partition, !voters.empty()) : now.error();
     if (!keep) return e.refuse(done, keep.error());
     if (keep->empty()) {
       std::vector<std::string> all = voters;
       if (all.empty())
-        for (const list::PublicKey& id : (*now)->partitions()->best_voters())
+        for (const list::PublicKey& id : (*now)->partitions().best_voters())
           all.push_back(access::did_from(id));
       return (*group)->asked().read(timeout_ms, [done, all](const Result<std::string>& at) {
         at ? done(all) : done(at.error());
       });
     }
-    (*now)->group()->asked().submit(*keep, timeout_ms, [=, this](const Result<Ordered>& said) {
+    (*now)->group().asked().submit(*keep, timeout_ms, [=, this](const Result<Ordered>& said) {
       said ? begin_partition(of, voters, timeout_ms, done) : done(said.error());
     });
   });
@@ -209,10 +214,10 @@ void Engine::end_partition(const OrderOf& of, uint64_t timeout_ms, Done<std::str
   if (!channel) return e.refuse(done, channel.error());
   if (const auto may = e.writable(of.channel, *(*channel)->view()->type.load()); !may)
     return e.refuse(done, may.error());
-  const auto op = (*channel)->partitions()->end_op(of.partition);
+  const auto op = (*channel)->partitions().end_op(of.partition);
   if (!op) return e.refuse(done, op.error());
   if (op->empty()) return e.refuse(done, no_partition(of));
-  (*channel)->group()->asked().submit(
+  (*channel)->group().asked().submit(
       *op, timeout_ms, [=, this](const Result<Ordered>& said) mutable {
         if (!said) return done(said.error());
         if (said->outcome.held) return done(said->at);
@@ -239,14 +244,14 @@ void Engine::left_behind(const std::string& name, const std::string& after, size
   const auto channel = impl_->ordered(name);
   if (!channel) return impl_->refuse(done, channel.error());
   impl_->world.turn.reply<LeftBehind>(std::move(done),
-                                      (*channel)->group()->transfer().left_behind(after, limit));
+                                      (*channel)->group().transfer().left_behind(after, limit));
 }
 
 void Engine::resign() {
   for (const auto& [number, channel] : impl_->channels)
-    if (Group* group = channel->group()) {
-      group->resign();
-      channel->partitions()->each_awake([](Group& its) { its.resign(); });
+    if (RaftChannel* raft = as_raft(channel.get())) {
+      raft->group().resign();
+      raft->partitions().each_awake([](Group& its) { its.resign(); });
       impl_->touch(*channel);
     }
 }

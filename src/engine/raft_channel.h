@@ -25,9 +25,9 @@ class RaftChannel final : public MergingChannel {
     partitions_.each([&](Group& its) { its.hand_over(next); });
     return MergingChannel::hand_over(next);
   }
-  Group* group() override { return &group_; }
-  Partitions* partitions() override { return &partitions_; }
-  Calls* calls() override { return &calls_; }
+  Group& group() { return group_; }
+  Partitions& partitions() { return partitions_; }
+  Calls& calls() { return calls_; }
   std::vector<uint32_t> numbers() const override;
 
   void on_message(std::string_view from, const list::PublicKey* peer, BytesView bytes) override;
@@ -60,5 +60,8 @@ class RaftChannel final : public MergingChannel {
   uint32_t stored_ = core_.number;    ///< home_.state, as the store has it.
   uint64_t shown_ = 0, written_ = 0;  ///< How far it was applied when it had so many writes.
 };
+
+/// Returns null if `channel` is null or has no Raft group.
+inline RaftChannel* as_raft(Channel* channel) { return dynamic_cast<RaftChannel*>(channel); }
 
 }  // namespace ptwop::engine

@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "base/mutant.h"
 #include "engine/impl.h"
+#include "engine/raft_channel.h"
 
 namespace ptwop::engine {
 namespace {
@@ -103,7 +104,7 @@ void Engine::Impl::conclude(const std::set<uint32_t>& applied, bool sync_now) {
         channel && channel->catch_up() && !PTWOP_MUTANT(placed_unseen))
       touched.insert(number);
   for (const uint32_t number : said)
-    if (Channel* channel = channels.at(number); channel && !channel->group())
+    if (Channel* channel = channels.at(number); channel && !as_raft(channel))
       if (const types::Type* type = channel->view()->type; type && !type->merges())
         make_ordered(*channel);
 }

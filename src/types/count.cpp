@@ -46,7 +46,7 @@ CountValue shown(int128 sum) {
   return {static_cast<int64_t>(sum), false};
 }
 
-class Count final : public Type {
+class Count final : public CrdtType {
  public:
   std::string_view name() const override { return "count"; }
 
@@ -114,7 +114,7 @@ class Count final : public Type {
 
 }  // namespace
 
-const Type& count_type() {
+const CrdtType& count_type() {
   static const Count type;
   return type;
 }

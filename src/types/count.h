@@ -5,7 +5,7 @@
 
 namespace ptwop::types {
 
-const Type& count_type();
+const CrdtType& count_type();
 
 Bytes count_add_op(std::string_view key, int64_t by);
 

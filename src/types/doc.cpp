@@ -15,7 +15,7 @@
 namespace ptwop::types {
 namespace {
 
-class Doc final : public Type {
+class Doc final : public CrdtType {
  public:
   std::string_view name() const override { return "doc"; }
   bool latest_counts() const override { return true; }
@@ -178,7 +178,7 @@ Result<void> check_size(const StateReader& state, std::string_view id, const Gro
 
 }  // namespace
 
-const Type& doc_type() { return doc(); }
+const CrdtType& doc_type() { return doc(); }
 
 Bytes doc_put_op(std::string_view id, BytesView object, std::optional<uint64_t> expires_ms,
                  bool held) {

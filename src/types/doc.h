@@ -8,7 +8,7 @@
 
 namespace ptwop::types {
 
-const Type& doc_type();
+const CrdtType& doc_type();
 
 /// `held`: it exists only while its writer holds it.
 Bytes doc_put_op(std::string_view id, BytesView object, std::optional<uint64_t> expires_ms,

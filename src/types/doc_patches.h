@@ -1,4 +1,4 @@
-// Which patches of a document have had their day (Type::outlived): those of which later patches
+// Which patches of a document have had their day (CrdtType::outlived): those of which later patches
 // replaced every place.
 #pragma once
 #include "types/document.h"

@@ -27,7 +27,7 @@ const Kv& kv() {
 
 }  // namespace
 
-const Type& kv_type() { return kv(); }
+const CrdtType& kv_type() { return kv(); }
 
 Bytes kv_put_op(std::string_view key, BytesView value_cbor, std::optional<uint64_t> expires_ms) {
   ipld::CborWriter out;

@@ -6,7 +6,7 @@
 
 namespace ptwop::types {
 
-const Type& kv_type();
+const CrdtType& kv_type();
 
 Bytes kv_put_op(std::string_view key, BytesView value_cbor, std::optional<uint64_t> expires_ms);
 Bytes kv_del_op(std::string_view key);

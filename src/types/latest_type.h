@@ -21,7 +21,7 @@ struct Winner {
 /// Nothing unless a LatestType stored it.
 std::optional<Winner> winner_from(BytesView stored);
 
-class LatestType : public Type {
+class LatestType : public CrdtType {
  public:
   bool latest_counts() const final { return true; }
   Result<void> apply(State& state, const OpContext& at, BytesView op) const final;

@@ -46,7 +46,7 @@ Result<void> show_again(State& state, const OpId& id, const NodeSource& source) 
   return state.put(Space::state, entry, entry_bytes(node.writer, add.value));
 }
 
-class Log final : public Type {
+class Log final : public CrdtType {
  public:
   std::string_view name() const override { return "log"; }
 
@@ -144,7 +144,7 @@ class Log final : public Type {
 
 }  // namespace
 
-const Type& log_type() {
+const CrdtType& log_type() {
   static const Log type;
   return type;
 }

@@ -5,7 +5,7 @@
 
 namespace ptwop::types {
 
-const Type& log_type();
+const CrdtType& log_type();
 
 Bytes log_add_op(BytesView value_cbor);
 /// invalid_params when `id` is no entry id.

@@ -2,15 +2,15 @@
 types = ['log', 'count', 'kv', 'doc', 'raft', 'sql']
 
 type_sources = []
-declarations = ''
+includes = ''
 rows = []
 foreach type : types
   type_sources += type + '.cpp'
-  declarations += 'const Type& @0@_type();\n'.format(type)
+  includes += '#include "types/@0@.h"\n'.format(type)
   rows += '&@0@_type()'.format(type)
 endforeach
 table = configure_file(input: 'table.cpp.in', output: 'table.cpp',
-  configuration: {'declarations': declarations, 'rows': ', '.join(rows)})
+  configuration: {'includes': includes, 'rows': ', '.join(rows)})
 
 types_lib = static_library('types', 'doc_holds.cpp', 'doc_index.cpp', 'doc_patches.cpp', 'doc_row.cpp', 'document.cpp', 'keys.cpp', 'latest.cpp', 'latest_type.cpp', 'order.cpp', 'past.cpp', 'placement.cpp', 'some_rows.cpp', 'tree.cpp', 'type.cpp', table, type_sources, dependencies: [list_dep])
 types_dep = declare_dependency(link_with: types_lib, dependencies: [list_dep])

@@ -68,14 +68,10 @@ struct OrderStep {
   Result<void> move_end(std::string_view place, uint64_t from_ms, uint64_t to_ms, uint64_t version);
 };
 
+/// A type whose operations every replica applies in the order of a Raft log. They are never undone.
 class OrderedType : public Type {
  public:
-  bool merges() const override { return false; }
-  std::span<const Form> forms() const override { return {}; }
-  Result<void> apply(State&, const OpContext&, BytesView) const override { return never(); }
-  Result<void> undo(State&, const OpContext&, BytesView, const NodeSource&) const override {
-    return never();
-  }
+  bool merges() const final { return false; }
 
   /// Its partitions may have orders of their own (placement.h).
   virtual bool has_partitions() const { return false; }
@@ -88,9 +84,6 @@ class OrderedType : public Type {
   virtual Bytes about(ipld::CborReader in) const = 0;
   /// The time of this place is over, if it still has this version.
   virtual Result<void> end(OrderStep& step, std::string_view place, uint64_t version) const = 0;
-
- private:
-  static Error never() { return fail(Code::internal, "what has one order is not merged"); }
 };
 
 /// Errors that change nothing: `op` is none (invalid_params), too much for one answer (too_large),

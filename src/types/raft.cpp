@@ -185,7 +185,7 @@ class Raft final : public OrderedType {
 
 }  // namespace
 
-const Type& raft_type() {
+const OrderedType& raft_type() {
   static const Raft type;
   return type;
 }

@@ -7,7 +7,7 @@
 
 namespace ptwop::types {
 
-const Type& raft_type();
+const OrderedType& raft_type();
 
 struct RaftStep {
   enum class Kind : uint8_t { put, del, get };

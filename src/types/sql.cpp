@@ -268,7 +268,7 @@ class Sql final : public OrderedType {
 
 }  // namespace
 
-const Type& sql_type() {
+const OrderedType& sql_type() {
   static const Sql type;
   return type;
 }

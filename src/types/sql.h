@@ -16,7 +16,7 @@
 
 namespace ptwop::types {
 
-const Type& sql_type();
+const OrderedType& sql_type();
 
 inline constexpr size_t kSqlPageBytes = 4096;
 inline constexpr size_t kSqlIdBytes = 16;

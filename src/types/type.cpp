@@ -50,7 +50,7 @@ void read_item(ipld::CborReader& in, Item item, Operation& op) {
 }
 
 /// Null: it has none.
-const Form* form_of(const Type& type, ipld::CborReader& in, Operation& op) {
+const Form* form_of(const CrdtType& type, ipld::CborReader& in, Operation& op) {
   const size_t size = in.array();
   op.word = in.text();
   const auto all = type.forms();
@@ -61,7 +61,7 @@ const Form* form_of(const Type& type, ipld::CborReader& in, Operation& op) {
 
 }  // namespace
 
-Result<Operation> Type::read(BytesView bytes) const {
+Result<Operation> CrdtType::read(BytesView bytes) const {
   const auto [plain, stamp] = latest_counts() ? read_stamp(bytes) : Stamped{bytes};
   ipld::CborReader in(plain);
   Operation op{.stamp = stamp};
@@ -73,7 +73,7 @@ Result<Operation> Type::read(BytesView bytes) const {
   return op;
 }
 
-uint64_t Type::expires_ms(BytesView bytes) const {
+uint64_t CrdtType::expires_ms(BytesView bytes) const {
   ipld::CborReader in(latest_counts() ? read_stamp(bytes).op : bytes);
   Operation op;
   const Form* form = form_of(*this, in, op);
@@ -82,7 +82,7 @@ uint64_t Type::expires_ms(BytesView bytes) const {
   return whole ? whole->time_ms : 0;
 }
 
-Type::Unknown Type::unknown(BytesView bytes) const {
+CrdtType::Unknown CrdtType::unknown(BytesView bytes) const {
   ipld::CborReader in(latest_counts() ? read_stamp(bytes).op : bytes);
   in.array();
   const std::string_view word = in.text();
@@ -92,14 +92,14 @@ Type::Unknown Type::unknown(BytesView bytes) const {
   return word[0] == '?' ? Unknown::passed_over : Unknown::too_new;
 }
 
-Result<bool> Type::look_back(const StateReader&, const NodeSource&, std::string_view, uint64_t,
-                             State&) const {
+Result<bool> CrdtType::look_back(const StateReader&, const NodeSource&, std::string_view, uint64_t,
+                                 State&) const {
   return fail(Code::wrong_type, "of this type the past is not kept");
 }
 
 namespace {
 
-class Stranger final : public Type {
+class Stranger final : public CrdtType {
  public:
   explicit Stranger(std::string_view its_name) : name_(its_name) {}
   std::string_view name() const override { return name_; }
@@ -128,9 +128,16 @@ const Type* unknown_type(std::string_view name) {
   return &at->second;
 }
 
-std::vector<const Type*> merging_types() {
-  auto out = all_types();
-  std::erase_if(out, [](const Type* type) { return !type->merges(); });
+const CrdtType& crdt_of(const Type& type) {
+  static const Stranger without_operations("");
+  if (!type.merges()) return without_operations;
+  return static_cast<const CrdtType&>(type);
+}
+
+std::vector<const CrdtType*> merging_types() {
+  std::vector<const CrdtType*> out;
+  for (const Type* type : all_types())
+    if (type->merges()) out.push_back(&crdt_of(*type));
   return out;
 }
 

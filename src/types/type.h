@@ -91,7 +91,7 @@ class Holding {
 struct Kept {
   uint64_t since_ms = 0;          ///< The channel can be read as it was at any time since then.
   uint64_t entries_since_ms = 0;  ///< Entries of a `log` from before that are not shown any more.
-  /// Of one list, as Type::outlived finds them out: places, and the last known write there that
+  /// Of one list, as CrdtType::outlived finds them out: places, and the last known write there that
   /// replaced those before it. So most are known without a look at the state if the latest
   /// operations are asked about first.
   std::map<Bytes, OpId, std::less<>> replaced;
@@ -122,14 +122,36 @@ struct OpResult {
   std::optional<int64_t> value;   ///< count.add: the sum after it, clamped
 };
 
+/// What every channel type offers: its name, and how its state is read. Writes are defined by one
+/// of two subclasses: CrdtType, or OrderedType (order.h).
 class Type {
  public:
   virtual ~Type() = default;
   virtual std::string_view name() const = 0;  ///< "kv"
 
-  /// All replicas come to the same state in whatever order operations are applied. Else somebody
-  /// has to say in which (engine/consensus/group.h), and nothing is taken back.
-  virtual bool merges() const { return true; }
+  /// True for a CrdtType, false for an OrderedType (order.h).
+  virtual bool merges() const = 0;
+
+  // How others read it, without knowing it.
+  /// What clients call a place: "key" or "id".
+  virtual std::string_view place_word() const { return "key"; }
+  /// All that an operation may change.
+  virtual void add_touched(const OpId& id, BytesView op, std::vector<Touched>& touched) const = 0;
+  virtual std::string place_name(BytesView row) const { return std::string(row); }
+  /// The inverse; nothing for what cannot be such a name.
+  virtual std::optional<Bytes> row_named(std::string_view name) const { return Bytes(name); }
+  /// What it shows are integers that nobody wrote alone.
+  virtual bool is_sum() const { return false; }
+  /// What such a row shows now; nothing where clients see nothing.
+  virtual Result<std::optional<Shown>> show(const StateReader& state, BytesView row,
+                                            BytesView stored, uint64_t now_ms) const = 0;
+};
+
+/// A type whose operations commute: replicas reach the same state in any order of arrival, and an
+/// applied operation can be undone.
+class CrdtType : public Type {
+ public:
+  bool merges() const final { return true; }
 
   /// All that its operations may look like.
   virtual std::span<const Form> forms() const = 0;
@@ -162,23 +184,11 @@ class Type {
   /// …which this does.
   virtual Result<void> finish(State&, const NodeSource&) const { return {}; }
 
-  // How others read it, without knowing it.
-  /// What clients call a place: "key" or "id".
-  virtual std::string_view place_word() const { return "key"; }
   /// The row of Space::state that an operation is about, and what clients call that place.
   virtual Bytes row_of(const OpId& /*id*/, const Operation& op) const { return Bytes(op.key); }
-  /// All that an operation may change.
-  virtual void add_touched(const OpId& id, BytesView op, std::vector<Touched>& touched) const {
+  void add_touched(const OpId& id, BytesView op, std::vector<Touched>& touched) const override {
     if (const auto read = this->read(op)) touched.push_back({row_of(id, *read)});
   }
-  virtual std::string place_name(BytesView row) const { return std::string(row); }
-  /// The inverse; nothing for what cannot be such a name.
-  virtual std::optional<Bytes> row_named(std::string_view name) const { return Bytes(name); }
-  /// What it shows are integers that nobody wrote alone.
-  virtual bool is_sum() const { return false; }
-  /// What such a row shows now; nothing where clients see nothing.
-  virtual Result<std::optional<Shown>> show(const StateReader& state, BytesView row,
-                                            BytesView stored, uint64_t now_ms) const = 0;
   /// Null: there are no such places.
   virtual const Holding* holding() const { return nullptr; }
   /// A row as it was (past.h): what the operations on it up to that time make of it goes into
@@ -218,10 +228,14 @@ class Type {
   }
 };
 
+/// The rules for the data operations in a channel's lists: `type` itself if it is a CRDT. Other
+/// types keep their data in a Raft log, so for them this is a CRDT that accepts no operation.
+const CrdtType& crdt_of(const Type& type);
+
 /// The table of types, made from their names in meson.build.
 std::vector<const Type*> all_types();
 /// Those that merge.
-std::vector<const Type*> merging_types();
+std::vector<const CrdtType*> merging_types();
 const Type* find_type(std::string_view name);  ///< Null for a name that is none.
 /// Stands for a type that this version does not know, and says no more than its name.
 const Type* unknown_type(std::string_view name);

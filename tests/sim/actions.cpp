@@ -131,7 +131,7 @@ Bytes World::make_operation(const ChannelPlan& channel, size_t number, Random& r
   std::vector<types::OpId> entries;
   for (const auto& [c, id] : entries_)
     if (c == number) entries.push_back(id);
-  const auto forms = types::find_type(channel.type)->forms();
+  const auto forms = types::crdt_of(*types::find_type(channel.type)).forms();
   // Mostly the first form of a type: the ordinary write.
   const types::Form& form = forms[random.percent(60) ? 0 : random.below(forms.size())];
   if (!entries.empty()) items.entry = random.pick(entries);
@@ -185,7 +185,8 @@ void World::twins(const Action& action) {
     Write write;
     write.replica = i;
     write.channel = action.channel;
-    const auto forms = types::find_type(plan_.channels[action.channel].type)->forms();
+    const auto forms =
+        types::crdt_of(*types::find_type(plan_.channels[action.channel].type)).forms();
     write.operations.push_back(
         test::operation(forms[0], {.key = "twin",
                                    .value = ipld::CborWriter().unsigned_integer(next_value_).take(),
@@ -209,7 +210,8 @@ void World::submit(size_t number) {
   const auto done = [this, number, first](Result<engine::Written> result) {
     on_answer(number, first, std::move(result));
   };
-  const types::Type& type = *types::find_type(plan_.channels[write.channel].type);
+  const types::CrdtType& type =
+      types::crdt_of(*types::find_type(plan_.channels[write.channel].type));
   engine::Ended keeper;
   if (const auto op = type.read(write.operations[0]); op && op->word == "!hold")
     keeper = connection(write.replica, mix(plan_.seed, number) % kHeldMsMax);

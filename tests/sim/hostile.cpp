@@ -93,14 +93,15 @@ Bytes Hostile::operation(Random& random, bool good) {
   value.array(2).text("evil").unsigned_integer(random.below(1'000));
   const test::Items items{
       .key = "k1", .value = value.take(), .integer = static_cast<int64_t>(random.below(1'000))};
-  const types::Type& type = *types::find_type(world_.plan_.channels[channel_].type);
+  const types::CrdtType& type =
+      types::crdt_of(*types::find_type(world_.plan_.channels[channel_].type));
   if (!good) {
     ipld::CborWriter op;
     if (random.percent(30)) return op.array(3).text("put").text("").unsigned_integer(1).take();
     if (random.percent(50)) return op.map(0).take();
     if (!type.latest_counts() && random.percent(50))
       return types::with_stamp(test::operation(type.forms()[0], items), 1);
-    for (const types::Type* other : types::merging_types())
+    for (const types::CrdtType* other : types::merging_types())
       if (Bytes one = test::operation(other->forms()[0], items); !type.read(one)) return one;
   }
   const auto forms = type.forms();

@@ -38,7 +38,7 @@ std::optional<Operation> read_operation(std::string_view type, BytesView encoded
   op.encoded = Bytes(encoded);
   const size_t items = in.array();
   const std::string word(in.text());
-  const types::Type& its_type = *types::find_type(type);
+  const types::CrdtType& its_type = types::crdt_of(*types::find_type(type));
   if (its_type.latest_counts() && word == "at" && items == 3) {
     const uint64_t stamp = in.unsigned_integer();
     const BytesView inner = in.item();
@@ -340,7 +340,7 @@ std::string Model::compare_siblings(const types::StateReader& state,
 std::string Model::compare_past(const types::StateReader& state, const types::NodeSource& source,
                                 Random& random) const {
   if ((type_ != "kv" && type_ != "doc") || all_.empty()) return {};
-  const types::Type& type = *types::find_type(type_);
+  const types::CrdtType& type = types::crdt_of(*types::find_type(type_));
   const auto any = [&] {
     return std::next(all_.begin(), static_cast<ptrdiff_t>(random.below(all_.size())));
   };
@@ -371,7 +371,7 @@ std::string Model::compare_past(const types::StateReader& state, const types::No
 }
 
 std::string Model::compare_replayed(const types::StateReader& state) const {
-  const types::Type& type = *types::find_type(type_);
+  const types::CrdtType& type = types::crdt_of(*types::find_type(type_));
   test::MemoryState expected;
   test::MemorySource source;
   for (const auto& [place, written] : all_) {

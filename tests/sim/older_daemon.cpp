@@ -90,7 +90,12 @@ class EngineDaemon final : public Daemon, engine::Gossip, engine::BlockStore, Cl
       ops.push_back(make_op(key, -value - std::ssize(ops) * 1'000'000));
     ops.push_back(op);
     const auto ok = std::make_shared<bool>();
-    engine_.write(kChannel, *type(), ops, {}, [ok](const auto& result) { *ok = result.ok(); });
+#ifdef PTWOP_RELEASED
+    const types::Type& written = *type();
+#else
+    const types::CrdtType& written = types::crdt_of(*type());
+#endif
+    engine_.write(kChannel, written, ops, {}, [ok](const auto& result) { *ok = result.ok(); });
     turn();
     return *ok;
   }

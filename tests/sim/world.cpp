@@ -723,7 +723,8 @@ std::string World::still_held(const std::vector<size_t>& connected) {
     // Who listens to one of those that are in use at a time can keep one of them only.
     if (documents > 1 && plan_.topics[i] < plan_.channels.size()) continue;
     for (const auto& [name, channel] : replicas_[i]->engine()->directory().all()) {
-      const types::Holding* holding = channel->type ? channel->type.load()->holding() : nullptr;
+      const types::Holding* holding =
+          channel->type ? types::crdt_of(*channel->type).holding() : nullptr;
       if (!holding || !channel->readable || !channel->writable || streams_->pubsub_off(i)) continue;
       const engine::StateView state(replicas_[i]->disk(), channel->number);
       (void)holding->each(state, [&](const list::PublicKey& holder, std::string_view place) {

@@ -177,7 +177,7 @@ Result<std::string> Replica::grant(const std::string& channel, const std::string
                               [&](auto done) { engine_->grant(channel, id, role, false, done); });
 }
 
-Result<engine::Written> Replica::write(const std::string& channel, const types::Type& type,
+Result<engine::Written> Replica::write(const std::string& channel, const types::CrdtType& type,
                                        std::vector<Bytes> ops, std::string request) {
   return in_turn<engine::Written>(*engine_, [&](auto done) {
     engine_->write(channel, type, std::move(ops), std::move(request), done);

@@ -78,7 +78,7 @@ class Replica : engine::Gossip, engine::BlockStore, engine::PeerStream, Clock, E
   engine::ChannelRef join(const std::string& address, const std::string& name);
   Result<std::string> grant(const std::string& channel, const std::string& id,
                             const std::string& role);
-  Result<engine::Written> write(const std::string& channel, const types::Type& type,
+  Result<engine::Written> write(const std::string& channel, const types::CrdtType& type,
                                 std::vector<Bytes> ops, std::string request = "");
   engine::ChannelInfo info(const std::string& channel);
 

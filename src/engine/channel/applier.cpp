@@ -102,12 +102,12 @@ bool Applier::open(const list::Node& node, Opened& opened, size_t most) const {
   if (opened.node != node.cid) opened = {node.cid, decrypt(node)};
   auto& ops = opened.ops;
   if (!ops || node.list.control || access::is_again(*ops)) return true;
-  const types::Type& type = *core_.type();
+  const types::CrdtType& type = *core_.type();
   for (; opened.checked < ops->size(); ++opened.checked) {
     if (most-- == 0) return false;
     const Bytes& op = (*ops)[opened.checked];
     if (is_sound(type, op, node.list.incarnation) ||
-        type.unknown(op) == types::Type::Unknown::passed_over || PTWOP_MUTANT(trust_operations))
+        type.unknown(op) == types::CrdtType::Unknown::passed_over || PTWOP_MUTANT(trust_operations))
       continue;
     world_.refuse("void");
     ops->clear();
@@ -121,7 +121,7 @@ std::optional<std::vector<Bytes>> Applier::decrypt(const list::Node& node) const
     world_.refuse("void");
     return std::vector<Bytes>{};
   };
-  const types::Type* type = core_.type();
+  const types::CrdtType* type = core_.type();
   if (!node.list.control && !type) return std::nullopt;
   if (!node.list.control && static_cast<bool>(node.epoch) == membership_->manifest().is_public)
     return void_node();
@@ -137,7 +137,7 @@ std::optional<std::vector<Bytes>> Applier::decrypt(const list::Node& node) const
   const bool again = access::is_again(*ops);
   if (again && !repeated(node, *ops)) return void_node();
   const auto is_too_new = [type](const Bytes& op) {
-    return type->unknown(op) == types::Type::Unknown::too_new;
+    return type->unknown(op) == types::CrdtType::Unknown::too_new;
   };
   if (!again && !node.list.control && std::ranges::any_of(*ops, is_too_new)) {
     core_.outdated = true;  // the list goes on with a version that knows it
@@ -149,13 +149,13 @@ std::optional<std::vector<Bytes>> Applier::decrypt(const list::Node& node) const
 void Applier::apply_ops(const list::Node& node, const std::vector<Bytes>& ops) {
   if (ops.empty() || access::is_again(ops)) return;
   if (node.list.control) return roles_.apply(node);
-  const types::Type& type = *core_.type();
+  const types::CrdtType& type = *core_.type();
   ChannelState state = this->state();
   stamps_.note(ops);
   core_.note_added(ops);
   for (int times = PTWOP_MUTANT(apply_twice) ? 2 : 1; times > 0; --times)
     for (uint32_t index = 0; index < ops.size(); ++index) {
-      if (type.unknown(ops[index]) != types::Type::Unknown::no) continue;
+      if (type.unknown(ops[index]) != types::CrdtType::Unknown::no) continue;
       const types::OpContext at{{node.time, node.id, node.number, index}, node.list.writer};
       if (const auto ok = type.apply(state, at, ops[index]); !ok)
         return core_.break_turn(ok.error());
@@ -164,12 +164,12 @@ void Applier::apply_ops(const list::Node& node, const std::vector<Bytes>& ops) {
 }
 
 Result<bool> Applier::add_up(const list::Node& node, Opened& opened, types::State& sums) const {
-  const types::Type& type = *core_.type();
+  const types::CrdtType& type = *core_.type();
   open(node, opened, SIZE_MAX);
   const auto& ops = opened.ops;
   if (!ops || access::is_again(*ops)) return false;
   for (uint32_t i = 0; i < ops->size(); ++i) {
-    if (type.unknown((*ops)[i]) != types::Type::Unknown::no) return false;
+    if (type.unknown((*ops)[i]) != types::CrdtType::Unknown::no) return false;
     const types::OpContext at{{node.time, node.id, node.number, i}, node.list.writer};
     PTWOP_CHECK(type.apply(sums, at, (*ops)[i]));
   }
@@ -186,7 +186,7 @@ bool Applier::undo_ops(const list::Node& node, const std::vector<Bytes>& ops, si
   const auto is_going = [&] { return going_ && Place(going_->next) == Place(node); };
   if (is_going() && going_->stay != stay && !PTWOP_MUTANT(going_ignores_excerpt))
     apply_gone(node, ops);
-  const types::Type& type = *core_.type();
+  const types::CrdtType& type = *core_.type();
   ChannelState state = this->state();
   const auto source = make_source(nullptr);
   types::OpContext at{{node.time, node.id, node.number, 0}, node.list.writer};
@@ -195,7 +195,7 @@ bool Applier::undo_ops(const list::Node& node, const std::vector<Bytes>& ops, si
   undoing_ = &node;
   for (; at.id.index < ops.size() && left > 0 && !turn_.broken; ++at.id.index) {
     const Bytes& op = ops[at.id.index];
-    if (has(stay, at.id.index) || type.unknown(op) != types::Type::Unknown::no) continue;
+    if (has(stay, at.id.index) || type.unknown(op) != types::CrdtType::Unknown::no) continue;
     --left;
     if (const auto ok = type.undo(state, at, op, *source); !ok) core_.break_turn(ok.error());
     core_.note_change(type, at.id, op);
@@ -271,7 +271,7 @@ void Applier::apply_gone(const list::Node& node, std::vector<Bytes> ops) {
 }
 
 void Applier::finish() {
-  const types::Type* type = core_.type();
+  const types::CrdtType* type = core_.type();
   if (!type || turn_.broken) return;
   ChannelState state = this->state();
   const auto unfinished = type->unfinished(state);
@@ -318,7 +318,7 @@ std::unique_ptr<types::NodeSource> Applier::make_source(
 }
 
 Result<void> Applier::upgrade() {
-  const types::Type* type = core_.type();
+  const types::CrdtType* type = core_.type();
   ChannelState state = this->state();
   if (type) PTWOP_CHECK(type->upgrade(state));
   stamps_.save();

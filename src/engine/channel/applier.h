@@ -30,7 +30,7 @@ class Applier : ChannelPart {
   bool behind() const { return behind_; }
   void set_behind(bool behind) { behind_ = behind; }
   void end_turn() { applied_bytes_ = applied_ops_ = core_.added_ops = core_.added_bytes = 0; }
-  /// After what was applied and taken back: see Type::finish.
+  /// After what was applied and taken back: see CrdtType::finish.
   void finish();
   /// While a long history is fetched into an empty state.
   void watch_keys();

@@ -119,7 +119,7 @@ void Channel::add_space(ChannelInfo& to) const {
     return store.bytes_in(table, prefix, after_prefix(prefix));
   };
   const types::Type* type = core_.view->type;
-  const auto past = type ? type->past_prefix() : std::nullopt;
+  const auto past = type ? types::crdt_of(*type).past_prefix() : std::nullopt;
   const uint64_t index = in(Table::index, all);
   const uint64_t overwritten = past ? std::min(index, in(Table::index, all + Bytes(*past))) : 0;
   to.state_bytes = in(Table::state, all) + index - overwritten;

@@ -10,10 +10,6 @@
 
 namespace ptwop::engine {
 
-class Calls;
-class Group;
-class Partitions;
-
 class Channel {
  public:
   Channel(const Channel&) = delete;
@@ -68,10 +64,6 @@ class Channel {
   /// Of another's forked list the branch that is here counts, up to a number.
   virtual Result<Settled> settle(const list::ListId& id, uint64_t upto) = 0;
 
-  /// Where its members decide on one order; null: they do not.
-  virtual Group* group() { return nullptr; }
-  virtual Partitions* partitions() { return nullptr; }
-  virtual Calls* calls() { return nullptr; }
   /// Under which its rows lie.
   virtual std::vector<uint32_t> numbers() const { return {core_.number}; }
 

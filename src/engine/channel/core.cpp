@@ -38,18 +38,19 @@ void ChannelCore::note_added(const std::vector<Bytes>& ops) {
   for (const Bytes& op : ops) added_bytes += op.size();
 }
 
-void ChannelCore::note_change(const types::Type& type, const types::OpId& id, BytesView op) {
+void ChannelCore::note_change(const types::CrdtType& type, const types::OpId& id, BytesView op) {
   if (!places_watched) return;
   if (const auto read = type.read(op))
     changed_places.insert(type.place_name(type.row_of(id, *read)));
 }
 
-const types::Type* ChannelCore::type() const {
-  return membership ? types::find_type(membership->manifest().type) : nullptr;
+const types::CrdtType* ChannelCore::type() const {
+  const types::Type* known = membership ? types::find_type(membership->manifest().type) : nullptr;
+  return known ? &types::crdt_of(*known) : nullptr;
 }
 
 bool ChannelCore::is_sum() const {
-  const types::Type* known = type();
+  const types::CrdtType* known = type();
   return known && known->is_sum();
 }
 

@@ -62,12 +62,13 @@ struct ChannelCore {
   size_t added_ops = 0, added_bytes = 0;  ///< Of data, in this turn.
 
   void note_added(const std::vector<Bytes>& ops);
-  void note_change(const types::Type& type, const types::OpId& id, BytesView op);
+  void note_change(const types::CrdtType& type, const types::OpId& id, BytesView op);
   void save_record();
   /// The store failed: this turn is discarded.
   void break_turn(const Error& error);
-  /// None: the manifest is not here, or names one that this version does not know.
-  const types::Type* type() const;
+  /// The rules for the data in its lists (types::crdt_of). Null if the manifest is not here, or
+  /// names a type that this version does not know.
+  const types::CrdtType* type() const;
   /// The rows of its type are sums.
   bool is_sum() const;
   bool is_member(const list::PublicKey& key) const;

@@ -42,7 +42,7 @@ void Holds::tick() {
   if (now < look_at_ms_) return;
   look_at_ms_ = UINT64_MAX;
   const types::Type* type = core_.view->type;
-  holding_ = type ? type->holding() : nullptr;
+  holding_ = type ? types::crdt_of(*type).holding() : nullptr;
   if (!holding_) grown_ms_.clear();
   if (!holding_ || !membership_ || !membership_->readable() ||
       !membership_->may_write(world_.me.key()))
@@ -144,7 +144,12 @@ bool Holds::is_gone(const list::PublicKey& holder, uint64_t now) {
 
 void Holds::write(std::vector<Bytes> ops) {
   // What is refused now is found again.
-  writer_.write({*core_.view->type, std::move(ops), {}, [](const Result<Written>&) {}, {}, {}});
+  writer_.write({types::crdt_of(*core_.view->type),
+                 std::move(ops),
+                 {},
+                 [](const Result<Written>&) {},
+                 {},
+                 {}});
 }
 
 }  // namespace ptwop::engine

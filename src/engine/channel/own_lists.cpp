@@ -147,7 +147,7 @@ types::OpId Writer::next_id() const {
 
 /// Would one of these, in the open node, not replace what is there? Nothing here is later than that
 /// node unless a clock is, or was, wrong: then nobody has to look.
-Result<bool> Writer::needs_stamps(const types::Type& type, const types::StateReader& state,
+Result<bool> Writer::needs_stamps(const types::CrdtType& type, const types::StateReader& state,
                                   const std::vector<Bytes>& ops) const {
   if (open_->node.time > stamps_.latest()) return false;
   bool needs = false;
@@ -160,7 +160,7 @@ Result<bool> Writer::needs_stamps(const types::Type& type, const types::StateRea
 
 /// Opens the node in which these may stand: those that need stamps only share one with their like,
 /// in a list that is named for it. Stamps add to `bytes`.
-Result<void> Writer::open_node_for(const types::Type& type, const types::StateReader& state,
+Result<void> Writer::open_node_for(const types::CrdtType& type, const types::StateReader& state,
                                    const std::vector<Bytes>& ops, size_t& bytes) {
   open_node();
   PTWOP_TRY(bool stamped, needs_stamps(type, state, ops));

@@ -81,7 +81,7 @@ void Repeater::repeat(bool control) {
 // What is needed of it has its copies, and the rest may have been deleted since. (A sum never takes
 // the place of a forked list.)
 bool Repeater::was_compacted(const list::Node& stray) const {
-  const types::Type* type = core_.type();
+  const types::CrdtType* type = core_.type();
   const uint64_t ours = lists_.find(stray.id)->record.time;
   const auto [first, last] = membership_->compactions().equal_range(stray.id);
   return type && !type->is_sum() && std::any_of(first, last, [&](const auto& said) {

@@ -18,7 +18,7 @@ inline bool may_carry_stamps(const list::Incarnation& incarnation) {
 }
 
 /// This operation can be read, and may carry the stamp that it has in that list.
-inline bool is_sound(const types::Type& type, const Bytes& op,
+inline bool is_sound(const types::CrdtType& type, const Bytes& op,
                      const list::Incarnation& incarnation) {
   const auto read = type.read(op);
   return read && (!read->stamp || may_carry_stamps(incarnation));
@@ -30,7 +30,7 @@ class Stamps : ChannelPart {
   explicit Stamps(ChannelCore& core) : ChannelPart(core) {}
   /// False: the store is of a daemon that did not know the form.
   Result<bool> load();
-  /// The state has all that this version keeps: else see Type::upgrade.
+  /// The state has all that this version keeps: else see CrdtType::upgrade.
   bool upgraded() const { return upgraded_; }
   void save();
 

@@ -5,7 +5,7 @@
 namespace ptwop::engine {
 
 struct Write {
-  const types::Type& type;
+  const types::CrdtType& type;
   std::vector<Bytes> ops;  ///< All of them go into one node.
   std::string request;     ///< Exactly-once id, or empty.
   Done<Written> done;

@@ -74,7 +74,7 @@ void Writer::write(Write&& write) {
 }
 
 /// The connection holds the place of the first operation from now on, unless the write fails.
-Done<Written> Writer::held_by(const Ended& keeper, const types::Type& type,
+Done<Written> Writer::held_by(const Ended& keeper, const types::CrdtType& type,
                               const std::vector<Bytes>& ops, Done<Written> done) {
   const auto op = type.read(ops.front());
   const std::string place(op ? op->key : "");

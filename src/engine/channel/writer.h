@@ -61,13 +61,13 @@ class Writer : ChannelPart {
     std::optional<std::vector<list::At>> seen = {};
   };
 
-  Done<Written> held_by(const Ended& keeper, const types::Type& type, const std::vector<Bytes>& ops,
-                        Done<Written> done);
+  Done<Written> held_by(const Ended& keeper, const types::CrdtType& type,
+                        const std::vector<Bytes>& ops, Done<Written> done);
   bool replay(const std::string& request, Done<Written>& done);
   types::OpId next_id() const;
-  Result<bool> needs_stamps(const types::Type& type, const types::StateReader& state,
+  Result<bool> needs_stamps(const types::CrdtType& type, const types::StateReader& state,
                             const std::vector<Bytes>& ops) const;
-  Result<void> open_node_for(const types::Type& type, const types::StateReader& state,
+  Result<void> open_node_for(const types::CrdtType& type, const types::StateReader& state,
                              const std::vector<Bytes>& ops, size_t& bytes);
   void open_node();
   OpenNode next_data_node(const list::ListName& name, const list::ListId& id) const;

@@ -10,7 +10,8 @@ namespace {
 constexpr size_t kBatchBytes = 64 << 10;
 
 /// What every replica reads in the same way, and what only this one's engine may judge: nothing.
-Applier::Opened open_plain(const list::Node& node, const types::Type& type, const Epochs& epochs) {
+Applier::Opened open_plain(const list::Node& node, const types::CrdtType& type,
+                           const Epochs& epochs) {
   auto ops = open_operations(node, epochs);
   const auto is_plain = [&](const Bytes& op) { return is_sound(type, op, node.list.incarnation); };
   if (!ops || access::is_again(*ops) || !std::ranges::all_of(*ops, is_plain)) return {};

@@ -17,7 +17,7 @@ namespace ptwop::engine {
 class Ahead : ChannelPart {
  public:
   enum class Order : uint8_t { oldest_first, newest_first };
-  /// For each operation of a node what Type::outlived says.
+  /// For each operation of a node what CrdtType::outlived says.
   using Weighed = std::vector<std::optional<types::OpId>>;
   struct Read {
     list::Node node;

@@ -91,7 +91,7 @@ bool Compaction::take_back(const list::ListId& id) {
 }
 
 void Compaction::add_rows(const std::vector<std::pair<Bytes, Bytes>>& rows, bool back) {
-  const types::Type& type = *core_.type();
+  const types::CrdtType& type = *core_.type();
   ChannelState state = applier_.state();
   for (const auto& [row, sum] : rows)
     if (const auto ok = type.add_row(state, row, sum, back); !ok) core_.break_turn(ok.error());

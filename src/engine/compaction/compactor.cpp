@@ -34,7 +34,7 @@ constexpr size_t kExcerptListsMax = 100;  ///< That one `compact` names for olde
 bool Compactor::takes_part() const {
   if (!membership_) return false;
   if (is_admin()) return membership_->kept().forgets() || again_.has_orphans();
-  const types::Type* type = core_.type();
+  const types::CrdtType* type = core_.type();
   return membership_->kept().forgets() && membership_->readable() && type && !type->is_sum() &&
          membership_->may_write(world_.me.key()) && !PTWOP_MUTANT(only_admins_excerpt);
 }

@@ -188,7 +188,7 @@ Result<bool> Weighing::weigh_part(const list::Node& part, const Ahead::Weighed* 
       gone = (*known)[index];
     } else if (op == access::kLeftOut) {
       continue;
-    } else if (type_.unknown(op) == types::Type::Unknown::no) {  // else others may need it
+    } else if (type_.unknown(op) == types::CrdtType::Unknown::no) {  // else others may need it
       const types::OpContext at{{part.time, part.id, part.number, index}, part.list.writer};
       PTWOP_TRY(gone, type_.outlived(state, *source_, at, op, kept_));
     }

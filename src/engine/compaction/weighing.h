@@ -69,7 +69,7 @@ class Weighing : ChannelPart {
 
   const Applier& applier_;
   Ahead& ahead_;
-  const types::Type& type_;
+  const types::CrdtType& type_;
   const list::ListId id_;
   const uint64_t first_;
   const size_t most_;

@@ -39,7 +39,7 @@ class Revert {
          std::string request)
       : backend_(backend),
         channel_(std::move(channel)),
-        type_(*channel_->type.load()),
+        type_(types::crdt_of(*channel_->type.load())),
         to_ms_(to_ms),
         prefix_(std::move(prefix)),
         dry_(dry),
@@ -179,7 +179,7 @@ class Revert {
 
   Backend& backend_;
   const engine::ChannelRef channel_;
-  const types::Type& type_;
+  const types::CrdtType& type_;
   const uint64_t to_ms_;
   const std::string prefix_;
   const bool dry_;

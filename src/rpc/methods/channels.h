@@ -117,7 +117,7 @@ void end_page(std::string& out, const Page& page, const std::optional<std::strin
 /// only if the channel is there and they may write in it, which the engine's thread checks first.
 struct Write {
   std::string channel;
-  const types::Type* type;
+  const types::CrdtType* type;
   std::vector<Bytes> ops;
   std::string request;
   Result<void> size;

@@ -1026,12 +1026,12 @@ namespace {
 
 /// Two channels in which the same is written: one forgets, the other one does not.
 struct Twins : Network {
-  const types::Type& type;
+  const types::CrdtType& type;
   size_t batch = 1;  ///< Operations in a write; of several some are on keys of their own.
   std::map<std::string, std::vector<std::string>>
       entries;  ///< Of `log`: ids by channel and writer.
 
-  Twins(const types::Type& its_type, uint64_t seed)
+  Twins(const types::CrdtType& its_type, uint64_t seed)
       : Network(4, seed, {.loss = 0.05, .duplicate = 0.05, .delay_ms_max = 30}), type(its_type) {
     for (const char* name : {"lean", "whole"}) {
       const auto channel = (*this)[0].create(name, std::string(type.name()));
@@ -1136,13 +1136,13 @@ struct Twins : Network {
   }
 };
 
-const types::Type* const kForgetful[] = {&types::kv_type(), &types::log_type(), &types::doc_type(),
-                                         &types::count_type()};
+const types::CrdtType* const kForgetful[] = {&types::kv_type(), &types::log_type(),
+                                             &types::doc_type(), &types::count_type()};
 
 }  // namespace
 
 TEST_CASE("whatever happens meanwhile, a channel that forgets shows what one does that does not") {
-  for (const types::Type* type : kForgetful) {
+  for (const types::CrdtType* type : kForgetful) {
     CAPTURE(type->name());
     size_t lean = 0, whole = 0;
     for (uint64_t seed = 1; seed <= test::seeds(3); ++seed) {
@@ -1160,7 +1160,7 @@ TEST_CASE("whatever happens meanwhile, a channel that forgets shows what one doe
 }
 
 TEST_CASE("so does one in which little of each node is needed") {
-  for (const types::Type* type : {&types::kv_type(), &types::doc_type()}) {
+  for (const types::CrdtType* type : {&types::kv_type(), &types::doc_type()}) {
     CAPTURE(type->name());
     size_t made = 0;
     for (uint64_t seed = 1; seed <= test::seeds(3); ++seed) {

@@ -535,7 +535,8 @@ TEST_CASE("operations of one node leave the same here and there, the later one w
     const auto here = net[0].create(names[i], names[i], i == 1);
     const auto there = net[1].join(here->address, names[i]);
     REQUIRE(net[0].grant(names[i], net[1].did(), "read").ok());
-    const auto written = net[0].write(names[i], *types::find_type(names[i]), ops[i]);
+    const auto written =
+        net[0].write(names[i], types::crdt_of(*types::find_type(names[i])), ops[i]);
     REQUIRE(written.ok());
     REQUIRE(net.run_until(30'000, [&] { return there->nodes == here->nodes; }));
     for (const auto table : {engine::Table::state, engine::Table::index})

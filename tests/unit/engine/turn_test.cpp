@@ -19,7 +19,7 @@ struct Own : Alone {
     log.clear();
   }
   void write(std::vector<Bytes> ops, std::string request = "",
-             const types::Type& type = types::count_type()) {
+             const types::CrdtType& type = types::count_type()) {
     engine->write("c", type, std::move(ops), std::move(request), [this](Result<engine::Written> r) {
       log.push_back(r.ok() ? "answer" : "refusal");
       answers.push_back(std::move(r));

@@ -393,7 +393,7 @@ TEST_CASE("our own list whose last nodes are lost goes on where it ends, not bef
   alone.engine->create("own", "count", true, [&](Result<engine::ChannelRef> r) { ref = *r; });
   alone.engine->turn();
   const auto write = [&] {
-    alone.engine->write("own", *types::find_type("count"), add(), "",
+    alone.engine->write("own", types::count_type(), add(), "",
                         [](Result<engine::Written> r) { CHECK(r.ok()); });
     alone.engine->turn();
   };
@@ -418,7 +418,7 @@ TEST_CASE("our own list whose last nodes are lost goes on where it ends, not bef
 TEST_CASE("what Kubo has") {
   test::Network net(2, 3);
   const auto ref = net[0].create("c", "kv", true);
-  const auto& kv = *types::find_type("kv");
+  const auto& kv = types::kv_type();
   for (int i = 0; i < 900; ++i) {
     Bytes value(i == 400 || i == 899 ? 100'000 : 200, 0);
     for (char& c : value) c = static_cast<char>(net.random());

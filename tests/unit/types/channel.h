@@ -36,7 +36,7 @@ struct Placed {
 };
 
 struct Channel {
-  explicit Channel(const types::Type& its_type) : type(its_type) {}
+  explicit Channel(const types::CrdtType& its_type) : type(its_type) {}
 
   /// Puts a node into the source and gives back its operations, not applied yet.
   std::vector<Placed> node(int list, uint64_t number, uint64_t time, std::vector<Bytes> ops,
@@ -72,7 +72,7 @@ struct Channel {
     return placed[0];
   }
 
-  const types::Type& type;
+  const types::CrdtType& type;
   MemoryState state;
   MemorySource source;
   bool in_a_run = false;  ///< Of operations after which `finish` is called once.

@@ -85,7 +85,7 @@ TEST_CASE("every key ever added to is listed, in byte order") {
 }
 
 TEST_CASE("what is no count operation") {
-  const types::Type& type = types::count_type();
+  const types::CrdtType& type = types::count_type();
   CHECK(type.read(count_add_op("k", 0)).ok());
   CHECK_FALSE(type.read(types::with_stamp(count_add_op("k", 0), 1)).ok());
   CHECK(type.read(count_add_op(std::string(limits::kKeyBytesMax, 'k'), 1)).ok());

@@ -258,7 +258,7 @@ TEST_CASE("who writes after a document expired begins anew") {
 
 TEST_CASE("what ended a document stays while the next end of it may be taken back") {
   constexpr uint64_t kMillisecond = 1 << 16;
-  Channel channel(*types::find_type("doc"));
+  Channel channel(types::doc_type());
   channel.write(1, 1, 1 * kMillisecond, cbor(R"(["put","d",{"a":1}])"));
   const Placed end = channel.write(1, 2, 2 * kMillisecond, cbor(R"(["over","d"])"));
   channel.write(2, 1, 3 * kMillisecond,
@@ -290,7 +290,7 @@ TEST_CASE("a patch has had its day when later ones that count with it replaced a
       {{R"({"a":3,"b":{"c":4}},7)"}, false}};
   for (const auto& [later, goes] : cases) {
     CAPTURE(std::string(later.back()));
-    Channel channel(*types::find_type("doc"));
+    Channel channel(types::doc_type());
     std::vector<Placed> all;
     const auto patch = [&](const std::string& what) {
       const uint64_t number = all.size() + 1;

@@ -224,7 +224,7 @@ TEST_CASE("a local del needs a value") {
 }
 
 TEST_CASE("what is no kv operation") {
-  const types::Type& type = types::kv_type();
+  const types::CrdtType& type = types::kv_type();
   CHECK(type.read(put("k", "null")).ok());
   CHECK(type.read(put(std::string(limits::kKeyBytesMax, 'k'), "null", 1)).ok());
   CHECK(type.read(put("\0"s, "null", UINT64_MAX)).ok());

@@ -21,7 +21,7 @@ constexpr int kLists = 4;
 
 /// An operation of this type on a few keys; `ids` are all places that operations will have.
 /// `patches`: most are patches, of one document that nobody holds.
-Bytes random_op(const types::Type& type, Random& random, const std::vector<types::OpId>& ids,
+Bytes random_op(const types::CrdtType& type, Random& random, const std::vector<types::OpId>& ids,
                 uint64_t tick, bool patches) {
   using namespace std::string_literals;
   static const std::string kKeys[] = {"a", "b", "a\0"s, "a\0b"s};
@@ -132,7 +132,7 @@ TEST_CASE("the table") {
 }
 
 TEST_CASE("any order gives the same state; undone operations leave no trace") {
-  for (const types::Type* type : types::merging_types()) {
+  for (const types::CrdtType* type : types::merging_types()) {
     CAPTURE(type->name());
     for (uint64_t seed = 0; seed < 1000; ++seed) {
       CAPTURE(seed);
@@ -182,7 +182,7 @@ TEST_CASE("any order gives the same state; undone operations leave no trace") {
 
 TEST_CASE("what has had its day can go: nobody sees a difference, whatever comes") {
   constexpr uint64_t kMillisecond = 1 << 16;
-  for (const types::Type* type : types::merging_types()) {
+  for (const types::CrdtType* type : types::merging_types()) {
     CAPTURE(type->name());
     size_t gone = 0;
     for (uint64_t seed = 0; seed < (type->name() == "doc" ? 3000 : 1000); ++seed) {
@@ -254,7 +254,7 @@ TEST_CASE("reads are what the remaining operations say, worked out by hand") {
   for (uint64_t seed = 0; seed < 400; ++seed) {
     CAPTURE(seed);
     Random random(seed);
-    for (const types::Type* type : types::merging_types()) {
+    for (const types::CrdtType* type : types::merging_types()) {
       Channel channel(*type);
       std::vector<Placed> all = random_channel(channel, random);
       std::shuffle(all.begin(), all.end(), random);
@@ -302,12 +302,12 @@ TEST_CASE("reads are what the remaining operations say, worked out by hand") {
 
 // Each writer has some of what the others wrote, and a clock that says whatever it likes.
 TEST_CASE("a write replaces what its writer had seen, whatever the clocks said") {
-  const types::Type& type = types::kv_type();
+  const types::CrdtType& type = types::kv_type();
   for (uint64_t seed = 0; seed < 1000; ++seed) {
     CAPTURE(seed);
     Random random(seed);
     struct Writer {
-      explicit Writer(const types::Type& its_type) : channel(its_type) {}
+      explicit Writer(const types::CrdtType& its_type) : channel(its_type) {}
       Channel channel;
       std::set<size_t> seen;  // of all writes
     };

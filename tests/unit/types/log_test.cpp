@@ -110,7 +110,7 @@ TEST_CASE("results and ids") {
 }
 
 TEST_CASE("what is no log operation") {
-  const types::Type& type = types::log_type();
+  const types::CrdtType& type = types::log_type();
   for (const std::string_view text :
        {"[]", "1", R"(["add"])", R"(["add",1,2])", R"(["del"])", R"(["del","x"])",
         R"(["del",{"/":{"bytes":"AQ"}}])", R"(["put",1])", R"({"add":1})"})

@@ -19,7 +19,7 @@ constexpr uint64_t kMsMax = 60;
 
 uint64_t node_time(uint64_t ms, uint64_t rest = 0) { return (ms << 16) + rest; }
 
-Bytes random_write(const types::Type& type, std::mt19937_64& random) {
+Bytes random_write(const types::CrdtType& type, std::mt19937_64& random) {
   const std::string key(1, static_cast<char>('a' + random() % 2));
   const std::optional<uint64_t> expires =
       random() % 4 ? std::nullopt : std::optional(1 + random() % (2 * kMsMax));
@@ -77,7 +77,7 @@ std::vector<Placed> random_writes(Channel& channel, std::mt19937_64& random) {
 }
 
 /// All that clients see, in either direction, in pages of two.
-std::string seen(const types::Type& type, const types::StateReader& state, uint64_t now_ms) {
+std::string seen(const types::CrdtType& type, const types::StateReader& state, uint64_t now_ms) {
   std::string out;
   const auto say = [&](std::string_view key, BytesView value, const list::PublicKey& writer,
                        uint64_t time_ms, uint64_t version) {
@@ -110,7 +110,7 @@ std::string seen(const types::Type& type, const types::StateReader& state, uint6
 }  // namespace
 
 TEST_CASE("the past is what the nodes up to then give by themselves") {
-  for (const types::Type* type : {&types::kv_type(), &types::doc_type()}) {
+  for (const types::CrdtType* type : {&types::kv_type(), &types::doc_type()}) {
     CAPTURE(type->name());
     size_t other = 0, gone = 0;
     for (uint64_t seed = 0; seed < 2000; ++seed) {

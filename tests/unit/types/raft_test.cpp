@@ -16,8 +16,7 @@ Bytes number(uint64_t value) { return ipld::CborWriter().unsigned_integer(value)
 /// Operations one after the other, by one writer.
 struct Order {
   Result<OrderOutcome> apply(const Bytes& op, uint64_t group_ms = 0) {
-    return order_apply(static_cast<const OrderedType&>(raft_type()), state, {{}, 1000, group_ms},
-                       op);
+    return order_apply(raft_type(), state, {{}, 1000, group_ms}, op);
   }
   OrderOutcome put(const std::string& key, uint64_t value, uint64_t ttl_ms = 0,
                    uint64_t group_ms = 0) {

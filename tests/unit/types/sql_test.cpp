@@ -17,8 +17,7 @@ struct SqlOrder {
 
   Result<OrderOutcome> apply(const SqlWrite& write) { return apply(sql_pages_op(write)); }
   Result<OrderOutcome> apply(const Bytes& op) {
-    return order_apply(static_cast<const OrderedType&>(sql_type()), state, {{}, now_ms, now_ms},
-                       op);
+    return order_apply(sql_type(), state, {{}, now_ms, now_ms}, op);
   }
 };
 
