@@ -19,23 +19,12 @@
 #include "base/limits.h"
 #include "engine/call.h"
 #include "engine/directory.h"
+#include "engine/done.h"
 #include "engine/ordered.h"
 #include "engine/ports.h"
+#include "engine/stats.h"
 
 namespace ptwop::engine {
-
-/// Called once, on the engine's thread, at the end of the turn that decided it (wait: of a later
-/// one).
-template <class T>
-using Done = std::function<void(Result<T>)>;
-
-/// Of a connection: true once it has ended.
-using Ended = std::shared_ptr<const std::atomic<bool>>;
-
-struct Written {
-  std::string at;          ///< token
-  types::OpResult result;  ///< of the first operation
-};
 
 struct Member {
   std::string id;
@@ -142,30 +131,6 @@ struct Imported {
   bool behind = false;   ///< More of them can be applied than the last turn took.
 };
 
-/// Counters since start. Plain values: copied out on the engine's thread.
-struct EngineStats {
-  uint64_t writes = 0, nodes_written = 0, nodes_received = 0, turns = 0;
-  uint64_t messages_sent = 0, messages_received = 0;
-  uint64_t blocks_put = 0, blocks_fetched = 0;
-  uint64_t nodes_fetched = 0;  ///< In packs.
-  uint64_t bytes_sent = 0, bytes_received = 0;
-  /// Lists that went, and the most that a channel's compaction took of one turn.
-  uint64_t lists_compacted = 0, compaction_ms_max = 0;
-  uint64_t waiting_nodes = 0, outbox = 0, pins = 0, outgoing = 0, waiters = 0;
-  /// Lists being fetched by their roots, and blocks of them on their way or not opened yet.
-  uint64_t bulk_jobs = 0, bulk_blocks = 0;
-  /// Of these, what went over streams.
-  uint64_t stream_messages_sent = 0, stream_messages_received = 0;
-  uint64_t stream_bytes_sent = 0, stream_bytes_received = 0;
-  /// What is kept for others and of them now, each bounded: answers to send, lists of which nodes
-  /// wait, lists that nodes had seen, nodes of own forked lists, large nodes asked for, lists asked
-  /// for, peers, what the one that said most said that it holds, and who pays for what it sends.
-  uint64_t answers = 0, waiting_lists = 0, awaited = 0, strays = 0, fetching = 0, wanted = 0,
-           peers = 0, told = 0, accounts = 0;
-  std::map<std::string, uint64_t>
-      refused;  ///< by kind: "not_canonical", "forged", "replayed", "stranger", …
-};
-
 class History;
 /// A channel as it is now, for who follows it.
 /// Lists of which nothing is left where they stood, and when that was said (wall).
@@ -175,12 +140,6 @@ struct Followed {
   list::ClockMap clock;  ///< What of each list is applied, but for…
   std::shared_ptr<const Gone> gone;
   std::shared_ptr<const History> history;
-};
-
-struct KuboState {
-  bool connected = false;
-  bool pubsub = false;
-  bool alone = false;  ///< It has no connection to any other.
 };
 
 class Engine {

@@ -149,6 +149,12 @@ class PeerStream {
   virtual void drop(const list::PublicKey& peer) = 0;
 };
 
+struct KuboState {
+  bool connected = false;
+  bool pubsub = false;
+  bool alone = false;  ///< It has no connection to any other.
+};
+
 struct Call;
 
 struct Ports {

@@ -40,7 +40,8 @@
 #include <optional>
 
 #include "access/ticket.h"
-#include "engine/engine.h"
+#include "engine/done.h"
+#include "engine/ports.h"
 #include "list/node.h"
 
 namespace ptwop::engine {

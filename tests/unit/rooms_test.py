@@ -17,27 +17,29 @@ DOMAIN_FORBIDDEN = re.compile(r"^(boost/asio|curl/|rocksdb/|systemd/|sys/|unistd
 
 
 def table(text):
-    """{room: layer} and {room: rooms it may include}, followed along the table."""
-    layers, direct, whole = {}, {}, {}
-    for room, layer, cell in ROW.findall(text):
+    """Returns {room: layer} and {room: the rooms that it may include directly}."""
+    layers, may_use = {}, {}
+    rows = ROW.findall(text)
+    for room, layer, cell in rows:
         layers[room] = layer
-        # "`x`'s wire part" allows x itself but not what x may use.
-        direct[room] = set(re.findall(r"`(\w+)`", cell))
-        whole[room] = set(re.findall(r"`(\w+)`(?!')", cell))
-        if cell.strip() == "all":
-            direct[room] = whole[room] = {"*"}
-
-    def reach(room, seen):
-        for below in whole[room] - {"*"} - seen:
-            seen.add(below)
-            reach(below, seen)
-        return seen
-
-    may_use = {room: direct[room] | reach(room, set()) for room in direct}
-    for room, used in may_use.items():
-        if "*" in used:
-            may_use[room] = set(direct)
+        listed = [row[0] for row in rows] if cell.strip() == "all" else re.findall(r"`(\w+)`", cell) + ["base"]
+        may_use[room] = set(listed) - {room}
     return layers, may_use
+
+
+def reachable(start, successors):
+    """Everything that one or more steps lead to from `start`."""
+    seen, pending = set(), [start]
+    while pending:
+        fresh = set(successors(pending.pop())) - seen
+        seen |= fresh
+        pending += fresh
+    return seen
+
+
+def includes_of(name):
+    """The headers in src/ that this file includes directly."""
+    return [include for include in INCLUDE.findall((SRC / name).read_text()) if (SRC / include).is_file()]
 
 
 def complaints(room, name, text, layers, may_use):
@@ -72,9 +74,19 @@ class Rooms(unittest.TestCase):
         self.assertEqual(named - set(self.layers), set())
 
     def test_arrows_only_point_down(self):
-        for room, used in self.may_use.items():
-            if room != "app":
-                self.assertNotIn(room, used, "a circle")
+        for room in self.may_use:
+            self.assertNotIn(room, reachable(room, self.may_use.get), "a cycle")
+
+    def test_every_listed_room_is_included(self):
+        unused = {(room, other) for room, listed in self.may_use.items() if room != "app" for other in listed - {"base"}}
+        for path in self.files():
+            unused -= {(path.parts[0], include.split("/")[0]) for include in includes_of(path)}
+        self.assertEqual(unused, set())
+
+    def test_the_lower_folders_of_the_engine_do_not_include_engine_h(self):
+        lower = [path for path in self.files() if re.match(r"engine/(turn|lists|talk|blocks)/", path.as_posix())]
+        self.assertTrue(lower)
+        self.assertEqual([str(path) for path in lower if "engine/engine.h" in reachable(path, includes_of)], [])
 
     def test_includes_follow_the_table(self):
         found = []
@@ -110,6 +122,7 @@ class TheCheckItself(unittest.TestCase):
     TABLE = """
 | `app/` | top | main | all |
 | `ctl/` | interface | tool | `rpc`'s wire part, `base` |
+| `http/` | interface | server | `rpc` |
 | `rpc/` | interface | wire | `list` |
 | `list/` | domain | nodes | `base` |
 | `store/` | infrastructure | disk | `list` |
@@ -126,7 +139,7 @@ class TheCheckItself(unittest.TestCase):
             self.assertEqual(self.complain(room, include), [], (room, include))
 
     def test_refuses(self):
-        for room, include in (("list", '"rpc/a.h"'), ("ctl", '"list/a.h"'), ("base", '"list/a.h"'),
+        for room, include in (("list", '"rpc/a.h"'), ("ctl", '"list/a.h"'), ("http", '"list/a.h"'), ("base", '"list/a.h"'),
                               ("app", "<rocksdb/db.h>"), ("store", "<curl/curl.h>"), ("list", "<fstream>")):
             self.assertEqual(len(self.complain(room, include)), 1, (room, include))
 

@@ -10,6 +10,7 @@
 #include "access/ticket.h"
 #include "engine/blocks/bulk.h"
 #include "engine/blocks/outbox.h"
+#include "engine/engine.h"
 #include "engine/lists/again.h"
 #include "engine/lists/lists.h"
 #include "engine/records.h"

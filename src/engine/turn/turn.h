@@ -6,7 +6,7 @@
 #include <optional>
 #include <vector>
 
-#include "engine/engine.h"
+#include "engine/done.h"
 #include "engine/turn/transaction.h"
 
 namespace ptwop::engine {

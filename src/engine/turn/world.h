@@ -1,8 +1,8 @@
 // What all parts of one engine share: ports, identity, counters, and the present turn.
 #pragma once
 #include "access/identity.h"
-#include "engine/engine.h"
 #include "engine/ports.h"
+#include "engine/stats.h"
 #include "engine/turn/turn.h"
 
 namespace ptwop::engine {
