@@ -361,7 +361,7 @@ void Daemon::open_engine() {
     auto engine = std::make_unique<engine::Engine>(
         engine::Ports{*store_, adapter_, adapter_, clock_, entropy_, &adapter_,
                       [this](const auto& answering) { server_.together(answering); },
-                      [this](const engine::Call& call) { sql_.serve(call); },
+                      [this](const engine::IncomingRequest& call) { sql_.serve(call); },
                       [this](auto reading) { reader_worker_.run(std::move(reading)); }},
         std::move(*identity_), files_.topics(config_.topics));
     const bool restored = folder_.has(store::kRestored);

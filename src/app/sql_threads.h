@@ -17,7 +17,7 @@ class SqlThreads {
   explicit SqlThreads(boost::asio::io_context& loop) : loop_(loop) {}
 
   /// What another daemon asks; once it is open. On the engine's thread.
-  void serve(const engine::Call& call) const { databases_->serve(call); }
+  void serve(const engine::IncomingRequest& call) const { databases_->serve(call); }
   /// As rpc::Backend::ask.
   bool ask(std::function<void()> question, bool guests);
   /// Transactions on what is in this store. It and the others outlive join().

@@ -15,7 +15,8 @@ constexpr uint64_t kClocksMs = 1'000;  ///< So far apart the clocks of two daemo
 
 }  // namespace
 
-bool Reached::lost(const Followed& now, const ChannelView& channel, uint64_t wall_now_ms) const {
+bool FeedCursor::lost(const WatchView& now, const ChannelView& channel,
+                      uint64_t wall_now_ms) const {
   const auto number_in = [](const list::ClockMap& in, const list::ListId& id) {
     const auto found = in.find(id);
     return found == in.end() ? 0 : found->second.number;
@@ -84,7 +85,7 @@ void ChangeFeed::tell_part(const types::Touched& touched) {
 }
 
 // What was listed already follows what is written: so that comes first.
-Result<bool> ChangeFeed::tell(Reached& at) {
+Result<bool> ChangeFeed::tell(FeedCursor& at) {
   for (const auto& [id, said_ms] : *now_.gone) at.clock.erase(id);
   at.wall_ms = std::min(at.wall_ms, now_ms_);
   at.latest_ms = std::max(at.latest_ms, now_ms_);
@@ -99,7 +100,7 @@ Result<bool> ChangeFeed::tell(Reached& at) {
   return all;
 }
 
-Result<bool> ChangeFeed::list_all(Reached& at) {
+Result<bool> ChangeFeed::list_all(FeedCursor& at) {
   const bool by_name = type_.place_name(prefix_) == prefix_;  // else any row may have it
   const auto after = at.listed->empty() ? std::nullopt : std::optional<std::string>(*at.listed);
   const types::KeyRange range = types::page_range(by_name ? prefix_ : "", after, false);
@@ -126,7 +127,7 @@ Result<bool> ChangeFeed::list_all(Reached& at) {
   return !more;
 }
 
-Result<bool> ChangeFeed::tell_written(Reached& at) {
+Result<bool> ChangeFeed::tell_written(FeedCursor& at) {
   std::vector<list::ListId> lists;
   if (at.rows) lists.push_back(at.partly);  // that one has to go on
   for (const auto& [id, position] : now_.clock) lists.push_back(id);
@@ -141,7 +142,7 @@ Result<bool> ChangeFeed::tell_written(Reached& at) {
 }
 
 /// Forward, or back where less counts of it than did.
-Result<bool> ChangeFeed::tell_list(Reached& at, const list::ListId& list, uint64_t target) {
+Result<bool> ChangeFeed::tell_list(FeedCursor& at, const list::ListId& list, uint64_t target) {
   uint64_t number = at.clock[list].number;
   // What was told in part, and turned round since, is told again.
   if (at.rows && at.partly == list && (at.back ? target >= number : target <= number)) {
@@ -175,7 +176,7 @@ Result<bool> ChangeFeed::tell_list(Reached& at, const list::ListId& list, uint64
 }
 
 /// False: there was no room for all of it.
-Result<bool> ChangeFeed::tell_node(Reached& at, const list::ListId& list, const Written& written,
+Result<bool> ChangeFeed::tell_node(FeedCursor& at, const list::ListId& list, const Written& written,
                                    bool back) {
   size_t next = at.partly == list ? at.rows : 0;
   if (next > written.touched.size()) next = 0;  // another replica found more in it
@@ -196,7 +197,7 @@ Result<bool> ChangeFeed::tell_node(Reached& at, const list::ListId& list, const 
   return all;
 }
 
-Result<bool> ChangeFeed::tell_expired(Reached& at) {
+Result<bool> ChangeFeed::tell_expired(FeedCursor& at) {
   constexpr size_t kRowsAhead = 1000;
   for (bool more = true; more;) {
     std::vector<std::pair<Bytes, uint64_t>> expired;

@@ -11,7 +11,7 @@
 namespace ptwop::engine {
 
 /// How far somebody is. It says all that is needed to go on: nothing is kept here for them.
-struct Reached {
+struct FeedCursor {
   /// The clocks on the wall by which it was told what has expired: where one was set back, such may
   /// be there again.
   uint64_t wall_ms = 0;
@@ -27,20 +27,20 @@ struct Reached {
   /// While there is more: what was told is of this clock, of which not all was told yet.
   list::ClockMap ahead;
 
-  static Reached nothing(const Followed& now, uint64_t wall_ms) {
+  static FeedCursor nothing(const WatchView& now, uint64_t wall_ms) {
     return {.wall_ms = wall_ms, .clock = now.clock, .listed = Bytes()};
   }
   /// Some of what was told ahead counts no more, or does again, and nothing here says which places
   /// that was; or the clock on the wall was set back, and what had expired by then, or was too old
   /// to be shown, is there again; or nothing is left here of what expired since. All has to be told
   /// anew.
-  bool lost(const Followed& now, const ChannelView& channel, uint64_t wall_now_ms) const;
+  bool lost(const WatchView& now, const ChannelView& channel, uint64_t wall_now_ms) const;
 };
 
 struct PlaceChange {
   std::string place;
   std::optional<std::string> part;  ///< What PartReader says of it; nothing: it is about all there.
-  std::optional<types::Shown> shown;      ///< Nothing: it is gone.
+  std::optional<types::VisibleValue> shown;  ///< Nothing: it is gone.
   std::optional<list::PublicKey> writer;  ///< Of the latest write there, where that is known.
   uint64_t time_ms = 0;
 };
@@ -58,7 +58,7 @@ class PartReader {
 class ChangeFeed {
  public:
   /// `parts`: null where places have none. `most`: changes at a time.
-  ChangeFeed(const ChannelView& channel, Followed now, PartReader* parts, std::string prefix,
+  ChangeFeed(const ChannelView& channel, WatchView now, PartReader* parts, std::string prefix,
              size_t most, uint64_t now_ms)
       : type_(*channel.type.load()),
         now_(std::move(now)),
@@ -69,7 +69,7 @@ class ChangeFeed {
         now_ms_(now_ms) {}
 
   /// From `at` on, which follows. False: there is more.
-  Result<bool> tell(Reached& at);
+  Result<bool> tell(FeedCursor& at);
   const std::vector<PlaceChange>& told() const { return told_; }
   /// When (by the clock on the wall) the next thing expires; `until_ms` where none does before.
   Result<uint64_t> next_expiry_ms(uint64_t until_ms) const;
@@ -79,14 +79,15 @@ class ChangeFeed {
   bool full() const;
   Result<void> tell_place(BytesView row, const std::optional<Bytes>& stored, const Written* by);
   void tell_part(const types::Touched& touched);
-  Result<bool> list_all(Reached& at);
-  Result<bool> tell_written(Reached& at);
-  Result<bool> tell_list(Reached& at, const list::ListId& list, uint64_t target);
-  Result<bool> tell_node(Reached& at, const list::ListId& list, const Written& written, bool back);
-  Result<bool> tell_expired(Reached& at);
+  Result<bool> list_all(FeedCursor& at);
+  Result<bool> tell_written(FeedCursor& at);
+  Result<bool> tell_list(FeedCursor& at, const list::ListId& list, uint64_t target);
+  Result<bool> tell_node(FeedCursor& at, const list::ListId& list, const Written& written,
+                         bool back);
+  Result<bool> tell_expired(FeedCursor& at);
 
   const types::Type& type_;
-  const Followed now_;
+  const WatchView now_;
   const std::unique_ptr<types::StateReader> state_;
   PartReader* const parts_;
   const std::string prefix_;

@@ -14,7 +14,7 @@ constexpr uint64_t kRetryMs = 250;
 
 }  // namespace
 
-Result<void> MergingChannel::load() {
+Result<void> CrdtChannel::load() {
   if (!core_.record.manifest.empty()) {
     PTWOP_TRY(auto manifest, access::read_manifest(core_.record.manifest));
     core_.membership.emplace(std::move(manifest));
@@ -39,12 +39,12 @@ Result<void> MergingChannel::load() {
   return {};
 }
 
-void MergingChannel::save() {
+void CrdtChannel::save() {
   core_.save_record();
   stamps_.save();
 }
 
-void MergingChannel::apply() {
+void CrdtChannel::apply() {
   if (core_.aside) return;
   writer_.close_node();
   if (core_.membership) {
@@ -71,7 +71,7 @@ void MergingChannel::apply() {
   applier_.end_turn();
 }
 
-void MergingChannel::compact() {
+void CrdtChannel::compact() {
   World& world = core_.world;
   uint64_t began_ms = world.now_ms();
   compactor_.advance();
@@ -83,7 +83,7 @@ void MergingChannel::compact() {
   world.stats.compaction_ms_max = std::max(world.stats.compaction_ms_max, took_ms);
 }
 
-void MergingChannel::apply_all() {
+void CrdtChannel::apply_all() {
   applier_.set_behind(false);
   bool progress = true;
   while (progress && !core_.world.turn.broken) {
@@ -101,7 +101,7 @@ void MergingChannel::apply_all() {
   applier_.finish();
 }
 
-void MergingChannel::follow_events() {
+void CrdtChannel::follow_events() {
   const uint64_t now = core_.world.now_ms();
   sync::Replicator& replicator = core_.talk.replicator();
   Lists::Events events = core_.lists.take_events();
@@ -140,7 +140,7 @@ void MergingChannel::follow_events() {
   for (const list::At& at : events.branches) replicator.on_branch(at, now);
 }
 
-void MergingChannel::show() {
+void CrdtChannel::show() {
   core_.lists.end_turn();
   const bool readable = core_.membership && core_.membership->readable();
   core_.view->nodes = core_.lists.count(readable);
@@ -161,7 +161,7 @@ void MergingChannel::show() {
   }
 }
 
-void MergingChannel::publish() {
+void CrdtChannel::publish() {
   for (Bytes& block : writer_.take_fresh()) core_.talk.announce(std::move(block));
   core_.talk.flush(core_.membership.has_value(), [this](const list::ListId& list) {
     auto root = stored_root(core_.world.ports.store, core_.outbox.items(), core_.number,
@@ -170,7 +170,7 @@ void MergingChannel::publish() {
   });
 }
 
-uint64_t MergingChannel::due_ms() const {
+uint64_t CrdtChannel::due_ms() const {
   if (core_.aside) return UINT64_MAX;
   const uint64_t now = core_.world.now_ms();
   const uint64_t bulk_due_ms = core_.membership ? core_.bulk.due_ms() : UINT64_MAX;
@@ -186,7 +186,7 @@ uint64_t MergingChannel::due_ms() const {
   return std::min(soon, core_.talk.replicator().next_tick_ms());
 }
 
-void MergingChannel::tick() {
+void CrdtChannel::tick() {
   if (core_.aside) return;
   const auto fetch = [this](const list::ListId& list, const list::PublicKey& peer,
                             const ipld::Cid& root, uint64_t number) {
@@ -204,31 +204,31 @@ void MergingChannel::tick() {
   holds_.tick();
 }
 
-Result<std::vector<Bytes>> MergingChannel::revocation_of(const list::PublicKey& id) {
+Result<std::vector<Bytes>> CrdtChannel::revocation_of(const list::PublicKey& id) {
   writer_.close_node();  // what is being written counts
   return roles_.revocation_of(id);
 }
 
-Result<void> MergingChannel::arrange(const std::function<Result<void>(types::State&)>& change) {
+Result<void> CrdtChannel::arrange(const std::function<Result<void>(types::State&)>& change) {
   ChannelState state = applier_.state();
   auto changed = change(state);
   if (!changed && changed.error().code != Code::invalid_params) core_.break_turn(changed.error());
   return changed;
 }
 
-Imported MergingChannel::import_blocks(std::vector<Bytes> blocks) {
+Imported CrdtChannel::import_blocks(std::vector<Bytes> blocks) {
   Imported out = arrivals_.import_blocks(std::move(blocks), [this] { apply_all(); });
   out.behind = applier_.behind();
   return out;
 }
 
-std::unique_ptr<History> MergingChannel::make_history() const {
+std::unique_ptr<History> CrdtChannel::make_history() const {
   return std::make_unique<History>(core_.world.ports.store.as_now(), *core_.view,
                                    core_.membership ? core_.membership->epochs() : Epochs{},
                                    first_shown(*core_.view, core_.world.wall_ms()));
 }
 
-void MergingChannel::add_to(EngineStats& stats) const {
+void CrdtChannel::add_to(EngineStats& stats) const {
   Channel::add_to(stats);
   stats.awaited += applier_.awaited();
   stats.strays += repeater_.strays();

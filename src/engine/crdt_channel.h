@@ -3,15 +3,15 @@
 #pragma once
 #include "engine/channel/arrivals.h"
 #include "engine/channel/channel.h"
-#include "engine/channel/holds.h"
+#include "engine/channel/ephemerals.h"
 #include "engine/compaction/compaction.h"
 #include "engine/compaction/compactor.h"
 
 namespace ptwop::engine {
 
-class MergingChannel : public Channel {
+class CrdtChannel : public Channel {
  public:
-  MergingChannel(const Shared& shared, uint32_t number, ChannelRecord record)
+  CrdtChannel(const Shared& shared, uint32_t number, ChannelRecord record)
       : Channel(shared, number, std::move(record)) {}
 
   Result<void> load() override;
@@ -30,7 +30,7 @@ class MergingChannel : public Channel {
   }
   void on_stored(const std::vector<sync::LargeNode>& large) override { arrivals_.on_stored(large); }
   void tick() override;
-  void look_after_holds() override {
+  void check_ephemerals() override {
     if (!core_.aside) holds_.look();
   }
   uint64_t due_ms() const override;
@@ -62,7 +62,7 @@ class MergingChannel : public Channel {
     return applier_.make_source(std::move(store));
   }
   std::unique_ptr<History> make_history() const override;
-  std::vector<StayingList> staying() const override { return compactor_.staying(); }
+  std::vector<RetainedList> staying() const override { return compactor_.staying(); }
   void add_to(EngineStats& stats) const override;
 
  protected:
@@ -78,8 +78,8 @@ class MergingChannel : public Channel {
   Stamps stamps_{core_};
   Applier applier_{core_, roles_, stamps_};
   Writer writer_{core_, roles_, stamps_, applier_};
-  Repeater repeater_{core_, stamps_, applier_, writer_};
-  Holds holds_{core_, applier_, writer_};
+  ForkRecovery repeater_{core_, stamps_, applier_, writer_};
+  Ephemerals holds_{core_, applier_, writer_};
   Compaction compaction_{core_,   stamps_,   applier_,
                          writer_, repeater_, [this] { return compactor_.waiting(); }};
   Compactor compactor_{core_, stamps_, applier_, writer_, compaction_};

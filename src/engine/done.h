@@ -22,6 +22,6 @@ struct Written {
 };
 
 /// Of a connection: true once it has ended.
-using Ended = std::shared_ptr<const std::atomic<bool>>;
+using ClosedFlag = std::shared_ptr<const std::atomic<bool>>;
 
 }  // namespace ptwop::engine

@@ -76,7 +76,7 @@ Channel& Engine::Impl::add_channel(ChannelRecord record) {
 }
 
 void Engine::create(std::string name, std::string type, bool is_public, Done<ChannelRef> done,
-                    const Keeping& kept) {
+                    const Retention& kept) {
   Impl& e = *impl_;
   World& world = e.world;
   if (!valid_name(name)) return e.refuse(done, bad_name());
@@ -276,7 +276,7 @@ Result<Channel*> Engine::Impl::writable(const std::string& name, const types::Ty
 }
 
 void Engine::write(const std::string& name, const types::CrdtType& type, std::vector<Bytes> ops,
-                   std::string request, Done<Written> done, const Admit& admit, Ended keeper,
+                   std::string request, Done<Written> done, const Admit& admit, ClosedFlag keeper,
                    std::optional<int64_t> value) {
   const auto channel = impl_->writable(name, type);
   if (!channel) return impl_->refuse(done, channel.error());
@@ -287,7 +287,7 @@ void Engine::write(const std::string& name, const types::CrdtType& type, std::ve
 void Engine::on_ended() {
   for (const auto& [number, places] : impl_->keepers)
     if (Channel* channel = impl_->channels.at(number); channel && !places.empty())
-      impl_->touch(*channel).look_after_holds();
+      impl_->touch(*channel).check_ephemerals();
 }
 
 void Engine::wait(const std::string& name, std::vector<std::string> tokens, uint64_t timeout_ms,
@@ -318,7 +318,7 @@ void Engine::clock(const std::string& name, Done<std::vector<std::string>> done)
 }
 
 void Engine::follow(const std::string& name, list::ClockMap since, std::string prefix,
-                    uint64_t until_ms, Done<Followed> done, std::function<bool()> left) {
+                    uint64_t until_ms, Done<WatchView> done, std::function<bool()> left) {
   Impl& e = *impl_;
   Channel* channel = e.channels.find(name);
   if (!channel) return e.refuse(done, no_channel(name));

@@ -17,10 +17,10 @@
 
 #include "access/identity.h"
 #include "base/limits.h"
-#include "engine/call.h"
+#include "engine/consensus_results.h"
 #include "engine/directory.h"
 #include "engine/done.h"
-#include "engine/ordered.h"
+#include "engine/forwarding.h"
 #include "engine/ports.h"
 #include "engine/stats.h"
 
@@ -65,19 +65,19 @@ struct Members {
 };
 
 /// How long a channel keeps what was (access::KeepOp). Nothing: as it is; in a new one, for ever.
-struct Keeping {
+struct Retention {
   std::optional<uint64_t> history_ms, keep_ms;
 };
 
 /// Members whose daemons may keep what the channel forgets (did:key).
-struct Unready {
+struct UnreadyMembers {
   std::vector<std::string> older;    ///< Of a version that does not say that it can forget.
   std::vector<std::string> unheard;  ///< Since this daemon's start.
 };
 
-struct KeepingSet {
+struct RetentionResult {
   std::string at;  ///< token
-  Unready unready;
+  UnreadyMembers unready;
 };
 
 struct ListInfo {
@@ -90,7 +90,7 @@ struct ListInfo {
   std::string root;  ///< CID of the newest in Kubo, or empty
 };
 /// A list that is over, and takes room all the same.
-struct StayingList {
+struct RetainedList {
   std::string list;      ///< the list's id, hex
   std::string writer;    ///< did:key
   uint64_t bytes = 0;    ///< On the disk, about.
@@ -114,11 +114,11 @@ struct ChannelInfo {
   uint64_t ticket_expires_ms = 0;  ///< Of the ticket by which we ask to be let in; 0: none.
   bool listening = true;           ///< To its topic; else its next turn is awaited.
   std::string root;                ///< CID, or empty
-  Keeping kept;
+  Retention kept;
   std::vector<std::string> older;             ///< As in Unready, where the channel forgets.
   uint64_t state_bytes = 0, nodes_bytes = 0;  ///< On the disk, about.
   uint64_t kubo_bytes = 0;                    ///< Of the nodes, those that are in Kubo.
-  std::vector<StayingList> staying;           ///< The largest ones.
+  std::vector<RetainedList> staying;          ///< The largest ones.
   std::string damaged;  ///< What is the matter with its part of the store; empty: nothing.
   bool not_for_older = false;  ///< An older daemon that joins now lacks some of what is shown.
   bool outdated = false;  ///< This version is too old for some or all of what is written there.
@@ -134,11 +134,11 @@ struct Imported {
 class History;
 /// A channel as it is now, for who follows it.
 /// Lists of which nothing is left where they stood, and when that was said (wall).
-using Gone = std::map<list::ListId, uint64_t>;
+using DroppedLists = std::map<list::ListId, uint64_t>;
 
-struct Followed {
+struct WatchView {
   list::ClockMap clock;  ///< What of each list is applied, but for…
-  std::shared_ptr<const Gone> gone;
+  std::shared_ptr<const DroppedLists> gone;
   std::shared_ptr<const History> history;
 };
 
@@ -159,7 +159,7 @@ class Engine {
   // --- use cases; errors in the order of rpc-schema/README.md
   // ---------------------------------------------------------
   void create(std::string name, std::string type, bool is_public, Done<ChannelRef> done,
-              const Keeping& kept = {});
+              const Retention& kept = {});
   /// `address`: /ptwop/…, or a ticket (access/ticket.h), which may have a name for an empty `name`
   /// and may be for a channel that is here already.
   void join(std::string address, std::string name, Done<ChannelRef> done);
@@ -194,7 +194,7 @@ class Engine {
   /// `upto`.
   void settle(const std::string& channel, const std::string& list, uint64_t upto,
               Done<Settled> done);
-  void keep(const std::string& channel, const Keeping& kept, Done<KeepingSet> done);
+  void keep(const std::string& channel, const Retention& kept, Done<RetentionResult> done);
   /// A new key for what is written from now on.
   void rekey(const std::string& channel, Done<std::string> done);
   /// Our roles in all channels go over to `next`, a new key of the same owner, in this turn or not
@@ -208,52 +208,53 @@ class Engine {
       std::function<Result<void>(const types::StateReader& state, std::vector<Bytes>& ops)>;
   /// `ops`: strict DAG-CBOR each, made by the functions in types/; all of them go into one node.
   /// `request`: exactly-once id, or empty. `admit` stands in the place of the type's own admission
-  /// of a write of one operation. `keeper`: it holds the place of the first one (types::Holding)
-  /// as long as this connection is there. `value`: is answered as such. Without
-  /// operations it only answers for an earlier write of this `request` (else: not_found).
+  /// of a write of one operation. `keeper`: it holds the place of the first one
+  /// (types::EphemeralRules) as long as this connection is there. `value`: is answered as such.
+  /// Without operations it only answers for an earlier write of this `request` (else: not_found).
   void write(const std::string& channel, const types::CrdtType& type, std::vector<Bytes> ops,
              std::string request, Done<Written> done, const Admit& admit = nullptr,
-             Ended keeper = nullptr, std::optional<int64_t> value = {});
+             ClosedFlag keeper = nullptr, std::optional<int64_t> value = {});
   /// The same in a channel of one order: answered once it is decided there and applied here.
   /// `op`, or what is wrong with it, which is said where nothing else is. `type`: whose it is;
   /// null: all that have one order know it. A partition that nobody has written to gets its own
   /// order then. Errors: no_majority (nothing was written), outcome_unknown.
-  void order(const OrderOf& of, const types::Type* type, Result<Bytes> op, uint64_t timeout_ms,
-             Done<Ordered> done);
+  void propose(const GroupRef& of, const types::Type* type, Result<Bytes> op, uint64_t timeout_ms,
+               Done<ProposalResult> done);
   /// The lock `name`, for which to wait so long while somebody else has it. The wait ends
   /// without the lock once `left` returns true.
   void lock(const std::string& channel, std::string name, std::string request, uint64_t ttl_ms,
-            uint64_t wait_ms, uint64_t timeout_ms, Done<Ordered> done,
+            uint64_t wait_ms, uint64_t timeout_ms, Done<ProposalResult> done,
             std::function<bool()> left = nullptr);
   /// Answered once all is applied here that anybody was told of before this call: a token of that.
-  void catch_up(const OrderOf& of, uint64_t timeout_ms, Done<std::string> done);
+  void read_barrier(const GroupRef& of, uint64_t timeout_ms, Done<std::string> done);
   /// What is applied here; of a partition that was not held, once it is here.
-  void applied(const OrderOf& of, Done<std::string> done);
+  void applied(const GroupRef& of, Done<std::string> done);
   /// It is held here, and need not be fetched first.
-  bool holds(const OrderOf& of);
+  bool has_group(const GroupRef& of);
   /// Asks a daemon that holds this partition. Nothing: nobody who does can be asked, or there is
   /// none.
-  void call(const std::string& channel, Question question, Done<std::optional<Answer>> done);
+  void forward(const std::string& channel, ForwardRequest question,
+               Done<std::optional<ForwardResponse>> done);
   /// To one of Ports::called. Nothing: another daemon is to be asked.
-  void answer(const Call& call, const std::optional<Bytes>& answer);
+  void answer(const IncomingRequest& call, const std::optional<Bytes>& answer);
   /// Who decides there.
-  void set_voter(const OrderOf& of, const std::string& id, bool votes, uint64_t timeout_ms,
+  void set_voter(const GroupRef& of, const std::string& id, bool votes, uint64_t timeout_ms,
                  Done<std::string> done);
-  void group_status(const OrderOf& of, Done<GroupStatus> done);
+  void group_status(const GroupRef& of, Done<GroupStatus> done);
   /// Those with an order of their own, by name.
   void partitions(const std::string& channel, const std::string& after, size_t limit,
                   Done<std::vector<PartitionStatus>> done);
   /// From now on there is this partition, and does not move by itself where `voters` are to decide
   /// there. Answers when it is here, with them, or who would do best.
-  void begin_partition(const OrderOf& of, const std::vector<std::string>& voters,
+  void begin_partition(const GroupRef& of, const std::vector<std::string>& voters,
                        uint64_t timeout_ms, Done<std::vector<std::string>> done);
   /// One ends, with all that is in it.
-  void end_partition(const OrderOf& of, uint64_t timeout_ms, Done<std::string> done);
+  void end_partition(const GroupRef& of, uint64_t timeout_ms, Done<std::string> done);
   /// Whoever else decided there is gone for good: a new group from what is here. Answers a token.
-  void go_on_alone(const OrderOf& of, Done<std::string> done);
+  void force_new_group(const GroupRef& of, Done<std::string> done);
   /// What was written in a group that was replaced, and is not in the one that did.
-  void left_behind(const std::string& channel, const std::string& after, size_t limit,
-                   Done<LeftBehind> done);
+  void discarded_writes(const std::string& channel, const std::string& after, size_t limit,
+                        Done<DiscardedWrites> done);
   /// This daemon is about to stop: where it leads, another one is to.
   void resign();
   /// A connection that held something has.
@@ -271,7 +272,7 @@ class Engine {
   /// Who waits is told of places whose names start with `prefix` only. `left`: nobody awaits the
   /// answer any more. Errors: no_channel, overloaded (so many wait already).
   void follow(const std::string& channel, list::ClockMap since, std::string prefix,
-              uint64_t until_ms, Done<Followed> done, std::function<bool()> left = nullptr);
+              uint64_t until_ms, Done<WatchView> done, std::function<bool()> left = nullptr);
   /// The accepted nodes of a channel, decrypted, as `store` has them (StateStore::as_now): for one
   /// thread at a time. Null: no such channel.
   std::unique_ptr<types::NodeSource> source(const ChannelRef& channel,

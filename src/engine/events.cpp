@@ -24,9 +24,9 @@ void Engine::on_peer(const list::PublicKey& peer, bool up, BytesView binding,
   if (up) return;
   for (const auto& [number, channel] : impl_->channels)
     if (RaftChannel* raft = as_raft(channel.get())) {
-      raft->group().on_gone(peer);
-      raft->partitions().each_awake([&](Group& its) { its.on_gone(peer); });
-      raft->calls().on_gone(peer);
+      raft->group().on_disconnected(peer);
+      raft->partitions().each_awake([&](Group& its) { its.on_disconnected(peer); });
+      raft->forwarder().on_disconnected(peer);
       impl_->channels.schedule(*channel);
     }
 }

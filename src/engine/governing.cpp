@@ -29,7 +29,8 @@ void Engine::Impl::govern(Channel& channel, const Result<std::vector<Bytes>>& op
                           Done<std::string> done) {
   if (!ops) return refuse(done, ops.error());
   const list::At at = touch(channel).govern(*ops);
-  if (RaftChannel* raft = as_raft(&channel)) return raft->group().order_roles(at, std::move(done));
+  if (RaftChannel* raft = as_raft(&channel))
+    return raft->group().replicate_roles(at, std::move(done));
   world.turn.reply<std::string>(std::move(done), at.token());
 }
 
@@ -116,7 +117,7 @@ void Engine::settle(const std::string& name, const std::string& list, uint64_t u
   e.world.turn.reply<Settled>(std::move(done), *settled);
 }
 
-void Engine::keep(const std::string& name, const Keeping& kept, Done<KeepingSet> done) {
+void Engine::keep(const std::string& name, const Retention& kept, Done<RetentionResult> done) {
   Impl& e = *impl_;
   const auto channel = e.governed(name);
   if (!channel) return e.refuse(done, channel.error());
@@ -126,7 +127,7 @@ void Engine::keep(const std::string& name, const Keeping& kept, Done<KeepingSet>
   e.govern(
       **channel, std::vector{access::encode(op)},
       [unready = (*channel)->unready(), done = std::move(done)](const Result<std::string>& at) {
-        done(at ? Result<KeepingSet>({*at, unready}) : at.error());
+        done(at ? Result<RetentionResult>({*at, unready}) : at.error());
       });
 }
 

@@ -1,4 +1,4 @@
-// What an Engine is made of. Internal to this room: opening.cpp has the start, engine.cpp the use
+// What an Engine is made of. Internal to this room: startup.cpp has the start, engine.cpp the use
 // cases, governing.cpp those of admins, events.cpp what comes in, turn.cpp the turn's end.
 #pragma once
 #include <map>
@@ -7,13 +7,13 @@
 #include <unordered_set>
 #include <vector>
 
+#include "engine/block_manager.h"
 #include "engine/channels.h"
 #include "engine/directory.h"
-#include "engine/followers.h"
-#include "engine/in_kubo.h"
-#include "engine/talks.h"
-#include "engine/upkeep.h"
+#include "engine/maintenance.h"
+#include "engine/messaging.h"
 #include "engine/waiters.h"
+#include "engine/watchers.h"
 
 namespace ptwop::engine {
 
@@ -29,13 +29,13 @@ struct Engine::Impl {
 
   World world;
   Directory directory;
-  Talks talks;
-  InKubo in_kubo{world, channels};
+  Messaging talks;
+  BlockManager in_kubo{world, channels};
   Waiters waiters{world, channels, [this](Channel& channel) { talks.ask(channel); }};
-  Followers followers{channels};
-  Upkeep upkeep{world};
+  Watchers followers{channels};
+  Maintenance upkeep{world};
   Channels channels{world};
-  std::map<uint32_t, Keepers> keepers;  ///< By channel.
+  std::map<uint32_t, EphemeralOwners> keepers;  ///< By channel.
   std::set<uint32_t> touched;           ///< Channels with something to apply in this turn.
 
   // The set of channels.
@@ -71,18 +71,18 @@ struct Engine::Impl {
   Channel& add_channel(ChannelRecord record);
   void show_channels(bool fresh = true);
   /// Its manifest has come, and says that it has one order.
-  void make_ordered(Channel& channel);
+  void reload_as_raft(Channel& channel);
   void fetch_manifests();
   void fetch_manifest(Channel& channel);  ///< Unless it is on its way.
   /// A channel that may be written to, or whose members may be changed, here, now.
   Result<Channel*> writable(const std::string& name, const types::Type& type);
   Result<Channel*> governed(const std::string& name);
   /// One that has one order, here, now; of this type, unless it is null.
-  Result<RaftChannel*> ordered(const std::string& name, const types::Type* type = nullptr);
+  Result<RaftChannel*> raft_channel(const std::string& name, const types::Type* type = nullptr);
   /// `use` is called once the order is here. Null: there is no such partition; `begin`: then there
   /// is to be.
   using UseGroup = std::function<void(Result<Group*>)>;
-  void with_group(const OrderOf& of, bool begin, uint64_t timeout_ms, const UseGroup& use,
+  void with_group(const GroupRef& of, bool begin, uint64_t timeout_ms, const UseGroup& use,
                   bool looked = false);
   void govern(Channel& channel, const Result<std::vector<Bytes>>& ops, Done<std::string> done);
 

@@ -155,7 +155,7 @@ struct KuboState {
   bool alone = false;  ///< It has no connection to any other.
 };
 
-struct Call;
+struct IncomingRequest;
 
 struct Ports {
   StateStore& store;
@@ -167,9 +167,9 @@ struct Ports {
   /// Runs what answers all requests of a turn, so that the answers can be handed over at once.
   std::function<void(const std::function<void()>& answering)> together =
       [](const std::function<void()>& answering) { answering(); };
-  /// A member's daemon asks something (call.h): returns at once, and Engine::answer follows. None:
-  /// nobody is answered here.
-  std::function<void(const Call&)> called = nullptr;
+  /// A member's daemon asks something (forwarding.h): returns at once, and Engine::answer follows.
+  /// None: nobody is answered here.
+  std::function<void(const IncomingRequest&)> called = nullptr;
   /// Runs what only reads the store, perhaps on another thread, and until the store is gone.
   std::function<void(std::function<void()> reading)> aside = [](const auto& reading) { reading(); };
 };

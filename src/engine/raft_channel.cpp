@@ -96,12 +96,12 @@ class Order final : public History {
 }  // namespace
 
 void RaftChannel::begin(access::Manifest manifest) {
-  MergingChannel::begin(std::move(manifest));
+  CrdtChannel::begin(std::move(manifest));
   group_.begin();
 }
 
 Result<void> RaftChannel::load() {
-  PTWOP_CHECK(MergingChannel::load());
+  PTWOP_CHECK(CrdtChannel::load());
   PTWOP_TRY(const auto state, partition_number(core_.world.ports.store, core_.number, ""));
   stored_ = home_.state = state.value_or(core_.number);
   PTWOP_CHECK(group_.load());
@@ -109,29 +109,29 @@ Result<void> RaftChannel::load() {
 }
 
 void RaftChannel::on_message(std::string_view from, const list::PublicKey* peer, BytesView bytes) {
-  if (peer && Calls::is_for(bytes)) {
+  if (peer && Forwarder::is_for(bytes)) {
     if (!core_.aside) calls_.on_message(*peer, bytes);
     return;
   }
-  if (!peer || !Group::is_for(bytes)) return MergingChannel::on_message(from, peer, bytes);
+  if (!peer || !Group::is_for(bytes)) return CrdtChannel::on_message(from, peer, bytes);
   if (!core_.aside) on_direct(*peer, bytes);
 }
 
 void RaftChannel::on_block(const ipld::Cid& cid, const Result<Bytes>& block) {
   if (!core_.aside && group_.transfer().wants(cid)) return group_.transfer().on_block(cid, block);
   if (!core_.aside && partitions_.on_block(cid, block)) return;
-  MergingChannel::on_block(cid, block);
+  CrdtChannel::on_block(cid, block);
 }
 
 void RaftChannel::on_stored(const std::vector<sync::LargeNode>& large) {
   if (!large.empty() && large.front().list == group_.applied().list)
     return group_.transfer().on_stored();
   if (!large.empty() && partitions_.on_stored(large.front().list)) return;
-  MergingChannel::on_stored(large);
+  CrdtChannel::on_stored(large);
 }
 
 void RaftChannel::tick() {
-  MergingChannel::tick();
+  CrdtChannel::tick();
   if (core_.aside) return;
   group_.tick();
   partitions_.tick();
@@ -140,7 +140,7 @@ void RaftChannel::tick() {
 }
 
 void RaftChannel::apply() {
-  MergingChannel::apply();
+  CrdtChannel::apply();
   if (core_.aside) return;
   group_.advance();
   if (home_.state != stored_) {
@@ -148,19 +148,19 @@ void RaftChannel::apply() {
     core_.world.turn.txn.put(Table::meta, meta_key('t', core_.number),
                              encode(PartitionRecord{core_.number, stored_, 0}));
   }
-  if (auto roles = group_.decided().take_roles(); !roles.empty()) {
+  if (auto roles = group_.state_machine().take_roles(); !roles.empty()) {
     import_blocks(std::move(roles));
-    MergingChannel::apply();
-    group_.look_after_voters();
+    CrdtChannel::apply();
+    group_.maintain_voters();
   }
-  partitions_.follow(group_.decided().take_placed());
+  partitions_.follow(group_.state_machine().take_placement_changes());
   partitions_.advance();
 }
 
 void RaftChannel::show() {
-  MergingChannel::show();
+  CrdtChannel::show();
   if (const uint64_t applied = group_.applied().position.number; applied != shown_) {
-    const auto written = types::order_last_version(StateView(core_.world.ports.store, home_.state));
+    const auto written = types::last_write_version(StateView(core_.world.ports.store, home_.state));
     if (written) written_ = *written;
     shown_ = applied;
   }
@@ -173,12 +173,12 @@ void RaftChannel::publish() {
   group_.publish();  // others wait for it
   partitions_.each_awake([](Group& its) { its.publish(); });
   calls_.publish();
-  MergingChannel::publish();
+  CrdtChannel::publish();
 }
 
-bool RaftChannel::catch_up() {
-  partitions_.each_awake([](Group& its) { its.catch_up(); });
-  return group_.catch_up();  // it may have said something of partitions
+bool RaftChannel::apply_deferred() {
+  partitions_.each_awake([](Group& its) { its.apply_deferred(); });
+  return group_.apply_deferred();  // it may have said something of partitions
 }
 
 void RaftChannel::on_direct(const list::PublicKey& from, BytesView bytes) {
@@ -197,11 +197,11 @@ std::vector<uint32_t> RaftChannel::numbers() const {
 Result<bool> RaftChannel::reached(const list::At& at) const {
   if (at.list == group_.applied().list) return group_.reached(at);
   const auto partition = partitions_.reached(at);
-  return partition ? *partition : MergingChannel::reached(at);
+  return partition ? *partition : CrdtChannel::reached(at);
 }
 
 std::vector<list::At> RaftChannel::clock() const {
-  auto out = MergingChannel::clock();
+  auto out = CrdtChannel::clock();
   if (group_.applied().position.number > 0) out.push_back(group_.applied());
   std::ranges::copy(partitions_.clock(), std::back_inserter(out));
   return out;
@@ -214,7 +214,7 @@ bool RaftChannel::differs(const list::ClockMap& since) const {
     const auto then = since.find(now.list);
     return (then == since.end() ? 0 : then->second.number) < now.position.number;
   };
-  return std::ranges::any_of(orders, later) || MergingChannel::differs(since);
+  return std::ranges::any_of(orders, later) || CrdtChannel::differs(since);
 }
 
 std::unique_ptr<History> RaftChannel::make_history() const {

@@ -1,33 +1,33 @@
 // A channel whose members decide on one order for all its writes (group.h). Who is in it, and with
 // which keys, merges as in any other.
 #pragma once
-#include "engine/consensus/calls.h"
+#include "engine/consensus/forwarder.h"
 #include "engine/consensus/group.h"
-#include "engine/consensus/levelling.h"
 #include "engine/consensus/partitions.h"
+#include "engine/consensus/rebalancer.h"
 #include "engine/crdt_channel.h"
 
 namespace ptwop::engine {
 
-class RaftChannel final : public MergingChannel {
+class RaftChannel final : public CrdtChannel {
  public:
-  using MergingChannel::MergingChannel;
+  using CrdtChannel::CrdtChannel;
 
   void begin(access::Manifest manifest) override;
   Result<void> load() override;
   void begin_anew() override {
-    MergingChannel::begin_anew();
+    CrdtChannel::begin_anew();
     group_.begin_anew();
     partitions_.each([](Group& its) { its.begin_anew(); });
   }
   Result<void> hand_over(const list::PublicKey& next) override {
     group_.hand_over(next);
     partitions_.each([&](Group& its) { its.hand_over(next); });
-    return MergingChannel::hand_over(next);
+    return CrdtChannel::hand_over(next);
   }
   Group& group() { return group_; }
   Partitions& partitions() { return partitions_; }
-  Calls& calls() { return calls_; }
+  Forwarder& forwarder() { return calls_; }
   std::vector<uint32_t> numbers() const override;
 
   void on_message(std::string_view from, const list::PublicKey* peer, BytesView bytes) override;
@@ -35,13 +35,13 @@ class RaftChannel final : public MergingChannel {
   void on_stored(const std::vector<sync::LargeNode>& large) override;
   void tick() override;
   uint64_t due_ms() const override {
-    return std::min({MergingChannel::due_ms(), group_.due_ms(), partitions_.due_ms(),
-                     calls_.due_ms(), levelling_.due_ms()});
+    return std::min({CrdtChannel::due_ms(), group_.due_ms(), partitions_.due_ms(), calls_.due_ms(),
+                     levelling_.due_ms()});
   }
   void apply() override;
   void show() override;
   void publish() override;
-  bool catch_up() override;
+  bool apply_deferred() override;
 
   Result<bool> reached(const list::At& at) const override;
   std::vector<list::At> clock() const override;
@@ -52,11 +52,11 @@ class RaftChannel final : public MergingChannel {
  private:
   void on_direct(const list::PublicKey& from, BytesView bytes) override;
 
-  Home home_{core_.number, core_.number, Group::order_of(core_.record.cid), {}};
+  GroupLocation home_{core_.number, core_.number, Group::order_of(core_.record.cid), {}};
   Group group_{core_, home_};
   Partitions partitions_{core_, group_};
-  Calls calls_{core_, partitions_};
-  Levelling levelling_{core_, group_};
+  Forwarder calls_{core_, partitions_};
+  Rebalancer levelling_{core_, group_};
   uint32_t stored_ = core_.number;    ///< home_.state, as the store has it.
   uint64_t shown_ = 0, written_ = 0;  ///< How far it was applied when it had so many writes.
 };

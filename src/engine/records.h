@@ -32,8 +32,9 @@
 //           "u" number state                  → nothing: a state that is still coming
 //           "v"                               → when it last came from a backup (wall, 8 bytes)
 //           "w" identity                      → where its Kubo was (talk/lane.cpp)
-//           "x" block                         → since when nothing links it (blocks/replaced.cpp)
-//           "b" → boot counter (8 bytes)      "n" → the next number (4 bytes)
+//           "x" block                         → since when nothing links it
+//           (blocks/garbage_collector.cpp) "b" → boot counter (8 bytes)      "n" → the next number
+//           (4 bytes)
 #pragma once
 #include <algorithm>
 #include <map>
@@ -99,7 +100,7 @@ Result<std::map<list::ListId, ListRecord>> read_lists(const StateStore& store, u
 
 /// Of a partition with an order of its own; of the channel's order where its state was moved.
 struct PartitionRecord {
-  uint32_t number = 0, state = 0;  ///< engine/consensus/home.h
+  uint32_t number = 0, state = 0;  ///< engine/consensus/group_part.h
   uint64_t made = 0;               ///< types::Placement::made
 };
 Bytes encode(const PartitionRecord& record);

@@ -101,12 +101,12 @@ void Engine::Impl::conclude(const std::set<uint32_t>& applied, bool sync_now) {
   in_kubo.send();
   for (const uint32_t number : said)
     if (Channel* channel = channels.at(number);
-        channel && channel->catch_up() && !PTWOP_MUTANT(placed_unseen))
+        channel && channel->apply_deferred() && !PTWOP_MUTANT(placed_unseen))
       touched.insert(number);
   for (const uint32_t number : said)
     if (Channel* channel = channels.at(number); channel && !as_raft(channel))
-      if (const types::Type* type = channel->view()->type; type && !type->merges())
-        make_ordered(*channel);
+      if (const types::Type* type = channel->view()->type; type && !type->is_crdt())
+        reload_as_raft(*channel);
 }
 
 // Of a list that is fetched more is about to come: the disk is asked once for several turns.

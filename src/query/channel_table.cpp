@@ -50,7 +50,7 @@ struct Table : sqlite3_vtab {
 struct Cursor : sqlite3_vtab_cursor {
   struct Row {
     std::string place;
-    types::Shown shown;
+    types::VisibleValue shown;
   };
   /// Rows of the store, one range after the other.
   struct Range {

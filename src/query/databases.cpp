@@ -30,15 +30,15 @@ void Databases::ask(SqlTask task) {
 
 void Databases::ask_engine(SqlTask task) {
   ports_.submit([this, task = std::move(task)](engine::Engine& engine) {
-    const engine::OrderOf of = order_of(task.channel, task.partition);
-    if (!task.here && !engine.holds(of)) return elsewhere_.run(task);
+    const engine::GroupRef of = order_of(task.channel, task.partition);
+    if (!task.here && !engine.has_group(of)) return elsewhere_.run(task);
     const auto go_on = [this, task](const Result<std::string>& at) {
       if (!at) return task.done(at.error());
       ask_beside(task, [this, task, at = *at] { task.done(readers_.answer(task, at)); });
     };
     const uint64_t now = ports_.clock.mono_ms();
     task.stale ? engine.applied(of, go_on)
-               : engine.catch_up(of, task.until_ms - std::min(now, task.until_ms), go_on);
+               : engine.read_barrier(of, task.until_ms - std::min(now, task.until_ms), go_on);
   });
 }
 

@@ -22,7 +22,7 @@ class Databases {
 
   void run(SqlTask task);
   /// What another daemon asks of this one. On the engine's thread.
-  void serve(const engine::Call& call) { elsewhere_.serve(call); }
+  void serve(const engine::IncomingRequest& call) { elsewhere_.serve(call); }
   const Elsewhere& elsewhere() const { return elsewhere_; }
   Cursors& cursors() { return cursors_; }
   /// For a transaction.

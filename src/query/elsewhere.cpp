@@ -88,27 +88,27 @@ Result<void> check_statements(std::string_view text) {
 void Elsewhere::run(SqlTask task) const {
   const uint64_t now = ports_.clock.mono_ms();
   const bool writes = task.kind == SqlTask::Kind::exec;
-  engine::Question question{.partition = task.partition,
-                            .bytes = question_of(task),
-                            .timeout_ms = task.until_ms - std::min(now, task.until_ms),
-                            .writes = writes,
-                            .again = !writes || !task.request.empty()};
-  ports_.submit(
-      [this, question = std::move(question), task = std::move(task)](engine::Engine& engine) {
-        engine.call(task.channel->address, question,
-                    [this, task](const Result<std::optional<engine::Answer>>& answer) {
-                      if (!answer) return task.done(answer.error());
-                      if (!*answer) {
-                        SqlTask its = task;
-                        its.here = true;
-                        return here_(std::move(its));
-                      }
-                      ports_.run([task, bytes = (*answer)->bytes] { task.done(text_from(bytes)); });
-                    });
-      });
+  engine::ForwardRequest question{.partition = task.partition,
+                                  .bytes = question_of(task),
+                                  .timeout_ms = task.until_ms - std::min(now, task.until_ms),
+                                  .writes = writes,
+                                  .again = !writes || !task.request.empty()};
+  ports_.submit([this, question = std::move(question),
+                 task = std::move(task)](engine::Engine& engine) {
+    engine.forward(task.channel->address, question,
+                   [this, task](const Result<std::optional<engine::ForwardResponse>>& answer) {
+                     if (!answer) return task.done(answer.error());
+                     if (!*answer) {
+                       SqlTask its = task;
+                       its.here = true;
+                       return here_(std::move(its));
+                     }
+                     ports_.run([task, bytes = (*answer)->bytes] { task.done(text_from(bytes)); });
+                   });
+  });
 }
 
-void Elsewhere::serve(const engine::Call& call) {
+void Elsewhere::serve(const engine::IncomingRequest& call) {
   const Done done = [this, call](const std::optional<Bytes>& answer) {
     ports_.submit([call, answer](engine::Engine& engine) { engine.answer(call, answer); });
   };
@@ -121,18 +121,18 @@ void Elsewhere::serve(const engine::Call& call) {
   here_(std::move(*task));
 }
 
-void Elsewhere::serve_rows(const engine::Call& call, bool stale, const Done& done) {
+void Elsewhere::serve_rows(const engine::IncomingRequest& call, bool stale, const Done& done) {
   const auto answer = [this, call, done](const Result<std::string>& at) {
     if (!at) return done(answer_of(at.error()));
     ports_.serve([this, call, done] { done(answer_of(rows_.answer(call))); });
   };
   ports_.submit([call, stale, answer](engine::Engine& engine) {
-    const engine::OrderOf of(call.channel->address, call.partition);
-    stale ? engine.applied(of, answer) : engine.catch_up(of, call.timeout_ms, answer);
+    const engine::GroupRef of(call.channel->address, call.partition);
+    stale ? engine.applied(of, answer) : engine.read_barrier(of, call.timeout_ms, answer);
   });
 }
 
-Result<SqlTask> Elsewhere::task_of(const engine::Call& call) const {
+Result<SqlTask> Elsewhere::task_of(const engine::IncomingRequest& call) const {
   CborReader in(call.question);
   const size_t items = in.array();
   const std::string_view kind = in.text();
@@ -164,11 +164,11 @@ Result<SqlTask> Elsewhere::task_of(const engine::Call& call) const {
 }
 
 Elsewhere::Waiting Elsewhere::ask(const engine::ChannelRef& channel,
-                                  engine::Question question) const {
-  auto waiting = std::make_shared<Answers<std::optional<engine::Answer>>>(1);
+                                  engine::ForwardRequest question) const {
+  auto waiting = std::make_shared<Answers<std::optional<engine::ForwardResponse>>>(1);
   ports_.submit([channel, question = std::move(question), waiting](engine::Engine& engine) {
-    engine.call(channel->address, question,
-                [waiting](auto answer) { waiting->bring(0, std::move(answer)); });
+    engine.forward(channel->address, question,
+                   [waiting](auto answer) { waiting->bring(0, std::move(answer)); });
   });
   return waiting;
 }
@@ -182,14 +182,14 @@ Elsewhere::Waiting Far::ask(const std::string& partition, Bytes question,
                                   .only = only});
 }
 
-Result<std::optional<engine::Answer>> Far::wait(const Elsewhere::Waiting& waiting) const {
+Result<std::optional<engine::ForwardResponse>> Far::wait(const Elsewhere::Waiting& waiting) const {
   elsewhere->ports().wait(true);
   auto all = waiting->wait(late);
   elsewhere->ports().wait(false);
   if (!all)
     return fail(Code::timed_out, "Who has a partition that is not here did not answer in time.");
   PTWOP_TRY(auto answer, std::move(*(*all)[0]));
-  if (!answer) return std::optional<engine::Answer>();
+  if (!answer) return std::optional<engine::ForwardResponse>();
   CborReader in(answer->bytes);
   if (in.array() != 1) return error_from(in);
   answer->bytes = Bytes(in.item());

@@ -1,11 +1,11 @@
 // What is asked of a database that is not on this machine runs where it is: at a member's daemon
-// that holds it (engine/consensus/calls.h). Strict DAG-CBOR:
+// that holds it (engine/consensus/forwarder.h). Strict DAG-CBOR:
 //   question  ["ask", statements, rows, stale] or ["exec", statements, request], or one for rows
 //             (served_rows.h)
 //   answer    [text], or [what the rows' question gives]; or what was wrong: [code, message, data]
 #pragma once
 #include "base/answers.h"
-#include "engine/call.h"
+#include "engine/forwarding.h"
 #include "query/served_rows.h"
 #include "query/task.h"
 
@@ -20,16 +20,16 @@ class Elsewhere {
   /// `ask` and `exec`. From any thread. Where nobody can be asked it runs here, on a fetched copy.
   void run(SqlTask task) const;
   /// What another daemon asks of this one. On the engine's thread.
-  void serve(const engine::Call& call);
+  void serve(const engine::IncomingRequest& call);
 
-  using Waiting = std::shared_ptr<Answers<std::optional<engine::Answer>>>;
-  Waiting ask(const engine::ChannelRef& channel, engine::Question question) const;
+  using Waiting = std::shared_ptr<Answers<std::optional<engine::ForwardResponse>>>;
+  Waiting ask(const engine::ChannelRef& channel, engine::ForwardRequest question) const;
   const SqlPorts& ports() const { return ports_; }
 
  private:
   using Done = std::function<void(const std::optional<Bytes>&)>;
-  Result<SqlTask> task_of(const engine::Call& call) const;
-  void serve_rows(const engine::Call& call, bool stale, const Done& done);
+  Result<SqlTask> task_of(const engine::IncomingRequest& call) const;
+  void serve_rows(const engine::IncomingRequest& call, bool stale, const Done& done);
 
   const SqlPorts& ports_;
   const std::function<void(SqlTask)> here_;
@@ -49,7 +49,7 @@ struct Far {
   Elsewhere::Waiting ask(const std::string& partition, Bytes question,
                          std::optional<list::PublicKey> only = {}) const;
   /// What it gave. Nothing: nobody can be asked.
-  Result<std::optional<engine::Answer>> wait(const Elsewhere::Waiting& waiting) const;
+  Result<std::optional<engine::ForwardResponse>> wait(const Elsewhere::Waiting& waiting) const;
 };
 
 /// A daemon answers what is no answer.

@@ -16,7 +16,7 @@ bool is_main(const std::string& partition) {
 
 }  // namespace
 
-engine::OrderOf order_of(const engine::ChannelRef& channel, const std::string& partition) {
+engine::GroupRef order_of(const engine::ChannelRef& channel, const std::string& partition) {
   return {channel->address, is_main(partition) ? std::string() : partition};
 }
 

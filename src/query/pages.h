@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "base/mutant.h"
+#include "engine/consensus_results.h"
 #include "engine/directory.h"
-#include "engine/ordered.h"
 #include "query/migrations.h"
 #include "sql/pages.h"
 #include "types/sql.h"
@@ -19,7 +19,7 @@
 namespace ptwop::query {
 
 /// In whose order a database is.
-engine::OrderOf order_of(const engine::ChannelRef& channel, const std::string& partition);
+engine::GroupRef order_of(const engine::ChannelRef& channel, const std::string& partition);
 /// The number under which its rows lie; 0: it is not here.
 Result<uint32_t> number_of(const engine::StoreReader& store, uint32_t channel,
                            const std::string& partition);

@@ -51,12 +51,13 @@ std::unique_ptr<ServedRows::Open> ServedRows::take(const Key& key) {
   return found.empty() ? nullptr : std::move(found.mapped());
 }
 
-sql::Bounds ServedRows::bounds_of(const engine::Call& call) const {
+sql::Bounds ServedRows::bounds_of(const engine::IncomingRequest& call) const {
   return {.until_ms = ports_.clock.mono_ms() + call.timeout_ms,
           .ending = [left = call.left] { return left->load(); }};
 }
 
-Result<std::unique_ptr<ServedRows::Open>> ServedRows::open(const engine::Call& call) const {
+Result<std::unique_ptr<ServedRows::Open>> ServedRows::open(
+    const engine::IncomingRequest& call) const {
   PTWOP_TRY(auto pages, stored_pages(ports_.store.as_now(), call.channel->number, call.partition));
   auto its = std::make_unique<Open>(ports_.clock);
   its->bounds = bounds_of(call);
@@ -64,7 +65,7 @@ Result<std::unique_ptr<ServedRows::Open>> ServedRows::open(const engine::Call& c
   return its;
 }
 
-Result<Bytes> ServedRows::answer(const engine::Call& call) {
+Result<Bytes> ServedRows::answer(const engine::IncomingRequest& call) {
   CborReader in(call.question);
   const size_t items = in.array();
   const std::string_view what = in.text();
@@ -101,7 +102,7 @@ Result<Bytes> ServedRows::answer(const engine::Call& call) {
   return page(call, std::move(its));
 }
 
-Result<Bytes> ServedRows::page(const engine::Call& call, std::unique_ptr<Open> its) {
+Result<Bytes> ServedRows::page(const engine::IncomingRequest& call, std::unique_ptr<Open> its) {
   CborWriter rows;
   sqlite3_stmt* const statement = its->rows.get();
   const int columns = sqlite3_column_count(statement);

@@ -10,7 +10,7 @@
 #include <memory>
 #include <mutex>
 
-#include "engine/call.h"
+#include "engine/forwarding.h"
 #include "query/task.h"
 #include "sql/bounds.h"
 
@@ -24,16 +24,16 @@ class ServedRows {
   /// Whether what is applied here will do; nothing: it is none of these questions.
   static std::optional<bool> stale(BytesView question);
   /// On a thread that may take as long as the question.
-  Result<Bytes> answer(const engine::Call& call);
+  Result<Bytes> answer(const engine::IncomingRequest& call);
 
  private:
   struct Open;
   using Key = std::pair<list::PublicKey, uint64_t>;
 
   std::unique_ptr<Open> take(const Key& key);
-  sql::Bounds bounds_of(const engine::Call& call) const;
-  Result<std::unique_ptr<Open>> open(const engine::Call& call) const;
-  Result<Bytes> page(const engine::Call& call, std::unique_ptr<Open> its);
+  sql::Bounds bounds_of(const engine::IncomingRequest& call) const;
+  Result<std::unique_ptr<Open>> open(const engine::IncomingRequest& call) const;
+  Result<Bytes> page(const engine::IncomingRequest& call, std::unique_ptr<Open> its);
   void forget_idle();
 
   const SqlPorts& ports_;

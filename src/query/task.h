@@ -4,8 +4,8 @@
 #include <string>
 
 #include "base/clock.h"
+#include "engine/consensus_results.h"
 #include "engine/directory.h"
-#include "engine/ordered.h"
 
 namespace ptwop::engine {
 class Engine;

@@ -31,7 +31,7 @@ struct Told {
   BytesView id;
   std::string_view answer;
 };
-std::optional<Told> told(const types::OrderOutcome& outcome) {
+std::optional<Told> told(const types::CommandResult& outcome) {
   if (outcome.results.empty() || outcome.results[0].value.empty()) return std::nullopt;
   ipld::CborReader in(outcome.results[0].value);
   in.array(2);
@@ -393,16 +393,16 @@ void Writer::send(Sent sent, const sql::Changes& changes, uint64_t schema) {
     const uint64_t now = self->ports_.clock.mono_ms(), until = sent->task.until_ms;
     for (const Bytes& op : ops) {
       const bool last = &op == &ops.back();  // which counts if all before it are there
-      engine.order(order_of(sent->task.channel, sent->task.partition), &types::sql_type(), op,
-                   until - std::min(now, until),
-                   [self, sent, last](const Result<engine::Ordered>& ordered) {
-                     if (last) self->on_ordered(std::move(*sent), ordered);
-                   });
+      engine.propose(order_of(sent->task.channel, sent->task.partition), &types::sql_type(), op,
+                     until - std::min(now, until),
+                     [self, sent, last](const Result<engine::ProposalResult>& ordered) {
+                       if (last) self->on_ordered(std::move(*sent), ordered);
+                     });
     }
   });
 }
 
-void Writer::on_ordered(Sent sent, const Result<engine::Ordered>& ordered) {
+void Writer::on_ordered(Sent sent, const Result<engine::ProposalResult>& ordered) {
   const bool held = ordered && ordered->outcome.held;
   const auto its = held ? told(ordered->outcome) : std::nullopt;
   const bool repeated = held && (!its || its->id != sent.id);  // the request was carried out before

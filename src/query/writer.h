@@ -76,7 +76,7 @@ class Writer : public std::enable_shared_from_this<Writer> {
     send(std::move(sent), changes, pages_->schema());
   }
   void send(Sent sent, const sql::Changes& changes, uint64_t schema);
-  void on_ordered(Sent sent, const Result<engine::Ordered>& ordered);
+  void on_ordered(Sent sent, const Result<engine::ProposalResult>& ordered);
 
   const SqlPorts& ports_;
   Elsewhere& elsewhere_;

@@ -35,16 +35,16 @@ bool leads(Message::Kind kind) {
 
 }  // namespace
 
-Core::Core(Start start)
+Core::Core(Config start)
     : me_(start.me),
-      kept_(start.kept),
-      kept_last_(start.kept),
+      kept_(start.persistent),
+      kept_last_(start.persistent),
       members_(std::move(start.members)),
       log_(std::move(start.log)),
       seed_(start.seed),
       committed_(start.applied),
       applied_(start.applied),
-      forgot_(start.forgot),
+      forgot_(start.lost_log),
       patience_(drawn_ticks()) {
   if (start.elected) lead();
 }
@@ -57,9 +57,9 @@ uint64_t Core::next_era(uint64_t draw) const {
   return (era_of(kept_.term) + 1 + draw % kErasAheadMax) << kEraBits;
 }
 
-bool Core::settled() const {
+bool Core::can_quiesce() const {
   return role_ == Role::leader && committed_ == log_.last_index() && confirming_.empty() &&
-         early_.empty() && members_.joining.empty() &&
+         early_.empty() && members_.learners.empty() &&
          std::ranges::all_of(peers_, [this](const auto& item) {
            const Peer& peer = item.second;
            return peer.silent < 2 ? peer.match == committed_ && peer.told == committed_
@@ -67,12 +67,12 @@ bool Core::settled() const {
          });
 }
 
-void Core::miss_leader() {
+void Core::on_leader_lost() {
   elapsed_ = kElectionTicks;
   patience_ = kElectionTicks + 1 + drawn_ticks() % kElectionTicks / 3;
 }
 
-void Core::rest() {
+void Core::quiesce() {
   for (const auto& [id, peer] : peers_)
     send({.to = id, .at = log_.last(), .committed = committed_, .news = true, .rest = true});
   beat_due_ = false;
@@ -112,7 +112,7 @@ void Core::tick() {
   }
   std::erase_if(peers_, [this](const auto& item) {
     return item.second.silent > kPatienceTicks && !votes(item.first) &&
-           !contains(members_.joining, item.first);
+           !contains(members_.learners, item.first);
   });
   if (elapsed_ >= kElectionTicks) {
     elapsed_ = 0;
@@ -138,43 +138,43 @@ void Core::follow_term(uint64_t term, std::optional<Id> leader) {
   heir_.reset();
 }
 
-void Core::campaign(bool trial, bool forced) {
+void Core::campaign(bool pre_vote, bool forced) {
   if (role_ == Role::leader || !votes(me_) || forgot_ || outdated()) return;
-  trial = trial && !PTWOP_MUTANT(no_trial_vote);
+  pre_vote = pre_vote && !PTWOP_MUTANT(no_trial_vote);
   role_ = Role::candidate;
   leader_.reset();
   elapsed_ = 0;
   patience_ = drawn_ticks();
-  trial_ = trial;
+  trial_ = pre_vote;
   forced_ = forced;
-  if (!trial) kept_ = {kept_.term + 1, me_};
+  if (!pre_vote) kept_ = {kept_.term + 1, me_};
   votes_ = {{me_, true}};
   for (const Id& id : members_.voters)
     if (!is_me(id))
-      send({.kind = Message::Kind::ask_vote,
+      send({.kind = Message::Kind::request_vote,
             .to = id,
-            .term = kept_.term + (trial ? 1 : 0),
+            .term = kept_.term + (pre_vote ? 1 : 0),
             .at = log_.last(),
-            .trial = trial,
+            .pre_vote = pre_vote,
             .forced = forced});
   count_votes();
 }
 
 void Core::on_ask_vote(const Message& m) {
   const bool free = kept_.voted ? *kept_.voted == m.from : !leader_;
-  const bool grants = !forgot_ && !outdated() && (free || (m.trial && m.term > kept_.term)) &&
+  const bool grants = !forgot_ && !outdated() && (free || (m.pre_vote && m.term > kept_.term)) &&
                       (m.at >= log_.last() || PTWOP_MUTANT(votes_for_shorter));
   send({.kind = Message::Kind::vote,
         .to = m.from,
         .term = grants ? m.term : kept_.term,
         .at = {log_.term(committed_).value_or(0), committed_},
         .refused = !grants,
-        .trial = m.trial});
+        .pre_vote = m.pre_vote});
   // Of two who stand at the same time one steps back: each would vote for itself.
-  if (grants && m.trial && role_ == Role::candidate && trial_ &&
+  if (grants && m.pre_vote && role_ == Role::candidate && trial_ &&
       std::tie(m.at, m.from) > std::tuple(log_.last(), me_))
     follow_term(kept_.term, {});
-  if (!grants || m.trial) return;
+  if (!grants || m.pre_vote) return;
   elapsed_ = 0;
   kept_.voted = m.from;
 }
@@ -182,7 +182,7 @@ void Core::on_ask_vote(const Message& m) {
 void Core::on_vote(const Message& m) {
   // Who was put out may be the only one to know that this is committed, and have the longer log.
   if (votes(m.from) && log_.has(m.at)) committed_ = std::max(committed_, m.at.index);
-  if (role_ != Role::candidate || m.trial != trial_ || !votes(m.from)) return;
+  if (role_ != Role::candidate || m.pre_vote != trial_ || !votes(m.from)) return;
   votes_.emplace(m.from, !m.refused);
   count_votes();
 }
@@ -211,7 +211,7 @@ void Core::lead() {
 
 /// Of a leader: one for each member, and those who only follow stay.
 void Core::match_peers() {
-  for (const auto* ids : {&members_.voters, &members_.joining})
+  for (const auto* ids : {&members_.voters, &members_.learners})
     for (const Id& id : *ids)
       if (!is_me(id) && !peers_.contains(id)) peers_[id].next = log_.last_index() + 1;
 }
@@ -232,7 +232,7 @@ uint64_t Core::majority(uint64_t own, Of of) const {
   return all[all.size() / 2];
 }
 
-void Core::hand_over(const Id& to) {
+void Core::transfer_leadership(const Id& to) {
   if (role_ != Role::leader || is_me(to) || !votes(to)) return;
   heir_ = to;
   elapsed_ = 0;
@@ -243,7 +243,7 @@ void Core::hand_over_now() {
   if (!heir_) return;
   const auto peer = peers_.find(*heir_);
   if (peer != peers_.end() && peer->second.match == log_.last_index())
-    send({.kind = Message::Kind::lead, .to = *heir_});
+    send({.kind = Message::Kind::timeout_now, .to = *heir_});
 }
 
 // --- the log -------------------------------------------------------------------------------------
@@ -273,21 +273,21 @@ void Core::append(Entry entry) {
 void Core::receive(Message m) {
   using Kind = Message::Kind;
   if (m.term > kept_.term + kTermsAheadMax) return;  // nobody stands for election so often
-  if (m.kind == Kind::read) return on_read(m.from, m.number);
+  if (m.kind == Kind::read_index) return on_read(m.from, m.number);
   if (m.kind == Kind::follow) return on_follow(m);
-  if (m.kind == Kind::read_at) return answered_.push_back({m.number, m.at.index});
-  if (m.kind == Kind::led) return;
+  if (m.kind == Kind::read_index_response) return answered_.push_back({m.number, m.at.index});
+  if (m.kind == Kind::redirect) return;
   if (m.term > kept_.term) {
     if (leads(m.kind) && era_of(m.at.term) < era_of(log_.last().term)) return;  // of an old era
     // Who hears a leader helps nobody to replace it.
-    if (m.kind == Kind::ask_vote && !m.forced && leader_ && elapsed_ < kElectionTicks) return;
-    const bool asks = m.trial && (m.kind == Kind::ask_vote || !m.refused);
+    if (m.kind == Kind::request_vote && !m.forced && leader_ && elapsed_ < kElectionTicks) return;
+    const bool asks = m.pre_vote && (m.kind == Kind::request_vote || !m.refused);
     if (!asks) follow_term(m.term, leads(m.kind) ? std::optional(m.from) : std::nullopt);
   } else if (m.term < kept_.term && !PTWOP_MUTANT(any_term)) {
     if (leads(m.kind))  // it leads no more, and is to know
-      send({.kind = Kind::appended, .to = m.from, .at = log_.last(), .refused = true});
-    else if (m.kind == Kind::ask_vote && m.trial)
-      send({.kind = Kind::vote, .to = m.from, .refused = true, .trial = true});
+      send({.kind = Kind::append_response, .to = m.from, .at = log_.last(), .refused = true});
+    else if (m.kind == Kind::request_vote && m.pre_vote)
+      send({.kind = Kind::vote, .to = m.from, .refused = true, .pre_vote = true});
     return;
   }
   if (leads(m.kind)) {
@@ -299,13 +299,13 @@ void Core::receive(Message m) {
   switch (m.kind) {
     case Kind::append:
       return on_append(m);
-    case Kind::appended:
+    case Kind::append_response:
       return on_appended(m);
-    case Kind::ask_vote:
+    case Kind::request_vote:
       return on_ask_vote(m);
     case Kind::vote:
       return on_vote(m);
-    case Kind::lead:
+    case Kind::timeout_now:
       return campaign(false, true);
     default:
       return;  // a snapshot is for who drives us to get
@@ -314,11 +314,11 @@ void Core::receive(Message m) {
 
 void Core::on_append(Message& m) {
   const auto answer = [&](const Point& at, bool refused) {
-    send({.kind = Message::Kind::appended,
+    send({.kind = Message::Kind::append_response,
           .to = m.from,
           .at = at,
           .refused = refused,
-          .forgot = forgot_,
+          .lost_log = forgot_,
           .number = m.number});
   };
   if (outdated()) return answer({}, true);  // what is here is of no use
@@ -347,19 +347,19 @@ void Core::on_appended(const Message& m) {
   peer.silent = 0;
   peer.read = std::max(peer.read, m.number);
   if (m.refused) {
-    if (m.forgot) peer.match = 0;  // what it had does not count any more
+    if (m.lost_log) peer.match = 0;  // what it had does not count any more
     if (peer.state == Peer::State::snapshot || m.at.index < peer.match) return;
     peer.state = Peer::State::probe;
     peer.waits = false;
-    peer.on_way.clear();
-    peer.on_way_bytes = 0;
+    peer.in_flight.clear();
+    peer.in_flight_bytes = 0;
     peer.next = std::max(peer.match, log_.last_not_after(m.at.index, m.at.term)) + 1;
     return;
   }
   peer.match = std::max(peer.match, m.at.index);
-  while (!peer.on_way.empty() && peer.on_way.front().first <= peer.match) {
-    peer.on_way_bytes -= peer.on_way.front().second;
-    peer.on_way.pop_front();
+  while (!peer.in_flight.empty() && peer.in_flight.front().first <= peer.match) {
+    peer.in_flight_bytes -= peer.in_flight.front().second;
+    peer.in_flight.pop_front();
   }
   if (peer.state != Peer::State::stream) {
     const bool there = peer.match >= log_.base().index;
@@ -389,16 +389,16 @@ void Core::apply(std::vector<Entry>& out) {
   const auto next = std::ranges::max_element(peers_, {}, [this](const auto& item) {
     return votes(item.first) ? item.second.match + 1 : 0;
   });
-  if (next != peers_.end()) hand_over(next->first);
+  if (next != peers_.end()) transfer_leadership(next->first);
 }
 
 void Core::let_join() {
   if (changing_ > applied_) return;
-  for (const Id& id : members_.joining) {
+  for (const Id& id : members_.learners) {
     const auto peer = peers_.find(id);
     if (peer == peers_.end() || peer->second.match < committed_ || !peer->second.heard) continue;
     Members next = members_;
-    std::erase(next.joining, id);
+    std::erase(next.learners, id);
     next.voters.insert(std::ranges::upper_bound(next.voters, id), id);
     (void)change(std::move(next), 0);
     return;
@@ -414,7 +414,7 @@ Message Core::follow(const Id& to) const {
 void Core::on_follow(const Message& m) {
   if (era_of(m.term) > era_of(kept_.term)) follow_term(m.term, {});
   if (role_ != Role::leader)
-    return send({.kind = Message::Kind::led, .to = m.from, .leader = leader_});
+    return send({.kind = Message::Kind::redirect, .to = m.from, .leader = leader_});
   const auto [it, fresh] = peers_.try_emplace(m.from);
   it->second.silent = 0;
   if (fresh) it->second.next = std::min(m.at.index, log_.last_index()) + 1;
@@ -424,7 +424,7 @@ void Core::read(uint64_t number) {
   if (role_ == Role::leader)
     on_read(me_, number);
   else if (leader_)
-    send({.kind = Message::Kind::read, .to = *leader_, .number = number});
+    send({.kind = Message::Kind::read_index, .to = *leader_, .number = number});
 }
 
 void Core::on_read(const Id& from, uint64_t number) {
@@ -456,7 +456,7 @@ void Core::confirm_reads() {
       answered_.push_back({read.number, read.index});
       continue;
     }
-    send({.kind = Message::Kind::read_at,
+    send({.kind = Message::Kind::read_index_response,
           .to = read.from,
           .at = {0, read.index},
           .number = read.number});
@@ -467,7 +467,7 @@ void Core::confirm_reads() {
 
 // --- what follows --------------------------------------------------------------------------------
 
-bool Core::has_news() const {
+bool Core::has_unsent_commit() const {
   return role_ == Role::leader && std::ranges::any_of(peers_, [this](const auto& item) {
            return item.second.state == Peer::State::stream && item.second.told < committed_;
          });
@@ -495,8 +495,8 @@ void Core::send_to(const Id& id, Peer& peer, bool tell) {
     say({});
     peer.waits = true;
   }
-  while (peer.state == Peer::State::stream && peer.on_way.size() < kOnWayMax &&
-         peer.on_way_bytes < kOnWayBytesMax &&
+  while (peer.state == Peer::State::stream && peer.in_flight.size() < kOnWayMax &&
+         peer.in_flight_bytes < kOnWayBytesMax &&
          (peer.next <= log_.last_index() || (tell && peer.told < committed_))) {
     auto entries = log_.from(peer.next, kAppendBytes);
     size_t bytes = 0;
@@ -505,8 +505,8 @@ void Core::send_to(const Id& id, Peer& peer, bool tell) {
     say(std::move(entries), next == peer.next && !beat_due_);
     if (next == peer.next) break;
     peer.next = next;
-    peer.on_way.emplace_back(next - 1, bytes);
-    peer.on_way_bytes += bytes;
+    peer.in_flight.emplace_back(next - 1, bytes);
+    peer.in_flight_bytes += bytes;
   }
   if (beat_due_ && !said) say({});
 }
@@ -522,7 +522,7 @@ Output Core::take(bool tell) {
     for (auto& [id, peer] : peers_) send_to(id, peer, tell);
     beat_due_ = false;
   }
-  out.keep = kept_ != kept_last_;
+  out.must_persist = kept_ != kept_last_;
   kept_last_ = kept_;
   out.changed_from = std::exchange(changed_from_, {});
   out.reads = std::exchange(answered_, {});
@@ -544,7 +544,7 @@ void Core::restore(const Point& at, uint64_t time_ms, Members members) {
   }
   committed_ = applied_ = at.index;
   members_ = std::move(members);
-  if (leader_) send({.kind = Message::Kind::appended, .to = *leader_, .at = {0, at.index}});
+  if (leader_) send({.kind = Message::Kind::append_response, .to = *leader_, .at = {0, at.index}});
 }
 
 }  // namespace ptwop::raft

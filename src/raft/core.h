@@ -20,38 +20,38 @@
 namespace ptwop::raft {
 
 /// What must outlast a restart beside the log.
-struct Kept {
+struct PersistentState {
   uint64_t term = 0;
   std::optional<Id> voted;  ///< In this term.
-  bool operator==(const Kept&) const = default;
+  bool operator==(const PersistentState&) const = default;
 };
 
-struct Start {
+struct Config {
   Id me;
-  Kept kept;
+  PersistentState persistent;
   Members members;       ///< As of the last entry that was applied.
   uint64_t applied = 0;  ///< Its index.
   Log log;
   uint64_t seed = 1;  ///< For when to stand for election.
   /// This is an older copy: what was acknowledged since is not here. Until a leader has given all
   /// of it again, we elect nobody.
-  bool forgot = false;
+  bool lost_log = false;
   /// All voters of a new group say that we were elected in this term.
   bool elected = false;
 };
 
 /// An answer to `read`.
-struct ReadAt {
+struct ReadIndex {
   uint64_t number = 0;
   uint64_t index = 0;  ///< Who has applied this may answer it.
 };
 
 struct Output {
-  bool keep = false;  ///< kept() is another one.
+  bool must_persist = false;  ///< kept() is another one.
   /// The log from this index on is new; what was behind it is gone.
   std::optional<uint64_t> changed_from;
   std::vector<Entry> committed;  ///< To be applied now, in this order.
-  std::vector<ReadAt> reads;
+  std::vector<ReadIndex> reads;
   std::vector<Message> messages;  ///< Once all of that is durable.
 };
 
@@ -62,7 +62,7 @@ class Core {
   /// How many ticks without a leader make a replica stand for election, at least; up to twice that.
   static constexpr unsigned kElectionTicks = 10;
 
-  explicit Core(Start start);
+  explicit Core(Config start);
 
   void tick();
   void receive(Message message);
@@ -75,16 +75,16 @@ class Core {
   /// Stands for election now, if it may.
   void campaign() { campaign(true, false); }
   /// The way to the leader broke. It may be gone: whoever thinks so, too, soon votes for another.
-  void miss_leader();
+  void on_leader_lost();
   /// Another one is to lead.
-  void hand_over(const Id& to);
+  void transfer_leadership(const Id& to);
   /// Follows whoever leads, without being a member: to be said now and then to any that are.
   Message follow(const Id& to) const;
   /// `tell`: whoever does not know yet what is committed is told. Else only who waits for it; the
   /// others hear of it with the next entries, or a tick later.
   Output take(bool tell = true);
   /// Of a leader: somebody does not know yet.
-  bool has_news() const;
+  bool has_unsent_commit() const;
 
   /// What lies up to here was applied, and need not be sent any more.
   void forget(uint64_t index);
@@ -93,7 +93,7 @@ class Core {
 
   Role role() const { return role_; }
   const std::optional<Id>& leader() const { return leader_; }
-  const Kept& kept() const { return kept_; }
+  const PersistentState& persistent() const { return kept_; }
   const Members& members() const { return members_; }
   const Log& log() const { return log_; }
   uint64_t committed() const { return committed_; }
@@ -102,20 +102,20 @@ class Core {
   /// We heard of an era whose state is not here yet.
   bool outdated() const;
   /// All that the log has counts, whoever else has it.
-  void count_all() { committed_ = log_.last_index(); }
+  void commit_all() { committed_ = log_.last_index(); }
 
-  bool forgot() const { return forgot_; }
+  bool lost_log() const { return forgot_; }
   /// Nobody else decided anything since: it may go on.
-  void recall() { forgot_ = false; }
+  void clear_lost_log() { forgot_ = false; }
   bool votes(const Id& id) const;
   /// A leader is known.
-  bool in_touch() const { return leader_.has_value(); }
+  bool has_leader() const { return leader_.has_value(); }
   /// We lead, and all who vote have all of it, but for some that have been away for a while:
   /// nothing need be said (see `rest`).
-  bool settled() const;
+  bool can_quiesce() const;
   /// No ticks until something is asked or heard. A leader tells the others that it will be silent;
   /// whoever then finds it so when it is needed does not wait long.
-  void rest();
+  void quiesce();
 
   struct Peer {
     enum class State : uint8_t { probe, stream, snapshot };
@@ -129,8 +129,8 @@ class Core {
     bool heard = false;                              ///< Since the last check.
     unsigned silent = 0;                             ///< Ticks since it was heard.
     unsigned pending = 0;                            ///< In `snapshot`: ticks since it was offered.
-    std::deque<std::pair<uint64_t, size_t>> on_way;  ///< Last index and bytes.
-    size_t on_way_bytes = 0;
+    std::deque<std::pair<uint64_t, size_t>> in_flight;  ///< Last index and bytes.
+    size_t in_flight_bytes = 0;
   };
   /// The leader's.
   const std::map<Id, Peer>& peers() const { return peers_; }
@@ -146,7 +146,7 @@ class Core {
   bool is_me(const Id& id) const { return id == me_; }
   void send(Message message);
   void follow_term(uint64_t term, std::optional<Id> leader);
-  void campaign(bool trial, bool forced);
+  void campaign(bool pre_vote, bool forced);
   void lead();
   void append(Entry entry);
   void on_ask_vote(const Message& message);
@@ -170,7 +170,7 @@ class Core {
   unsigned drawn_ticks();
 
   const Id me_;
-  Kept kept_, kept_last_;
+  PersistentState kept_, kept_last_;
   Members members_;
   Log log_;
   uint64_t seed_;
@@ -196,7 +196,7 @@ class Core {
   std::vector<Read> early_;      ///< Until an entry of our term is committed.
   std::optional<Id> heir_;
 
-  std::vector<ReadAt> answered_;
+  std::vector<ReadIndex> answered_;
   std::vector<Message> messages_;
 };
 

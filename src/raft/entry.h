@@ -15,7 +15,7 @@ using Id = list::PublicKey;
 /// Who decides; each in order.
 struct Members {
   std::vector<Id> voters;
-  std::vector<Id> joining;  ///< They vote once they have caught up.
+  std::vector<Id> learners;  ///< They vote once they have caught up.
   bool operator==(const Members&) const = default;
 };
 

@@ -7,7 +7,7 @@ namespace ptwop::raft {
 size_t size_of(const Entry& entry) {
   constexpr size_t kHeadBytes = 32;
   return kHeadBytes + entry.data.size() +
-         (entry.members.voters.size() + entry.members.joining.size()) * Id::kSize;
+         (entry.members.voters.size() + entry.members.learners.size()) * Id::kSize;
 }
 
 Log::Log(Point base, uint64_t time_ms, std::vector<Entry> entries)

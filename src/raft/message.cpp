@@ -27,13 +27,13 @@ std::vector<Id> read_keys(ipld::CborReader& in) {
 }  // namespace
 
 void write_members(ipld::CborWriter& out, const Members& members) {
-  out.bytes(keys(members.voters)).bytes(keys(members.joining));
+  out.bytes(keys(members.voters)).bytes(keys(members.learners));
 }
 
 Members read_members(ipld::CborReader& in) {
   Members out;
   out.voters = read_keys(in);
-  out.joining = read_keys(in);
+  out.learners = read_keys(in);
   return out;
 }
 
@@ -84,9 +84,9 @@ Bytes encode(const Message& m) {
   out.array(8).unsigned_integer(static_cast<uint64_t>(m.kind)).unsigned_integer(m.term);
   out.array(2).unsigned_integer(m.at.term).unsigned_integer(m.at.index);
   out.unsigned_integer(m.committed);
-  out.unsigned_integer((m.refused ? kRefused : 0) | (m.trial ? kTrial : 0) |
+  out.unsigned_integer((m.refused ? kRefused : 0) | (m.pre_vote ? kTrial : 0) |
                        (m.forced ? kForced : 0) | (m.news ? kNews : 0) | (m.rest ? kRest : 0) |
-                       (m.forgot ? kForgot : 0));
+                       (m.lost_log ? kForgot : 0));
   out.unsigned_integer(m.number).bytes(m.leader ? m.leader->view() : "");
   out.array(m.entries.size());
   for (const Entry& entry : m.entries) write_entry(out, entry);
@@ -98,7 +98,7 @@ Result<Message> decode(BytesView bytes) {
   Message m;
   in.array(8);
   const uint64_t kind = in.unsigned_integer();
-  if (kind > static_cast<uint64_t>(Message::Kind::led)) in.fail();
+  if (kind > static_cast<uint64_t>(Message::Kind::redirect)) in.fail();
   m.kind = static_cast<Message::Kind>(kind);
   m.term = in.unsigned_integer();
   in.array(2);
@@ -108,11 +108,11 @@ Result<Message> decode(BytesView bytes) {
   const uint64_t flags = in.unsigned_integer();
   if (flags > (kRefused | kTrial | kForced | kNews | kRest | kForgot)) in.fail();
   m.refused = flags & kRefused;
-  m.trial = flags & kTrial;
+  m.pre_vote = flags & kTrial;
   m.forced = flags & kForced;
   m.news = flags & kNews;
   m.rest = flags & kRest;
-  m.forgot = flags & kForgot;
+  m.lost_log = flags & kForgot;
   m.number = in.unsigned_integer();
   const BytesView leader = in.bytes();
   if (leader.size() == Id::kSize)

@@ -15,16 +15,16 @@ namespace ptwop::raft {
 
 struct Message {
   enum class Kind : uint8_t {
-    append,    ///< The leader's: `entries` follow the point `at`. None: a sign of life.
-    appended,  ///< All up to `at.index` is here as the leader has it; refused: look there.
-    ask_vote,  ///< `at` is the end of the candidate's log.
-    vote,      ///< `at`: what the sender knows to be committed.
-    read,      ///< How far must who asks be to answer a read? `number` is the asker's.
-    read_at,   ///< There: `at.index`.
-    lead,      ///< Stand for election at once.
+    append,           ///< The leader's: `entries` follow the point `at`. None: a sign of life.
+    append_response,  ///< All up to `at.index` is here as the leader has it; refused: look there.
+    request_vote,     ///< `at` is the end of the candidate's log.
+    vote,             ///< `at`: what the sender knows to be committed.
+    read_index,       ///< How far must who asks be to answer a read? `number` is the asker's.
+    read_index_response,  ///< There: `at.index`.
+    timeout_now,          ///< Stand for election at once.
     snapshot,  ///< The log does not go back as far as is needed: the state at `at` instead.
     follow,    ///< The sender's log ends at `at`, and it wants to have what comes.
-    led,       ///< To that, from who does not lead: ask `leader`.
+    redirect,  ///< To that, from who does not lead: ask `leader`.
   };
   Kind kind = Kind::append;
   Id from, to;
@@ -32,11 +32,11 @@ struct Message {
   Point at;
   uint64_t committed = 0;
   bool refused = false;
-  bool trial = false;   ///< Would you vote for me? Nobody's term changes by it.
+  bool pre_vote = false;  ///< Would you vote for me? Nobody's term changes by it.
   bool forced = false;  ///< The leader asked for this election.
   bool news = false;    ///< Of what is committed, and no more: nobody waits for an answer.
   bool rest = false;    ///< The same, and nobody says anything more until somebody has to.
-  bool forgot = false;  ///< The sender has less than it once said.
+  bool lost_log = false;  ///< The sender has less than it once said.
   uint64_t number = 0;  ///< Of reads: all that were asked for before are confirmed by an answer.
   std::optional<Id> leader;
   std::vector<Entry> entries;

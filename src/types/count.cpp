@@ -96,10 +96,11 @@ class Count final : public CrdtType {
   }
 
   bool is_sum() const override { return true; }
-  Result<std::optional<Shown>> show(const StateReader&, BytesView, BytesView stored,
-                                    uint64_t) const override {
+  Result<std::optional<VisibleValue>> show(const StateReader&, BytesView, BytesView stored,
+                                           uint64_t) const override {
     PTWOP_TRY(const Sum sum, sum_from(stored));
-    return std::optional(Shown{ipld::CborWriter().integer(shown(sum.value).value).take(), {}, 0});
+    return std::optional(
+        VisibleValue{ipld::CborWriter().integer(shown(sum.value).value).take(), {}, 0});
   }
 
   Result<OpResult> result(const StateReader& state, const OpContext&,

@@ -8,7 +8,7 @@
 #include "base/limits.h"
 #include "base/mutant.h"
 #include "ipld/dag_cbor.h"
-#include "types/doc_holds.h"
+#include "types/doc_ephemeral.h"
 #include "types/doc_patches.h"
 #include "types/keys.h"
 
@@ -18,7 +18,7 @@ namespace {
 class Doc final : public CrdtType {
  public:
   std::string_view name() const override { return "doc"; }
-  bool latest_counts() const override { return true; }
+  bool is_lww() const override { return true; }
   std::span<const Form> forms() const override {
     static constexpr Form kForms[] = {{"put", {Item::key, Item::object}},
                                       {"put", {Item::key, Item::object, Item::time_ms}},  // expires
@@ -53,19 +53,19 @@ class Doc final : public CrdtType {
     return Document::rebuild(state, source, [this](BytesView op) { return read(op); });
   }
 
-  const Holding* holding() const override { return &doc_holding(); }
+  const EphemeralRules* ephemeral_rules() const override { return &doc_ephemeral_rules(); }
   std::string_view place_word() const override { return "id"; }
-  Result<std::optional<Shown>> show(const StateReader& state, BytesView id, BytesView stored,
-                                    uint64_t now_ms) const override {
+  Result<std::optional<VisibleValue>> show(const StateReader& state, BytesView id, BytesView stored,
+                                           uint64_t now_ms) const override {
     PTWOP_TRY(const auto row, doc_row_from(stored));
-    if (!row.live(now_ms)) return std::optional<Shown>();
+    if (!row.live(now_ms)) return std::optional<VisibleValue>();
     PTWOP_TRY(Bytes value, Document::value(state, id, row));
-    return std::optional(Shown{std::move(value), row.shown_writer, row.shown.id.time >> 16,
-                               row.expires_ms, row.holds && !row.holds->holders.empty()});
+    return std::optional(VisibleValue{std::move(value), row.shown_writer, row.shown.id.time >> 16,
+                                      row.expires_ms, row.holds && !row.holds->holders.empty()});
   }
 
   // A stamp is never earlier than the time: where that of the last word is not later, none is.
-  Result<bool> look_back(const StateReader& now, const NodeSource& source, std::string_view id,
+  Result<bool> row_as_of(const StateReader& now, const NodeSource& source, std::string_view id,
                          uint64_t time_ms, State& then) const override {
     PTWOP_TRY(const auto row, Document::row(now, id));
     if (!row || row->last.stamp >> 16 <= time_ms) return false;
@@ -91,9 +91,9 @@ class Doc final : public CrdtType {
   // Of what came before a `put`, or before the end of what was there, nothing is left. (But that
   // end stays: patches made upon what it ended may still come. And who holds a document follows
   // from all that was said of it.) Nor of a patch whose places were all patched again.
-  Result<std::optional<OpId>> outlived(const StateReader& state, const NodeSource& source,
-                                       const OpContext& at, BytesView bytes,
-                                       Kept& kept) const override {
+  Result<std::optional<OpId>> superseded_by(const StateReader& state, const NodeSource& source,
+                                            const OpContext& at, BytesView bytes,
+                                            RetentionWindow& kept) const override {
     PTWOP_TRY(const Operation op, read(bytes));
     PTWOP_TRY(const auto row, Document::row(state, op.key));
     if (!row) return corrupt_state(name());
@@ -147,7 +147,7 @@ struct Growing {
 
 void patch(Growing& its, BytesView patch) {
   its.bytes += patch.size();
-  each_place(patch, [&](const Path& path, BytesView value) {
+  each_patched_path(patch, [&](const Path& path, BytesView value) {
     const auto from = its.patched.lower_bound(path);
     const auto until = std::find_if(
         from, its.patched.end(), [&](const auto& place) { return !place.first.starts_with(path); });
@@ -169,7 +169,7 @@ Result<void> check_size(const StateReader& state, std::string_view id, const Gro
   std::vector<PatchedPlace> places;
   places.reserve(its.patched.size());
   for (const auto& [path, value] : its.patched) places.push_back({path, value});
-  const size_t after = with_places(before, places).size();
+  const size_t after = apply_paths(before, places).size();
   if (after <= limits::kValueBytesMax || after < before.size()) return {};
   return fail(Code::too_large,
               "The document would have more than 900 KiB; nothing was written. Make it smaller "

@@ -13,7 +13,7 @@ bool covers(const Operation& later, const Operation& patch, const std::vector<Pa
   if (later.upon && !(patch.upon && *patch.upon <= *later.upon)) return false;
   const std::vector<Path> its = paths_of(later.value);
   return std::ranges::all_of(paths, [&](const Path& path) {
-    return std::ranges::any_of(way_to(path), [&](BytesView place) {
+    return std::ranges::any_of(path_prefixes(path), [&](BytesView place) {
       return std::ranges::binary_search(its, place, std::less<>());
     });
   });
@@ -21,7 +21,7 @@ bool covers(const Operation& later, const Operation& patch, const std::vector<Pa
 
 /// By what is known of later patches in its own list, to which it is added.
 std::optional<OpId> replaced_in_list(const Rank& rank, const Operation& patch,
-                                     const std::vector<Path>& paths, Kept& kept) {
+                                     const std::vector<Path>& paths, RetentionWindow& kept) {
   if (!kept.is_past(rank.id)) return std::nullopt;
   kept.make_room();
   ipld::CborWriter document;
@@ -41,7 +41,7 @@ std::optional<OpId> replaced_in_list(const Rank& rank, const Operation& patch,
 
 Result<std::optional<OpId>> patch_replaced(const StateReader& state, const NodeSource& source,
                                            const DocRow& row, const Rank& rank,
-                                           const Operation& patch, Kept& kept) {
+                                           const Operation& patch, RetentionWindow& kept) {
   const std::vector<Path> paths = paths_of(patch.value);
   if (const auto by = replaced_in_list(rank, patch, paths, kept)) return by;
   PTWOP_TRY(const auto others, Document::later_patches(state, patch.key, row, rank,

@@ -2,7 +2,7 @@
 #pragma once
 #include <vector>
 
-#include "types/latest.h"
+#include "types/lww.h"
 
 namespace ptwop::types {
 

@@ -5,7 +5,7 @@
 
 #include "base/mutant.h"
 #include "ipld/dag_cbor.h"
-#include "types/doc_holds.h"
+#include "types/doc_ephemeral.h"
 #include "types/doc_index.h"
 #include "types/keys.h"
 
@@ -64,7 +64,7 @@ Result<Bytes> patched(const StateReader& state, std::string_view id, BytesView b
   PTWOP_CHECK(each_patched(state, id, {}, [&](BytesView path, const Rank&, BytesView value) {
     places.push_back({Bytes(path), Bytes(value)});
   }));
-  return with_places(base, places);
+  return apply_paths(base, places);
 }
 
 }  // namespace
@@ -129,7 +129,7 @@ Result<std::vector<Rank>> Document::later_patches(const StateReader& state, std:
                                                   const Row& row, const Rank& rank,
                                                   BytesView path) {
   std::vector<Rank> out;
-  for (const BytesView place : way_to(path)) {
+  for (const BytesView place : path_prefixes(path)) {
     PTWOP_TRY(const Rank by, patched_by(state, id, place));
     if (by == rank) return std::vector<Rank>();
     if (by > rank) out.push_back(by);
@@ -230,7 +230,7 @@ Result<void> Document::count_put(const Rank& rank, const Operation& op) {
 
 Result<void> Document::count_patch(const Rank& rank, const Operation& op) {
   std::vector<std::pair<Path, BytesView>> changes;
-  each_place(op.value, [&](const Path& path, BytesView value) {
+  each_patched_path(op.value, [&](const Path& path, BytesView value) {
     changes.push_back({path, value});
   });
   if (changes.size() > kFewPlaces) PTWOP_CHECK(read_places());
@@ -279,7 +279,7 @@ Result<void> Document::begin_anew() {
 /// A later patch replaced what this place is in.
 Result<bool> Document::replaced(BytesView path, const Rank& rank) const {
   if (row_.places == 0 || rank > row_.shown || PTWOP_MUTANT(late_patch_wins)) return false;
-  for (const BytesView place : way_to(path)) {
+  for (const BytesView place : path_prefixes(path)) {
     if (places_) {
       const auto known = places_->find(place);
       if (known != places_->end() && known->second.rank > rank) return true;

@@ -1,7 +1,7 @@
 // What a replica keeps of one document, and how an operation changes it.
 //
 // A document is what its changes give, made one after the other in the order of their ranks
-// (latest.h): `put` sets the whole, `patch` some places. `over` says that its writer found the
+// (lww.h): `put` sets the whole, `patch` some places. `over` says that its writer found the
 // document deleted or expired and begins it anew: with what was there all patches go that were made
 // upon it, later ones too. Therefore a patch names what it stands on: the stamp of the last `put`
 // or `over` that its writer saw there. (Who cannot read names none: such a one stands on whatever
@@ -26,7 +26,7 @@
 #include <string>
 
 #include "types/doc_row.h"
-#include "types/tree.h"
+#include "types/merge_patch.h"
 
 namespace ptwop::types {
 

@@ -2,14 +2,14 @@
 
 #include "ipld/dag_cbor.h"
 #include "types/keys.h"
-#include "types/latest_type.h"
+#include "types/lww_type.h"
 
 namespace ptwop::types {
 namespace {
 
 constexpr std::string_view kPut = "put";
 
-class Kv final : public LatestType {
+class Kv final : public LwwType {
  public:
   std::string_view name() const override { return "kv"; }
   std::span<const Form> forms() const override {

@@ -1,4 +1,4 @@
-// `kv`: a last-write-wins element set by key: the latest write counts (latest.h); deletes are
+// `kv`: a last-write-wins element set by key: the latest write counts (lww.h); deletes are
 // tombstones; an expired put still hides what is older. Operations (DAG-CBOR), with or without a
 // stamp: ["put", key, value], ["put", key, value, expires_ms], ["del", key].
 #pragma once

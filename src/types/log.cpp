@@ -89,9 +89,9 @@ class Log final : public CrdtType {
   }
 
   // A deletion is there as long as what it hides.
-  Result<std::optional<OpId>> outlived(const StateReader& state, const NodeSource&,
-                                       const OpContext& at, BytesView bytes,
-                                       Kept& kept) const override {
+  Result<std::optional<OpId>> superseded_by(const StateReader& state, const NodeSource&,
+                                            const OpContext& at, BytesView bytes,
+                                            RetentionWindow& kept) const override {
     const std::optional<OpId> needed;
     PTWOP_TRY(const Operation op, read(bytes));
     const bool is_add = op.word == kAdd;
@@ -128,10 +128,10 @@ class Log final : public CrdtType {
     const auto id = log_id_from(name);
     return id ? std::optional(op_id_bytes(*id)) : std::nullopt;
   }
-  Result<std::optional<Shown>> show(const StateReader&, BytesView row, BytesView stored,
-                                    uint64_t) const override {
+  Result<std::optional<VisibleValue>> show(const StateReader&, BytesView row, BytesView stored,
+                                           uint64_t) const override {
     PTWOP_TRY(LogEntry entry, entry_from(op_id_from(row).value_or(OpId{}), stored));
-    return std::optional(Shown{std::move(entry.value), entry.writer, entry.time_ms()});
+    return std::optional(VisibleValue{std::move(entry.value), entry.writer, entry.time_ms()});
   }
 
   Result<OpResult> result(const StateReader&, const OpContext& at, BytesView bytes) const override {

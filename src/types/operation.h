@@ -32,7 +32,7 @@ enum class Item : uint8_t {
   time_ms,  ///< Not 0.
   entry,    ///< The place of another operation (keys.h).
   object,   ///< A value with members.
-  patch,    ///< The same, whose names are no longer than tree.h allows.
+  patch,    ///< The same, whose names are no longer than merge_patch.h allows.
   upon,     ///< A stamp (document.h).
   holder    ///< Who holds a document: a public key.
 };
@@ -56,7 +56,7 @@ struct Operation {
   OpId entry;
   std::optional<uint64_t> upon;
   list::PublicKey holder;
-  uint64_t stamp = 0;  ///< That it carries (latest.h); 0: none.
+  uint64_t stamp = 0;  ///< That it carries (lww.h); 0: none.
 };
 
 }  // namespace ptwop::types

@@ -23,7 +23,7 @@ Result<void> each_row(const StateReader& state, Bytes from, Bytes until, bool re
 Result<std::optional<Bytes>> PastState::get(Space space, BytesView key) const {
   if (space == Space::state) {
     row_ = {};
-    PTWOP_TRY(changed_, crdt_of(type_).look_back(now_, source_, key, time_ms_, row_));
+    PTWOP_TRY(changed_, crdt_of(type_).row_as_of(now_, source_, key, time_ms_, row_));
   }
   return last().get(space, key);
 }

@@ -4,7 +4,7 @@
 #pragma once
 #include <functional>
 
-#include "types/some_rows.h"
+#include "types/memory_rows.h"
 
 namespace ptwop::types {
 
@@ -37,7 +37,7 @@ class PastState final : public StateReader {
   const NodeSource& source_;
   const uint64_t time_ms_;
   const std::function<bool()> enough_;
-  mutable SomeRows row_;          ///< The last one, as it was…
+  mutable MemoryRows row_;        ///< The last one, as it was…
   mutable bool changed_ = false;  ///< …where it is another one now.
   mutable std::optional<Bytes> stopped_;
 };

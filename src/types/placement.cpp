@@ -8,7 +8,7 @@ namespace {
 
 constexpr size_t kVotersMax = 99;
 
-// A row of Space::index beside those of order.cpp:
+// A row of Space::index beside those of consensus_type.cpp:
 //   'v' partition → [made, version, [voter…], bytes, kept, move]
 Bytes row_of(std::string_view partition) { return 'v' + Bytes(partition); }
 
@@ -65,7 +65,7 @@ std::string_view placement_in(BytesView op) {
   return in.ok() ? partition : std::string_view();
 }
 
-Result<OrderOutcome> place(OrderStep& step, ipld::CborReader& in) {
+Result<CommandResult> place(CommandStep& step, ipld::CborReader& in) {
   const std::string_view partition = in.text();
   Placement next;
   next.version = in.unsigned_integer();
@@ -73,7 +73,7 @@ Result<OrderOutcome> place(OrderStep& step, ipld::CborReader& in) {
   if (!valid_key_size(partition) || (next.voters.empty() && next.version == 0)) in.fail();
   PTWOP_CHECK(in.finish("placement"));
   PTWOP_TRY(const auto before, placement(step.state, partition));
-  OrderOutcome outcome;
+  CommandResult outcome;
   outcome.held = next.version == (before ? before->version : 0);
   if (!outcome.held) return outcome;
   PTWOP_TRY(const uint64_t now, step.next_version());

@@ -8,7 +8,7 @@
 #include <optional>
 #include <vector>
 
-#include "types/order.h"
+#include "types/consensus_type.h"
 
 namespace ptwop::types {
 
@@ -32,7 +32,7 @@ Bytes placement_op(std::string_view partition, const Placement& now);
 /// The partition that such an operation is about; empty: it is another one.
 std::string_view placement_in(BytesView op);
 /// `in` stands behind the word. `held`: it is so now. The result has its version.
-Result<OrderOutcome> place(OrderStep& step, ipld::CborReader& in);
+Result<CommandResult> place(CommandStep& step, ipld::CborReader& in);
 
 /// Nothing: it has none of its own.
 Result<std::optional<Placement>> placement(const StateReader& state, std::string_view partition);

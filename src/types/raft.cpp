@@ -59,9 +59,9 @@ std::vector<RaftStep> read_steps(CborReader& in) {
 /// One transaction.
 class Txn {
  public:
-  explicit Txn(OrderStep& step) : step_(step), state_(step.state) {}
+  explicit Txn(CommandStep& step) : step_(step), state_(step.state) {}
 
-  Result<OrderOutcome> decide(CborReader& in, bool& keep) {
+  Result<CommandResult> decide(CborReader& in, bool& keep) {
     std::vector<std::pair<std::string, uint64_t>> conditions;
     const size_t count = in.array();
     if (count > kStepsMax) in.fail();
@@ -74,7 +74,7 @@ class Txn {
     PTWOP_CHECK(in.finish("transaction"));
     const auto writes = [](const RaftStep& step) { return step.kind != RaftStep::Kind::get; };
     keep = std::ranges::any_of(then, writes) || std::ranges::any_of(otherwise, writes);
-    OrderOutcome outcome{.held = true, .results = {}, .lock = {}};
+    CommandResult outcome{.held = true, .results = {}, .lock = {}};
     for (const auto& [key, version] : conditions) {
       PTWOP_TRY(const auto entry, raft_get(state_, key));
       outcome.held &= (entry ? entry->version : 0) == version;
@@ -85,14 +85,14 @@ class Txn {
     for (const RaftStep& step : steps) {
       PTWOP_TRY(auto before, raft_get(state_, step.key));
       if (step.kind == RaftStep::Kind::get) {
-        outcome.results.push_back(before ? std::move(*before) : OrderEntry{});
+        outcome.results.push_back(before ? std::move(*before) : VersionedValue{});
         continue;
       }
       if (version == 0 && (before || step.kind == RaftStep::Kind::put)) {
         PTWOP_TRY(version, step_.next_version());
       }
       if (before) PTWOP_CHECK(step_.move_end(step.key, before->expires_ms, 0, 0));
-      OrderEntry now{version, step_.at.wall_ms, step_.at.writer, 0, step.value};
+      VersionedValue now{version, step_.at.wall_ms, step_.at.writer, 0, step.value};
       if (step.kind == RaftStep::Kind::put) {
         if (step.ttl_ms) now.expires_ms = step_.ends_after(step.ttl_ms);
         PTWOP_CHECK(step_.move_end(step.key, 0, now.expires_ms, version));
@@ -129,15 +129,15 @@ class Txn {
     return fail(Code::too_large, "what it gets is more than 1 MiB: nothing was written; get less");
   }
 
-  OrderStep& step_;
+  CommandStep& step_;
   State& state_;
 };
 
-class Raft final : public OrderedType {
+class Raft final : public ConsensusType {
  public:
   std::string_view name() const override { return "raft"; }
   std::string_view word() const override { return kTxn; }
-  Result<OrderOutcome> decide(OrderStep& step, CborReader& in, bool& keep) const override {
+  Result<CommandResult> decide(CommandStep& step, CborReader& in, bool& keep) const override {
     return Txn(step).decide(in, keep);
   }
   Bytes about(CborReader in) const override {
@@ -148,7 +148,7 @@ class Raft final : public OrderedType {
         all += static_cast<char>(step.kind) + step.key + '\0';
     return all;
   }
-  Result<void> end(OrderStep& step, std::string_view key, uint64_t version) const override {
+  Result<void> end(CommandStep& step, std::string_view key, uint64_t version) const override {
     PTWOP_TRY(const auto entry, raft_get(step.state, key));
     if (!entry || entry->version != version || !entry->expires_ms ||
         entry->expires_ms > step.at.group_ms)
@@ -176,16 +176,16 @@ class Raft final : public OrderedType {
           if (step.kind != RaftStep::Kind::get) touched.push_back({step.key});
     }
   }
-  Result<std::optional<Shown>> show(const StateReader&, BytesView, BytesView stored,
-                                    uint64_t) const override {
-    PTWOP_TRY(auto entry, order_entry_from(stored));
-    return std::optional(Shown{std::move(entry.value), entry.writer, entry.time_ms});
+  Result<std::optional<VisibleValue>> show(const StateReader&, BytesView, BytesView stored,
+                                           uint64_t) const override {
+    PTWOP_TRY(auto entry, versioned_value_from(stored));
+    return std::optional(VisibleValue{std::move(entry.value), entry.writer, entry.time_ms});
   }
 };
 
 }  // namespace
 
-const OrderedType& raft_type() {
+const ConsensusType& raft_type() {
   static const Raft type;
   return type;
 }
@@ -199,10 +199,10 @@ Bytes raft_txn_op(BytesView request, const RaftTxn& txn) {
   write_steps(out, txn.otherwise);
   return out.take();
 }
-Result<std::optional<OrderEntry>> raft_get(const StateReader& state, std::string_view key) {
+Result<std::optional<VersionedValue>> raft_get(const StateReader& state, std::string_view key) {
   PTWOP_TRY(const auto stored, state.get(Space::state, key));
-  if (!stored) return std::optional<OrderEntry>();
-  PTWOP_TRY(auto entry, order_entry_from(*stored));
+  if (!stored) return std::optional<VersionedValue>();
+  PTWOP_TRY(auto entry, versioned_value_from(*stored));
   return std::optional(std::move(entry));
 }
 
@@ -214,7 +214,7 @@ Result<RaftPage> raft_list(const StateReader& state, std::string_view prefix,
   const KeyRange range = page_range(prefix, after, reverse);
   PTWOP_CHECK(state.scan(Space::state, range.from, range.until, reverse,
                          [&](BytesView key, BytesView stored) {
-                           auto entry = order_entry_from(stored);
+                           auto entry = versioned_value_from(stored);
                            damaged = !entry.ok();
                            if (damaged) return false;
                            bytes += entry->value.size();

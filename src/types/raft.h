@@ -1,13 +1,13 @@
-// `raft`: keys and conditions (order.h). Its operation:
+// `raft`: keys and conditions (consensus_type.h). Its operation:
 //   ["txn", request, [[key, version]…], [step…], [step…]]   the first steps if each of these keys
 //       has its version (0: is not there), else the second; a step is ["put", key, value],
 //       ["put", key, value, ttl_ms], ["del", key] or ["get", key]
 #pragma once
-#include "types/order.h"
+#include "types/consensus_type.h"
 
 namespace ptwop::types {
 
-const OrderedType& raft_type();
+const ConsensusType& raft_type();
 
 struct RaftStep {
   enum class Kind : uint8_t { put, del, get };
@@ -22,9 +22,9 @@ struct RaftTxn {
   std::vector<RaftStep> then, otherwise;
 };
 Bytes raft_txn_op(BytesView request, const RaftTxn& txn);
-Result<std::optional<OrderEntry>> raft_get(const StateReader& state, std::string_view key);
+Result<std::optional<VersionedValue>> raft_get(const StateReader& state, std::string_view key);
 struct RaftPage {
-  std::vector<std::pair<std::string, OrderEntry>> entries;
+  std::vector<std::pair<std::string, VersionedValue>> entries;
   bool more = false;
 };
 /// As kv_list.

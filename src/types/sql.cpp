@@ -21,8 +21,8 @@ constexpr uint64_t kPagesTouchedMax = (128 << 20) / kSqlPageBytes;
 /// That one operation lets go of a database that has ended.
 constexpr size_t kPagesEndedMax = 4096;
 
-// Space::state: partition → OrderEntry, whose value says how large it is.
-// Space::index, beside the rows of order.cpp, by their first byte:
+// Space::state: partition → VersionedValue, whose value says how large it is.
+// Space::index, beside the rows of consensus_type.cpp, by their first byte:
 //   'd' partition → id(16) count(4) schema(8) place, if that is another name than its own
 //   'p' escaped place, page(4) → the page
 //   's' escaped partition, id(16) part(4) → ranges that wait for the last part
@@ -75,18 +75,19 @@ Result<void> put_head(State& state, std::string_view partition, const SqlHead& h
   return state.put(Space::index, head_row(partition), std::move(row));
 }
 
-Result<std::optional<OrderEntry>> entry_at(const StateReader& state, std::string_view partition) {
+Result<std::optional<VersionedValue>> entry_at(const StateReader& state,
+                                               std::string_view partition) {
   PTWOP_TRY(const auto stored, state.get(Space::state, partition));
-  if (!stored) return std::optional<OrderEntry>();
-  PTWOP_TRY(auto entry, order_entry_from(*stored));
+  if (!stored) return std::optional<VersionedValue>();
+  PTWOP_TRY(auto entry, versioned_value_from(*stored));
   return std::optional(std::move(entry));
 }
 
 /// The last transaction of a passing one was a while ago, or is now; 0: it passes no more.
-Result<uint64_t> move_passing(OrderStep& step, std::string_view partition, uint64_t version) {
-  if (!partition.starts_with(kSqlPassing)) return 0;
+Result<uint64_t> move_passing(CommandStep& step, std::string_view partition, uint64_t version) {
+  if (!partition.starts_with(kSqlStaging)) return 0;
   PTWOP_TRY(const auto before, entry_at(step.state, partition));
-  const uint64_t to_ms = version ? step.ends_after(kSqlPassingMs) : 0;
+  const uint64_t to_ms = version ? step.ends_after(kSqlStagingMs) : 0;
   PTWOP_CHECK(step.move_end(partition, before ? before->expires_ms : 0, to_ms, version));
   return to_ms;
 }
@@ -153,14 +154,14 @@ class Patched {
   Bytes page_;
 };
 
-class Sql final : public OrderedType {
+class Sql final : public ConsensusType {
  public:
   std::string_view name() const override { return "sql"; }
   std::string_view word() const override { return kPages; }
   bool has_partitions() const override { return true; }
   std::string_view place_word() const override { return "partition"; }
 
-  Result<OrderOutcome> decide(OrderStep& step, CborReader& in, bool& keep) const override {
+  Result<CommandResult> decide(CommandStep& step, CborReader& in, bool& keep) const override {
     const std::string_view partition = in.text();
     const BytesView base = in.bytes(), id = in.bytes();
     const uint64_t part = in.unsigned_integer();
@@ -172,7 +173,7 @@ class Sql final : public OrderedType {
     in.item();  // the rows
     if (!valid_key_size(partition) || id.size() != kSqlIdBytes || count > UINT32_MAX ||
         part >= kPartsMax ||
-        (moves && (!from.starts_with(kSqlPassing) || partition.starts_with(kSqlPassing) ||
+        (moves && (!from.starts_with(kSqlStaging) || partition.starts_with(kSqlStaging) ||
                    part > 0 || more)))
       in.fail();
     in.bytes();
@@ -181,7 +182,7 @@ class Sql final : public OrderedType {
     uint64_t pages = 0;
     PTWOP_CHECK(Patched::check(ranges, count, pages));
     PTWOP_TRY(const SqlHead before, sql_head(step.state, partition));
-    OrderOutcome outcome{
+    CommandResult outcome{
         .held = before.id == base || PTWOP_MUTANT(any_base), .results = {}, .lock = {}};
     SqlHead now{Bytes(id), static_cast<uint32_t>(count), schema, before.place};
     if (moves && outcome.held) {
@@ -196,7 +197,7 @@ class Sql final : public OrderedType {
       PTWOP_CHECK(step.state.put(Space::index, part_row(partition, id, part), Bytes(ranges)));
       return outcome;
     }
-    OrderEntry entry{.version = 0, .time_ms = step.at.wall_ms, .writer = step.at.writer};
+    VersionedValue entry{.version = 0, .time_ms = step.at.wall_ms, .writer = step.at.writer};
     CborReader first(ranges);
     if (moves || part > 0 || first.array() > 0 || count != before.count ||
         schema != before.schema) {
@@ -235,7 +236,7 @@ class Sql final : public OrderedType {
     return Bytes(in.bytes());
   }
   /// In steps, since it may be large.
-  Result<void> end(OrderStep& step, std::string_view partition, uint64_t version) const override {
+  Result<void> end(CommandStep& step, std::string_view partition, uint64_t version) const override {
     PTWOP_TRY(const auto entry, entry_at(step.state, partition));
     if (!entry || entry->version != version || !entry->expires_ms ||
         entry->expires_ms > step.at.group_ms)
@@ -258,17 +259,17 @@ class Sql final : public OrderedType {
     if (!in.ok() || rows > kSqlRowsMax) return touched.push_back({partition});
     for (size_t row = 0; row < rows; ++row) touched.push_back({partition, Bytes(in.item())});
   }
-  Result<std::optional<Shown>> show(const StateReader&, BytesView partition, BytesView stored,
-                                    uint64_t) const override {
-    if (partition.starts_with(kSqlReserved)) return std::optional<Shown>();
-    PTWOP_TRY(auto entry, order_entry_from(stored));
-    return std::optional(Shown{std::move(entry.value), entry.writer, entry.time_ms});
+  Result<std::optional<VisibleValue>> show(const StateReader&, BytesView partition,
+                                           BytesView stored, uint64_t) const override {
+    if (partition.starts_with(kSqlReserved)) return std::optional<VisibleValue>();
+    PTWOP_TRY(auto entry, versioned_value_from(stored));
+    return std::optional(VisibleValue{std::move(entry.value), entry.writer, entry.time_ms});
   }
 };
 
 }  // namespace
 
-const OrderedType& sql_type() {
+const ConsensusType& sql_type() {
   static const Sql type;
   return type;
 }

@@ -1,5 +1,5 @@
 // `sql`: SQLite databases, each under a name (its partition), as pages that all replicas change in
-// one order (order.h). Its operation:
+// one order (consensus_type.h). Its operation:
 //   ["pages", request, partition, base, id, part, more, schema, count, [[page, offset, bytes]…],
 //       rows, what, answer]
 //       what a transaction made of a database. It counts if `base` is the id of the last one that
@@ -12,11 +12,11 @@
 //       database changed: null: any of it; or for each row [table, key], where the key is a list
 //       of its primary key's values, or the rowid where the table has none; [table]: any row.
 #pragma once
-#include "types/order.h"
+#include "types/consensus_type.h"
 
 namespace ptwop::types {
 
-const OrderedType& sql_type();
+const ConsensusType& sql_type();
 
 inline constexpr size_t kSqlPageBytes = 4096;
 inline constexpr size_t kSqlIdBytes = 16;
@@ -26,8 +26,8 @@ inline constexpr size_t kSqlPartBytes = 700 << 10;
 inline constexpr std::string_view kSqlReserved = "sqlite_";
 /// One whose name begins like this is passing: it is for a database that comes in many
 /// transactions and is to count as a whole. It ends so long after the last of them.
-inline constexpr std::string_view kSqlPassing = "sqlite_passing_";
-inline constexpr uint64_t kSqlPassingMs = 600'000;
+inline constexpr std::string_view kSqlStaging = "sqlite_passing_";
+inline constexpr uint64_t kSqlStagingMs = 600'000;
 /// An operation that names more rows is taken for one that changed any.
 inline constexpr size_t kSqlRowsMax = 2000;
 /// An answer that is larger is not kept for who asks again.

@@ -6,8 +6,8 @@
 #include "base/limits.h"
 #include "ipld/dag_cbor.h"
 #include "types/keys.h"
-#include "types/latest.h"
-#include "types/tree.h"
+#include "types/lww.h"
+#include "types/merge_patch.h"
 
 namespace ptwop::types {
 namespace {
@@ -62,7 +62,7 @@ const Form* form_of(const CrdtType& type, ipld::CborReader& in, Operation& op) {
 }  // namespace
 
 Result<Operation> CrdtType::read(BytesView bytes) const {
-  const auto [plain, stamp] = latest_counts() ? read_stamp(bytes) : Stamped{bytes};
+  const auto [plain, stamp] = is_lww() ? read_stamp(bytes) : Stamped{bytes};
   ipld::CborReader in(plain);
   Operation op{.stamp = stamp};
   if (const Form* form = form_of(*this, in, op))
@@ -74,7 +74,7 @@ Result<Operation> CrdtType::read(BytesView bytes) const {
 }
 
 uint64_t CrdtType::expires_ms(BytesView bytes) const {
-  ipld::CborReader in(latest_counts() ? read_stamp(bytes).op : bytes);
+  ipld::CborReader in(is_lww() ? read_stamp(bytes).op : bytes);
   Operation op;
   const Form* form = form_of(*this, in, op);
   if (!form || std::ranges::find(form->items, Item::time_ms) == form->items.end()) return 0;
@@ -83,7 +83,7 @@ uint64_t CrdtType::expires_ms(BytesView bytes) const {
 }
 
 CrdtType::Unknown CrdtType::unknown(BytesView bytes) const {
-  ipld::CborReader in(latest_counts() ? read_stamp(bytes).op : bytes);
+  ipld::CborReader in(is_lww() ? read_stamp(bytes).op : bytes);
   in.array();
   const std::string_view word = in.text();
   if (!word.starts_with('?') && !word.starts_with('!')) return Unknown::no;
@@ -92,25 +92,25 @@ CrdtType::Unknown CrdtType::unknown(BytesView bytes) const {
   return word[0] == '?' ? Unknown::passed_over : Unknown::too_new;
 }
 
-Result<bool> CrdtType::look_back(const StateReader&, const NodeSource&, std::string_view, uint64_t,
+Result<bool> CrdtType::row_as_of(const StateReader&, const NodeSource&, std::string_view, uint64_t,
                                  State&) const {
   return fail(Code::wrong_type, "of this type the past is not kept");
 }
 
 namespace {
 
-class Stranger final : public CrdtType {
+class UnknownType final : public CrdtType {
  public:
-  explicit Stranger(std::string_view its_name) : name_(its_name) {}
+  explicit UnknownType(std::string_view its_name) : name_(its_name) {}
   std::string_view name() const override { return name_; }
   std::span<const Form> forms() const override { return {}; }
   Result<void> apply(State&, const OpContext&, BytesView) const override { return {}; }
   Result<void> undo(State&, const OpContext&, BytesView, const NodeSource&) const override {
     return {};
   }
-  Result<std::optional<Shown>> show(const StateReader&, BytesView, BytesView,
-                                    uint64_t) const override {
-    return std::optional<Shown>();
+  Result<std::optional<VisibleValue>> show(const StateReader&, BytesView, BytesView,
+                                           uint64_t) const override {
+    return std::optional<VisibleValue>();
   }
 
  private:
@@ -121,7 +121,7 @@ class Stranger final : public CrdtType {
 
 const Type* unknown_type(std::string_view name) {
   static std::mutex mutex;
-  static std::map<std::string, Stranger, std::less<>> known;
+  static std::map<std::string, UnknownType, std::less<>> known;
   const std::lock_guard lock(mutex);
   auto at = known.find(name);
   if (at == known.end()) at = known.emplace(name, name).first;
@@ -129,15 +129,15 @@ const Type* unknown_type(std::string_view name) {
 }
 
 const CrdtType& crdt_of(const Type& type) {
-  static const Stranger without_operations("");
-  if (!type.merges()) return without_operations;
+  static const UnknownType without_operations("");
+  if (!type.is_crdt()) return without_operations;
   return static_cast<const CrdtType&>(type);
 }
 
-std::vector<const CrdtType*> merging_types() {
+std::vector<const CrdtType*> crdt_types() {
   std::vector<const CrdtType*> out;
   for (const Type* type : all_types())
-    if (type->merges()) out.push_back(&crdt_of(*type));
+    if (type->is_crdt()) out.push_back(&crdt_of(*type));
   return out;
 }
 

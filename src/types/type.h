@@ -63,7 +63,7 @@ class NodeSource {
 };
 
 /// What a channel shows at one place: of a key, an entry, a document.
-struct Shown {
+struct VisibleValue {
   Bytes value;  ///< DAG-CBOR
   std::optional<list::PublicKey> writer;
   uint64_t time_ms = 0;     ///< 0 without a writer.
@@ -72,9 +72,9 @@ struct Shown {
 };
 
 /// Places that exist only while somebody holds them, as a type has them.
-class Holding {
+class EphemeralRules {
  public:
-  virtual ~Holding() = default;
+  virtual ~EphemeralRules() = default;
   using Visit = std::function<bool(const list::PublicKey& holder, std::string_view place)>;
   virtual Result<void> each(const StateReader& state, const Visit& visit) const = 0;
   /// Says that this one holds it no more.
@@ -88,18 +88,18 @@ class Holding {
 };
 
 /// What of a channel's past somebody may still want to see.
-struct Kept {
+struct RetentionWindow {
   uint64_t since_ms = 0;          ///< The channel can be read as it was at any time since then.
   uint64_t entries_since_ms = 0;  ///< Entries of a `log` from before that are not shown any more.
-  /// Of one list, as CrdtType::outlived finds them out: places, and the last known write there that
-  /// replaced those before it. So most are known without a look at the state if the latest
+  /// Of one list, as CrdtType::superseded_by finds them out: places, and the last known write there
+  /// that replaced those before it. So most are known without a look at the state if the latest
   /// operations are asked about first.
   std::map<Bytes, OpId, std::less<>> replaced;
   list::At end = {};                    ///< That list's last node.
   std::optional<list::ListId> by = {};  ///< Another one, in which most was replaced.
   /// Other lists, and from which node on they are known to have seen all of it.
   std::map<list::ListId, uint64_t> seen_from = {};
-  uint64_t stamp_max = UINT64_MAX;  ///< No operation carries a later one (latest.h).
+  uint64_t stamp_max = UINT64_MAX;  ///< No operation carries a later one (lww.h).
 
   bool is_past(const OpId& id) const { return id.time >> 16 < since_ms; }
   /// Before more is put into `replaced`.
@@ -123,14 +123,14 @@ struct OpResult {
 };
 
 /// What every channel type offers: its name, and how its state is read. Writes are defined by one
-/// of two subclasses: CrdtType, or OrderedType (order.h).
+/// of two subclasses: CrdtType, or ConsensusType (consensus_type.h).
 class Type {
  public:
   virtual ~Type() = default;
   virtual std::string_view name() const = 0;  ///< "kv"
 
-  /// True for a CrdtType, false for an OrderedType (order.h).
-  virtual bool merges() const = 0;
+  /// True for a CrdtType, false for an ConsensusType (consensus_type.h).
+  virtual bool is_crdt() const = 0;
 
   // How others read it, without knowing it.
   /// What clients call a place: "key" or "id".
@@ -143,20 +143,20 @@ class Type {
   /// What it shows are integers that nobody wrote alone.
   virtual bool is_sum() const { return false; }
   /// What such a row shows now; nothing where clients see nothing.
-  virtual Result<std::optional<Shown>> show(const StateReader& state, BytesView row,
-                                            BytesView stored, uint64_t now_ms) const = 0;
+  virtual Result<std::optional<VisibleValue>> show(const StateReader& state, BytesView row,
+                                                   BytesView stored, uint64_t now_ms) const = 0;
 };
 
 /// A type whose operations commute: replicas reach the same state in any order of arrival, and an
 /// applied operation can be undone.
 class CrdtType : public Type {
  public:
-  bool merges() const final { return true; }
+  bool is_crdt() const final { return true; }
 
   /// All that its operations may look like.
   virtual std::span<const Form> forms() const = 0;
-  /// Whether the latest of several writes counts (latest.h), so that operations may carry a stamp.
-  virtual bool latest_counts() const { return false; }
+  /// Whether the latest of several writes counts (lww.h), so that operations may carry a stamp.
+  virtual bool is_lww() const { return false; }
 
   /// An operation that has none of the forms says by its word what a version does with it that does
   /// not know it: one with '?' in front is passed over, for one with '!' that version is too old.
@@ -190,17 +190,17 @@ class CrdtType : public Type {
     if (const auto read = this->read(op)) touched.push_back({row_of(id, *read)});
   }
   /// Null: there are no such places.
-  virtual const Holding* holding() const { return nullptr; }
+  virtual const EphemeralRules* ephemeral_rules() const { return nullptr; }
   /// A row as it was (past.h): what the operations on it up to that time make of it goes into
   /// `then`, which is empty. False: these are all there are.
-  virtual Result<bool> look_back(const StateReader& now, const NodeSource& source,
+  virtual Result<bool> row_as_of(const StateReader& now, const NodeSource& source,
                                  std::string_view row, uint64_t time_ms, State& then) const;
   /// Has an applied operation had its day? Then clients see the same without it, now and whatever
   /// comes, but for writes of before `since_ms` that come, or count no more, after that; and this
   /// is what took its place, or itself where nothing did.
-  virtual Result<std::optional<OpId>> outlived(const StateReader&, const NodeSource&,
-                                               const OpContext& /*at*/, BytesView /*op*/,
-                                               Kept&) const {
+  virtual Result<std::optional<OpId>> superseded_by(const StateReader&, const NodeSource&,
+                                                    const OpContext& /*at*/, BytesView /*op*/,
+                                                    RetentionWindow&) const {
     return std::optional<OpId>();
   }
   /// The rows of Space::index that begin so are about what was overwritten or deleted.
@@ -235,7 +235,7 @@ const CrdtType& crdt_of(const Type& type);
 /// The table of types, made from their names in meson.build.
 std::vector<const Type*> all_types();
 /// Those that merge.
-std::vector<const CrdtType*> merging_types();
+std::vector<const CrdtType*> crdt_types();
 const Type* find_type(std::string_view name);  ///< Null for a name that is none.
 /// Stands for a type that this version does not know, and says no more than its name.
 const Type* unknown_type(std::string_view name);

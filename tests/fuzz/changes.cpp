@@ -34,7 +34,7 @@ int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     return true;
   }();
   (void)filled;
-  const auto types = types::merging_types();
+  const auto types = types::crdt_types();
   if (size < 1) return 0;
   const std::string channel(types[data[0] % types.size()]->name());
   // What names the channel in `since` stays as it is.

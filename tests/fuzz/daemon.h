@@ -33,7 +33,7 @@ struct Daemon {
     expect(mkdtemp(pattern), "a folder");
     folder = pattern;
     expect(engine.open().ok(), "an engine opens");
-    for (const types::Type* type : types::merging_types())
+    for (const types::Type* type : types::crdt_types())
       engine.create(std::string(type->name()), std::string(type->name()), false,
                     [](Result<engine::ChannelRef>) {});
     engine.turn();

@@ -18,7 +18,7 @@ Id id(uint8_t number) {
 
 int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   Core core({.me = id(1),
-             .kept = {},
+             .persistent = {},
              .members = {{id(1), id(2), id(3)}, {}},
              .applied = 0,
              .log = Log(),

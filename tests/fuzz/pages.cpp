@@ -30,7 +30,7 @@ int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
         .what = {},
         .answer = {}};
     for (const Bytes& op : {Bytes(bytes), sql_pages_op(write)}) {
-      (void)order_apply(sql_type(), state, {{}, now_ms, now_ms}, op);
+      (void)apply_command(sql_type(), state, {{}, now_ms, now_ms}, op);
       std::vector<Touched> touched;
       sql_type().add_touched({}, op, touched);
       fuzz::expect(touched.size() <= kSqlRowsMax, "who follows is told of so many rows at most");

@@ -20,7 +20,7 @@ int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   (void)filled;
   const auto state = [] {
     std::map<Bytes, Bytes> all;
-    for (uint32_t channel = 1; channel <= types::merging_types().size(); ++channel)
+    for (uint32_t channel = 1; channel <= types::crdt_types().size(); ++channel)
       all.merge(daemon.store.dump(engine::Table::state, channel));
     return all;
   };

@@ -13,7 +13,7 @@
 #include "messages.h"
 #include "operations.h"
 #include "ports.h"
-#include "types/latest.h"
+#include "types/lww.h"
 
 using namespace ptwop;
 
@@ -107,7 +107,7 @@ struct Fuzzed {
         return access::again_op(
             list::encode(nodes[in.ConsumeIntegralInRange<size_t>(0, nodes.size() - 1)]));
     }
-    const auto forms = pick(types::merging_types())->forms();
+    const auto forms = pick(types::crdt_types())->forms();
     const list::Node node = nodes.empty() ? list::Node() : pick(nodes);
     const Bytes op = test::operation(
         forms[in.ConsumeIntegralInRange<size_t>(0, forms.size() - 1)],
@@ -262,7 +262,7 @@ struct Fuzzed {
 int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   FuzzedDataProvider in(data, size);
   Fuzzed fuzzed(in);
-  fuzzed.manifest.type = fuzzed.pick(types::merging_types())->name();
+  fuzzed.manifest.type = fuzzed.pick(types::crdt_types())->name();
   fuzzed.manifest.is_public = true;
   fuzzed.manifest.creator = fuzzed.member.key();
   fuzzed.manifest.salt = Bytes(16, 's');

@@ -14,7 +14,7 @@
 #include "messages.h"
 #include "ports.h"
 #include "types/kv.h"
-#include "types/latest.h"
+#include "types/lww.h"
 
 using namespace ptwop;
 

@@ -212,7 +212,7 @@ void World::submit(size_t number) {
   };
   const types::CrdtType& type =
       types::crdt_of(*types::find_type(plan_.channels[write.channel].type));
-  engine::Ended keeper;
+  engine::ClosedFlag keeper;
   if (const auto op = type.read(write.operations[0]); op && op->word == "!hold")
     keeper = connection(write.replica, mix(plan_.seed, number) % kHeldMsMax);
   replica.engine()->write(channel_name(write.channel), type, write.operations, write.request, done,
@@ -220,7 +220,7 @@ void World::submit(size_t number) {
   replica.touch();
 }
 
-engine::Ended World::connection(size_t who, uint64_t length_ms) {
+engine::ClosedFlag World::connection(size_t who, uint64_t length_ms) {
   const auto ended = std::make_shared<std::atomic<bool>>(false);
   at(now_ms_ + length_ms, who, [this, who, ended] {
     *ended = true;

@@ -50,13 +50,13 @@ Id id_of(size_t number) {
 size_t number_of(const Id& id) { return id.raw[0]; }
 
 bool contains(const Members& members, const Id& id) {
-  return std::ranges::count(members.voters, id) + std::ranges::count(members.joining, id) > 0;
+  return std::ranges::count(members.voters, id) + std::ranges::count(members.learners, id) > 0;
 }
 
 std::string text(const Members& members) {
   std::string out;
   for (const Id& id : members.voters) out += std::to_string(number_of(id));
-  for (const Id& id : members.joining) out += "+" + std::to_string(number_of(id));
+  for (const Id& id : members.learners) out += "+" + std::to_string(number_of(id));
   return out;
 }
 
@@ -76,8 +76,12 @@ class Group {
     Members members;
     for (size_t i = 1; i <= voters; ++i) members.voters.push_back(id_of(i));
     for (size_t i = 1; i <= count; ++i) {
-      replicas_[i].emplace(Start{
-          .me = id_of(i), .kept = {}, .members = members, .applied = 0, .log = Log(), .seed = i});
+      replicas_[i].emplace(Config{.me = id_of(i),
+                                  .persistent = {},
+                                  .members = members,
+                                  .applied = 0,
+                                  .log = Log(),
+                                  .seed = i});
     }
   }
 
@@ -114,7 +118,7 @@ class Group {
     } else if (what == "read") {
       core.read(now_);
     } else if (what == "hand") {
-      core.hand_over(id_of(who));
+      core.transfer_leadership(id_of(who));
       converse(at, who, {});
     } else if (what == "change") {
       change(core, id_of(who), line.find("to")->text);
@@ -122,12 +126,12 @@ class Group {
       core.forget(core.committed());
     } else if (what == "restart") {
       const Log& log = core.log();
-      Start start{.me = id_of(at),
-                  .kept = core.kept(),
-                  .members = core.members(),
-                  .applied = core.committed(),
-                  .log = Log(log.base(), 0, log.from(log.base().index + 1, SIZE_MAX)),
-                  .seed = now_};
+      Config start{.me = id_of(at),
+                   .persistent = core.persistent(),
+                   .members = core.members(),
+                   .applied = core.committed(),
+                   .log = Log(log.base(), 0, log.from(log.base().index + 1, SIZE_MAX)),
+                   .seed = now_};
       replicas_[at].emplace(std::move(start));
     }
     turn(at);
@@ -151,13 +155,13 @@ class Group {
   /// etcd's puts an empty entry in the place of a change that is refused.
   static void change(Core& core, const Id& who, std::string_view to) {
     Members next = core.members();
-    const bool votes = core.votes(who), joins = std::ranges::count(next.joining, who) > 0;
+    const bool votes = core.votes(who), joins = std::ranges::count(next.learners, who) > 0;
     if (core.role() != Core::Role::leader || who == *core.leader()) return;
     if (to == "gone" ? !votes && !joins : votes || (joins && to == "learner")) return;
     std::erase(next.voters, who);
-    std::erase(next.joining, who);
+    std::erase(next.learners, who);
     if (to != "gone") {
-      auto& list = to == "voter" ? next.voters : next.joining;
+      auto& list = to == "voter" ? next.voters : next.learners;
       list.insert(std::ranges::upper_bound(list, who), who);
     }
     if (!core.change(std::move(next), 0)) core.propose({}, 0);
@@ -177,7 +181,7 @@ class Group {
       }
       again = again || entry.kind == Entry::Kind::members;
     }
-    for (const ReadAt& read : out.reads) {  // the earliest, if it was asked twice
+    for (const ReadIndex& read : out.reads) {  // the earliest, if it was asked twice
       uint64_t& index = reads_.emplace(read.number, read.index).first->second;
       index = std::min(index, read.index);
     }
@@ -240,11 +244,11 @@ class Group {
     std::string out;
     for (size_t i = 1; i < replicas_.size(); ++i) {
       const Core& core = *replicas_[i];
-      const Kept& kept = core.kept();
+      const PersistentState& persistent = core.persistent();
       const Point last = core.log().last();
       out += fmt::format("{}{}{}/{}/{}.{}/{}", i > 1 ? " " : "",
-                         core.role() == Core::Role::leader ? 'L' : '-', kept.term,
-                         kept.voted ? number_of(*kept.voted) : 0, last.term, last.index,
+                         core.role() == Core::Role::leader ? 'L' : '-', persistent.term,
+                         persistent.voted ? number_of(*persistent.voted) : 0, last.term, last.index,
                          core.committed());
     }
     return out;

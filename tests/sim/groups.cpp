@@ -35,7 +35,7 @@ size_t number_of(const Id& id) { return id.raw[0] - 1u; }
 
 /// What a replica's disk holds.
 struct Disk {
-  Kept kept;
+  PersistentState persistent;
   Members members;
   Point base;
   std::vector<Entry> log;             ///< After `base`.
@@ -115,16 +115,16 @@ class Group {
     };
     say(fmt::format(
         "{}: role {}, term {}, log {} to {} of term {}, applied {}, voters {}, joining {}", i,
-        static_cast<int>(core.role()), core.kept().term, core.log().base().index,
+        static_cast<int>(core.role()), core.persistent().term, core.log().base().index,
         core.log().last_index(), core.log().last().term, replicas_[i].now.applied,
-        numbers(core.members().voters), numbers(core.members().joining)));
+        numbers(core.members().voters), numbers(core.members().learners)));
   }
 
   void start(size_t i) {
     Replica& r = replicas_[i];
     r.now = r.synced;
-    r.core.emplace(Start{id_of(i), r.now.kept, r.now.members, r.now.applied,
-                         Log(r.now.base, r.now.time_ms, r.now.log), random_.next()});
+    r.core.emplace(Config{id_of(i), r.now.persistent, r.now.members, r.now.applied,
+                          Log(r.now.base, r.now.time_ms, r.now.log), random_.next()});
     r.tick_at_ms = now_ms_ + random_.below(kTickMs);
   }
   void stop(size_t i) {
@@ -151,7 +151,7 @@ class Group {
       if (r.core && now_ms_ >= r.tick_at_ms) {
         r.tick_at_ms += kTickMs + random_.below(5) * (i % 2);  // clocks differ
         r.core->tick();
-        if (!r.core->in_touch())
+        if (!r.core->has_leader())
           for (size_t other = 0; other < replicas_.size(); ++other)
             if (other != i) post({r.core->follow(id_of(other)), 0, {}});
         drive(i);
@@ -190,10 +190,10 @@ class Group {
   /// What a daemon does in its turn.
   void drive(size_t i, bool restored = false) {
     Replica& r = replicas_[i];
-    if (r.core->role() == Core::Role::follower && random_.below(200) == 0) r.core->miss_leader();
+    if (r.core->role() == Core::Role::follower && random_.below(200) == 0) r.core->on_leader_lost();
     Output out = r.core->take(random_.below(2) == 0);
     check_leader(i);
-    r.now.kept = r.core->kept();
+    r.now.persistent = r.core->persistent();
     const Log& log = r.core->log();
     if (out.changed_from) {
       r.now.log.resize(
@@ -206,8 +206,8 @@ class Group {
     const bool vote_kept = !PTWOP_MUTANT(vote_unsynced) || out.changed_from;
     const bool log_kept =
         !PTWOP_MUTANT(log_unsynced) && !(restored && PTWOP_MUTANT(snapshot_unsynced));
-    if ((out.keep && vote_kept) || (out.changed_from && log_kept)) r.synced = r.now;
-    for (const ReadAt& read : out.reads) on_read(i, read);
+    if ((out.must_persist && vote_kept) || (out.changed_from && log_kept)) r.synced = r.now;
+    for (const ReadIndex& read : out.reads) on_read(i, read);
     const bool begins = log.last().index > 0 && r.core->role() == Core::Role::leader &&
                         out.changed_from && log.term(*out.changed_from - 1) != log.last().term;
     // After the sync, before it speaks.
@@ -263,12 +263,12 @@ class Group {
   void check_leader(size_t i) {
     const Core& core = *replicas_[i].core;
     if (core.role() != Core::Role::leader) return;
-    const auto [it, fresh] = leaders_.emplace(core.kept().term, i);
-    if (fresh) say(fmt::format("{} leads term {}", i, core.kept().term));
+    const auto [it, fresh] = leaders_.emplace(core.persistent().term, i);
+    if (fresh) say(fmt::format("{} leads term {}", i, core.persistent().term));
     if (it->second != i) fail(fmt::format("{} and {} lead term {}", it->second, i, it->first));
   }
 
-  void on_read(size_t i, const ReadAt& read) {
+  void on_read(size_t i, const ReadIndex& read) {
     const auto asked = reads_.find({i, read.number});
     if (asked == reads_.end()) return;
     ++answered_;
@@ -318,7 +318,7 @@ class Group {
     const auto leads = leader();
     if (!leads) return;
     Core& core = *replicas_[*leads].core;
-    if (chance == 160) core.hand_over(id_of(i));
+    if (chance == 160) core.transfer_leadership(id_of(i));
     if (chance > 160 && chance < 160 + moves_)
       for (size_t changes = 1 + random_.below(3); changes > 0; --changes)
         change(core, random_.below(replicas_.size()));
@@ -329,7 +329,7 @@ class Group {
   void change(Core& core, size_t i) {
     Members next = core.members();
     if (!core.votes(id_of(i)))
-      next.joining = {id_of(i)};
+      next.learners = {id_of(i)};
     else if (next.voters.size() > 1)
       std::erase(next.voters, id_of(i));
     if (core.change(next, now_ms_)) say(fmt::format("{} comes or goes", i));

@@ -10,7 +10,7 @@
 #include "ipld/dag_cbor.h"
 #include "list/pack.h"
 #include "operations.h"
-#include "types/latest.h"
+#include "types/lww.h"
 #include "world.h"
 
 namespace ptwop::sim {
@@ -99,14 +99,14 @@ Bytes Hostile::operation(Random& random, bool good) {
     ipld::CborWriter op;
     if (random.percent(30)) return op.array(3).text("put").text("").unsigned_integer(1).take();
     if (random.percent(50)) return op.map(0).take();
-    if (!type.latest_counts() && random.percent(50))
+    if (!type.is_lww() && random.percent(50))
       return types::with_stamp(test::operation(type.forms()[0], items), 1);
-    for (const types::CrdtType* other : types::merging_types())
+    for (const types::CrdtType* other : types::crdt_types())
       if (Bytes one = test::operation(other->forms()[0], items); !type.read(one)) return one;
   }
   const auto forms = type.forms();
   Bytes op = test::operation(forms[random.percent(80) ? 0 : random.below(forms.size())], items);
-  if (!type.latest_counts() || random.percent(80)) return op;
+  if (!type.is_lww() || random.percent(80)) return op;
   const uint64_t ms = kWallStartMs + random.below(2 * world_.now_ms_);
   return types::with_stamp(op, random.percent(50) ? UINT64_MAX : ms << 16);
 }

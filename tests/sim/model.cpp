@@ -9,8 +9,8 @@
 #include "memory_state.h"
 #include "types/count.h"
 #include "types/kv.h"
-#include "types/latest.h"
 #include "types/log.h"
+#include "types/lww.h"
 #include "types/past.h"
 
 namespace ptwop::sim {
@@ -39,7 +39,7 @@ std::optional<Operation> read_operation(std::string_view type, BytesView encoded
   const size_t items = in.array();
   const std::string word(in.text());
   const types::CrdtType& its_type = types::crdt_of(*types::find_type(type));
-  if (its_type.latest_counts() && word == "at" && items == 3) {
+  if (its_type.is_lww() && word == "at" && items == 3) {
     const uint64_t stamp = in.unsigned_integer();
     const BytesView inner = in.item();
     if (!in.finish("operation").ok() || stamp == 0 || inner.starts_with(encoded.substr(0, 4)))

@@ -101,7 +101,7 @@ class Planner {
     const size_t count = 1 + random_.below(3);
     for (size_t c = 0; c < count; ++c) {
       ChannelPlan channel;
-      channel.type = random_.pick(types::merging_types())->name();
+      channel.type = random_.pick(types::crdt_types())->name();
       channel.is_public = random_.percent(50);
       channel.creator = random_.percent(50) ? busy_ : random_.below(plan_.replicas);
       channel.hostile_member = hostile_ && random_.percent(60);

@@ -177,7 +177,7 @@ void SqlReplicas::ask(size_t at, uint64_t in_ms, query::SqlTask task, Then then)
 void SqlReplicas::catch_up(size_t at, const std::string& database, Then then) {
   const auto of = query::order_of(net_[at]->directory().find("c"), database);
   net_.later(at, 1, [of, done = expect(at, std::move(then))](engine::Engine& e) {
-    e.catch_up(of, kReadMs, done);
+    e.read_barrier(of, kReadMs, done);
   });
 }
 

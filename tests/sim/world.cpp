@@ -518,7 +518,7 @@ void World::look(size_t who, size_t channel, Random* random) {
   replica.touch();
 }
 
-Result<bool> World::Follower::take(const engine::ChannelView& channel, const engine::Followed& now,
+Result<bool> World::Follower::take(const engine::ChannelView& channel, const engine::WatchView& now,
                                    size_t most, uint64_t wall_ms) {
   engine::ChangeFeed feed(channel, now, nullptr, "", most, wall_ms);
   const auto all = feed.tell(at);
@@ -534,11 +534,11 @@ Result<bool> World::Follower::take(const engine::ChannelView& channel, const eng
 void World::follow(size_t who, size_t channel, const engine::ChannelRef& ref, Random* random) {
   const size_t most = random ? random->between(1, 9) : 1'000;
   const auto on_followed = [this, who, channel, ref, most,
-                            end = !random](const Result<engine::Followed>& now) {
+                            end = !random](const Result<engine::WatchView>& now) {
     if (!now || !ref->readable || !types::find_type(ref->type.load()->name())) return;
     Replica& replica = *replicas_[who];
     const uint64_t wall_ms = replica.wall_ms();
-    const Follower anew{engine::Reached::nothing(*now, wall_ms), {}};
+    const Follower anew{engine::FeedCursor::nothing(*now, wall_ms), {}};
     Follower& follower = followers_.try_emplace({who, channel}, anew).first->second;
     if (follower.at.lost(*now, *ref, wall_ms)) follower = anew;
     Follower fresh = anew;
@@ -723,8 +723,8 @@ std::string World::still_held(const std::vector<size_t>& connected) {
     // Who listens to one of those that are in use at a time can keep one of them only.
     if (documents > 1 && plan_.topics[i] < plan_.channels.size()) continue;
     for (const auto& [name, channel] : replicas_[i]->engine()->directory().all()) {
-      const types::Holding* holding =
-          channel->type ? types::crdt_of(*channel->type).holding() : nullptr;
+      const types::EphemeralRules* holding =
+          channel->type ? types::crdt_of(*channel->type).ephemeral_rules() : nullptr;
       if (!holding || !channel->readable || !channel->writable || streams_->pubsub_off(i)) continue;
       const engine::StateView state(replicas_[i]->disk(), channel->number);
       (void)holding->each(state, [&](const list::PublicKey& holder, std::string_view place) {

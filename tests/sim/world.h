@@ -186,9 +186,9 @@ class World {
 
   /// A client that does no more than channel.changes tells it.
   struct Follower {
-    engine::Reached at;
+    engine::FeedCursor at;
     std::map<std::string, Bytes> copy;
-    Result<bool> take(const engine::ChannelView& channel, const engine::Followed& now, size_t most,
+    Result<bool> take(const engine::ChannelView& channel, const engine::WatchView& now, size_t most,
                       uint64_t wall_ms);
   };
   std::map<std::pair<size_t, size_t>, Follower> followers_;  ///< By replica and channel.
@@ -203,7 +203,7 @@ class World {
   void twins(const Action& action);
   void submit(size_t write);
   /// A client's, to this replica, that ends after this time.
-  engine::Ended connection(size_t who, uint64_t length_ms);
+  engine::ClosedFlag connection(size_t who, uint64_t length_ms);
   void wait(const Action& action);
   void join(size_t who, size_t channel);
   void leave(size_t who, size_t channel);

@@ -32,7 +32,7 @@ void Replica::open(bool restored) {
   topics_.clear();
   engine::Ports ports{*used_, *this, *this, *this, *this};
   if (network_.with_streams_) ports.streams = this;
-  ports.called = [this](const engine::Call& call) {
+  ports.called = [this](const engine::IncomingRequest& call) {
     if (called) called(call);  // else it says nothing
   };
   engine_ = std::make_unique<engine::Engine>(ports, std::move(*access::Identity::from_seed(seed_)),

@@ -70,7 +70,7 @@ class Replica : engine::Gossip, engine::BlockStore, engine::PeerStream, Clock, E
   int64_t clock_offset_ms = 0;
   std::set<size_t> unheard_by;  ///< What it says does not reach these.
   /// Answers what other replicas ask of this one.
-  std::function<void(const engine::Call&)> called;
+  std::function<void(const engine::IncomingRequest&)> called;
 
   // Calls that run a turn and give the answer.
   engine::ChannelRef create(const std::string& name, const std::string& type,

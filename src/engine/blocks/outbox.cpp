@@ -69,7 +69,7 @@ Result<std::vector<Rooted>> stored_roots(const StateStore& store, std::optional<
   return roots;
 }
 
-Result<Bytes> stored_root(const StateStore& store, Items& items, uint32_t channel,
+Result<Bytes> stored_root(const StateStore& store, PackItems& items, uint32_t channel,
                           const ipld::Cid& cid, const list::ListId& list) {
   PTWOP_TRY(const auto stored, store.get(Table::outbox, list_key(channel, list)));
   PTWOP_TRY(const Record record, decode(stored.value_or("")));
@@ -286,8 +286,8 @@ Result<Outbox::Step> Outbox::advance(const Key& key, const Shelf& shelf, std::ve
       });
   Result<void> added;
   uint64_t number = last.packed.number();
-  const Items::Span span{channel, list, number + 1, shelf.held, shelf.rooted.number};
-  PTWOP_CHECK(items_.each(span, [&](Items::Item item) {
+  const PackItems::Span span{channel, list, number + 1, shelf.held, shelf.rooted.number};
+  PTWOP_CHECK(items_.each(span, [&](PackItems::Item item) {
     if (++number > shelf.rooted.number) {
       bytes += item.node.size();
       if (item.cid) made[item.cid] = Bytes(item.node);

@@ -7,8 +7,8 @@
 #include <set>
 #include <vector>
 
-#include "engine/blocks/items.h"
-#include "engine/blocks/replaced.h"
+#include "engine/blocks/garbage_collector.h"
+#include "engine/blocks/pack_items.h"
 #include "engine/turn/world.h"
 #include "list/pack.h"
 #include "sync/message.h"
@@ -32,14 +32,14 @@ Result<std::vector<Rooted>> stored_roots(const StateStore& store,
                                          std::optional<uint32_t> channel = {});
 
 /// The block of the newest root of a list that Kubo has.
-Result<Bytes> stored_root(const StateStore& store, Items& items, uint32_t channel,
+Result<Bytes> stored_root(const StateStore& store, PackItems& items, uint32_t channel,
                           const ipld::Cid& cid, const list::ListId& list);
 
 class Outbox {
  public:
-  Outbox(World& world, Replaced& replaced)
+  Outbox(World& world, GarbageCollector& replaced)
       : world_(world), replaced_(replaced), items_(world.ports.store) {}
-  Items& items() { return items_; }
+  PackItems& items() { return items_; }
   /// Reads what Kubo has of each list. Then `held` says what is here.
   Result<std::vector<Rooted>> open();
   /// The nodes of a list that count go up to `number`, as committed. True: the root that it had
@@ -122,8 +122,8 @@ class Outbox {
   Result<Step> advance(const Key& key, const Shelf& shelf, std::vector<Block>& out, size_t& bytes);
 
   World& world_;
-  Replaced& replaced_;
-  Items items_;
+  GarbageCollector& replaced_;
+  PackItems items_;
   std::map<Key, Shelf> shelves_;
   std::map<uint32_t, ipld::Cid> cids_;
   std::set<std::pair<uint64_t, Key>> due_;

@@ -8,7 +8,7 @@
 #include <set>
 #include <vector>
 
-#include "engine/blocks/replaced.h"
+#include "engine/blocks/garbage_collector.h"
 #include "engine/turn/world.h"
 
 namespace ptwop::engine {
@@ -25,7 +25,7 @@ Result<ipld::Cid> stored_pin(const StateStore& store, uint32_t channel);
 
 class Pins {
  public:
-  Pins(World& world, Replaced& replaced) : world_(world), replaced_(replaced) {}
+  Pins(World& world, GarbageCollector& replaced) : world_(world), replaced_(replaced) {}
   Result<void> open();
   /// The channel's roots changed, or Kubo may not have its block.
   void wish(uint32_t channel);
@@ -79,7 +79,7 @@ class Pins {
   void drop(const ipld::Cid& cid);
 
   World& world_;
-  Replaced& replaced_;
+  GarbageCollector& replaced_;
   std::map<uint32_t, Pin> pins_;
   std::set<uint32_t> wished_;                        ///< Channels with something to be done.
   std::set<uint32_t> left_;                          ///< Channels that are here no more.

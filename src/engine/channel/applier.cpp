@@ -9,7 +9,7 @@
 #include "base/mutant.h"
 #include "engine/channel/source.h"
 #include "types/keys.h"
-#include "types/latest.h"
+#include "types/lww.h"
 
 namespace ptwop::engine {
 namespace {
@@ -309,12 +309,13 @@ void Applier::watch_keys() {
 
 std::unique_ptr<types::NodeSource> Applier::make_source(
     std::shared_ptr<const StoreReader> store) const {
-  Source::Load load = [this](const Place& place) -> Result<std::optional<list::Node>> {
+  DecryptingSource::Load load = [this](const Place& place) -> Result<std::optional<list::Node>> {
     if (undoing_ && place == Place(*undoing_)) return std::optional(*undoing_);
     return core_.counted(place);
   };
   if (store) load = load_from(std::move(store), core_.number);
-  return std::make_unique<Source>(std::move(load), membership_ ? membership_->epochs() : Epochs{});
+  return std::make_unique<DecryptingSource>(std::move(load),
+                                            membership_ ? membership_->epochs() : Epochs{});
 }
 
 Result<void> Applier::upgrade() {

@@ -60,7 +60,7 @@ class Applier : ChannelPart {
   /// What versions before did not keep of the state, or took for void, is made of what they did.
   Result<void> upgrade();
 
-  // Forks: recount.cpp.
+  // Forks: applier_forks.cpp.
   /// What counted of a list beyond that number counts no more, newest first.
   void undo_beyond(const list::ListId& id, ListState& state, uint64_t last);
   /// The nodes that this one writes again, but for those that are in a sum.

@@ -3,8 +3,8 @@
 #pragma once
 #include <unordered_set>
 
+#include "engine/channel/fork_recovery.h"
 #include "engine/channel/invitations.h"
-#include "engine/channel/repeater.h"
 
 namespace ptwop::engine {
 
@@ -12,7 +12,7 @@ class Arrivals : ChannelPart {
  public:
   /// `direct`: takes what a member said to us alone.
   using OnDirect = std::function<void(const list::PublicKey& from, BytesView bytes)>;
-  Arrivals(ChannelCore& core, Roles& roles, Writer& writer, Repeater& repeater,
+  Arrivals(ChannelCore& core, Roles& roles, Writer& writer, ForkRecovery& repeater,
            Invitations& invitations, OnDirect direct)
       : ChannelPart(core),
         roles_(roles),
@@ -37,7 +37,7 @@ class Arrivals : ChannelPart {
 
   Roles& roles_;
   Writer& writer_;
-  Repeater& repeater_;
+  ForkRecovery& repeater_;
   Invitations& invitations_;
   const OnDirect direct_;
   std::unordered_set<ipld::Cid> in_kubo_;  ///< Large nodes that were put since the start (a cache).

@@ -83,8 +83,8 @@ bool Channel::differs(const list::ClockMap& since) const {
   });
 }
 
-Followed Channel::follow() const {
-  Followed out{{}, core_.gone, make_history()};
+WatchView Channel::follow() const {
+  WatchView out{{}, core_.gone, make_history()};
   for (const list::At& at : clock()) out.clock[at.list] = at.position;
   return out;
 }
@@ -131,8 +131,8 @@ void Channel::add_space(ChannelInfo& to) const {
   to.staying = staying();
 }
 
-Unready Channel::unready() const {
-  Unready out;
+UnreadyMembers Channel::unready() const {
+  UnreadyMembers out;
   const auto& peers = core_.talk.replicator().peers();
   std::set<list::PublicKey> known{core_.world.me.key()};
   for (const access::Member& member : core_.membership->members()) {

@@ -35,7 +35,7 @@ class Channel {
   virtual void on_stored(const std::vector<sync::LargeNode>& large) = 0;
   virtual void tick() = 0;
   /// A connection ended that may have held something here.
-  virtual void look_after_holds() = 0;
+  virtual void check_ephemerals() = 0;
   /// When `tick` is wanted next (mono).
   virtual uint64_t due_ms() const = 0;
   /// Towards the turn's end: what was written and what came becomes state, as far as it can.
@@ -46,7 +46,7 @@ class Channel {
   virtual void publish() = 0;
   /// All of the turn is said: what could wait is done, and belongs to the next one. True: that one
   /// has to go on with it (`apply`).
-  virtual bool catch_up() { return false; }
+  virtual bool apply_deferred() { return false; }
 
   // Who is in it.
   virtual void take_manifest(BytesView block) = 0;
@@ -100,7 +100,7 @@ class Channel {
   virtual std::vector<list::At> clock() const;
   /// Something is applied that was not then, or is not any more.
   virtual bool differs(const list::ClockMap& since) const;
-  Followed follow() const;
+  WatchView follow() const;
   /// From now on the places that change are kept until this is said again.
   void watch_places(bool on);
   const std::set<std::string>& changed_places() const { return core_.changed_places; }
@@ -108,11 +108,11 @@ class Channel {
   virtual uint64_t only_here() const;
   ChannelInfo info() const;
   /// Once the manifest is here.
-  Unready unready() const;
+  UnreadyMembers unready() const;
   void add_space(ChannelInfo& to) const;
   bool has_new_forms() const;
   /// Where a channel forgets: what should be gone, and cannot go yet.
-  virtual std::vector<StayingList> staying() const { return {}; }
+  virtual std::vector<RetainedList> staying() const { return {}; }
 
  protected:
   Channel(const Shared& shared, uint32_t number, ChannelRecord record)

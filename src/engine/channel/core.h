@@ -20,15 +20,15 @@
 namespace ptwop::engine {
 
 /// The connections that hold each place here. They outlast the channel's being read anew.
-using Keepers = std::map<std::string, std::vector<Ended>, std::less<>>;
+using EphemeralOwners = std::map<std::string, std::vector<ClosedFlag>, std::less<>>;
 
 /// What all channels share beside the world.
 struct Shared {
   World& world;
-  Reach& reach;
+  Transports& reach;
   Outbox& outbox;
   Bulk::Totals& bulk;
-  Keepers& keepers;  ///< This one's.
+  EphemeralOwners& keepers;  ///< This one's.
 };
 
 struct ChannelCore {
@@ -37,9 +37,9 @@ struct ChannelCore {
   ChannelCore& operator=(const ChannelCore&) = delete;
 
   World& world;
-  Reach& reach;
+  Transports& reach;
   Outbox& outbox;
-  Keepers& keepers;
+  EphemeralOwners& keepers;
   const uint32_t number;
   ChannelRecord record;
   ChannelRef view;
@@ -52,7 +52,7 @@ struct ChannelCore {
   std::optional<access::Ticket> ticket;          ///< By which it was joined, until it is redeemed.
   std::vector<access::Identity> former;          ///< Who we were, the last one last.
   Lists lists;
-  std::shared_ptr<const Gone> gone = std::make_shared<Gone>();  ///< Of these lists.
+  std::shared_ptr<const DroppedLists> gone = std::make_shared<DroppedLists>();  ///< Of these lists.
   Again again;
   Talk talk;
   Bulk bulk;

@@ -10,7 +10,7 @@ constexpr size_t kSeenKept = 16'384;
 
 }  // namespace
 
-Source::Load load_from(std::shared_ptr<const StoreReader> store, uint32_t channel) {
+DecryptingSource::Load load_from(std::shared_ptr<const StoreReader> store, uint32_t channel) {
   return
       [channel, store = std::move(store)](const Place& place) -> Result<std::optional<list::Node>> {
         PTWOP_TRY(const auto record,
@@ -37,14 +37,14 @@ Result<std::vector<Bytes>> open_operations(const list::Node& node, const Epochs&
   return access::unframe_ops(framed);
 }
 
-Result<Source::Opened*> Source::open(const types::OpId& id) const {
+Result<DecryptingSource::Opened*> DecryptingSource::open(const types::OpId& id) const {
   if (last_ && Place(last_->node) == Place(id)) return &*last_;
   PTWOP_TRY(auto found, load_(Place(id)));
   if (!found) return fail(Code::corrupt, "a node that should be here is missing from the store");
   return &last_.emplace(Opened{std::move(*found), {}});
 }
 
-Result<types::SourceNode> Source::node(const types::OpId& id) const {
+Result<types::SourceNode> DecryptingSource::node(const types::OpId& id) const {
   const types::OpId first{id.time, id.list, id.number, 0};
   if (const auto known = nodes_.find(first); known != nodes_.end()) return known->second;
   PTWOP_TRY(const Opened* opened, open(id));
@@ -59,7 +59,7 @@ Result<types::SourceNode> Source::node(const types::OpId& id) const {
   return out;
 }
 
-Result<Bytes> Source::operation(const types::OpId& id) const {
+Result<Bytes> DecryptingSource::operation(const types::OpId& id) const {
   PTWOP_TRY(Opened* const opened, open(id));
   if (!opened->ops) {
     PTWOP_TRY(opened->ops, open_operations(opened->node, epochs_));

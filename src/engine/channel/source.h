@@ -13,10 +13,10 @@ namespace ptwop::engine {
 
 using Epochs = std::map<ipld::Cid, access::Epoch>;
 
-class Source : public types::NodeSource {
+class DecryptingSource : public types::NodeSource {
  public:
   using Load = std::function<Result<std::optional<list::Node>>(const Place&)>;
-  Source(Load load, Epochs epochs) : load_(std::move(load)), epochs_(std::move(epochs)) {}
+  DecryptingSource(Load load, Epochs epochs) : load_(std::move(load)), epochs_(std::move(epochs)) {}
 
   Result<types::SourceNode> node(const types::OpId& id) const override;
   Result<Bytes> operation(const types::OpId& id) const override;
@@ -37,7 +37,7 @@ class Source : public types::NodeSource {
 };
 
 /// For readers, which have the store alone, and may be on another thread.
-Source::Load load_from(std::shared_ptr<const StoreReader> store, uint32_t channel);
+DecryptingSource::Load load_from(std::shared_ptr<const StoreReader> store, uint32_t channel);
 
 /// Those of a node that was accepted. Error: its key is not here.
 Result<std::vector<Bytes>> open_operations(const list::Node& node, const Epochs& epochs);

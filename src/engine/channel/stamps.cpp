@@ -4,7 +4,7 @@
 
 #include "base/limits.h"
 #include "base/mutant.h"
-#include "types/latest.h"
+#include "types/lww.h"
 
 namespace ptwop::engine {
 namespace {

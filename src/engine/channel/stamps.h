@@ -1,4 +1,4 @@
-// Lists in which operations may carry stamps (types/latest.h) are known by their names. A daemon
+// Lists in which operations may carry stamps (types/lww.h) are known by their names. A daemon
 // that did not know the form has passed over such operations: once it does, it finds them without
 // looking through all that it holds.
 #pragma once

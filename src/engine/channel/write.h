@@ -10,7 +10,7 @@ struct Write {
   std::string request;     ///< Exactly-once id, or empty.
   Done<Written> done;
   Engine::Admit admit;
-  Ended keeper;                  ///< Null: none.
+  ClosedFlag keeper;             ///< Null: none.
   std::optional<int64_t> value;  ///< See Engine::write.
 };
 

@@ -4,7 +4,7 @@
 
 #include "base/mutant.h"
 #include "ipld/dag_cbor.h"
-#include "types/latest.h"
+#include "types/lww.h"
 
 namespace ptwop::engine {
 
@@ -74,11 +74,11 @@ void Writer::write(Write&& write) {
 }
 
 /// The connection holds the place of the first operation from now on, unless the write fails.
-Done<Written> Writer::held_by(const Ended& keeper, const types::CrdtType& type,
+Done<Written> Writer::held_by(const ClosedFlag& keeper, const types::CrdtType& type,
                               const std::vector<Bytes>& ops, Done<Written> done) {
   const auto op = type.read(ops.front());
   const std::string place(op ? op->key : "");
-  std::vector<Ended>& connections = core_.keepers[place];
+  std::vector<ClosedFlag>& connections = core_.keepers[place];
   if (std::ranges::find(connections, keeper) == connections.end()) connections.push_back(keeper);
   return [&keepers = core_.keepers, place, keeper, done = std::move(done)](Result<Written> result) {
     if (const auto known = keepers.find(place); !result && known != keepers.end())

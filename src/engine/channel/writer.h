@@ -61,7 +61,7 @@ class Writer : ChannelPart {
     std::optional<std::vector<list::At>> seen = {};
   };
 
-  Done<Written> held_by(const Ended& keeper, const types::CrdtType& type,
+  Done<Written> held_by(const ClosedFlag& keeper, const types::CrdtType& type,
                         const std::vector<Bytes>& ops, Done<Written> done);
   bool replay(const std::string& request, Done<Written>& done);
   types::OpId next_id() const;

@@ -233,7 +233,7 @@ void Compaction::note_gone() {
   const uint64_t wall = world_.wall_ms();
   if (wall < gone_at_ms_) return;
   gone_at_ms_ = UINT64_MAX;
-  auto gone = std::make_shared<Gone>();
+  auto gone = std::make_shared<DroppedLists>();
   for (const auto& [id, compacted] : membership_->compactions()) {
     const ListState* state = lists_.find(id);
     if (!state || !state->record.is_gone()) continue;
@@ -353,7 +353,7 @@ bool Compaction::take_sums(const access::CompactOp& op) {
       const auto nodes = ahead_.from(id, counted_.number + 1);
       if (!nodes) core_.break_turn(nodes.error());
       if (!nodes) return false;
-      for (Ahead::Read& one : nodes->first(std::min(nodes->size(), kSliceNodes))) {
+      for (Prefetcher::Read& one : nodes->first(std::min(nodes->size(), kSliceNodes))) {
         if (counted_.number == applied) break;
         const auto counted = applier_.add_up(one.node, one.opened, counted_.rows);
         if (!counted) core_.break_turn(counted.error());

@@ -7,23 +7,23 @@
 #include <vector>
 
 #include "engine/channel/writer.h"
-#include "engine/compaction/ahead.h"
-#include "engine/compaction/other_branch.h"
-#include "types/some_rows.h"
+#include "engine/compaction/divergent_branch.h"
+#include "engine/compaction/prefetcher.h"
+#include "types/memory_rows.h"
 
 namespace ptwop::engine {
 
 class Compaction : ChannelPart {
  public:
   Compaction(ChannelCore& core, Stamps& stamps, Applier& applier, Writer& writer,
-             Repeater& repeater, Pace::Backlog waiting)
+             ForkRecovery& repeater, Throttle::Backlog waiting)
       : ChannelPart(core),
         stamps_(stamps),
         applier_(applier),
         writer_(writer),
         other_branch_(core, applier, writer, repeater),
         pace_(core, std::move(waiting)),
-        ahead_(core, pace_, Ahead::Order::oldest_first) {}
+        ahead_(core, pace_, Prefetcher::Order::oldest_first) {}
 
   /// What admins say may have changed.
   void look();
@@ -79,14 +79,14 @@ class Compaction : ChannelPart {
   Stamps& stamps_;
   Applier& applier_;
   Writer& writer_;
-  OtherBranch other_branch_;
-  Pace pace_;
-  Ahead ahead_;
+  DivergentBranch other_branch_;
+  Throttle pace_;
+  Prefetcher ahead_;
   /// Of the list whose sums are taken: what is counted of it here, up to that node.
   struct Counted {
     list::ListId list;
     uint64_t number = 0;
-    types::SomeRows rows;
+    types::MemoryRows rows;
   } counted_;
   /// Those that are not carried out, the oldest first.
   std::vector<access::Membership::Compacted> open_;

@@ -138,8 +138,8 @@ size_t Compactor::bytes_of(const list::ListId& id) const {
   return world_.ports.store.bytes_in(Table::nodes, nodes, after_prefix(nodes));
 }
 
-std::vector<StayingList> Compactor::staying() const {
-  std::vector<StayingList> out;
+std::vector<RetainedList> Compactor::staying() const {
+  std::vector<RetainedList> out;
   if (!membership_ || !membership_->kept().forgets() || applier_.behind()) return out;
   for (const auto& [id, state] : lists_.all()) {
     const ListRecord& list = state.record;
@@ -154,7 +154,7 @@ std::vector<StayingList> Compactor::staying() const {
     if (!why.empty())
       out.push_back({hex(id.view()), access::did_from(list.name.writer), bytes, why});
   }
-  std::ranges::sort(out, std::greater(), &StayingList::bytes);
+  std::ranges::sort(out, std::greater(), &RetainedList::bytes);
   if (out.size() > kStayingMax) out.resize(kStayingMax);
   return out;
 }
@@ -203,12 +203,12 @@ std::optional<Compactor::Job> Compactor::choose() {
     const ListRecord& list = lists_.find(id)->record;
     if (!can_be_compacted(id, list)) continue;
     if (!compaction_.can_go(id).value_or(false)) {  // else it only waits for its turn
-      const types::Kept kept{.since_ms = wall - std::min(wall, kept_ms()),
-                             .entries_since_ms = membership_->entries_since_ms(wall),
-                             .end = {id, list.held},
-                             .stamp_max = stamps_.stamp_max()};
-      auto weighing = std::make_unique<Weighing>(core_, applier_, ahead_, list, kept,
-                                                 std::max(bytes_of(id) / kWorthIt, kSizeKnown));
+      const types::RetentionWindow kept{.since_ms = wall - std::min(wall, kept_ms()),
+                                        .entries_since_ms = membership_->entries_since_ms(wall),
+                                        .end = {id, list.held},
+                                        .stamp_max = stamps_.stamp_max()};
+      auto weighing = std::make_unique<LivenessScan>(core_, applier_, ahead_, list, kept,
+                                                     std::max(bytes_of(id) / kWorthIt, kSizeKnown));
       if (!core_.is_sum() || weighing->begin_sums())
         return Job{id, list, kept.since_ms, std::move(weighing)};
     }
@@ -229,7 +229,7 @@ void Compactor::weigh(Job& job) {
   if (!through && through.error().code == Code::no_read_key) return put_off(UINT64_MAX);
   if (!through) return core_.break_turn(through.error());
   if (!*through) return;
-  Weight& weight = job.weighing->weight();
+  Liveness& weight = job.weighing->liveness();
   if (weight.given_up || weight.bytes < kBytesMin || weight.least > weight.bytes / kWorthIt) {
     // The older a list, the less it changes.
     put_off(std::max(kLaterMs, world_.wall_ms() - (job.list.time >> 16)));
@@ -265,7 +265,7 @@ void Compactor::write_again(Job& job) {
     if (world_.now_ms() < job.asked_ms + kAnswerMs) return pace_.rest(kAnswerMs / 4);
     if (!may_write_excerpts(job)) return try_again();
   }
-  auto& needed = job.weighing->weight().needed;
+  auto& needed = job.weighing->liveness().needed;
   std::vector<access::Repeated> copies;
   const uint64_t stamp = stamps_.next_time(0);
   for (size_t bytes = 0; bytes < kWrittenBytes && !needed.empty(); needed.pop_front()) {
@@ -312,7 +312,7 @@ void Compactor::adopt() {
 }
 
 void Compactor::say_so(Job& job) {
-  const Weight& weight = job.weighing->weight();
+  const Liveness& weight = job.weighing->liveness();
   access::CompactOp op{
       job.list.name, job.list.held.number, job.list.head, job.list.time, job.list.grant, {}, {}, {},
       job.since_ms};

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "engine/compaction/compaction.h"
-#include "engine/compaction/weighing.h"
+#include "engine/compaction/liveness_scan.h"
 
 namespace ptwop::engine {
 
@@ -24,7 +24,7 @@ class Compactor : ChannelPart {
         writer_(writer),
         compaction_(compaction),
         pace_(core, [this] { return waiting(); }),
-        ahead_(core, pace_, Ahead::Order::newest_first) {}
+        ahead_(core, pace_, Prefetcher::Order::newest_first) {}
 
   void advance();
   /// The channel may keep its history for another time now.
@@ -35,7 +35,7 @@ class Compactor : ChannelPart {
   size_t waiting() const;
   /// Lists that are over, and why they take room here all the same; the largest ones first. Not
   /// those that are mostly needed, or will go soon.
-  std::vector<StayingList> staying() const;
+  std::vector<RetainedList> staying() const;
 
  private:
   enum class Step : uint8_t { weigh, write_excerpts, write_copies };
@@ -43,7 +43,7 @@ class Compactor : ChannelPart {
     list::ListId id;
     ListRecord list;
     uint64_t since_ms = 0;
-    std::unique_ptr<Weighing> weighing;
+    std::unique_ptr<LivenessScan> weighing;
     Step step = Step::weigh;
     uint64_t asked_ms = 0;                  ///< When others were asked what they hold (mono).
     Applier::Opened opened;                 ///< The next node that is written again.
@@ -85,8 +85,8 @@ class Compactor : ChannelPart {
   Applier& applier_;
   Writer& writer_;
   const Compaction& compaction_;
-  Pace pace_;
-  Ahead ahead_;
+  Throttle pace_;
+  Prefetcher ahead_;
   std::optional<Job> job_;
   /// From then on (mono) we have caught up.
   uint64_t level_ms_ = UINT64_MAX;

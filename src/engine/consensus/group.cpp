@@ -37,27 +37,27 @@ list::ListId Group::order_of(const ipld::Cid& channel) {
 // --- what is kept --------------------------------------------------------------------------------
 
 void Group::begin() {
-  group_.emplace(raft::Start{.me = world_.me.key(),
-                             .kept = {},
-                             .members = {{world_.me.key()}, {}},
-                             .applied = 0,
-                             .log = raft::Log(),
-                             .seed = read_be64(world_.ports.entropy.bytes(8))});
+  group_.emplace(raft::Config{.me = world_.me.key(),
+                              .persistent = {},
+                              .members = {{world_.me.key()}, {}},
+                              .applied = 0,
+                              .log = raft::Log(),
+                              .seed = read_be64(world_.ports.entropy.bytes(8))});
   group_->campaign();
   (void)group_->change(group_->members(), 0);  // so that who follows learns of them
   save();
 }
 
-void Group::begin_with(const std::vector<list::PublicKey>& voters, bool forgot) {
+void Group::begin_with(const std::vector<list::PublicKey>& voters, bool lost_log) {
   const list::PublicKey& me = world_.me.key();
   const bool votes = std::ranges::find(voters, me) != voters.end();
-  raft::Start start{
-      .me = me, .kept = {}, .members = {voters, {}}, .applied = 0, .log = raft::Log()};
+  raft::Config start{
+      .me = me, .persistent = {}, .members = {voters, {}}, .applied = 0, .log = raft::Log()};
   std::ranges::sort(start.members.voters);
   start.seed = read_be64(world_.ports.entropy.bytes(8));
-  if (votes) start.kept = {1, voters.front()};
-  start.forgot = votes && forgot;
-  start.elected = votes && !forgot && voters.front() == me;
+  if (votes) start.persistent = {1, voters.front()};
+  start.lost_log = votes && lost_log;
+  start.elected = votes && !lost_log && voters.front() == me;
   group_.emplace(std::move(start));
   time_seen_at_ms_ = world_.now_ms();
   wake();
@@ -70,14 +70,14 @@ void Group::save() {
   raft::Members members = core.members();
   if (next_ && members.voters == std::vector{world_.me.key()}) members.voters = {*next_};
   ipld::CborWriter out;
-  out.array(11).unsigned_integer(core.kept().term);
-  out.bytes(core.kept().voted ? core.kept().voted->view() : "");
+  out.array(11).unsigned_integer(core.persistent().term);
+  out.bytes(core.persistent().voted ? core.persistent().voted->view() : "");
   write_members(out, members);
   out.unsigned_integer(core.committed()).unsigned_integer(core.log().last_time_ms());
   out.unsigned_integer(core.log().base().term).unsigned_integer(core.log().base().index);
   out.unsigned_integer(decided_.number())
       .unsigned_integer(decided_.position().tag)
-      .boolean(core.forgot());
+      .boolean(core.lost_log());
   turn_.txn.put(Table::meta, meta_key('g', home_.number), out.take());
 }
 
@@ -98,16 +98,16 @@ Result<list::Position> Group::applied_in(const StoreReader& store, uint32_t numb
 }
 
 Result<void> Group::load() {
-  raft::Start start{
-      .me = world_.me.key(), .kept = {}, .members = {}, .applied = 0, .log = raft::Log()};
+  raft::Config start{
+      .me = world_.me.key(), .persistent = {}, .members = {}, .applied = 0, .log = raft::Log()};
   start.seed = read_be64(world_.ports.entropy.bytes(8));
   PTWOP_TRY(const auto stored, world_.ports.store.get(Table::meta, meta_key('g', home_.number)));
   if (stored) {
     ipld::CborReader in(*stored);
     in.array(11);
-    start.kept.term = in.unsigned_integer();
+    start.persistent.term = in.unsigned_integer();
     if (const BytesView voted = in.bytes(); voted.size() == raft::Id::kSize)
-      start.kept.voted = raft::Id::from(voted);
+      start.persistent.voted = raft::Id::from(voted);
     start.members = raft::read_members(in);
     start.applied = in.unsigned_integer();
     const uint64_t time_ms = in.unsigned_integer();
@@ -115,7 +115,7 @@ Result<void> Group::load() {
     base.term = in.unsigned_integer();
     base.index = in.unsigned_integer();
     decided_.set({in.unsigned_integer(), in.unsigned_integer()});
-    start.forgot = in.boolean();
+    start.lost_log = in.boolean();
     PTWOP_CHECK(in.finish("group", Code::corrupt));
     std::vector<raft::Entry> entries;
     bool damaged = false;
@@ -147,22 +147,22 @@ void Group::begin_anew() {
   };
   const bool others = core.members().voters.size() > 1 ||
                       (membership_ && std::ranges::any_of(membership_->members(), may_decide));
-  group_.emplace(raft::Start{.me = world_.me.key(),
-                             .kept = core.kept(),
-                             .members = core.members(),
-                             .applied = core.committed(),
-                             .log = core.log(),
-                             .seed = read_be64(world_.ports.entropy.bytes(8)),
-                             .forgot = others});
+  group_.emplace(raft::Config{.me = world_.me.key(),
+                              .persistent = core.persistent(),
+                              .members = core.members(),
+                              .applied = core.committed(),
+                              .log = core.log(),
+                              .seed = read_be64(world_.ports.entropy.bytes(8)),
+                              .lost_log = others});
   if (!others) group_->campaign();
   save();
 }
 
-Result<void> Group::go_on_alone() {
+Result<void> Group::force_new_group() {
   ChannelState state = state_now();
-  PTWOP_TRY(const uint64_t version, types::order_last_version(state));
+  PTWOP_TRY(const uint64_t version, types::last_write_version(state));
   const uint64_t last = decided_.number();
-  group_->count_all();  // what else the log has may have been acknowledged
+  group_->commit_all();  // what else the log has may have been acknowledged
   keep(group_->take());
   apply();
   if (!membership_->readable() || decided_.number() < group_->committed()) {
@@ -170,9 +170,9 @@ Result<void> Group::go_on_alone() {
     core_.break_turn(error);  // nothing of the above holds
     return error;
   }
-  decided_.set({decided_.number() + types::kAnewAbove, decided_.position().tag});
+  decided_.set({decided_.number() + types::kRestartGap, decided_.position().tag});
   const uint64_t term = group_->next_era(read_be64(world_.ports.entropy.bytes(8)));
-  PTWOP_CHECK(types::order_begin_anew(state, {version, last, decided_.number(), term}));
+  PTWOP_CHECK(types::record_forced_restart(state, {version, last, decided_.number(), term}));
   restore({.at = {term, decided_.number()},
            .tag = decided_.position().tag,
            .time_ms = group_ms(),
@@ -196,9 +196,10 @@ void Group::keep(const raft::Output& out) {
     stored_to_ = log.last_index();
   }
   // A leader's entries count by the others' copies, too: these may be made meanwhile.
-  early_ = early_ && leads() && !out.keep && !alone_;
-  if (out.changed_from || out.keep) early_ ? turn_.sync_by_turn_end() : turn_.sync_with_commit();
-  if (out.changed_from || out.keep || !out.committed.empty()) save();
+  early_ = early_ && is_leader() && !out.must_persist && !alone_;
+  if (out.changed_from || out.must_persist)
+    early_ ? turn_.sync_by_turn_end() : turn_.sync_with_commit();
+  if (out.changed_from || out.must_persist || !out.committed.empty()) save();
   if (log.last_time_ms() == time_seen_ms_) return;
   time_seen_ms_ = log.last_time_ms();
   time_seen_at_ms_ = world_.now_ms();
@@ -243,7 +244,7 @@ void Group::fetch_snapshot() {
   if (taken->snapshot.at.index <= decided_.number() && !group_->outdated())
     return transfer_.drop(taken->number);
   ChannelState fresh(turn_.txn, taken->number);
-  transfer_.keep_aside(fresh);
+  transfer_.save_discarded(fresh);
   for (const Table table : {Table::state, Table::index})
     turn_.txn.erase_prefix(table, channel_prefix(home_.state));
   if (decided_.type().has_partitions()) {
@@ -257,9 +258,9 @@ void Group::fetch_snapshot() {
   ChannelState state = state_now();
   restore(taken->snapshot);
   decided_.begin_at({taken->snapshot.at.index, taken->snapshot.tag});
-  const auto last = types::order_last_time(state, world_.me.key());
+  const auto last = types::last_applied_time(state, world_.me.key());
   if (!last) return core_.break_turn(last.error());
-  asked_.pass_over(*last);
+  asked_.fail_as_unknown(*last);
   save();
 }
 
@@ -282,9 +283,9 @@ void Group::change(const list::PublicKey& id, bool add, uint64_t timeout_ms,
   voters_.change(*group_, id, add, timeout_ms, std::move(done));
 }
 
-void Group::hand_in() {
-  asked_.hand_in(*group_, group_ms(), outgoing_);
-  voters_.hand_in(*group_, group_ms(), outgoing_);
+void Group::send_to_leader() {
+  asked_.send_to_leader(*group_, group_ms(), outgoing_);
+  voters_.send_to_leader(*group_, group_ms(), outgoing_);
 }
 
 // --- what comes in -------------------------------------------------------------------------------
@@ -303,16 +304,17 @@ void Group::on_message(const list::PublicKey& from, BytesView message) {
   if (!decoded) return world_.refuse("malformed_message");
   using Kind = raft::Message::Kind;
   // Who may only read follows, and decides nothing.
-  if (role == access::Role::read && decoded->kind != Kind::follow && decoded->kind != Kind::read &&
-      decoded->kind != Kind::appended)
+  if (role == access::Role::read && decoded->kind != Kind::follow &&
+      decoded->kind != Kind::read_index && decoded->kind != Kind::append_response)
     return world_.refuse("no_role");
-  if (role == access::Role::read && decoded->term > group_->kept().term) return;
-  if (decoded->kind == Kind::led && decoded->leader && *decoded->leader != world_.me.key())
+  if (role == access::Role::read && decoded->term > group_->persistent().term) return;
+  if (decoded->kind == Kind::redirect && decoded->leader && *decoded->leader != world_.me.key())
     outgoing_.emplace_back(*decoded->leader, 'r', raft::encode(group_->follow(*decoded->leader)));
   voters_.heard(from);
   decoded->from = from;
   decoded->to = world_.me.key();
-  const bool rests = decoded->rest, answer = decoded->kind == Kind::appended && !decoded->refused;
+  const bool rests = decoded->rest,
+             answer = decoded->kind == Kind::append_response && !decoded->refused;
   // What a leader hears when it has just told all to rest is no news.
   if (!rests && !(resting_ && answer)) {
     const bool beat = decoded->kind == Kind::append && decoded->entries.empty();
@@ -320,24 +322,25 @@ void Group::on_message(const list::PublicKey& from, BytesView message) {
     wake();
     if (beat || answer) active_ms_ = active;
   }
-  const bool forgot = group_->forgot();
+  const bool lost_log = group_->lost_log();
   group_->receive(std::move(*decoded));
-  if (forgot) decided_.forgot_up_to(group_->log().last_index());
-  if (rests && !leads() && idle() && group_->committed() == group_->log().last_index()) {
-    group_->rest();
+  if (lost_log) decided_.mark_replayed_up_to(group_->log().last_index());
+  if (rests && !is_leader() && idle() && group_->committed() == group_->log().last_index()) {
+    group_->quiesce();
     resting_ = true;
   }
 }
 
 void Group::take_node(const list::PublicKey& from, BytesView block) {
-  if (!leads()) return;
+  if (!is_leader()) return;
   const auto node = list::decode(block);
   if (!node || node->channel != record_.cid || node->list.writer != from)
     return world_.refuse("malformed_message");
   if (!membership_->may_write(from)) return world_.refuse("no_role");
   // What nobody can read would stop all that comes after it.
   if (membership_->readable() && !open_operations(*node, membership_->epochs())) return;
-  if (std::exchange(taken_term_, group_->kept().term) != group_->kept().term) taken_.clear();
+  if (std::exchange(taken_term_, group_->persistent().term) != group_->persistent().term)
+    taken_.clear();
   uint64_t& last = taken_[from];
   if (node->time > last && group_->propose(Bytes(block), group_ms(), from)) last = node->time;
 }
@@ -345,7 +348,7 @@ void Group::take_node(const list::PublicKey& from, BytesView block) {
 // --- the turn ------------------------------------------------------------------------------------
 
 void Group::resign() {
-  if (!group_ || !leads()) return;
+  if (!group_ || !is_leader()) return;
   const raft::Id* next = nullptr;
   uint64_t furthest = 0;
   for (const auto& [id, peer] : group_->peers())
@@ -353,11 +356,11 @@ void Group::resign() {
       next = &id;
       furthest = peer.match;
     }
-  if (next) group_->hand_over(*next);
+  if (next) group_->transfer_leadership(*next);
 }
 
 uint64_t Group::only_here() const {
-  if (!group_ || !leads()) return 0;
+  if (!group_ || !is_leader()) return 0;
   uint64_t there = 0;
   for (const auto& [id, peer] : group_->peers()) there = std::max(there, peer.match);
   return group_->log().last_index() - there;
@@ -381,12 +384,12 @@ uint64_t Group::tick_ms() const {
       farthest = std::max(farthest, *ms);
     }
   if (nearest == UINT64_MAX) return kSlowTickMs;
-  return std::clamp(leads() ? nearest : farthest, kGroupTickMs, kTickMsMax);
+  return std::clamp(is_leader() ? nearest : farthest, kGroupTickMs, kTickMsMax);
 }
 
-void Group::on_gone(const list::PublicKey& peer) {
+void Group::on_disconnected(const list::PublicKey& peer) {
   if (!group_ || resting_ || group_->leader() != peer) return;
-  group_->miss_leader();
+  group_->on_leader_lost();
   next_tick_ms_ = 0;
 }
 
@@ -401,7 +404,7 @@ void Group::tick() {
   const uint64_t now = world_.now_ms();
   if (!group_ || now < (resting_ ? expiry_due_ms() : next_tick_ms_)) return;
   if (resting_) {
-    decided_.find_next_end();  // what was to end may be gone
+    decided_.find_next_expiry();  // what was to end may be gone
     if (now < expiry_due_ms()) return;
     wake();
   }
@@ -409,18 +412,18 @@ void Group::tick() {
   const uint64_t pause = tick_ms();
   next_tick_ms_ = now - now % pause + pause;
   group_->tick();
-  look_after_voters();
-  if (group_->settled() && idle() && now > active_ms_ + kRestAfterMs && now < expiry_due_ms()) {
-    group_->rest();
+  maintain_voters();
+  if (group_->can_quiesce() && idle() && now > active_ms_ + kRestAfterMs && now < expiry_due_ms()) {
+    group_->quiesce();
     resting_ = true;
   }
   if (now < follow_at_ms_) return;
-  follow_at_ms_ = now + kToldAgainMs;
+  follow_at_ms_ = now + kResendMs;
   const bool lacks = membership_ && membership_->readable() && !transfer_.takes() &&
                      decided_.number() < group_->log().base().index;
   if (lacks && group_->leader()) outgoing_.emplace_back(*group_->leader(), 'w', "");
   // A leader asks, too: others may have gone on without it, or it without them.
-  if (!membership_ || (leads() ? now < announce_at_ms_ : group_->in_touch())) return;
+  if (!membership_ || (is_leader() ? now < announce_at_ms_ : group_->has_leader())) return;
   announce_at_ms_ = now + kAnnounceMs;
   // Who voted when we last heard of it; and some others, who may know who does now.
   std::set<list::PublicKey> asked(group_->members().voters.begin(), group_->members().voters.end());
@@ -433,21 +436,21 @@ void Group::tick() {
     outgoing_.emplace_back(id, 'r', raft::encode(group_->follow(id)));
 }
 
-void Group::order_roles(const list::At& at, Done<std::string> done) {
+void Group::replicate_roles(const list::At& at, Done<std::string> done) {
   const auto node = lists_.node(at.list, at.position.number);
   if (!node) return core_.break_turn(node.error());
   Bytes block = list::encode(*node);
   if (block.size() > limits::kInlineNodeBytesMax || !membership_->readable())
     return turn_.reply<std::string>(std::move(done), at.token());  // it spreads by itself
-  asked().submit(types::order_roles_op(block), kRolesMs,
-                 [at = at.token(), done = std::move(done)](const Result<Ordered>& said) {
-                   if (said) return done(at);
-                   done(fail(Code::outcome_unknown,
-                             "it holds here, and everywhere once a majority hears of it"));
-                 });
+  proposals().submit(types::roles_op(block), kRolesMs,
+                     [at = at.token(), done = std::move(done)](const Result<ProposalResult>& said) {
+                       if (said) return done(at);
+                       done(fail(Code::outcome_unknown,
+                                 "it holds here, and everywhere once a majority hears of it"));
+                     });
 }
 
-void Group::look_after_voters() { voters_.look_after(*group_, group_ms()); }
+void Group::maintain_voters() { voters_.maintain(*group_, group_ms()); }
 
 bool Group::asleep() const {
   return resting_ && idle() && due_ms() == UINT64_MAX && world_.now_ms() > active_ms_ + kAsleepMs;
@@ -455,22 +458,22 @@ bool Group::asleep() const {
 
 /// When the next thing ends (mono). If the leader does not say so, another one is needed.
 uint64_t Group::expiry_due_ms() const {
-  if (decided_.next_end_ms() == UINT64_MAX || !membership_ || !membership_->readable())
+  if (decided_.next_expiry_ms() == UINT64_MAX || !membership_ || !membership_->readable())
     return UINT64_MAX;
-  const uint64_t due =
-      time_seen_at_ms_ + (decided_.next_end_ms() - std::min(decided_.next_end_ms(), time_seen_ms_));
-  return leads() ? due : due + kRestAfterMs / 2;
+  const uint64_t due = time_seen_at_ms_ + (decided_.next_expiry_ms() -
+                                           std::min(decided_.next_expiry_ms(), time_seen_ms_));
+  return is_leader() ? due : due + kRestAfterMs / 2;
 }
 
 uint64_t Group::due_ms() const {
   if (!group_) return UINT64_MAX;
-  if (asked_.to_gather() || transfer_.makes()) return 0;
+  if (asked_.has_unbatched() || transfer_.makes()) return 0;
   return std::min(resting_ ? expiry_due_ms() : next_tick_ms_, soon_ms_);
 }
 
 void Group::advance() {
   if (!group_ || !membership_) return;
-  asked_.gather();
+  asked_.batch();
   // What one voter decides alone is committed, and applied, in the turn in which it is asked.
   restored_ = false;
   alone_ = group_->members().voters.size() < 2;
@@ -479,13 +482,13 @@ void Group::advance() {
   put_off_ = false;
   const bool tell = world_.now_ms() >= soon_ms_;
   for (int round = 0; round < 2; ++round) {
-    hand_in();
+    send_to_leader();
     let_expire();
     raft::Output out = group_->take(tell);
     keep(out);
     // The leader waits for these entries, and for nothing that was decided before.
-    put_off_ |= out.changed_from && !leads();
-    for (const raft::ReadAt& read : out.reads) asked_.on_read_at(read);
+    put_off_ |= out.changed_from && !is_leader();
+    for (const raft::ReadIndex& read : out.reads) asked_.on_read_index(read);
     for (const raft::Message& message : out.messages)
       if (message.kind == raft::Message::Kind::snapshot)
         transfer_.lacks(message.to);
@@ -493,7 +496,7 @@ void Group::advance() {
         outgoing_.emplace_back(message.to, 'r', raft::encode(message));
     if (!put_off_) apply();
   }
-  if (!put_off_ && !group_->has_news())
+  if (!put_off_ && !group_->has_unsent_commit())
     soon_ms_ = UINT64_MAX;
   else if (tell || soon_ms_ == UINT64_MAX)
     soon_ms_ = world_.now_ms() + kBringAlongMs;
@@ -501,9 +504,9 @@ void Group::advance() {
   transfer_.give(*group_, applied(), outgoing_);
   const auto why = [this] { return why_not(); };
   voters_.answer(*group_, applied(), why);
-  asked_.answer_reads(applied());
-  asked_.wake_waiting();
-  asked_.give_up(why);
+  asked_.complete_reads(applied());
+  asked_.retry_locks();
+  asked_.fail_timed_out(why);
   if (early_ && !turn_.broken) publish();
 }
 
@@ -511,7 +514,7 @@ void Group::show() {
   if (group_) transfer_.begin(*group_, applied());
 }
 
-bool Group::catch_up() {
+bool Group::apply_deferred() {
   if (!std::exchange(put_off_, false)) return false;
   apply();
   return true;
@@ -530,15 +533,15 @@ void Group::send(const list::PublicKey& to, char kind, BytesView message) {
 /// A leader that reads says what has outlived its time.
 void Group::let_expire() {
   if (!membership_->readable() || decided_.number() < group_->committed()) return;
-  if (decided_.next_end_ms() == 0) decided_.find_next_end();
-  if (!leads() || group_ms() < decided_.next_end_ms()) return;
-  const auto op = types::order_expire_op(state_now(), group_ms());
+  if (decided_.next_expiry_ms() == 0) decided_.find_next_expiry();
+  if (!is_leader() || group_ms() < decided_.next_expiry_ms()) return;
+  const auto op = types::expire_op(state_now(), group_ms());
   if (!op) return core_.break_turn(op.error());
-  if (op->empty()) return decided_.find_next_end();
+  if (op->empty()) return decided_.find_next_expiry();
   decided_.look_again_at(group_ms() + kGroupTickMs);
-  asked_.submit(*op, kToldAgainMs, [](const Result<Ordered>&) {});
-  asked_.gather();
-  hand_in();
+  asked_.submit(*op, kResendMs, [](const Result<ProposalResult>&) {});
+  asked_.batch();
+  send_to_leader();
 }
 
 void Group::apply() {
@@ -557,7 +560,7 @@ Result<bool> Group::reached(const list::At& at) const {
     if (ipld::Cid::of(log.at(at.position.number).data).tag() == at.position.tag) return true;
     return fail(Code::unreachable, "the order has something else there");
   }
-  PTWOP_TRY(const auto anew, types::order_anew(state_stored()));
+  PTWOP_TRY(const auto anew, types::last_forced_restart(state_stored()));
   if (anew && at.position.number > anew->last && at.position.number < anew->first)
     return fail(Code::unreachable, "the order was begun anew without it");
   return true;
@@ -568,21 +571,21 @@ GroupStatus Group::status() const {
   if (!group_) return out;
   const raft::Core& core = *group_;
   if (core.leader()) out.leader = access::did_from(*core.leader());
-  out.term = core.kept().term;
+  out.term = core.persistent().term;
   out.committed = core.committed();
   out.applied = decided_.number();
   out.voters = voters_.status(core);
   out.why_not = why_not();
   out.by_topic = out.voters.size() > 1 && !has_streams();
-  const auto behind = transfer_.left_behind("", 1);
-  out.left_behind = behind && !behind->entries.empty();
+  const auto behind = transfer_.discarded_writes("", 1);
+  out.discarded_writes = behind && !behind->entries.empty();
   return out;
 }
 
 std::string Group::why_not() const {
   const raft::Core& core = *group_;
   if (core.leader()) return "";
-  if (core.forgot() && core.members().voters == std::vector{world_.me.key()})
+  if (core.lost_log() && core.members().voters == std::vector{world_.me.key()})
     return "this copy is from a backup, and others may have decided since; if nobody did, raft.add "
            "with this daemon's own id lets it go on";
   if (core.members().voters.empty()) return "nobody of those who decide was heard yet";

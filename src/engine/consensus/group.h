@@ -14,16 +14,16 @@
 #include <map>
 #include <optional>
 
-#include "engine/consensus/asked.h"
-#include "engine/consensus/decided.h"
-#include "engine/consensus/transfer.h"
+#include "engine/consensus/proposals.h"
+#include "engine/consensus/snapshot_transfer.h"
+#include "engine/consensus/state_machine.h"
 #include "engine/consensus/voters.h"
 
 namespace ptwop::engine {
 
 class Group : GroupPart {
  public:
-  Group(ChannelCore& core, Home& home)
+  Group(ChannelCore& core, GroupLocation& home)
       : GroupPart(core, home),
         decided_(core, home),
         asked_(core, home),
@@ -34,7 +34,7 @@ class Group : GroupPart {
   void begin();
   /// A new order with these voters, of whom the first one leads: whoever holds it says the same.
   /// `forgot`: we may have voted there before.
-  void begin_with(const std::vector<list::PublicKey>& voters, bool forgot);
+  void begin_with(const std::vector<list::PublicKey>& voters, bool lost_log);
   Result<void> load();
   /// Who decides alone goes on as `next`, another key of ours, when this store is opened as that.
   /// Others have to let the new one vote.
@@ -44,10 +44,10 @@ class Group : GroupPart {
 
   /// The others are gone for good: a new group from what is here, in which we decide alone. Who
   /// hears of it leaves the old one.
-  Result<void> go_on_alone();
+  Result<void> force_new_group();
 
   /// What clients ask.
-  Asked& asked() {
+  Proposals& proposals() {
     wake();
     return asked_;
   }
@@ -55,16 +55,16 @@ class Group : GroupPart {
   void change(const list::PublicKey& id, bool add, uint64_t timeout_ms, Done<std::string> done);
   /// What we said there about roles gets a place in the order, too: whoever has applied that knows
   /// of it.
-  void order_roles(const list::At& at, Done<std::string> done);
+  void replicate_roles(const list::At& at, Done<std::string> done);
   /// What others said so, and about partitions, in this turn.
-  Decided& decided() { return decided_; }
+  StateMachine& state_machine() { return decided_; }
   /// A leader's: who has no role any more votes no more, and who cannot read leads only until one
   /// who can has caught up.
-  void look_after_voters();
+  void maintain_voters();
   void replace_lost(const std::function<std::vector<list::PublicKey>()>& by) {
     voters_.replace_lost(*group_, group_ms(), by);
   }
-  bool leads() const { return group_->role() == raft::Core::Role::leader; }
+  bool is_leader() const { return group_->role() == raft::Core::Role::leader; }
   GroupStatus status() const;
   const std::vector<list::PublicKey>& voters() const { return group_->members().voters; }
   bool votes(const list::PublicKey& id) const { return group_->votes(id); }
@@ -84,8 +84,8 @@ class Group : GroupPart {
   }
   void on_message(const list::PublicKey& from, BytesView message);
   /// The stream to `peer` ended.
-  void on_gone(const list::PublicKey& peer);
-  Transfer& transfer() { return transfer_; }
+  void on_disconnected(const list::PublicKey& peer);
+  SnapshotTransfer& transfer() { return transfer_; }
   void tick();
   uint64_t due_ms() const;
   /// Before the commit…
@@ -95,7 +95,7 @@ class Group : GroupPart {
   /// …and once it is durable.
   void publish();
   /// What could wait until then: the next turn's commit has it. False: nothing could.
-  bool catch_up();
+  bool apply_deferred();
 
   /// Under which a state lies that is still coming.
   std::optional<uint32_t> coming() const { return transfer_.number(); }
@@ -112,7 +112,7 @@ class Group : GroupPart {
   bool has_streams() const;
   uint64_t tick_ms() const;
   uint64_t expiry_due_ms() const;
-  void hand_in();
+  void send_to_leader();
   void let_expire();
   void take_node(const list::PublicKey& from, BytesView block);
   void keep(const raft::Output& out);
@@ -135,9 +135,9 @@ class Group : GroupPart {
   uint64_t soon_ms_ = UINT64_MAX;  ///< What can wait a little: another turn may bring it along.
   bool resting_ = false;           ///< Nobody in the group has anything to say.
   uint64_t active_ms_ = 0;         ///< When somebody last had (mono).
-  Decided decided_;
-  Asked asked_;
-  Transfer transfer_;
+  StateMachine decided_;
+  Proposals asked_;
+  SnapshotTransfer transfer_;
   Voters voters_;
   std::map<list::PublicKey, uint64_t> taken_;  ///< A leader's: the last node of each in this term.
   uint64_t taken_term_ = 0;

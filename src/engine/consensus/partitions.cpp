@@ -20,7 +20,7 @@ constexpr uint64_t kSizeSaidBytes = 1 << 20;
 
 // --- which are here ------------------------------------------------------------------------------
 
-Home Partitions::home_of(const std::string& name, uint64_t made, uint32_t number) const {
+GroupLocation Partitions::home_of(const std::string& name, uint64_t made, uint32_t number) const {
   Bytes what = "ptwop/order/1" + Bytes(record_.cid.bytes()) + name;
   append_be64(what, made);
   const auto order = list::ListId::from(ipld::sha256(what));
@@ -52,13 +52,13 @@ Result<void> Partitions::load() {
 }
 
 Partitions::Held& Partitions::hold(const std::string& name, const types::Placement& placement,
-                                   bool forgot) {
+                                   bool lost_log) {
   Held& held = held_[name];
   held.home = home_of(name, placement.made, world_.take_number());
   held.made = placement.made;
   held.used_ms = world_.now_ms();
   held.group = std::make_unique<Group>(core_, held.home);
-  held.group->begin_with(placement.voters, forgot);
+  held.group->begin_with(placement.voters, lost_log);
   names_[held.home.order] = name;
   awake_.insert(name);
   save(name, held);
@@ -157,10 +157,10 @@ Result<Bytes> Partitions::keep_op(const std::string& name, bool kept) const {
 }
 
 /// Its leader sees to it that others know where it is, and how large; and that it moves where the
-/// channel's order says so (levelling.h).
-void Partitions::look_after(const std::string& name, Held& held, bool again) {
+/// channel's order says so (rebalancer.h).
+void Partitions::maintain(const std::string& name, Held& held, bool again) {
   Group& group = *held.group;
-  if (!group.leads() || (held.told == group.voters() && !again)) return;
+  if (!group.is_leader() || (held.told == group.voters() && !again)) return;
   held.told = group.voters();
   const auto placement = types::placement(main_.state_now(), name);
   if (!placement) return core_.break_turn(placement.error());
@@ -176,8 +176,8 @@ void Partitions::look_after(const std::string& name, Held& held, bool again) {
   if (next.bytes == (*placement)->bytes && next.move == (*placement)->move &&
       std::ranges::is_permutation((*placement)->voters, next.voters))
     return;
-  main_.asked().submit(types::placement_op(name, next), kLookAfterMs,
-                       [](const Result<Ordered>&) {});
+  main_.proposals().submit(types::placement_op(name, next), kLookAfterMs,
+                           [](const Result<ProposalResult>&) {});
 }
 
 /// False: it is over, or given up where the new one is gone.
@@ -211,7 +211,7 @@ Result<std::vector<PartitionStatus>> Partitions::status(const std::string& after
   return out;
 }
 
-void Partitions::follow(const Decided::Placed& placed) {
+void Partitions::follow(const StateMachine::PlacementChanges& placed) {
   if (placed.any || !placed.names.empty()) unknown_.clear();
   std::map<std::string, bool> names = placed.names;
   if (placed.any) {  // what had been said of each is not known
@@ -224,7 +224,7 @@ void Partitions::follow(const Decided::Placed& placed) {
         });
     if (!read) return core_.break_turn(read.error());
   }
-  for (const auto& [name, forgot] : names) {
+  for (const auto& [name, lost_log] : names) {
     const auto placement = types::placement(main_.state_now(), name);
     if (!placement) return core_.break_turn(placement.error());
     const auto held = held_.find(name);
@@ -232,7 +232,7 @@ void Partitions::follow(const Decided::Placed& placed) {
     if (*placement && !held_.contains(name) &&
         std::ranges::find((*placement)->voters, world_.me.key()) != (*placement)->voters.end())
       // Where others vote by now than at its beginning, somebody has led since.
-      hold(name, **placement, forgot || (*placement)->version != (*placement)->made);
+      hold(name, **placement, lost_log || (*placement)->version != (*placement)->made);
     const auto now_held = held_.find(name);
     if (now_held == held_.end()) continue;
     now_held->second.told.clear();  // it is looked after anew
@@ -305,7 +305,7 @@ void Partitions::on_message(const list::PublicKey& from, BytesView message) {
 
 bool Partitions::on_block(const ipld::Cid& cid, const Result<Bytes>& block) {
   for (const std::string& name : awake_)
-    if (Transfer& transfer = held_.at(name).group->transfer(); transfer.wants(cid)) {
+    if (SnapshotTransfer& transfer = held_.at(name).group->transfer(); transfer.wants(cid)) {
       transfer.on_block(cid, block);
       return true;
     }
@@ -324,7 +324,7 @@ void Partitions::tick() {
     Held& held = held_.at(name);
     held.group->tick();
     held.group->replace_lost([this] { return nearest(); });
-    look_after(name, held, world_.now_ms() >= look_at_ms_);
+    maintain(name, held, world_.now_ms() >= look_at_ms_);
     if (held.group->asleep()) rest(held);
   }
   if (world_.now_ms() < look_at_ms_) return;

@@ -49,7 +49,7 @@ class Partitions : ChannelPart {
   /// Whether it stays where it is, or may move for others' sake. Empty: that is so.
   Result<Bytes> keep_op(const std::string& name, bool kept) const;
   /// The channel's order said something about these.
-  void follow(const Decided::Placed& placed);
+  void follow(const StateMachine::PlacementChanges& placed);
 
   void on_message(const list::PublicKey& from, BytesView message);
   bool on_block(const ipld::Cid& cid, const Result<Bytes>& block);
@@ -71,7 +71,7 @@ class Partitions : ChannelPart {
   static constexpr size_t kVoters = 3;
 
   struct Held {
-    Home home;
+    GroupLocation home;
     uint64_t made = 0;                  ///< types::Placement::made
     uint64_t used_ms = 0;               ///< When somebody last asked for it (mono).
     std::vector<list::PublicKey> told;  ///< Who votes, as we told the channel's order.
@@ -81,8 +81,8 @@ class Partitions : ChannelPart {
   };
   using Item = std::map<std::string, Held>::value_type;
 
-  Home home_of(const std::string& name, uint64_t made, uint32_t number) const;
-  Held& hold(const std::string& name, const types::Placement& placement, bool forgot);
+  GroupLocation home_of(const std::string& name, uint64_t made, uint32_t number) const;
+  Held& hold(const std::string& name, const types::Placement& placement, bool lost_log);
   static std::set<uint32_t> numbers_of(const Held& held);
   void save(const std::string& name, Held& held);
   Result<Group*> wake(Held& held);
@@ -93,7 +93,7 @@ class Partitions : ChannelPart {
   /// Nothing: the channel's order knows none that has this one.
   Result<std::optional<std::pair<std::string, types::Placement>>> whose(
       const list::ListId& order) const;
-  void look_after(const std::string& name, Held& held, bool again);
+  void maintain(const std::string& name, Held& held, bool again);
   bool go_on_moving(Group& group, const types::Placement::Move& move);
 
   Group& main_;

@@ -12,7 +12,7 @@ constexpr uint64_t kChangeAgainMs = 100;  ///< One that was under way may be ove
 constexpr uint64_t kAwayMs = 5'000, kLostMs = 86'400'000;
 constexpr unsigned kSilentTicks = 50;
 
-bool leads(const raft::Core& order) { return order.role() == raft::Core::Role::leader; }
+bool is_leader(const raft::Core& order) { return order.role() == raft::Core::Role::leader; }
 
 }  // namespace
 
@@ -28,21 +28,21 @@ void Voters::change(raft::Core& order, const list::PublicKey& id, bool add, uint
     return turn_.reply<std::string>(
         std::move(done),
         fail(Code::invalid_params, "nobody would be left to decide: raft.add somebody first"));
-  if (add && alone && id == world_.me.key() && order.forgot()) {
-    order.recall();
+  if (add && alone && id == world_.me.key() && order.lost_log()) {
+    order.clear_lost_log();
     order.campaign();
   }
   changes_.push_back(
       {.id = id, .add = add, .until_ms = world_.now_ms() + timeout_ms, .done = std::move(done)});
 }
 
-void Voters::hand_in(raft::Core& order, uint64_t group_ms, Outgoing& out) {
+void Voters::send_to_leader(raft::Core& order, uint64_t group_ms, Outgoing& out) {
   const uint64_t now = world_.now_ms();
   if (!order.leader()) return;
   for (Change& change : changes_) {
     if (change.told_ms && now < change.told_ms + kChangeAgainMs) continue;
     change.told_ms = now;
-    if (leads(order)) {
+    if (is_leader(order)) {
       take(order, group_ms, world_.me.key(), change.id, change.add);
     } else {
       ipld::CborWriter message;
@@ -59,7 +59,7 @@ void Voters::on_message(raft::Core& order, uint64_t group_ms, const list::Public
   const bool add = in.boolean();
   const BytesView id = in.bytes(raft::Id::kSize);
   if (!in.finish("change")) return world_.refuse("malformed_message");
-  if (leads(order)) take(order, group_ms, from, raft::Id::from(id), add);
+  if (is_leader(order)) take(order, group_ms, from, raft::Id::from(id), add);
 }
 
 void Voters::take(raft::Core& order, uint64_t group_ms, const list::PublicKey& from,
@@ -70,33 +70,33 @@ void Voters::take(raft::Core& order, uint64_t group_ms, const list::PublicKey& f
   if (!may) return world_.refuse("no_role");
   if (!add) return put_out(order, group_ms, id);
   raft::Members next = order.members();
-  if (order.votes(id) || std::ranges::binary_search(next.joining, id)) return;
-  next.joining.insert(std::ranges::upper_bound(next.joining, id), id);
+  if (order.votes(id) || std::ranges::binary_search(next.learners, id)) return;
+  next.learners.insert(std::ranges::upper_bound(next.learners, id), id);
   (void)order.change(std::move(next), group_ms);
 }
 
 void Voters::put_out(raft::Core& order, uint64_t group_ms, const list::PublicKey& id) {
   raft::Members next = order.members();
   if (next.voters == std::vector{id}) return;  // nobody would be left
-  if (std::erase(next.voters, id) + std::erase(next.joining, id) > 0)
+  if (std::erase(next.voters, id) + std::erase(next.learners, id) > 0)
     (void)order.change(std::move(next), group_ms);
 }
 
-void Voters::look_after(raft::Core& order, uint64_t group_ms) {
-  if (!leads(order) || !membership_) return;
+void Voters::maintain(raft::Core& order, uint64_t group_ms) {
+  if (!is_leader(order) || !membership_) return;
   for (const raft::Id& id : order.members().voters) {
     const access::Role role = membership_->role(id);
     if (role == access::Role::none || role == access::Role::read) put_out(order, group_ms, id);
     const auto peer = order.peers().find(id);
     if (!membership_->readable() && access::reads(role) && peer != order.peers().end() &&
         peer->second.match == order.log().last_index())
-      return order.hand_over(id);
+      return order.transfer_leadership(id);
   }
 }
 
 void Voters::replace_lost(raft::Core& order, uint64_t group_ms,
                           const std::function<std::vector<list::PublicKey>()>& by) {
-  if (!leads(order)) return;
+  if (!is_leader(order)) return;
   const auto lost = [&](const list::PublicKey& id) {
     const uint64_t heard = core_.heard.try_emplace(id, world_.wall_ms()).first->second;
     const auto peer = order.peers().find(id);
@@ -104,16 +104,16 @@ void Voters::replace_lost(raft::Core& order, uint64_t group_ms,
            peer->second.silent > kSilentTicks;  // it was asked again just now
   };
   raft::Members next = order.members();
-  const bool waits = !next.joining.empty() && !lost(next.joining.front());
+  const bool waits = !next.learners.empty() && !lost(next.learners.front());
   const auto gone = std::ranges::find_if(next.voters, lost);
-  if (waits || (gone == next.voters.end() && next.joining.empty())) return;
+  if (waits || (gone == next.voters.end() && next.learners.empty())) return;
   const std::vector<list::PublicKey> others = by();
   const auto other = std::ranges::find_if(others, [&](const list::PublicKey& id) {
-    return !order.votes(id) && std::ranges::find(next.joining, id) == next.joining.end();
+    return !order.votes(id) && std::ranges::find(next.learners, id) == next.learners.end();
   });
   if (other == others.end()) return;
-  if (next.joining.empty()) next.voters.erase(gone);
-  next.joining = {*other};
+  if (next.learners.empty()) next.voters.erase(gone);
+  next.learners = {*other};
   (void)order.change(std::move(next), group_ms);
 }
 
@@ -121,7 +121,7 @@ void Voters::answer(const raft::Core& order, const list::At& applied,
                     const std::function<std::string()>& why) {
   const raft::Members& members = order.members();
   for (Change& change : changes_)
-    if ((order.votes(change.id) || std::ranges::binary_search(members.joining, change.id)) ==
+    if ((order.votes(change.id) || std::ranges::binary_search(members.learners, change.id)) ==
         change.add)
       turn_.reply<std::string>(std::exchange(change.done, nullptr), applied.token());
     else if (world_.now_ms() >= change.until_ms)
@@ -134,9 +134,9 @@ void Voters::answer(const raft::Core& order, const list::At& applied,
 
 std::vector<GroupStatus::Voter> Voters::status(const raft::Core& order) const {
   std::vector<GroupStatus::Voter> out;
-  const auto add = [&](const raft::Id& id, bool joining) {
+  const auto add = [&](const raft::Id& id, bool learners) {
     const auto peer = order.peers().find(id);
-    GroupStatus::Voter voter{access::did_from(id), joining ? "catching up" : "follower", {}};
+    GroupStatus::Voter voter{access::did_from(id), learners ? "catching up" : "follower", {}};
     if (const auto heard = core_.heard.find(id); heard != core_.heard.end())
       voter.last_seen_ms = heard->second;
     if (id == world_.me.key()) voter.last_seen_ms = world_.wall_ms();
@@ -147,12 +147,12 @@ std::vector<GroupStatus::Voter> Voters::status(const raft::Core& order) const {
             : !order.leader() && voter.last_seen_ms.value_or(0) + kAwayMs < world_.wall_ms();
     if (order.leader() == id)
       voter.state = "leader";
-    else if (silent && !joining)
+    else if (silent && !learners)
       voter.state = "away";
     out.push_back(std::move(voter));
   };
   for (const raft::Id& id : order.members().voters) add(id, false);
-  for (const raft::Id& id : order.members().joining) add(id, true);
+  for (const raft::Id& id : order.members().learners) add(id, true);
   return out;
 }
 

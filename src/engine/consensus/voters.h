@@ -5,14 +5,14 @@
 #include <map>
 #include <vector>
 
-#include "engine/consensus/asked.h"
+#include "engine/consensus/proposals.h"
 #include "raft/core.h"
 
 namespace ptwop::engine {
 
 class Voters : GroupPart {
  public:
-  Voters(ChannelCore& core, Home& home) : GroupPart(core, home) {}
+  Voters(ChannelCore& core, GroupLocation& home) : GroupPart(core, home) {}
   /// Whoever waits is answered.
   ~Voters();
   bool idle() const { return changes_.empty(); }
@@ -21,7 +21,7 @@ class Voters : GroupPart {
   void change(raft::Core& order, const list::PublicKey& id, bool add, uint64_t timeout_ms,
               Done<std::string> done);
   /// To the leader.
-  void hand_in(raft::Core& order, uint64_t group_ms, Outgoing& out);
+  void send_to_leader(raft::Core& order, uint64_t group_ms, Outgoing& out);
   /// From somebody who is an admin, or not.
   void on_message(raft::Core& order, uint64_t group_ms, const list::PublicKey& from,
                   BytesView message);
@@ -30,7 +30,7 @@ class Voters : GroupPart {
               const std::function<std::string()>& why);
   /// A leader's: who has no role any more votes no more, and who cannot read leads only until one
   /// who can has caught up.
-  void look_after(raft::Core& order, uint64_t group_ms);
+  void maintain(raft::Core& order, uint64_t group_ms);
 
   /// A leader's: who has not been heard for a day gives its place to one of these.
   void replace_lost(raft::Core& order, uint64_t group_ms,

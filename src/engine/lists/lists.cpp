@@ -288,7 +288,7 @@ bool Lists::drain_run(const list::ListId& id, const access::Membership& membersh
   ListState* state = find(id);
   if (!state && !open_list(id, membership)) return false;
   const ListRecord before = state ? state->record : ListRecord{};
-  Waiting::Nodes* nodes = waiting_.find(id);
+  PendingNodes::Nodes* nodes = waiting_.find(id);
   for (; nodes && nodes->begin()->first <= before.held.number; nodes = waiting_.find(id))
     waiting_.drop(id, nodes->begin()->first);
   if (!nodes) return false;

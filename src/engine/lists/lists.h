@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "access/membership.h"
-#include "engine/lists/waiting.h"
+#include "engine/lists/pending_nodes.h"
 #include "engine/records.h"
 #include "engine/turn/world.h"
 #include "list/node.h"
@@ -155,7 +155,7 @@ class Lists {
   std::set<list::ListId> present_;
   mutable std::optional<uint64_t> gone_nodes_[2];  ///< `count` of all others.
   sync::Holdings holdings_;
-  Waiting waiting_;
+  PendingNodes waiting_;
   std::map<list::ListId, uint64_t> begun_anew_;  ///< And up to where they had been compacted.
   std::set<list::ListId> revoked_;  ///< Since retry(): lists of which a revocation leaves nothing.
   std::set<list::ListId> unapplied_;

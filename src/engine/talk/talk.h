@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "engine/talk/aliases.h"
-#include "engine/talk/reach.h"
+#include "engine/talk/transports.h"
 #include "engine/turn/world.h"
 #include "sync/message.h"
 #include "sync/replicator.h"
@@ -20,7 +20,7 @@ namespace ptwop::engine {
 class Talk {
  public:
   /// `holdings` and `membership` belong to the caller and outlive this.
-  Talk(World& world, Reach& reach, const ipld::Cid& channel, const sync::Holdings& holdings,
+  Talk(World& world, Transports& reach, const ipld::Cid& channel, const sync::Holdings& holdings,
        const std::optional<access::Membership>& membership, uint64_t jitter_seed)
       : world_(world),
         reach_(reach),
@@ -117,7 +117,7 @@ class Talk {
   sync::ClockMessage clock(bool has_manifest, const sync::Replicator::RootOf& root_of);
 
   World& world_;
-  Reach& reach_;
+  Transports& reach_;
   ipld::Cid channel_;
   Aliases aliases_;
   sync::Replicator replicator_;

@@ -30,7 +30,7 @@ void render_ids(json::Writer& w, std::string_view key, const std::vector<std::st
   w.end_array();
 }
 
-void render_set(json::Writer& w, const engine::KeepingSet& set) {
+void render_set(json::Writer& w, const engine::RetentionResult& set) {
   w.key("at").string(set.at);
   render_ids(w, "older", set.unready.older);
   render_ids(w, "unheard", set.unready.unheard);
@@ -68,7 +68,7 @@ void render_info(json::Writer& w, const engine::ChannelInfo& info) {
   w.key("nodes").number(info.nodes_bytes).key("kubo").number(info.kubo_bytes);
   if (!info.staying.empty()) {
     w.key("stays").array();
-    for (const engine::StayingList& list : info.staying) {
+    for (const engine::RetainedList& list : info.staying) {
       w.object().key("list").string(list.list).key("writer").string(list.writer);
       w.key("bytes").number(list.bytes).key("why").string(list.why).end_object();
     }
@@ -104,8 +104,8 @@ Result<void> with_majority(Request& request, Use use) {
                                                const Later& later) {
     const engine::ChannelRef view = backend.directory->find(channel);
     const types::Type* type = view ? view->type.load() : nullptr;
-    if (!type || type->merges()) return use(engine, channel, later);
-    engine.catch_up(channel, kMajorityMs, [=, &backend](const Result<std::string>& there) {
+    if (!type || type->is_crdt()) return use(engine, channel, later);
+    engine.read_barrier(channel, kMajorityMs, [=, &backend](const Result<std::string>& there) {
       if (!there) return later.fail(there.error());
       backend.submit([=](engine::Engine& now) { use(now, channel, later); });
     });
@@ -118,18 +118,18 @@ auto done_at(const Later& later) {
 }
 
 /// The two parameters from there on say how long a channel keeps what was.
-engine::Keeping keeping_of(const Request& request, size_t first) {
-  engine::Keeping out;
+engine::Retention keeping_of(const Request& request, size_t first) {
+  engine::Retention out;
   if (request.has(first)) out.history_ms = wait_of(request, first);
   if (request.has(first + 1)) out.keep_ms = wait_of(request, first + 1);
   return out;
 }
 
 /// Whether it does so without being told. (Why a `count` does not: DECISIONS.md.)
-bool forgets(const types::Type& type) { return type.merges() && !type.is_sum(); }
+bool forgets(const types::Type& type) { return type.is_crdt() && !type.is_sum(); }
 
-Result<void> check_keeping(const engine::Keeping& kept, const types::Type& type) {
-  if (kept.history_ms && !type.merges())
+Result<void> check_keeping(const engine::Retention& kept, const types::Type& type) {
+  if (kept.history_ms && !type.is_crdt())
     return fail(Code::wrong_type,
                 fmt::format("\"history_ms\" is not for channels of type {}.", type.name()));
   if (kept.keep_ms && type.name() != "log")
@@ -204,7 +204,7 @@ Result<void> channel_create(Request& request) {
     return fail(Code::invalid_params, fmt::format("There is no type \"{}\": it is one of {}.",
                                                   shown(type), fmt::join(names, ", ")));
   }
-  engine::Keeping kept = keeping_of(request, 3);
+  engine::Retention kept = keeping_of(request, 3);
   if (!kept.history_ms && forgets(*types::find_type(type))) kept.history_ms = kHistoryMs;
   PTWOP_CHECK(check_keeping(kept, *types::find_type(type)));
   request.backend.submit([name = std::string(request.text(0)), type = std::string(type),
@@ -219,14 +219,14 @@ Result<void> channel_create(Request& request) {
 }
 
 Result<void> channel_set(Request& request) {
-  const engine::Keeping kept = keeping_of(request, 1);
+  const engine::Retention kept = keeping_of(request, 1);
   if (!kept.history_ms && !kept.keep_ms)
     return fail(Code::invalid_params, "Say what to set: \"history_ms\" or \"keep_ms\".");
   if (const auto channel = request.backend.directory->find(request.text(kChannelParam)))
     if (const types::Type* type = channel->type) PTWOP_CHECK(check_keeping(kept, *type));
   return with_channel(
       request, [kept](engine::Engine& engine, const std::string& channel, const Later& later) {
-        engine.keep(channel, kept, later.done<engine::KeepingSet>(render_set));
+        engine.keep(channel, kept, later.done<engine::RetentionResult>(render_set));
       });
 }
 

@@ -16,7 +16,7 @@
 namespace ptwop::rpc {
 namespace {
 
-using engine::Reached;
+using engine::FeedCursor;
 
 constexpr std::string_view kMagic = "\x9c\x01";
 constexpr size_t kAtBytesMax = 3072;
@@ -38,7 +38,7 @@ Bytes digest_of(const list::ClockMap& clock) {
   return ipld::sha256(all).substr(0, 8);
 }
 
-Bytes encode(const Reached& at, const ipld::Cid& channel, Lists form) {
+Bytes encode(const FeedCursor& at, const ipld::Cid& channel, Lists form) {
   list::ClockMap clock = at.ahead;
   clock.insert(at.clock.begin(), at.clock.end());
   Bytes out = Bytes(kMagic) + mark_of(channel);
@@ -69,7 +69,7 @@ Bytes encode(const Reached& at, const ipld::Cid& channel, Lists form) {
   return out;
 }
 
-Bytes encode(const Reached& at, const ipld::Cid& channel) {
+Bytes encode(const FeedCursor& at, const ipld::Cid& channel) {
   for (const Lists form : {Lists::named, Lists::in_order})
     if (Bytes out = encode(at, channel, form); out.size() <= kAtBytesMax) return out;
   return encode(at, channel, Lists::digest);
@@ -77,13 +77,13 @@ Bytes encode(const Reached& at, const ipld::Cid& channel) {
 
 /// `now`: the lists that are here, for an `at` that does not name them. Nothing: it is none, or of
 /// other lists than these.
-std::optional<Reached> decode(BytesView in, const list::ClockMap& now) {
+std::optional<FeedCursor> decode(BytesView in, const list::ClockMap& now) {
   in.remove_prefix(kMagic.size() + kMarkBytes);
   constexpr size_t kHeadBytes = 1 + 8 + 8;
   if (in.size() < kHeadBytes) return std::nullopt;
   const int flags = static_cast<unsigned char>(in[0]);
   const auto form = static_cast<Lists>(flags & 3);
-  Reached at;
+  FeedCursor at;
   at.wall_ms = read_be64(in.substr(1));
   at.latest_ms = read_be64(in.substr(9));
   in.remove_prefix(kHeadBytes);
@@ -187,7 +187,7 @@ struct Call : std::enable_shared_from_this<Call> {
   size_t limit = 0;
   bool waits = false;
   uint64_t until_ms = 0;      ///< mono
-  std::optional<Reached> at;  ///< Once it was looked at.
+  std::optional<FeedCursor> at;  ///< Once it was looked at.
   bool anew = false;
 
   void follow(list::ClockMap clock, uint64_t wake_ms) {
@@ -195,7 +195,7 @@ struct Call : std::enable_shared_from_this<Call> {
                     wake_ms](engine::Engine& engine) mutable {
       engine.follow(
           self->channel->address, std::move(clock), self->prefix, wake_ms,
-          [self](Result<engine::Followed> now) {
+          [self](Result<engine::WatchView> now) {
             if (!now) return self->later.fail(now.error());
             auto look = [self, now = std::move(*now)] { self->look(now); };
             // What it takes to read rows is bounded, also where guests ask.
@@ -207,8 +207,8 @@ struct Call : std::enable_shared_from_this<Call> {
   }
 
   bool has_rows() const { return channel->type.load() == &types::sql_type(); }
-  Result<void> begin(const engine::Followed& now);
-  void look(const engine::Followed& now);
+  Result<void> begin(const engine::WatchView& now);
+  void look(const engine::WatchView& now);
 };
 
 Result<void> append(std::string& out, std::string_view word, const engine::PlaceChange& change) {
@@ -232,8 +232,8 @@ Result<void> append(std::string& out, std::string_view word, const engine::Place
 }
 
 /// Where this client is, by what it gave.
-Result<void> Call::begin(const engine::Followed& now) {
-  at = Reached::nothing(now, backend.clock->wall_ms());
+Result<void> Call::begin(const engine::WatchView& now) {
+  at = FeedCursor::nothing(now, backend.clock->wall_ms());
   if (since.kind == Since::Kind::now) {
     at->listed.reset();
   } else if (since.kind == Since::Kind::at) {
@@ -247,7 +247,7 @@ Result<void> Call::begin(const engine::Followed& now) {
           return now.clock.contains(item.first) || now.gone->contains(item.first);
         }))
       return bad_since("is of another channel");
-    Reached known{.clock = since.clock};  // when that was is not known: all that expired is told
+    FeedCursor known{.clock = since.clock};  // when that was is not known: all that expired is told
     anew = known.lost(now, *channel, backend.clock->wall_ms());
     if (!anew) at = std::move(known);
   } else {
@@ -256,7 +256,7 @@ Result<void> Call::begin(const engine::Followed& now) {
   return {};
 }
 
-void Call::look(const engine::Followed& now) {
+void Call::look(const engine::WatchView& now) {
   if (!at)
     if (const auto begun = begin(now); !begun) return later.fail(begun.error());
   const uint64_t wall_ms = backend.clock->wall_ms(), mono_ms = backend.clock->mono_ms();

@@ -201,7 +201,7 @@ Result<void> channel_export(Request& request) {
   }
   const engine::ChannelRef channel = request.backend.directory->find(name);
   if (!channel) return no_channel(name);
-  if (const types::Type* type = channel->type; type && !type->merges())
+  if (const types::Type* type = channel->type; type && !type->is_crdt())
     return fail(
         Code::wrong_type,
         "What has one order is no set of nodes that a file could carry: system.backup keeps "

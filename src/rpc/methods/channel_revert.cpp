@@ -12,7 +12,7 @@
 #include "types/doc.h"
 #include "types/keys.h"
 #include "types/kv.h"
-#include "types/tree.h"
+#include "types/merge_patch.h"
 
 namespace ptwop::rpc {
 namespace {
@@ -109,7 +109,7 @@ class Revert {
     PTWOP_TRY(const auto was_stored, then.get(Space::state, row));
     if (stored == was_stored) return Bytes();
     const uint64_t now_ms = backend_.clock->wall_ms();
-    std::optional<types::Shown> is, was;
+    std::optional<types::VisibleValue> is, was;
     if (was_stored) {
       PTWOP_TRY(was, type_.show(then, row, *was_stored, now_ms));
     }
@@ -123,8 +123,8 @@ class Revert {
     return Bytes();
   }
 
-  Bytes operation(const Bytes& row, const std::optional<types::Shown>& is,
-                  const std::optional<types::Shown>& was) const {
+  Bytes operation(const Bytes& row, const std::optional<types::VisibleValue>& is,
+                  const std::optional<types::VisibleValue>& was) const {
     const bool doc = &type_ == &types::doc_type();
     if (!was) return doc ? types::doc_del_op(row) : types::kv_del_op(row);
     const auto expires =
@@ -137,8 +137,8 @@ class Revert {
     return types::doc_put_op(row, was->value, expires);
   }
 
-  Result<void> show(const Bytes& row, const std::optional<types::Shown>& is,
-                    const std::optional<types::Shown>& was) {
+  Result<void> show(const Bytes& row, const std::optional<types::VisibleValue>& is,
+                    const std::optional<types::VisibleValue>& was) {
     if (changed_++ >= static_cast<int64_t>(kPlacesShown) || places_.size() > kShownBytes) return {};
     if (!places_.empty()) places_ += ',';
     json::Writer(places_).object().key(type_.place_word()).string(type_.place_name(row));

@@ -130,7 +130,7 @@ struct Write {
   /// The last check, on the state that this write meets; without it, the type's own.
   engine::Engine::Admit admit;
   /// The first place is held as long as this connection is there; null: none is.
-  engine::Ended keeper = nullptr;
+  engine::ClosedFlag keeper = nullptr;
 };
 /// Answers the token, and what else a type says of its writes (types::OpResult).
 Result<void> submit_write(Request& request, Write write);

@@ -11,9 +11,9 @@
 namespace ptwop::rpc {
 namespace {
 
-using engine::Ordered;
-using types::OrderEntry;
+using engine::ProposalResult;
 using types::RaftStep;
+using types::VersionedValue;
 
 Error no_key(std::string_view key) {
   return fail(Code::not_found, fmt::format("There is no key \"{}\".", shown(key)));
@@ -28,13 +28,13 @@ Error other_version(std::string_view key, uint64_t version) {
 }
 
 /// So long it is certainly there, whatever the others' clocks say.
-uint64_t left_ms(const Ordered& ordered) {
+uint64_t left_ms(const ProposalResult& ordered) {
   const uint64_t ends = ordered.outcome.lock.expires_ms;
   return ends > ordered.group_ms ? ends - ordered.group_ms : 0;
 }
 
 /// Appends `"value":…,"version":…,"time_ms":…`.
-Result<void> append_value(std::string& out, const OrderEntry& entry) {
+Result<void> append_value(std::string& out, const VersionedValue& entry) {
   out += R"("value":)";
   PTWOP_CHECK(ipld::append_json_from_cbor(out, entry.value));
   fmt::format_to(std::back_inserter(out), R"(,"version":{},"time_ms":{})", entry.version,
@@ -44,8 +44,8 @@ Result<void> append_value(std::string& out, const OrderEntry& entry) {
 
 /// Answers what `render(const Ordered&, std::string& out) -> Result<void>` says of the outcome.
 template <class Render>
-engine::Done<Ordered> answered(const Later& later, Render render) {
-  return [later, render](const Result<Ordered>& outcome) {
+engine::Done<ProposalResult> answered(const Later& later, Render render) {
+  return [later, render](const Result<ProposalResult>& outcome) {
     if (!outcome) return later.fail(outcome.error());
     std::string object;
     const Result<void> rendered = render(*outcome, object);
@@ -60,7 +60,7 @@ Result<void> submit(Request& request, const types::Type* type, Result<Bytes> op,
   request.backend.submit(
       [channel = std::string(request.text(kChannelParam)), type, op = std::move(op), timeout_ms,
        done = answered(request.later(AnswerSize::large), render)](engine::Engine& engine) {
-        engine.order(channel, type, op, timeout_ms, done);
+        engine.propose(channel, type, op, timeout_ms, done);
       });
   return {};
 }
@@ -115,7 +115,7 @@ Result<Bytes> txn_op(std::string_view request, const types::RaftTxn& txn) {
   return op;
 }
 
-Result<void> append_result(std::string& out, const RaftStep& step, const OrderEntry& result) {
+Result<void> append_result(std::string& out, const RaftStep& step, const VersionedValue& result) {
   if (step.kind == RaftStep::Kind::get && result.version == 0) {
     out += "null";
   } else if (step.kind == RaftStep::Kind::get) {
@@ -155,7 +155,7 @@ Result<void> submit_step(Request& request, OneStep one, Render render) {
   txn.then.push_back(std::move(one.step));
   return submit(request, &types::raft_type(), txn_op(request.text(one.request), txn),
                 wait_of(request, one.timeout_ms),
-                [key, render](const Ordered& ordered, std::string& out) -> Result<void> {
+                [key, render](const ProposalResult& ordered, std::string& out) -> Result<void> {
                   const auto& results = ordered.outcome.results;
                   if (results.empty()) return fail(Code::internal, "a step has no outcome");
                   if (!ordered.outcome.held) return other_version(key, results[0].version);
@@ -194,20 +194,21 @@ void read_settled(Request& request, const engine::ChannelRef& channel, uint64_t 
   Backend& backend = request.backend;
   backend.submit([later = request.later(AnswerSize::large), channel, timeout_ms, &backend, point,
                   render](engine::Engine& engine) {
-    engine.catch_up(channel->address, timeout_ms,
-                    [=, &backend](const Result<std::string>& settled) {
-                      if (!settled) return later.fail(settled.error());
-                      const auto read = [=, store = backend.store](engine::ReadMode mode) {
-                        std::string object;
-                        const engine::StateView state(*store, channel->number, mode);
-                        const Result<void> outcome = render(state, object);
-                        const bool more = !outcome && outcome.error().code == Code::overloaded;
-                        if (!more || mode == engine::ReadMode::any) later.answer(outcome, object);
-                        return !more;
-                      };
-                      if (!point || !read(engine::ReadMode::memory))
-                        backend.read([read] { read(engine::ReadMode::any); });
-                    });
+    engine.read_barrier(channel->address, timeout_ms,
+                        [=, &backend](const Result<std::string>& settled) {
+                          if (!settled) return later.fail(settled.error());
+                          const auto read = [=, store = backend.store](engine::ReadMode mode) {
+                            std::string object;
+                            const engine::StateView state(*store, channel->number, mode);
+                            const Result<void> outcome = render(state, object);
+                            const bool more = !outcome && outcome.error().code == Code::overloaded;
+                            if (!more || mode == engine::ReadMode::any)
+                              later.answer(outcome, object);
+                            return !more;
+                          };
+                          if (!point || !read(engine::ReadMode::memory))
+                            backend.read([read] { read(engine::ReadMode::any); });
+                        });
   });
 }
 
@@ -223,7 +224,7 @@ Result<void> set_voter(Request& request, bool votes) {
 }
 
 /// Answers `left_ms`, or that the lock is somebody else's.
-Result<void> held_still(const Ordered& ordered) {
+Result<void> held_still(const ProposalResult& ordered) {
   if (ordered.outcome.held) return {};
   return fail(Code::not_holder,
               "The lock is not yours any more: it ended, and somebody else may have it.");
@@ -239,22 +240,23 @@ Result<void> raft_put(Request& request) {
       return fail(Code::invalid_params, "\"ttl_ms\" is an integer from 1.");
     step.ttl_ms = wait_of(request, 4);
   }
-  return submit_step(request, {std::move(step), 3, 5, 6},
-                     [](const Ordered& ordered, const OrderEntry& put, std::string& out) {
-                       out = fmt::format(R"({{"version":{},"at":"{}"}})", put.version, ordered.at);
-                       return Result<void>();
-                     });
+  return submit_step(
+      request, {std::move(step), 3, 5, 6},
+      [](const ProposalResult& ordered, const VersionedValue& put, std::string& out) {
+        out = fmt::format(R"({{"version":{},"at":"{}"}})", put.version, ordered.at);
+        return Result<void>();
+      });
 }
 
 Result<void> raft_del(Request& request) {
   const std::string key(request.text(1));
-  return submit_step(
-      request, {{RaftStep::Kind::del, key, {}, 0}, 2, 3, 4},
-      [key](const Ordered& ordered, const OrderEntry& del, std::string& out) -> Result<void> {
-        if (del.version == 0) return no_key(key);
-        out = fmt::format(R"({{"at":"{}"}})", ordered.at);
-        return {};
-      });
+  return submit_step(request, {{RaftStep::Kind::del, key, {}, 0}, 2, 3, 4},
+                     [key](const ProposalResult& ordered, const VersionedValue& del,
+                           std::string& out) -> Result<void> {
+                       if (del.version == 0) return no_key(key);
+                       out = fmt::format(R"({{"at":"{}"}})", ordered.at);
+                       return {};
+                     });
 }
 
 Result<void> raft_get(Request& request) {
@@ -299,25 +301,26 @@ Result<void> raft_txn(Request& request) {
     PTWOP_TRY(txn.otherwise, steps_from(request.value(3)));
   }
   auto op = txn_op(request.text(4), txn);
-  return submit(request, &types::raft_type(), std::move(op), wait_of(request, 5),
-                [txn = std::move(txn)](const Ordered& ordered, std::string& out) -> Result<void> {
-                  const auto& steps = ordered.outcome.held ? txn.then : txn.otherwise;
-                  const auto& results = ordered.outcome.results;
-                  out = fmt::format(R"({{"held":{},"results":[)", ordered.outcome.held);
-                  for (size_t i = 0; i < results.size() && i < steps.size(); ++i) {
-                    if (i) out += ',';
-                    PTWOP_CHECK(append_result(out, steps[i], results[i]));
-                  }
-                  out += fmt::format(R"(],"at":"{}"}})", ordered.at);
-                  return {};
-                });
+  return submit(
+      request, &types::raft_type(), std::move(op), wait_of(request, 5),
+      [txn = std::move(txn)](const ProposalResult& ordered, std::string& out) -> Result<void> {
+        const auto& steps = ordered.outcome.held ? txn.then : txn.otherwise;
+        const auto& results = ordered.outcome.results;
+        out = fmt::format(R"({{"held":{},"results":[)", ordered.outcome.held);
+        for (size_t i = 0; i < results.size() && i < steps.size(); ++i) {
+          if (i) out += ',';
+          PTWOP_CHECK(append_result(out, steps[i], results[i]));
+        }
+        out += fmt::format(R"(],"at":"{}"}})", ordered.at);
+        return {};
+      });
 }
 
 Result<void> raft_lock(Request& request) {
   PTWOP_CHECK(check_channel(request.text(kChannelParam)));
   PTWOP_CHECK(check_key(request.text(1), "name"));
   PTWOP_CHECK(check_request_id(request, 4));
-  const auto render = [](const Ordered& ordered, std::string& out) -> Result<void> {
+  const auto render = [](const ProposalResult& ordered, std::string& out) -> Result<void> {
     const uint64_t left = left_ms(ordered);
     if (!ordered.outcome.held) {
       Error error = fail(Code::lock_held, "Somebody else has the lock: wait, or try again later.");
@@ -342,9 +345,9 @@ Result<void> raft_renew(Request& request) {
   PTWOP_CHECK(check_channel(request.text(kChannelParam)));
   PTWOP_CHECK(check_key(request.text(1), "name"));
   const uint64_t ttl_ms = request.has(3) ? wait_of(request, 3) : 0;
-  return submit(request, nullptr,
-                types::order_renew_op(request.text(1), wait_of(request, 2), ttl_ms),
-                wait_of(request, 4), [](const Ordered& ordered, std::string& out) -> Result<void> {
+  return submit(request, nullptr, types::renew_op(request.text(1), wait_of(request, 2), ttl_ms),
+                wait_of(request, 4),
+                [](const ProposalResult& ordered, std::string& out) -> Result<void> {
                   PTWOP_CHECK(held_still(ordered));
                   out = fmt::format(R"({{"left_ms":{}}})", left_ms(ordered));
                   return {};
@@ -354,8 +357,9 @@ Result<void> raft_renew(Request& request) {
 Result<void> raft_unlock(Request& request) {
   PTWOP_CHECK(check_channel(request.text(kChannelParam)));
   PTWOP_CHECK(check_key(request.text(1), "name"));
-  return submit(request, nullptr, types::order_unlock_op(request.text(1), wait_of(request, 2)),
-                wait_of(request, 3), [](const Ordered& ordered, std::string& out) -> Result<void> {
+  return submit(request, nullptr, types::unlock_op(request.text(1), wait_of(request, 2)),
+                wait_of(request, 3),
+                [](const ProposalResult& ordered, std::string& out) -> Result<void> {
                   PTWOP_CHECK(held_still(ordered));
                   out = fmt::format(R"({{"at":"{}"}})", ordered.at);
                   return {};
@@ -384,7 +388,7 @@ Result<void> raft_status(Request& request) {
          w.end_array().key("can_write").boolean(status.why_not.empty());
          w.key("why").string_or_null(status.why_not).key("by");
          w.string_or_null(status.voters.size() < 2 ? "" : status.by_topic ? "pubsub" : "streams");
-         w.key("aside").boolean(status.left_behind);
+         w.key("aside").boolean(status.discarded_writes);
        })](engine::Engine& engine) { engine.group_status(channel, done); });
   return {};
 }
@@ -397,17 +401,17 @@ Result<void> raft_restore(Request& request) {
   Backend& backend = request.backend;
   const std::string partition(request.text(2) == "main" ? "" : request.text(2));
   backend.submit(
-      [&backend, of = engine::OrderOf(std::string(request.text(kChannelParam)), partition),
+      [&backend, of = engine::GroupRef(std::string(request.text(kChannelParam)), partition),
        timeout_ms = wait_of(request, 1), later = request.later()](engine::Engine& engine) {
-        engine.catch_up(of, timeout_ms, [=, &backend](const Result<std::string>& there) {
+        engine.read_barrier(of, timeout_ms, [=, &backend](const Result<std::string>& there) {
           if (!there && there.error().code != Code::no_majority) return later.fail(there.error());
           if (there)
             return later.fail(fail(Code::invalid_params,
                                    "A majority is there, and decides: nothing was changed."));
           backend.submit([of, later](engine::Engine& now) {
-            now.go_on_alone(of, later.done<std::string>([](json::Writer& w, const std::string& at) {
-              w.key("at").string(at);
-            }));
+            now.force_new_group(
+                of, later.done<std::string>(
+                        [](json::Writer& w, const std::string& at) { w.key("at").string(at); }));
           });
         });
       });
@@ -420,9 +424,9 @@ Result<void> raft_aside(Request& request) {
   PTWOP_TRY(const Page page, page_to_read(request, sql ? types::sql_type() : types::raft_type(),
                                           {.after = 1, .limit = 2}));
   request.backend.submit([page, later = request.later(AnswerSize::large)](engine::Engine& engine) {
-    engine.left_behind(
+    engine.discarded_writes(
         page.channel->address, page.after.value_or(""), page.limit,
-        [page, later](const Result<engine::LeftBehind>& found) {
+        [page, later](const Result<engine::DiscardedWrites>& found) {
           if (!found) return later.fail(found.error());
           std::string out = R"({"entries":[)";
           Result<void> outcome;

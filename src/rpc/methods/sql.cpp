@@ -90,10 +90,10 @@ void catch_up_all(Backend& backend, const engine::ChannelRef& channel, uint64_t 
       };
       backend.submit([=](engine::Engine& now) {
         for (const engine::PartitionStatus& one : *found)
-          now.catch_up({channel->address, one.name}, timeout_ms,
-                       [one_is_here](const auto& at) { one_is_here(at, false); });
-        now.catch_up(channel->address, timeout_ms,
-                     [one_is_here](const auto& at) { one_is_here(at, true); });
+          now.read_barrier({channel->address, one.name}, timeout_ms,
+                           [one_is_here](const auto& at) { one_is_here(at, false); });
+        now.read_barrier(channel->address, timeout_ms,
+                         [one_is_here](const auto& at) { one_is_here(at, true); });
       });
     });
   });
@@ -163,10 +163,10 @@ Result<void> sql_begin(Request& request) {
   task.channel = channel;
   task.partition = partition;
   backend.submit([&backend, wait_ms, task = std::move(task)](engine::Engine& engine) {
-    engine.catch_up(query::order_of(task.channel, task.partition), wait_ms,
-                    [&backend, task](const Result<std::string>& there) {
-                      there ? backend.databases->run(task) : task.done(there.error());
-                    });
+    engine.read_barrier(query::order_of(task.channel, task.partition), wait_ms,
+                        [&backend, task](const Result<std::string>& there) {
+                          there ? backend.databases->run(task) : task.done(there.error());
+                        });
   });
   return {};
 }

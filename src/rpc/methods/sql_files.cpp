@@ -35,14 +35,14 @@ struct Database {
   std::string partition;
 };
 
-engine::OrderOf order_of(const Database& database) {
+engine::GroupRef order_of(const Database& database) {
   return query::order_of(database.channel, database.partition);
 }
 
 /// All that anybody was told of is here then: a token of that.
 Result<std::string> catch_up(const Backend& backend, const Database& database) {
   return ask_engine<std::string>(backend, [of = order_of(database)](Engine& engine, auto done) {
-    engine.catch_up(of, kBeginMs, done);
+    engine.read_barrier(of, kBeginMs, done);
   });
 }
 
@@ -122,7 +122,7 @@ class DatabaseImport {
         database_(std::move(database)),
         from_(std::move(from)),
         schema_(schema),
-        passing_(std::string(types::kSqlPassing) + hex(new_id())) {}
+        passing_(std::string(types::kSqlStaging) + hex(new_id())) {}
 
   Result<std::string> run() {
     if (const auto file = files::Input::open(from_))
@@ -200,12 +200,13 @@ class DatabaseImport {
 
   /// `otherwise`: what it means that one did not hold.
   Result<void> order(std::vector<Bytes> ops, const Error& otherwise) {
-    const auto answers = std::make_shared<Answers<engine::Ordered>>(ops.size());
+    const auto answers = std::make_shared<Answers<engine::ProposalResult>>(ops.size());
     backend_.submit([answers, ops = std::move(ops), of = order_of(database_)](Engine& engine) {
       for (size_t i = 0; i < ops.size(); ++i)
-        engine.order(
-            of, &types::sql_type(), ops[i], kStepMs,
-            [answers, i](Result<engine::Ordered> done) { answers->bring(i, std::move(done)); });
+        engine.propose(of, &types::sql_type(), ops[i], kStepMs,
+                       [answers, i](Result<engine::ProposalResult> done) {
+                         answers->bring(i, std::move(done));
+                       });
     });
     PTWOP_TRY(const auto all, answers->wait(backend_.ending));
     for (const auto& one : all) {

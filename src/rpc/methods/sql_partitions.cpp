@@ -53,7 +53,7 @@ std::vector<std::string> ids_of(const engine::GroupStatus& group) {
 /// Whose daemons are to decide in a partition, one change after the other, while it is used.
 class Move {
  public:
-  Move(Backend& backend, engine::OrderOf of, std::vector<std::string> voters, uint64_t timeout_ms)
+  Move(Backend& backend, engine::GroupRef of, std::vector<std::string> voters, uint64_t timeout_ms)
       : backend_(backend),
         of_(std::move(of)),
         voters_(std::move(voters)),
@@ -76,7 +76,7 @@ class Move {
     for (const std::string& voter : ids_of(now))
       if (std::ranges::find(voters_, voter) == voters_.end()) PTWOP_CHECK(set(voter, false));
     return ask<std::string>(
-        [this](engine::Engine& engine, auto done) { engine.catch_up(of_, left_ms(), done); });
+        [this](engine::Engine& engine, auto done) { engine.read_barrier(of_, left_ms(), done); });
   }
 
  private:
@@ -110,7 +110,7 @@ class Move {
   }
 
   Backend& backend_;
-  const engine::OrderOf of_;
+  const engine::GroupRef of_;
   std::vector<std::string> voters_;  ///< Empty: the best.
   const uint64_t until_ms_;
 };
@@ -168,7 +168,7 @@ Result<void> sql_place(Request& request) {
     if (!at) return later.fail(at.error());
     later.result(fmt::format(R"({{"at":"{}"}})", *at));
   };
-  const engine::OrderOf of = query::order_of(channel, partition);
+  const engine::GroupRef of = query::order_of(channel, partition);
   if (request.boolean(3)) {
     if (!voters.empty())
       return fail(Code::invalid_params, "With \"drop\" there are no \"voters\".");

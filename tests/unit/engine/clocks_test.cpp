@@ -1,5 +1,5 @@
 // Clocks that are wrong by hours: a write replaces what its writer had seen, on every replica, and
-// what was answered is what the next read shows (types/latest.h).
+// what was answered is what the next read shows (types/lww.h).
 #include <doctest/doctest.h>
 
 #include "access/body.h"
@@ -8,7 +8,7 @@
 #include "list/node.h"
 #include "replicas.h"
 #include "types/kv.h"
-#include "types/latest.h"
+#include "types/lww.h"
 
 using namespace ptwop;
 using test::Network;

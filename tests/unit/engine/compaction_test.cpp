@@ -10,10 +10,10 @@
 #include "base/mutant.h"
 #include "engine/blocks/archive.h"
 #include "engine/change_feed.h"
-#include "forgetful.h"
 #include "ipld/dag_json.h"
 #include "messages.h"
 #include "replicas.h"
+#include "retention_fixture.h"
 #include "seeds.h"
 #include "types/count.h"
 #include "types/doc.h"
@@ -170,7 +170,7 @@ TEST_CASE("who says how long a channel keeps its past is told whose daemons may 
   const std::vector named{access::did_from(other.key())};
   REQUIRE(net[0].grant("c", named[0], "write").ok());
   const auto unready = [&] {
-    engine::Unready out;
+    engine::UnreadyMembers out;
     net[0]->keep("c", {0, {}}, [&](const auto& set) { out = set->unready; });
     net[0]->turn();
     CHECK(net[0].info("c").older == out.older);
@@ -509,19 +509,21 @@ TEST_CASE(
     "who asked what changed before something expired, and comes when it is gone, begins anew") {
   Forgetful net(2, 2);
   const auto follow = [&] {
-    std::optional<engine::Followed> now;
+    std::optional<engine::WatchView> now;
     net[1]->follow("c", {}, {}, 0, [&](auto followed) { now = std::move(*followed); });
     net[1]->turn();
     return *now;
   };
-  const auto reached = [&] { return engine::Reached::nothing(follow(), net[1].clock().wall_ms()); };
-  const auto lost = [&](const engine::Reached& at) {
+  const auto reached = [&] {
+    return engine::FeedCursor::nothing(follow(), net[1].clock().wall_ms());
+  };
+  const auto lost = [&](const engine::FeedCursor& at) {
     return at.lost(follow(), *net[1]->directory().find("c"), net[1].clock().wall_ms());
   };
   const uint64_t expires_ms = net[1].clock().wall_ms() + 1'000;
   REQUIRE(net[1].write("c", types::kv_type(), {types::kv_put_op("k77", "\x01", expires_ms)}).ok());
   net.write(1, 40, "a");
-  const engine::Reached before = reached();
+  const engine::FeedCursor before = reached();
   begin_anew(net[1]);
   net.write(1, 1, "b");
   net.run_ms(5'000);
@@ -676,7 +678,7 @@ namespace {
 /// Whose lists should be gone from a replica and cannot go, and why.
 std::string staying(Replica& replica) {
   std::string out;
-  for (const engine::StayingList& list : replica.info("c").staying) {
+  for (const engine::RetainedList& list : replica.info("c").staying) {
     CHECK(list.bytes > 8 << 10);
     out += list.writer + " " + std::string(list.why) + " ";
   }

@@ -2,7 +2,7 @@
 #include "access/excerpt.h"
 
 #include "alone.h"
-#include "forgetful.h"
+#include "retention_fixture.h"
 #include "types/log.h"
 
 using namespace ptwop;

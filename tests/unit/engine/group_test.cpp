@@ -11,7 +11,7 @@ using test::Replica;
 
 namespace {
 
-using Asked = std::shared_ptr<std::optional<Result<engine::Ordered>>>;
+using Asked = std::shared_ptr<std::optional<Result<engine::ProposalResult>>>;
 
 /// Of a channel "c", whose first `voters` replicas decide.
 struct Deciders : Network {
@@ -41,9 +41,9 @@ struct Deciders : Network {
     txn.then = {
         {types::RaftStep::Kind::put, key, ipld::CborWriter().bytes(Bytes(bytes, 'x')).take(), 0}};
     txn.otherwise = {{types::RaftStep::Kind::get, key, {}, 0}};
-    auto asked = std::make_shared<std::optional<Result<engine::Ordered>>>();
-    at(who)->order("c", nullptr, types::raft_txn_op("", txn), timeout_ms,
-                   [asked](Result<engine::Ordered> r) { asked->emplace(std::move(r)); });
+    auto asked = std::make_shared<std::optional<Result<engine::ProposalResult>>>();
+    at(who)->propose("c", nullptr, types::raft_txn_op("", txn), timeout_ms,
+                     [asked](Result<engine::ProposalResult> r) { asked->emplace(std::move(r)); });
     at(who)->turn();
     return asked;
   }
@@ -51,7 +51,7 @@ struct Deciders : Network {
   int outcome(const Asked& asked) {
     run_until(30'000, [&] { return asked->has_value(); });
     REQUIRE(asked->has_value());
-    const Result<engine::Ordered>& result = **asked;
+    const Result<engine::ProposalResult>& result = **asked;
     return result ? result->outcome.held : static_cast<int>(result.error().code);
   }
   int taken(size_t who, const std::string& key) { return outcome(take(who, key)); }
@@ -92,8 +92,8 @@ TEST_CASE("who joins gets a state of large values, and writes") {
       types::RaftTxn txn;
       txn.then = {{types::RaftStep::Kind::put, std::to_string(bytes + static_cast<size_t>(i)),
                    ipld::CborWriter().bytes(noise(bytes)).take(), 0}};
-      net[0]->order("c", nullptr, types::raft_txn_op("", txn), 1'000,
-                    [](const auto& r) { CHECK(r.ok()); });
+      net[0]->propose("c", nullptr, types::raft_txn_op("", txn), 1'000,
+                      [](const auto& r) { CHECK(r.ok()); });
       net[0]->turn();
       net.run_ms(50);
     }
@@ -146,16 +146,16 @@ TEST_CASE("who decides is found among many members") {
 namespace {
 
 /// A cut network: `who` cannot reach a majority of those who decide, and goes on alone.
-void go_on_alone(Deciders& net, size_t who) {
+void force_new_group(Deciders& net, size_t who) {
   std::string at;
-  net.at(who)->go_on_alone("c", [&](const auto& r) { at = r ? *r : r.error().message; });
+  net.at(who)->force_new_group("c", [&](const auto& r) { at = r ? *r : r.error().message; });
   net.at(who)->turn();
   REQUIRE_MESSAGE(list::At::from_token(at).has_value(), at);
 }
 
-std::vector<std::string> left_behind(Deciders& net, size_t who) {
+std::vector<std::string> discarded_writes(Deciders& net, size_t who) {
   std::vector<std::string> keys;
-  net.at(who)->left_behind("c", "", 100, [&](const auto& r) {
+  net.at(who)->discarded_writes("c", "", 100, [&](const auto& r) {
     REQUIRE(r.ok());
     for (const auto& [key, value] : r->entries) keys.push_back((value ? "" : "-") + key);
   });
@@ -182,10 +182,10 @@ TEST_CASE("one goes on where a majority is gone, and who comes back joins it") {
   CHECK(net.taken(3, "there too") == 1);
   CHECK(net.outcome(net.take(0, "here", 1, 3'000)) == kMajority);
 
-  go_on_alone(net, 0);
+  force_new_group(net, 0);
   const Asked here = net.take(0, "here");
   CHECK(net.outcome(here) == 1);
-  CHECK((*here)->value().outcome.results[0].version > types::kAnewAbove);
+  CHECK((*here)->value().outcome.results[0].version > types::kRestartGap);
   CHECK(net.taken(0, "before") == 0);
 
   net.at(0).set_side(0);
@@ -199,9 +199,9 @@ TEST_CASE("one goes on where a majority is gone, and who comes back joins it") {
     CHECK(net.taken(i, "here") == 0);
     CHECK(net.taken(i, "before") == 0);
   }
-  CHECK(left_behind(net, 0).empty());
+  CHECK(discarded_writes(net, 0).empty());
   for (size_t i = 1; i < 4; ++i)
-    CHECK(left_behind(net, i) == std::vector<std::string>{"there", "there too"});
+    CHECK(discarded_writes(net, i) == std::vector<std::string>{"there", "there too"});
   CHECK(net.taken(2, "there") == 1);
   net.vote(0, 1, true);
   CHECK(net.taken(1, "again") == 1);
@@ -216,7 +216,7 @@ TEST_CASE("of two who went on alone one does when they meet") {
   for (int i = 0; i < 3; ++i) net.at(static_cast<size_t>(i)).set_side(i);
   net.run_ms(5'000);
   for (const size_t who : {0, 1}) {
-    go_on_alone(net, who);
+    force_new_group(net, who);
     CHECK(net.taken(who, "seat") == 1);
   }
   for (size_t i = 0; i < 3; ++i) net.at(i).set_side(0);
@@ -226,7 +226,7 @@ TEST_CASE("of two who went on alone one does when they meet") {
   }));
   net.run_ms(20'000);
   CHECK(net.taken(2, "seat") == 0);
-  CHECK(left_behind(net, 0).size() + left_behind(net, 1).size() == 1);
+  CHECK(discarded_writes(net, 0).size() + discarded_writes(net, 1).size() == 1);
 }
 
 TEST_CASE("a state that was on its way replaces nothing that was decided since") {
@@ -237,8 +237,8 @@ TEST_CASE("a state that was on its way replaces nothing that was decided since")
     types::RaftTxn txn;
     txn.then = {{types::RaftStep::Kind::put, std::to_string(i),
                  ipld::CborWriter().bytes(noise(500'000 + static_cast<size_t>(i))).take(), 0}};
-    net.at(1)->order("c", nullptr, types::raft_txn_op("", txn), 20'000,
-                     [](const auto& r) { CHECK(r.ok()); });
+    net.at(1)->propose("c", nullptr, types::raft_txn_op("", txn), 20'000,
+                       [](const auto& r) { CHECK(r.ok()); });
     net.at(1)->turn();
     net.run_ms(1'000);
   }
@@ -247,7 +247,7 @@ TEST_CASE("a state that was on its way replaces nothing that was decided since")
   REQUIRE(net.run_until(60'000, [&] { return net.at(0).blocks().size() > before + 4; }));
   net.at(0).set_side(1);
   net.run_ms(3'000);
-  go_on_alone(net, 0);
+  force_new_group(net, 0);
   CHECK(net.taken(0, "here") == 1);
   net.at(0).set_side(0);
   net.run_ms(90'000);

@@ -88,7 +88,7 @@ void check_at_rest(Network& net, size_t i) {
   net[i].collect_garbage();
   const auto ref = net[i]->directory().find("c");
   for (const auto& [list, root] : roots(net, i)) {
-    engine::Items items(net[i].store());
+    engine::PackItems items(net[i].store());
     const auto again = engine::stored_root(net[i].store(), items, ref->number, ref->cid,
                                            list::ListId::from(*from_hex(list)));
     REQUIRE(again);

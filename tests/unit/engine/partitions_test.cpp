@@ -3,7 +3,7 @@
 
 #include <algorithm>
 
-#include "places.h"
+#include "partition_fixture.h"
 
 using namespace ptwop;
 using test::MemoryStore;
@@ -92,8 +92,8 @@ TEST_CASE("a partition whose voters are gone goes on where it was used") {
   std::string said;
   const auto restore = [&](size_t who, const std::string& partition) {
     said.clear();
-    net.at(who)->go_on_alone({"c", partition},
-                             [&](const auto& r) { said = r ? "ok" : r.error().message; });
+    net.at(who)->force_new_group({"c", partition},
+                                 [&](const auto& r) { said = r ? "ok" : r.error().message; });
     net.at(who)->turn();
     REQUIRE(net.run_until(30'000, [&] { return !said.empty(); }));
   };

@@ -26,12 +26,12 @@ struct Group {
     Members members;
     for (size_t i = 1; i <= voters; ++i) members.voters.push_back(id(i));
     for (size_t i = 1; i <= voters + more; ++i)
-      cores.emplace_back(Start{.me = id(i),
-                               .kept = {},
-                               .members = i <= voters ? members : Members{},
-                               .applied = 0,
-                               .log = Log(),
-                               .seed = i});
+      cores.emplace_back(Config{.me = id(i),
+                                .persistent = {},
+                                .members = i <= voters ? members : Members{},
+                                .applied = 0,
+                                .log = Log(),
+                                .seed = i});
     applied.resize(cores.size());
   }
   Core& at(size_t number) { return cores[number - 1]; }
@@ -39,7 +39,7 @@ struct Group {
   void take(size_t number) {
     Output out = at(number).take();
     for (const Entry& entry : out.committed) applied[number - 1].push_back(entry.data);
-    for (const ReadAt& read : out.reads) reads.push_back({read.number, read.index});
+    for (const ReadIndex& read : out.reads) reads.push_back({read.number, read.index});
     for (Message& message : out.messages) post.push_back(std::move(message));
   }
   /// Until nobody has anything to say. `deaf`: nothing arrives there.
@@ -107,8 +107,8 @@ TEST_CASE("who hears a leader helps nobody to replace it") {
   group.at(3).campaign();
   group.settle();
   CHECK(group.at(1).role() == Core::Role::leader);
-  CHECK(group.at(1).kept().term == 1);
-  CHECK(group.at(3).kept().term == 1);
+  CHECK(group.at(1).persistent().term == 1);
+  CHECK(group.at(3).persistent().term == 1);
 }
 
 TEST_CASE("of two who stand at the same time one gives the other its vote") {
@@ -124,12 +124,12 @@ TEST_CASE("who misses the leader soon stands, and nobody else is disturbed") {
   Group group(3);
   group.at(1).campaign();
   group.settle();
-  group.at(2).miss_leader();
+  group.at(2).on_leader_lost();
   tick(group.at(2), 4);
   group.settle();
   CHECK(group.at(1).role() == Core::Role::leader);
-  CHECK(group.at(1).kept().term == 1);
-  for (const size_t one : {2, 3}) group.at(one).miss_leader();
+  CHECK(group.at(1).persistent().term == 1);
+  for (const size_t one : {2, 3}) group.at(one).on_leader_lost();
   tick(group.at(2), 4);
   group.settle({1});
   CHECK(group.at(2).role() == Core::Role::leader);
@@ -153,10 +153,10 @@ TEST_CASE("who hears of it later is told at once where it waits") {
   CHECK(group.at(1).committed() == 2);
   CHECK(group.at(2).committed() == 2);
   CHECK(group.at(3).committed() == 1);
-  CHECK(group.at(1).has_news());
+  CHECK(group.at(1).has_unsent_commit());
   group.settle();
   CHECK(group.at(3).committed() == 2);
-  CHECK_FALSE(group.at(1).has_news());
+  CHECK_FALSE(group.at(1).has_unsent_commit());
 }
 
 TEST_CASE("a leader that hears no majority leads no more") {
@@ -183,18 +183,18 @@ TEST_CASE("an entry of an earlier term is not committed by its copies alone") {
   Core& core = group.at(1);
   const uint64_t term = 9;
   core.receive({.from = id(2), .to = id(1), .term = term, .refused = true});
-  core.receive({.kind = Message::Kind::lead, .from = id(2), .to = id(1), .term = term});
+  core.receive({.kind = Message::Kind::timeout_now, .from = id(2), .to = id(1), .term = term});
   core.receive({.kind = Message::Kind::vote, .from = id(2), .to = id(1), .term = term + 1});
   REQUIRE(core.role() == Core::Role::leader);
   const uint64_t old = core.log().last_index() - 1;
-  core.receive({.kind = Message::Kind::appended,
+  core.receive({.kind = Message::Kind::append_response,
                 .from = id(2),
                 .to = id(1),
                 .term = term + 1,
                 .at = {0, old}});
   (void)core.take();
   CHECK(core.committed() < old);
-  core.receive({.kind = Message::Kind::appended,
+  core.receive({.kind = Message::Kind::append_response,
                 .from = id(2),
                 .to = id(1),
                 .term = term + 1,
@@ -224,12 +224,12 @@ TEST_CASE("who joins votes once it has caught up, also where the leader falls me
   group.at(1).campaign();
   group.settle();
   Members members = group.at(1).members();
-  members.joining = {id(4)};
+  members.learners = {id(4)};
   REQUIRE(group.at(1).change(members, 0));
   CHECK_FALSE(group.at(1).change(members, 0));  // one at a time
   group.settle({4});
-  CHECK(group.at(2).members().joining.size() == 1);
-  group.at(1).hand_over(id(2));
+  CHECK(group.at(2).members().learners.size() == 1);
+  group.at(1).transfer_leadership(id(2));
   group.settle({4});
   REQUIRE(group.at(2).role() == Core::Role::leader);
   for (int round = 0; round < 3; ++round) {
@@ -238,7 +238,7 @@ TEST_CASE("who joins votes once it has caught up, also where the leader falls me
   }
   CHECK(group.at(2).votes(id(4)));
   CHECK(group.at(4).votes(id(4)));
-  CHECK(group.at(1).members().joining.empty());
+  CHECK(group.at(1).members().learners.empty());
 }
 
 TEST_CASE("a leader that is put out hands over") {
@@ -336,13 +336,13 @@ TEST_CASE("an older copy elects nobody before it has what it acknowledged") {
   group.settle({3});
   REQUIRE(group.at(1).committed() == 4);
   std::destroy_at(&group.at(2));
-  std::construct_at(&group.at(2), Start{.me = id(2),
-                                        .kept = {},
-                                        .members = group.at(1).members(),
-                                        .applied = 1,
-                                        .log = old,
-                                        .seed = 2,
-                                        .forgot = true});
+  std::construct_at(&group.at(2), Config{.me = id(2),
+                                         .persistent = {},
+                                         .members = group.at(1).members(),
+                                         .applied = 1,
+                                         .log = old,
+                                         .seed = 2,
+                                         .lost_log = true});
   tick(group.at(3), 2 * Core::kElectionTicks);  // it lacks what was decided
   group.settle({1});
   CHECK(group.at(3).role() == Core::Role::candidate);
@@ -353,12 +353,12 @@ TEST_CASE("an older copy elects nobody before it has what it acknowledged") {
     group.settle({3});
   }
   CHECK(group.at(2).log().last_index() == 4);
-  CHECK_FALSE(group.at(2).forgot());
+  CHECK_FALSE(group.at(2).lost_log());
 }
 
 TEST_CASE("who follows cannot take all terms from the others") {
   Group group(1);
   group.at(1).receive(
       {.kind = Message::Kind::follow, .from = id(2), .to = id(1), .term = UINT64_MAX});
-  CHECK(group.at(1).next_era(0) > group.at(1).kept().term);
+  CHECK(group.at(1).next_era(0) > group.at(1).persistent().term);
 }

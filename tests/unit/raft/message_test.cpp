@@ -36,11 +36,11 @@ TEST_CASE("a message comes back as it was") {
   CHECK(read->entries[0].at == Point{5, 11});
   CHECK(read->entries[0].data == "first");
   CHECK(read->entries[1].members == append().entries[1].members);
-  Message vote{.kind = Message::Kind::vote, .refused = true, .trial = true, .leader = key(4)};
+  Message vote{.kind = Message::Kind::vote, .refused = true, .pre_vote = true, .leader = key(4)};
   const auto said = decode(encode(vote));
   REQUIRE(said.ok());
   CHECK(said->refused);
-  CHECK(said->trial);
+  CHECK(said->pre_vote);
   CHECK_FALSE(said->forced);
   CHECK(said->leader == key(4));
 }

@@ -3,7 +3,7 @@
 #include "base/limits.h"
 #include "channel.h"
 #include "ipld/dag_cbor.h"
-#include "types/latest.h"
+#include "types/lww.h"
 
 using namespace ptwop;
 using namespace ptwop::test;

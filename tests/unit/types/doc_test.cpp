@@ -6,7 +6,7 @@
 
 #include "channel.h"
 #include "types/doc_index.h"
-#include "types/latest.h"
+#include "types/lww.h"
 
 using namespace ptwop;
 using namespace ptwop::test;
@@ -131,7 +131,7 @@ struct Writers {
   }
   /// `who` says that `holder` is gone.
   void free(int who, uint64_t time, int holder) {
-    write(who, time, types::doc_type().holding()->free_op("d", writer_of(holder)));
+    write(who, time, types::doc_type().ephemeral_rules()->free_op("d", writer_of(holder)));
   }
   /// Everybody has everything; what all of them read.
   std::string meet() {
@@ -265,8 +265,9 @@ TEST_CASE("what ended a document stays while the next end of it may be taken bac
                 types::with_stamp(cbor(R"(["put","d",{"b":2}])"), 20 * kMillisecond));
   const Placed next_end = channel.write(3, 1, 11 * kMillisecond, cbor(R"(["over","d"])"));
   const auto had_its_day = [&](uint64_t since_ms) {
-    types::Kept kept{since_ms};
-    return channel.type.outlived(channel.state, channel.source, end.at, end.op, kept)->has_value();
+    types::RetentionWindow kept{since_ms};
+    return channel.type.superseded_by(channel.state, channel.source, end.at, end.op, kept)
+        ->has_value();
   };
   CHECK_FALSE(had_its_day(11));
   CHECK(had_its_day(12));
@@ -300,11 +301,11 @@ TEST_CASE("a patch has had its day when later ones that count with it replaced a
     patch(R"({"a":1,"b":2},7)");
     for (const char* what : later) patch(what);
     for (const uint64_t since_ms : {2u, 10u}) {
-      types::Kept kept{since_ms};
+      types::RetentionWindow kept{since_ms};
       bool gone = false;
       for (const Placed& one : all | std::views::reverse)
-        gone =
-            channel.type.outlived(channel.state, channel.source, one.at, one.op, kept)->has_value();
+        gone = channel.type.superseded_by(channel.state, channel.source, one.at, one.op, kept)
+                   ->has_value();
       CHECK(gone == (goes && since_ms == 10));
     }
   }
@@ -339,7 +340,7 @@ TEST_CASE("a document that is held ends with the last who holds it") {
 }
 
 TEST_CASE("who was taken for gone holds again what nobody else decided about") {
-  const types::Holding& holding = *types::doc_type().holding();
+  const types::EphemeralRules& holding = *types::doc_type().ephemeral_rules();
   Writers w;
   const auto again = [&] {
     const Channel& channel = w.writers.at(1).channel;

@@ -3,7 +3,7 @@
 #include "base/limits.h"
 #include "channel.h"
 #include "ipld/dag_cbor.h"
-#include "types/latest.h"
+#include "types/lww.h"
 
 using namespace ptwop;
 using namespace ptwop::test;
@@ -261,8 +261,8 @@ TEST_CASE("of a key that is written all the time only what is young is needed") 
   for (uint64_t number = 1; number < 10; ++number)
     channel.write(2, number, (20 + number) * kMillisecond, put("k", "2"), {{list_id(1), {9, 0}}});
   const auto had_its_day = [&](uint64_t since_ms) {
-    types::Kept kept{since_ms};
-    return channel.type.outlived(channel.state, channel.source, last.at, last.op, kept)
+    types::RetentionWindow kept{since_ms};
+    return channel.type.superseded_by(channel.state, channel.source, last.at, last.op, kept)
         ->has_value();
   };
   CHECK_FALSE(had_its_day(21));
@@ -281,8 +281,9 @@ TEST_CASE("a node that has no room to name an old list of its writer has replace
       channel.source.nodes.at({list_id(2), 2 * kMillisecond}).writer = writer_of(writer);
       const bool replaced = named == limits::kSeenMax && writer == 1;
       CHECK(types::kv_siblings(channel.state, channel.source, "k")->size() == (replaced ? 1 : 2));
-      types::Kept kept{3};
-      const auto by = channel.type.outlived(channel.state, channel.source, old.at, old.op, kept);
+      types::RetentionWindow kept{3};
+      const auto by =
+          channel.type.superseded_by(channel.state, channel.source, old.at, old.op, kept);
       CHECK(by->has_value() == replaced);
     }
 }

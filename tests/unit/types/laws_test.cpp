@@ -7,8 +7,8 @@
 #include "support/operations.h"
 #include "types/keys.h"
 #include "types/kv.h"
-#include "types/latest.h"
 #include "types/log.h"
+#include "types/lww.h"
 
 using namespace ptwop;
 using namespace ptwop::test;
@@ -46,7 +46,7 @@ Bytes random_op(const types::CrdtType& type, Random& random, const std::vector<t
                                      .object = kObjects[random() % std::size(kObjects)],
                                      .upon = tick * (random() % 20),
                                      .holder = writer_of(1 + static_cast<int>(random() % kLists))});
-  if (!type.latest_counts() || random() % 3) return op;
+  if (!type.is_lww() || random() % 3) return op;
   // Any stamp that somebody may write: around the times of the nodes, or the last there is.
   return types::with_stamp(op, random() % 8 ? tick * (1 + random() % 20) : UINT64_MAX);
 }
@@ -132,7 +132,7 @@ TEST_CASE("the table") {
 }
 
 TEST_CASE("any order gives the same state; undone operations leave no trace") {
-  for (const types::CrdtType* type : types::merging_types()) {
+  for (const types::CrdtType* type : types::crdt_types()) {
     CAPTURE(type->name());
     for (uint64_t seed = 0; seed < 1000; ++seed) {
       CAPTURE(seed);
@@ -182,7 +182,7 @@ TEST_CASE("any order gives the same state; undone operations leave no trace") {
 
 TEST_CASE("what has had its day can go: nobody sees a difference, whatever comes") {
   constexpr uint64_t kMillisecond = 1 << 16;
-  for (const types::CrdtType* type : types::merging_types()) {
+  for (const types::CrdtType* type : types::crdt_types()) {
     CAPTURE(type->name());
     size_t gone = 0;
     for (uint64_t seed = 0; seed < (type->name() == "doc" ? 3000 : 1000); ++seed) {
@@ -214,7 +214,7 @@ TEST_CASE("what has had its day can go: nobody sees a difference, whatever comes
       }
       const std::string before = seen_by_clients(whole, rows, since_ms);
       for (int list = 1; list <= lists; ++list) {
-        types::Kept kept{since_ms};
+        types::RetentionWindow kept{since_ms};
         if (random() % 2) kept.by = list_id(static_cast<int>(1 + random() % kLists));
         if (random() % 2)
           for (const Placed& one : all)  // they are in order
@@ -225,7 +225,7 @@ TEST_CASE("what has had its day can go: nobody sees a difference, whatever comes
           const Placed& one = all[seed % 2 ? n : all.size() - 1 - n];  // the engine: latest first
           if (one.at.id.list != list_id(list)) continue;
           kept.stamp_max = stamp_max[type->read(one.op)->key];
-          const auto ok = type->outlived(lean.state, lean.source, one.at, one.op, kept);
+          const auto ok = type->superseded_by(lean.state, lean.source, one.at, one.op, kept);
           REQUIRE(ok.ok());
           if (*ok) outlived.push_back(&one);
         }
@@ -254,7 +254,7 @@ TEST_CASE("reads are what the remaining operations say, worked out by hand") {
   for (uint64_t seed = 0; seed < 400; ++seed) {
     CAPTURE(seed);
     Random random(seed);
-    for (const types::CrdtType* type : types::merging_types()) {
+    for (const types::CrdtType* type : types::crdt_types()) {
       Channel channel(*type);
       std::vector<Placed> all = random_channel(channel, random);
       std::shuffle(all.begin(), all.end(), random);

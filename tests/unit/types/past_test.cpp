@@ -7,7 +7,7 @@
 #include "ipld/dag_cbor.h"
 #include "types/doc.h"
 #include "types/kv.h"
-#include "types/latest.h"
+#include "types/lww.h"
 
 using namespace ptwop;
 using namespace ptwop::test;

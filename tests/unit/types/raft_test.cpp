@@ -15,11 +15,11 @@ Bytes number(uint64_t value) { return ipld::CborWriter().unsigned_integer(value)
 
 /// Operations one after the other, by one writer.
 struct Order {
-  Result<OrderOutcome> apply(const Bytes& op, uint64_t group_ms = 0) {
-    return order_apply(raft_type(), state, {{}, 1000, group_ms}, op);
+  Result<CommandResult> apply(const Bytes& op, uint64_t group_ms = 0) {
+    return apply_command(raft_type(), state, {{}, 1000, group_ms}, op);
   }
-  OrderOutcome put(const std::string& key, uint64_t value, uint64_t ttl_ms = 0,
-                   uint64_t group_ms = 0) {
+  CommandResult put(const std::string& key, uint64_t value, uint64_t ttl_ms = 0,
+                    uint64_t group_ms = 0) {
     RaftTxn txn;
     txn.then = {{RaftStep::Kind::put, key, number(value), ttl_ms}};
     const auto outcome = apply(raft_txn_op("", txn), group_ms);
@@ -33,7 +33,7 @@ struct Order {
   }
   /// What a leader says at this time.
   void expire(uint64_t group_ms) {
-    const auto op = order_expire_op(state, group_ms);
+    const auto op = expire_op(state, group_ms);
     REQUIRE(op.ok());
     if (!op->empty()) CHECK(apply(*op, group_ms).ok());
   }
@@ -92,7 +92,7 @@ TEST_CASE("what has a time to live ends at one place in the order, never early")
   Order order;
   order.put("a", 1, 100, 1000);
   order.put("b", 1, 0, 1000);
-  CHECK(*order_next_expiry(order.state) == 1100);
+  CHECK(*next_expiry_time(order.state) == 1100);
   order.expire(1099);
   CHECK(order.version("a") == 1);
   order.put("a", 2, 500, 1050);
@@ -101,44 +101,44 @@ TEST_CASE("what has a time to live ends at one place in the order, never early")
   order.expire(1550);
   CHECK(order.version("a") == 0);
   CHECK(order.version("b") == 2);
-  CHECK(*order_next_expiry(order.state) == UINT64_MAX);
+  CHECK(*next_expiry_time(order.state) == UINT64_MAX);
 }
 
 TEST_CASE("one at a time has a lock") {
   Order order;
-  const auto first = order.apply(order_lock_op("", "l", 100, true), 10);
+  const auto first = order.apply(lock_op("", "l", 100, true), 10);
   REQUIRE(first.ok());
   CHECK(first->held);
   const uint64_t token = first->lock.token;
   CHECK(first->lock.expires_ms == 110);
-  const auto second = order.apply(order_lock_op("r", "l", 100, false), 20);
+  const auto second = order.apply(lock_op("r", "l", 100, false), 20);
   CHECK_FALSE(second->held);
   CHECK(second->lock.expires_ms == 110);
-  CHECK(order.apply(order_renew_op("l", token, 0), 50)->lock.expires_ms == 150);
-  CHECK_FALSE(order.apply(order_renew_op("l", token + 1, 0), 50)->held);
+  CHECK(order.apply(renew_op("l", token, 0), 50)->lock.expires_ms == 150);
+  CHECK_FALSE(order.apply(renew_op("l", token + 1, 0), 50)->held);
   order.expire(149);
-  CHECK(order_lock(order.state, "l")->has_value());
+  CHECK(find_lock(order.state, "l")->has_value());
   order.expire(150);
-  CHECK_FALSE(order_lock(order.state, "l")->has_value());
+  CHECK_FALSE(find_lock(order.state, "l")->has_value());
   // It waited, so that it was refused is not remembered.
-  const auto third = order.apply(order_lock_op("r", "l", 100, true), 160);
+  const auto third = order.apply(lock_op("r", "l", 100, true), 160);
   CHECK(third->held);
   CHECK(third->lock.token > token);
-  CHECK_FALSE(order.apply(order_unlock_op("l", token), 170)->held);
-  CHECK(order.apply(order_unlock_op("l", third->lock.token), 170)->held);
-  CHECK(*order_next_expiry(order.state) == UINT64_MAX);
+  CHECK_FALSE(order.apply(unlock_op("l", token), 170)->held);
+  CHECK(order.apply(unlock_op("l", third->lock.token), 170)->held);
+  CHECK(*next_expiry_time(order.state) == UINT64_MAX);
 }
 
 TEST_CASE("a lock that was asked for twice is held as long as it is") {
   Order order;
-  const Bytes op = order_lock_op("once", "l", 100, true);
+  const Bytes op = lock_op("once", "l", 100, true);
   const uint64_t token = order.apply(op)->lock.token;
   CHECK(order.apply(op)->held);
-  CHECK(order.apply(order_renew_op("l", token, 500), 50)->held);
+  CHECK(order.apply(renew_op("l", token, 500), 50)->held);
   CHECK(order.apply(op, 60)->lock.expires_ms == 550);
-  CHECK(order.apply(order_unlock_op("l", token), 70)->held);
+  CHECK(order.apply(unlock_op("l", token), 70)->held);
   CHECK(order.apply(op, 80).error().code == Code::not_holder);
-  CHECK(order.apply(order_lock_op("", "l", 100, true), 90)->held);
+  CHECK(order.apply(lock_op("", "l", 100, true), 90)->held);
   CHECK(order.apply(op, 95).error().code == Code::not_holder);  // it is somebody else's now
   RaftTxn txn;
   txn.then = {{RaftStep::Kind::put, "a", number(1), 0}};

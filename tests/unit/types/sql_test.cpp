@@ -15,9 +15,9 @@ struct SqlOrder {
 
   uint64_t now_ms = 1000;
 
-  Result<OrderOutcome> apply(const SqlWrite& write) { return apply(sql_pages_op(write)); }
-  Result<OrderOutcome> apply(const Bytes& op) {
-    return order_apply(sql_type(), state, {{}, now_ms, now_ms}, op);
+  Result<CommandResult> apply(const SqlWrite& write) { return apply(sql_pages_op(write)); }
+  Result<CommandResult> apply(const Bytes& op) {
+    return apply_command(sql_type(), state, {{}, now_ms, now_ms}, op);
   }
 };
 
@@ -125,7 +125,7 @@ TEST_CASE("parts whose last one never came go with the next transaction") {
 
 TEST_CASE("a database that comes in many transactions counts as a whole") {
   SqlOrder order;
-  const std::string passing = std::string(kSqlPassing) + "1";
+  const std::string passing = std::string(kSqlStaging) + "1";
   SqlWrite step = write_of("", 'a', 1, {{1, 0, "one"}});
   step.partition = passing;
   CHECK(order.apply(step)->held);
@@ -150,7 +150,7 @@ TEST_CASE("a database that comes in many transactions counts as a whole") {
   CHECK(sql_page(order.state, head.place, 1)->starts_with("one"));
   CHECK(*sql_page(order.state, "main", 3) == Bytes(kSqlPageBytes, '\0'));
   CHECK(sql_head(order.state, passing)->count == 0);
-  CHECK(*order_next_expiry(order.state) == UINT64_MAX);
+  CHECK(*next_expiry_time(order.state) == UINT64_MAX);
 
   CHECK(order.apply(write_of(all.id, 'c', 3, {{2, 1, "W"}, {3, 0, "three"}}))->held);
   CHECK(sql_page(order.state, head.place, 2)->starts_with("tWo"));
@@ -164,17 +164,17 @@ TEST_CASE("a database that comes in many transactions counts as a whole") {
 TEST_CASE("what an interrupted import left ends by itself, in steps") {
   SqlOrder order;
   SqlWrite step = write_of("", 'a', 5000, {});
-  step.partition = std::string(kSqlPassing) + "1";
+  step.partition = std::string(kSqlStaging) + "1";
   for (uint32_t page = 1; page <= 5000; ++page) step.ranges.push_back({page, 0, "x"});
   CHECK(order.apply(step)->held);
-  order.now_ms += kSqlPassingMs - 1;
-  CHECK(order_expire_op(order.state, order.now_ms)->empty());
+  order.now_ms += kSqlStagingMs - 1;
+  CHECK(expire_op(order.state, order.now_ms)->empty());
   order.now_ms += 1;
   int steps = 0;
-  for (Bytes op; !(op = *order_expire_op(order.state, order.now_ms)).empty(); ++steps)
+  for (Bytes op; !(op = *expire_op(order.state, order.now_ms)).empty(); ++steps)
     CHECK(order.apply(op)->held);
   CHECK(steps == 2);
-  CHECK(*order_next_expiry(order.state) == UINT64_MAX);
+  CHECK(*next_expiry_time(order.state) == UINT64_MAX);
   size_t rows = 0;
   for (const Space space : {Space::state, Space::index})
     CHECK(order.state.scan(space, {}, {}, false, [&](BytesView, BytesView) { return ++rows > 0; }));

@@ -1,0 +1,155 @@
+#include "engine/channel/ephemerals.h"
+
+#include <algorithm>
+#include <set>
+
+#include "base/mutant.h"
+
+namespace ptwop::engine {
+namespace {
+
+constexpr uint64_t kLookMs = 5'000;
+/// So often we say that we are here. Others take us for gone after kGoneMs of silence, and not all
+/// of them at once: the first one's word is enough.
+constexpr uint64_t kAliveMs = 10'000;
+constexpr uint64_t kGoneMs = 30'000, kSpreadMs = 20'000;
+constexpr uint64_t kAskMs = 20'000;           ///< After so much silence all are asked to speak.
+constexpr size_t kFreedBytesMax = 256 << 10;  ///< At a time.
+
+}  // namespace
+
+// At once at the start; but after a failed commit, when all is read anew, not without a pause.
+Ephemerals::Ephemerals(ChannelCore& core, const Applier& applier, Writer& writer)
+    : ChannelPart(core),
+      applier_(applier),
+      writer_(writer),
+      look_at_ms_(world_.stats.turns == 0 ? 0 : world_.now_ms() + kLookMs) {}
+
+void Ephemerals::look_soon() { look_at_ms_ = std::min(look_at_ms_, world_.now_ms() + kLookMs); }
+
+void Ephemerals::on_grown(const list::PublicKey& writer) {
+  grown_ms_[writer] = world_.now_ms();
+  look_soon();
+}
+
+void Ephemerals::look() {
+  look_at_ms_ = 0;
+  tick();
+}
+
+void Ephemerals::tick() {
+  const uint64_t now = world_.now_ms();
+  if (now < look_at_ms_) return;
+  look_at_ms_ = UINT64_MAX;
+  const types::Type* type = core_.view->type;
+  holding_ = type ? types::crdt_of(*type).ephemeral_rules() : nullptr;
+  if (!holding_) grown_ms_.clear();
+  if (!holding_ || !membership_ || !membership_->readable() ||
+      !membership_->may_write(world_.me.key()))
+    return;
+  for (auto& [place, connections] : core_.keepers)
+    std::erase_if(connections, [](const ClosedFlag& ended) { return ended->load(); });
+  std::erase_if(core_.keepers, [](const auto& item) { return item.second.empty(); });
+  listen(now);
+  const auto held = free(now);
+  if (!held) return;
+  hold_again(*held);
+  if (core_.keepers.empty() && !any_) return grown_ms_.clear();
+  look_at_ms_ = now + kLookMs;
+  core_.reach.topics.keep(record_.cid, now, now + 2 * kLookMs);
+  if (!core_.keepers.empty()) talk_.say_alive(kAliveMs);
+}
+
+/// What nobody holds any more. Gives what we do; nothing: there is more to be freed, or a failure.
+std::optional<Ephemerals::Places> Ephemerals::free(uint64_t now) {
+  const list::PublicKey& me = world_.me.key();
+  Places held;
+  std::map<list::PublicKey, bool> gone;
+  std::vector<Bytes> freed;
+  size_t bytes = 0;
+  any_ = false;
+  const auto visit = [&](const list::PublicKey& holder, std::string_view place) {
+    any_ = true;
+    bool over = false;
+    if (holder == me) {
+      held.emplace(place);
+      over = !core_.keepers.contains(place) && !PTWOP_MUTANT(held_for_ever);
+    } else {
+      const auto [known, fresh] = gone.try_emplace(holder, false);
+      if (fresh) known->second = is_gone(holder, now);
+      over = known->second;
+    }
+    if (over) bytes += freed.emplace_back(holding_->free_op(place, holder)).size();
+    return bytes < kFreedBytesMax;
+  };
+  if (const auto read = holding_->each(applier_.state(), visit); !read) {
+    core_.break_turn(read.error());
+    return std::nullopt;
+  }
+  if (!freed.empty()) write(std::move(freed));
+  if (bytes >= kFreedBytesMax) {
+    look_at_ms_ = now + 1;
+    return std::nullopt;
+  }
+  for (const auto& [holder, is] : gone)
+    if (is) freed_ms_[holder] = now;
+  return held;
+}
+
+/// What others freed, since they took us for gone.
+void Ephemerals::hold_again(const Places& held) {
+  for (auto it = core_.keepers.begin(); it != core_.keepers.end();) {
+    if (held.contains(it->first)) {
+      ++it;
+      continue;
+    }
+    writer_.close_node();  // what was written in this turn is read from there, too
+    auto ops = holding_->hold_again(applier_.state(), *applier_.make_source(nullptr), it->first,
+                                    world_.me.key(), world_.wall_ms());
+    if (!ops) return core_.break_turn(ops.error());
+    it = ops->empty() ? core_.keepers.erase(it) : std::next(it);
+    if (!ops->empty()) write(std::move(*ops));
+  }
+}
+
+/// Whoever did not hear all the while cannot tell who was silent. (The wall clock also goes on
+/// while the machine sleeps.)
+void Ephemerals::listen(uint64_t now) {
+  const uint64_t wall = world_.wall_ms();
+  const bool slept = wall - std::exchange(looked_wall_ms_, wall) > 3 * kLookMs;
+  const KuboState& kubo = world_.kubo;
+  const bool hears =
+      kubo.connected && kubo.pubsub && !kubo.alone && core_.reach.topics.hears(record_.cid, now);
+  if (!hears)
+    hears_since_ms_.reset();
+  else if (!hears_since_ms_ || slept)
+    hears_since_ms_ = now;
+}
+
+bool Ephemerals::is_gone(const list::PublicKey& holder, uint64_t now) {
+  if (!hears_since_ms_) return false;
+  const auto& peers = talk_.replicator().peers();
+  const auto peer = peers.find(holder);
+  const uint64_t said_ms = peer == peers.end() ? 0 : peer->second.last_seen_ms;
+  const auto freed = freed_ms_.find(holder);
+  if (freed != freed_ms_.end() && said_ms <= freed->second) return false;
+  uint64_t heard_ms = *hears_since_ms_;
+  if (membership_->may_write(holder)) heard_ms = std::max({heard_ms, said_ms, grown_ms_[holder]});
+  const uint64_t silent_ms = now - heard_ms;
+  if (silent_ms >= kAskMs) talk_.replicator().ask(now);
+  const uint64_t spread_ms =
+      (read_be64(holder.view()) ^ read_be64(world_.me.key().view())) % kSpreadMs;
+  return silent_ms >= kGoneMs + spread_ms;
+}
+
+void Ephemerals::write(std::vector<Bytes> ops) {
+  // What is refused now is found again.
+  writer_.write({types::crdt_of(*core_.view->type),
+                 std::move(ops),
+                 {},
+                 [](const Result<Written>&) {},
+                 {},
+                 {}});
+}
+
+}  // namespace ptwop::engine

@@ -1,0 +1,209 @@
+#include "engine/channel/fork_recovery.h"
+
+#include <algorithm>
+
+#include "base/log.h"
+#include "base/mutant.h"
+
+namespace ptwop::engine {
+namespace {
+
+constexpr size_t kRepeatBytesMax = 1 << 20;  // in one turn
+constexpr size_t kDoneMax = 4096;            // strays of one list; more are asked for once more
+constexpr size_t kStraysMax = 4096;
+constexpr uint64_t kSeekMs = 1'000, kSeekMsMax = 60'000;
+
+}  // namespace
+
+void ForkRecovery::note_cut(const list::ListId& id, const ListState& state) {
+  const uint64_t cut = state.record.cut;
+  if (cut <= state.record.compacted.number ||
+      (state.record.name.writer != world_.me.key() && !PTWOP_MUTANT(others_again)))
+    return;
+  OwnCut& own = own_cuts_.try_emplace(id, OwnCut{cut, cut}).first->second;
+  if (!PTWOP_MUTANT(lower_cut_unseen)) own.next = std::min(own.next, cut);
+  own.seek_from = std::min(own.seek_from, cut);
+  own.known.clear();
+}
+
+void ForkRecovery::take(list::Node stray) {
+  std::deque<list::Node>& strays = strays_[stray.list.control];
+  if (strays.size() < kStraysMax)
+    strays.push_back(std::move(stray));  // else it will be wanted again
+}
+
+bool ForkRecovery::may_write(bool control) const {
+  const list::PublicKey& me = world_.me.key();
+  return control ? membership_->is_admin(me)
+                 : membership_->readable() && membership_->may_write(me);
+}
+
+bool ForkRecovery::waits() const {
+  return !strays_[false].empty() || !strays_[true].empty() ||
+         std::any_of(own_cuts_.begin(), own_cuts_.end(), [this](const auto& item) {
+           const ListRecord& list = lists_.all().at(item.first).record;
+           return item.second.next <= list.held.number && may_write(list.name.control);
+         });
+}
+
+void ForkRecovery::repeat(bool control) {
+  if (own_cuts_.empty() || PTWOP_MUTANT(never_again)) return;
+  size_t bytes = 0;
+  std::vector<access::Repeated> nodes;
+  for (auto& [id, cut] : own_cuts_) {
+    const ListRecord record = lists_.find(id)->record;
+    if (record.name.control != control || !may_write(control)) continue;
+    for (; cut.next <= record.held.number && bytes < kRepeatBytesMax; ++cut.next) {
+      const auto node = lists_.node(id, cut.next);
+      if (!node) return core_.break_turn(node.error());
+      bytes += node->body.size();
+      if (!repeat(*node, nodes)) break;
+    }
+  }
+  std::deque<list::Node>& strays = strays_[control];
+  for (; !strays.empty() && bytes < kRepeatBytesMax; strays.pop_front()) {
+    const list::Node& node = strays.front();
+    if (!may_write(control)) continue;
+    bytes += node.body.size();
+    // What cannot be written again yet is asked for again: its key may be in one that comes later.
+    if (!was_compacted(node) && !repeat(node, nodes)) continue;
+    OwnCut& cut = own_cuts_.at(node.id);
+    if (cut.done.size() < kDoneMax) cut.done[node.position()] = node.prev ? node.prev.tag() : 0;
+    cut.seek_from = std::max(cut.seek_from, node.number + 1);
+    cut.seek_after_ms = 0;
+  }
+  if (nodes.empty() || turn_.broken) return;
+  log::info("engine", "writing again what a fork of our own list cut off",
+            {{"channel", core_.view->address}, {"nodes", nodes.size()}, {"control", control}});
+  writer_.write_again(nodes);
+}
+
+// What is needed of it has its copies, and the rest may have been deleted since. (A sum never takes
+// the place of a forked list.)
+bool ForkRecovery::was_compacted(const list::Node& stray) const {
+  const types::CrdtType* type = core_.type();
+  const uint64_t ours = lists_.find(stray.id)->record.time;
+  const auto [first, last] = membership_->compactions().equal_range(stray.id);
+  return type && !type->is_sum() && std::any_of(first, last, [&](const auto& said) {
+           return ours > said.second.op.time && is_covered(stray, said.second.op);
+         });
+}
+
+// Only that is for good: what an admin settled ends with that admin.
+Result<bool> ForkRecovery::repeated_by_us(const list::At& at) const {
+  PTWOP_TRY(const auto writers, again_.writers(at));
+  return std::ranges::any_of(writers, [&](const list::At& by) {
+    const auto list = lists_.all().find(by.list);
+    return list != lists_.all().end() && list->second.record.name.writer == world_.me.key();
+  });
+}
+
+// False: its stamp is ahead of what we may write now. What we had settled as an admin is settled
+// again.
+bool ForkRecovery::repeat(const list::Node& node, std::vector<access::Repeated>& out) {
+  std::vector<access::Repeated> inner;
+  const auto ops = applier_.open_ops(node);
+  if (!ops) return false;
+  if (access::is_again(*ops)) {
+    if (auto nodes = applier_.repeated(node, *ops)) inner = std::move(*nodes);
+  } else {
+    inner.push_back({node, list::encode(node)});
+  }
+  const uint64_t stamp = stamps_.next_time(0);
+  for (const access::Repeated& one : inner) {
+    if (one.node.list.writer != world_.me.key() && !membership_->is_admin(world_.me.key()))
+      continue;
+    const auto known = repeated_by_us(one.node.at());
+    if (!known) core_.break_turn(known.error());
+    if (!known || (*known && !PTWOP_MUTANT(again_and_again))) continue;
+    if (one.node.time >= stamp && !PTWOP_MUTANT(again_too_early)) return false;
+    out.push_back(one);
+  }
+  return true;
+}
+
+Result<Settled> ForkRecovery::settle(const list::ListId& id, uint64_t upto) {
+  writer_.close_node();
+  const ListState* state = lists_.find(id);
+  if (!state || !state->record.cut || upto < state->record.cut)
+    return fail(Code::not_found, "no list of that id is forked here before that number");
+  const ListRecord record = state->record;
+  if (record.name.control || record.name.writer == world_.me.key())
+    return fail(Code::invalid_params,
+                record.name.control
+                    ? "what a control list's fork cut off can be granted and revoked again by hand"
+                    : "what a fork of an own list cut off is written again by itself");
+  std::vector<access::Repeated> branch;
+  const uint64_t last = std::min(upto, record.held.number);
+  for (uint64_t number = record.cut + (PTWOP_MUTANT(settles_too_little) ? 1 : 0); number <= last;
+       ++number) {
+    PTWOP_TRY(list::Node node, lists_.node(id, number));
+    const auto ops = applier_.open_ops(node);
+    if (!ops)
+      return fail(Code::no_read_key, "a key of that branch is not here: nothing was settled");
+    if (access::is_again(*ops)) {
+      auto inner = applier_.repeated(node, *ops);
+      for (size_t i = 0; inner && i < inner->size(); ++i) branch.push_back(std::move((*inner)[i]));
+    } else {
+      Bytes block = list::encode(node);
+      branch.push_back({std::move(node), std::move(block)});
+    }
+  }
+  std::erase_if(branch, [&](const auto& one) { return one.node.list.writer == world_.me.key(); });
+  if (branch.empty())
+    return fail(Code::not_found, "nothing of that branch is here beyond the fork");
+  const uint64_t stamp = stamps_.next_time(0);
+  for (const access::Repeated& one : branch)
+    if (one.node.time >= stamp)
+      return fail(Code::invalid_params,
+                  "the branch's stamps lie ahead of what may be written now: try again later");
+  const std::vector<list::At> at = writer_.write_again(branch);
+  if (turn_.broken) return *turn_.broken;
+  return Settled{at.back().token(), record.cut, last};
+}
+
+void ForkRecovery::seek() {
+  if (PTWOP_MUTANT(never_seek)) return;
+  const uint64_t now = world_.now_ms();
+  for (auto& [id, cut] : own_cuts_) {
+    if (now < cut.seek_at_ms) continue;
+    cut.seek_after_ms = std::clamp(2 * cut.seek_after_ms, kSeekMs, kSeekMsMax);
+    cut.seek_at_ms = now + cut.seek_after_ms;
+    const ListRecord& record = lists_.find(id)->record;
+    for (const auto& [key, peer] : talk_.replicator().peers()) {
+      const auto theirs = peer.clock.find(id);
+      if (theirs == peer.clock.end() || theirs->second.at.position.number < record.cut) continue;
+      const list::Position end = theirs->second.at.position;
+      if (cut.known.contains(end)) continue;
+      const auto lacks = lacking(id, record, end);
+      if (lacks && *lacks == 0) cut.known.insert(end);
+      if (!lacks || *lacks == 0) continue;
+      if (cut.seek_from > *lacks) cut.seek_from = record.cut;
+      talk_.want({key, peer.boot, {{id, cut.seek_from, *lacks}}, false});
+    }
+  }
+}
+
+// The last node that is not here of the branch that ends there, back to the cut or to where it
+// joins ours; 0: none.
+Result<uint64_t> ForkRecovery::lacking(const list::ListId& list, const ListRecord& record,
+                                       list::Position end) const {
+  const auto& done = own_cuts_.at(list).done;
+  for (; end.number >= record.cut; --end.number) {
+    if (const auto it = done.find(end); it != done.end()) {
+      end.tag = it->second;
+      continue;
+    }
+    if (end.number <= record.held.number) {
+      PTWOP_TRY(const list::Node ours, lists_.node(list, end.number));
+      if (ours.cid.tag() == end.tag) return 0;
+    }
+    PTWOP_TRY(const bool by_us, repeated_by_us({list, end}));
+    PTWOP_TRY(const auto node, again_.node({list, end}));
+    if (!node || !by_us) return end.number;
+    end.tag = node->prev ? node->prev.tag() : 0;
+  }
+  return 0;
+}
+
+}  // namespace ptwop::engine

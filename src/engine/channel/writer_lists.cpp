@@ -1,0 +1,190 @@
+// Writer, its lists: when one goes on and when another begins, and where operations that carry
+// stamps stand (stamps.h). Daemons that do not know the form take a node with such an operation for
+// void, so no other writes are in it.
+#include "engine/channel/writer.h"
+
+#include <algorithm>
+#include <map>
+
+#include "access/excerpt.h"
+#include "base/mutant.h"
+#include "types/lww.h"
+
+namespace ptwop::engine {
+
+namespace {
+
+/// Where a channel forgets, a list ends at one of these…
+constexpr uint64_t kFullBytes = 16 << 20, kFullNodes = 32'768;
+/// …once so many of its length would hold all that its writer has in the history.
+constexpr uint64_t kListsInHistory = 8;
+constexpr size_t kIdsTried = 64;
+
+}  // namespace
+
+// Not one that was cut or compacted, whose tail is elsewhere (this folder is an older copy), or
+// whose stamps lie so far ahead (the clock was wrong once) that others would let every new node
+// wait.
+bool Writer::may_go_on(const ListRecord& list) const {
+  const bool behind = membership_->readable() && list.applied.number < list.held.number;
+  return !list.cut && !list.compacted.number && list.limit == UINT64_MAX && !behind &&
+         (list.time >> 16) <= world_.wall_ms() + limits::kFutureMs;
+}
+
+void Writer::check_own(bool control) {
+  const Own& own = own_[control];
+  const ListState* state = lists_.find(own.id);
+  if (lists_.waits(own.id) || again_.any(own.id)) return renew_own(control);
+  // Who cannot read could not write again what a fork cut off: no start goes on where another was.
+  if (!control && !own.begun && !membership_->readable()) return renew_own(control);
+  // A list that was compacted is a sum: an older copy of this folder may not have added to it
+  // since.
+  if (!control && !own.begun && membership_->kept().forgets() && core_.is_sum())
+    return renew_own(control);
+  if (!state || PTWOP_MUTANT(continue_cut_list)) return;
+  // Only a list that has ended can be compacted.
+  if (!may_go_on(state->record) || (!control && is_full(state->record))) renew_own(control);
+}
+
+list::ListName Writer::excerpt_list() {
+  const auto find = [this] { return lists_.find(list::list_id(record_.cid, *excerpts_)); };
+  const list::PublicKey& me = world_.me.key();
+  if (const ListState* state = excerpts_ ? find() : nullptr;
+      state && may_go_on(state->record) &&
+      membership_->settles(me, state->record.grant) == membership_->is_admin(me))
+    return *excerpts_;
+  excerpts_ = core_.own_list(false);
+  do
+    excerpts_->incarnation = list::Incarnation::from(
+        Bytes(access::kExcerptList) +
+        world_.ports.entropy.bytes(list::Incarnation::kSize - access::kExcerptList.size()));
+  while (find());
+  return *excerpts_;
+}
+
+// Every node names the other lists, so a long history must not be made of many.
+bool Writer::is_full(const ListRecord& list) const {
+  if (own_[false].bytes < kFullBytes && list.held.number < kFullNodes) return false;
+  const access::KeepOp kept = membership_->kept();
+  if (!kept.forgets() || PTWOP_MUTANT(list_never_full)) return false;
+  const uint64_t wall = world_.wall_ms();
+  const uint64_t since_ms = wall - std::min(wall, kept.window_ms());
+  uint64_t nodes = 0;
+  for (const list::ListId& id : lists_.present()) {
+    const ListRecord& other = lists_.find(id)->record;
+    if (other.name.writer == list.name.writer && !other.name.control && other.time >> 16 > since_ms)
+      nodes += other.held.number - other.compacted.number;
+  }
+  return list.held.number >= nodes / kListsInHistory;
+}
+
+Result<void> Writer::find_seen() {
+  Own& own = own_[false];
+  if (own.seen) return {};
+  for (const list::ListId& id : std::set(again_.lists()))
+    if (!lists_.present().contains(id)) PTWOP_CHECK(again_.refresh(id));
+  own.seen.emplace();
+  const ListState* state = lists_.find(own.id);
+  if (!state || lists_.present().size() == lists_.all().size()) return {};
+  PTWOP_TRY(const list::Node last, lists_.node(own.id, state->record.held.number));
+  own.seen = last.seen;
+  return {};
+}
+
+// A new list: the old one ends where it is. `stamped`: for operations that carry stamps, too. Of
+// some IDs it has the next one after the old list's: rows that come in order RocksDB writes to its
+// files once, others again and again.
+void Writer::renew_own(bool control, bool stamped) {
+  const uint64_t last = read_be64(own_[control].id.view());
+  std::map<uint64_t, list::ListName> found;  // by how far they are from that
+  for (size_t tried = 0; tried < kIdsTried || found.empty(); ++tried) {
+    list::ListName name = core_.own_list(control);
+    world_.ports.entropy.fill(name.incarnation.raw.data(), list::Incarnation::kSize);
+    if (stamped) std::ranges::copy(kStampedList, name.incarnation.raw.begin());
+    if (!stamped && may_carry_stamps(name.incarnation)) continue;
+    found.emplace(read_be64(list::list_id(record_.cid, name).view()) - last, name);
+  }
+  const list::ListName& next = found.begin()->second;
+  (control ? record_.control : record_.data) = next.incarnation;
+  own_[control] = {list::list_id(record_.cid, next), true};
+  core_.save_record();
+}
+
+void Writer::begin_anew() {
+  for (const bool control : {false, true}) renew_own(control);
+}
+
+void Writer::note_own(const sync::ClockMessage& clock) {
+  for (const bool control : {false, true}) {
+    if (own_[control].begun || PTWOP_MUTANT(ignore_own_past)) continue;
+    const ListState* state = lists_.find(own_[control].id);
+    const uint64_t here = (state ? state->record.held.number : 0) + (open_ && !control ? 1 : 0);
+    for (const sync::ClockEntry& entry : clock.entries)
+      if (entry.at.list == own_[control].id && entry.at.position.number > here) {
+        if (open_ && !control) close_node();
+        renew_own(control);
+        break;
+      }
+  }
+}
+
+void Writer::note_came(const std::set<list::ListId>& lists) {
+  for (const bool control : {false, true})
+    if (lists.contains(own_[control].id)) renew_own(control);
+}
+
+void Writer::prepare_to_settle() {
+  if (const ListState* own = lists_.find(own_[false].id);
+      own && !membership_->settles(world_.me.key(), own->record.grant))
+    renew_own(false);
+}
+
+/// Where the next operation of the open node stands.
+types::OpId Writer::next_id() const {
+  return {open_->node.time, open_->node.id, open_->node.number,
+          static_cast<uint32_t>(open_->ops.size())};
+}
+
+/// Would one of these, in the open node, not replace what is there? Nothing here is later than that
+/// node unless a clock is, or was, wrong: then nobody has to look.
+Result<bool> Writer::needs_stamps(const types::CrdtType& type, const types::StateReader& state,
+                                  const std::vector<Bytes>& ops) const {
+  if (open_->node.time > stamps_.latest()) return false;
+  bool needs = false;
+  for (const Bytes& op : ops) {
+    PTWOP_TRY(const uint64_t stamp, type.stamp(state, next_id(), op, stamps_.unseen()));
+    needs |= stamp != 0;
+  }
+  return needs;
+}
+
+/// Opens the node in which these may stand: those that need stamps only share one with their like,
+/// in a list that is named for it. Stamps add to `bytes`.
+Result<void> Writer::open_node_for(const types::CrdtType& type, const types::StateReader& state,
+                                   const std::vector<Bytes>& ops, size_t& bytes) {
+  open_node();
+  PTWOP_TRY(bool stamped, needs_stamps(type, state, ops));
+  if (stamped && !may_carry_stamps(record_.data)) {
+    if (open_->ops.empty())
+      open_.reset();
+    else
+      close_node();
+    renew_own(false, true);
+    open_node();
+    PTWOP_TRY(stamped, needs_stamps(type, state, ops));
+  }
+  if (stamped) bytes += ops.size() * types::kStampBytesMax;
+  if (bytes > limits::kBatchBytesMax)
+    return fail(Code::too_large,
+                "a write of more than 940 KiB with the stamps that it needs, since this machine's "
+                "clock is behind: split it");
+  if (!open_->ops.empty() &&
+      (open_->stamped != stamped || open_->bytes + bytes > kOpsBytesTarget)) {
+    close_node();
+    open_node();
+  }
+  open_->stamped = stamped;
+  return {};
+}
+
+}  // namespace ptwop::engine

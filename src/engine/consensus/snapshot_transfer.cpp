@@ -1,0 +1,179 @@
+#include "engine/consensus/snapshot_transfer.h"
+
+#include <algorithm>
+
+#include "base/limits.h"
+#include "base/log.h"
+
+namespace ptwop::engine {
+namespace {
+
+constexpr uint64_t kSnapshotMs = 60'000;  ///< So long its blocks may take.
+constexpr uint64_t kLookAgainMs = 1'000;
+constexpr size_t kChunksAtOnce = 8;
+
+}  // namespace
+
+void SnapshotTransfer::begin(const raft::Core& order, const list::At& applied) {
+  const uint64_t index = applied.position.number;
+  if (lacking_.empty() || maker_ || !world_.kubo.connected || !membership_->readable() ||
+      index != order.committed())
+    return;
+  maker_.emplace(core_, home_.state,
+                 Snapshot{.at = {order.log().term(index).value_or(0), index},
+                          .tag = applied.position.tag,
+                          .time_ms = order.log().last_time_ms(),
+                          .members = order.members(),
+                          .chunks = {}});
+  made_at_ms_ = world_.now_ms();
+  putting_ = 0;
+}
+
+void SnapshotTransfer::give(const raft::Core& order, const list::At& applied, Outgoing& out) {
+  if (!maker_) return;
+  const bool old = maker_->done() && maker_->snapshot().at.index < order.log().base().index;
+  if (old || world_.now_ms() > made_at_ms_ + kSnapshotMs) return maker_.reset();
+  if (makes()) {
+    auto blocks = maker_->make();
+    if (!blocks) return core_.break_turn(blocks.error());
+    if (!blocks->empty()) {
+      made_at_ms_ = world_.now_ms();
+      ++putting_;
+      core_.outbox.put_passing(core_.number, std::move(*blocks),
+                               {applied.list, applied.position.number, {}});
+    }
+  }
+  if (!maker_->done() || putting_ > 0) return;
+  for (const list::PublicKey& to : std::exchange(lacking_, {}))
+    out.emplace_back(to, 's', maker_->block());
+}
+
+// --- to us
+// ----------------------------------------------------------------------------------------
+
+Bytes SnapshotTransfer::note_of(uint32_t number) const {
+  Bytes rest;
+  append_be32(rest, number);
+  return meta_key('u', home_.number, rest);
+}
+
+Result<void> SnapshotTransfer::load() {
+  const Bytes prefix = meta_key('u', home_.number);
+  return world_.ports.store.scan(Table::meta, prefix, after_prefix(prefix), false,
+                                 [&](BytesView key, BytesView) {
+                                   left_over_.push_back(read_be32(key.substr(prefix.size())));
+                                   return true;
+                                 });
+}
+
+void SnapshotTransfer::drop(uint32_t number) {
+  for (const Table table : {Table::state, Table::index})
+    turn_.txn.erase_prefix(table, channel_prefix(number));
+  keep(number);
+}
+
+void SnapshotTransfer::keep(uint32_t number) { turn_.txn.erase(Table::meta, note_of(number)); }
+
+void SnapshotTransfer::take(Snapshot snapshot) {
+  if (incoming_) return;
+  const uint32_t number = world_.take_number();
+  turn_.txn.put(Table::meta, note_of(number), {});
+  incoming_ = {.snapshot = std::move(snapshot), .number = number};
+  incoming_->until_ms = world_.now_ms() + kSnapshotMs;
+}
+
+std::optional<SnapshotTransfer::Taken> SnapshotTransfer::fetch() {
+  for (const uint32_t number : std::exchange(left_over_, {})) drop(number);
+  if (!incoming_) return std::nullopt;
+  const uint64_t now = world_.now_ms();
+  const auto give_up = [this] {  // it is offered again
+    drop(incoming_->number);
+    incoming_.reset();
+    return std::nullopt;
+  };
+  if (now > incoming_->until_ms) return give_up();
+  const std::vector<ipld::Cid>& chunks = incoming_->snapshot.chunks;
+  ChannelState state(turn_.txn, incoming_->number);
+  for (; incoming_->taken < chunks.size(); ++incoming_->taken) {
+    const auto block = incoming_->blocks.find(chunks[incoming_->taken]);
+    if (block == incoming_->blocks.end()) break;
+    const auto rows = rows_in(core_, block->second);
+    if (!rows && rows.error().code == Code::no_read_key) return std::nullopt;  // it is on its way
+    if (!rows) {
+      world_.refuse("void");
+      return give_up();
+    }
+    for (const SnapshotRow& row : *rows)
+      if (const auto put = state.put(row.space, row.key, row.value); !put) {
+        core_.break_turn(put.error());
+        return std::nullopt;
+      }
+    incoming_->blocks.erase(block);
+  }
+  const size_t until = std::min(chunks.size(), incoming_->taken + kChunksAtOnce);
+  for (size_t i = incoming_->taken; i < until && now >= incoming_->again_ms; ++i) {
+    const ipld::Cid& cid = chunks[i];
+    if (!incoming_->blocks.contains(cid) && !incoming_->asked.contains(cid) &&
+        talk_.fetch(cid, true)) {
+      incoming_->asked.insert(cid);
+      world_.ports.blocks.get(cid);
+    }
+  }
+  if (incoming_->taken < chunks.size()) return std::nullopt;
+  Taken taken{std::move(incoming_->snapshot), incoming_->number};
+  incoming_.reset();
+  return taken;
+}
+
+void SnapshotTransfer::on_block(const ipld::Cid& cid, const Result<Bytes>& block) {
+  (void)talk_.fetched(cid);
+  incoming_->asked.erase(cid);
+  const uint64_t now = world_.now_ms();
+  if (!block) {
+    incoming_->again_ms = now + kLookAgainMs;
+    return;
+  }
+  incoming_->until_ms = now + kSnapshotMs;
+  incoming_->blocks[cid] = *block;
+}
+
+/// What our old group wrote after the new one began is in no order any more.
+void SnapshotTransfer::save_discarded(const types::StateReader& state) {
+  const auto kept = types::find_discarded_writes(state_stored(), state);
+  if (!kept) return core_.break_turn(kept.error());
+  for (const auto& [key, entry] : *kept)
+    turn_.txn.put(Table::meta, meta_key('k', home_.number, key), entry);
+  if (!kept->empty())
+    log::warn("engine", "the group was begun anew without what was written here since: it is kept",
+              {{"channel", core_.view->address}, {"keys", kept->size()}});
+}
+
+Result<DiscardedWrites> SnapshotTransfer::discarded_writes(const std::string& after,
+                                                           size_t limit) const {
+  DiscardedWrites out;
+  size_t bytes = 0;
+  Result<void> damage;
+  const Bytes prefix = meta_key('k', home_.number);
+  PTWOP_CHECK(world_.ports.store.scan(Table::meta, prefix + after, after_prefix(prefix), false,
+                                      [&](BytesView row, BytesView stored) {
+                                        std::string key(row.substr(prefix.size()));
+                                        if (key.empty() || key == after) return true;
+                                        bytes += stored.size();
+                                        out.more = out.entries.size() == limit ||
+                                                   (bytes > limits::kPageBytesMax && limit > 1);
+                                        if (out.more) return false;
+                                        std::optional<Bytes> value;
+                                        if (!stored.empty()) {
+                                          const auto entry = types::versioned_value_from(stored);
+                                          if (!entry) damage = entry.error();
+                                          if (!damage) return false;
+                                          value = entry->value;
+                                        }
+                                        out.entries.emplace_back(std::move(key), std::move(value));
+                                        return true;
+                                      }));
+  if (!damage) return damage.error();
+  return out;
+}
+
+}  // namespace ptwop::engine

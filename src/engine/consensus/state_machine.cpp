@@ -1,0 +1,105 @@
+#include "engine/consensus/state_machine.h"
+
+#include <algorithm>
+#include <array>
+
+#include "access/identity.h"
+#include "engine/channel/source.h"
+#include "types/placement.h"
+
+namespace ptwop::engine {
+
+/// Its manifest says so, or there would be no group (Engine::Impl::make_channel).
+const types::ConsensusType& StateMachine::type() const {
+  return static_cast<const types::ConsensusType&>(*core_.view->type.load());
+}
+
+/// Readers look for it where it was.
+bool StateMachine::copy(const types::StateReader& from) {
+  ChannelState state = state_now();
+  Result<void> put;
+  for (const types::Space space : {types::Space::state, types::Space::index}) {
+    const auto read = from.scan(space, {}, {}, false, [&](BytesView key, BytesView value) {
+      put = state.put(space, key, Bytes(value));
+      return put.ok();
+    });
+    if (!read || !put) return core_.break_turn(read ? put.error() : read.error()), false;
+  }
+  return true;
+}
+
+void StateMachine::find_next_expiry() {
+  const auto next = types::next_expiry_time(state_now());
+  if (!next) return core_.break_turn(next.error());
+  next_end_ms_ = *next;
+}
+
+/// False: its key is not here yet.
+bool StateMachine::apply(const raft::Entry& entry, Proposals& asked, bool alone) {
+  uint64_t tag = 0;
+  if (entry.kind == raft::Entry::Kind::data && !entry.data.empty()) {
+    if (const auto own = asked.own(entry.data)) {
+      if (!apply_node(entry, own->node, own->ops, asked, alone)) return false;
+      at_ = {entry.at.index, own->node.cid.tag()};
+      return true;
+    }
+    const auto node = list::decode(entry.data);
+    // The leader looked at it, and may be wrong: what is void is so everywhere.
+    if (node && node->channel == record_.cid &&
+        access::verify(node->list.writer, "order", list::encode_unsigned(*node), node->signature)) {
+      const auto ops = open_operations(*node, membership_->epochs());
+      if (!ops && ops.error().code == Code::no_read_key) return false;
+      tag = node->cid.tag();
+      if (ops && !apply_node(entry, *node, *ops, asked, alone)) return false;
+    } else {
+      world_.refuse("void");
+    }
+  }
+  at_ = {entry.at.index, tag};
+  return true;
+}
+
+bool StateMachine::apply_node(const raft::Entry& entry, const list::Node& node,
+                              const std::vector<Bytes>& ops, Proposals& asked, bool alone) {
+  ChannelState state = state_now();
+  const auto last = types::last_applied_time(state, node.list.writer);
+  if (!last) return core_.break_turn(last.error()), false;
+  if (node.time <= *last) {  // it came twice, or later ones overtook it
+    if (node.list.writer == world_.me.key()) asked.repropose(*last);
+    return true;
+  }
+  if (const auto set = types::set_last_applied_time(state, node.list.writer, node.time); !set)
+    return core_.break_turn(set.error()), false;
+  std::vector<Result<types::CommandResult>> outcomes;
+  for (const Bytes& op : ops) {
+    outcomes.push_back(types::apply_command(
+        type(), state, {node.list.writer, node.time >> 16, entry.time_ms}, op));
+    const auto& outcome = outcomes.back();
+    constexpr std::array kRefusals = {Code::invalid_params, Code::too_large, Code::not_holder};
+    if (!outcome && std::ranges::find(kRefusals, outcome.error().code) == kRefusals.end())
+      return core_.break_turn(outcome.error()), false;
+    if (const BytesView roles = types::roles_node_in(op);
+        !roles.empty() && node.list.writer != world_.me.key())
+      roles_.emplace_back(roles);
+    if (const std::string_view placed = types::placement_in(op); !placed.empty())
+      placed_.names[std::string(placed)] = entry.at.index <= forgot_to_;
+    if (core_.places_watched) {
+      std::vector<types::Touched> touched;
+      type().add_touched({}, op, touched);
+      for (types::Touched& one : touched) core_.changed_places.insert(std::move(one.row));
+    }
+  }
+  for (const auto& outcome : outcomes) {
+    if (!outcome) continue;
+    if (outcome->lock.expires_ms) note_end(outcome->lock.expires_ms);
+    for (const types::VersionedValue& result : outcome->results)
+      if (result.expires_ms) note_end(result.expires_ms);
+  }
+  if (entry.time_ms >= next_end_ms_) next_end_ms_ = 0;  // it has to be looked for
+  if (node.list.writer == world_.me.key())
+    asked.answer(entry, node, list::At{home_.order, {entry.at.index, node.cid.tag()}}.token(),
+                 std::move(outcomes), alone);
+  return true;
+}
+
+}  // namespace ptwop::engine

@@ -1,0 +1,261 @@
+// Channels whose members decide on one order: their use cases.
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "access/identity.h"
+#include "base/limits.h"
+#include "engine/impl.h"
+#include "engine/raft_channel.h"
+
+namespace ptwop::engine {
+
+namespace {
+
+constexpr uint64_t kComesMs = 10'000;  ///< So long it may take until a partition is here.
+
+Error no_partition(const GroupRef& of) {
+  return fail(Code::not_found, fmt::format("there is no partition \"{}\"", of.partition));
+}
+
+Result<void> may_vote(const Channel& channel, const list::PublicKey& id) {
+  const access::Role role = channel.membership()->role(id);
+  if (role != access::Role::none && role != access::Role::read) return {};
+  return fail(Code::invalid_params,
+              "only members who may write can vote: grant them the role write, or send for one who "
+              "is not to read");
+}
+
+}  // namespace
+
+Result<RaftChannel*> Engine::Impl::raft_channel(const std::string& name, const types::Type* type) {
+  Channel* channel = channels.find(name);
+  if (!channel) return no_channel(name);
+  if (channel->aside()) return *channel->aside();
+  if (!channel->membership()) return no_manifest();
+  const std::string& its = channel->membership()->manifest().type;
+  if (RaftChannel* raft = as_raft(channel); raft && (!type || type->name() == its)) {
+    touch(*raft);
+    return raft;
+  }
+  return fail(Code::wrong_type, fmt::format("the channel is of type {}, not {}", its,
+                                            type ? type->name() : "raft or sql"));
+}
+
+void Engine::Impl::with_group(const GroupRef& of, bool begin, uint64_t timeout_ms,
+                              const UseGroup& use, bool looked) {
+  const auto channel = raft_channel(of.channel);
+  if (!channel) return use(channel.error());
+  Group& main = (*channel)->group();
+  if (of.partition.empty()) return use(&main);
+  const auto group = (*channel)->partitions().find(of.partition);
+  if (!group || *group || (looked && !begin)) return use(group);
+  const auto again = [=, this](const auto& done) {
+    done ? with_group(of, begin, timeout_ms, use, true) : use(done.error());
+  };
+  if (begin)  // if somebody else was first, it is theirs
+    main.proposals().submit((*channel)->partitions().begin_op(of.partition), timeout_ms, again);
+  else  // others may have begun it
+    main.proposals().read(timeout_ms, again);
+}
+
+void Engine::propose(const GroupRef& of, const types::Type* type, Result<Bytes> op,
+                     uint64_t timeout_ms, Done<ProposalResult> done) {
+  Impl& e = *impl_;
+  const auto channel = e.raft_channel(of.channel, type);
+  if (!channel) return e.refuse(done, channel.error());
+  if (const auto may = e.writable(of.channel, *(*channel)->view()->type.load()); !may)
+    return e.refuse(done, may.error());
+  if (!op) return e.refuse(done, op.error());
+  ++e.world.stats.writes;
+  e.with_group(of, true, timeout_ms,
+               [&e, op = std::move(*op), timeout_ms, done](const Result<Group*>& group) mutable {
+                 if (!group) return e.refuse(done, group.error());
+                 (*group)->proposals().submit(op, timeout_ms, done);
+               });
+}
+
+void Engine::lock(const std::string& name, std::string lock, std::string request, uint64_t ttl_ms,
+                  uint64_t wait_ms, uint64_t timeout_ms, Done<ProposalResult> done,
+                  std::function<bool()> left) {
+  Impl& e = *impl_;
+  const auto channel = e.raft_channel(name);
+  if (!channel) return e.refuse(done, channel.error());
+  if (const auto may = e.writable(name, *(*channel)->view()->type.load()); !may)
+    return e.refuse(done, may.error());
+  if (lock.size() > limits::kKeyBytesMax)
+    return e.refuse(done, fail(Code::too_large, "a lock's name has at most 1 KiB"));
+  (*channel)->group().proposals().lock(
+      {std::move(lock), std::move(request), ttl_ms, wait_ms, std::move(left)}, timeout_ms,
+      std::move(done));
+}
+
+void Engine::applied(const GroupRef& of, Done<std::string> done) {
+  const auto channel = impl_->raft_channel(of.channel);
+  if (!channel) return impl_->refuse(done, channel.error());
+  if (!of.partition.empty() && !(*channel)->partitions().holds(of.partition))
+    return read_barrier(of, kComesMs, std::move(done));
+  impl_->with_group(of, false, kComesMs, [this, done](const Result<Group*>& group) mutable {
+    if (!group) return impl_->refuse(done, group.error());
+    impl_->world.turn.reply<std::string>(done, (*group)->applied().token());
+  });
+}
+
+void Engine::read_barrier(const GroupRef& of, uint64_t timeout_ms, Done<std::string> done) {
+  impl_->with_group(of, false, timeout_ms, [=, this](const Result<Group*>& group) mutable {
+    if (!group) return impl_->refuse(done, group.error());
+    if (*group) return (*group)->proposals().read(timeout_ms, done);
+    read_barrier(of.channel, timeout_ms, done);  // there is nothing in it
+  });
+}
+
+bool Engine::has_group(const GroupRef& of) {
+  const auto channel = impl_->raft_channel(of.channel);
+  return !channel || of.partition.empty() || (*channel)->partitions().holds(of.partition);
+}
+
+void Engine::forward(const std::string& name, ForwardRequest question,
+                     Done<std::optional<ForwardResponse>> done) {
+  Impl& e = *impl_;
+  const auto channel = e.raft_channel(name);
+  if (!channel) return e.refuse(done, channel.error());
+  if (question.writes)
+    if (const auto may = e.writable(name, *(*channel)->view()->type.load()); !may)
+      return e.refuse(done, may.error());
+  const auto voters = (*channel)->partitions().voters_of(question.partition);
+  if (!voters) return e.refuse(done, voters.error());
+  if (!voters->empty()) return (*channel)->forwarder().ask(std::move(question), *voters, done);
+  // Others may have begun it.
+  const uint64_t timeout_ms = question.timeout_ms, until_ms = e.world.now_ms() + timeout_ms;
+  (*channel)->group().proposals().read(timeout_ms, [=, &e](const Result<std::string>& at) mutable {
+    const auto now = at ? e.raft_channel(name) : at.error();
+    if (!now) return done(now.error());
+    const auto found = (*now)->partitions().voters_of(question.partition);
+    if (!found || found->empty())
+      return done(found ? Result<std::optional<ForwardResponse>>(std::nullopt) : found.error());
+    question.timeout_ms = until_ms - std::min(until_ms, e.world.now_ms());
+    (*now)->forwarder().ask(std::move(question), *found, done);
+  });
+}
+
+void Engine::answer(const IncomingRequest& call, const std::optional<Bytes>& answer) {
+  RaftChannel* const channel = as_raft(impl_->channels.find(call.channel->cid));
+  if (!channel) return;
+  impl_->touch(*channel);
+  channel->forwarder().answer(call, answer);
+}
+
+void Engine::set_voter(const GroupRef& of, const std::string& id, bool votes, uint64_t timeout_ms,
+                       Done<std::string> done) {
+  Impl& e = *impl_;
+  const auto key = access::key_from_did(id);
+  if (!key) return e.refuse(done, key.error());
+  const auto channel = e.raft_channel(of.channel);
+  if (!channel) return e.refuse(done, channel.error());
+  if (of.partition.empty())
+    if (const auto may = e.governed(of.channel); !may) return e.refuse(done, may.error());
+  if (const auto may = may_vote(**channel, *key); votes && !may) return e.refuse(done, may.error());
+  e.with_group(of, false, timeout_ms, [=, &e, key = *key](const Result<Group*>& group) mutable {
+    if (!group || !*group) return e.refuse(done, group ? no_partition(of) : group.error());
+    (*group)->change(key, votes, timeout_ms, done);
+  });
+}
+
+void Engine::group_status(const GroupRef& of, Done<GroupStatus> done) {
+  impl_->with_group(of, false, kComesMs, [=, this](const Result<Group*>& group) mutable {
+    if (!group || !*group) return impl_->refuse(done, group ? no_partition(of) : group.error());
+    (*group)->wake();  // who is there is found out when there is something to say
+    impl_->world.turn.reply<GroupStatus>(done, (*group)->status());
+  });
+}
+
+void Engine::partitions(const std::string& name, const std::string& after, size_t limit,
+                        Done<std::vector<PartitionStatus>> done) {
+  const auto channel = impl_->raft_channel(name);
+  if (!channel) return impl_->refuse(done, channel.error());
+  impl_->world.turn.reply<std::vector<PartitionStatus>>(
+      std::move(done), (*channel)->partitions().status(after, limit));
+}
+
+void Engine::begin_partition(const GroupRef& of, const std::vector<std::string>& voters,
+                             uint64_t timeout_ms, Done<std::vector<std::string>> done) {
+  Impl& e = *impl_;
+  const auto channel = e.raft_channel(of.channel);
+  if (!channel) return e.refuse(done, channel.error());
+  if (const auto may = e.writable(of.channel, *(*channel)->view()->type.load()); !may)
+    return e.refuse(done, may.error());
+  for (const std::string& voter : voters) {
+    const auto key = access::key_from_did(voter);
+    const auto may = key ? may_vote(**channel, *key) : key.error();
+    if (!may) return e.refuse(done, may.error());
+  }
+  e.with_group(of, true, timeout_ms, [=, this, &e](const Result<Group*>& group) mutable {
+    const auto now = group ? e.raft_channel(of.channel) : group.error();
+    const auto keep =
+        now ? (*now)->partitions().keep_op(of.partition, !voters.empty()) : now.error();
+    if (!keep) return e.refuse(done, keep.error());
+    if (keep->empty()) {
+      std::vector<std::string> all = voters;
+      if (all.empty())
+        for (const list::PublicKey& id : (*now)->partitions().best_voters())
+          all.push_back(access::did_from(id));
+      return (*group)->proposals().read(timeout_ms, [done, all](const Result<std::string>& at) {
+        at ? done(all) : done(at.error());
+      });
+    }
+    (*now)->group().proposals().submit(
+        *keep, timeout_ms, [=, this](const Result<ProposalResult>& said) {
+          said ? begin_partition(of, voters, timeout_ms, done) : done(said.error());
+        });
+  });
+}
+
+void Engine::end_partition(const GroupRef& of, uint64_t timeout_ms, Done<std::string> done) {
+  Impl& e = *impl_;
+  const auto channel = e.raft_channel(of.channel);
+  if (!channel) return e.refuse(done, channel.error());
+  if (const auto may = e.writable(of.channel, *(*channel)->view()->type.load()); !may)
+    return e.refuse(done, may.error());
+  const auto op = (*channel)->partitions().end_op(of.partition);
+  if (!op) return e.refuse(done, op.error());
+  if (op->empty()) return e.refuse(done, no_partition(of));
+  (*channel)->group().proposals().submit(
+      *op, timeout_ms, [=, this](const Result<ProposalResult>& said) mutable {
+        if (!said) return done(said.error());
+        if (said->outcome.held) return done(said->at);
+        end_partition(of, timeout_ms, done);  // others placed it at the same time
+      });
+}
+
+void Engine::force_new_group(const GroupRef& of, Done<std::string> done) {
+  Impl& e = *impl_;
+  if (const auto may = e.governed(of.channel); !may) return e.refuse(done, may.error());
+  e.with_group(of, false, kComesMs, [=, &e](const Result<Group*>& group) mutable {
+    if (!group || !*group) return e.refuse(done, group ? no_partition(of) : group.error());
+    if (!of.partition.empty() && (*group)->applied().position.number == 0)
+      return e.refuse(
+          done, fail(Code::not_found, "this daemon has nothing of it: ask one that has used it"));
+    const auto gone = (*group)->force_new_group();
+    if (!gone) return e.refuse(done, gone.error());
+    e.world.turn.reply<std::string>(done, (*group)->applied().token());
+  });
+}
+
+void Engine::discarded_writes(const std::string& name, const std::string& after, size_t limit,
+                              Done<DiscardedWrites> done) {
+  const auto channel = impl_->raft_channel(name);
+  if (!channel) return impl_->refuse(done, channel.error());
+  impl_->world.turn.reply<DiscardedWrites>(
+      std::move(done), (*channel)->group().transfer().discarded_writes(after, limit));
+}
+
+void Engine::resign() {
+  for (const auto& [number, channel] : impl_->channels)
+    if (RaftChannel* raft = as_raft(channel.get())) {
+      raft->group().resign();
+      raft->partitions().each_awake([](Group& its) { its.resign(); });
+      impl_->touch(*channel);
+    }
+}
+
+}  // namespace ptwop::engine

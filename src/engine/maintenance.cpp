@@ -1,0 +1,62 @@
+#include "engine/maintenance.h"
+
+#include <fmt/format.h>
+
+#include "base/limits.h"
+#include "base/log.h"
+#include "engine/records.h"
+
+namespace ptwop::engine {
+namespace {
+
+constexpr uint64_t kRequestSweepMs = 60'000;
+constexpr size_t kRequestSweepMax = 10'000;
+constexpr uint64_t kRefusalsLogMs = 60'000;
+
+}  // namespace
+
+void Maintenance::tick() {
+  sweep_requests();
+  log_refusals();
+}
+
+void Maintenance::sweep_requests() {
+  const uint64_t now = world_.now_ms();
+  if (now < sweep_at_ms_) return;
+  sweep_at_ms_ = now + kRequestSweepMs;
+  const uint64_t wall = world_.wall_ms();
+  size_t seen = 0;
+  Bytes last;
+  const auto ok = world_.ports.store.scan(
+      Table::meta, sweep_from_.empty() ? "r" : sweep_from_, "s", false,
+      [&](BytesView key, BytesView value) {
+        const auto expired = [wall](BytesView bytes) {
+          const auto record = decode_request(bytes);
+          return !record || record->wall_ms + limits::kRequestKeptMs < wall;
+        };
+        const auto now_there =
+            world_.turn.txn.get(Table::meta, key);  // it may have been written anew in this turn
+        if (expired(value) && now_there && *now_there && expired(**now_there))
+          world_.turn.txn.erase(Table::meta, key);
+        last = Bytes(key);
+        return ++seen < kRequestSweepMax;
+      });
+  const bool more = ok && seen == kRequestSweepMax;
+  sweep_from_ = more ? last : Bytes{};
+  if (more) sweep_at_ms_ = now;
+}
+
+// One line a minute at most, whatever comes in.
+void Maintenance::log_refusals() {
+  const uint64_t now = world_.now_ms();
+  if (now < refusals_at_ms_ || world_.stats.refused == refused_logged_) return;
+  refusals_at_ms_ = now + kRefusalsLogMs;
+  std::string kinds;
+  for (const auto& [kind, count] : world_.stats.refused)
+    if (const uint64_t fresh = count - refused_logged_[kind]; fresh > 0)
+      kinds += fmt::format("{}{}={}", kinds.empty() ? "" : " ", kind, fresh);
+  refused_logged_ = world_.stats.refused;
+  log::warn("engine", "refused what others sent", {{"kinds", kinds}});
+}
+
+}  // namespace ptwop::engine

@@ -1,0 +1,77 @@
+#include "engine/messaging.h"
+
+namespace ptwop::engine {
+
+void Messaging::add(const ipld::Cid& channel, bool fresh) {
+  reach_.topics.add(channel, fresh, world_.now_ms());
+}
+
+void Messaging::remove(const ipld::Cid& channel) {
+  if (reach_.topics.remove(channel)) world_.ports.gossip.unsubscribe(channel);
+}
+
+uint64_t Messaging::topics_due_ms() const {
+  // Where there are no topics there are no turns, but what changed takes effect.
+  const bool pubsub = world_.kubo.connected && world_.kubo.pubsub;
+  return pubsub || !reach_.topics.scarce() ? reach_.topics.due_ms() : UINT64_MAX;
+}
+
+void Messaging::update_topics() {
+  const uint64_t now = world_.now_ms();
+  if (now < topics_due_ms()) return;
+  if (reach_.topics.scarce())
+    for (const auto& [number, channel] : channels_)
+      if (channel->view()->read.exchange(false)) use(*channel);
+  const auto changes = reach_.topics.update(now, world_.wall_ms());
+  reach_.lane.on_topics(changes);
+  for (const auto& [cid, open, again] : changes) {
+    if (open)
+      world_.ports.gossip.subscribe(cid);
+    else
+      world_.ports.gossip.unsubscribe(cid);
+    Channel* channel = channels_.find(cid);
+    if (!channel) continue;
+    if (again) channel->talk().on_opened();
+    wake(*channel);  // and so its next tick is set anew
+  }
+}
+
+void Messaging::ask(Channel& channel) {
+  channel.talk().replicator().ask(world_.now_ms());
+  use(channel);
+  channels_.schedule(channel);
+}
+
+void Messaging::wake(const ipld::Cid& cid) {
+  if (const Channel* channel = channels_.find(cid)) wake(*channel);
+}
+
+void Messaging::on_kubo(const KuboState& last) {
+  const KuboState& now = world_.kubo;
+  if (!now.connected || now.pubsub == (last.connected && last.pubsub)) return;
+  for (const auto& [number, channel] : channels_) {
+    if (!channel->talk().online()) continue;
+    channel->talk().on_connected();
+    wake(*channel);  // and so its next tick is set anew
+  }
+}
+
+void Messaging::prepare(const std::map<ipld::Cid, ChannelRef>& shown) {
+  reach_.channels = channels_.size();
+  if (world_.now_ms() < reach_.lane.due_ms()) return;
+  std::vector<ipld::Cid> all;
+  all.reserve(shown.size());
+  for (const auto& [cid, view] : shown) all.push_back(cid);
+  reach_.lane.update(all);
+}
+
+void Messaging::publish(const std::set<uint32_t>& changed) {
+  awake_.insert(changed.begin(), changed.end());
+  for (const uint32_t number : std::exchange(awake_, {}))
+    if (Channel* channel = channels_.at(number)) {
+      channel->publish();
+      channels_.schedule(*channel);
+    }
+}
+
+}  // namespace ptwop::engine

@@ -1,0 +1,137 @@
+// How an engine opens: from its store alone.
+#include "base/log.h"
+#include "base/mutant.h"
+#include "engine/impl.h"
+#include "engine/raft_channel.h"
+#include "engine/records.h"
+
+namespace ptwop::engine {
+
+Change boot_record(const World& world) {
+  Bytes boot;
+  append_be64(boot, world.boot);
+  return {Change::Kind::put, Table::meta, "b", boot};
+}
+
+Result<bool> Engine::open(bool restored) {
+  World& world = impl_->world;
+  PTWOP_TRY(const auto boot, world.ports.store.get(Table::meta, "b"));
+  // Rises also when the folder is an older copy, as long as the clock does.
+  world.boot = std::max(boot && boot->size() == 8 ? read_be64(*boot) + 1 : 1, world.wall_ms());
+  if (PTWOP_MUTANT(same_boot)) world.boot = 1;
+  world.stamp_tail = 1 + (read_be64(world.ports.entropy.bytes(8)) & 0x3fff);
+  // On a full disk we read, and until there is room the clock alone makes it rise.
+  const auto kept = world.ports.store.commit({boot_record(world)}, true);
+  if (!kept && kept.error().code != Code::disk_full) return kept.error();
+  impl_->boot_due = !kept;
+  impl_->anew_due = restored && !PTWOP_MUTANT(restored_goes_on);
+  PTWOP_CHECK(impl_->talks.lane().open());
+  PTWOP_CHECK(impl_->load());
+  if (impl_->anew_due && kept) {
+    PTWOP_CHECK(impl_->commit());
+    PTWOP_CHECK(impl_->load());
+  }
+  impl_->show_channels(false);
+  return !impl_->anew_due;
+}
+
+// At the start, and after a commit failed, when nothing in memory can be trusted.
+Result<void> Engine::Impl::load() {
+  channels.clear();
+  PTWOP_TRY(const auto next, world.ports.store.get(Table::meta, "n"));
+  world.next_number = next && next->size() == 4 ? read_be32(*next) : 1;
+  PTWOP_TRY(const auto restored, world.ports.store.get(Table::meta, "v"));
+  world.restored_ms = restored && restored->size() == 8 ? read_be64(*restored) : 0;
+  PTWOP_CHECK(in_kubo.open());
+  std::map<uint32_t, ChannelRecord> records;
+  Result<void> result;
+  PTWOP_CHECK(
+      world.ports.store.scan(Table::meta, "c", "d", false, [&](BytesView key, BytesView value) {
+        auto record = decode_channel(value);
+        if (key.size() != 5 || !record) {
+          result = fail(Code::corrupt,
+                        "a channel record is damaged: nothing was changed; restore the data folder "
+                        "from a backup");
+          return false;
+        }
+        records[read_be32(key.substr(1))] = std::move(*record);
+        return true;
+      }));
+  if (!result) return result;
+  for (auto& [number, record] : records) {
+    auto made = make_channel(number, std::move(record));
+    if (const auto known = shown.find(made->cid());
+        known != shown.end() && known->second->number == number)
+      made->adopt(known->second);
+    if (const auto loaded = made->load(); !loaded) {
+      if (loaded.error().code != Code::corrupt) return loaded.error();
+      channels.set_aside(*made, loaded.error());
+    }
+    Channel& channel = channels.add(std::move(made));
+    if (world.kubo.connected) channel.talk().on_connected();
+    if (!PTWOP_MUTANT(drop_outbox_at_start)) in_kubo.take(channel);
+  }
+  in_kubo.show();
+  if (anew_due) begin_anew();
+  channels_changed = true;
+  return {};
+}
+
+// No list of ours goes on: what was written after the backup is elsewhere.
+void Engine::Impl::begin_anew() {
+  for (const auto& [number, channel] : channels) channel->begin_anew();
+  in_kubo.start_over();
+  world.restored_ms = world.wall_ms();
+  Bytes restored;
+  append_be64(restored, world.restored_ms);
+  world.turn.txn.put(Table::meta, "v", restored);
+  world.turn.sync_with_commit();
+}
+
+std::unique_ptr<Channel> Engine::Impl::make_channel(uint32_t number, ChannelRecord record) {
+  const Shared shared{world, talks.reach(), in_kubo.outbox(), in_kubo.bulk(), keepers[number]};
+  const auto manifest = access::read_manifest(record.manifest);
+  const types::Type* type = manifest ? types::find_type(manifest->type) : nullptr;
+  if (type && !type->is_crdt())
+    return std::make_unique<RaftChannel>(shared, number, std::move(record));
+  return std::make_unique<CrdtChannel>(shared, number, std::move(record));
+}
+
+void Engine::Impl::reload_as_raft(Channel& channel) {
+  auto made = make_channel(channel.view()->number, channel.record());
+  made->adopt(channel.view());
+  if (const auto loaded = made->load(); !loaded) return channels.set_aside(channel, loaded.error());
+  channels.remove(channel);
+  Channel& now = channels.add(std::move(made));
+  if (world.kubo.connected) now.talk().on_connected();
+  touch(now);
+}
+
+// What others see of the set of channels follows what is committed.
+void Engine::Impl::show_channels(bool fresh) {
+  if (std::exchange(channels_changed, false)) {
+    auto gone = std::exchange(shown, {});
+    for (const auto& [number, channel] : channels) {
+      const ChannelRef& view = channel->view();
+      shown[channel->cid()] = view;
+      if (const auto it = gone.find(channel->cid()); it != gone.end()) {
+        if (it->second != view) {  // left and joined again in one turn
+          directory.remove(it->second);
+          directory.add(view);
+        }
+        gone.erase(it);
+        continue;
+      }
+      directory.add(view);
+      talks.add(channel->cid(), fresh);
+    }
+    for (const auto& [cid, view] : gone) {
+      directory.remove(view);
+      talks.remove(cid);
+    }
+    talks.lane().refresh();
+  }
+  talks.update_topics();
+}
+
+}  // namespace ptwop::engine

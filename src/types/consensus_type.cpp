@@ -1,0 +1,423 @@
+#include "types/consensus_type.h"
+
+#include <algorithm>
+
+#include "base/limits.h"
+#include "base/mutant.h"
+#include "types/keys.h"
+#include "types/placement.h"
+
+namespace ptwop::types {
+namespace {
+
+using ipld::CborReader;
+using ipld::CborWriter;
+
+constexpr std::string_view kLock = "lock", kRenew = "renew", kUnlock = "unlock", kExpire = "expire",
+                           kRoles = "roles";
+constexpr size_t kExpireMax = 1000;
+constexpr size_t kExpireBytesMax = 256 << 10;
+constexpr size_t kForgetMax = 8;  ///< Old requests with each new one.
+constexpr size_t kRememberedBytesMax = 64 << 10;
+constexpr size_t kWhatBytes = 8;  ///< Of a hash of what was asked for.
+
+// Rows of Space::index, by their first byte:
+//   'n' → the last version   'l' name → LockState   'x' time(8) kind(1) name → version
+//   'w' writer → the time of the last operation of theirs
+//   'r' request → hash(8) outcome    'q' time(8) request → nothing: when it is forgotten
+//   'o' → ForcedRestart
+Bytes timed(char kind, uint64_t time_ms, BytesView rest) {
+  Bytes out(1, kind);
+  append_be64(out, time_ms);
+  return out += rest;
+}
+enum Ends : char { kPlaceEnds = 0, kLockEnds = 1 };
+
+Result<uint64_t> number_at(const StateReader& state, BytesView row) {
+  PTWOP_TRY(const auto stored, state.get(Space::index, row));
+  if (!stored) return 0;
+  return stored->size() == 8 ? Result<uint64_t>(read_be64(*stored)) : corrupt_state("order");
+}
+Bytes number_bytes(uint64_t number) {
+  Bytes out;
+  append_be64(out, number);
+  return out;
+}
+
+VersionedValue read_entry(CborReader& in) {
+  VersionedValue entry;
+  in.array(5);
+  entry.version = in.unsigned_integer();
+  entry.time_ms = in.unsigned_integer();
+  if (const BytesView writer = in.bytes(list::PublicKey::kSize); in.ok())
+    entry.writer = list::PublicKey::from(writer);
+  entry.expires_ms = in.unsigned_integer();
+  entry.value = Bytes(in.item());
+  return entry;
+}
+
+std::string_view read_name(CborReader& in) {
+  const std::string_view name = in.text();
+  if (!valid_key_size(name)) in.fail();
+  return name;
+}
+
+Result<void> move(State& state, Ends what, BytesView name, uint64_t from_ms, uint64_t to_ms,
+                  uint64_t version) {
+  const auto row = [&](uint64_t ms) {
+    return timed('x', ms, static_cast<char>(what) + Bytes(name));
+  };
+  if (from_ms) PTWOP_CHECK(state.erase(Space::index, row(from_ms)));
+  if (!to_ms) return {};
+  return state.put(Space::index, row(to_ms), number_bytes(version));
+}
+
+/// One operation.
+class Machine {
+ public:
+  Machine(const ConsensusType& type, State& state, const CommandContext& at)
+      : type_(type), state_(state), at_(at) {}
+
+  Result<CommandResult> apply(BytesView op) {
+    CborReader in(op);
+    in.array();
+    const std::string_view word = in.text();
+    if (word == type_.word() || word == kLock) {
+      const BytesView request = in.bytes();
+      if (request.size() > limits::kRequestIdBytesMax) in.fail();
+      const std::string_view lock_name = word == kLock ? CborReader(in).text() : "";
+      Bytes what;
+      if (!request.empty()) {
+        what = ipld::sha256(word == kLock ? Bytes(lock_name) : type_.about(in));
+        what.resize(kWhatBytes);
+        PTWOP_TRY(const auto before, state_.get(Space::index, 'r' + Bytes(request)));
+        if (before && !PTWOP_MUTANT(requests_twice)) return repeat(*before, what, lock_name);
+      }
+      bool keep = true;
+      CommandStep step{state_, at_};
+      PTWOP_TRY(CommandResult outcome,
+                word == kLock ? lock(in, keep) : type_.decide(step, in, keep));
+      if (!request.empty() && keep) PTWOP_CHECK(remember(request, what, outcome));
+      return outcome;
+    }
+    if (word == kRenew || word == kUnlock) return keep_or_end(in, word == kRenew);
+    if (word == kExpire) return expire(in);
+    if (word == kPlace && type_.has_partitions()) {
+      CommandStep step{state_, at_};
+      return place(step, in);
+    }
+    if (word == kRoles) return CommandResult{.held = true, .results = {}, .lock = {}};
+    return fail(Code::invalid_params, "an operation that this version does not know");
+  }
+
+ private:
+  /// What came of a request that was carried out before. A lock may have ended since.
+  Result<CommandResult> repeat(BytesView stored, BytesView what, std::string_view lock_name) const {
+    if (!stored.starts_with(what))
+      return fail(Code::invalid_params, "that `request` was for something else: take another id");
+    PTWOP_TRY(CommandResult outcome, command_result_from(stored.substr(kWhatBytes)));
+    if (lock_name.empty() || !outcome.held) return outcome;
+    PTWOP_TRY(const auto now, find_lock(state_, lock_name));
+    if (!now || now->token != outcome.lock.token)
+      return fail(Code::not_holder, "the lock that this `request` got has ended: take another id");
+    outcome.lock = *now;
+    return outcome;
+  }
+
+  Result<void> put_lock(std::string_view name, const LockState& lock) {
+    CborWriter out;
+    out.array(3).unsigned_integer(lock.token).unsigned_integer(lock.expires_ms);
+    out.unsigned_integer(lock.ttl_ms);
+    PTWOP_CHECK(move(state_, kLockEnds, name, 0, lock.expires_ms, lock.token));
+    return state_.put(Space::index, 'l' + Bytes(name), out.take());
+  }
+
+  /// `keep`: whoever asks has it, or waits no longer.
+  Result<CommandResult> lock(CborReader& in, bool& keep) {
+    const std::string_view name = read_name(in);
+    const uint64_t ttl_ms = in.unsigned_integer();
+    keep = in.boolean();
+    PTWOP_CHECK(in.finish("lock"));
+    CommandResult outcome;
+    PTWOP_TRY(const auto now, find_lock(state_, name));
+    outcome.held = !now;
+    keep |= outcome.held;
+    if (now) {
+      outcome.lock = *now;
+      return outcome;
+    }
+    CommandStep step{state_, at_};
+    PTWOP_TRY(outcome.lock.token, step.next_version());
+    outcome.lock.expires_ms = step.ends_after(ttl_ms);
+    outcome.lock.ttl_ms = ttl_ms;
+    PTWOP_CHECK(put_lock(name, outcome.lock));
+    return outcome;
+  }
+
+  Result<CommandResult> keep_or_end(CborReader& in, bool keep) {
+    const std::string_view name = read_name(in);
+    const uint64_t token = in.unsigned_integer();
+    uint64_t ttl_ms = keep ? in.unsigned_integer() : 0;
+    PTWOP_CHECK(in.finish("lock"));
+    CommandResult outcome;
+    PTWOP_TRY(const auto now, find_lock(state_, name));
+    outcome.held = now && now->token == token;
+    if (!outcome.held) return outcome;
+    PTWOP_CHECK(move(state_, kLockEnds, name, now->expires_ms, 0, 0));
+    if (ttl_ms == 0) ttl_ms = now->ttl_ms;
+    outcome.lock = {token, keep ? CommandStep{state_, at_}.ends_after(ttl_ms) : 0, ttl_ms};
+    PTWOP_CHECK(keep ? put_lock(name, outcome.lock)
+                     : state_.erase(Space::index, 'l' + Bytes(name)));
+    return outcome;
+  }
+
+  /// What was renewed or replaced since has another version, or another end.
+  Result<CommandResult> expire(CborReader& in) {
+    std::vector<std::tuple<uint64_t, std::string, uint64_t>> ended;
+    const size_t count = in.array();
+    if (count > kExpireMax) in.fail();
+    for (size_t i = 0; in.ok() && i < count; ++i) {
+      in.array(3);
+      const uint64_t kind = in.unsigned_integer();
+      const std::string_view name = read_name(in);
+      ended.emplace_back(kind, name, in.unsigned_integer());
+    }
+    PTWOP_CHECK(in.finish("expire"));
+    CommandStep step{state_, at_};
+    for (const auto& [kind, name, version] : ended) {
+      if (kind == kPlaceEnds) {
+        PTWOP_CHECK(type_.end(step, name, version));
+        continue;
+      }
+      PTWOP_TRY(const auto lock, find_lock(state_, name));
+      if (!lock || lock->token != version || !lock->expires_ms || lock->expires_ms > at_.group_ms)
+        continue;
+      PTWOP_CHECK(move(state_, kLockEnds, name, lock->expires_ms, 0, 0));
+      PTWOP_CHECK(state_.erase(Space::index, 'l' + Bytes(name)));
+    }
+    return CommandResult{.held = true, .results = {}, .lock = {}};
+  }
+
+  Result<void> remember(BytesView request, BytesView what, CommandResult outcome) {
+    Bytes stored = Bytes(what) + types::encode(outcome);
+    if (stored.size() > kRememberedBytesMax) {  // that it was done, but not what it got
+      for (VersionedValue& entry : outcome.results) entry.value.clear();
+      stored = Bytes(what) + types::encode(outcome);
+    }
+    PTWOP_CHECK(state_.put(Space::index, 'r' + Bytes(request), std::move(stored)));
+    PTWOP_CHECK(
+        state_.put(Space::index, timed('q', at_.group_ms + limits::kRequestKeptMs, request), {}));
+    std::vector<Bytes> old;
+    PTWOP_CHECK(state_.scan(Space::index, "q", timed('q', at_.group_ms, ""), false,
+                            [&](BytesView key, BytesView) {
+                              old.emplace_back(key);
+                              return old.size() < kForgetMax;
+                            }));
+    for (const Bytes& key : old) {
+      PTWOP_CHECK(state_.erase(Space::index, 'r' + key.substr(9)));
+      PTWOP_CHECK(state_.erase(Space::index, key));
+    }
+    return {};
+  }
+
+  const ConsensusType& type_;
+  State& state_;
+  const CommandContext& at_;
+};
+
+}  // namespace
+
+Bytes lock_op(BytesView request, std::string_view name, uint64_t ttl_ms, bool last) {
+  CborWriter out;
+  out.array(5).text(kLock).bytes(request).text(name).unsigned_integer(ttl_ms).boolean(last);
+  return out.take();
+}
+Bytes renew_op(std::string_view name, uint64_t token, uint64_t ttl_ms) {
+  CborWriter out;
+  out.array(4).text(kRenew).text(name).unsigned_integer(token).unsigned_integer(ttl_ms);
+  return out.take();
+}
+Bytes unlock_op(std::string_view name, uint64_t token) {
+  CborWriter out;
+  out.array(3).text(kUnlock).text(name).unsigned_integer(token);
+  return out.take();
+}
+Bytes roles_op(BytesView node) {
+  CborWriter out;
+  out.array(2).text(kRoles).bytes(node);
+  return out.take();
+}
+BytesView request_id_in(BytesView op) {
+  CborReader in(op);
+  in.array();
+  in.text();
+  return in.peek() == ipld::CborKind::bytes ? in.bytes() : BytesView();
+}
+BytesView roles_node_in(BytesView op) {
+  CborReader in(op);
+  const bool two = in.array() == 2;
+  if (!two || in.text() != kRoles) return {};
+  const BytesView node = in.bytes();
+  return in.ok() ? node : BytesView();
+}
+
+Bytes encode(const VersionedValue& entry) {
+  CborWriter out;
+  out.array(5).unsigned_integer(entry.version).unsigned_integer(entry.time_ms);
+  out.bytes(entry.writer.view()).unsigned_integer(entry.expires_ms).raw(entry.value);
+  return out.take();
+}
+Result<VersionedValue> versioned_value_from(BytesView stored) {
+  CborReader in(stored);
+  VersionedValue entry = read_entry(in);
+  return in.ok() && in.at_end() ? Result<VersionedValue>(std::move(entry)) : corrupt_state("order");
+}
+
+Bytes encode(const CommandResult& outcome) {
+  CborWriter out;
+  out.array(4).boolean(outcome.held).array(outcome.results.size());
+  for (const VersionedValue& entry : outcome.results) {
+    if (entry.value.empty())
+      out.unsigned_integer(entry.version);
+    else
+      out.raw(encode(entry));
+  }
+  out.unsigned_integer(outcome.lock.token).unsigned_integer(outcome.lock.expires_ms);
+  return out.take();
+}
+
+Result<CommandResult> command_result_from(BytesView bytes) {
+  CborReader in(bytes);
+  CommandResult outcome;
+  in.array(4);
+  outcome.held = in.boolean();
+  for (size_t count = in.array(); in.ok() && count > 0; --count) {
+    if (in.peek() == ipld::CborKind::uint)
+      outcome.results.push_back({.version = in.unsigned_integer()});
+    else
+      outcome.results.push_back(read_entry(in));
+  }
+  outcome.lock.token = in.unsigned_integer();
+  outcome.lock.expires_ms = in.unsigned_integer();
+  PTWOP_CHECK(in.finish("outcome", Code::corrupt));
+  return outcome;
+}
+
+Result<std::optional<LockState>> find_lock(const StateReader& state, std::string_view name) {
+  PTWOP_TRY(const auto stored, state.get(Space::index, 'l' + Bytes(name)));
+  if (!stored) return std::optional<LockState>();
+  CborReader in(*stored);
+  in.array(3);
+  LockState lock;
+  lock.token = in.unsigned_integer();
+  lock.expires_ms = in.unsigned_integer();
+  lock.ttl_ms = in.unsigned_integer();
+  if (!in.ok() || !in.at_end()) return corrupt_state("order");
+  return std::optional(lock);
+}
+
+Result<uint64_t> CommandStep::next_version() {
+  PTWOP_TRY(const uint64_t last, last_write_version(state));
+  PTWOP_CHECK(state.put(Space::index, "n", number_bytes(last + 1)));
+  return last + 1;
+}
+
+uint64_t CommandStep::ends_after(uint64_t ttl_ms) const {
+  return at.group_ms + std::min(ttl_ms, UINT64_MAX / 4);
+}
+
+Result<void> CommandStep::move_end(std::string_view place, uint64_t from_ms, uint64_t to_ms,
+                                   uint64_t version) {
+  return move(state, kPlaceEnds, place, from_ms, to_ms, version);
+}
+
+Result<CommandResult> apply_command(const ConsensusType& type, State& state,
+                                    const CommandContext& at, BytesView op) {
+  return Machine(type, state, at).apply(op);
+}
+
+Result<uint64_t> last_applied_time(const StateReader& state, const list::PublicKey& writer) {
+  return number_at(state, 'w' + Bytes(writer.view()));
+}
+Result<void> set_last_applied_time(State& state, const list::PublicKey& writer, uint64_t time) {
+  return state.put(Space::index, 'w' + Bytes(writer.view()), number_bytes(time));
+}
+
+Result<uint64_t> last_write_version(const StateReader& state) { return number_at(state, "n"); }
+
+Result<Bytes> expire_op(const StateReader& state, uint64_t group_ms) {
+  std::vector<std::pair<Bytes, uint64_t>> ended;
+  size_t bytes = 0;
+  PTWOP_CHECK(state.scan(Space::index, "x", timed('x', group_ms + 1, ""), false,
+                         [&](BytesView row, BytesView stored) {
+                           bytes += row.size();
+                           if (row.size() > 10 && stored.size() == 8)
+                             ended.emplace_back(row.substr(9), read_be64(stored));
+                           return ended.size() < kExpireMax && bytes < kExpireBytesMax;
+                         }));
+  if (ended.empty()) return Bytes();
+  CborWriter out;
+  out.array(2).text(kExpire).array(ended.size());
+  for (const auto& [what, version] : ended)
+    out.array(3)
+        .unsigned_integer(static_cast<uint64_t>(what[0]))
+        .text(what.substr(1))
+        .unsigned_integer(version);
+  return out.take();
+}
+
+Result<uint64_t> next_expiry_time(const StateReader& state) {
+  uint64_t next = UINT64_MAX;
+  PTWOP_CHECK(state.scan(Space::index, "x", "y", false, [&](BytesView row, BytesView) {
+    if (row.size() > 9) next = read_be64(row.substr(1));
+    return false;
+  }));
+  return next;
+}
+
+Result<void> record_forced_restart(State& state, const ForcedRestart& anew) {
+  PTWOP_TRY(const uint64_t version, last_write_version(state));
+  PTWOP_CHECK(state.put(Space::index, "n", number_bytes(version + kRestartGap)));
+  return state.put(Space::index, "o",
+                   number_bytes(anew.version) + number_bytes(anew.last) + number_bytes(anew.first) +
+                       number_bytes(anew.term));
+}
+
+Result<std::optional<ForcedRestart>> last_forced_restart(const StateReader& state) {
+  PTWOP_TRY(const auto stored, state.get(Space::index, "o"));
+  if (!stored) return std::optional<ForcedRestart>();
+  if (stored->size() != 32) return corrupt_state("order");
+  const BytesView row = *stored;
+  return std::optional(ForcedRestart{read_be64(row), read_be64(row.substr(8)),
+                                     read_be64(row.substr(16)), read_be64(row.substr(24))});
+}
+
+Result<std::vector<std::pair<Bytes, Bytes>>> find_discarded_writes(const StateReader& old,
+                                                                   const StateReader& now) {
+  std::vector<std::pair<Bytes, Bytes>> out;
+  PTWOP_TRY(const auto before, last_forced_restart(old));
+  PTWOP_TRY(const auto anew, last_forced_restart(now));
+  PTWOP_TRY(const uint64_t last, last_write_version(old));
+  if (!anew || before == anew || last <= anew->version) return out;
+  // Each place where one has a row that is later than what both had, and the other another one.
+  Result<void> damage;
+  const auto differing = [&](const StateReader& of, const StateReader& other, bool deleted) {
+    return of.scan(Space::state, {}, {}, false, [&](BytesView place, BytesView row) {
+      const auto entry = versioned_value_from(row);
+      const auto there = other.get(Space::state, place);
+      damage = !entry ? entry.error() : !there ? there.error() : Result<void>();
+      if (!damage) return false;
+      if (deleted ? !*there && entry->version <= anew->version
+                  : entry->version > anew->version && *there != row)
+        out.emplace_back(place, deleted ? BytesView() : row);
+      return true;
+    });
+  };
+  PTWOP_CHECK(differing(old, now, false));
+  if (!damage) return damage.error();
+  PTWOP_CHECK(differing(now, old, true));
+  if (!damage) return damage.error();
+  return out;
+}
+
+}  // namespace ptwop::types

@@ -1,0 +1,200 @@
+#include "types/merge_patch.h"
+
+#include <algorithm>
+#include <span>
+
+#include "ipld/dag_cbor.h"
+
+namespace ptwop::types {
+namespace {
+
+constexpr size_t kLengthBytes = 2;
+
+void append_name(Path& path, std::string_view name) {
+  const size_t size = std::min<size_t>(name.size(), UINT16_MAX);  // too long for a path in any case
+  path += static_cast<char>(size >> 8);
+  path += static_cast<char>(size & 0xff);
+  path += name;
+}
+
+std::string_view take_name(BytesView& path) {
+  const auto byte = [&](size_t at) { return static_cast<size_t>(static_cast<uint8_t>(path[at])); };
+  const std::string_view name = path.substr(kLengthBytes, byte(0) << 8 | byte(1));
+  path.remove_prefix(kLengthBytes + name.size());
+  return name;
+}
+
+/// Ends where `visit` gives false.
+bool each_below(Path& path, BytesView patch,
+                const std::function<bool(const Path&, BytesView value)>& visit) {
+  ipld::CborReader in(patch);
+  if (in.peek() == ipld::CborKind::null) return visit(path, {});
+  if (in.peek() != ipld::CborKind::map) return visit(path, patch);
+  const size_t here = path.size(), pairs = in.map();
+  bool more = pairs > 0 || visit(path += kBeObject, {});
+  for (size_t i = 0; i < pairs && more; ++i) {
+    path.resize(here);
+    append_name(path, in.key());
+    more = each_below(path, in.item(), visit);
+  }
+  path.resize(here);
+  return more;
+}
+
+struct Tree {
+  std::string_view name;  ///< In the object that it is in.
+  BytesView value;        ///< Empty: an object, or nothing.
+  bool object = false;    ///< Of these members.
+  std::vector<Tree> members;
+
+  bool there() const { return object || !value.empty(); }
+};
+
+/// The members of what may be an object, one after the other.
+class Members {
+ public:
+  explicit Members(BytesView value) : in_(value) {
+    if (!value.empty() && in_.peek() == ipld::CborKind::map) left_ = in_.map() + 1;
+    next();
+  }
+  bool any() const { return left_ > 0; }
+  std::string_view name() const { return name_; }
+  BytesView value() const { return value_; }
+  void next() {
+    if (left_ == 0 || --left_ == 0) return;
+    name_ = in_.key();
+    value_ = in_.item();
+  }
+
+ private:
+  ipld::CborReader in_;
+  size_t left_ = 0;  ///< With this one.
+  std::string_view name_;
+  BytesView value_;
+};
+
+/// The paths of `places` all begin with the way to this one, of `above` bytes.
+Tree tree_of(std::string_view name, BytesView value, std::span<const PatchedPlace> places,
+             size_t above) {
+  if (!places.empty() && places.front().path.size() == above) {
+    value = places.front().value;
+    places = places.subspan(1);
+  }
+  if (places.empty()) return {name, value, false, {}};
+  Tree tree{name, {}, true, {}};
+  Members old(value);
+  const auto keep = [&] {
+    tree.members.push_back({old.name(), old.value(), false, {}});
+    old.next();
+  };
+  while (!places.empty()) {
+    BytesView rest = BytesView(places.front().path).substr(above);
+    if (rest == kBeObject) break;  // the last one
+    const std::string_view next = take_name(rest);
+    const size_t deeper = places.front().path.size() - rest.size();
+    const BytesView way = BytesView(places.front().path).substr(0, deeper);
+    const auto end = std::ranges::find_if(
+        places, [&](const PatchedPlace& place) { return !place.path.starts_with(way); });
+    const auto count = static_cast<size_t>(end - places.begin());
+    while (old.any() && ipld::key_in_order(old.name(), next)) keep();
+    BytesView before;
+    if (old.any() && old.name() == next) {
+      before = old.value();
+      old.next();
+    }
+    Tree member = tree_of(next, before, places.first(count), deeper);
+    if (member.there()) tree.members.push_back(std::move(member));
+    places = places.subspan(count);
+  }
+  while (old.any()) keep();
+  return tree;
+}
+
+bool is_object(BytesView value) { return ipld::CborReader(value).peek() == ipld::CborKind::map; }
+
+/// The members of `to` that `from` has not, or others, and null for those that only `from` has.
+Bytes changes(BytesView from, BytesView to) {
+  std::vector<std::pair<std::string_view, Bytes>> changed;
+  Members old(from), now(to);
+  while (old.any() || now.any()) {
+    if (old.any() && (!now.any() || ipld::key_in_order(old.name(), now.name()))) {
+      changed.push_back({old.name(), ipld::CborWriter().null().take()});
+      old.next();
+      continue;
+    }
+    const bool both = old.any() && old.name() == now.name();
+    if (both && is_object(old.value()) && is_object(now.value()) && old.value() != now.value())
+      changed.push_back({now.name(), changes(old.value(), now.value())});
+    else if (!both || old.value() != now.value())
+      changed.push_back({now.name(), Bytes(now.value())});
+    if (both) old.next();
+    now.next();
+  }
+  ipld::CborWriter out;
+  out.map(changed.size());
+  for (const auto& [name, value] : changed) out.key(name).raw(value);
+  return out.take();
+}
+
+void write(const Tree& tree, ipld::CborWriter& out) {
+  if (!tree.object) return void(out.raw(tree.value));
+  out.map(tree.members.size());
+  for (const Tree& member : tree.members) {
+    out.key(member.name);
+    write(member, out);
+  }
+}
+
+}  // namespace
+
+void each_patched_path(BytesView patch,
+                       const std::function<void(const Path&, BytesView value)>& visit) {
+  Path path;
+  each_below(path, patch, [&](const Path& at, BytesView value) {
+    visit(at, value);
+    return true;
+  });
+}
+
+std::vector<Path> paths_of(BytesView patch) {
+  std::vector<Path> paths;
+  each_patched_path(patch, [&](const Path& path, BytesView) { paths.push_back(path); });
+  return paths;
+}
+
+bool has_short_paths(BytesView patch) {
+  Path path;
+  return each_below(path, patch,
+                    [](const Path& at, BytesView) { return at.size() <= kPathBytesMax; });
+}
+
+std::vector<BytesView> path_prefixes(BytesView path) {
+  std::vector<BytesView> way{{}};
+  for (BytesView rest = path; !rest.empty() && rest != kBeObject;) {
+    take_name(rest);
+    way.push_back(path.substr(0, path.size() - rest.size()));
+  }
+  if (way.back().size() < path.size()) way.push_back(path);
+  return way;
+}
+
+Bytes apply_paths(BytesView document, const std::vector<PatchedPlace>& places) {
+  ipld::CborWriter out;
+  Tree tree = tree_of({}, document, places, 0);
+  tree.object |= tree.value.empty();
+  write(tree, out);
+  return out.take();
+}
+
+// Objects with a null in them no patch can make: what it does is held against what it is to do.
+std::optional<Bytes> patch_between(BytesView from, BytesView to) {
+  Bytes patch = changes(from, to);
+  std::vector<PatchedPlace> places;
+  each_patched_path(patch, [&](const Path& path, BytesView value) {
+    places.push_back({path, Bytes(value)});
+  });
+  if (!has_short_paths(patch) || apply_paths(from, places) != to) return std::nullopt;
+  return patch;
+}
+
+}  // namespace ptwop::types
