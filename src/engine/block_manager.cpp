@@ -6,7 +6,7 @@
 namespace ptwop::engine {
 
 Result<void> BlockManager::open() {
-  PTWOP_CHECK(replaced_.open());
+  PTWOP_CHECK(garbage_.open());
   PTWOP_TRY(opened_, outbox_.open());
   return pins_.open();
 }
@@ -16,7 +16,7 @@ void BlockManager::show() {
   pins_.release_others(channels_);
 }
 
-// What Kubo took is named in clocks and pinned.
+// Records roots that Kubo has stored, so that version vectors advertise them and they get pinned.
 void BlockManager::name_roots(const std::vector<Rooted>& roots) {
   for (const Rooted& rooted : roots)
     if (Channel* channel = channels_.at(rooted.channel)) {
@@ -30,7 +30,8 @@ void BlockManager::take(Channel& channel) {
   if (channel.membership() && !pins_.knows(number)) pins_.wish(number);
   const auto later = [&](const list::ListId& list) { return channel.bulk().fetches(list); };
   for (const auto& [list, upto] : channel.lists().take_packable(later)) {
-    // What went is not kept pinned until somebody writes again.
+    // The list's old root is obsolete. Update the pin now, or dropped nodes would stay pinned until
+    // the next write.
     if (outbox_.held(number, channel.cid(), list, upto)) pins_.wish(number);
   }
 }
@@ -42,7 +43,8 @@ void BlockManager::prepare() {
   for (const uint32_t number : pins_.due()) {
     Channel* channel = channels_.at(number);
     if (!channel || !channel->membership() || channel->aside())
-      pins_.drop_wish(number);  // it comes again with the manifest, or with the next root
+      // Requested again when the manifest arrives or the next root is stored.
+      pins_.drop_wish(number);
     else
       pins_.prepare(number, channel->cid(), channel->record().manifest, channel->lists().roots());
   }
@@ -51,7 +53,7 @@ void BlockManager::prepare() {
 void BlockManager::send() {
   outbox_.send();
   pins_.send();
-  replaced_.send();
+  garbage_.send();
 }
 
 void BlockManager::put_again(uint32_t channel, const std::set<list::ListId>& lists) {
@@ -91,7 +93,7 @@ std::set<uint32_t> BlockManager::on_stored(uint64_t ticket, bool ok) {
 void BlockManager::on_pinned(const ipld::Cid& cid, bool ok) {
   const auto lacking = pins_.on_pinned(cid, ok);
   if (!lacking) return;
-  log::warn("engine", "Kubo could not pin a channel: what it lost is put once more",
+  log::warn("engine", "Kubo could not pin a channel; storing its blocks again",
             {{"channel", *lacking}});
   if (!PTWOP_MUTANT(lost_blocks_stay_lost)) outbox_.start_over(*lacking);
 }

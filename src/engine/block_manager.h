@@ -1,5 +1,6 @@
-// What lies in Kubo of our channels: their packs and roots (outbox.h), one pin for each channel
-// (pins.h), and, for an hour, what newer blocks took the place of (garbage_collector.h).
+// Manages the blocks that this daemon stores in Kubo: each channel's packs and roots (outbox.h),
+// one pin per channel (pins.h), and superseded blocks, which are removed after an hour
+// (garbage_collector.h). Engine thread only.
 #pragma once
 #include <set>
 
@@ -17,37 +18,40 @@ class BlockManager {
   Outbox& outbox() { return outbox_; }
   Bulk::Totals& bulk() { return bulk_; }
 
-  /// Reads what Kubo has, before the channels are read…
+  /// Loads the records of which blocks Kubo holds. Call it before loading the channels.
   Result<void> open();
-  /// …and shows it to them.
+  /// Passes the roots found by `open` to the loaded channels, and releases pins of unknown
+  /// channels.
   void show();
 
-  /// What is new of this channel, as committed, goes there when it is due.
+  /// Queues the channel's newly committed nodes for storage in Kubo.
   void take(Channel& channel);
-  /// Before a commit: notes in the transaction what will be put and pinned…
+  /// Call before the commit. Records in the transaction which blocks will be stored and pinned.
   void prepare();
-  void cancel() { pins_.cancel(); }  ///< …it failed…
-  void send();                       ///< …or is durable: Kubo is given it.
-  /// When a turn is wanted (mono).
+  void cancel() { pins_.cancel(); }  ///< Call if the commit failed.
+  void send();  ///< Call once the commit is durable. Sends the prepared requests to Kubo.
+  /// Monotonic time at which this object next needs a turn.
   uint64_t due_ms() const {
-    return std::min({outbox_.due_ms(), pins_.due_ms(), replaced_.due_ms()});
+    return std::min({outbox_.due_ms(), pins_.due_ms(), garbage_.due_ms()});
   }
 
-  /// The channel was left, in this turn…
+  /// Drops the queued blocks of a channel that this daemon leaves in the current turn.
   void forget(uint32_t channel) { outbox_.forget(channel); }
-  /// …and that is durable.
+  /// Unpins a channel. Call it once leaving the channel is durable.
   void release(uint32_t channel) { pins_.release(channel); }
-  /// Kubo may have lost blocks of these lists; none: only of the pin.
+  /// Stores the blocks of `lists` in Kubo again and pins the channel again, because Kubo may have
+  /// lost them. If `lists` is empty, only the pin is renewed.
   void put_again(uint32_t channel, const std::set<list::ListId>& lists);
-  /// The store comes from a backup: what Kubo had then it may not have now.
+  /// Queues all blocks of all channels again. Used after a restore from a backup, because Kubo may
+  /// no longer hold what it held then.
   void start_over();
 
-  // What Kubo says.
+  // Notifications from Kubo.
   void on_state(bool was_connected);
-  /// Gives the channels that are to name large nodes.
+  /// Handles the result of a put. Returns the channels that now have large nodes to announce.
   std::set<uint32_t> on_stored(uint64_t ticket, bool ok);
   void on_pinned(const ipld::Cid& cid, bool ok);
-  void on_removed(const std::vector<ipld::Cid>& gone) { replaced_.on_removed(gone); }
+  void on_removed(const std::vector<ipld::Cid>& gone) { garbage_.on_removed(gone); }
   void on_fetched(const ipld::Cid& cid) { outbox_.on_fetched(cid); }
   void add_to(EngineStats& stats) const;
 
@@ -56,11 +60,11 @@ class BlockManager {
 
   World& world_;
   Channels& channels_;
-  GarbageCollector replaced_{world_};
-  Outbox outbox_{world_, replaced_};
-  Pins pins_{world_, replaced_};
+  GarbageCollector garbage_{world_};
+  Outbox outbox_{world_, garbage_};
+  Pins pins_{world_, garbage_};
   Bulk::Totals bulk_;
-  std::vector<Rooted> opened_;  ///< Until `show`.
+  std::vector<Rooted> opened_;  ///< Roots loaded by `open`, kept until `show`.
 };
 
 }  // namespace ptwop::engine

@@ -9,9 +9,9 @@
 namespace ptwop::engine {
 namespace {
 
-constexpr size_t kReadMax = 8 << 20;   ///< Bytes of nodes that are looked through at a time,…
-constexpr size_t kNodeBytes = 512;     ///< …each of which counts for so many more.
-constexpr uint64_t kClocksMs = 1'000;  ///< So far apart the clocks of two daemons may be.
+constexpr size_t kReadMax = 8 << 20;      ///< Maximum bytes of nodes scanned for one page.
+constexpr size_t kNodeBytes = 512;        ///< Fixed cost per node, charged against kReadMax.
+constexpr uint64_t kClockSkewMs = 1'000;  ///< Tolerated clock skew between two daemons.
 
 }  // namespace
 
@@ -35,7 +35,7 @@ bool FeedCursor::lost(const WatchView& now, const ChannelView& channel,
   const auto forgotten = [&](const auto& item) {
     return number_in(clock, item.first) < item.second.number && missed(item.first);
   };
-  // Who never heard of a list may have missed what it took away.
+  // A client that never saw a dropped list may have missed deletions that the list contained.
   const auto gone = [&](const auto& item) {
     return clock.contains(item.first) ? missed(item.first)
                                       : wall_ms < item.second + limits::kFutureMs;
@@ -43,20 +43,21 @@ bool FeedCursor::lost(const WatchView& now, const ChannelView& channel,
   const uint64_t traceless_ms = channel.traceless_ms;
   return (wall_ms < traceless_ms && traceless_ms <= wall_now_ms) ||
          ((channel.keep_ms || traceless_ms) &&
-          std::max(wall_ms, latest_ms) > wall_now_ms + kClocksMs) ||
+          std::max(wall_ms, latest_ms) > wall_now_ms + kClockSkewMs) ||
          std::ranges::any_of(*now.gone, gone) || std::ranges::any_of(now.clock, forgotten) ||
          (!expired.empty() && (wall_ms > wall_now_ms || latest_ms == 0)) ||
          std::ranges::any_of(ahead, less) || (!ahead.empty() && std::ranges::any_of(clock, again));
 }
 
 bool ChangeFeed::full() const {
-  return told_.size() >= most_ || bytes_ >= limits::kPageBytesMax ||
-         (parts_ && !told_.empty() && parts_->late());
+  return changes_.size() >= page_size_ || bytes_ >= limits::kPageBytesMax ||
+         (parts_ && !changes_.empty() && parts_->late());
 }
 
-/// `by`: whose doing it was; null: somebody who has nothing yet is told what is there.
-Result<void> ChangeFeed::tell_place(BytesView row, const std::optional<Bytes>& stored,
-                                    const Written* by) {
+/// Adds the current value of `row` to the page. `by` is the write that changed the row, or null
+/// during the initial listing.
+Result<void> ChangeFeed::emit_row(BytesView row, const std::optional<Bytes>& stored,
+                                  const Written* by) {
   PlaceChange change{.place = type_.place_name(row)};
   if (!change.place.starts_with(prefix_) || touched_.contains({Bytes(row)})) return {};
   if (stored) {
@@ -72,36 +73,37 @@ Result<void> ChangeFeed::tell_place(BytesView row, const std::optional<Bytes>& s
   }
   if (!change.shown && !by) return {};
   touched_.insert({Bytes(row)});
-  told_.push_back(std::move(change));
+  changes_.push_back(std::move(change));
   return {};
 }
 
-void ChangeFeed::tell_part(const types::Touched& touched) {
+void ChangeFeed::emit_part(const types::Touched& touched) {
   if (!touched_.insert(touched).second) return;
   PlaceChange change{.place = type_.place_name(touched.row)};
   change.part = parts_->read(change.place, touched.part);
   bytes_ += change.part->size();
-  told_.push_back(std::move(change));
+  changes_.push_back(std::move(change));
 }
 
-// What was listed already follows what is written: so that comes first.
+// New writes are emitted first, so that keys already sent by the initial listing stay up to date.
 Result<bool> ChangeFeed::tell(FeedCursor& at) {
-  for (const auto& [id, said_ms] : *now_.gone) at.clock.erase(id);
+  for (const auto& [id, dropped_ms] : *now_.gone) at.clock.erase(id);
   at.wall_ms = std::min(at.wall_ms, now_ms_);
   at.latest_ms = std::max(at.latest_ms, now_ms_);
-  PTWOP_TRY(bool all, tell_written(at));
+  PTWOP_TRY(bool all, emit_writes(at));
   if (all && at.listed) {
     PTWOP_TRY(all, list_all(at));
   }
   if (all) {
-    PTWOP_TRY(all, tell_expired(at));
+    PTWOP_TRY(all, emit_expired(at));
   }
   at.ahead = all ? list::ClockMap() : now_.clock;
   return all;
 }
 
 Result<bool> ChangeFeed::list_all(FeedCursor& at) {
-  const bool by_name = type_.place_name(prefix_) == prefix_;  // else any row may have it
+  // If false, key names differ from row keys, so all rows must be scanned.
+  const bool by_name = type_.place_name(prefix_) == prefix_;
   const auto after = at.listed->empty() ? std::nullopt : std::optional<std::string>(*at.listed);
   const types::KeyRange range = types::page_range(by_name ? prefix_ : "", after, false);
   std::vector<std::pair<Bytes, Bytes>> rows;
@@ -109,42 +111,43 @@ Result<bool> ChangeFeed::list_all(FeedCursor& at) {
   bool more = false;
   PTWOP_CHECK(state_->scan(types::Space::state, range.from, range.until, false,
                            [&](BytesView row, BytesView stored) {
-                             more = rows.size() >= most_ || bytes >= limits::kPageBytesMax;
+                             more = rows.size() >= page_size_ || bytes >= limits::kPageBytesMax;
                              if (more) return false;
                              bytes += stored.size();
                              rows.push_back({Bytes(row), Bytes(stored)});
                              return true;
                            }));
   for (const auto& [row, stored] : rows) {
-    if (full()) {  // what a document has is not all in its row
+    if (full()) {  // A document can be larger than its row, so the page may fill early.
       more = true;
       break;
     }
-    PTWOP_CHECK(tell_place(row, stored, nullptr));
+    PTWOP_CHECK(emit_row(row, stored, nullptr));
     at.listed = row;
   }
   if (!more) at.listed.reset();
   return !more;
 }
 
-Result<bool> ChangeFeed::tell_written(FeedCursor& at) {
+Result<bool> ChangeFeed::emit_writes(FeedCursor& at) {
   std::vector<list::ListId> lists;
-  if (at.rows) lists.push_back(at.partly);  // that one has to go on
+  if (at.rows) lists.push_back(at.partly);  // Finish the partly emitted node first.
   for (const auto& [id, position] : now_.clock) lists.push_back(id);
   for (const auto& [id, position] : at.clock) lists.push_back(id);
   for (const list::ListId& id : lists) {
     const auto there = now_.clock.find(id);
     const uint64_t target = there == now_.clock.end() ? 0 : there->second.number;
-    PTWOP_TRY(const bool all, tell_list(at, id, target));
+    PTWOP_TRY(const bool all, emit_list(at, id, target));
     if (!all) return false;
   }
   return true;
 }
 
-/// Forward, or back where less counts of it than did.
-Result<bool> ChangeFeed::tell_list(FeedCursor& at, const list::ListId& list, uint64_t target) {
+/// Moves the cursor in `list` to `target`: forward for new nodes, backward for nodes that were
+/// rolled back. Returns false if the page filled first.
+Result<bool> ChangeFeed::emit_list(FeedCursor& at, const list::ListId& list, uint64_t target) {
   uint64_t number = at.clock[list].number;
-  // What was told in part, and turned round since, is told again.
+  // If the direction has reversed since a node was partly emitted, emit that node again in full.
   if (at.rows && at.partly == list && (at.back ? target >= number : target <= number)) {
     at.back ? --number : ++number;
     at.rows = 0;
@@ -157,14 +160,15 @@ Result<bool> ChangeFeed::tell_list(FeedCursor& at, const list::ListId& list, uin
     if (back && PTWOP_MUTANT(taken_back_untold)) break;
     PTWOP_TRY(const auto written, now_.history->node(list, back ? number : number + 1));
     if (!written) at.rows = 0;
-    if (!written && back) {  // another replica named it: it is told when it comes
+    // The cursor came from a replica that is ahead. The node is emitted when it arrives.
+    if (!written && back) {
       PTWOP_TRY(const uint64_t last, now_.history->last(list, number));
       number = std::max(target, last);
       continue;
     }
     if (written) {
       read_ += written->bytes + kNodeBytes;
-      PTWOP_TRY(all, tell_node(at, list, *written, back));
+      PTWOP_TRY(all, emit_node(at, list, *written, back));
     }
     if (all) back ? --number : ++number;
   }
@@ -175,20 +179,21 @@ Result<bool> ChangeFeed::tell_list(FeedCursor& at, const list::ListId& list, uin
   return all;
 }
 
-/// False: there was no room for all of it.
-Result<bool> ChangeFeed::tell_node(FeedCursor& at, const list::ListId& list, const Written& written,
+/// Emits the changes made by one node. Returns false if they did not all fit in the page.
+Result<bool> ChangeFeed::emit_node(FeedCursor& at, const list::ListId& list, const Written& written,
                                    bool back) {
   size_t next = at.partly == list ? at.rows : 0;
-  if (next > written.touched.size()) next = 0;  // another replica found more in it
+  // The cursor came from a replica that found more rows for this node.
+  if (next > written.touched.size()) next = 0;
   for (; next < written.touched.size() && !full(); ++next) {
     const types::Touched& touched = written.touched[next];
     if (!type_.place_name(touched.row).starts_with(prefix_)) continue;
     if (parts_ && !touched.part.empty()) {
-      tell_part(touched);
+      emit_part(touched);
       continue;
     }
     PTWOP_TRY(const auto stored, state_->get(types::Space::state, touched.row));
-    PTWOP_CHECK(tell_place(touched.row, stored, &written));
+    PTWOP_CHECK(emit_row(touched.row, stored, &written));
   }
   const bool all = next == written.touched.size();
   at.partly = all ? list::ListId{} : list;
@@ -197,7 +202,7 @@ Result<bool> ChangeFeed::tell_node(FeedCursor& at, const list::ListId& list, con
   return all;
 }
 
-Result<bool> ChangeFeed::tell_expired(FeedCursor& at) {
+Result<bool> ChangeFeed::emit_expired(FeedCursor& at) {
   constexpr size_t kRowsAhead = 1000;
   for (bool more = true; more;) {
     std::vector<std::pair<Bytes, uint64_t>> expired;
@@ -215,7 +220,7 @@ Result<bool> ChangeFeed::tell_expired(FeedCursor& at) {
       }
       PTWOP_TRY(const auto stored, state_->get(types::Space::state, row));
       const Written by{.time_ms = at_ms};
-      PTWOP_CHECK(tell_place(row, stored, &by));
+      PTWOP_CHECK(emit_row(row, stored, &by));
       at.wall_ms = at_ms;
       at.expired = std::move(row);
     }

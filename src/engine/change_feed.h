@@ -1,5 +1,5 @@
-// What changed in a channel since somebody looked, as that one has to be told: each place once, as
-// it is now. On any thread.
+// Computes the changes to a channel since a client's cursor. A page reports each changed key (a
+// "place") once, with its current value. Can run on any thread.
 #pragma once
 #include <optional>
 #include <set>
@@ -10,54 +10,62 @@
 
 namespace ptwop::engine {
 
-/// How far somebody is. It says all that is needed to go on: nothing is kept here for them.
+/// A client's position in the feed. It holds everything needed to resume, so the daemon keeps no
+/// state per client.
 struct FeedCursor {
-  /// The clocks on the wall by which it was told what has expired: where one was set back, such may
-  /// be there again.
+  /// Wall-clock time up to which expirations have been reported. If the clock is set back, expired
+  /// entries may reappear.
   uint64_t wall_ms = 0;
-  uint64_t latest_ms = 0;       ///< 0, with `expired`: some was told that had not expired yet.
-  list::ClockMap clock;         ///< How far of each list (the tags do not matter).
-  std::optional<Bytes> listed;  ///< While all that is there is told: up to this row.
-  Bytes expired;                ///< Of what expired at `wall_ms`: told up to this row.
-  /// So many rows were told of the node after the position in this list, or (`back`: it is being
-  /// taken back) of the one at it.
+  /// Latest wall-clock time seen by this cursor. 0 while `expired` is set means that an entry was
+  /// reported that had not expired yet.
+  uint64_t latest_ms = 0;
+  list::ClockMap clock;  ///< Last reported node of each list. Hash tags are ignored.
+  /// During the initial listing, the last row that was reported.
+  std::optional<Bytes> listed;
+  Bytes expired;  ///< The last reported row among those that expired exactly at `wall_ms`.
+  /// Progress within a partly reported node of list `partly`: `rows` of its rows were reported. It
+  /// is the node after the list's position or, if `back` is set (a rollback), the node at it.
   list::ListId partly;
   uint64_t rows = 0;
   bool back = false;
-  /// While there is more: what was told is of this clock, of which not all was told yet.
+  /// While more pages remain, the version vector of the snapshot that the reported values came
+  /// from. It is ahead of `clock`.
   list::ClockMap ahead;
 
   static FeedCursor nothing(const WatchView& now, uint64_t wall_ms) {
     return {.wall_ms = wall_ms, .clock = now.clock, .listed = Bytes()};
   }
-  /// Some of what was told ahead counts no more, or does again, and nothing here says which places
-  /// that was; or the clock on the wall was set back, and what had expired by then, or was too old
-  /// to be shown, is there again; or nothing is left here of what expired since. All has to be told
-  /// anew.
+  /// True if the client cannot resume from this cursor and must reload everything. That happens if
+  /// writes that it already saw (`ahead`) were rolled back or reapplied and the affected keys are
+  /// unknown; if the wall clock was set back, so that expired entries reappeared; or if retention
+  /// has removed changes that it missed.
   bool lost(const WatchView& now, const ChannelView& channel, uint64_t wall_now_ms) const;
 };
 
 struct PlaceChange {
   std::string place;
-  std::optional<std::string> part;  ///< What PartReader says of it; nothing: it is about all there.
-  std::optional<types::VisibleValue> shown;  ///< Nothing: it is gone.
-  std::optional<list::PublicKey> writer;  ///< Of the latest write there, where that is known.
+  /// The output of PartReader for a changed part. Unset if the change covers the whole key.
+  std::optional<std::string> part;
+  /// The current value. Unset if the key was deleted or expired.
+  std::optional<types::VisibleValue> shown;
+  /// Author of the latest write to the key, if known.
+  std::optional<list::PublicKey> writer;
   uint64_t time_ms = 0;
 };
 
-/// Knows what the parts of places are (types::Touched), where a type has such.
+/// Reads parts of a value, for types that track changes within a value (types::Touched).
 class PartReader {
  public:
   virtual ~PartReader() = default;
-  /// As it is now: members of a JSON object, each after a comma.
+  /// Returns the part's current content as JSON object members, each preceded by a comma.
   virtual std::string read(const std::string& place, BytesView part) = 0;
-  /// It has taken long enough: what follows is for the next page.
+  /// True once the time budget is spent. Remaining changes go to the next page.
   virtual bool late() const = 0;
 };
 
 class ChangeFeed {
  public:
-  /// `parts`: null where places have none. `most`: changes at a time.
+  /// `parts` is null if the type's values have no parts. `most` is the page size in changes.
   ChangeFeed(const ChannelView& channel, WatchView now, PartReader* parts, std::string prefix,
              size_t most, uint64_t now_ms)
       : type_(*channel.type.load()),
@@ -65,38 +73,39 @@ class ChangeFeed {
         state_(now_.history->state()),
         parts_(parts),
         prefix_(std::move(prefix)),
-        most_(most),
+        page_size_(most),
         now_ms_(now_ms) {}
 
-  /// From `at` on, which follows. False: there is more.
+  /// Collects one page of changes after `at`, for `told()` to return, and advances `at`. Returns
+  /// false if more changes remain.
   Result<bool> tell(FeedCursor& at);
-  const std::vector<PlaceChange>& told() const { return told_; }
-  /// When (by the clock on the wall) the next thing expires; `until_ms` where none does before.
+  const std::vector<PlaceChange>& told() const { return changes_; }
+  /// Wall-clock time of the next expiration, or `until_ms` if none comes earlier.
   Result<uint64_t> next_expiry_ms(uint64_t until_ms) const;
 
  private:
   using Written = History::Written;
   bool full() const;
-  Result<void> tell_place(BytesView row, const std::optional<Bytes>& stored, const Written* by);
-  void tell_part(const types::Touched& touched);
+  Result<void> emit_row(BytesView row, const std::optional<Bytes>& stored, const Written* by);
+  void emit_part(const types::Touched& touched);
   Result<bool> list_all(FeedCursor& at);
-  Result<bool> tell_written(FeedCursor& at);
-  Result<bool> tell_list(FeedCursor& at, const list::ListId& list, uint64_t target);
-  Result<bool> tell_node(FeedCursor& at, const list::ListId& list, const Written& written,
+  Result<bool> emit_writes(FeedCursor& at);
+  Result<bool> emit_list(FeedCursor& at, const list::ListId& list, uint64_t target);
+  Result<bool> emit_node(FeedCursor& at, const list::ListId& list, const Written& written,
                          bool back);
-  Result<bool> tell_expired(FeedCursor& at);
+  Result<bool> emit_expired(FeedCursor& at);
 
   const types::Type& type_;
   const WatchView now_;
   const std::unique_ptr<types::StateReader> state_;
   PartReader* const parts_;
   const std::string prefix_;
-  const size_t most_;
+  const size_t page_size_;
   const uint64_t now_ms_;
-  std::vector<PlaceChange> told_;
-  std::set<types::Touched> touched_;  ///< All that was told.
+  std::vector<PlaceChange> changes_;
+  std::set<types::Touched> touched_;  ///< Rows and parts already in this page.
   size_t bytes_ = 0;
-  size_t read_ = 0;  ///< Bytes of nodes.
+  size_t read_ = 0;  ///< Bytes of nodes scanned so far.
 };
 
 }  // namespace ptwop::engine

@@ -83,17 +83,16 @@ std::vector<Channel*> Channels::take_due() {
 
 void Channels::set_aside(Channel& channel, const Error& why) {
   Damage& d = damage_[channel.view()->number];
-  d.error =
-      fail(Code::corrupt,
-           fmt::format("the data of '{}' is damaged here ({}): reads may be incomplete, nothing is "
-                       "written; if it stays so, "
-                       "channel.leave and channel.join fetch it again from the other replicas",
-                       channel.view()->name, why.message));
+  d.error = fail(Code::corrupt,
+                 fmt::format("the local data of '{}' is damaged ({}): reads may be incomplete and "
+                             "writes are refused; try channel.verify with repair, or else "
+                             "channel.leave and channel.join to fetch it again from other replicas",
+                             channel.view()->name, why.message));
   d.after_ms = std::clamp(2 * d.after_ms, kDamagedMs, kDamagedMsMax);
   d.again_at_ms = world_.now_ms() + d.after_ms;
   channel.set_aside(d.error);
   log::error(
-      "engine", "a channel is set aside: its data could not be read",
+      "engine", "quarantined a channel: its data could not be read",
       {{"channel", channel.view()->address}, {"why", why.message}, {"again_ms", d.after_ms}});
 }
 

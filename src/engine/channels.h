@@ -1,6 +1,6 @@
-// The channels that are here: by number, name and address, and when each wants its next tick. One
-// whose part of the store is damaged must not stop the others: it is set aside, and tried again now
-// and then, since it may have been the disk.
+// The registry of local channels, indexed by number, name and address, with the time of each one's
+// next tick. A channel with damaged data is quarantined so that it does not stop the others. It is
+// retried periodically, because the disk error may have been transient.
 #pragma once
 #include <map>
 #include <memory>
@@ -19,11 +19,11 @@ class Channels {
   auto begin() const { return channels_.begin(); }
   auto end() const { return channels_.end(); }
   size_t size() const { return channels_.size(); }
-  /// Null: it is not here. By number…
+  /// Finds a channel by number. Returns null if there is none.
   Channel* at(uint32_t number) const;
-  /// …by name or address…
+  /// Finds a channel by name or address. Returns null if there is none.
   Channel* find(std::string_view name) const;
-  /// …by its manifest's CID.
+  /// Finds a channel by the CID of its manifest. Returns null if there is none.
   Channel* find(const ipld::Cid& cid) const;
 
   Channel& add(std::unique_ptr<Channel> channel);
@@ -31,31 +31,34 @@ class Channels {
   void clear();
 
   void schedule(const Channel& channel);
-  /// Those whose tick is due; each is to be scheduled again.
+  /// Returns the channels whose tick is due. The caller must `schedule` each of them again.
   std::vector<Channel*> take_due();
-  /// When the next one's is (mono).
+  /// Monotonic time of the earliest scheduled tick.
   uint64_t due_ms() const { return due_.empty() ? UINT64_MAX : due_.begin()->first; }
 
   void set_aside(Channel& channel, const Error& why);
-  /// Reads those again that were set aside long enough ago, and gives them.
+  /// Reloads the quarantined channels whose retry time has come, and returns them.
   std::vector<Channel*> try_damaged();
-  /// What was amiss in it may be mended.
+  /// Makes a quarantined channel due for a retry now, because its data may have been repaired.
   void try_soon(const Channel& channel);
 
  private:
   struct Damage {
     Error error;
-    uint64_t again_at_ms = 0;  ///< mono: when the channel is tried again; at its end: it is in use
+    /// Monotonic time of the next retry. UINT64_MAX if the channel is back in use.
+    uint64_t again_at_ms = 0;
     uint64_t after_ms = 0;
   };
   void unschedule(uint32_t number);
 
   World& world_;
   std::map<uint32_t, std::unique_ptr<Channel>> channels_;
-  std::map<std::string, Channel*, std::less<>> by_name_;  ///< Names and addresses.
+  /// Keyed by both name and address.
+  std::map<std::string, Channel*, std::less<>> by_name_;
   std::unordered_map<ipld::Cid, Channel*> by_cid_;
   std::map<uint32_t, uint64_t> due_of_;
-  std::set<std::pair<uint64_t, uint32_t>> due_;  ///< The soonest first.
+  /// (Tick time, channel number), earliest first.
+  std::set<std::pair<uint64_t, uint32_t>> due_;
   std::map<uint32_t, Damage> damage_;
 };
 

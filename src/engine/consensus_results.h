@@ -1,4 +1,4 @@
-// What clients are told of a channel whose members decide on one order.
+// Arguments and results of client requests to `raft` and `sql` channels.
 #pragma once
 #include <optional>
 #include <string>
@@ -8,47 +8,53 @@
 
 namespace ptwop::engine {
 
-/// One order of a channel.
+/// Identifies one Raft group of a channel.
 struct GroupRef {
-  std::string channel;    ///< Its name or address.
-  std::string partition;  ///< One that has an order of its own; empty: the channel's.
+  std::string channel;  ///< The channel's name or address.
+  /// A partition with its own Raft group, or empty for the channel's main group.
+  std::string partition;
   GroupRef(std::string its_channel, std::string its_partition = {})
       : channel(std::move(its_channel)), partition(std::move(its_partition)) {}
   GroupRef(const char* its_channel) : channel(its_channel) {}
 };
 
 struct ProposalResult {
-  std::string at;  ///< token
+  std::string at;  ///< Position token of the write.
   types::CommandResult outcome;
-  /// The group's clock is not later than this now: what ends by it has at least so long.
+  /// Upper bound on the group's current clock. An expiry time minus this value is a safe lower
+  /// bound on the time remaining.
   uint64_t group_ms = 0;
 };
 
 struct DiscardedWrites {
-  /// By key; without a value: it was deleted.
+  /// Keys and values, sorted by key. An unset value means that the key was deleted.
   std::vector<std::pair<std::string, std::optional<Bytes>>> entries;
   bool more = false;
 };
 
 struct GroupStatus {
   struct Voter {
-    std::string id;  ///< did:key
+    std::string id;  ///< The voter's did:key.
     std::string state;
-    std::optional<uint64_t> last_seen_ms;  ///< Unix time; nothing: it is not for us to know.
+    /// Unix time of the last contact. Unset if this replica cannot know it.
+    std::optional<uint64_t> last_seen_ms;
   };
-  std::string leader;  ///< did:key; empty: none is known.
+  std::string leader;  ///< The leader's did:key, or empty if no leader is known.
   uint64_t term = 0, committed = 0, applied = 0;
   std::vector<Voter> voters;
-  std::string why_not;            ///< Nothing can be written now; empty: it can.
-  bool by_topic = false;          ///< There are no streams to the others: it is slow.
-  bool discarded_writes = false;  ///< There is something (Engine::discarded_writes).
+  std::string why_not;  ///< Why writes are impossible now. Empty if they are possible.
+  /// True if Raft messages use pubsub, which is slow, for lack of peer streams.
+  bool by_topic = false;
+  /// True if Engine::discarded_writes has entries to return.
+  bool discarded_writes = false;
 };
 
 struct PartitionStatus {
   std::string name;
-  std::vector<std::string> voters;   ///< did:key
-  std::optional<GroupStatus> group;  ///< Nothing: it is not held here.
-  bool reached = false;              ///< A stream leads to one who votes there (Engine::call).
+  std::vector<std::string> voters;   ///< The voters' did:keys.
+  std::optional<GroupStatus> group;  ///< Unset if this daemon does not hold the partition.
+  /// True if a stream to one of its voters is open (see Engine::forward).
+  bool reached = false;
 };
 
 }  // namespace ptwop::engine

@@ -25,7 +25,7 @@ Result<void> CrdtChannel::load() {
   PTWOP_CHECK(applier_.load());
   for (const auto& [id, state] : core_.lists.all()) {
     stamps_.note_time(state.record.time);
-    repeater_.note_cut(id, state);
+    fork_recovery_.note_cut(id, state);
   }
   PTWOP_CHECK(roles_.evaluate());
   if (core_.membership) PTWOP_CHECK(roles_.set_limits());
@@ -62,8 +62,8 @@ void CrdtChannel::apply() {
       if (!PTWOP_MUTANT(no_retry)) core_.lists.retry(*core_.membership);
       if (waited) apply_all();
     }
-    for (const bool control : {true, false}) repeater_.repeat(control);
-    if (const auto ops = roles_.mend(); !ops.empty()) writer_.write_control(ops);
+    for (const bool control : {true, false}) fork_recovery_.repeat(control);
+    if (const auto ops = roles_.repair_keys(); !ops.empty()) writer_.write_control(ops);
     invitations_.grant();
     compact();
   }
@@ -91,10 +91,10 @@ void CrdtChannel::apply_all() {
     while (roles_.refresh());
     progress = false;
     for (const bool control : {true, false}) {
-      // Who may write, and with which keys, has to be known before what was written counts.
+      // Control lists go first: roles and keys must be known before data nodes are applied.
       if (progress || (!control && !core_.membership->readable())) break;
       progress = applier_.apply(control);
-      if (progress) holds_.look_soon();
+      if (progress) ephemerals_.check_soon();
       if (applier_.behind()) return applier_.finish();
     }
   }
@@ -108,32 +108,32 @@ void CrdtChannel::follow_events() {
   for (const list::ListId& id : events.cut)
     if (ListState* state = core_.lists.find(id)) {
       applier_.undo_beyond(id, *state, state->record.countable());
-      repeater_.note_cut(id, *state);
+      fork_recovery_.note_cut(id, *state);
       applier_.forget_awaited(id, state->record);
-      log::warn(
-          "engine",
-          state->record.cut
-              ? "a list is forked: from there on it counts only where its owner writes it again"
-              : "what was written here under a role that does not hold any more does not count",
-          {{"channel", core_.view->address},
-           {"list", hex(id.view())},
-           {"from", state->record.countable() + 1}});
+      log::warn("engine",
+                state->record.cut ? "a list is forked: nodes after the fork are ignored until its "
+                                    "writer re-appends them"
+                                  : "ignoring writes made under a role that is no longer valid",
+                {{"channel", core_.view->address},
+                 {"list", hex(id.view())},
+                 {"from", state->record.countable() + 1}});
     }
   for (list::Node& stray : events.strays) {
-    stamps_.note_time(stray.time);  // what writes it again has to be later
-    repeater_.take(std::move(stray));
+    stamps_.note_time(stray.time);  // The node that re-appends it needs a later timestamp.
+    fork_recovery_.take(std::move(stray));
   }
   writer_.note_came(events.came);
   if (!events.grown.empty()) core_.reach.topics.use(core_.record.cid, now);
   for (const list::ListId& id : events.grown) {
     const ListState* state = core_.lists.find(id);
     stamps_.note_time(state->record.time);
-    // Beyond a cut no control node takes effect, but the keys that it gives are given.
+    // Control nodes after a fork have no effect, but the encryption keys in them must still be
+    // collected.
     if (state->record.name.control && state->record.held.number > state->record.countable() &&
         !PTWOP_MUTANT(late_key_unseen))
-      roles_.make_anew();
+      roles_.invalidate();
     replicator.on_held(id, state->record.name.writer == core_.world.me.key(), now);
-    holds_.on_grown(state->record.name.writer);
+    ephemerals_.on_grown(state->record.name.writer);
     compaction_.note_grown(id);
   }
   for (const list::At& at : events.claims) replicator.on_claim(at, now);
@@ -175,13 +175,13 @@ uint64_t CrdtChannel::due_ms() const {
   const uint64_t now = core_.world.now_ms();
   const uint64_t bulk_due_ms = core_.membership ? core_.bulk.due_ms() : UINT64_MAX;
   if (applier_.behind()) return now;
-  const bool waits = core_.lists.waiting() > 0 || applier_.waits(now) || repeater_.waits();
-  // What is overdue waits for what other admins knew.
-  const uint64_t mend_due_ms =
-      roles_.mend_due_ms() <= now ? now + kWaitingTickMs : roles_.mend_due_ms();
-  const uint64_t soon =
-      std::min({waits ? now + kWaitingTickMs : UINT64_MAX, bulk_due_ms, mend_due_ms,
-                invitations_.due_ms(), holds_.due_ms(), compactor_.due_ms(), compaction_.due_ms()});
+  const bool waits = core_.lists.waiting() > 0 || applier_.waits(now) || fork_recovery_.waits();
+  // An overdue key repair is waiting for other admins' control nodes, so poll instead of spinning.
+  const uint64_t repair_due_ms =
+      roles_.repair_due_ms() <= now ? now + kWaitingTickMs : roles_.repair_due_ms();
+  const uint64_t soon = std::min({waits ? now + kWaitingTickMs : UINT64_MAX, bulk_due_ms,
+                                  repair_due_ms, invitations_.due_ms(), ephemerals_.due_ms(),
+                                  compactor_.due_ms(), compaction_.due_ms()});
   if (!core_.talk.online()) return soon;
   return std::min(soon, core_.talk.replicator().next_tick_ms());
 }
@@ -192,20 +192,20 @@ void CrdtChannel::tick() {
                             const ipld::Cid& root, uint64_t number) {
     return core_.is_member(peer) && core_.bulk.fetch(list, peer, root, number);
   };
-  // What is being fetched by a root already goes on so.
+  // A list that is already being fetched from Kubo does not switch to a peer stream.
   const auto reaches = [this](const list::ListId& list, const list::PublicKey& peer) {
     return !core_.bulk.fetches(list) && core_.is_member(peer) &&
            core_.reach.lane.reaches(peer, core_.record.cid);
   };
   core_.talk.tick(core_.membership.has_value(), fetch, reaches);
   core_.bulk.forget_offers();
-  if (core_.membership) repeater_.seek();
+  if (core_.membership) fork_recovery_.seek();
   invitations_.redeem();
-  holds_.tick();
+  ephemerals_.tick();
 }
 
 Result<std::vector<Bytes>> CrdtChannel::revocation_of(const list::PublicKey& id) {
-  writer_.close_node();  // what is being written counts
+  writer_.close_node();  // Close the open node first, so that its writes stay valid.
   return roles_.revocation_of(id);
 }
 
@@ -231,7 +231,7 @@ std::unique_ptr<History> CrdtChannel::make_history() const {
 void CrdtChannel::add_to(EngineStats& stats) const {
   Channel::add_to(stats);
   stats.awaited += applier_.awaited();
-  stats.strays += repeater_.strays();
+  stats.strays += fork_recovery_.strays();
 }
 
 }  // namespace ptwop::engine

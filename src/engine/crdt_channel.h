@@ -1,5 +1,5 @@
-// A channel whose writers write without asking anybody: all replicas come to the same state by the
-// laws of its type (types/type.h).
+// An eventually consistent channel. Writers need no coordination, and replicas converge by the CRDT
+// rules of the channel's type (types/type.h).
 #pragma once
 #include "engine/channel/arrivals.h"
 #include "engine/channel/channel.h"
@@ -19,7 +19,7 @@ class CrdtChannel : public Channel {
   void begin_anew() override { writer_.begin_anew(); }
 
   void submit(Write write) override {
-    if (write.keeper) holds_.look_soon();
+    if (write.keeper) ephemerals_.check_soon();
     writer_.write(std::move(write));
   }
   void on_message(std::string_view from, const list::PublicKey* peer, BytesView bytes) override {
@@ -31,7 +31,7 @@ class CrdtChannel : public Channel {
   void on_stored(const std::vector<sync::LargeNode>& large) override { arrivals_.on_stored(large); }
   void tick() override;
   void check_ephemerals() override {
-    if (!core_.aside) holds_.look();
+    if (!core_.aside) ephemerals_.check_now();
   }
   uint64_t due_ms() const override;
   void apply() override;
@@ -48,11 +48,12 @@ class CrdtChannel : public Channel {
     invitations_.set_ticket(std::move(ticket));
   }
   Result<void> hand_over(const list::PublicKey& next) override {
-    holds_.look();  // whoever held something by our old key has no connection any more
+    // Release ephemeral documents owned under the old key: their connections are closed.
+    ephemerals_.check_now();
     return invitations_.hand_over(next);
   }
   Result<Settled> settle(const list::ListId& id, uint64_t upto) override {
-    return repeater_.settle(id, upto);
+    return fork_recovery_.settle(id, upto);
   }
 
   Result<void> arrange(const std::function<Result<void>(types::State&)>& change) override;
@@ -66,7 +67,7 @@ class CrdtChannel : public Channel {
   void add_to(EngineStats& stats) const override;
 
  protected:
-  /// What a member said to us alone.
+  /// Handles a message that a member addressed to this daemon only.
   virtual void on_direct(const list::PublicKey& /*from*/, BytesView /*bytes*/) {}
 
  private:
@@ -78,15 +79,15 @@ class CrdtChannel : public Channel {
   Stamps stamps_{core_};
   Applier applier_{core_, roles_, stamps_};
   Writer writer_{core_, roles_, stamps_, applier_};
-  ForkRecovery repeater_{core_, stamps_, applier_, writer_};
-  Ephemerals holds_{core_, applier_, writer_};
-  Compaction compaction_{core_,   stamps_,   applier_,
-                         writer_, repeater_, [this] { return compactor_.waiting(); }};
+  ForkRecovery fork_recovery_{core_, stamps_, applier_, writer_};
+  Ephemerals ephemerals_{core_, applier_, writer_};
+  Compaction compaction_{core_,   stamps_,        applier_,
+                         writer_, fork_recovery_, [this] { return compactor_.waiting(); }};
   Compactor compactor_{core_, stamps_, applier_, writer_, compaction_};
   Invitations invitations_{core_, roles_, writer_};
   Arrivals arrivals_{
       core_,        roles_,
-      writer_,      repeater_,
+      writer_,      fork_recovery_,
       invitations_, [this](const auto& from, BytesView bytes) { on_direct(from, bytes); }};
   uint64_t retry_at_ms_ = 0;
 };

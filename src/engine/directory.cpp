@@ -54,7 +54,8 @@ Result<std::optional<Bytes>> StateView::get(types::Space space, BytesView key) c
 
 Result<void> StateView::scan(types::Space space, BytesView from, BytesView until, bool reverse,
                              const types::Visit& visit) const {
-  if (mode_ == ReadMode::memory) return fail(Code::overloaded, "a scan may need the disk");
+  if (mode_ == ReadMode::memory)
+    return fail(Code::overloaded, "a scan cannot be served from memory alone");
   if (space == types::Space::state) from = std::max<BytesView>(from, first_);
   if (!until.empty() && until <= from) return {};
   const StateBounds bounds(channel_, from, until);

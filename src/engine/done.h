@@ -10,18 +10,18 @@
 
 namespace ptwop::engine {
 
-/// Called once, on the engine's thread, at the end of the turn that decided it (wait: of a later
-/// one).
+/// Completion callback. Called exactly once, on the engine thread, at the end of the turn in which
+/// the request completes.
 template <class T>
 using Done = std::function<void(Result<T>)>;
 
 /// The reply to a write.
 struct Written {
-  std::string at;          ///< token
-  types::OpResult result;  ///< of the first operation
+  std::string at;          ///< Position token of the write.
+  types::OpResult result;  ///< Result of the write's first operation.
 };
 
-/// Of a connection: true once it has ended.
+/// A flag that becomes true when a client connection has closed.
 using ClosedFlag = std::shared_ptr<const std::atomic<bool>>;
 
 }  // namespace ptwop::engine

@@ -35,12 +35,13 @@ bool valid_name(std::string_view name) {
 
 Error bad_name() {
   return fail(Code::invalid_params,
-              "a channel's name has 1 to 64 bytes of UTF-8, no control characters, and does not "
-              "start with '/'");
+              "a channel name must be 1 to 64 bytes of UTF-8, without control characters, and must "
+              "not start with '/'");
 }
 
 Error name_taken(std::string_view name) {
-  return fail(Code::exists, fmt::format("a channel named '{}' exists here already", name));
+  return fail(Code::exists,
+              fmt::format("a channel named '{}' already exists on this daemon", name));
 }
 
 }  // namespace
@@ -48,13 +49,14 @@ Error name_taken(std::string_view name) {
 Error no_channel(std::string_view name) {
   return fail(
       Code::no_channel,
-      fmt::format("no channel is named '{}' here: see channel.list, or join it by its address",
-                  name));
+      fmt::format(
+          "no channel is named '{}' on this daemon: see channel.list, or join it by its address",
+          name));
 }
 Error no_manifest() {
-  return fail(Code::no_manifest,
-              "the channel's manifest is not here yet: it comes from another replica or from Kubo; "
-              "try again");
+  return fail(
+      Code::no_manifest,
+      "the channel's manifest has not arrived yet from another replica or from Kubo: try again");
 }
 
 Engine::Engine(Ports ports, access::Identity identity, size_t topics_max)
@@ -82,7 +84,8 @@ void Engine::create(std::string name, std::string type, bool is_public, Done<Cha
   if (!valid_name(name)) return e.refuse(done, bad_name());
   if (!types::find_type(type))
     return e.refuse(
-        done, fail(Code::invalid_params, fmt::format("'{}' is no type of this version", type)));
+        done, fail(Code::invalid_params,
+                   fmt::format("'{}' is not a channel type that this version supports", type)));
   if (e.channels.find(name)) return e.refuse(done, name_taken(name));
   access::Manifest manifest;
   manifest.type = std::move(type);
@@ -127,11 +130,12 @@ void Engine::join(std::string address, std::string name, Done<ChannelRef> done) 
           : Result<ipld::Cid>(fail(Code::invalid_params, ""));
   if (!cid || std::string(kAddressPrefix) + cid->text() != address)
     return e.refuse(done, fail(Code::invalid_params,
-                               "an address looks like /ptwop/bafyrei…: channel.info shows it where "
-                               "the channel was created"));
+                               "invalid address: an address looks like /ptwop/bafyrei…; run "
+                               "channel.info on a daemon that has the channel"));
   if (const Channel* here = e.channels.find(address))
-    return e.refuse(done, fail(Code::exists, fmt::format("that channel is here already, as '{}'",
-                                                         here->view()->name)));
+    return e.refuse(
+        done, fail(Code::exists, fmt::format("this daemon has already joined that channel, as '{}'",
+                                             here->view()->name)));
   if (e.channels.find(name)) return e.refuse(done, name_taken(name));
   Channel& channel = e.add_channel({.name = std::move(name), .cid = *cid});
   if (ticket) channel.set_ticket(std::move(ticket));
@@ -147,8 +151,8 @@ void Engine::import_channel(Bytes manifest, std::string name, Done<ChannelRef> d
   if (!channel) {
     if (!valid_name(name))
       return e.refuse(done, fail(Code::invalid_params,
-                                 fmt::format("{}{} is not here yet: give a name for it, of 1 to 64 "
-                                             "bytes, that does not start with '/'",
+                                 fmt::format("this daemon has not joined {}{}: give a name for it "
+                                             "(1 to 64 bytes, not starting with '/')",
                                              kAddressPrefix, read->cid.text())));
     if (e.channels.find(name)) return e.refuse(done, name_taken(name));
     channel = &e.add_channel({.name = std::move(name), .cid = read->cid});
@@ -212,7 +216,8 @@ void Engine::put_again(const ipld::Cid& cid, std::set<list::ListId> lists, Done<
   Impl& e = *impl_;
   const Channel* channel = e.channels.find(cid);
   if (!channel) return e.refuse(done, no_channel(cid.text()));
-  if (!e.world.kubo.connected) return e.refuse(done, fail(Code::kubo_offline, "Kubo is not there"));
+  if (!e.world.kubo.connected)
+    return e.refuse(done, fail(Code::kubo_offline, "Kubo is not reachable"));
   const uint32_t number = channel->view()->number;
   e.in_kubo.put_again(number, lists);
   e.world.turn.reply<bool>(std::move(done), true);
@@ -267,11 +272,12 @@ Result<Channel*> Engine::Impl::writable(const std::string& name, const types::Ty
     return fail(
         Code::no_write_role,
         membership->revoked(world.me.key())
-            ? "this replica's role here was revoked: it writes nothing more unless an admin "
+            ? "this replica's role in the channel was revoked: it cannot write until an admin "
               "grants it the role write again"
-            : "this replica may not write here: an admin must grant it the role write");
+            : "this replica may not write to the channel: an admin must grant it the role write");
   if (!membership->readable() && !membership->sends(world.me.key()))
-    return fail(Code::no_read_key, "the channel's key is not here yet: it comes with the grant");
+    return fail(Code::no_read_key,
+                "the channel's key has not arrived yet: it comes with the grant; try again");
   return channel;
 }
 
@@ -297,8 +303,9 @@ void Engine::wait(const std::string& name, std::vector<std::string> tokens, uint
   for (const std::string& token : tokens) {
     const auto at = list::At::from_token(token);
     if (!at)
-      return e.refuse(
-          done, fail(Code::invalid_params, "not a token: pass what a write returned as `at`"));
+      return e.refuse(done,
+                      fail(Code::invalid_params,
+                           "invalid position token: pass the `at` value that a write returned"));
     ats.push_back(*at);
   }
   Channel* channel = e.channels.find(name);
@@ -324,8 +331,8 @@ void Engine::follow(const std::string& name, list::ClockMap since, std::string p
   if (!channel) return e.refuse(done, no_channel(name));
   if (channel->aside()) return e.refuse(done, *channel->aside());
   if (until_ms > e.world.now_ms() && e.followers.full())
-    return e.refuse(done,
-                    fail(Code::overloaded, "so many follow channels that nobody else may wait"));
+    return e.refuse(
+        done, fail(Code::overloaded, "too many clients are waiting for changes: try again later"));
   e.talks.use(*channel);
   // Who follows a single partition wants it here.
   if (RaftChannel* const raft = as_raft(channel); raft && !prefix.empty())

@@ -1,4 +1,4 @@
-// What comes in from Kubo and from other replicas, and the time.
+// The engine's handlers for events from Kubo, from peers and from the timer.
 #include "engine/impl.h"
 #include "engine/raft_channel.h"
 

@@ -1,5 +1,5 @@
-// What one member's daemon asks of another that holds a partition (consensus/forwarder.h). To this
-// room question and answer are bytes.
+// Requests forwarded to a member's daemon that holds a partition (consensus/forwarder.h). The
+// engine treats requests and responses as opaque bytes.
 #pragma once
 #include <atomic>
 #include <memory>
@@ -16,8 +16,9 @@ struct ForwardRequest {
   Bytes bytes;
   uint64_t timeout_ms = 0;
   bool writes = false;
-  bool again = true;  ///< Another daemon may be asked, though one may have done it already.
-  std::optional<list::PublicKey> only;  ///< Nobody else.
+  /// Allows a retry on another daemon, even if the first may have executed the request.
+  bool again = true;
+  std::optional<list::PublicKey> only;  ///< If set, send the request to this daemon only.
 };
 
 struct ForwardResponse {
@@ -25,16 +26,17 @@ struct ForwardResponse {
   Bytes bytes;
 };
 
-/// One that came from a member, who may read.
+/// A forwarded request received from a member with read access.
 struct IncomingRequest {
   ChannelRef channel;
   list::PublicKey from;
-  uint64_t number = 0;  ///< Of theirs.
+  uint64_t number = 0;  ///< The request number chosen by the sender.
   std::string partition;
   Bytes question;
   uint64_t timeout_ms = 0;
   bool may_write = false;
-  std::shared_ptr<const std::atomic<bool>> left;  ///< True: nobody awaits the answer any more.
+  /// Becomes true when the sender no longer waits for the response.
+  std::shared_ptr<const std::atomic<bool>> left;
 };
 
 }  // namespace ptwop::engine

@@ -7,7 +7,9 @@
 namespace ptwop::engine {
 namespace {
 
-Error no_role() { return fail(Code::invalid_params, "a role is one of read, write, send, admin"); }
+Error no_role() {
+  return fail(Code::invalid_params, "the role must be one of read, write, send, admin");
+}
 
 }  // namespace
 
@@ -20,7 +22,7 @@ Result<Channel*> Engine::Impl::governed(const std::string& name) {
   if (!membership) return no_manifest();
   if (!membership->is_admin(world.me.key()))
     return fail(Code::not_admin,
-                "only an admin of the channel may change who is in it, or what it keeps");
+                "only an admin of the channel may change its members, keys or retention");
   return channel;
 }
 
@@ -52,9 +54,10 @@ void Engine::grant(const std::string& name, const std::string& id, const std::st
   if (const auto room = membership.room_for(*key, *role); !room)
     return e.refuse(done, room.error());
   if (access::reads(*role) && !membership.readable())
-    return e.refuse(done, fail(Code::no_read_key,
-                               "the channel's key is not here yet, so it cannot be passed on: try "
-                               "again when the channel is readable, or make a new key with rekey"));
+    return e.refuse(done,
+                    fail(Code::no_read_key,
+                         "the channel's key has not arrived yet, so it cannot be shared: try again "
+                         "when the channel is readable, or create a new key with rekey"));
   e.govern(
       **channel,
       access::make_grant(membership, *key, *role, e.world.ports.entropy, {}, std::move(adopted)),
@@ -70,13 +73,14 @@ void Engine::revoke(const std::string& name, const std::string& id, Done<std::st
   const access::Membership& membership = *(*channel)->membership();
   if (membership.role(*key) == access::Role::none && !membership.invite(*key))
     return e.refuse(done,
-                    fail(Code::not_found, "nobody, and no ticket, of that id is in the channel"));
+                    fail(Code::not_found, "the channel has no member or ticket with that id"));
   if (!membership.may_revoke(e.world.me.key(), *key))
-    return e.refuse(done, fail(Code::not_admin,
-                               membership.is_creator(*key)
-                                   ? "the channel's creator stays: their role cannot be revoked"
-                                   : "an admin is revoked by the creator, or by an admin who "
-                                     "became one earlier"));
+    return e.refuse(
+        done,
+        fail(Code::not_admin,
+             membership.is_creator(*key)
+                 ? "the role of the channel's creator cannot be revoked"
+                 : "only the creator, or an admin who became one earlier, may revoke an admin"));
   e.govern(**channel, (*channel)->revocation_of(*key), done);
 }
 
@@ -107,11 +111,12 @@ void Engine::settle(const std::string& name, const std::string& list, uint64_t u
   Impl& e = *impl_;
   const auto id = from_hex(list);
   if (!id || id->size() != list::ListId::kSize)
-    return e.refuse(done, fail(Code::invalid_params, "a list's id has 32 hexadecimal digits"));
+    return e.refuse(done, fail(Code::invalid_params, "a list id must be 32 hexadecimal digits"));
   const auto channel = e.governed(name);
   if (!channel) return e.refuse(done, channel.error());
   if (!(*channel)->membership()->readable())
-    return e.refuse(done, fail(Code::no_read_key, "the channel's key is not here yet"));
+    return e.refuse(done,
+                    fail(Code::no_read_key, "the channel's key has not arrived yet: try again"));
   const auto settled = e.touch(**channel).settle(list::ListId::from(*id), upto);
   if (!settled) return e.refuse(done, settled.error());
   e.world.turn.reply<Settled>(std::move(done), *settled);
@@ -140,8 +145,8 @@ void Engine::rekey(const std::string& name, Done<std::string> done) {
     return e.refuse(done, fail(Code::invalid_params, "a public channel has no key"));
   if (membership.open_heads().empty())
     return e.refuse(done, fail(Code::no_read_key,
-                               "no key of the channel is here yet: what was written under those "
-                               "before could not be read by who joins later"));
+                               "no key of the channel has arrived yet, so a new key would leave "
+                               "existing data unreadable to future members: try again later"));
   const auto epoch = access::make_epoch(membership, e.world.ports.entropy);
   e.govern(**channel, epoch ? Result<std::vector<Bytes>>({*epoch}) : epoch.error(), done);
 }

@@ -34,8 +34,8 @@ void Maintenance::sweep_requests() {
           const auto record = decode_request(bytes);
           return !record || record->wall_ms + limits::kRequestKeptMs < wall;
         };
-        const auto now_there =
-            world_.turn.txn.get(Table::meta, key);  // it may have been written anew in this turn
+        // Read it again: this turn may have rewritten the record.
+        const auto now_there = world_.turn.txn.get(Table::meta, key);
         if (expired(value) && now_there && *now_there && expired(**now_there))
           world_.turn.txn.erase(Table::meta, key);
         last = Bytes(key);
@@ -46,7 +46,7 @@ void Maintenance::sweep_requests() {
   if (more) sweep_at_ms_ = now;
 }
 
-// One line a minute at most, whatever comes in.
+// Logs at most one line per minute, however much is rejected.
 void Maintenance::log_refusals() {
   const uint64_t now = world_.now_ms();
   if (now < refusals_at_ms_ || world_.stats.refused == refused_logged_) return;
@@ -56,7 +56,7 @@ void Maintenance::log_refusals() {
     if (const uint64_t fresh = count - refused_logged_[kind]; fresh > 0)
       kinds += fmt::format("{}{}={}", kinds.empty() ? "" : " ", kind, fresh);
   refused_logged_ = world_.stats.refused;
-  log::warn("engine", "refused what others sent", {{"kinds", kinds}});
+  log::warn("engine", "rejected data from peers", {{"kinds", kinds}});
 }
 
 }  // namespace ptwop::engine

@@ -1,5 +1,4 @@
-// What is done now and then, whatever happens: old exactly-once ids are forgotten, and what was
-// refused is logged.
+// Periodic housekeeping: deletes expired idempotency keys, and logs counts of rejected peer data.
 #pragma once
 #include "engine/turn/world.h"
 

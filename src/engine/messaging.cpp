@@ -3,27 +3,28 @@
 namespace ptwop::engine {
 
 void Messaging::add(const ipld::Cid& channel, bool fresh) {
-  reach_.topics.add(channel, fresh, world_.now_ms());
+  transports_.topics.add(channel, fresh, world_.now_ms());
 }
 
 void Messaging::remove(const ipld::Cid& channel) {
-  if (reach_.topics.remove(channel)) world_.ports.gossip.unsubscribe(channel);
+  if (transports_.topics.remove(channel)) world_.ports.gossip.unsubscribe(channel);
 }
 
 uint64_t Messaging::topics_due_ms() const {
-  // Where there are no topics there are no turns, but what changed takes effect.
+  // Without pubsub there is no need to rotate subscriptions, but other changes must still take
+  // effect.
   const bool pubsub = world_.kubo.connected && world_.kubo.pubsub;
-  return pubsub || !reach_.topics.scarce() ? reach_.topics.due_ms() : UINT64_MAX;
+  return pubsub || !transports_.topics.scarce() ? transports_.topics.due_ms() : UINT64_MAX;
 }
 
 void Messaging::update_topics() {
   const uint64_t now = world_.now_ms();
   if (now < topics_due_ms()) return;
-  if (reach_.topics.scarce())
+  if (transports_.topics.scarce())
     for (const auto& [number, channel] : channels_)
       if (channel->view()->read.exchange(false)) use(*channel);
-  const auto changes = reach_.topics.update(now, world_.wall_ms());
-  reach_.lane.on_topics(changes);
+  const auto changes = transports_.topics.update(now, world_.wall_ms());
+  transports_.lane.on_topics(changes);
   for (const auto& [cid, open, again] : changes) {
     if (open)
       world_.ports.gossip.subscribe(cid);
@@ -32,7 +33,7 @@ void Messaging::update_topics() {
     Channel* channel = channels_.find(cid);
     if (!channel) continue;
     if (again) channel->talk().on_opened();
-    wake(*channel);  // and so its next tick is set anew
+    wake(*channel);  // This also reschedules its next tick.
   }
 }
 
@@ -52,17 +53,17 @@ void Messaging::on_kubo(const KuboState& last) {
   for (const auto& [number, channel] : channels_) {
     if (!channel->talk().online()) continue;
     channel->talk().on_connected();
-    wake(*channel);  // and so its next tick is set anew
+    wake(*channel);  // This also reschedules its next tick.
   }
 }
 
 void Messaging::prepare(const std::map<ipld::Cid, ChannelRef>& shown) {
-  reach_.channels = channels_.size();
-  if (world_.now_ms() < reach_.lane.due_ms()) return;
+  transports_.channels = channels_.size();
+  if (world_.now_ms() < transports_.lane.due_ms()) return;
   std::vector<ipld::Cid> all;
   all.reserve(shown.size());
   for (const auto& [cid, view] : shown) all.push_back(cid);
-  reach_.lane.update(all);
+  transports_.lane.update(all);
 }
 
 void Messaging::publish(const std::set<uint32_t>& changed) {

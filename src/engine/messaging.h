@@ -1,5 +1,5 @@
-// The channels' conversations: which topics are listened to, what streams are told of them, and
-// which channels may have something to say.
+// Coordinates peer messaging for all channels: which pubsub topics are subscribed, which channels
+// are advertised on peer streams, and which channels may have messages to send.
 #pragma once
 #include <map>
 #include <set>
@@ -12,37 +12,39 @@ namespace ptwop::engine {
 class Messaging {
  public:
   Messaging(World& world, Channels& channels, size_t topics_max)
-      : reach_(world, topics_max), world_(world), channels_(channels) {}
+      : transports_(world, topics_max), world_(world), channels_(channels) {}
 
-  Transports& reach() { return reach_; }
-  Lane& lane() { return reach_.lane; }
+  Transports& reach() { return transports_; }
+  Lane& lane() { return transports_.lane; }
 
-  /// A channel that is here now, as committed; `fresh`: it was not before.
+  /// Registers a committed channel. `fresh` is true if it was just created or joined.
   void add(const ipld::Cid& channel, bool fresh);
   void remove(const ipld::Cid& channel);
-  /// Which topics are listened to follows.
+  /// Subscribes to and unsubscribes from pubsub topics as they become due.
   void update_topics();
-  /// Somebody waits for this channel, or reads it.
-  void use(const Channel& channel) { reach_.topics.use(channel.cid(), world_.now_ms()); }
-  /// Its peers are asked for their clocks.
+  /// Marks the channel as in use by a client, which gives its topic priority for a subscription.
+  void use(const Channel& channel) { transports_.topics.use(channel.cid(), world_.now_ms()); }
+  /// Asks the channel's peers for their version vectors.
   void ask(Channel& channel);
 
-  /// It may have something to say.
+  /// Marks a channel as possibly having messages for the next `publish`.
   void wake(const ipld::Cid& channel);
   void wake(const Channel& channel) { awake_.insert(channel.view()->number); }
   void on_kubo(const KuboState& last);
 
-  /// Before the commit: peers are told what has changed. `shown`: the channels, as committed.
+  /// Call before the commit. Updates the channels advertised to peers. `shown` holds the committed
+  /// channels.
   void prepare(const std::map<ipld::Cid, ChannelRef>& shown);
-  /// After it: what is to be said by these channels, and by all that are awake.
+  /// Call after the commit. Sends the messages of the `changed` channels and of those marked by
+  /// `wake`.
   void publish(const std::set<uint32_t>& changed);
-  /// When a turn is wanted (mono).
-  uint64_t due_ms() const { return std::min(reach_.lane.due_ms(), topics_due_ms()); }
+  /// Monotonic time at which this object next needs a turn.
+  uint64_t due_ms() const { return std::min(transports_.lane.due_ms(), topics_due_ms()); }
 
  private:
   uint64_t topics_due_ms() const;
 
-  Transports reach_;
+  Transports transports_;
   World& world_;
   Channels& channels_;
   std::set<uint32_t> awake_;

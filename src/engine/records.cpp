@@ -18,7 +18,8 @@ using list::write_position;
 }  // namespace
 
 Error channel_left(const std::string& name) {
-  return fail(Code::no_channel, fmt::format("the channel '{}' was left meanwhile", name));
+  return fail(Code::no_channel,
+              fmt::format("this daemon left the channel '{}' during the request", name));
 }
 
 Bytes encode(const ChannelRecord& record) {

@@ -1,4 +1,4 @@
-// How an engine opens: from its store alone.
+// Engine startup. All state is loaded from the local store.
 #include "base/log.h"
 #include "base/mutant.h"
 #include "engine/impl.h"
@@ -16,11 +16,12 @@ Change boot_record(const World& world) {
 Result<bool> Engine::open(bool restored) {
   World& world = impl_->world;
   PTWOP_TRY(const auto boot, world.ports.store.get(Table::meta, "b"));
-  // Rises also when the folder is an older copy, as long as the clock does.
+  // Using the wall clock keeps the boot number increasing even if the data folder is an older copy.
   world.boot = std::max(boot && boot->size() == 8 ? read_be64(*boot) + 1 : 1, world.wall_ms());
   if (PTWOP_MUTANT(same_boot)) world.boot = 1;
   world.stamp_tail = 1 + (read_be64(world.ports.entropy.bytes(8)) & 0x3fff);
-  // On a full disk we read, and until there is room the clock alone makes it rise.
+  // On a full disk the daemon still serves reads. Until the number can be saved, only the clock
+  // makes it increase.
   const auto kept = world.ports.store.commit({boot_record(world)}, true);
   if (!kept && kept.error().code != Code::disk_full) return kept.error();
   impl_->boot_due = !kept;
@@ -35,7 +36,8 @@ Result<bool> Engine::open(bool restored) {
   return !impl_->anew_due;
 }
 
-// At the start, and after a commit failed, when nothing in memory can be trusted.
+// Loads all channels from the store. Runs at startup, and after a failed commit, when the in-memory
+// state cannot be trusted.
 Result<void> Engine::Impl::load() {
   channels.clear();
   PTWOP_TRY(const auto next, world.ports.store.get(Table::meta, "n"));
@@ -77,7 +79,8 @@ Result<void> Engine::Impl::load() {
   return {};
 }
 
-// No list of ours goes on: what was written after the backup is elsewhere.
+// Starts new lists in every channel after a restore. The old lists may have later nodes on other
+// replicas, so continuing them would fork them.
 void Engine::Impl::begin_anew() {
   for (const auto& [number, channel] : channels) channel->begin_anew();
   in_kubo.start_over();
@@ -107,7 +110,7 @@ void Engine::Impl::reload_as_raft(Channel& channel) {
   touch(now);
 }
 
-// What others see of the set of channels follows what is committed.
+// Updates the channel directory and the topic subscriptions to match the committed set of channels.
 void Engine::Impl::show_channels(bool fresh) {
   if (std::exchange(channels_changed, false)) {
     auto gone = std::exchange(shown, {});
@@ -115,7 +118,8 @@ void Engine::Impl::show_channels(bool fresh) {
       const ChannelRef& view = channel->view();
       shown[channel->cid()] = view;
       if (const auto it = gone.find(channel->cid()); it != gone.end()) {
-        if (it->second != view) {  // left and joined again in one turn
+        // The channel was left and joined again in the same turn.
+        if (it->second != view) {
           directory.remove(it->second);
           directory.add(view);
         }

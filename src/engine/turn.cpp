@@ -123,19 +123,18 @@ void Engine::Impl::discard(Error error) {
   ++failures_not_logged;
   if (const uint64_t now = world.now_ms(); now >= failure_log_at_ms) {
     failure_log_at_ms = now + kFailureLogMs;
-    log::error("engine", "a commit failed: nothing of it was kept",
+    log::error("engine", "a commit failed; its changes were discarded",
                {{"why", error.message}, {"times", std::exchange(failures_not_logged, 0)}});
   }
   if (const auto number = std::exchange(world.turn.damaged, {}); number && channels.at(*number)) {
     channels.set_aside(*channels.at(*number), error);
-    error = fail(Code::overloaded,
-                 "nothing was written: one channel's data was just found damaged and it is set "
-                 "aside; try again");
+    error =
+        fail(Code::overloaded,
+             "nothing was written: a channel with damaged data was just quarantined; try again");
   }
   if (PTWOP_MUTANT(keep_failed_turn)) return answer(&error);
   if (const auto loaded = load(); !loaded) {
-    log::error("engine", "the store cannot be read: trying again",
-               {{"why", loaded.error().message}});
+    log::error("engine", "the store cannot be read; retrying", {{"why", loaded.error().message}});
     reload_due = true;
   } else {
     // The next channel gets the number of one that was made in this turn.

@@ -8,7 +8,8 @@ namespace ptwop::engine {
 
 void Waiters::add(const Channel& channel, std::vector<list::At> tokens, std::string peer,
                   uint64_t timeout_ms, Done<bool> done, std::function<bool()> left) {
-  // Usually a token's node is on its way already; who waits for a peer's word has to ask for it.
+  // A token's node is usually in transit already, so delay polling. A peer's confirmation must be
+  // requested, so poll at once.
   const uint64_t now = world_.now_ms();
   const uint64_t ask_at = peer.empty() ? now + kAskMs : now;
   waiters_.push_back({channel.view()->number, std::move(tokens), std::move(peer), now + timeout_ms,
@@ -18,7 +19,8 @@ void Waiters::add(const Channel& channel, std::vector<list::At> tokens, std::str
 Result<bool> Waiters::reached(Waiter& waiter) const {
   const Channel* channel = channels_.at(waiter.channel);
   Result<bool> all = channel != nullptr;
-  while (all && *all && !waiter.tokens.empty()) {  // what is reached stays reached
+  // A token that was reached is not checked again.
+  while (all && *all && !waiter.tokens.empty()) {
     const list::At& at = waiter.tokens.back();
     all = channel->reached(at);
     if (all && *all && !waiter.peer.empty() && !PTWOP_MUTANT(wait_for_no_peer))
@@ -46,7 +48,8 @@ void Waiters::check(const std::set<uint32_t>& changed) {
     }
     if (all && !*all)
       all = fail(Code::not_reached,
-                 "not reached in time: it may still come; see channel.info (missing, peers)");
+                 "the position was not reached in time: it may still arrive; see channel.info "
+                 "(missing, peers)");
     std::exchange(waiter.done, nullptr)(std::move(all));
   }
   std::erase_if(waiters_, [](const Waiter& waiter) { return !waiter.done; });

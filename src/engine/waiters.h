@@ -1,4 +1,5 @@
-// Who waits until tokens are reached here, or by a peer (channel.wait).
+// Pending `channel.wait` requests. Each waits until this replica, and optionally a peer, has
+// reached a set of position tokens.
 #pragma once
 #include <functional>
 #include <set>
@@ -11,19 +12,20 @@ namespace ptwop::engine {
 
 class Waiters {
  public:
-  /// `ask`: has the peers of a channel say what they have.
+  /// `ask` requests the version vectors of a channel's peers.
   Waiters(World& world, Channels& channels, std::function<void(Channel&)> ask)
       : world_(world), channels_(channels), ask_(std::move(ask)) {}
 
   /// The wait times out early once `left` returns true. `left` may be null.
   void add(const Channel& channel, std::vector<list::At> tokens, std::string peer,
            uint64_t timeout_ms, Done<bool> done, std::function<bool()> left);
-  /// Answers those whose tokens are reached, or whose time is over. Looked at are those of these
-  /// channels, which changed, and whoever's time has come.
+  /// Completes the requests whose tokens are reached or whose timeout has expired. Checks only
+  /// requests that are new, are due, or belong to a channel in `changed`.
   void check(const std::set<uint32_t>& changed);
-  /// Those of a channel that is here no more: they are to be told.
+  /// Removes the requests whose channel no longer exists. The caller must fail the returned
+  /// callbacks.
   std::vector<Done<bool>> take_lost();
-  /// When `check` has something to do (mono).
+  /// Monotonic time at which `check` next has work.
   uint64_t due_ms() const;
   size_t count() const { return waiters_.size(); }
 
@@ -34,11 +36,11 @@ class Waiters {
     std::vector<list::At> tokens;
     std::string peer;
     uint64_t deadline_ms = 0;
-    uint64_t ask_at_ms = 0;  ///< When peers are asked (again) for their clocks…
+    uint64_t ask_at_ms = 0;  ///< When to poll peers next for their version vectors.
     Done<bool> done;
     std::function<bool()> left;
-    bool fresh = true;               ///< Not looked at yet.
-    uint64_t ask_again_ms = kAskMs;  ///< …and how long after that once more.
+    bool fresh = true;               ///< True until the first check.
+    uint64_t ask_again_ms = kAskMs;  ///< Backoff before the poll after that.
   };
   Result<bool> reached(Waiter& waiter) const;
 

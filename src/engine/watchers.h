@@ -1,4 +1,4 @@
-// Who waits for a channel to change (channel.changes).
+// Pending `channel.changes` requests, each waiting for a channel to change.
 #pragma once
 #include <set>
 #include <string>
@@ -12,33 +12,36 @@ class Watchers {
  public:
   explicit Watchers(Channels& channels) : channels_(channels) {}
 
-  /// Beyond this nobody else may wait.
-  static constexpr size_t kMost = 4096;
+  /// The maximum number of waiting requests.
+  static constexpr size_t kWatchersMax = 4096;
   bool full();
-  /// `since`: answered at once where the channel is another one by now; else when a place changes
-  /// whose name starts with `prefix`, at `until_ms` (mono), or once `left` returns true.
+  /// Adds a request. It completes at the first check if the channel has changed since `since`.
+  /// Otherwise it completes when a key that starts with `prefix` changes, at the monotonic time
+  /// `until_ms`, or once `left` returns true.
   void add(const Channel& channel, list::ClockMap since, std::string prefix, uint64_t until_ms,
            Done<WatchView> done, std::function<bool()> left);
-  /// After what changed is durable.
+  /// Completes the requests that are ready. Call it once the turn's changes are durable.
   void check(const std::set<uint32_t>& changed, uint64_t now_ms);
-  /// Those of a channel that is here no more: they are to be told.
+  /// Removes the requests whose channel no longer exists. The caller must fail the returned
+  /// callbacks.
   std::vector<Done<WatchView>> take_lost();
   uint64_t due_ms() const;
-  size_t count() const { return followers_.size(); }
+  size_t count() const { return watchers_.size(); }
 
  private:
   struct Watcher {
     uint32_t channel = 0;
-    std::optional<list::ClockMap> since;  ///< Until it was looked at once.
+    std::optional<list::ClockMap> since;  ///< Cleared after the first check.
     std::string prefix;
     uint64_t until_ms = 0;
     Done<WatchView> done;
-    std::function<bool()> left;  ///< It is not awaited any more; may be null.
+    /// Returns true once the client has stopped waiting. May be null.
+    std::function<bool()> left;
   };
-  static bool ready(Watcher& follower, const Channel& channel, uint64_t now_ms);
+  static bool ready(Watcher& watcher, const Channel& channel, uint64_t now_ms);
 
   Channels& channels_;
-  std::vector<Watcher> followers_;
+  std::vector<Watcher> watchers_;
 };
 
 }  // namespace ptwop::engine

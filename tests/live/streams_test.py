@@ -220,7 +220,7 @@ class WithoutPubsub(StreamsCase):
         a, b = (self.daemon(name, node, extra=["--log-level", "debug"]) for name, node in (("a", self.k1), ("b", self.k2)))
         share(self.name, "kv", a, b)
         wait_for(a, self.name, b.call("kv.put", channel=self.name, key="k", value=1)["at"])
-        wait_until(lambda: all("known where" in daemon.log_path.read_text() for daemon in (a, b)))
+        wait_until(lambda: all("learned the address" in daemon.log_path.read_text() for daemon in (a, b)))
         for daemon in (a, b):
             daemon.stop()
         for node in (self.k1, self.k2):

@@ -20,11 +20,12 @@ class Archive {
     if (!bytes) return channel_left(channel_.name);
     PTWOP_TRY(const ChannelRecord record, decode_channel(*bytes));
     if (record.manifest.empty())
-      return fail(Code::no_manifest, "the channel's manifest is not here yet: try again");
+      return fail(Code::no_manifest, "the channel's manifest has not arrived yet: try again");
     PTWOP_TRY(const auto lists, read_lists(store_, channel_.number));
     if (of_.only && !lists.contains(*of_.only))
-      return fail(Code::not_found, fmt::format("the channel has no list {} here: see channel.info",
-                                               hex(of_.only->view())));
+      return fail(Code::not_found,
+                  fmt::format("this replica has no list {} in the channel: see channel.info",
+                              hex(of_.only->view())));
     PTWOP_CHECK(take_(record.manifest));
     for (const bool control : {true, false})
       for (const auto& [id, list] : lists)

@@ -8,16 +8,19 @@
 namespace ptwop::engine {
 namespace {
 
-/// Who is reading a block has that long. Also the first pause before it is tried again.
+/// Grace period for peers that may still be reading a superseded block. Also the base of the retry
+/// backoff.
 constexpr uint64_t kRemoveAfterMs = 3'600'000;
-constexpr size_t kWaitingMax = 16'384;  ///< What is beyond is left to Kubo's garbage collection.
-constexpr size_t kAtOnceMax = 64;
-constexpr unsigned kRefusedMax = 6;  ///< Two and a half days after it was replaced.
-/// To remove a block Kubo looks through all that is pinned, and lets nobody add or pin meanwhile:
-/// with much in it that takes seconds. So it is asked for a bounded part of the time only.
+/// Blocks beyond this limit are left to Kubo's own garbage collection.
+constexpr size_t kWaitingMax = 16'384;
+constexpr size_t kBatchMax = 64;
+/// Removal attempts per block. The last is about 2.5 days after it was superseded.
+constexpr unsigned kAttemptsMax = 6;
+/// To remove a block, Kubo scans everything that is pinned and blocks adds and pins meanwhile. That
+/// takes seconds in a large repository, so removals are limited to a small share of the time.
 constexpr uint64_t kBusyMs = 1'000, kPauseTimes = 100, kPauseMs = 10'000;
 
-// "x" block → when it was noted (wall, 8 bytes)
+// Row format: "x" + CID → wall-clock time at which the block was queued (8 bytes).
 Bytes replaced_key(const ipld::Cid& cid) { return "x" + Bytes(cid.bytes()); }
 
 }  // namespace
@@ -28,8 +31,8 @@ Result<void> GarbageCollector::open() {
   const uint64_t wall = world_.wall_ms(), now = world_.now_ms();
   return world_.ports.store.scan(Table::meta, "x", "y", false, [&](BytesView key, BytesView value) {
     const auto cid = ipld::Cid::from_bytes(key.substr(1));
-    if (!cid || value.size() != 8 || leaving_.contains(*cid)) return true;
-    // Where the clock was set back its age is not known: the time begins anew.
+    if (!cid || value.size() != 8 || removing_.contains(*cid)) return true;
+    // If the wall clock was set back, the block's age is unknown and its grace period restarts.
     const uint64_t noted = read_be64(value);
     const uint64_t age = wall > noted ? std::min(wall - noted, kRemoveAfterMs) : 0;
     wait_for(*cid, {.due_ms = now + kRemoveAfterMs - age});
@@ -53,7 +56,7 @@ void GarbageCollector::forget(const ipld::Cid& cid) {
 }
 
 void GarbageCollector::add(const ipld::Cid& cid) {
-  if (!cid || leaving_.contains(cid)) return;
+  if (!cid || removing_.contains(cid)) return;
   if (waiting_.size() >= kWaitingMax && !waiting_.contains(cid)) forget(due_.begin()->second);
   wait_for(cid, {.due_ms = world_.now_ms() + kRemoveAfterMs});
   Bytes noted;
@@ -66,7 +69,7 @@ void GarbageCollector::keep(const ipld::Cid& cid) {
 }
 
 uint64_t GarbageCollector::due_ms() const {
-  if (!world_.kubo.connected || !leaving_.empty() || due_.empty()) return UINT64_MAX;
+  if (!world_.kubo.connected || !removing_.empty() || due_.empty()) return UINT64_MAX;
   return std::max(due_.begin()->first, next_ms_);
 }
 
@@ -74,10 +77,10 @@ void GarbageCollector::send() {
   const uint64_t now = world_.now_ms();
   if (due_ms() > now) return;
   std::vector<ipld::Cid> cids;
-  while (cids.size() < at_once_ && !due_.empty() && due_.begin()->first <= now) {
+  while (cids.size() < batch_size_ && !due_.empty() && due_.begin()->first <= now) {
     const ipld::Cid cid = due_.begin()->second;
     due_.erase(due_.begin());
-    leaving_.insert(waiting_.extract(cid));
+    removing_.insert(waiting_.extract(cid));
     cids.push_back(cid);
   }
   sent_ms_ = now;
@@ -85,16 +88,17 @@ void GarbageCollector::send() {
 }
 
 void GarbageCollector::on_removed(const std::vector<ipld::Cid>& gone) {
-  if (leaving_.empty()) return;  // Kubo went away meanwhile
+  if (removing_.empty()) return;  // Kubo disconnected while the request was in flight.
   const uint64_t now = world_.now_ms(), took = now - sent_ms_;
   next_ms_ = now + std::max(kPauseMs, took * kPauseTimes);
-  const uint64_t each = std::max<uint64_t>(1, took / leaving_.size());
-  at_once_ = std::clamp<size_t>(kBusyMs / each, 1, kAtOnceMax);
+  const uint64_t each = std::max<uint64_t>(1, took / removing_.size());
+  batch_size_ = std::clamp<size_t>(kBusyMs / each, 1, kBatchMax);
   for (const ipld::Cid& cid : gone)
-    if (leaving_.erase(cid) > 0) forget(cid);
-  // The others somebody holds: another daemon beside this Kubo, which may have replaced them later.
-  for (auto& [cid, item] : std::exchange(leaving_, {})) {
-    if (++item.refused >= kRefusedMax) {
+    if (removing_.erase(cid) > 0) forget(cid);
+  // The remaining blocks are still pinned, for example by another daemon that shares this Kubo and
+  // has not superseded them yet. Retry with backoff.
+  for (auto& [cid, item] : std::exchange(removing_, {})) {
+    if (++item.refused >= kAttemptsMax) {
       forget(cid);
       continue;
     }
@@ -104,7 +108,7 @@ void GarbageCollector::on_removed(const std::vector<ipld::Cid>& gone) {
 }
 
 void GarbageCollector::on_offline() {
-  for (auto& [cid, item] : std::exchange(leaving_, {})) wait_for(cid, item);
+  for (auto& [cid, item] : std::exchange(removing_, {})) wait_for(cid, item);
 }
 
 }  // namespace ptwop::engine

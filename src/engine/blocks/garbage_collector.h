@@ -1,8 +1,8 @@
-// Blocks in Kubo that nothing of ours links any more: roots, packs and pins that newer ones took
-// the place of, and what was on its way when the process ended. Kubo keeps each for ever unless it
-// is told to collect its garbage, so they are removed: an hour later, since whoever joins may be
-// reading them, and not what somebody else holds. Each is noted in the store before it may be in
-// Kubo, so that none is left behind.
+// Removes blocks from Kubo that this daemon no longer references: superseded roots, packs and pin
+// blocks, and blocks that were in flight when the process ended. Kubo would otherwise keep them
+// until its own garbage collection is run. Removal is delayed by an hour, because a joining replica
+// may still be reading them, and skips blocks that others have pinned. Each block is recorded in
+// the store before it can reach Kubo, so a crash leaks none.
 #pragma once
 #include <map>
 #include <set>
@@ -17,26 +17,26 @@ class GarbageCollector {
   explicit GarbageCollector(World& world) : world_(world) {}
   Result<void> open();
 
-  // Before the commit of a turn:
-  /// Kubo has this block or is about to, and nothing that stays links it (any more).
+  // Call `add` and `keep` before the turn's commit.
+  /// Schedules the removal of an unreferenced block that is in Kubo or is about to be stored there.
   void add(const ipld::Cid& cid);
-  /// It is linked (again).
+  /// Cancels the scheduled removal of a block that is now referenced.
   void keep(const ipld::Cid& cid);
 
-  /// Kubo is removing it, so it must not be put at this moment.
-  bool leaving(const ipld::Cid& cid) const { return leaving_.contains(cid); }
-  /// After the commit: has Kubo remove what is due, a few at a time.
+  /// True while Kubo is removing this block. It must not be stored again until that has finished.
+  bool leaving(const ipld::Cid& cid) const { return removing_.contains(cid); }
+  /// Call after the commit. Asks Kubo to remove one batch of the blocks that are due.
   void send();
-  /// When `send` has something to do (mono).
+  /// Monotonic time at which `send` next has work.
   uint64_t due_ms() const;
-  /// Those that Kubo has no more, of the ones that it was to remove.
+  /// Handles Kubo's response. `gone` lists the requested blocks that Kubo no longer holds.
   void on_removed(const std::vector<ipld::Cid>& gone);
   void on_offline();
-  size_t count() const { return waiting_.size() + leaving_.size(); }
+  size_t count() const { return waiting_.size() + removing_.size(); }
 
  private:
   struct Item {
-    uint64_t due_ms = 0;  ///< mono
+    uint64_t due_ms = 0;  ///< Monotonic time.
     unsigned refused = 0;
   };
   void wait_for(const ipld::Cid& cid, Item item);
@@ -45,10 +45,11 @@ class GarbageCollector {
   World& world_;
   std::map<ipld::Cid, Item> waiting_;
   std::set<std::pair<uint64_t, ipld::Cid>> due_;
-  std::map<ipld::Cid, Item> leaving_;
+  std::map<ipld::Cid, Item> removing_;
   uint64_t sent_ms_ = 0;
-  uint64_t next_ms_ = 0;  ///< Not before (mono).
-  size_t at_once_ = 1;    ///< Blocks in a call: as many as Kubo removed in a second last time.
+  uint64_t next_ms_ = 0;  ///< Earliest monotonic time for the next request.
+  /// Blocks per request: as many as Kubo removed per second in the last one.
+  size_t batch_size_ = 1;
 };
 
 }  // namespace ptwop::engine

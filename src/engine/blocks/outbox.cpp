@@ -45,7 +45,7 @@ Result<Record> decode(BytesView bytes) {
   record.position.tag = list::read_tag(r);
   record.root = list::read_cid(r);
   record.packed.levels = list::read_levels(r);
-  PTWOP_CHECK(r.finish("record of a root", Code::corrupt));
+  PTWOP_CHECK(r.finish("root record", Code::corrupt));
   return record;
 }
 
@@ -298,7 +298,7 @@ Result<Outbox::Step> Outbox::advance(const Key& key, const Shelf& shelf, std::ve
   }));
   PTWOP_CHECK(added);
   if (number <= shelf.rooted.number)
-    return fail(Code::corrupt, "a node that should be here is missing from the store");
+    return fail(Code::corrupt, "an expected node is missing from the store");
   const list::Root root{cids_.at(channel), list, packer.position(), packer.packed().levels,
                         packer.tail()};
   Bytes block = list::encode(root);
@@ -307,7 +307,7 @@ Result<Outbox::Step> Outbox::advance(const Key& key, const Shelf& shelf, std::ve
   std::vector<ipld::Cid> linked{cid};
   for (const auto& [name, content] : made) linked.push_back(name);
   if (std::ranges::any_of(linked, [&](const auto& name) { return replaced_.leaving(name); }))
-    return fail(Code::overloaded, "Kubo is removing a block that is linked again");
+    return fail(Code::overloaded, "Kubo is removing a block that is needed again");
   std::erase_if(outdone, [&](const auto& name) { return std::ranges::count(linked, name) > 0; });
   // What Kubo fetched for us it has. Each is left out once: if it is gone by now, the pin says so,
   // and then all of them are put.

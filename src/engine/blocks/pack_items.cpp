@@ -9,7 +9,8 @@
 namespace ptwop::engine {
 namespace {
 
-constexpr size_t kLinksMax = 16'384;  ///< More than a large pack has.
+/// Cache limit. Larger than the number of links in a large pack.
+constexpr size_t kLinksMax = 16'384;
 
 }  // namespace
 
@@ -47,7 +48,7 @@ Result<std::vector<Bytes>> PackItems::all(const Span& span) {
     return true;
   }));
   if (span.first + out.size() != span.last + 1)
-    return fail(Code::corrupt, "a node that should be here is missing from the store");
+    return fail(Code::corrupt, "an expected node is missing from the store");
   return out;
 }
 

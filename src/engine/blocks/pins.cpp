@@ -33,7 +33,7 @@ Result<std::vector<ipld::Cid>> read_record(BytesView record) {
   ipld::CborReader r(record);
   std::vector<ipld::Cid> pins;
   for (size_t left = r.array(); left > 0 && r.ok(); --left) pins.push_back(list::read_cid(r));
-  PTWOP_CHECK(r.finish("record of pins", Code::corrupt));
+  PTWOP_CHECK(r.finish("pin record", Code::corrupt));
   return pins;
 }
 

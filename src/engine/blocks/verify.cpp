@@ -50,9 +50,9 @@ class Lookup {
   Result<Checked> run() {
     PTWOP_TRY(const ChannelRecord record, channel_record(store_, channel_));
     if (record.manifest.empty())
-      return fail(Code::no_manifest, "the channel's manifest is not here yet: try again");
+      return fail(Code::no_manifest, "the channel's manifest has not arrived yet: try again");
     if (ipld::Cid::of(record.manifest) != channel_.cid)
-      report("manifest", {}, 0, 0, "it is not the one that the channel's address names");
+      report("manifest", {}, 0, 0, "the manifest does not match the channel's address");
     PTWOP_TRY(const auto lists, read_records(store_, channel_.number, damaged_));
     for (const bool control : {true, false})
       for (const auto& [id, list] : lists)
@@ -95,7 +95,7 @@ class Lookup {
     out_.lists.push_back({id, record.name, record.countable()});
     if (list::list_id(channel_.cid, record.name) != id || record.held.number == 0 ||
         record.applied.number > record.held.number || record.cut > record.held.number)
-      report("record", id, 0, 0, "what it says of the list cannot be");
+      report("record", id, 0, 0, "the list record is inconsistent");
     name_ = record.head;
     signed_ = false;
     time_ = 0;
@@ -123,7 +123,7 @@ class Lookup {
 
   /// Nothing is there from `first` to where we are.
   void miss(const list::ListId& id, uint64_t first) {
-    report("missing", id, first, next_ - first + 1, "it is not in the store");
+    report("missing", id, first, next_ - first + 1, "the node is not in the store");
     lose_name();
     next_ = first - 1;
   }
@@ -156,7 +156,7 @@ class Lookup {
     }
     if (!block && block.error().code != Code::corrupt) return block.error();
     report(block ? "missing" : "unreadable", id, next_, 1,
-           block ? "it is not in the store" : block.error().message);
+           block ? "the node is not in the store" : block.error().message);
     lose_name();
     --next_;
     skipped_ = true;
@@ -171,22 +171,25 @@ class Lookup {
       lose_name();
     };
     if (name_ && cid != name_)
-      return bad("damaged", "it is not what the node after it, or the list's record, names");
+      return bad("damaged",
+                 "the node's hash does not match the link in the next node or the list record");
     const auto node = list::decode(block);
     if (!node) return bad("damaged", node.error().message);
-    if (!signed_ && !signature_ok(*node)) return bad("signature", "it is not the writer's");
+    if (!signed_ && !signature_ok(*node))
+      return bad("signature", "the node is not signed by the list's writer");
     signed_ = true;
     if (node->channel != channel_.cid || node->id != id || node->number != number)
-      return bad("order", "it belongs elsewhere");
+      return bad("order", "the node belongs to another channel, list or position");
     if (time_ > 0 && node->time >= time_)
-      return bad("order", "the node after it is not later than it");
+      return bad("order", "the node's timestamp is not earlier than the next node's");
     name_ = node->prev;
     time_ = node->time;
     if (number == record.held.number &&
         (record.held.tag != cid.tag() || record.time != node->time || record.head != cid))
-      report("record", id, 0, 0, "it does not say what its last node says");
+      report("record", id, 0, 0, "the list record does not match the list's last node");
     if (number == record.applied.number && record.applied.tag != cid.tag())
-      report("record", id, 0, 0, "what was applied last is not the node of that number");
+      report("record", id, 0, 0,
+             "the applied position does not match the stored node with that number");
     ++out_.lists.back().nodes;
     out_.lists.back().bytes += block.size();
     ++out_.nodes;
@@ -206,7 +209,8 @@ class Lookup {
     PTWOP_TRY(const auto now, read_record(id));
     if (now && now->held.number < beyond)
       report("record", id, 0, 0,
-             fmt::format("it ends at {}, and node {} is here", now->held.number, beyond));
+             fmt::format("the list record ends at node {}, but node {} is stored", now->held.number,
+                         beyond));
     return {};
   }
 
@@ -222,12 +226,13 @@ class Lookup {
                 store_.get(Table::nodes, node_key(channel_.number, id, record->cut)));
       const auto node =
           proof ? list::decode(*proof) : Result<list::Node>(channel_left(channel_.name));
-      why = !proof                                          ? "it is not in the store"
-            : !node                                         ? "it is no node"
-            : node->id != id || node->number != record->cut ? "it is not of that place"
-            : !signature_ok(*node)                          ? "it is not the writer's"
-            : held && ipld::Cid::of(*held) == node->cid     ? "it is the node that is held"
-                                                            : "";
+      why = !proof  ? "the fork proof is missing"
+            : !node ? "the fork proof is not a valid node"
+            : node->id != id || node->number != record->cut
+                ? "the fork proof is for another position"
+            : !signature_ok(*node)                      ? "the fork proof has a bad signature"
+            : held && ipld::Cid::of(*held) == node->cid ? "the fork proof equals the stored node"
+                                                        : "";
       if (why.empty()) return {};
     }
     PTWOP_TRY(const auto record, read_record(id));
@@ -237,7 +242,8 @@ class Lookup {
 
   // Nodes of lists that nothing is known of, and records that cannot be read.
   Result<void> find_strangers(const std::map<list::ListId, ListRecord>& lists) {
-    for (const list::ListId& id : damaged_) report("record", id, 0, 0, "it cannot be read");
+    for (const list::ListId& id : damaged_)
+      report("record", id, 0, 0, "the list record cannot be read");
     const Bytes prefix = channel_prefix(channel_.number);
     for (Bytes from = prefix; !from.empty();) {
       std::optional<list::ListId> found;
@@ -250,7 +256,9 @@ class Lookup {
       from = after_prefix(prefix + Bytes(found->view()));
       if (lists.contains(*found) || damaged_.contains(*found)) continue;
       PTWOP_TRY(const auto came, read_record(*found));
-      if (!came) report("record", *found, 0, 0, "there is none, and nodes of the list are here");
+      if (!came)
+        report("record", *found, 0, 0,
+               "the list record is missing, but nodes of the list are stored");
     }
     return {};
   }

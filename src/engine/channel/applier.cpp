@@ -14,8 +14,8 @@
 namespace ptwop::engine {
 namespace {
 
-// What of others one turn applies: whoever writes waits for it, and until the commit it is in
-// memory.
+// Limits on the remote data applied in one turn. Local writes wait for that work, and it stays in
+// memory until the commit.
 constexpr size_t kApplyBytesMax = 8 << 20, kApplyOpsMax = 32'768;
 constexpr size_t kAwaitedMax = 4096;
 constexpr uint64_t kAwaitedTickMs = 250;
@@ -39,29 +39,31 @@ bool Applier::apply(bool control) {
 }
 
 bool Applier::apply_next(const list::ListId& id, ListState& state) {
-  if (state.record.applied.number < state.record.compacted.number) return false;  // a sum's turn
+  // Wait until compaction has applied the sums that replace these nodes.
+  if (state.record.applied.number < state.record.compacted.number) return false;
   const auto node = lists_.node(id, state.record.applied.number + 1);
   if (!node) {
     core_.break_turn(node.error());
     return false;
   }
   const size_t ops_before = core_.added_ops;
-  if (!(node->list.control || seen_met(*node)) || !count_node(*node, state)) return false;
+  if (!(node->list.control || dependencies_met(*node)) || !apply_node(*node, state)) return false;
   forget_awaited(id, state.record);
   applied_bytes_ += node->body.size() + kNodeBytes;
   applied_ops_ += core_.added_ops - ops_before;
   return true;
 }
 
-// What a list is awaited for is timed once for all who name it: a node that is withheld holds up
-// the others for ten seconds in all, not ten for each.
-bool Applier::seen_met(const list::Node& node) {
+// True if the node's causal dependencies (`seen`) are applied or have timed out. The timeout is per
+// awaited list, so a withheld node delays its dependents by ten seconds in total, not each.
+bool Applier::dependencies_met(const list::Node& node) {
   if (PTWOP_MUTANT(ignore_seen)) return true;
   const uint64_t now = world_.now_ms();
   bool all_met = true;
   for (const list::At& at : node.seen) {
     if (lists_.met(at)) continue;
-    // Of a list that went before we had all of it what is needed may stand behind this node.
+    // Do not wait for a list that was compacted before it arrived in full: the copies of its live
+    // data may come after this node.
     const ListState* list = lists_.find(at.list);
     const bool lacking = !list || (list->record.applied == list->record.held &&
                                    !PTWOP_MUTANT(rest_of_compacted_awaited));
@@ -81,12 +83,13 @@ bool Applier::seen_met(const list::Node& node) {
   return all_met;
 }
 
-// The next node of its list takes effect. False: its key is not here, or the turn broke.
-bool Applier::count_node(const list::Node& node, ListState& state) {
+// Applies the next node of a list. Returns false if its decryption key is missing or the turn
+// failed.
+bool Applier::apply_node(const list::Node& node, ListState& state) {
   const auto ops = open_ops(node);
   if (!ops) return false;
   if (access::is_again(*ops) || again_.any(node.id))
-    return count_among_others(node, state, *ops) && !turn_.broken;
+    return apply_contested(node, state, *ops) && !turn_.broken;
   apply_ops(node, *ops);
   lists_.set_applied(state, node.id, node.position());
   return !turn_.broken;
@@ -115,7 +118,7 @@ bool Applier::open(const list::Node& node, Opened& opened, size_t most) const {
   return true;
 }
 
-// All that can be known of a node without looking at each of its operations.
+// Decrypts and unframes a node. Makes every check except the validation of single operations.
 std::optional<std::vector<Bytes>> Applier::decrypt(const list::Node& node) const {
   const auto void_node = [this] {
     world_.refuse("void");
@@ -140,7 +143,7 @@ std::optional<std::vector<Bytes>> Applier::decrypt(const list::Node& node) const
     return type->unknown(op) == types::CrdtType::Unknown::too_new;
   };
   if (!again && !node.list.control && std::ranges::any_of(*ops, is_too_new)) {
-    core_.outdated = true;  // the list goes on with a version that knows it
+    core_.outdated = true;  // The list stops here until the daemon is upgraded.
     return std::nullopt;
   }
   return std::move(*ops);
@@ -183,15 +186,15 @@ bool Applier::has(const Indices& indices, size_t index) {
 bool Applier::undo_ops(const list::Node& node, const std::vector<Bytes>& ops, size_t& left,
                        const Indices& stay) {
   if (access::is_again(ops) || PTWOP_MUTANT(no_undo)) return true;
-  const auto is_going = [&] { return going_ && Place(going_->next) == Place(node); };
-  if (is_going() && going_->stay != stay && !PTWOP_MUTANT(going_ignores_excerpt))
-    apply_gone(node, ops);
+  const auto is_going = [&] { return partial_undo_ && Place(partial_undo_->next) == Place(node); };
+  if (is_going() && partial_undo_->stay != stay && !PTWOP_MUTANT(going_ignores_excerpt))
+    reapply_undone(node, ops);
   const types::CrdtType& type = *core_.type();
   ChannelState state = this->state();
   const auto source = make_source(nullptr);
   types::OpContext at{{node.time, node.id, node.number, 0}, node.list.writer};
-  const bool goes_on = is_going();
-  if (goes_on) at.id.index = going_->next.index;
+  const bool resumes = is_going();
+  if (resumes) at.id.index = partial_undo_->next.index;
   undoing_ = &node;
   for (; at.id.index < ops.size() && left > 0 && !turn_.broken; ++at.id.index) {
     const Bytes& op = ops[at.id.index];
@@ -205,8 +208,10 @@ bool Applier::undo_ops(const list::Node& node, const std::vector<Bytes>& ops, si
   undoing_ = nullptr;
   if (turn_.broken) return false;
   const bool done = at.id.index == ops.size();
-  if (!done && !goes_on) this->stay();  // another one
-  if (!done || goes_on) set_going(done ? std::nullopt : std::optional(Going{at.id, stay}));
+  // Only one partial undo is tracked, so cancel that of any other node.
+  if (!done && !resumes) this->stay();
+  if (!done || resumes)
+    set_partial_undo(done ? std::nullopt : std::optional(PartialUndo{at.id, stay}));
   return done;
 }
 
@@ -227,11 +232,11 @@ bool Applier::replace(const list::Node& node, const std::vector<Bytes>& ops,
   return true;
 }
 
-void Applier::set_going(std::optional<Going> going) {
-  going_ = std::move(going);
+void Applier::set_partial_undo(std::optional<PartialUndo> going) {
+  partial_undo_ = std::move(going);
   const Bytes key = meta_key('d', core_.number);
-  if (going_)
-    turn_.txn.put(Table::meta, key, types::op_id_bytes(going_->next) + going_->stay);
+  if (partial_undo_)
+    turn_.txn.put(Table::meta, key, types::op_id_bytes(partial_undo_->next) + partial_undo_->stay);
   else
     turn_.txn.erase(Table::meta, key);
 }
@@ -239,7 +244,7 @@ void Applier::set_going(std::optional<Going> going) {
 Result<void> Applier::load() {
   PTWOP_TRY(const auto row, world_.ports.store.get(Table::meta, meta_key('d', core_.number)));
   if (const auto next = row ? types::op_id_from(row->substr(0, types::kOpIdBytes)) : std::nullopt)
-    going_ = {*next, row->substr(types::kOpIdBytes)};
+    partial_undo_ = {*next, row->substr(types::kOpIdBytes)};
   PTWOP_TRY(const auto until, world_.ports.store.get(Table::meta, meta_key('e', core_.number)));
   if (until && until->size() == 8) traceless_ms_ = read_be64(*until);
   return {};
@@ -254,19 +259,19 @@ void Applier::note_traceless(uint64_t until_ms) {
 }
 
 void Applier::stay() {
-  if (!going_) return;
-  const auto node = core_.counted(Place(going_->next));
+  if (!partial_undo_) return;
+  const auto node = core_.counted(Place(partial_undo_->next));
   if (!node) return core_.break_turn(node.error());
-  if (auto ops = *node ? open_ops(**node) : std::nullopt) return apply_gone(**node, *ops);
-  set_going({});
+  if (auto ops = *node ? open_ops(**node) : std::nullopt) return reapply_undone(**node, *ops);
+  set_partial_undo({});
 }
 
-void Applier::apply_gone(const list::Node& node, std::vector<Bytes> ops) {
-  ops.resize(std::min<size_t>(ops.size(), going_->next.index));
+void Applier::reapply_undone(const list::Node& node, std::vector<Bytes> ops) {
+  ops.resize(std::min<size_t>(ops.size(), partial_undo_->next.index));
   for (size_t index = 0; index < ops.size(); ++index)
-    if (has(going_->stay, index) && !PTWOP_MUTANT(excerpt_applied_twice))
+    if (has(partial_undo_->stay, index) && !PTWOP_MUTANT(excerpt_applied_twice))
       ops[index] = access::kLeftOut;
-  set_going({});
+  set_partial_undo({});
   apply_ops(node, ops);
 }
 
@@ -372,7 +377,7 @@ Result<void> Applier::apply_unread() {
   finish();
   if (turn_.broken) return *std::exchange(turn_.broken, {});
   if (!unread.empty())
-    log::info("engine", "applied writes that an older version did not know",
+    log::info("engine", "applied writes that an older version had skipped",
               {{"channel", core_.view->address}, {"nodes", unread.size()}});
   return {};
 }

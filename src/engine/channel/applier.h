@@ -1,5 +1,5 @@
-// How held nodes become state, once what they had seen is here, and how they are taken back where
-// they count no more.
+// Applies stored nodes to a channel's state in causal order, and undoes nodes that have become
+// invalid. Engine thread only.
 #pragma once
 #include <algorithm>
 #include <functional>
@@ -12,7 +12,7 @@
 
 namespace ptwop::engine {
 
-/// As far as its number and time say, this node of a compacted list is among those that were.
+/// True if, judging by its number and timestamp, `node` lies in the range that `op` compacted.
 inline bool is_covered(const list::Node& node, const access::CompactOp& op) {
   return node.number <= op.number && node.time <= op.time;
 }
@@ -22,102 +22,113 @@ class Applier : ChannelPart {
   Applier(ChannelCore& core, Roles& roles, Stamps& stamps)
       : ChannelPart(core), roles_(roles), stamps_(stamps) {}
 
-  /// That each node counts for beside its body, where a turn takes so many bytes.
+  /// Fixed cost per node, added to its body size in per-turn byte budgets.
   static constexpr size_t kNodeBytes = 1 << 10;
-  /// Applies what may count by now of the data lists, or of the control lists. True: something was.
+  /// Applies all nodes that are ready, from the control lists if `control` is set and otherwise
+  /// from the data lists. Returns true if any node was applied.
   bool apply(bool control);
-  /// There is more than one turn takes: the next one goes on.
+  /// True if the turn's budget ran out, so that the next turn must continue applying.
   bool behind() const { return behind_; }
   void set_behind(bool behind) { behind_ = behind; }
   void end_turn() { applied_bytes_ = applied_ops_ = core_.added_ops = core_.added_bytes = 0; }
-  /// After what was applied and taken back: see CrdtType::finish.
+  /// Call after a run of applies and undos. See CrdtType::finish.
   void finish();
-  /// While a long history is fetched into an empty state.
+  /// Maintains a Bloom filter of keys while a bulk fetch fills an initially empty state. The filter
+  /// avoids store lookups for new keys.
   void watch_keys();
 
   void apply_ops(const list::Node& node, const std::vector<Bytes>& ops);
-  /// The operations of a node; none of a void one. Nothing: its key is not here, or its type is
-  /// none of ours.
+  /// Returns the node's operations, or an empty vector if the node is void (invalid, so without
+  /// effect). Returns nullopt if its key is missing or this version cannot interpret it.
   std::optional<std::vector<Bytes>> open_ops(const list::Node& node) const;
-  /// The same in parts.
+  /// Progress of `open`, the incremental form of `open_ops`.
   struct Opened {
     ipld::Cid node{};
     std::optional<std::vector<Bytes>> ops{};
     size_t checked = 0;
   };
-  /// False: it has more than `most` operations, and goes on when it is called again.
+  /// Decrypts `node` into `opened` and validates up to `most` operations. Returns false if more
+  /// remain; call it again to continue.
   bool open(const list::Node& node, Opened& opened, size_t most = kOpenedOps) const;
-  /// Adds what a node comes to, of a type whose rows are sums. False: it is more than additions, or
-  /// its key is not here.
+  /// Adds the node's increments to `sums`, for a type whose rows are sums. Returns false if the
+  /// node contains anything other than increments, or if its key is missing.
   Result<bool> add_up(const list::Node& node, Opened& opened, types::State& sums) const;
-  /// The state as this turn has it.
+  /// The channel's state, including this turn's uncommitted changes.
   ChannelState state() const { return {turn_.txn, core_.number, keys_.get()}; }
-  /// The accepted nodes, decrypted, as that store has them, or (null) this turn.
+  /// Returns a reader of accepted nodes, decrypted. It reads from `store`, or from the current turn
+  /// if `store` is null.
   std::unique_ptr<types::NodeSource> make_source(std::shared_ptr<const StoreReader> store) const;
-  /// What a store of a daemon that did not know stamps took for void, and passed over, is applied
-  /// once.
+  /// One-time migration. Applies operations with explicit timestamps (stamps.h), which an older
+  /// version treated as invalid and skipped.
   Result<void> apply_unread();
-  /// What versions before did not keep of the state, or took for void, is made of what they did.
+  /// One-time migration. Builds the state that older versions did not store, and applies the
+  /// excerpts that they skipped.
   Result<void> upgrade();
 
-  // Forks: applier_forks.cpp.
-  /// What counted of a list beyond that number counts no more, newest first.
+  // Fork handling, defined in applier_forks.cpp.
+  /// Undoes the list's applied nodes with numbers above `last`, newest first.
   void undo_beyond(const list::ListId& id, ListState& state, uint64_t last);
-  /// The nodes that this one writes again, but for those that are in a sum.
+  /// Returns the nodes that `node` re-appends, except those already included in a compacted sum.
   Result<std::vector<access::Repeated>> repeated(const list::Node& node,
                                                  const std::vector<Bytes>& ops) const;
   bool apply_again(const list::Node& node, const std::vector<Bytes>& ops);
-  /// `drop` takes an applied node out of its list for good: what of it was not written again counts
-  /// no more. False: it has more than `left` operations, and goes on in the next turn.
+  /// Undoes an applied node, unless an identical copy was re-appended, then calls `drop` to delete
+  /// it from its list. Spends at most `left` operations. Returns false if it must be called again
+  /// in the next turn.
   bool forget(const list::Node& node, Opened& opened, size_t& left,
               const std::function<void()>& drop);
-  /// The same for what nobody wrote again of a list that is gone.
+  /// Like `forget`, for the orphans of a dropped list: nodes that are still in effect although no
+  /// valid node re-appends them.
   bool forget_orphans(const list::ListId& list, size_t& left);
-  /// What counts of this node goes on counting when its list is gone.
+  /// Keeps the effect of `node` after its list is dropped, by storing it as an orphan.
   Result<void> keep(const list::Node& node);
-  /// A node is going, and a part of it went.
-  bool is_going() const { return going_.has_value(); }
-  /// It stays after all: that part counts again.
+  /// True while a node is partly undone.
+  bool is_going() const { return partial_undo_.has_value(); }
+  /// Cancels a partial undo by reapplying the operations that were undone.
   void stay();
   Result<void> load();
 
-  /// What others saw until then (wall) may have gone without a trace, with its list.
+  /// Wall-clock time up to which changes may have been dropped with their list, leaving no record
+  /// for the change feed.
   uint64_t traceless_ms() const { return traceless_ms_; }
   void note_traceless(uint64_t until_ms);
 
-  /// What was awaited of this list came, or never will.
+  /// Stops waiting for a list if the awaited node has been applied or was cut off by a fork.
   void forget_awaited(const list::ListId& id, const ListRecord& record);
   size_t awaited() const { return awaited_.size(); }
-  /// Something is awaited that may still come in time.
+  /// True if some node is waiting for a dependency that has not timed out yet.
   bool waits(uint64_t now) const;
 
  private:
   struct Awaited {
-    uint64_t since_ms = 0;  ///< mono
+    uint64_t since_ms = 0;  ///< Monotonic time.
     uint64_t number = 0;
   };
-  static constexpr size_t kOpenedOps = 4'096;  ///< In one turn.
+  /// Operations that `open` validates per turn.
+  static constexpr size_t kOpenedOps = 4'096;
   std::optional<std::vector<Bytes>> decrypt(const list::Node& node) const;
   bool apply_next(const list::ListId& id, ListState& state);
-  bool count_node(const list::Node& node, ListState& state);
-  bool seen_met(const list::Node& node);
-  /// Some operations of a node: a bit for each index.
+  bool apply_node(const list::Node& node, ListState& state);
+  bool dependencies_met(const list::Node& node);
+  /// A bitmap over the operations of one node.
   using Indices = Bytes;
-  /// Of a node that goes in parts: the first operation that still counts, and those that stay.
-  struct Going {
+  /// Progress of undoing a node over several turns. `next` is the first operation not yet undone,
+  /// and `stay` marks the operations to keep.
+  struct PartialUndo {
     types::OpId next;
     Indices stay;
   };
-  /// All but `stay`, the oldest first. False: that were `left` of them, and there are more.
+  /// Undoes the node's operations in order, except those in `stay`. Spends at most `left`
+  /// operations, and returns false if more remain.
   bool undo_ops(const list::Node& node, const std::vector<Bytes>& ops, size_t& left,
                 const Indices& stay = {});
-  /// `other` counts at its place from now on, if any. What both have stays as it is. False: as
-  /// above, and nothing of `other` counts yet.
+  /// Replaces the effect of `node` with that of `other`, if given. Operations common to both are
+  /// left untouched. Returns false if `left` ran out, in which case `other` is not applied yet.
   bool replace(const list::Node& node, const std::vector<Bytes>& ops,
                const std::optional<list::Node>& other, size_t& left);
-  void set_going(std::optional<Going> going);
-  /// What went of the node that is going counts again.
-  void apply_gone(const list::Node& node, std::vector<Bytes> ops);
+  void set_partial_undo(std::optional<PartialUndo> going);
+  /// Reapplies the undone operations of the partly undone node.
+  void reapply_undone(const list::Node& node, std::vector<Bytes> ops);
   static bool has(const Indices& indices, size_t index);
   Result<void> apply_unread_excerpts();
   template <class Change>
@@ -127,23 +138,24 @@ class Applier : ChannelPart {
     size_t all = SIZE_MAX;
     recount(node, all, change);
   }
-  /// It counts already, in the sum of its compacted list.
+  /// True if the node's effect is already included in the sum of its compacted list.
   bool is_summed(const list::Node& node) const;
-  bool count_among_others(const list::Node& node, ListState& state, const std::vector<Bytes>& ops);
+  bool apply_contested(const list::Node& node, ListState& state, const std::vector<Bytes>& ops);
   bool undo_again(const list::Node& node, const std::vector<Bytes>& ops, size_t& left,
                   bool for_good);
 
   Roles& roles_;
   Stamps& stamps_;
-  std::unique_ptr<KeyFilter> keys_;  ///< Of the state, if it was empty when that began.
-  bool fetches_ = false;             ///< By Bulk, in the last turn.
-  /// Lists of which applied nodes name later positions than are held here.
+  /// Keys in the state. Set only if the state was empty when the bulk fetch began.
+  std::unique_ptr<KeyFilter> keys_;
+  bool fetches_ = false;  ///< Whether a bulk fetch was running in the last turn.
+  /// Lists that other nodes depend on, up to positions that are not applied here yet.
   std::map<list::ListId, Awaited> awaited_;
   uint64_t traceless_ms_ = 0;
-  size_t applied_bytes_ = 0, applied_ops_ = 0;  ///< In this turn.
+  size_t applied_bytes_ = 0, applied_ops_ = 0;  ///< Applied in the current turn.
   bool behind_ = false;
   const list::Node* undoing_ = nullptr;
-  std::optional<Going> going_;
+  std::optional<PartialUndo> partial_undo_;
 };
 
 }  // namespace ptwop::engine

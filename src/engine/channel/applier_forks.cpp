@@ -1,18 +1,18 @@
-// Applier, where lists are forked or compacted: which node counts at a place may change (again.h),
-// and the state follows.
+// The part of Applier that handles forked and compacted lists. Several nodes can then compete for
+// one log position (again.h), and the state must follow the winner.
 #include "engine/channel/applier.h"
 
 #include "base/mutant.h"
 
 namespace ptwop::engine {
 
-/// `change` may change which node counts at the place of `node`: the state follows. False: it did
-/// so in part.
+/// Runs `change`, which may alter which node wins at the position of `node`, and updates the state
+/// to match. Returns false if the update is incomplete.
 template <class Change>
 bool Applier::recount(const list::Node& node, size_t& left, Change change) {
   if (node.list.control) {
     change();
-    if (!PTWOP_MUTANT(members_stay_after_cut)) roles_.make_anew();
+    if (!PTWOP_MUTANT(members_stay_after_cut)) roles_.invalidate();
     return true;
   }
   const auto before = core_.counted(Place(node));
@@ -31,15 +31,15 @@ bool Applier::recount(const list::Node& node, size_t& left, Change change) {
   return true;
 }
 
-// For a node that writes others again, and for lists with nodes that were written again: which of
-// several nodes at one place counts is decided anew.
-bool Applier::count_among_others(const list::Node& node, ListState& state,
-                                 const std::vector<Bytes>& ops) {
+// Applies a node that re-appends others, or a node of a list that has re-appended nodes. Both
+// require choosing the winner at the affected positions again.
+bool Applier::apply_contested(const list::Node& node, ListState& state,
+                              const std::vector<Bytes>& ops) {
   const auto applied = [&] { lists_.set_applied(state, node.id, node.position()); };
   if (!access::is_again(ops)) {
     recount(node, [&] {
       applied();
-      again_.remove(node, {});  // it stands for itself again
+      again_.remove(node, {});  // The original is back, so it is no longer an orphan.
     });
     return true;
   }
@@ -79,18 +79,20 @@ Result<std::vector<access::Repeated>> Applier::repeated(const list::Node& node,
   return all;
 }
 
-// Who still has that list, and finds it forked, writes its nodes again.
+// Needed because a replica that still has the compacted list re-appends its nodes if it finds a
+// fork.
 bool Applier::is_summed(const list::Node& node) const {
   const ListState* list = lists_.find(node.id);
   if (!core_.is_sum() || (list && list->record.compacted.number < node.number)) return false;
   const auto [first, last] = membership_->compactions().equal_range(node.id);
   return std::any_of(first, last,
-                     [&](const auto& said) { return is_covered(node, said.second.op); });
+                     [&](const auto& entry) { return is_covered(node, entry.second.op); });
 }
 
 bool Applier::apply_again(const list::Node& node, const std::vector<Bytes>& ops) {
   const auto all = repeated(node, ops);
-  if (!all) return true;  // void, and counted as such
+  // The node is void, and `decrypt` has already counted it as rejected.
+  if (!all) return true;
   for (const access::Repeated& inner : *all)
     if (!open_ops(inner.node)) return false;
   for (const access::Repeated& inner : *all)
@@ -99,8 +101,8 @@ bool Applier::apply_again(const list::Node& node, const std::vector<Bytes>& ops)
   return true;
 }
 
-// `for_good`: the node itself goes. Else what it writes again of compacted lists is nowhere else
-// any more.
+// Undoes a node that re-appends others. `for_good` means that the node itself is being deleted.
+// Otherwise, its copies of compacted nodes are kept as orphans, because they exist nowhere else.
 bool Applier::undo_again(const list::Node& node, const std::vector<Bytes>& ops, size_t& left,
                          bool for_good) {
   const auto all = repeated(node, ops);
@@ -112,7 +114,7 @@ bool Applier::undo_again(const list::Node& node, const std::vector<Bytes>& ops, 
       if (const auto kept = again_.orphan(inner, node.at()); !kept) core_.break_turn(kept.error());
     });
     if (done) continue;
-    again_.add(inner, node.at());  // until the rest of it goes
+    again_.add(inner, node.at());  // Keep the entry until the rest of the node is undone.
     return false;
   }
   return true;
@@ -134,7 +136,7 @@ Result<void> Applier::keep(const list::Node& node) {
   const auto ops = decrypt(node);
   if (!ops || !access::is_again(*ops)) return again_.orphan({node, list::encode(node)}, {});
   const auto all = repeated(node, *ops);
-  if (!all) return {};  // void
+  if (!all) return {};  // The node is void.
   for (const access::Repeated& inner : *all) PTWOP_CHECK(again_.orphan(inner, node.at()));
   return {};
 }

@@ -10,7 +10,8 @@ namespace {
 
 constexpr size_t kAnswerBytesMax = 2 << 20;
 constexpr size_t kInKuboMax = 4096;
-constexpr size_t kRunMax = 512;  ///< Nodes that one signature covers, of those that come inline.
+/// Maximum run of inline nodes verified with one signature.
+constexpr size_t kRunMax = 512;
 constexpr uint64_t kLargeAheadMax = 4096;
 
 }  // namespace
@@ -31,13 +32,14 @@ void Arrivals::take_message(std::string_view from, sync::Message message, bool b
     for (const sync::LargeNode& large : nodes->large) {
       const ListState* state = lists_.find(large.list);
       const uint64_t held = state ? state->record.held.number : 0;
-      const bool stray = repeater_.follows(large.list) && large.number >= state->record.cut;
+      const bool stray = fork_recovery_.follows(large.list) && large.number >= state->record.cut;
       const bool useful = stray || ((state || trusted) && large.number > held &&
                                     large.number - held <= kLargeAheadMax);
       if (useful && talk_.fetch(large.cid, trusted)) world_.ports.blocks.get(large.cid);
     }
     const uint64_t refused = world_.refusals;
-    std::map<list::ListId, list::At> there;  // what it sends it holds
+    // The sender evidently holds the nodes that it sends.
+    std::map<list::ListId, list::At> there;
     if (membership_) there = take_nodes(std::move(nodes->nodes));
     talk_.charge(trusted ? Talk::account_of(message.sender) : Bytes(from),
                  world_.refusals - refused);
@@ -45,7 +47,7 @@ void Arrivals::take_message(std::string_view from, sync::Message message, bool b
   } else if (auto* clock = std::get_if<sync::ClockMessage>(&message.body)) {
     const bool member = core_.is_member(message.sender);
     if (member) writer_.note_own(*clock);
-    // By an alias nobody can be called.
+    // Non-members of a private channel use aliases on the topic, and an alias cannot be dialled.
     if (member || by_stream || !membership_ || membership_->manifest().is_public)
       core_.reach.lane.learn(message.sender, clock->peer, member);
     replicator.on_clock(message, member, now, world_.wall_ms());
@@ -66,10 +68,11 @@ void Arrivals::take_message(std::string_view from, sync::Message message, bool b
   }
 }
 
-// Gives up to where they go in each list.
+// Offers received nodes to their lists. Returns the highest position received for each list.
 std::map<list::ListId, list::At> Arrivals::take_nodes(std::vector<Bytes> blocks) {
   std::map<list::ListId, list::At> there;
-  std::optional<Arrived> last;  // until it is known if the next one follows it
+  // Held back until we know whether the next node continues its run.
+  std::optional<Arrived> last;
   size_t run = 0;
   const auto take_last = [&](bool more) {
     if (writer_.is_writing(last->node))
@@ -81,7 +84,7 @@ std::map<list::ListId, list::At> Arrivals::take_nodes(std::vector<Bytes> blocks)
     auto node = list::decode(block);
     if (!node) {
       world_.refuse(node.error().code == Code::too_large ? "oversized" : "not_canonical");
-      break;  // who sends one that is no node sends noise
+      break;  // Ignore the rest of a message that contains a malformed node.
     }
     const list::At at = node->at();
     list::At& known = there[at.list];
@@ -106,13 +109,14 @@ void Arrivals::on_block(const ipld::Cid& cid, const Result<Bytes>& block) {
     take_nodes({*block});
 }
 
-void Arrivals::serve(const sync::Want& want, const list::PublicKey& asker) {
+void Arrivals::serve(const sync::Want& want, const list::PublicKey& requester) {
   if (PTWOP_MUTANT(never_serve)) return;
   std::vector<Bytes> blocks;
   std::vector<Block> large;
   std::vector<sync::LargeNode> names, ready;
   size_t bytes = 0;
-  // Control lists first: who may write has to be known before what was written is taken.
+  // Send control lists first: the receiver must know the writers' roles before it accepts their
+  // data.
   std::vector<sync::Range> ranges = want.ranges;
   std::ranges::stable_partition(ranges, [this](const sync::Range& range) {
     const ListState* state = lists_.find(range.list);
@@ -141,7 +145,7 @@ void Arrivals::serve(const sync::Want& want, const list::PublicKey& asker) {
   }
   const bool all = large.empty();
   if (!all) core_.outbox.put_large(core_.number, std::move(large), names);
-  talk_.answer(asker, std::move(blocks), std::move(ready), all,
+  talk_.answer(requester, std::move(blocks), std::move(ready), all,
                want.manifest && membership_ ? record_.manifest : Bytes{});
 }
 
@@ -153,8 +157,8 @@ void Arrivals::on_stored(const std::vector<sync::LargeNode>& large) {
   }
 }
 
-// From a file, where control nodes come first: who may write has to be known before what they wrote
-// comes, of which only little may wait.
+// Control nodes come first in the file and are applied before the data nodes. Otherwise the data
+// would have to wait for its grants, and the pending buffer is small.
 Imported Arrivals::import_blocks(std::vector<Bytes> blocks, const std::function<void()>& apply) {
   Imported out;
   if (core_.aside || !membership_) return out;
@@ -174,7 +178,7 @@ Imported Arrivals::import_blocks(std::vector<Bytes> blocks, const std::function<
       const ListState* state = lists_.find(at.list);
       here = state && (at.position.number <= state->record.held.number || state->record.cut);
       lists_.offer(std::move(*node), std::move(block), *membership_);
-      // Only its owner can write it again, and so keeps it.
+      // A node beyond a fork in another writer's list is lost: only that writer can re-append it.
       state = lists_.find(at.list);
       if (!own && state && state->record.cut && at.position.number >= state->record.cut &&
           !keeps(at)) {
@@ -191,7 +195,7 @@ Imported Arrivals::import_blocks(std::vector<Bytes> blocks, const std::function<
   return out;
 }
 
-// Is this very node held, or was it written again?
+// True if exactly this node is stored, either in its list or as a re-appended copy.
 bool Arrivals::keeps(const list::At& at) const {
   const auto node = lists_.node(at.list, at.position.number);
   const auto again = again_.has(at);

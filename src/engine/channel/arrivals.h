@@ -1,5 +1,5 @@
-// What comes in about a channel: others' messages, blocks from Kubo and from files; and what others
-// are given.
+// Handles a channel's input: messages from peers, and blocks from Kubo or from files. Also serves
+// peers' requests for nodes.
 #pragma once
 #include <unordered_set>
 
@@ -10,37 +10,40 @@ namespace ptwop::engine {
 
 class Arrivals : ChannelPart {
  public:
-  /// `direct`: takes what a member said to us alone.
+  /// Callback for a message that a member addressed to this daemon only.
   using OnDirect = std::function<void(const list::PublicKey& from, BytesView bytes)>;
-  Arrivals(ChannelCore& core, Roles& roles, Writer& writer, ForkRecovery& repeater,
+  Arrivals(ChannelCore& core, Roles& roles, Writer& writer, ForkRecovery& fork_recovery,
            Invitations& invitations, OnDirect direct)
       : ChannelPart(core),
         roles_(roles),
         writer_(writer),
-        repeater_(repeater),
+        fork_recovery_(fork_recovery),
         invitations_(invitations),
         direct_(std::move(direct)) {}
 
-  /// `peer`: over whose stream it came; null: `from` is the Kubo peer that said it on the topic.
+  /// Handles a message. `peer` is the daemon whose stream carried it. If `peer` is null, the
+  /// message came from the pubsub topic and `from` is the Kubo peer that published it.
   void on_message(std::string_view from, const list::PublicKey* peer, BytesView bytes);
   void on_block(const ipld::Cid& cid, const Result<Bytes>& block);
-  /// Kubo has these large nodes.
+  /// Announces large nodes to peers, now that Kubo has stored them.
   void on_stored(const std::vector<sync::LargeNode>& large);
-  /// From a file. `apply`: makes state of what is held so far.
+  /// Imports blocks read from a file. Calls `apply` to apply the control nodes before the data
+  /// nodes.
   Imported import_blocks(std::vector<Bytes> blocks, const std::function<void()>& apply);
 
  private:
   void take_message(std::string_view from, sync::Message message, bool by_stream);
   std::map<list::ListId, list::At> take_nodes(std::vector<Bytes> blocks);
-  void serve(const sync::Want& want, const list::PublicKey& asker);
+  void serve(const sync::Want& want, const list::PublicKey& requester);
   bool keeps(const list::At& at) const;
 
   Roles& roles_;
   Writer& writer_;
-  ForkRecovery& repeater_;
+  ForkRecovery& fork_recovery_;
   Invitations& invitations_;
   const OnDirect direct_;
-  std::unordered_set<ipld::Cid> in_kubo_;  ///< Large nodes that were put since the start (a cache).
+  /// Cache of the large nodes stored in Kubo since the daemon started.
+  std::unordered_set<ipld::Cid> in_kubo_;
 };
 
 }  // namespace ptwop::engine

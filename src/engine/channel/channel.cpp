@@ -1,4 +1,4 @@
-// What of a channel is here, and what others have of it.
+// Queries about a channel: what this replica holds, and what its peers hold.
 #include "engine/channel/channel.h"
 
 #include <algorithm>
@@ -14,7 +14,8 @@ Result<bool> Channel::reached(const list::At& at) const {
   if (it == core_.lists.all().end()) return false;
   const ListRecord& record = it->second.record;
   const auto never =
-      fail(Code::unreachable, "the position lies on a branch of a forked list that does not count");
+      fail(Code::unreachable,
+           "the position will never be reached: it is on a discarded branch of a forked list");
   if (record.cut && at.position.number >= record.cut) {
     PTWOP_TRY(const bool counts, core_.again.has(at));
     if (counts || PTWOP_MUTANT(cut_is_reached)) return true;
@@ -22,16 +23,18 @@ Result<bool> Channel::reached(const list::At& at) const {
   }
   if (it->second.revoked && at.position.number > record.limit)
     return fail(Code::unreachable,
-                "the writer's role was revoked before this position: it does not count");
+                "the position will never be reached: the writer's role was revoked before it");
   const bool readable = core_.membership && core_.membership->readable();
   const uint64_t here =
       readable || record.name.control ? record.applied.number : record.held.number;
-  // It may have been on another branch than the one that was compacted.
+  // If the list was compacted, the position may be on another branch, so look for a re-appended
+  // copy.
   if (here < at.position.number) return record.is_gone() && readable ? core_.again.has(at) : false;
   if (at.position.number <= record.compacted.number) return true;
   PTWOP_TRY(const list::Node node, core_.lists.node(at.list, at.position.number));
   if (node.cid.tag() != at.position.tag) return never;
-  // The grant that makes it readable may be on its way behind it.
+  // The channel is not readable yet, but the grant that makes it readable may still be in transit.
+  // So also wait for the control nodes that this node depends on.
   return readable || record.name.control ||
          std::ranges::all_of(node.seen, [this](const list::At& seen) {
            const auto other = core_.lists.all().find(seen.list);
@@ -44,8 +47,8 @@ Result<bool> Channel::reached(const list::At& at) const {
 
 bool Channel::peer_has(std::string_view peer, const list::At& at) const {
   std::vector<list::At> places{at};
-  // Beyond a cut a number may stand for another branch: a peer has the node if it has one that
-  // writes it again.
+  // After a fork, the same number may refer to another branch. A peer has the node only if it has a
+  // node that re-appends it.
   if (const auto it = core_.lists.all().find(at.list);
       it != core_.lists.all().end() && it->second.record.cut &&
       at.position.number >= it->second.record.cut) {
@@ -77,7 +80,7 @@ bool Channel::differs(const list::ClockMap& since) const {
     const uint64_t before = then == since.end() ? 0 : then->second.number;
     const ListRecord& record = item.second.record;
     if (core_.gone->contains(item.first)) return false;
-    // What was named and is not here yet is on its way.
+    // A position in `since` that has not arrived here yet is not a change.
     return before != record.applied.number &&
            before <= std::max(record.held.number, record.applied.number);
   });
@@ -100,7 +103,8 @@ uint64_t Channel::only_here() const {
   for (const auto& [id, state] : core_.lists.all()) {
     const uint64_t here = state.record.held.number;
     if (state.record.name.control) continue;
-    uint64_t there = core_.is_sum() ? 0 : state.record.compacted.number;  // copies count instead
+    // Compacted nodes are represented by their copies, except in lists of sums.
+    uint64_t there = core_.is_sum() ? 0 : state.record.compacted.number;
     for (const auto& [key, peer] : core_.talk.replicator().peers())
       if (const auto entry = peer.clock.find(id);
           entry != peer.clock.end() && (is_public || peer.member)) {
@@ -146,7 +150,8 @@ UnreadyMembers Channel::unready() const {
   return out;
 }
 
-// Sums and excerpts: what else takes the place of compacted lists every version reads.
+// True if the channel contains sums or excerpts, the only results of compaction that older versions
+// cannot read.
 bool Channel::has_new_forms() const {
   if (core_.is_sum()) return !core_.membership->compactions().empty();
   return std::ranges::any_of(core_.lists.all(), [](const auto& list) {
@@ -181,11 +186,12 @@ ChannelInfo Channel::info() const {
     }
   add_space(out);
   const auto& peers = core_.talk.replicator().peers();
-  std::set<uint64_t> members;  // their starts
+  std::set<uint64_t> members;  // Boot IDs of the peers that are members.
   for (const auto& [key, peer] : peers)
     if (peer.member) members.insert(peer.boot);
   for (const auto& [key, peer] : peers)
-    if (peer.member || !members.contains(peer.boot))  // else a member, heard when it was none yet
+    // Skip a member's stale entry from before it was granted a role.
+    if (peer.member || !members.contains(peer.boot))
       out.peers.push_back({access::did_from(key), peer.last_seen_wall_ms, peer.wall_lead_ms,
                            core_.reach.lane.reaches(key, core_.record.cid)});
   if (core_.membership) out.epoch = core_.membership->generation();

@@ -1,6 +1,6 @@
-// A channel as the turn and the use cases see it, whatever becomes of what is written there. A turn
-// goes: writes are submitted and messages come in; `apply`; the commit; `show`; the sync;
-// `publish`.
+// The interface to a channel, CRDT or Raft, that the engine uses. A turn runs in this order:
+// `submit` and `on_message`, `apply`, the commit, `show`, the disk sync, `publish`. Engine thread
+// only.
 #pragma once
 #include <functional>
 
@@ -16,71 +16,76 @@ class Channel {
   Channel& operator=(const Channel&) = delete;
   virtual ~Channel() = default;
 
-  /// A new channel of ours.
+  /// Initializes a channel that this daemon has just created.
   virtual void begin(access::Manifest manifest) { core_.membership.emplace(std::move(manifest)); }
-  /// Reads what the store holds of it.
+  /// Loads the channel from the store.
   virtual Result<void> load() = 0;
-  /// Puts a new channel into the transaction.
+  /// Adds a new channel's records to the turn's transaction.
   virtual void save() = 0;
-  /// What our own lists hold beyond this store is not known: they end here.
+  /// Ends this daemon's lists and starts new ones. Used after a restore from a backup, when the old
+  /// lists may have later nodes elsewhere.
   virtual void begin_anew() = 0;
 
-  // The turn.
-  /// A local write; the caller checked channel, type and role. Answers through the world's replies.
+  // Steps of a turn.
+  /// Submits a local write. The caller has checked the channel, type and role. The reply is queued
+  /// in Turn::replies.
   virtual void submit(Write write) = 0;
-  /// `peer`: over whose stream it came; null: `from` is the Kubo peer that said it on the topic.
+  /// Handles a message. `peer` is the daemon whose stream carried it. If `peer` is null, the
+  /// message came from the pubsub topic and `from` is the Kubo peer that published it.
   virtual void on_message(std::string_view from, const list::PublicKey* peer, BytesView bytes) = 0;
   virtual void on_block(const ipld::Cid& cid, const Result<Bytes>& block) = 0;
-  /// Kubo has these large nodes.
+  /// Called when Kubo has stored these large nodes.
   virtual void on_stored(const std::vector<sync::LargeNode>& large) = 0;
   virtual void tick() = 0;
-  /// A connection ended that may have held something here.
+  /// Called when a client connection has closed that may have owned ephemeral documents here.
   virtual void check_ephemerals() = 0;
-  /// When `tick` is wanted next (mono).
+  /// Monotonic time at which `tick` should next be called.
   virtual uint64_t due_ms() const = 0;
-  /// Towards the turn's end: what was written and what came becomes state, as far as it can.
+  /// Call before the commit. Applies local writes and received nodes to the state, as far as
+  /// possible.
   virtual void apply() = 0;
-  /// After the commit: what readers may see now…
+  /// Call after the commit. Updates the view that readers see.
   virtual void show() = 0;
-  /// …and, once it is durable, what goes out.
+  /// Call once the commit is durable. Sends the queued messages to peers.
   virtual void publish() = 0;
-  /// All of the turn is said: what could wait is done, and belongs to the next one. True: that one
-  /// has to go on with it (`apply`).
+  /// Call after the turn's replies and messages are sent. Does deferred work, which becomes part of
+  /// the next turn. Returns true if the next turn must call `apply`.
   virtual bool apply_deferred() { return false; }
 
-  // Who is in it.
+  // Membership.
   virtual void take_manifest(BytesView block) = 0;
-  /// An admin's node.
+  /// Appends `ops` to this daemon's control list as one node, and returns its position. Admins
+  /// only.
   virtual list::At govern(const std::vector<Bytes>& ops) = 0;
-  /// Ends all roles of `id`: what is here of theirs counts.
+  /// Builds the operations that revoke all roles of `id`. Its writes that are held here stay valid.
   virtual Result<std::vector<Bytes>> revocation_of(const list::PublicKey& id) = 0;
-  /// Lists of this writer that do not count, or not all of them, for want of a role.
+  /// Returns the writer's lists that are partly or wholly invalid because it lacks a role.
   virtual std::vector<list::ListId> limited_of(const list::PublicKey& writer,
                                                bool control) const = 0;
   virtual void set_ticket(std::optional<access::Ticket> ticket) = 0;
-  /// Our role here goes over to `next`, another key of ours, under which this store is opened from
-  /// now on.
+  /// Transfers this daemon's role to its new key `next`. The store must be opened with that key
+  /// from then on.
   virtual Result<void> hand_over(const list::PublicKey& next) = 0;
-  /// Of another's forked list the branch that is here counts, up to a number.
+  /// Resolves a fork in another writer's list in favour of the local branch, up to node `upto`.
   virtual Result<Settled> settle(const list::ListId& id, uint64_t upto) = 0;
 
-  /// Under which its rows lie.
+  /// The numbers that prefix this channel's rows in the store.
   virtual std::vector<uint32_t> numbers() const { return {core_.number}; }
 
   /// See Engine::arrange.
   virtual Result<void> arrange(const std::function<Result<void>(types::State&)>& change) = 0;
 
   virtual Imported import_blocks(std::vector<Bytes> blocks) = 0;
-  /// The accepted nodes, decrypted, as that store has them.
+  /// Returns a reader of the accepted nodes in `store`, decrypted.
   virtual std::unique_ptr<types::NodeSource> make_source(
       std::shared_ptr<const StoreReader> store) const = 0;
   virtual std::unique_ptr<History> make_history() const = 0;
-  /// What waits and what is remembered of others.
+  /// Adds this channel's queue sizes and peer counts to `stats`.
   virtual void add_to(EngineStats& stats) const;
 
-  // What every kind has.
+  // Common to all channel types.
   const ChannelRef& view() const { return core_.view; }
-  /// Readers on other threads hold the view: a channel that is loaded again keeps it.
+  /// Reuses the existing view when a channel is reloaded, because readers on other threads hold it.
   void adopt(ChannelRef view) { core_.view = std::move(view); }
   const ipld::Cid& cid() const { return core_.record.cid; }
   const ChannelRecord& record() const { return core_.record; }
@@ -93,25 +98,26 @@ class Channel {
   void set_aside(std::optional<Error> why) { core_.aside = std::move(why); }
   const std::optional<Error>& aside() const { return core_.aside; }
 
-  /// The token's state: true reached; false not yet; an error: never (303).
+  /// Returns whether this replica has reached the position `at`. Fails with `unreachable` (303) if
+  /// it never will.
   virtual Result<bool> reached(const list::At& at) const;
-  /// A peer (a did:key, or "any") has said that it holds this.
+  /// True if `peer` (a did:key, or "any") has reported that it holds the position `at`.
   bool peer_has(std::string_view peer, const list::At& at) const;
   virtual std::vector<list::At> clock() const;
-  /// Something is applied that was not then, or is not any more.
+  /// True if nodes were applied or undone since the version vector `since`.
   virtual bool differs(const list::ClockMap& since) const;
   WatchView follow() const;
-  /// From now on the places that change are kept until this is said again.
+  /// Turns the recording of changed keys (`changed_places`) on or off. Turning it off clears them.
   void watch_places(bool on);
   const std::set<std::string>& changed_places() const { return core_.changed_places; }
-  /// Nodes of data that no other replica has said that it holds.
+  /// The number of data nodes that no other replica has reported holding.
   virtual uint64_t only_here() const;
   ChannelInfo info() const;
-  /// Once the manifest is here.
+  /// Returns the members that may not support retention. Requires the manifest.
   UnreadyMembers unready() const;
   void add_space(ChannelInfo& to) const;
   bool has_new_forms() const;
-  /// Where a channel forgets: what should be gone, and cannot go yet.
+  /// With retention enabled, returns the lists that are due for removal but cannot be removed yet.
   virtual std::vector<RetainedList> staying() const { return {}; }
 
  protected:

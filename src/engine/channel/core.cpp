@@ -66,7 +66,6 @@ list::ListName ChannelCore::own_list(bool control) const {
   return {world.me.key(), control ? record.control : record.data, control};
 }
 
-/// The node that counts at this place.
 Result<std::optional<list::Node>> ChannelCore::counted(const Place& place) const {
   if (PTWOP_MUTANT(again_before_accepted) && again.any(place.list))
     if (auto first = again.at(place); first && *first) return first;

@@ -1,5 +1,5 @@
-// What the parts of one channel share: its record, the nodes that are held, who is in it, and the
-// conversation about it.
+// State shared by the components of one channel: its record, stored nodes, membership and peer
+// messaging.
 #pragma once
 #include <optional>
 #include <set>
@@ -19,16 +19,17 @@
 
 namespace ptwop::engine {
 
-/// The connections that hold each place here. They outlast the channel's being read anew.
+/// The client connections that own each ephemeral document, by key. Survives a reload of the
+/// channel.
 using EphemeralOwners = std::map<std::string, std::vector<ClosedFlag>, std::less<>>;
 
-/// What all channels share beside the world.
+/// Engine-level objects that a channel needs.
 struct Shared {
   World& world;
   Transports& reach;
   Outbox& outbox;
   Bulk::Totals& bulk;
-  EphemeralOwners& keepers;  ///< This one's.
+  EphemeralOwners& keepers;  ///< Specific to this channel.
 };
 
 struct ChannelCore {
@@ -43,44 +44,48 @@ struct ChannelCore {
   const uint32_t number;
   ChannelRecord record;
   ChannelRef view;
-  /// Its part of the store was found damaged: reads go on as far as they can, and it is left alone
-  /// otherwise.
+  /// Set while the channel is quarantined because its stored data is damaged. Reads continue as far
+  /// as possible, and all other work stops.
   std::optional<Error> aside;
-  /// A member wrote what this version does not know, and may not pass over.
+  /// Set if a member wrote an operation that this version does not know and must not skip.
   mutable bool outdated = false;
-  std::optional<access::Membership> membership;  ///< Nothing until the manifest is here.
-  std::optional<access::Ticket> ticket;          ///< By which it was joined, until it is redeemed.
-  std::vector<access::Identity> former;          ///< Who we were, the last one last.
+  std::optional<access::Membership> membership;  ///< Unset until the manifest has arrived.
+  /// The ticket used to join. Cleared once it is redeemed.
+  std::optional<access::Ticket> ticket;
+  std::vector<access::Identity> former;  ///< This daemon's previous keys, oldest first.
   Lists lists;
-  std::shared_ptr<const DroppedLists> gone = std::make_shared<DroppedLists>();  ///< Of these lists.
+  /// The lists that compaction has dropped.
+  std::shared_ptr<const DroppedLists> gone = std::make_shared<DroppedLists>();
   Again again;
   Talk talk;
   Bulk bulk;
-  std::map<list::PublicKey, uint64_t> heard;  ///< When each last spoke about an order (wall).
+  /// Wall-clock time of the last Raft message from each member.
+  std::map<list::PublicKey, uint64_t> heard;
   bool places_watched = false;
-  std::set<std::string>
-      changed_places;  ///< While they are watched: by the names that clients know.
-  size_t added_ops = 0, added_bytes = 0;  ///< Of data, in this turn.
+  /// Keys changed while `places_watched` is set, named as clients see them.
+  std::set<std::string> changed_places;
+  size_t added_ops = 0, added_bytes = 0;  ///< Data operations added in this turn.
 
   void note_added(const std::vector<Bytes>& ops);
   void note_change(const types::CrdtType& type, const types::OpId& id, BytesView op);
   void save_record();
-  /// The store failed: this turn is discarded.
+  /// Records a store failure, which discards the current turn.
   void break_turn(const Error& error);
-  /// The rules for the data in its lists (types::crdt_of). Null if the manifest is not here, or
-  /// names a type that this version does not know.
+  /// The CRDT rules for the channel's data (types::crdt_of). Null if the manifest has not arrived
+  /// or names a type that this version does not know.
   const types::CrdtType* type() const;
-  /// The rows of its type are sums.
+  /// True if the channel's type stores sums, as `count` does.
   bool is_sum() const;
   bool is_member(const list::PublicKey& key) const;
-  /// A stream leads there, or it is us.
+  /// True if `key` is this daemon, or a daemon that it has an open stream to.
   bool reaches(const list::PublicKey& key) const;
   list::ListName own_list(bool control) const;
-  /// The node that counts at this place.
+  /// Returns the node in effect at this log position: the applied original, else a re-appended
+  /// copy.
   Result<std::optional<list::Node>> counted(const Place& place) const;
 };
 
-/// One of them.
+/// Base class for a channel's components. Provides shortcuts into ChannelCore.
 class ChannelPart {
  public:
   ChannelPart(const ChannelPart&) = delete;

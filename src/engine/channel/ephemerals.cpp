@@ -8,43 +8,46 @@
 namespace ptwop::engine {
 namespace {
 
-constexpr uint64_t kLookMs = 5'000;
-/// So often we say that we are here. Others take us for gone after kGoneMs of silence, and not all
-/// of them at once: the first one's word is enough.
-constexpr uint64_t kAliveMs = 10'000;
+constexpr uint64_t kCheckMs = 5'000;
+/// Heartbeat interval. Peers consider an owner dead after kGoneMs of silence plus up to kSpreadMs.
+/// The spread staggers them, because one peer's release is enough.
+constexpr uint64_t kHeartbeatMs = 10'000;
 constexpr uint64_t kGoneMs = 30'000, kSpreadMs = 20'000;
-constexpr uint64_t kAskMs = 20'000;           ///< After so much silence all are asked to speak.
-constexpr size_t kFreedBytesMax = 256 << 10;  ///< At a time.
+/// After this much silence from an owner, poll all peers.
+constexpr uint64_t kAskMs = 20'000;
+/// Maximum bytes of release operations per write.
+constexpr size_t kFreedBytesMax = 256 << 10;
 
 }  // namespace
 
-// At once at the start; but after a failed commit, when all is read anew, not without a pause.
+// The first check is immediate at startup, but delayed after the reload that follows a failed
+// commit.
 Ephemerals::Ephemerals(ChannelCore& core, const Applier& applier, Writer& writer)
     : ChannelPart(core),
       applier_(applier),
       writer_(writer),
-      look_at_ms_(world_.stats.turns == 0 ? 0 : world_.now_ms() + kLookMs) {}
+      check_at_ms_(world_.stats.turns == 0 ? 0 : world_.now_ms() + kCheckMs) {}
 
-void Ephemerals::look_soon() { look_at_ms_ = std::min(look_at_ms_, world_.now_ms() + kLookMs); }
+void Ephemerals::check_soon() { check_at_ms_ = std::min(check_at_ms_, world_.now_ms() + kCheckMs); }
 
 void Ephemerals::on_grown(const list::PublicKey& writer) {
   grown_ms_[writer] = world_.now_ms();
-  look_soon();
+  check_soon();
 }
 
-void Ephemerals::look() {
-  look_at_ms_ = 0;
+void Ephemerals::check_now() {
+  check_at_ms_ = 0;
   tick();
 }
 
 void Ephemerals::tick() {
   const uint64_t now = world_.now_ms();
-  if (now < look_at_ms_) return;
-  look_at_ms_ = UINT64_MAX;
+  if (now < check_at_ms_) return;
+  check_at_ms_ = UINT64_MAX;
   const types::Type* type = core_.view->type;
-  holding_ = type ? types::crdt_of(*type).ephemeral_rules() : nullptr;
-  if (!holding_) grown_ms_.clear();
-  if (!holding_ || !membership_ || !membership_->readable() ||
+  rules_ = type ? types::crdt_of(*type).ephemeral_rules() : nullptr;
+  if (!rules_) grown_ms_.clear();
+  if (!rules_ || !membership_ || !membership_->readable() ||
       !membership_->may_write(world_.me.key()))
     return;
   for (auto& [place, connections] : core_.keepers)
@@ -55,12 +58,13 @@ void Ephemerals::tick() {
   if (!held) return;
   hold_again(*held);
   if (core_.keepers.empty() && !any_) return grown_ms_.clear();
-  look_at_ms_ = now + kLookMs;
-  core_.reach.topics.keep(record_.cid, now, now + 2 * kLookMs);
-  if (!core_.keepers.empty()) talk_.say_alive(kAliveMs);
+  check_at_ms_ = now + kCheckMs;
+  core_.reach.topics.keep(record_.cid, now, now + 2 * kCheckMs);
+  if (!core_.keepers.empty()) talk_.say_alive(kHeartbeatMs);
 }
 
-/// What nobody holds any more. Gives what we do; nothing: there is more to be freed, or a failure.
+/// Releases the documents whose owner is gone. Returns the keys that this daemon owns, or nullopt
+/// if more remain to be released or the store failed.
 std::optional<Ephemerals::Places> Ephemerals::free(uint64_t now) {
   const list::PublicKey& me = world_.me.key();
   Places held;
@@ -79,16 +83,16 @@ std::optional<Ephemerals::Places> Ephemerals::free(uint64_t now) {
       if (fresh) known->second = is_gone(holder, now);
       over = known->second;
     }
-    if (over) bytes += freed.emplace_back(holding_->free_op(place, holder)).size();
+    if (over) bytes += freed.emplace_back(rules_->free_op(place, holder)).size();
     return bytes < kFreedBytesMax;
   };
-  if (const auto read = holding_->each(applier_.state(), visit); !read) {
+  if (const auto read = rules_->each(applier_.state(), visit); !read) {
     core_.break_turn(read.error());
     return std::nullopt;
   }
   if (!freed.empty()) write(std::move(freed));
   if (bytes >= kFreedBytesMax) {
-    look_at_ms_ = now + 1;
+    check_at_ms_ = now + 1;
     return std::nullopt;
   }
   for (const auto& [holder, is] : gone)
@@ -96,45 +100,47 @@ std::optional<Ephemerals::Places> Ephemerals::free(uint64_t now) {
   return held;
 }
 
-/// What others freed, since they took us for gone.
+/// Recreates this daemon's documents that peers released because they considered it dead.
 void Ephemerals::hold_again(const Places& held) {
   for (auto it = core_.keepers.begin(); it != core_.keepers.end();) {
     if (held.contains(it->first)) {
       ++it;
       continue;
     }
-    writer_.close_node();  // what was written in this turn is read from there, too
-    auto ops = holding_->hold_again(applier_.state(), *applier_.make_source(nullptr), it->first,
-                                    world_.me.key(), world_.wall_ms());
+    // Close the open node, so that the node source includes this turn's writes.
+    writer_.close_node();
+    auto ops = rules_->hold_again(applier_.state(), *applier_.make_source(nullptr), it->first,
+                                  world_.me.key(), world_.wall_ms());
     if (!ops) return core_.break_turn(ops.error());
     it = ops->empty() ? core_.keepers.erase(it) : std::next(it);
     if (!ops->empty()) write(std::move(*ops));
   }
 }
 
-/// Whoever did not hear all the while cannot tell who was silent. (The wall clock also goes on
-/// while the machine sleeps.)
+/// Tracks how long this daemon has been listening without a gap, since only then is a peer's
+/// silence meaningful. Suspends are detected with the wall clock, which keeps running during them.
 void Ephemerals::listen(uint64_t now) {
   const uint64_t wall = world_.wall_ms();
-  const bool slept = wall - std::exchange(looked_wall_ms_, wall) > 3 * kLookMs;
+  const bool slept = wall - std::exchange(checked_wall_ms_, wall) > 3 * kCheckMs;
   const KuboState& kubo = world_.kubo;
   const bool hears =
       kubo.connected && kubo.pubsub && !kubo.alone && core_.reach.topics.hears(record_.cid, now);
   if (!hears)
-    hears_since_ms_.reset();
-  else if (!hears_since_ms_ || slept)
-    hears_since_ms_ = now;
+    listening_since_ms_.reset();
+  else if (!listening_since_ms_ || slept)
+    listening_since_ms_ = now;
 }
 
 bool Ephemerals::is_gone(const list::PublicKey& holder, uint64_t now) {
-  if (!hears_since_ms_) return false;
+  if (!listening_since_ms_) return false;
   const auto& peers = talk_.replicator().peers();
   const auto peer = peers.find(holder);
-  const uint64_t said_ms = peer == peers.end() ? 0 : peer->second.last_seen_ms;
+  const uint64_t last_seen_ms = peer == peers.end() ? 0 : peer->second.last_seen_ms;
   const auto freed = freed_ms_.find(holder);
-  if (freed != freed_ms_.end() && said_ms <= freed->second) return false;
-  uint64_t heard_ms = *hears_since_ms_;
-  if (membership_->may_write(holder)) heard_ms = std::max({heard_ms, said_ms, grown_ms_[holder]});
+  if (freed != freed_ms_.end() && last_seen_ms <= freed->second) return false;
+  uint64_t heard_ms = *listening_since_ms_;
+  if (membership_->may_write(holder))
+    heard_ms = std::max({heard_ms, last_seen_ms, grown_ms_[holder]});
   const uint64_t silent_ms = now - heard_ms;
   if (silent_ms >= kAskMs) talk_.replicator().ask(now);
   const uint64_t spread_ms =
@@ -143,7 +149,7 @@ bool Ephemerals::is_gone(const list::PublicKey& holder, uint64_t now) {
 }
 
 void Ephemerals::write(std::vector<Bytes> ops) {
-  // What is refused now is found again.
+  // Errors are ignored: the next check retries a rejected write.
   writer_.write({types::crdt_of(*core_.view->type),
                  std::move(ops),
                  {},

@@ -1,5 +1,6 @@
-// Places that exist only while somebody holds them (types::EphemeralRules): what is held here is
-// freed when the connection that keeps it ends, and what another daemon holds when that is gone.
+// Manages ephemeral documents (types::EphemeralRules), which exist only while they have an owner. A
+// local one is released when its client connection closes. Another daemon's is released when that
+// daemon stops responding.
 #pragma once
 #include <map>
 #include <set>
@@ -13,13 +14,13 @@ class Ephemerals : ChannelPart {
   Ephemerals(ChannelCore& core, const Applier& applier, Writer& writer);
 
   void tick();
-  uint64_t due_ms() const { return look_at_ms_; }
-  /// Who holds what may be another by now.
-  void look_soon();
-  /// Something of this writer's came, by whatever way.
+  uint64_t due_ms() const { return check_at_ms_; }
+  /// Schedules a check, because ownership may have changed.
+  void check_soon();
+  /// Records that a node from `writer` arrived by any route, which shows that the writer is alive.
   void on_grown(const list::PublicKey& writer);
-  /// A connection ended.
-  void look();
+  /// Checks immediately. Call it when a client connection has closed.
+  void check_now();
 
  private:
   using Places = std::set<std::string, std::less<>>;
@@ -31,14 +32,17 @@ class Ephemerals : ChannelPart {
 
   const Applier& applier_;
   Writer& writer_;
-  const types::EphemeralRules* holding_ = nullptr;
-  bool any_ = false;     ///< Somebody held something when that was last looked at.
-  uint64_t look_at_ms_;  ///< mono
-  uint64_t looked_wall_ms_ = 0;
-  /// Since when whoever says something in this channel is heard (mono); nothing: not now.
-  std::optional<uint64_t> hears_since_ms_;
-  std::map<list::PublicKey, uint64_t> grown_ms_;  ///< mono
-  /// Who was taken for gone, and when: not once more before we hear it ourselves, since others may.
+  const types::EphemeralRules* rules_ = nullptr;
+  bool any_ = false;      ///< Whether the last check found any ephemeral document.
+  uint64_t check_at_ms_;  ///< Monotonic time of the next check.
+  uint64_t checked_wall_ms_ = 0;
+  /// Monotonic time since which this daemon has been receiving the channel's messages without a
+  /// gap. Unset while it is not receiving them.
+  std::optional<uint64_t> listening_since_ms_;
+  /// Monotonic time of each writer's latest node.
+  std::map<list::PublicKey, uint64_t> grown_ms_;
+  /// When each owner was declared dead. That is not repeated until this daemon hears from the owner
+  /// directly, because other peers may still be able to reach it.
   std::map<list::PublicKey, uint64_t> freed_ms_;
 };
 

@@ -8,8 +8,9 @@
 namespace ptwop::engine {
 namespace {
 
-constexpr size_t kRepeatBytesMax = 1 << 20;  // in one turn
-constexpr size_t kDoneMax = 4096;            // strays of one list; more are asked for once more
+constexpr size_t kRepeatBytesMax = 1 << 20;  // Per turn.
+// Strays remembered per list. Any others are fetched again.
+constexpr size_t kDoneMax = 4096;
 constexpr size_t kStraysMax = 4096;
 constexpr uint64_t kSeekMs = 1'000, kSeekMsMax = 60'000;
 
@@ -29,7 +30,8 @@ void ForkRecovery::note_cut(const list::ListId& id, const ListState& state) {
 void ForkRecovery::take(list::Node stray) {
   std::deque<list::Node>& strays = strays_[stray.list.control];
   if (strays.size() < kStraysMax)
-    strays.push_back(std::move(stray));  // else it will be wanted again
+    // If the queue is full, the node is requested again later.
+    strays.push_back(std::move(stray));
 }
 
 bool ForkRecovery::may_write(bool control) const {
@@ -65,7 +67,8 @@ void ForkRecovery::repeat(bool control) {
     const list::Node& node = strays.front();
     if (!may_write(control)) continue;
     bytes += node.body.size();
-    // What cannot be written again yet is asked for again: its key may be in one that comes later.
+    // A node that cannot be re-appended yet is requested again later: its key may be in a later
+    // node.
     if (!was_compacted(node) && !repeat(node, nodes)) continue;
     OwnCut& cut = own_cuts_.at(node.id);
     if (cut.done.size() < kDoneMax) cut.done[node.position()] = node.prev ? node.prev.tag() : 0;
@@ -73,23 +76,24 @@ void ForkRecovery::repeat(bool control) {
     cut.seek_after_ms = 0;
   }
   if (nodes.empty() || turn_.broken) return;
-  log::info("engine", "writing again what a fork of our own list cut off",
+  log::info("engine", "re-appending nodes cut off by a fork of this daemon's list",
             {{"channel", core_.view->address}, {"nodes", nodes.size()}, {"control", control}});
   writer_.write_again(nodes);
 }
 
-// What is needed of it has its copies, and the rest may have been deleted since. (A sum never takes
-// the place of a forked list.)
+// A compacted node need not be re-appended: its live data was copied, and the rest may have been
+// deleted since. Sums are exempt, because a forked list is never replaced by a sum.
 bool ForkRecovery::was_compacted(const list::Node& stray) const {
   const types::CrdtType* type = core_.type();
   const uint64_t ours = lists_.find(stray.id)->record.time;
   const auto [first, last] = membership_->compactions().equal_range(stray.id);
-  return type && !type->is_sum() && std::any_of(first, last, [&](const auto& said) {
-           return ours > said.second.op.time && is_covered(stray, said.second.op);
+  return type && !type->is_sum() && std::any_of(first, last, [&](const auto& entry) {
+           return ours > entry.second.op.time && is_covered(stray, entry.second.op);
          });
 }
 
-// Only that is for good: what an admin settled ends with that admin.
+// Only this daemon's own copies are permanent. A copy made by an admin is lost if that admin is
+// revoked.
 Result<bool> ForkRecovery::repeated_by_us(const list::At& at) const {
   PTWOP_TRY(const auto writers, again_.writers(at));
   return std::ranges::any_of(writers, [&](const list::At& by) {
@@ -98,8 +102,8 @@ Result<bool> ForkRecovery::repeated_by_us(const list::At& at) const {
   });
 }
 
-// False: its stamp is ahead of what we may write now. What we had settled as an admin is settled
-// again.
+// Returns false if the node's key is missing, or its timestamp is later than this daemon may write
+// now. Nodes that this daemon had settled as an admin are settled again.
 bool ForkRecovery::repeat(const list::Node& node, std::vector<access::Repeated>& out) {
   std::vector<access::Repeated> inner;
   const auto ops = applier_.open_ops(node);
@@ -126,13 +130,16 @@ Result<Settled> ForkRecovery::settle(const list::ListId& id, uint64_t upto) {
   writer_.close_node();
   const ListState* state = lists_.find(id);
   if (!state || !state->record.cut || upto < state->record.cut)
-    return fail(Code::not_found, "no list of that id is forked here before that number");
+    return fail(Code::not_found,
+                "this replica has no list with that id that is forked at or before that number");
   const ListRecord record = state->record;
   if (record.name.control || record.name.writer == world_.me.key())
-    return fail(Code::invalid_params,
-                record.name.control
-                    ? "what a control list's fork cut off can be granted and revoked again by hand"
-                    : "what a fork of an own list cut off is written again by itself");
+    return fail(
+        Code::invalid_params,
+        record.name.control
+            ? "a control list cannot be settled: repeat the lost grants and revocations by hand"
+            : "this daemon's own lists need no settling: nodes cut off by a fork are re-appended "
+              "automatically");
   std::vector<access::Repeated> branch;
   const uint64_t last = std::min(upto, record.held.number);
   for (uint64_t number = record.cut + (PTWOP_MUTANT(settles_too_little) ? 1 : 0); number <= last;
@@ -140,7 +147,8 @@ Result<Settled> ForkRecovery::settle(const list::ListId& id, uint64_t upto) {
     PTWOP_TRY(list::Node node, lists_.node(id, number));
     const auto ops = applier_.open_ops(node);
     if (!ops)
-      return fail(Code::no_read_key, "a key of that branch is not here: nothing was settled");
+      return fail(Code::no_read_key,
+                  "this replica lacks a key needed to read that branch: nothing was settled");
     if (access::is_again(*ops)) {
       auto inner = applier_.repeated(node, *ops);
       for (size_t i = 0; inner && i < inner->size(); ++i) branch.push_back(std::move((*inner)[i]));
@@ -151,12 +159,13 @@ Result<Settled> ForkRecovery::settle(const list::ListId& id, uint64_t upto) {
   }
   std::erase_if(branch, [&](const auto& one) { return one.node.list.writer == world_.me.key(); });
   if (branch.empty())
-    return fail(Code::not_found, "nothing of that branch is here beyond the fork");
+    return fail(Code::not_found, "this replica has no nodes of that branch after the fork");
   const uint64_t stamp = stamps_.next_time(0);
   for (const access::Repeated& one : branch)
     if (one.node.time >= stamp)
-      return fail(Code::invalid_params,
-                  "the branch's stamps lie ahead of what may be written now: try again later");
+      return fail(
+          Code::invalid_params,
+          "the branch's timestamps are too far ahead of this machine's clock: try again later");
   const std::vector<list::At> at = writer_.write_again(branch);
   if (turn_.broken) return *turn_.broken;
   return Settled{at.back().token(), record.cut, last};
@@ -184,8 +193,8 @@ void ForkRecovery::seek() {
   }
 }
 
-// The last node that is not here of the branch that ends there, back to the cut or to where it
-// joins ours; 0: none.
+// Walks back along the branch that ends at `end`, to the fork or to where it joins the local
+// branch. Returns the number of the last node that is missing here, or 0 if none is.
 Result<uint64_t> ForkRecovery::lacking(const list::ListId& list, const ListRecord& record,
                                        list::Position end) const {
   const auto& done = own_cuts_.at(list).done;

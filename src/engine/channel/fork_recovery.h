@@ -1,6 +1,7 @@
-// Own lists that are forked: an older copy of this folder wrote the other branch, or we did, before
-// this folder was restored. What a fork cut off is written again (access/again.h), so that it
-// counts after all. Likewise an admin settles another's.
+// Recovers from forks in this daemon's own lists. A fork arises when two copies of a data folder
+// append to the same list, for example after a restore. Nodes after the fork are invalid, so they
+// are re-appended to a new list (access/again.h). An admin can do the same for another writer's
+// list, which is called settling it.
 #pragma once
 #include <array>
 #include <deque>
@@ -16,39 +17,41 @@ class ForkRecovery : ChannelPart {
   ForkRecovery(ChannelCore& core, Stamps& stamps, Applier& applier, Writer& writer)
       : ChannelPart(core), stamps_(stamps), applier_(applier), writer_(writer) {}
 
-  /// This list counts for less than it did.
+  /// Call when a list's valid range has shrunk. Starts recovery if it is a fork in an own list.
   void note_cut(const list::ListId& id, const ListState& state);
-  /// A node of another branch of an own list.
+  /// Queues a stray: a node from another branch of one of this daemon's lists.
   void take(list::Node stray);
   bool follows(const list::ListId& id) const { return own_cuts_.contains(id); }
-  /// Something is to be written again.
+  /// True if nodes are waiting to be re-appended.
   bool waits() const;
-  /// Writes it again, as far as it is here and fits into the turn. Control nodes come first: with
-  /// them it may change whether we read and write.
+  /// Re-appends the available control or data nodes, up to the turn's budget. Call it for control
+  /// nodes first, because they can change this daemon's read and write access.
   void repeat(bool control);
-  /// Adds to `out` what it takes to write this one again. False: it cannot be yet.
+  /// Adds to `out` the entries needed to re-append `node`. Returns false if that is not possible
+  /// yet.
   bool repeat(const list::Node& node, std::vector<access::Repeated>& out);
-  /// Asks for other branches that peers hold.
+  /// Requests the other branches of this daemon's forked lists from peers that hold them.
   void seek();
   size_t strays() const { return strays_[false].size() + strays_[true].size(); }
 
-  /// Makes the branch that is here of another's forked list count up to a number, by nodes of our
-  /// own list; gives the last one's position. Errors: not_found (no such list, or not forked
-  /// there), invalid_params.
+  /// Makes the local branch of another writer's forked list valid up to node `upto`, by
+  /// re-appending it to this daemon's list. Returns the position of the last node written. Errors:
+  /// not_found (no such list, or no fork in that range), invalid_params, no_read_key.
   Result<Settled> settle(const list::ListId& id, uint64_t upto);
 
  private:
   struct OwnCut {
-    uint64_t next = 0;        ///< From here on it is not looked at yet what is to be written again.
-    uint64_t seek_from = 0;   ///< Of other branches, what comes before is here.
-    uint64_t seek_at_ms = 0;  ///< mono
+    uint64_t next = 0;  ///< The next node of the local branch to consider for re-appending.
+    /// The first node number still to request from other branches.
+    uint64_t seek_from = 0;
+    uint64_t seek_at_ms = 0;  ///< Monotonic time of the next request.
     uint64_t seek_after_ms = 0;
-    std::set<list::Position> known;  ///< Ends of branches all of which is here.
-    /// Strays that were written again, and the tag of the node before each.
+    std::set<list::Position> known;  ///< Heads of the branches that are fully stored here.
+    /// Strays already re-appended, each mapped to the hash tag of its predecessor.
     std::map<list::Position, uint64_t> done;
   };
   bool may_write(bool control) const;
-  /// Its branch was, and not the one that is held here.
+  /// True if compaction covered the stray's branch rather than the local one.
   bool was_compacted(const list::Node& stray) const;
   Result<bool> repeated_by_us(const list::At& at) const;
   Result<uint64_t> lacking(const list::ListId& list, const ListRecord& record,
@@ -57,8 +60,9 @@ class ForkRecovery : ChannelPart {
   Stamps& stamps_;
   Applier& applier_;
   Writer& writer_;
-  std::map<list::ListId, OwnCut> own_cuts_;       ///< Our own lists that are forked.
-  std::array<std::deque<list::Node>, 2> strays_;  ///< Nodes of their other branches; [control].
+  std::map<list::ListId, OwnCut> own_cuts_;  ///< This daemon's forked lists.
+  /// Queued nodes from other branches: [0] data, [1] control.
+  std::array<std::deque<list::Node>, 2> strays_;
 };
 
 }  // namespace ptwop::engine

@@ -36,13 +36,14 @@ Result<uint64_t> History::last(const list::ListId& list, uint64_t number) const 
 Result<void> History::add_touched(const list::Node& node,
                                   std::vector<types::Touched>& touched) const {
   const auto ops = open_operations(node, epochs_);
-  if (!ops) return {};  // it is void, or was never read here
+  if (!ops) return {};  // The node is void, or this replica could never decrypt it.
   if (access::is_again(*ops)) {
     const auto all = access::read_again(node, *ops, true);
     if (!all) return {};
     for (const access::Repeated& inner : *all) {
       PTWOP_CHECK(add_touched(inner.node, touched));
-      // Of several nodes at one place another one may have counted before.
+      // The copy may have displaced another node at the same log position, so include that node's
+      // rows.
       const Place place(inner.node);
       PTWOP_TRY(const auto block,
                 store_->get(Table::nodes, node_key(channel_, place.list, place.number)));

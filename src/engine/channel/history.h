@@ -1,5 +1,5 @@
-// What was written in a channel, node by node, for who follows it: on any thread. The lists are the
-// log of its changes: nothing else is kept for that.
+// Reads a channel's writes node by node, for the change feed. The lists themselves serve as the
+// change log; there is no separate one. Can be used on any thread.
 #pragma once
 #include <functional>
 
@@ -13,7 +13,7 @@ class History {
   virtual ~History() = default;
   History(const History&) = delete;
   History& operator=(const History&) = delete;
-  /// `first`: the first row of Space::state that is shown.
+  /// `first` is the first visible row of Space::state.
   History(std::shared_ptr<const StoreReader> store, const ChannelView& channel, Epochs epochs,
           Bytes first = {})
       : store_(std::move(store)),
@@ -22,24 +22,26 @@ class History {
         type_(*channel.type.load()),
         epochs_(std::move(epochs)) {}
 
-  /// One node's doing.
+  /// A summary of the writes in one node.
   struct Written {
     list::PublicKey writer;
     uint64_t time_ms = 0;
-    std::vector<types::Touched> touched;  ///< What it may have changed.
-    size_t bytes = 0;                     ///< Of the node.
+    std::vector<types::Touched> touched;  ///< The rows that the node may have changed.
+    size_t bytes = 0;                     ///< Encoded size of the node.
   };
-  /// As the channel is now.
+  /// Returns a reader of the channel's state in this snapshot.
   virtual std::unique_ptr<types::StateReader> state() const {
     return std::make_unique<StateView>(*store_, channel_, ReadMode::any, first_);
   }
-  /// What that is read from.
+  /// The store snapshot that this object reads.
   const std::shared_ptr<const StoreReader>& store() const { return store_; }
-  /// Nothing: it is not here, or its key is not.
+  /// Summarizes one node. Returns nullopt if the node is not available on this replica.
   virtual Result<std::optional<Written>> node(const list::ListId& list, uint64_t number) const;
-  /// What lies up to this number was forgotten: who has not been told of it begins anew.
+  /// Returns the number up to which retention has removed the list's nodes. A client whose cursor
+  /// is below it must reload everything.
   virtual Result<uint64_t> forgotten(const list::ListId& list) const;
-  /// The last node of the list that is here, up to this one.
+  /// Returns the highest stored node number in `list` that is at most `number`, or 0 if there is
+  /// none.
   Result<uint64_t> last(const list::ListId& list, uint64_t number) const;
 
  protected:

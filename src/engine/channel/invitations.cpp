@@ -182,7 +182,7 @@ void Invitations::take(const sync::Redeem& redeem) {
 void Invitations::give(const list::PublicKey& newcomer, const list::PublicKey& ticket,
                        const Offer& offer) {
   const auto refuse = [this](const Error& why) {
-    log::warn("engine", "a ticket was not redeemed",
+    log::warn("engine", "could not redeem a ticket",
               {{"channel", core_.view->address}, {"why", why.message}});
   };
   if (const auto room = membership_->room_for(newcomer, offer.role); !room && !offer.moved)
@@ -193,7 +193,8 @@ void Invitations::give(const list::PublicKey& newcomer, const list::PublicKey& t
   writer_.write_control(*ops);
   if (offer.moved)
     if (const auto revocation = roles_.revocation_of(ticket)) writer_.write_control(*revocation);
-  log::info("engine", offer.moved ? "a member has another key" : "a ticket was redeemed",
+  log::info("engine",
+            offer.moved ? "moved a member's role to its new key" : "a ticket was redeemed",
             {{"channel", core_.view->address}});
 }
 

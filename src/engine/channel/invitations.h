@@ -1,5 +1,6 @@
-// Whoever has a ticket asks for the role that it is good for, and an admin's replica grants it
-// (access/ticket.h). In the same way who has another key now asks by the old one.
+// Redeems tickets (access/ticket.h). The holder of a ticket requests its role, and an admin's
+// daemon grants it. A member that has changed its key requests its role in the same way, using the
+// old key as the ticket.
 #pragma once
 #include <map>
 
@@ -11,21 +12,21 @@ class Invitations : ChannelPart {
  public:
   Invitations(ChannelCore& core, Roles& roles, Writer& writer)
       : ChannelPart(core), roles_(roles), writer_(writer) {}
-  /// Reads the keys that were kept.
+  /// Loads this daemon's saved ticket and previous keys.
   Result<void> load();
 
-  // Ours.
-  /// To be redeemed as soon as an admin hears of it.
+  // Requesting a role for this daemon.
+  /// Saves a ticket, which is presented until an admin redeems it or it expires.
   void set_ticket(std::optional<access::Ticket> ticket);
   void redeem();
   void on_admin_heard();
-  /// Our role here goes over to `next`, another key of ours, under which this store is opened from
-  /// now on: the creator's by what we write, any other by an admin whom `next` asks.
+  /// Transfers this daemon's role to its new key `next`. The store must be opened with that key
+  /// from then on. The creator writes the transfer itself; any other member asks an admin for it.
   Result<void> hand_over(const list::PublicKey& next);
 
-  // Others'.
+  // Granting roles to others.
   void take(const sync::Redeem& redeem);
-  /// Grants what is due, where we are an admin.
+  /// Grants the requests that are due, if this daemon is an admin.
   void grant();
 
   uint64_t due_ms() const;
@@ -33,13 +34,13 @@ class Invitations : ChannelPart {
  private:
   struct Redeemer {
     list::PublicKey ticket;
-    uint64_t at_ms = 0;  ///< mono: when they are granted what it is good for
+    uint64_t at_ms = 0;  ///< Monotonic time at which to grant the role.
   };
-  /// What a newcomer is to have who shows a ticket, or the key that was theirs before.
+  /// The role due to a requester that presents a ticket or its previous key.
   struct Offer {
     access::Role role = access::Role::none;
-    bool once = false;   ///< By a ticket that is good once.
-    bool moved = false;  ///< From their old key, which loses it.
+    bool once = false;   ///< The ticket is single-use.
+    bool moved = false;  ///< The role moves from the requester's old key, which is revoked.
   };
   void save_kept(const list::PublicKey* next = nullptr);
   bool has_role(const access::Identity& identity) const;
@@ -50,9 +51,11 @@ class Invitations : ChannelPart {
 
   Roles& roles_;
   Writer& writer_;
-  std::map<list::PublicKey, Redeemer> redeemers_;  ///< By who they are.
-  uint64_t redeem_at_ms_ = 0;                      ///< When our own ticket is shown again (mono)…
-  uint64_t redeem_after_ms_ = 0;                   ///< …and how long it was not before.
+  /// Pending requests, by the requester's key.
+  std::map<list::PublicKey, Redeemer> redeemers_;
+  /// Monotonic time at which to present this daemon's ticket again.
+  uint64_t redeem_at_ms_ = 0;
+  uint64_t redeem_after_ms_ = 0;  ///< The current backoff between those attempts.
 };
 
 }  // namespace ptwop::engine

@@ -10,8 +10,9 @@
 namespace ptwop::engine {
 namespace {
 
-constexpr uint64_t kMendMs = 1'000;  // for each admin who is senior, the first time
-constexpr uint32_t kMendDoublings = 12;
+// Initial repair delay, added once more for each more senior admin.
+constexpr uint64_t kRepairMs = 1'000;
+constexpr uint32_t kRepairDoublings = 12;
 
 }  // namespace
 
@@ -24,7 +25,7 @@ void Roles::take_manifest(BytesView block) {
   record_.manifest = Bytes(block);
   membership_.emplace(std::move(*manifest));
   core_.save_record();
-  log::info("engine", "the manifest is here",
+  log::info("engine", "received the channel's manifest",
             {{"channel", core_.view->address}, {"type", membership_->manifest().type}});
 }
 
@@ -34,11 +35,11 @@ void Roles::apply(const list::Node& node) {
   const ListState* list = lists_.find(node.id);
   if (!ops || !membership_->apply(node, *ops, list->record.grant, world_.me))
     return world_.refuse("void");
-  for (const access::Identity& old : core_.former)  // what they were given is ours to read
-    membership_->remember(node, *ops, old);
+  // Also collect keys shared with this daemon's previous identities.
+  for (const access::Identity& old : core_.former) membership_->remember(node, *ops, old);
 }
 
-// The keys that a control node gives are given, whether it counts or not.
+// Collects the encryption keys in a control node. They are usable even if the node is invalid.
 void Roles::remember_keys(const list::Node& node, const std::vector<Bytes>& ops) {
   const auto remember = [this](const list::Node& one, const std::vector<Bytes>& its) {
     membership_->remember(one, its, world_.me);
@@ -52,7 +53,8 @@ void Roles::remember_keys(const list::Node& node, const std::vector<Bytes>& ops)
   }
 }
 
-// All control nodes that count, and the keys of those that are held beyond a cut.
+// Rebuilds the membership from all applied control nodes. From stored nodes that are not applied,
+// such as those after a fork, it takes only the keys.
 Result<void> Roles::read_controls() {
   membership_ = membership_->anew();
   for (const auto& [id, state] : lists_.all()) {
@@ -70,12 +72,13 @@ Result<void> Roles::read_controls() {
   return {};
 }
 
-// From all control nodes that count: at the start, and after some were taken back or written again.
+// Runs at startup, and after control nodes were undone or re-appended.
 Result<void> Roles::evaluate() {
   stale_ = false;
   if (!membership_) return {};
   PTWOP_CHECK(read_controls());
-  for (const list::ListId& id : again_.lists()) {  // also of lists that are not here
+  // Includes lists of which only re-appended copies exist here.
+  for (const list::ListId& id : again_.lists()) {
     Result<void> result;
     PTWOP_CHECK(again_.each(id, [&](const list::Node& node) {
       if (!node.list.control) return;
@@ -99,16 +102,16 @@ Result<void> Roles::set_limits() {
   membership_->evaluate();
   talk_.aliases().on_members();
   const access::PublicKey& me = world_.me.key();
-  const bool mends = membership_->is_admin(me) &&
-                     (!half_revoked().empty() ||
-                      (membership_->wants_epoch() && !membership_->open_heads().empty()) ||
-                      (membership_->readable() && !membership_->lacking().empty()));
-  if (!mends) {
-    mend_at_ms_ = UINT64_MAX;
-    mended_ = 0;
-  } else if (mend_at_ms_ == UINT64_MAX) {
-    mend_at_ms_ = world_.now_ms() +
-                  (kMendMs << std::min(mended_, kMendDoublings)) * (1 + membership_->rank(me));
+  const bool needs_repair = membership_->is_admin(me) &&
+                            (!half_revoked().empty() ||
+                             (membership_->wants_epoch() && !membership_->open_heads().empty()) ||
+                             (membership_->readable() && !membership_->lacking().empty()));
+  if (!needs_repair) {
+    repair_at_ms_ = UINT64_MAX;
+    repairs_ = 0;
+  } else if (repair_at_ms_ == UINT64_MAX) {
+    repair_at_ms_ = world_.now_ms() + (kRepairMs << std::min(repairs_, kRepairDoublings)) *
+                                          (1 + membership_->rank(me));
   }
   for (const auto& [id, state] : lists_.all())
     if (state.record.name.control ||
@@ -127,7 +130,7 @@ bool Roles::refresh() {
   return true;
 }
 
-// Those whom we may revoke.
+// Returns the partly revoked members that this daemon is allowed to revoke.
 std::vector<list::PublicKey> Roles::half_revoked() const {
   auto out = membership_->half_revoked();
   std::erase_if(out, [&](const list::PublicKey& id) {
@@ -136,7 +139,8 @@ std::vector<list::PublicKey> Roles::half_revoked() const {
   return out;
 }
 
-// Is all here that other admins knew? Among what is missing may be a revocation.
+// True if every control node that other admins had seen is applied here. A missing one could be a
+// revocation.
 bool Roles::knows_controls() {
   return std::ranges::all_of(lists_.all(), [this](const auto& item) {
     const ListRecord& record = item.second.record;
@@ -148,14 +152,14 @@ bool Roles::knows_controls() {
   });
 }
 
-std::vector<Bytes> Roles::mend() {
-  if (world_.now_ms() < mend_at_ms_ || turn_.broken || PTWOP_MUTANT(keys_never_mended)) return {};
-  if (world_.now_ms() < mend_at_ms_ + limits::kSeenWaitMs && !knows_controls()) return {};
-  mend_at_ms_ = UINT64_MAX;
-  ++mended_;
+std::vector<Bytes> Roles::repair_keys() {
+  if (world_.now_ms() < repair_at_ms_ || turn_.broken || PTWOP_MUTANT(keys_never_mended)) return {};
+  if (world_.now_ms() < repair_at_ms_ + limits::kSeenWaitMs && !knows_controls()) return {};
+  repair_at_ms_ = UINT64_MAX;
+  ++repairs_;
   Result<std::vector<Bytes>> ops = std::vector<Bytes>{};
   if (const auto half = half_revoked(); !half.empty()) {
-    ops = revocation_of(half[0]);  // the others follow
+    ops = revocation_of(half[0]);  // One at a time: later calls handle the rest.
   } else if (membership_->wants_epoch()) {
     auto epoch = access::make_epoch(*membership_, world_.ports.entropy);
     ops = epoch ? Result<std::vector<Bytes>>({std::move(*epoch)}) : epoch.error();
@@ -163,7 +167,8 @@ std::vector<Bytes> Roles::mend() {
     ops = access::make_shares(*membership_, membership_->lacking(), world_.ports.entropy);
   }
   if (ops) return std::move(*ops);
-  log::warn("engine", "a key cannot be sealed", {{"why", ops.error().message}});
+  log::warn("engine", "could not encrypt the channel's key for its members",
+            {{"why", ops.error().message}});
   return {};
 }
 

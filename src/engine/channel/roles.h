@@ -1,5 +1,5 @@
-// Who is in a channel, by its manifest and its control lists: roles, keys, and how far each list
-// counts.
+// Derives a channel's membership from its manifest and control lists: roles, encryption keys, and
+// the position up to which each list is valid.
 #pragma once
 #include "engine/channel/core.h"
 
@@ -9,34 +9,37 @@ class Roles : ChannelPart {
  public:
   explicit Roles(ChannelCore& core) : ChannelPart(core) {}
 
-  /// The manifest came, from wherever. Refused and counted unless it is this channel's.
+  /// Accepts a manifest from any source. One that is not this channel's is rejected and counted.
   void take_manifest(BytesView block);
-  /// A control node that counts.
+  /// Applies a valid control node to the membership.
   void apply(const list::Node& node);
-  /// Some count no more, or again: all are looked at.
-  void make_anew() { stale_ = true; }
-  /// From all control nodes that count…
+  /// Makes the next `refresh` rebuild the membership. Call it when the set of valid control nodes
+  /// changes other than by appending.
+  void invalidate() { stale_ = true; }
+  /// Rebuilds the membership from all valid control nodes.
   Result<void> evaluate();
-  /// …and what follows for each list.
+  /// Updates the position up to which each list is valid, and schedules a key repair if one is
+  /// needed.
   Result<void> set_limits();
-  /// Both, as far as something changed; false: nothing did.
+  /// Calls `evaluate` and `set_limits` as needed. Returns false if nothing had changed.
   bool refresh();
-  /// Whether a control node was applied since the last call.
+  /// Returns whether a control node was applied since the last call.
   bool changed() { return std::exchange(changed_, false); }
 
-  /// Admins who did not know of each other may leave the channel with a key that somebody who was
-  /// revoked holds, or that a reader lacks. The most senior of those here gives new ones: what is
-  /// to be written for it, if anything.
-  std::vector<Bytes> mend();
-  uint64_t mend_due_ms() const { return mend_at_ms_; }
+  /// Concurrent changes by admins can leave the channel with a key that a revoked member holds or
+  /// that a reader lacks. Returns the control operations that repair this, or none if no repair is
+  /// due. The most senior admin that is online acts first.
+  std::vector<Bytes> repair_keys();
+  uint64_t repair_due_ms() const { return repair_at_ms_; }
 
-  /// Lists of this writer that do not count, or not all of them, for want of a role.
+  /// Returns the writer's lists that are partly or wholly invalid because it lacks a role.
   std::vector<list::ListId> limited_of(const list::PublicKey& writer, bool control) const;
-  /// What counts of the lists of this writer…
+  /// Returns the last valid position of each of the writer's lists.
   list::ClockMap accepted_of(const list::PublicKey& writer) const;
-  /// …as a hash, the same wherever all of it is.
+  /// Returns a hash of `accepted_of(writer)`. It is equal on all replicas that hold all those
+  /// nodes.
   Bytes written_by(const list::PublicKey& writer) const;
-  /// Ends all roles of `id`: what is here of theirs counts.
+  /// Builds the operations that revoke all roles of `id`. Its writes that are held here stay valid.
   Result<std::vector<Bytes>> revocation_of(const list::PublicKey& id) const;
 
  private:
@@ -46,10 +49,10 @@ class Roles : ChannelPart {
   bool knows_controls();
 
   bool changed_ = false;
-  bool stale_ = false;                ///< To be made anew from all nodes…
-  bool grew_ = false;                 ///< …or only evaluated, since nodes were added.
-  uint64_t mend_at_ms_ = UINT64_MAX;  ///< mono
-  uint32_t mended_ = 0;               ///< How often in a row.
+  bool stale_ = false;  ///< The membership must be rebuilt from all control nodes.
+  bool grew_ = false;   ///< Control nodes were added, so the limits must be updated.
+  uint64_t repair_at_ms_ = UINT64_MAX;  ///< Monotonic time of the next key repair.
+  uint32_t repairs_ = 0;                ///< Consecutive repair attempts, for backoff.
 };
 
 }  // namespace ptwop::engine

@@ -32,7 +32,7 @@ Result<std::vector<Bytes>> open_operations(const list::Node& node, const Epochs&
   if (!node.epoch) return access::unframe_ops(node.body);
   const auto epoch = epochs.find(node.epoch);
   if (epoch == epochs.end() || epoch->second.secret.empty())
-    return fail(Code::no_read_key, "the key of an older node is not here");
+    return fail(Code::no_read_key, "this replica lacks the key of an older node");
   PTWOP_TRY(const Bytes framed, access::open_body(node, epoch->second.key, epoch->second.secret));
   return access::unframe_ops(framed);
 }
@@ -40,7 +40,7 @@ Result<std::vector<Bytes>> open_operations(const list::Node& node, const Epochs&
 Result<DecryptingSource::Opened*> DecryptingSource::open(const types::OpId& id) const {
   if (last_ && Place(last_->node) == Place(id)) return &*last_;
   PTWOP_TRY(auto found, load_(Place(id)));
-  if (!found) return fail(Code::corrupt, "a node that should be here is missing from the store");
+  if (!found) return fail(Code::corrupt, "an expected node is missing from the store");
   return &last_.emplace(Opened{std::move(*found), {}});
 }
 
@@ -65,7 +65,7 @@ Result<Bytes> DecryptingSource::operation(const types::OpId& id) const {
     PTWOP_TRY(opened->ops, open_operations(opened->node, epochs_));
   }
   if (id.index >= opened->ops->size())
-    return fail(Code::corrupt, "a node has fewer operations than it had");
+    return fail(Code::corrupt, "a stored node has fewer operations than expected");
   return (*opened->ops)[id.index];
 }
 

@@ -1,5 +1,5 @@
-// A channel's accepted nodes, opened. For one thread at a time: any, where `load` may be called
-// there.
+// Reads and decrypts a channel's accepted nodes. Not thread-safe, but usable on any thread on which
+// its `load` callback may be called.
 #pragma once
 #include <functional>
 #include <map>
@@ -24,22 +24,25 @@ class DecryptingSource : public types::NodeSource {
  private:
   struct Opened {
     list::Node node;
-    std::optional<std::vector<Bytes>> ops;  ///< Once they were asked for.
+    std::optional<std::vector<Bytes>> ops;  ///< Decrypted on first use.
   };
-  /// Many operations of one node are asked for in a row: it stays.
+  /// Loads the node that contains `id`. The last node is cached, because callers usually read many
+  /// of its operations in a row.
   Result<Opened*> open(const types::OpId& id) const;
 
   Load load_;
   Epochs epochs_;
   mutable std::optional<Opened> last_;
-  mutable std::map<types::OpId, types::SourceNode> nodes_;  ///< Those that were asked for; bounded.
-  mutable size_t seen_ = 0;                                 ///< Positions in them.
+  /// Bounded cache of the results of `node`.
+  mutable std::map<types::OpId, types::SourceNode> nodes_;
+  mutable size_t seen_ = 0;  ///< Size of that cache, in positions.
 };
 
-/// For readers, which have the store alone, and may be on another thread.
+/// Returns a loader that uses only `store`, so that it can run outside the engine thread.
 DecryptingSource::Load load_from(std::shared_ptr<const StoreReader> store, uint32_t channel);
 
-/// Those of a node that was accepted. Error: its key is not here.
+/// Returns the decrypted operations of an accepted node. Fails with `no_read_key` if its key is
+/// missing.
 Result<std::vector<Bytes>> open_operations(const list::Node& node, const Epochs& epochs);
 
 }  // namespace ptwop::engine

@@ -9,13 +9,13 @@
 namespace ptwop::engine {
 namespace {
 
-constexpr char kState =
-    1;  ///< Which version of the state: 1 since what expires is kept by its time.
+/// State format version. Version 1 added the index of expiry times.
+constexpr char kState = 1;
 
 }  // namespace
 
-// Below the millisecond a start has its own stamps: two copies of one folder must not stamp two
-// nodes alike.
+// The bits below the millisecond are chosen randomly at each start, so that two copies of a data
+// folder are unlikely to give two nodes the same timestamp.
 uint64_t Stamps::next_time(uint64_t last) const {
   const uint64_t wall = world_.wall_ms() << 16 | world_.stamp_tail;
   const uint64_t follow = time_max_ > last ? time_max_ + world_.stamp_tail : 0;

@@ -1,6 +1,6 @@
-// Lists in which operations may carry stamps (types/lww.h) are known by their names. A daemon
-// that did not know the form has passed over such operations: once it does, it finds them without
-// looking through all that it holds.
+// Timestamps in a channel. An operation may carry an explicit timestamp, a "stamp" (types/lww.h),
+// but only in a list whose name has a special prefix. Older versions skip such operations, and the
+// prefix lets an upgraded daemon find them without scanning all lists.
 #pragma once
 #include <algorithm>
 #include <array>
@@ -10,47 +10,49 @@
 
 namespace ptwop::engine {
 
-/// How such a list's incarnation begins; the rest is random.
+/// Prefix of the incarnation of a list that may carry stamps. The other bytes are random.
 inline constexpr std::array<uint8_t, 2> kStampedList = {0x57, 0x1a};
 
 inline bool may_carry_stamps(const list::Incarnation& incarnation) {
   return std::ranges::equal(kStampedList, std::span(incarnation.raw).first(kStampedList.size()));
 }
 
-/// This operation can be read, and may carry the stamp that it has in that list.
+/// True if `op` can be parsed and, if it has a stamp, its list is allowed to carry stamps.
 inline bool is_sound(const types::CrdtType& type, const Bytes& op,
                      const list::Incarnation& incarnation) {
   const auto read = type.read(op);
   return read && (!read->stamp || may_carry_stamps(incarnation));
 }
 
-/// How late it is in a channel: by the nodes that are held, and by the stamps of operations.
+/// The channel's hybrid logical clock. Tracks the latest timestamps of stored nodes and operations.
 class Stamps : ChannelPart {
  public:
   explicit Stamps(ChannelCore& core) : ChannelPart(core) {}
-  /// False: the store is of a daemon that did not know the form.
+  /// Loads the saved clock. Returns false if the store was written by a version without stamps.
   Result<bool> load();
-  /// The state has all that this version keeps: else see CrdtType::upgrade.
+  /// True if the stored state has the current format. If not, CrdtType::upgrade must run.
   bool upgraded() const { return upgraded_; }
   void save();
 
-  /// Of a node of ours that follows one of the time `last`.
+  /// Returns the timestamp for a new local node whose predecessor has the timestamp `last`.
   uint64_t next_time(uint64_t last) const;
   void note_time(uint64_t time) { time_max_ = std::max(time_max_, time); }
   void note(std::span<const Bytes> ops);
-  /// Nothing here is later.
+  /// The latest timestamp of any node or operation on this replica.
   uint64_t latest() const { return std::max(time_max_, stamp_max_); }
   uint64_t stamp_max() const { return stamp_max_; }
-  /// This list goes from here, and with it deletions that others may still have.
+  /// Records that a list is being dropped. It may contain deletions that other replicas still hold.
   void note_compacted(const access::CompactOp& op);
-  /// What a write has to be later than, though the state does not show it: such deletions, and the
-  /// own writes of who cannot read the channel.
+  /// Returns a timestamp that new writes must exceed although the state does not show it. It covers
+  /// deletions dropped by compaction or, if this daemon cannot read the channel, its own writes.
   uint64_t unseen() const;
 
  private:
-  uint64_t time_max_ = 0;   ///< Of all nodes held: own stamps follow it.
-  uint64_t stamp_max_ = 0;  ///< Of all that operations carry here.
-  uint64_t forgotten_ = 0;  ///< No deletion that went had a later stamp.
+  /// Latest timestamp of any stored node. New local nodes follow it.
+  uint64_t time_max_ = 0;
+  uint64_t stamp_max_ = 0;  ///< Latest explicit stamp of any operation.
+  /// Upper bound on the timestamps of deletions dropped by compaction.
+  uint64_t forgotten_ = 0;
   bool upgraded_ = true;
 };
 

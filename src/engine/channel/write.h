@@ -1,4 +1,4 @@
-// A local write on its way to its channel.
+// A local write, as passed to Channel::submit.
 #pragma once
 #include "engine/engine.h"
 
@@ -6,11 +6,11 @@ namespace ptwop::engine {
 
 struct Write {
   const types::CrdtType& type;
-  std::vector<Bytes> ops;  ///< All of them go into one node.
-  std::string request;     ///< Exactly-once id, or empty.
+  std::vector<Bytes> ops;  ///< Written atomically, in one node.
+  std::string request;     ///< Idempotency key, or empty.
   Done<Written> done;
   Engine::Admit admit;
-  ClosedFlag keeper;             ///< Null: none.
+  ClosedFlag keeper;             ///< The connection that owns the ephemeral document, or null.
   std::optional<int64_t> value;  ///< See Engine::write.
 };
 

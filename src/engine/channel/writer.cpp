@@ -27,7 +27,7 @@ void Writer::write(Write&& write) {
   const bool reads = membership_->readable();  // else it takes effect where it can be read
   if (admit && reads)
     if (const auto ok = admit(state, ops); !ok) return refuse(ok.error());
-  if (ops.empty()) return refuse(fail(Code::not_found, "there is nothing to write"));
+  if (ops.empty()) return refuse(fail(Code::not_found, "the write contains no operations"));
   if (keeper && ops.size() > 1)  // it begins anew: who held it before holds it no more
     if (const auto op = type.read(ops.front())) core_.keepers[std::string(op->key)] = {keeper};
   size_t bytes = 0;
@@ -36,7 +36,7 @@ void Writer::write(Write&& write) {
     bytes += op.size();
   }
   if (bytes > limits::kBatchBytesMax)
-    return refuse(fail(Code::too_large, "a write of more than 940 KiB: split it"));
+    return refuse(fail(Code::too_large, "the write is larger than 940 KiB: split it"));
   if (!admit && reads && ops.size() == 1)
     if (const auto ok = type.admit(state, ops[0]); !ok) return refuse(ok.error());
   if (const auto opened = open_node_for(type, state, ops, bytes); !opened) {

@@ -1,4 +1,5 @@
-// What this daemon writes in a channel: its own lists, and the node that is open in them.
+// Appends local writes to this daemon's lists in a channel. A turn's writes are batched in an open
+// node, which is signed and stored when it is closed.
 #pragma once
 #include <span>
 
@@ -11,53 +12,58 @@ class Writer : ChannelPart {
  public:
   Writer(ChannelCore& core, Roles& roles, Stamps& stamps, Applier& applier);
 
-  /// Answers through the world's replies.
+  /// Validates and applies a write, and adds it to the open node. The reply is queued in
+  /// Turn::replies.
   void write(Write&& write);
-  /// What was written in this turn becomes a node.
+  /// Encrypts, signs and appends the open node, if there is one.
   void close_node();
-  /// Appends one node to this replica's control list; gives its position.
+  /// Appends one node to this replica's control list and returns its position.
   list::At write_control(const std::vector<Bytes>& ops);
-  /// Writes these again, as many as fit in each node: either nodes of data lists, own ones and, as
-  /// an admin, others', or of our own control lists. Where they are then.
+  /// Re-appends `nodes`, packing as many as fit into each new node, and returns the new nodes'
+  /// positions. `nodes` must be all data nodes (own or, for an admin, anyone's) or all own control
+  /// nodes.
   std::vector<list::At> write_again(const std::vector<access::Repeated>& nodes);
-  /// The next excerpt begins a list.
+  /// Makes the next excerpt start a new list.
   void end_excerpts() { excerpts_.reset(); }
 
-  /// Our lists end where they are: others begin.
+  /// Ends this daemon's data list and control list, and starts new ones.
   void begin_anew();
-  /// A member holds more of one of our own lists than we do: this folder is an older copy, whose
-  /// list must not be continued.
+  /// Starts a new list if a member's version vector shows more of an own list than is stored here.
+  /// This data folder is then an older copy, and continuing the list would fork it.
   void note_own(const sync::ClockMessage& clock);
-  /// Nodes came from outside for these lists.
+  /// Call with the lists that received nodes from elsewhere. Any current own list among them is
+  /// ended.
   void note_came(const std::set<list::ListId>& lists);
-  /// The open node stands there.
+  /// True if `node` is in the open node's list, at or after its position.
   bool is_writing(const list::Node& node) const {
     return open_ && node.id == open_->node.id && node.number >= open_->node.number;
   }
-  /// Own nodes of this turn, to be announced after the commit.
+  /// Returns and clears this turn's new inline nodes, which are announced after the commit.
   std::vector<Bytes> take_fresh() { return std::exchange(fresh_, {}); }
 
  private:
   struct Pending {
     types::OpResult result;
     Done<Written> done;
-    std::vector<Done<Written>> again;  ///< Who sent the same request once more.
+    /// Callbacks of duplicate requests with the same idempotency key.
+    std::vector<Done<Written>> again;
     std::string request;
   };
   struct OpenNode {
     list::Node node;
     std::vector<Bytes> ops;
     size_t bytes = 0;
-    bool stamped = false;  ///< It is for writes with stamps: see stamps.h.
+    /// True if the node is reserved for writes with explicit timestamps (stamps.h).
+    bool stamped = false;
     std::vector<Pending> pending;
     std::optional<access::Secret> key;
   };
   struct Own {
     list::ListId id;
-    bool begun =
-        false;  ///< Its name was made since the start: nobody can know more of it than we do.
-    size_t bytes = 0;  ///< Of operations that were written since.
-    /// What its last node had seen. Nothing: not looked for yet.
+    /// True if the list was created since startup, so that no peer can hold more of it.
+    bool begun = false;
+    size_t bytes = 0;  ///< Bytes of operations appended to it since startup.
+    /// The causal dependencies of the list's last node. Unset until loaded.
     std::optional<std::vector<list::At>> seen = {};
   };
 
@@ -76,14 +82,15 @@ class Writer : ChannelPart {
   void finish_node(list::Node& node, const std::vector<Bytes>& ops, bool one_client,
                    const std::optional<access::Secret>& key);
   list::At append_again(const std::vector<Bytes>& ops, bool excerpts);
-  /// Our list of excerpts: one that this start began, and that may go on.
+  /// Returns the list for excerpts. Starts a new one unless the current one, created since startup,
+  /// can be continued.
   list::ListName excerpt_list();
-  /// Whether a list of ours can be continued.
-  bool may_go_on(const ListRecord& list) const;
-  /// Our data list stands under our grant as an admin from here on.
+  /// True if this daemon may append to `list`.
+  bool can_continue(const ListRecord& list) const;
+  /// Starts a new data list unless the current one was opened under this daemon's admin grant.
   void prepare_to_settle();
   void check_own(bool control);
-  /// Our data list is large enough to end.
+  /// True if the data list is large enough to be ended, so that it can be compacted.
   bool is_full(const ListRecord& list) const;
   Result<void> find_seen();
   void renew_own(bool control, bool stamped = false);
@@ -92,12 +99,13 @@ class Writer : ChannelPart {
   Stamps& stamps_;
   Applier& applier_;
   std::optional<OpenNode> open_;
-  Own own_[2];  ///< Our data list and our control list.
+  Own own_[2];  ///< This daemon's current lists: [0] data, [1] control.
   std::optional<list::ListName> excerpts_;
   std::vector<Bytes> fresh_;
 };
 
-/// Inline nodes travel at once: a node is closed before its block could grow over that.
+/// Target size of a node's operations. It keeps the block small enough to be sent inline in a
+/// message, without a detour through Kubo.
 inline constexpr size_t kOpsBytesTarget = limits::kInlineNodeBytesMax - (8 << 10);
 
 }  // namespace ptwop::engine

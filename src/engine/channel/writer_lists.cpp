@@ -1,6 +1,6 @@
-// Writer, its lists: when one goes on and when another begins, and where operations that carry
-// stamps stand (stamps.h). Daemons that do not know the form take a node with such an operation for
-// void, so no other writes are in it.
+// The part of Writer that chooses the list to append to, and decides when to start a new one.
+// Operations with explicit timestamps (stamps.h) get nodes of their own, because older versions
+// ignore any node that contains one.
 #include "engine/channel/writer.h"
 
 #include <algorithm>
@@ -14,18 +14,18 @@ namespace ptwop::engine {
 
 namespace {
 
-/// Where a channel forgets, a list ends at one of these…
+/// With retention enabled, a list may end once it reaches either of these sizes.
 constexpr uint64_t kFullBytes = 16 << 20, kFullNodes = 32'768;
-/// …once so many of its length would hold all that its writer has in the history.
+/// It must also hold at least 1/kListsInHistory of its writer's nodes in the retention window.
 constexpr uint64_t kListsInHistory = 8;
 constexpr size_t kIdsTried = 64;
 
 }  // namespace
 
-// Not one that was cut or compacted, whose tail is elsewhere (this folder is an older copy), or
-// whose stamps lie so far ahead (the clock was wrong once) that others would let every new node
-// wait.
-bool Writer::may_go_on(const ListRecord& list) const {
+// A list cannot be continued if it is forked, compacted or limited by a revocation; if it has nodes
+// that are not applied yet (this data folder is an older copy); or if its timestamps are so far in
+// the future (the clock was once wrong) that peers would delay every new node.
+bool Writer::can_continue(const ListRecord& list) const {
   const bool behind = membership_->readable() && list.applied.number < list.held.number;
   return !list.cut && !list.compacted.number && list.limit == UINT64_MAX && !behind &&
          (list.time >> 16) <= world_.wall_ms() + limits::kFutureMs;
@@ -35,22 +35,23 @@ void Writer::check_own(bool control) {
   const Own& own = own_[control];
   const ListState* state = lists_.find(own.id);
   if (lists_.waits(own.id) || again_.any(own.id)) return renew_own(control);
-  // Who cannot read could not write again what a fork cut off: no start goes on where another was.
+  // A daemon without read access cannot recover from a fork, so it starts a new list after each
+  // restart.
   if (!control && !own.begun && !membership_->readable()) return renew_own(control);
-  // A list that was compacted is a sum: an older copy of this folder may not have added to it
-  // since.
+  // Compaction replaces a list of counters with its sum. This data folder may be an older copy that
+  // does not know of that, so start a new list after each restart.
   if (!control && !own.begun && membership_->kept().forgets() && core_.is_sum())
     return renew_own(control);
   if (!state || PTWOP_MUTANT(continue_cut_list)) return;
-  // Only a list that has ended can be compacted.
-  if (!may_go_on(state->record) || (!control && is_full(state->record))) renew_own(control);
+  // Full lists are ended because only a finished list can be compacted.
+  if (!can_continue(state->record) || (!control && is_full(state->record))) renew_own(control);
 }
 
 list::ListName Writer::excerpt_list() {
   const auto find = [this] { return lists_.find(list::list_id(record_.cid, *excerpts_)); };
   const list::PublicKey& me = world_.me.key();
   if (const ListState* state = excerpts_ ? find() : nullptr;
-      state && may_go_on(state->record) &&
+      state && can_continue(state->record) &&
       membership_->settles(me, state->record.grant) == membership_->is_admin(me))
     return *excerpts_;
   excerpts_ = core_.own_list(false);
@@ -62,7 +63,8 @@ list::ListName Writer::excerpt_list() {
   return *excerpts_;
 }
 
-// Every node names the other lists, so a long history must not be made of many.
+// Every node references the other lists, so the size limit grows with the history to keep lists
+// few.
 bool Writer::is_full(const ListRecord& list) const {
   if (own_[false].bytes < kFullBytes && list.held.number < kFullNodes) return false;
   const access::KeepOp kept = membership_->kept();
@@ -91,12 +93,12 @@ Result<void> Writer::find_seen() {
   return {};
 }
 
-// A new list: the old one ends where it is. `stamped`: for operations that carry stamps, too. Of
-// some IDs it has the next one after the old list's: rows that come in order RocksDB writes to its
-// files once, others again and again.
+// Ends the current list and starts a new one, which may carry explicit timestamps if `stamped` is
+// set. Of several random IDs it picks the closest after the old one: RocksDB writes ascending keys
+// to its files once, but rewrites others repeatedly.
 void Writer::renew_own(bool control, bool stamped) {
   const uint64_t last = read_be64(own_[control].id.view());
-  std::map<uint64_t, list::ListName> found;  // by how far they are from that
+  std::map<uint64_t, list::ListName> found;  // Candidates, by distance from the old ID.
   for (size_t tried = 0; tried < kIdsTried || found.empty(); ++tried) {
     list::ListName name = core_.own_list(control);
     world_.ports.entropy.fill(name.incarnation.raw.data(), list::Incarnation::kSize);
@@ -139,14 +141,15 @@ void Writer::prepare_to_settle() {
     renew_own(false);
 }
 
-/// Where the next operation of the open node stands.
+/// Returns the ID that the next operation in the open node will get.
 types::OpId Writer::next_id() const {
   return {open_->node.time, open_->node.id, open_->node.number,
           static_cast<uint32_t>(open_->ops.size())};
 }
 
-/// Would one of these, in the open node, not replace what is there? Nothing here is later than that
-/// node unless a clock is, or was, wrong: then nobody has to look.
+/// True if any of `ops` needs an explicit timestamp to win over the existing value. That happens
+/// only if some clock is or was wrong, so the lookups are skipped if the open node has the latest
+/// timestamp.
 Result<bool> Writer::needs_stamps(const types::CrdtType& type, const types::StateReader& state,
                                   const std::vector<Bytes>& ops) const {
   if (open_->node.time > stamps_.latest()) return false;
@@ -158,8 +161,8 @@ Result<bool> Writer::needs_stamps(const types::CrdtType& type, const types::Stat
   return needs;
 }
 
-/// Opens the node in which these may stand: those that need stamps only share one with their like,
-/// in a list that is named for it. Stamps add to `bytes`.
+/// Opens a node suitable for `ops`. Operations that need explicit timestamps share a node only with
+/// each other, in a list that may carry them. Adds the size of the timestamps to `bytes`.
 Result<void> Writer::open_node_for(const types::CrdtType& type, const types::StateReader& state,
                                    const std::vector<Bytes>& ops, size_t& bytes) {
   open_node();
@@ -176,7 +179,7 @@ Result<void> Writer::open_node_for(const types::CrdtType& type, const types::Sta
   if (stamped) bytes += ops.size() * types::kStampBytesMax;
   if (bytes > limits::kBatchBytesMax)
     return fail(Code::too_large,
-                "a write of more than 940 KiB with the stamps that it needs, since this machine's "
+                "the write is larger than 940 KiB with the timestamps added because this machine's "
                 "clock is behind: split it");
   if (!open_->ops.empty() &&
       (open_->stamped != stamped || open_->bytes + bytes > kOpsBytesTarget)) {

@@ -80,12 +80,13 @@ bool DivergentBranch::save(const access::CompactOp& op, const ListRecord& list,
     const list::ListId id = list::list_id(record_.cid, op.list);
     const bool admin = membership_->is_admin(world_.me.key());
     if (compared->parted && parted_.insert(id).second && !admin)
-      log::warn("engine",
-                "a list was compacted on another branch, since its writer's folder was copied: the "
-                "branch that is here goes, and is lost unless that writer or an admin has it",
-                {{"channel", core_.view->address},
-                 {"list", hex(id.view())},
-                 {"nodes", list.held.number - compared->same}});
+      log::warn(
+          "engine",
+          "another branch of a list was compacted because its writer's data folder was copied: the "
+          "local branch will be dropped, and is lost unless that writer or an admin has it",
+          {{"channel", core_.view->address},
+           {"list", hex(id.view())},
+           {"nodes", list.held.number - compared->same}});
     if (!admin || !parted_.contains(id)) return true;
   }
   std::vector<list::Node> lost;
@@ -104,7 +105,7 @@ bool DivergentBranch::write_again(const std::vector<list::Node>& nodes) {
   for (const list::Node& node : nodes)
     if (!repeater_.repeat(node, lost)) return false;
   if (lost.empty() || PTWOP_MUTANT(own_branch_lost)) return true;
-  log::info("engine", "writing again what others may lack of a list that was compacted",
+  log::info("engine", "re-appending nodes of a compacted list that other replicas may lack",
             {{"channel", core_.view->address}, {"nodes", lost.size()}});
   writer_.note_came({nodes.front().id});  // not into that list
   writer_.write_again(lost);

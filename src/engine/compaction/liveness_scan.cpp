@@ -32,7 +32,7 @@ Result<std::optional<std::vector<Bytes>>> open_in_parts(const Applier& applier,
                                                         Applier::Opened& opened) {
   if (!applier.open(node, opened)) return std::optional<std::vector<Bytes>>();
   auto ops = std::exchange(opened, {}).ops;
-  if (!ops) return fail(Code::no_read_key, "a key is not here");
+  if (!ops) return fail(Code::no_read_key, "a decryption key is missing");
   return ops;
 }
 
@@ -123,7 +123,7 @@ bool LivenessScan::begin_sums() {
 Result<void> LivenessScan::add_up(Prefetcher::Read& read, size_t& left) {
   PTWOP_TRY(const bool all, applier_.add_up(read.node, read.opened, weight_.sums));
   if (!all || weight_.sums.all().size() > access::kSumsMax)
-    return fail(Code::no_read_key, "a key is not here, or there are too many sums");
+    return fail(Code::no_read_key, "a decryption key is missing, or there are too many sums");
   weight_.bytes += read.node.body.size();
   --next_;
   left -= std::min(left, kReadCost);

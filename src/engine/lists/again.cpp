@@ -111,7 +111,7 @@ Result<std::vector<access::Repeated>> Again::orphans(BytesView prefix, size_t by
   for (auto key = orphans_.lower_bound(Bytes(prefix));
        key != orphans_.end() && key->starts_with(prefix) && bytes < bytes_max; ++key) {
     PTWOP_TRY(const auto block, world_.turn.txn.get(Table::meta, *key));
-    if (!block) return fail(Code::corrupt, "a node that should be here is missing from the store");
+    if (!block) return fail(Code::corrupt, "an expected node is missing from the store");
     PTWOP_TRY(list::Node node, list::decode_copy(*block));
     bytes += block->size();
     out.push_back({std::move(node), *block});

@@ -1,4 +1,4 @@
-// Lists, where one was compacted (compaction/compaction.h): its first nodes go, or all of it.
+// The part of Lists that drops nodes, or whole lists, after compaction (compaction/compaction.h).
 #include "engine/lists/lists.h"
 
 #include <algorithm>
@@ -21,12 +21,14 @@ void Lists::drop_from(ListState& state, const list::Node& node, uint64_t time) {
   record.held = {node.number - 1, node.prev ? node.prev.tag() : 0};
   record.head = node.prev;
   record.time = time;
-  (void)tell(node.id, state);  // what cannot be read now is told at the next start
+  // After a read error, the advertised position is corrected at the next start.
+  (void)tell(node.id, state);
   note_changed(node.id);
   to_pack_.try_emplace(node.id, UINT64_MAX);
 }
 
-// It may have gone beyond what a revocation left of it. (That reads nothing, so it cannot fail.)
+// Updates the advertised position if compaction has passed the limit set by a revocation. In that
+// case `tell` reads nothing, so it cannot fail.
 void Lists::tell_compacted(const list::ListId& id, const ListState& state) {
   if (state.ceiling() == state.record.compacted.number) (void)tell(id, state);
 }
@@ -41,7 +43,8 @@ void Lists::take_compacted(const access::CompactOp& op, const access::Membership
   tell_compacted(id, lists_.at(id));
   if (record.held.number < op.number ||
       (record.held.number == op.number && record.time != op.time)) {
-    world_.turn.sync_before_sending();  // others are told that it is here
+    // Peers will be told that this replica holds the position.
+    world_.turn.sync_before_sending();
     record.held = op.last();
     record.head = op.head;
     record.time = op.time;
@@ -83,7 +86,7 @@ void Lists::note_changed(const list::ListId& id) {
   if (present_.insert(id).second) std::ranges::fill(gone_nodes_, std::nullopt);
 }
 
-// A channel may have had thousands of lists: those that are gone are added up once.
+// A channel may have thousands of dropped lists, so their total is cached.
 uint64_t Lists::count(bool readable) const {
   const auto nodes = [readable](const ListRecord& list) {
     return readable || list.name.control ? list.applied.number : list.countable();

@@ -416,7 +416,7 @@ void Lists::fork(ListState& state, const Arrived& other) {
 Result<list::Node> Lists::node(const list::ListId& list, uint64_t number) const {
   if (const auto it = fresh_.find({list, number}); it != fresh_.end()) return it->second;
   PTWOP_TRY(const auto block, world_.turn.txn.get(Table::nodes, node_key(channel_, list, number)));
-  if (!block) return fail(Code::corrupt, "a node that should be here is missing from the store");
+  if (!block) return fail(Code::corrupt, "an expected node is missing from the store");
   return list::decode(*block);
 }
 

@@ -8,9 +8,9 @@ namespace {
 constexpr size_t kListBytesMax = 4 << 20;
 constexpr size_t kListNodesMax = 2048;
 constexpr size_t kBytesMax = 16 << 20;
-// A list of which nothing is held may be anybody's: few of them wait, not for long, and no more of
-// each than this once half of all that may wait does. (A newcomer hears of writers before it hears
-// of their grants.)
+// Anyone can send nodes of a list that is unknown here, so such lists have tighter limits: few
+// lists, a short lifetime, and kUnknownListBytesMax each once the buffer is half full. They are
+// buffered at all because a new replica receives nodes before the grants of their writers.
 constexpr size_t kUnknownListsMax = 64;
 constexpr size_t kUnknownListBytesMax = 128 << 10;
 constexpr uint64_t kUnknownKeptMs = 60'000;

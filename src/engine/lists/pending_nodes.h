@@ -1,5 +1,5 @@
-// Nodes that came before they can be held: one that goes before them is missing, or a grant. What
-// waits is bounded, since anybody may have sent it.
+// Buffers nodes that cannot be stored yet because their predecessor or their writer's grant is
+// missing. The buffer is bounded, because the senders are untrusted.
 #pragma once
 #include <functional>
 #include <map>
@@ -10,33 +10,33 @@
 
 namespace ptwop::engine {
 
-/// A node as it came in, with its block.
+/// A received node and its encoded block.
 struct Arrived {
   list::Node node;
   Bytes block;
-  bool verified = false;  ///< Its own signature was checked.
+  bool verified = false;  ///< True once the node's own signature has been verified.
 };
 
 class PendingNodes {
  public:
-  using Nodes = std::map<uint64_t, Arrived>;  ///< By number.
-  /// `is_held`: whether anything is held of a list.
+  using Nodes = std::map<uint64_t, Arrived>;  ///< Keyed by node number.
+  /// `is_held` returns whether any node of a list is already stored.
   explicit PendingNodes(std::function<bool(const list::ListId&)> is_held)
       : is_held_(std::move(is_held)) {}
 
   bool contains(const list::ListId& list) const { return lists_.contains(list); }
-  /// What waits of a list; null: nothing.
+  /// Returns the list's pending nodes, or null if it has none.
   Nodes* find(const list::ListId& list);
   Arrived* find(const list::ListId& list, uint64_t number);
   void add(Arrived arrived, uint64_t now_ms);
-  /// Whether this one may wait. The lower a number, the sooner it is needed: what waits with higher
-  /// ones makes room.
+  /// Returns whether `arrived` fits in the buffer. To make room it evicts nodes of the same list
+  /// with higher numbers, which are needed later.
   bool room_for(const Arrived& arrived);
-  /// What waited there, if anything did.
+  /// Removes and returns the pending node at this position, if there is one.
   std::optional<Arrived> drop(const list::ListId& list, uint64_t number);
   void drop_all(const list::ListId& list);
   void drop_beyond(const list::ListId& list, uint64_t number);
-  /// Forgets lists of which nothing was held for a minute; gives the others.
+  /// Drops unknown lists that have been pending for over a minute. Returns the remaining lists.
   std::vector<list::ListId> refresh(uint64_t now_ms);
 
   size_t nodes() const { return count_; }
@@ -46,7 +46,7 @@ class PendingNodes {
   struct List {
     Nodes nodes;
     size_t bytes = 0;
-    uint64_t since_ms = 0;  ///< mono
+    uint64_t since_ms = 0;  ///< Monotonic time.
   };
   void forget_oldest_unknown();
 

@@ -59,7 +59,7 @@ void Lane::save(const list::PublicKey& peer, const Known& known) {
   w.array(3).text(known.id).text(known.address).unsigned_integer(known.seen_ms);
   world_.turn.txn.put(Table::meta, key_of(peer), w.take());
   if (!known.address.empty())  // no log says where
-    log::debug("engine", "it is known where a member's Kubo can be called");
+    log::debug("engine", "learned the address of a member's Kubo");
 }
 
 void Lane::learn(const list::PublicKey& peer, const std::string& id, bool member) {

@@ -1,4 +1,4 @@
-// How other replicas are reached: streams to their daemons, and topics.
+// The two ways to reach other replicas: direct peer streams and pubsub topics.
 #pragma once
 #include "engine/talk/lane.h"
 #include "engine/talk/topics.h"
@@ -10,8 +10,8 @@ struct Transports {
 
   Topics topics;
   Lane lane;
-  uint64_t channels = 0;  ///< How many there are.
-  uint64_t messages = 0;  ///< Rises with every one that is sent.
+  uint64_t channels = 0;  ///< The number of local channels.
+  uint64_t messages = 0;  ///< Incremented for every message sent.
 };
 
 }  // namespace ptwop::engine

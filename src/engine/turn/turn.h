@@ -1,5 +1,5 @@
-// What one turn gathers: all that changes is committed in one batch, made durable by one sync, and
-// only then answered.
+// The state of one turn, which is a group commit. All changes are committed in one batch and made
+// durable by one sync. Replies are sent only after that.
 #pragma once
 #include <algorithm>
 #include <functional>
@@ -18,13 +18,13 @@ struct Turn {
   explicit Turn(const StateStore& store) : txn(store) {}
 
   Transaction txn;
-  /// A read or write of the store failed: the turn is discarded…
+  /// Set if a store read or write failed. The turn is then discarded.
   std::optional<Error> broken;
-  /// …because this channel's part of the store is damaged.
+  /// The channel whose damaged data caused the failure, if any.
   std::optional<uint32_t> damaged;
-  /// Called after the commit with null, or with why it failed.
+  /// Callbacks run after the commit. The argument is null on success, and the error otherwise.
   std::vector<std::function<void(const Error*)>> replies;
-  size_t writers = 0;  ///< Clients whose writes these answer.
+  size_t writers = 0;  ///< The number of client writes that `replies` will acknowledge.
 
   /// The changes must be durable before a reply or message reveals them. Readers may see them
   /// earlier, and during a bulk fetch several turns may share one sync.

@@ -1,4 +1,4 @@
-// What all parts of one engine share: ports, identity, counters, and the present turn.
+// State shared by all parts of an engine: I/O ports, identity, counters and the current turn.
 #pragma once
 #include "access/identity.h"
 #include "engine/ports.h"
@@ -16,17 +16,19 @@ struct World {
   Turn turn;
   EngineStats stats;
   KuboState kubo;
-  uint64_t boot = 0;         ///< Rises with every start, and is no less than its time (wall).
-  uint64_t restored_ms = 0;  ///< When the store last came from a backup (wall); 0: never.
+  /// Boot number. Increases with every start, and is at least the start's wall-clock time.
+  uint64_t boot = 0;
+  uint64_t restored_ms = 0;  ///< Wall-clock time of the last restore from a backup, or 0.
   const uint64_t started_ms = now_ms();
-  /// The part below a millisecond of this start's stamps: random, 1 to 2^14.
+  /// The sub-millisecond part of timestamps. Chosen randomly at each start, from 1 to 2^14.
   uint64_t stamp_tail = 1;
-  uint64_t tickets = 0;   ///< The last one given to BlockStore::put.
-  uint64_t refusals = 0;  ///< All kinds together.
+  uint64_t tickets = 0;   ///< The last request ID passed to BlockStore::put.
+  uint64_t refusals = 0;  ///< The total of all counts in `stats.refused`.
   uint32_t next_number = 1;
-  bool mended = false;  ///< A damaged node was replaced: what was made of it holds no more.
+  /// Set when a damaged node was repaired, so that caches derived from it are cleared.
+  bool mended = false;
 
-  /// Under which the rows of a new channel, or of a partition, are to lie.
+  /// Allocates the number that prefixes the rows of a new channel or partition in the store.
   uint32_t take_number() {
     Bytes next;
     append_be32(next, next_number + 1);
