@@ -1,4 +1,4 @@
-// Channels whose members decide on one order: their use cases.
+// The Engine methods for `raft` and `sql` channels.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -12,7 +12,7 @@ namespace ptwop::engine {
 
 namespace {
 
-constexpr uint64_t kComesMs = 10'000;  ///< So long it may take until a partition is here.
+constexpr uint64_t kPartitionWaitMs = 10'000;  ///< Timeout for locating or fetching a partition.
 
 Error no_partition(const GroupRef& of) {
   return fail(Code::not_found, fmt::format("there is no partition \"{}\"", of.partition));
@@ -22,8 +22,8 @@ Result<void> may_vote(const Channel& channel, const list::PublicKey& id) {
   const access::Role role = channel.membership()->role(id);
   if (role != access::Role::none && role != access::Role::read) return {};
   return fail(Code::invalid_params,
-              "only members who may write can vote: grant them the role write, or send for one who "
-              "is not to read");
+              "a voter must be a member with write access; grant it the role write, or the role "
+              "send if it must not read the data");
 }
 
 }  // namespace
@@ -53,9 +53,9 @@ void Engine::Impl::with_group(const GroupRef& of, bool begin, uint64_t timeout_m
   const auto again = [=, this](const auto& done) {
     done ? with_group(of, begin, timeout_ms, use, true) : use(done.error());
   };
-  if (begin)  // if somebody else was first, it is theirs
+  if (begin)  // if another daemon creates it first, that placement wins
     main.proposals().submit((*channel)->partitions().begin_op(of.partition), timeout_ms, again);
-  else  // others may have begun it
+  else  // catch up: another daemon may have created it
     main.proposals().read(timeout_ms, again);
 }
 
@@ -84,7 +84,7 @@ void Engine::lock(const std::string& name, std::string lock, std::string request
   if (const auto may = e.writable(name, *(*channel)->view()->type.load()); !may)
     return e.refuse(done, may.error());
   if (lock.size() > limits::kKeyBytesMax)
-    return e.refuse(done, fail(Code::too_large, "a lock's name has at most 1 KiB"));
+    return e.refuse(done, fail(Code::too_large, "a lock name must not exceed 1 KiB"));
   (*channel)->group().proposals().lock(
       {std::move(lock), std::move(request), ttl_ms, wait_ms, std::move(left)}, timeout_ms,
       std::move(done));
@@ -94,8 +94,8 @@ void Engine::applied(const GroupRef& of, Done<std::string> done) {
   const auto channel = impl_->raft_channel(of.channel);
   if (!channel) return impl_->refuse(done, channel.error());
   if (!of.partition.empty() && !(*channel)->partitions().holds(of.partition))
-    return read_barrier(of, kComesMs, std::move(done));
-  impl_->with_group(of, false, kComesMs, [this, done](const Result<Group*>& group) mutable {
+    return read_barrier(of, kPartitionWaitMs, std::move(done));
+  impl_->with_group(of, false, kPartitionWaitMs, [this, done](const Result<Group*>& group) mutable {
     if (!group) return impl_->refuse(done, group.error());
     impl_->world.turn.reply<std::string>(done, (*group)->applied().token());
   });
@@ -105,7 +105,7 @@ void Engine::read_barrier(const GroupRef& of, uint64_t timeout_ms, Done<std::str
   impl_->with_group(of, false, timeout_ms, [=, this](const Result<Group*>& group) mutable {
     if (!group) return impl_->refuse(done, group.error());
     if (*group) return (*group)->proposals().read(timeout_ms, done);
-    read_barrier(of.channel, timeout_ms, done);  // there is nothing in it
+    read_barrier(of.channel, timeout_ms, done);  // no such partition: use the main group
   });
 }
 
@@ -125,7 +125,7 @@ void Engine::forward(const std::string& name, ForwardRequest question,
   const auto voters = (*channel)->partitions().voters_of(question.partition);
   if (!voters) return e.refuse(done, voters.error());
   if (!voters->empty()) return (*channel)->forwarder().ask(std::move(question), *voters, done);
-  // Others may have begun it.
+  // Another daemon may have created the partition. Catch up with the main group and look again.
   const uint64_t timeout_ms = question.timeout_ms, until_ms = e.world.now_ms() + timeout_ms;
   (*channel)->group().proposals().read(timeout_ms, [=, &e](const Result<std::string>& at) mutable {
     const auto now = at ? e.raft_channel(name) : at.error();
@@ -162,9 +162,9 @@ void Engine::set_voter(const GroupRef& of, const std::string& id, bool votes, ui
 }
 
 void Engine::group_status(const GroupRef& of, Done<GroupStatus> done) {
-  impl_->with_group(of, false, kComesMs, [=, this](const Result<Group*>& group) mutable {
+  impl_->with_group(of, false, kPartitionWaitMs, [=, this](const Result<Group*>& group) mutable {
     if (!group || !*group) return impl_->refuse(done, group ? no_partition(of) : group.error());
-    (*group)->wake();  // who is there is found out when there is something to say
+    (*group)->wake();  // a quiesced group does not know which voters are reachable
     impl_->world.turn.reply<GroupStatus>(done, (*group)->status());
   });
 }
@@ -204,8 +204,8 @@ void Engine::begin_partition(const GroupRef& of, const std::vector<std::string>&
       });
     }
     (*now)->group().proposals().submit(
-        *keep, timeout_ms, [=, this](const Result<ProposalResult>& said) {
-          said ? begin_partition(of, voters, timeout_ms, done) : done(said.error());
+        *keep, timeout_ms, [=, this](const Result<ProposalResult>& result) {
+          result ? begin_partition(of, voters, timeout_ms, done) : done(result.error());
         });
   });
 }
@@ -220,21 +220,22 @@ void Engine::end_partition(const GroupRef& of, uint64_t timeout_ms, Done<std::st
   if (!op) return e.refuse(done, op.error());
   if (op->empty()) return e.refuse(done, no_partition(of));
   (*channel)->group().proposals().submit(
-      *op, timeout_ms, [=, this](const Result<ProposalResult>& said) mutable {
-        if (!said) return done(said.error());
-        if (said->outcome.held) return done(said->at);
-        end_partition(of, timeout_ms, done);  // others placed it at the same time
+      *op, timeout_ms, [=, this](const Result<ProposalResult>& result) mutable {
+        if (!result) return done(result.error());
+        if (result->outcome.held) return done(result->at);
+        end_partition(of, timeout_ms, done);  // lost to a concurrent placement change: retry
       });
 }
 
 void Engine::force_new_group(const GroupRef& of, Done<std::string> done) {
   Impl& e = *impl_;
   if (const auto may = e.governed(of.channel); !may) return e.refuse(done, may.error());
-  e.with_group(of, false, kComesMs, [=, &e](const Result<Group*>& group) mutable {
+  e.with_group(of, false, kPartitionWaitMs, [=, &e](const Result<Group*>& group) mutable {
     if (!group || !*group) return e.refuse(done, group ? no_partition(of) : group.error());
     if (!of.partition.empty() && (*group)->applied().position.number == 0)
-      return e.refuse(
-          done, fail(Code::not_found, "this daemon has nothing of it: ask one that has used it"));
+      return e.refuse(done,
+                      fail(Code::not_found,
+                           "this daemon has no copy of the partition; run this on one that has"));
     const auto gone = (*group)->force_new_group();
     if (!gone) return e.refuse(done, gone.error());
     e.world.turn.reply<std::string>(done, (*group)->applied().token());

@@ -8,7 +8,7 @@
 namespace ptwop::engine {
 namespace {
 
-/// The channel's state, and behind it each partition that has one of its own.
+/// Read-only view that merges the main group's state with that of each locally stored partition.
 class State final : public types::StateReader {
  public:
   State(const StoreReader& store, uint32_t channel)
@@ -25,7 +25,7 @@ class State final : public types::StateReader {
   }
   Result<void> scan(types::Space space, BytesView from, BytesView until, bool reverse,
                     const types::Visit& visit) const override {
-    std::map<Bytes, Bytes, std::less<>> rows;  // one for each database, and they are small
+    std::map<Bytes, Bytes, std::less<>> rows;  // one small row per database
     const auto add = [&](BytesView key, BytesView value) {
       rows.emplace(key, value);
       return true;
@@ -49,12 +49,12 @@ class State final : public types::StateReader {
   std::map<Bytes, uint32_t, std::less<>> numbers_;
 };
 
-/// The entries of orders in the place of a list's nodes.
-class Order final : public History {
+/// A History that presents Raft log entries as if they were the nodes of a list.
+class RaftHistory final : public History {
  public:
-  /// `numbers`: under which the entries of each order lie.
-  Order(std::shared_ptr<const StoreReader> store, const ChannelView& channel, Epochs epochs,
-        std::map<list::ListId, uint32_t> numbers)
+  /// `numbers` maps each log id to the storage number of its entries.
+  RaftHistory(std::shared_ptr<const StoreReader> store, const ChannelView& channel, Epochs epochs,
+              std::map<list::ListId, uint32_t> numbers)
       : History(std::move(store), channel, std::move(epochs)), numbers_(std::move(numbers)) {}
 
   Result<std::optional<Written>> node(const list::ListId& list, uint64_t number) const override {
@@ -110,7 +110,7 @@ Result<void> RaftChannel::load() {
 
 void RaftChannel::on_message(std::string_view from, const list::PublicKey* peer, BytesView bytes) {
   if (peer && Forwarder::is_for(bytes)) {
-    if (!core_.aside) calls_.on_message(*peer, bytes);
+    if (!core_.aside) forwarder_.on_message(*peer, bytes);
     return;
   }
   if (!peer || !Group::is_for(bytes)) return CrdtChannel::on_message(from, peer, bytes);
@@ -135,8 +135,8 @@ void RaftChannel::tick() {
   if (core_.aside) return;
   group_.tick();
   partitions_.tick();
-  calls_.tick();
-  levelling_.tick();
+  forwarder_.tick();
+  rebalancer_.tick();
 }
 
 void RaftChannel::apply() {
@@ -170,15 +170,15 @@ void RaftChannel::show() {
 }
 
 void RaftChannel::publish() {
-  group_.publish();  // others wait for it
+  group_.publish();  // first, because other replicas are waiting for these messages
   partitions_.each_awake([](Group& its) { its.publish(); });
-  calls_.publish();
+  forwarder_.publish();
   CrdtChannel::publish();
 }
 
 bool RaftChannel::apply_deferred() {
   partitions_.each_awake([](Group& its) { its.apply_deferred(); });
-  return group_.apply_deferred();  // it may have said something of partitions
+  return group_.apply_deferred();  // its entries may change placements
 }
 
 void RaftChannel::on_direct(const list::PublicKey& from, BytesView bytes) {
@@ -190,7 +190,7 @@ std::vector<uint32_t> RaftChannel::numbers() const {
   std::vector<uint32_t> out = partitions_.all_numbers();
   out.push_back(core_.number);
   if (home_.state != core_.number) out.push_back(home_.state);
-  if (const auto coming = group_.coming()) out.push_back(*coming);
+  if (const auto incoming_number = group_.incoming_number()) out.push_back(*incoming_number);
   return out;
 }
 
@@ -220,8 +220,8 @@ bool RaftChannel::differs(const list::ClockMap& since) const {
 std::unique_ptr<History> RaftChannel::make_history() const {
   std::map<list::ListId, uint32_t> numbers = partitions_.numbers();
   numbers[group_.applied().list] = core_.number;
-  return std::make_unique<Order>(core_.world.ports.store.as_now(), *core_.view,
-                                 core_.membership->epochs(), std::move(numbers));
+  return std::make_unique<RaftHistory>(core_.world.ports.store.as_now(), *core_.view,
+                                       core_.membership->epochs(), std::move(numbers));
 }
 
 }  // namespace ptwop::engine

@@ -1,5 +1,5 @@
-// A channel whose members decide on one order for all its writes (group.h). Who is in it, and with
-// which keys, merges as in any other.
+// A `raft` or `sql` channel, whose writes go through a Raft log (consensus/group.h). Its membership
+// and keys replicate as CRDTs, as in every other channel. Engine thread only.
 #pragma once
 #include "engine/consensus/forwarder.h"
 #include "engine/consensus/group.h"
@@ -27,7 +27,7 @@ class RaftChannel final : public CrdtChannel {
   }
   Group& group() { return group_; }
   Partitions& partitions() { return partitions_; }
-  Forwarder& forwarder() { return calls_; }
+  Forwarder& forwarder() { return forwarder_; }
   std::vector<uint32_t> numbers() const override;
 
   void on_message(std::string_view from, const list::PublicKey* peer, BytesView bytes) override;
@@ -35,8 +35,8 @@ class RaftChannel final : public CrdtChannel {
   void on_stored(const std::vector<sync::LargeNode>& large) override;
   void tick() override;
   uint64_t due_ms() const override {
-    return std::min({CrdtChannel::due_ms(), group_.due_ms(), partitions_.due_ms(), calls_.due_ms(),
-                     levelling_.due_ms()});
+    return std::min({CrdtChannel::due_ms(), group_.due_ms(), partitions_.due_ms(),
+                     forwarder_.due_ms(), rebalancer_.due_ms()});
   }
   void apply() override;
   void show() override;
@@ -55,10 +55,11 @@ class RaftChannel final : public CrdtChannel {
   GroupLocation home_{core_.number, core_.number, Group::order_of(core_.record.cid), {}};
   Group group_{core_, home_};
   Partitions partitions_{core_, group_};
-  Forwarder calls_{core_, partitions_};
-  Rebalancer levelling_{core_, group_};
-  uint32_t stored_ = core_.number;    ///< home_.state, as the store has it.
-  uint64_t shown_ = 0, written_ = 0;  ///< How far it was applied when it had so many writes.
+  Forwarder forwarder_{core_, partitions_};
+  Rebalancer rebalancer_{core_, group_};
+  uint32_t stored_ = core_.number;  ///< `home_.state` as last written to the store.
+  /// The applied index at the last `show`, and the number of writes up to that index.
+  uint64_t shown_ = 0, written_ = 0;
 };
 
 /// Returns null if `channel` is null or has no Raft group.

@@ -10,17 +10,18 @@ namespace ptwop::raft {
 namespace {
 
 constexpr size_t kAppendBytes = 512 << 10;
-constexpr size_t kOnWayBytesMax = 4 << 20;
-constexpr size_t kOnWayMax = 256;
+constexpr size_t kInFlightBytesMax = 4 << 20;
+constexpr size_t kInFlightMax = 256;
 constexpr uint64_t kTermsAheadMax = uint64_t{1} << 40;
-/// So many terms are an era; a new one is up to so many later.
+/// An era spans 2^kEraBits terms. A forced new group jumps ahead by 1 to kErasAheadMax eras.
 constexpr unsigned kEraBits = 20;
 constexpr uint64_t kErasAheadMax = 2048;
-constexpr size_t kReadsMax = 65'536;  ///< That wait; who is passed over asks again.
-/// After which a snapshot that nobody took is offered again, and who only follows is forgotten.
-constexpr unsigned kPatienceTicks = 100;
-/// How long who was at rest waits for the leader when it is needed, at least.
-constexpr unsigned kRestedTicks = 3;
+constexpr size_t kReadsMax = 65'536;  ///< Pending reads; more are dropped and must be retried.
+/// After this many ticks the leader offers an unanswered snapshot again, and drops a silent
+/// non-member follower.
+constexpr unsigned kPeerTimeoutTicks = 100;
+/// Minimum election timeout of a follower that wakes from quiescence.
+constexpr unsigned kWakeTimeoutTicks = 3;
 
 uint64_t era_of(uint64_t term) { return term >> kEraBits; }
 
@@ -28,8 +29,8 @@ bool contains(const std::vector<Id>& ids, const Id& id) {
   return std::binary_search(ids.begin(), ids.end(), id);
 }
 
-/// What a leader says: whoever hears it knows who leads.
-bool leads(Message::Kind kind) {
+/// True for message kinds that only a leader sends.
+bool sent_by_leader(Message::Kind kind) {
   return kind == Message::Kind::append || kind == Message::Kind::snapshot;
 }
 
@@ -37,51 +38,57 @@ bool leads(Message::Kind kind) {
 
 Core::Core(Config start)
     : me_(start.me),
-      kept_(start.persistent),
-      kept_last_(start.persistent),
+      persistent_(start.persistent),
+      last_persisted_(start.persistent),
       members_(std::move(start.members)),
       log_(std::move(start.log)),
       seed_(start.seed),
       committed_(start.applied),
       applied_(start.applied),
-      forgot_(start.lost_log),
-      patience_(drawn_ticks()) {
-  if (start.elected) lead();
+      lost_log_(start.lost_log),
+      election_timeout_(random_timeout()) {
+  if (start.elected) become_leader();
 }
 
 bool Core::votes(const Id& id) const { return contains(members_.voters, id); }
 
-bool Core::outdated() const { return era_of(kept_.term) > era_of(log_.last().term); }
+bool Core::outdated() const { return era_of(persistent_.term) > era_of(log_.last().term); }
 
 uint64_t Core::next_era(uint64_t draw) const {
-  return (era_of(kept_.term) + 1 + draw % kErasAheadMax) << kEraBits;
+  return (era_of(persistent_.term) + 1 + draw % kErasAheadMax) << kEraBits;
 }
 
 bool Core::can_quiesce() const {
-  return role_ == Role::leader && committed_ == log_.last_index() && confirming_.empty() &&
-         early_.empty() && members_.learners.empty() &&
+  return role_ == Role::leader && committed_ == log_.last_index() && pending_reads_.empty() &&
+         deferred_reads_.empty() && members_.learners.empty() &&
          std::ranges::all_of(peers_, [this](const auto& item) {
            const Peer& peer = item.second;
-           return peer.silent < 2 ? peer.match == committed_ && peer.told == committed_
-                                  : !votes(item.first) || peer.silent > kPatienceTicks;
+           return peer.silent_ticks < 2
+                      ? peer.match == committed_ && peer.sent_commit == committed_
+                      : !votes(item.first) || peer.silent_ticks > kPeerTimeoutTicks;
          });
 }
 
 void Core::on_leader_lost() {
   elapsed_ = kElectionTicks;
-  patience_ = kElectionTicks + 1 + drawn_ticks() % kElectionTicks / 3;
+  election_timeout_ = kElectionTicks + 1 + random_timeout() % kElectionTicks / 3;
 }
 
 void Core::quiesce() {
   for (const auto& [id, peer] : peers_)
-    send({.to = id, .at = log_.last(), .committed = committed_, .news = true, .rest = true});
-  beat_due_ = false;
+    send({.to = id,
+          .at = log_.last(),
+          .committed = committed_,
+          .commit_only = true,
+          .quiesce = true});
+  heartbeat_due_ = false;
   elapsed_ = role_ == Role::leader ? 0 : kElectionTicks;
-  patience_ = kElectionTicks + kRestedTicks + (drawn_ticks() - kElectionTicks) / 3;
+  election_timeout_ = kElectionTicks + kWakeTimeoutTicks + (random_timeout() - kElectionTicks) / 3;
 }
 
-/// SplitMix64 (G. Steele, D. Lea, C. Flood, 2014): two that stand at once draw again.
-unsigned Core::drawn_ticks() {
+/// Returns a random election timeout, which breaks ties between candidates. Uses SplitMix64 (G.
+/// Steele, D. Lea, C. Flood, 2014).
+unsigned Core::random_timeout() {
   seed_ += 0x9e3779b97f4a7c15;
   uint64_t bits = seed_;
   bits = (bits ^ bits >> 30) * 0xbf58476d1ce4e5b9;
@@ -91,98 +98,102 @@ unsigned Core::drawn_ticks() {
 
 void Core::send(Message message) {
   message.from = me_;
-  if (message.term == 0) message.term = kept_.term;
+  if (message.term == 0) message.term = persistent_.term;
   messages_.push_back(std::move(message));
 }
 
-// --- time ----------------------------------------------------------------------------------------
+// --- ticks ---------------------------------------------------------------------------------------
 
 void Core::tick() {
   ++elapsed_;
   if (role_ != Role::leader) {
-    if (elapsed_ < patience_) return;
+    if (elapsed_ < election_timeout_) return;
     if (!votes(me_)) leader_.reset();
     return campaign(true, false);
   }
-  beat_due_ = true;
+  heartbeat_due_ = true;
   for (auto& [id, peer] : peers_) {
-    ++peer.silent;
-    if (peer.state == Peer::State::snapshot && ++peer.pending > kPatienceTicks)
+    ++peer.silent_ticks;
+    if (peer.state == Peer::State::snapshot && ++peer.snapshot_ticks > kPeerTimeoutTicks)
       peer.state = Peer::State::probe;
   }
   std::erase_if(peers_, [this](const auto& item) {
-    return item.second.silent > kPatienceTicks && !votes(item.first) &&
+    return item.second.silent_ticks > kPeerTimeoutTicks && !votes(item.first) &&
            !contains(members_.learners, item.first);
   });
   if (elapsed_ >= kElectionTicks) {
     elapsed_ = 0;
-    heir_.reset();
-    if (!heard_majority() && !PTWOP_MUTANT(leads_alone)) return follow_term(kept_.term, {});
-    for (auto& [id, peer] : peers_) peer.heard = false;
+    transfer_target_.reset();
+    if (!has_active_quorum() && !PTWOP_MUTANT(leads_alone))
+      return become_follower(persistent_.term, {});
+    for (auto& [id, peer] : peers_) peer.recently_active = false;
   }
-  let_join();
+  promote_learner();
 }
 
-// --- who leads -----------------------------------------------------------------------------------
+// --- elections -----------------------------------------------------------------------------------
 
-void Core::follow_term(uint64_t term, std::optional<Id> leader) {
-  if (term > kept_.term) kept_ = {term, {}};
+void Core::become_follower(uint64_t term, std::optional<Id> leader) {
+  if (term > persistent_.term) persistent_ = {term, {}};
   role_ = Role::follower;
   leader_ = leader;
   elapsed_ = 0;
-  patience_ = drawn_ticks();
+  election_timeout_ = random_timeout();
   votes_.clear();
   peers_.clear();
-  confirming_.clear();
-  early_.clear();
-  heir_.reset();
+  pending_reads_.clear();
+  deferred_reads_.clear();
+  transfer_target_.reset();
 }
 
 void Core::campaign(bool pre_vote, bool forced) {
-  if (role_ == Role::leader || !votes(me_) || forgot_ || outdated()) return;
+  if (role_ == Role::leader || !votes(me_) || lost_log_ || outdated()) return;
   pre_vote = pre_vote && !PTWOP_MUTANT(no_trial_vote);
   role_ = Role::candidate;
   leader_.reset();
   elapsed_ = 0;
-  patience_ = drawn_ticks();
-  trial_ = pre_vote;
+  election_timeout_ = random_timeout();
+  pre_vote_ = pre_vote;
   forced_ = forced;
-  if (!pre_vote) kept_ = {kept_.term + 1, me_};
+  if (!pre_vote) persistent_ = {persistent_.term + 1, me_};
   votes_ = {{me_, true}};
   for (const Id& id : members_.voters)
     if (!is_me(id))
       send({.kind = Message::Kind::request_vote,
             .to = id,
-            .term = kept_.term + (pre_vote ? 1 : 0),
+            .term = persistent_.term + (pre_vote ? 1 : 0),
             .at = log_.last(),
             .pre_vote = pre_vote,
             .forced = forced});
   count_votes();
 }
 
-void Core::on_ask_vote(const Message& m) {
-  const bool free = kept_.voted ? *kept_.voted == m.from : !leader_;
-  const bool grants = !forgot_ && !outdated() && (free || (m.pre_vote && m.term > kept_.term)) &&
+void Core::on_request_vote(const Message& m) {
+  const bool free = persistent_.voted ? *persistent_.voted == m.from : !leader_;
+  const bool grants = !lost_log_ && !outdated() &&
+                      (free || (m.pre_vote && m.term > persistent_.term)) &&
                       (m.at >= log_.last() || PTWOP_MUTANT(votes_for_shorter));
   send({.kind = Message::Kind::vote,
         .to = m.from,
-        .term = grants ? m.term : kept_.term,
+        .term = grants ? m.term : persistent_.term,
         .at = {log_.term(committed_).value_or(0), committed_},
         .refused = !grants,
         .pre_vote = m.pre_vote});
-  // Of two who stand at the same time one steps back: each would vote for itself.
-  if (grants && m.pre_vote && role_ == Role::candidate && trial_ &&
+  // Of two concurrent pre-candidates, the one with the lower (log, id) yields, to avoid a split
+  // vote.
+  if (grants && m.pre_vote && role_ == Role::candidate && pre_vote_ &&
       std::tie(m.at, m.from) > std::tuple(log_.last(), me_))
-    follow_term(kept_.term, {});
+    become_follower(persistent_.term, {});
   if (!grants || m.pre_vote) return;
   elapsed_ = 0;
-  kept_.voted = m.from;
+  persistent_.voted = m.from;
 }
 
 void Core::on_vote(const Message& m) {
-  // Who was put out may be the only one to know that this is committed, and have the longer log.
+  // Adopt the sender's commit index. A voter that is being removed may be the only replica that
+  // knows the change is committed, and may also have the longer log.
   if (votes(m.from) && log_.has(m.at)) committed_ = std::max(committed_, m.at.index);
-  if (role_ != Role::candidate || m.pre_vote != trial_ || !votes(m.from)) return;
+  if (role_ != Role::candidate || m.pre_vote != pre_vote_ || !votes(m.from)) return;
   votes_.emplace(m.from, !m.refused);
   count_votes();
 }
@@ -191,33 +202,33 @@ void Core::count_votes() {
   const auto majority = static_cast<ptrdiff_t>(members_.voters.size() / 2 + 1);
   const auto yes = std::ranges::count_if(votes_, [](const auto& vote) { return vote.second; });
   if (yes >= majority)
-    trial_ ? campaign(false, forced_) : lead();
+    pre_vote_ ? campaign(false, forced_) : become_leader();
   else if (std::ssize(votes_) - yes >= majority)
-    follow_term(kept_.term, {});
+    become_follower(persistent_.term, {});
 }
 
-void Core::lead() {
+void Core::become_leader() {
   role_ = Role::leader;
   leader_ = me_;
-  forgot_ = false;
+  lost_log_ = false;
   elapsed_ = 0;
-  match_peers();
-  // Another leader's change of members may lie in the log: first it has to be applied.
-  changing_ = log_.last_index();
-  if (PTWOP_MUTANT(change_at_once)) changing_ = 0;
-  // Entries of earlier terms are committed by one of ours.
+  add_missing_peers();
+  // The log may hold a previous leader's membership change. Allow no new one until it is applied.
+  pending_change_index_ = log_.last_index();
+  if (PTWOP_MUTANT(change_at_once)) pending_change_index_ = 0;
+  // Append a no-op: entries of earlier terms commit only through an entry of the current term.
   if (!PTWOP_MUTANT(no_first_entry)) append({});
 }
 
-/// Of a leader: one for each member, and those who only follow stay.
-void Core::match_peers() {
+/// Leader only. Starts tracking members that have no Peer yet. Existing peers are kept.
+void Core::add_missing_peers() {
   for (const auto* ids : {&members_.voters, &members_.learners})
     for (const Id& id : *ids)
       if (!is_me(id) && !peers_.contains(id)) peers_[id].next = log_.last_index() + 1;
 }
 
-bool Core::heard_majority() const {
-  return majority(1, [](const Peer& peer) { return uint64_t{peer.heard}; }) == 1;
+bool Core::has_active_quorum() const {
+  return majority(1, [](const Peer& peer) { return uint64_t{peer.recently_active}; }) == 1;
 }
 
 template <class Of>
@@ -234,37 +245,37 @@ uint64_t Core::majority(uint64_t own, Of of) const {
 
 void Core::transfer_leadership(const Id& to) {
   if (role_ != Role::leader || is_me(to) || !votes(to)) return;
-  heir_ = to;
+  transfer_target_ = to;
   elapsed_ = 0;
-  hand_over_now();
+  send_timeout_now();
 }
 
-void Core::hand_over_now() {
-  if (!heir_) return;
-  const auto peer = peers_.find(*heir_);
+void Core::send_timeout_now() {
+  if (!transfer_target_) return;
+  const auto peer = peers_.find(*transfer_target_);
   if (peer != peers_.end() && peer->second.match == log_.last_index())
-    send({.kind = Message::Kind::timeout_now, .to = *heir_});
+    send({.kind = Message::Kind::timeout_now, .to = *transfer_target_});
 }
 
 // --- the log -------------------------------------------------------------------------------------
 
-bool Core::propose(Bytes data, uint64_t time_ms, const Id& asker) {
-  if (role_ != Role::leader || heir_) return false;
+bool Core::propose(Bytes data, uint64_t time_ms, const Id& proposer) {
+  if (role_ != Role::leader || transfer_target_) return false;
   append({.time_ms = time_ms, .data = std::move(data)});
-  if (const auto peer = peers_.find(asker); peer != peers_.end())
-    peer->second.asked = log_.last_index();
+  if (const auto peer = peers_.find(proposer); peer != peers_.end())
+    peer->second.awaited_index = log_.last_index();
   return true;
 }
 
 bool Core::change(Members members, uint64_t time_ms) {
-  if (role_ != Role::leader || heir_ || changing_ > applied_) return false;
+  if (role_ != Role::leader || transfer_target_ || pending_change_index_ > applied_) return false;
   append({.time_ms = time_ms, .kind = Entry::Kind::members, .members = std::move(members)});
-  if (!PTWOP_MUTANT(change_at_once)) changing_ = log_.last_index();
+  if (!PTWOP_MUTANT(change_at_once)) pending_change_index_ = log_.last_index();
   return true;
 }
 
 void Core::append(Entry entry) {
-  entry.at = {kept_.term, log_.last_index() + 1};
+  entry.at = {persistent_.term, log_.last_index() + 1};
   entry.time_ms = std::max(entry.time_ms, log_.last_time_ms());
   changed_from_ = std::min(changed_from_.value_or(entry.at.index), entry.at.index);
   log_.append(std::move(entry));
@@ -272,27 +283,29 @@ void Core::append(Entry entry) {
 
 void Core::receive(Message m) {
   using Kind = Message::Kind;
-  if (m.term > kept_.term + kTermsAheadMax) return;  // nobody stands for election so often
+  if (m.term > persistent_.term + kTermsAheadMax) return;  // implausibly high term
   if (m.kind == Kind::read_index) return on_read(m.from, m.number);
   if (m.kind == Kind::follow) return on_follow(m);
-  if (m.kind == Kind::read_index_response) return answered_.push_back({m.number, m.at.index});
+  if (m.kind == Kind::read_index_response) return ready_reads_.push_back({m.number, m.at.index});
   if (m.kind == Kind::redirect) return;
-  if (m.term > kept_.term) {
-    if (leads(m.kind) && era_of(m.at.term) < era_of(log_.last().term)) return;  // of an old era
-    // Who hears a leader helps nobody to replace it.
+  if (m.term > persistent_.term) {
+    if (sent_by_leader(m.kind) && era_of(m.at.term) < era_of(log_.last().term))
+      return;  // stale era
+    // Ignore vote requests while the current leader is known to be alive.
     if (m.kind == Kind::request_vote && !m.forced && leader_ && elapsed_ < kElectionTicks) return;
-    const bool asks = m.pre_vote && (m.kind == Kind::request_vote || !m.refused);
-    if (!asks) follow_term(m.term, leads(m.kind) ? std::optional(m.from) : std::nullopt);
-  } else if (m.term < kept_.term && !PTWOP_MUTANT(any_term)) {
-    if (leads(m.kind))  // it leads no more, and is to know
+    const bool keeps_term = m.pre_vote && (m.kind == Kind::request_vote || !m.refused);
+    if (!keeps_term)
+      become_follower(m.term, sent_by_leader(m.kind) ? std::optional(m.from) : std::nullopt);
+  } else if (m.term < persistent_.term && !PTWOP_MUTANT(any_term)) {
+    if (sent_by_leader(m.kind))  // tell the stale leader the current term
       send({.kind = Kind::append_response, .to = m.from, .at = log_.last(), .refused = true});
     else if (m.kind == Kind::request_vote && m.pre_vote)
       send({.kind = Kind::vote, .to = m.from, .refused = true, .pre_vote = true});
     return;
   }
-  if (leads(m.kind)) {
-    if (role_ == Role::leader) return;  // nobody leads our term but us
-    if (role_ == Role::candidate) follow_term(m.term, m.from);
+  if (sent_by_leader(m.kind)) {
+    if (role_ == Role::leader) return;  // a term has only one leader
+    if (role_ == Role::candidate) become_follower(m.term, m.from);
     leader_ = m.from;
     elapsed_ = 0;
   }
@@ -300,57 +313,57 @@ void Core::receive(Message m) {
     case Kind::append:
       return on_append(m);
     case Kind::append_response:
-      return on_appended(m);
+      return on_append_response(m);
     case Kind::request_vote:
-      return on_ask_vote(m);
+      return on_request_vote(m);
     case Kind::vote:
       return on_vote(m);
     case Kind::timeout_now:
       return campaign(false, true);
     default:
-      return;  // a snapshot is for who drives us to get
+      return;  // snapshots are fetched by the caller
   }
 }
 
 void Core::on_append(Message& m) {
-  const auto answer = [&](const Point& at, bool refused) {
+  const auto respond = [&](const Point& at, bool refused) {
     send({.kind = Message::Kind::append_response,
           .to = m.from,
           .at = at,
           .refused = refused,
-          .lost_log = forgot_,
+          .lost_log = lost_log_,
           .number = m.number});
   };
-  if (outdated()) return answer({}, true);  // what is here is of no use
-  if (m.at.index < committed_) return answer({0, committed_}, false);
+  if (outdated()) return respond({}, true);  // the log is from an old era: needs a snapshot
+  if (m.at.index < committed_) return respond({0, committed_}, false);
   if (!log_.has(m.at)) {
     const uint64_t index = log_.last_not_after(m.at.index, m.at.term);
-    return answer({log_.term(index).value_or(0), index}, true);
+    return respond({log_.term(index).value_or(0), index}, true);
   }
   for (Entry& entry : m.entries) {
     if (log_.has(entry.at)) continue;
-    if (entry.at.index <= log_.last_index()) log_.cut(entry.at.index - 1);
+    if (entry.at.index <= log_.last_index()) log_.truncate(entry.at.index - 1);
     changed_from_ = std::min(changed_from_.value_or(entry.at.index), entry.at.index);
     log_.append(std::move(entry));
   }
   const uint64_t here = m.at.index + m.entries.size();
   committed_ = std::max(committed_, std::min(m.committed, here));
-  if (m.entries.empty() && m.committed == here && here == log_.last_index()) forgot_ = false;
-  if (!m.news) answer({0, here}, false);
+  if (m.entries.empty() && m.committed == here && here == log_.last_index()) lost_log_ = false;
+  if (!m.commit_only) respond({0, here}, false);
 }
 
-void Core::on_appended(const Message& m) {
+void Core::on_append_response(const Message& m) {
   const auto it = peers_.find(m.from);
   if (role_ != Role::leader || it == peers_.end() || m.at.index > log_.last_index()) return;
   Peer& peer = it->second;
-  peer.heard = true;
-  peer.silent = 0;
+  peer.recently_active = true;
+  peer.silent_ticks = 0;
   peer.read = std::max(peer.read, m.number);
   if (m.refused) {
-    if (m.lost_log) peer.match = 0;  // what it had does not count any more
+    if (m.lost_log) peer.match = 0;  // its earlier acknowledgements are no longer valid
     if (peer.state == Peer::State::snapshot || m.at.index < peer.match) return;
     peer.state = Peer::State::probe;
-    peer.waits = false;
+    peer.probe_sent = false;
     peer.in_flight.clear();
     peer.in_flight_bytes = 0;
     peer.next = std::max(peer.match, log_.last_not_after(m.at.index, m.at.term)) + 1;
@@ -364,16 +377,16 @@ void Core::on_appended(const Message& m) {
   if (peer.state != Peer::State::stream) {
     const bool there = peer.match >= log_.base().index;
     peer.state = there ? Peer::State::stream : Peer::State::probe;
-    peer.waits = false;
+    peer.probe_sent = false;
     peer.next = peer.match + 1;
   }
   peer.next = std::max(peer.next, peer.match + 1);
-  if (heir_ == m.from) hand_over_now();
+  if (transfer_target_ == m.from) send_timeout_now();
 }
 
-void Core::advance() {
+void Core::advance_commit() {
   const uint64_t index = majority(log_.last_index(), [](const Peer& peer) { return peer.match; });
-  if (index > committed_ && log_.term(index) == kept_.term) committed_ = index;
+  if (index > committed_ && log_.term(index) == persistent_.term) committed_ = index;
 }
 
 void Core::apply(std::vector<Entry>& out) {
@@ -383,20 +396,21 @@ void Core::apply(std::vector<Entry>& out) {
     out.push_back(entry);
   }
   if (role_ != Role::leader) return;
-  match_peers();
-  if (votes(me_) || heir_) return;
-  // We were put out: whoever is most advanced goes on.
+  add_missing_peers();
+  if (votes(me_) || transfer_target_) return;
+  // This leader was removed from the voters. Hand over to the most up-to-date voter.
   const auto next = std::ranges::max_element(peers_, {}, [this](const auto& item) {
     return votes(item.first) ? item.second.match + 1 : 0;
   });
   if (next != peers_.end()) transfer_leadership(next->first);
 }
 
-void Core::let_join() {
-  if (changing_ > applied_) return;
+void Core::promote_learner() {
+  if (pending_change_index_ > applied_) return;
   for (const Id& id : members_.learners) {
     const auto peer = peers_.find(id);
-    if (peer == peers_.end() || peer->second.match < committed_ || !peer->second.heard) continue;
+    if (peer == peers_.end() || peer->second.match < committed_ || !peer->second.recently_active)
+      continue;
     Members next = members_;
     std::erase(next.learners, id);
     next.voters.insert(std::ranges::upper_bound(next.voters, id), id);
@@ -405,18 +419,18 @@ void Core::let_join() {
   }
 }
 
-// --- following and reading -----------------------------------------------------------------------
+// --- followers and reads -------------------------------------------------------------------------
 
 Message Core::follow(const Id& to) const {
   return {.kind = Message::Kind::follow, .from = me_, .to = to, .at = log_.last()};
 }
 
 void Core::on_follow(const Message& m) {
-  if (era_of(m.term) > era_of(kept_.term)) follow_term(m.term, {});
+  if (era_of(m.term) > era_of(persistent_.term)) become_follower(m.term, {});
   if (role_ != Role::leader)
     return send({.kind = Message::Kind::redirect, .to = m.from, .leader = leader_});
   const auto [it, fresh] = peers_.try_emplace(m.from);
-  it->second.silent = 0;
+  it->second.silent_ticks = 0;
   if (fresh) it->second.next = std::min(m.at.index, log_.last_index()) + 1;
 }
 
@@ -428,32 +442,34 @@ void Core::read(uint64_t number) {
 }
 
 void Core::on_read(const Id& from, uint64_t number) {
-  if (role_ != Role::leader || confirming_.size() + early_.size() >= kReadsMax) return;
-  const Read read{++reads_, committed_, from, number};
-  if (log_.term(committed_) == kept_.term || PTWOP_MUTANT(reads_too_early))
-    confirming_.push_back(read);
+  if (role_ != Role::leader || pending_reads_.size() + deferred_reads_.size() >= kReadsMax) return;
+  const Read read{++read_sequence_, committed_, from, number};
+  if (log_.term(committed_) == persistent_.term || PTWOP_MUTANT(reads_too_early))
+    pending_reads_.push_back(read);
   else
-    early_.push_back(read);
-  beat_due_ = true;
+    deferred_reads_.push_back(read);
+  heartbeat_due_ = true;
 }
 
 void Core::confirm_reads() {
-  if (!early_.empty() && log_.term(committed_) == kept_.term) {
-    for (Read& read : early_) {
-      read.order = ++reads_;
+  if (!deferred_reads_.empty() && log_.term(committed_) == persistent_.term) {
+    for (Read& read : deferred_reads_) {
+      read.sequence = ++read_sequence_;
       read.index = committed_;
-      confirming_.push_back(read);
+      pending_reads_.push_back(read);
     }
-    early_.clear();
-    beat_due_ = true;
+    deferred_reads_.clear();
+    heartbeat_due_ = true;
   }
-  const uint64_t confirmed = PTWOP_MUTANT(reads_alone)
-                                 ? reads_
-                                 : majority(reads_, [](const Peer& peer) { return peer.read; });
-  for (; !confirming_.empty() && confirming_.front().order <= confirmed; confirming_.pop_front()) {
-    const Read& read = confirming_.front();
+  const uint64_t confirmed =
+      PTWOP_MUTANT(reads_alone)
+          ? read_sequence_
+          : majority(read_sequence_, [](const Peer& peer) { return peer.read; });
+  for (; !pending_reads_.empty() && pending_reads_.front().sequence <= confirmed;
+       pending_reads_.pop_front()) {
+    const Read& read = pending_reads_.front();
     if (is_me(read.from)) {
-      answered_.push_back({read.number, read.index});
+      ready_reads_.push_back({read.number, read.index});
       continue;
     }
     send({.kind = Message::Kind::read_index_response,
@@ -461,71 +477,71 @@ void Core::confirm_reads() {
           .at = {0, read.index},
           .number = read.number});
     if (const auto peer = peers_.find(read.from); peer != peers_.end())
-      peer->second.asked = std::max(peer->second.asked, read.index);
+      peer->second.awaited_index = std::max(peer->second.awaited_index, read.index);
   }
 }
 
-// --- what follows --------------------------------------------------------------------------------
+// --- output --------------------------------------------------------------------------------------
 
 bool Core::has_unsent_commit() const {
   return role_ == Role::leader && std::ranges::any_of(peers_, [this](const auto& item) {
-           return item.second.state == Peer::State::stream && item.second.told < committed_;
+           return item.second.state == Peer::State::stream && item.second.sent_commit < committed_;
          });
 }
 
-void Core::send_to(const Id& id, Peer& peer, bool tell) {
-  bool said = false;
-  tell |= peer.told < peer.asked && peer.asked <= committed_;
-  const auto say = [&](std::vector<Entry> entries, bool news = false) {
+void Core::send_to(const Id& id, Peer& peer, bool flush_commit) {
+  bool sent = false;
+  flush_commit |= peer.sent_commit < peer.awaited_index && peer.awaited_index <= committed_;
+  const auto send_append = [&](std::vector<Entry> entries, bool commit_only = false) {
     const uint64_t before = std::max(peer.next - 1, log_.base().index);
     send({.to = id,
           .at = {log_.term(before).value_or(0), before},
           .committed = committed_,
-          .news = news,
-          .number = reads_,
+          .commit_only = commit_only,
+          .number = read_sequence_,
           .entries = std::move(entries)});
-    said = true;
-    peer.told = committed_;
+    sent = true;
+    peer.sent_commit = committed_;
   };
   if (peer.state != Peer::State::snapshot && peer.next <= log_.base().index) {
     peer.state = Peer::State::snapshot;
-    peer.pending = 0;
+    peer.snapshot_ticks = 0;
     send({.kind = Message::Kind::snapshot, .to = id, .at = log_.base()});
-  } else if (peer.state == Peer::State::probe && !peer.waits) {
-    say({});
-    peer.waits = true;
+  } else if (peer.state == Peer::State::probe && !peer.probe_sent) {
+    send_append({});
+    peer.probe_sent = true;
   }
-  while (peer.state == Peer::State::stream && peer.in_flight.size() < kOnWayMax &&
-         peer.in_flight_bytes < kOnWayBytesMax &&
-         (peer.next <= log_.last_index() || (tell && peer.told < committed_))) {
+  while (peer.state == Peer::State::stream && peer.in_flight.size() < kInFlightMax &&
+         peer.in_flight_bytes < kInFlightBytesMax &&
+         (peer.next <= log_.last_index() || (flush_commit && peer.sent_commit < committed_))) {
     auto entries = log_.from(peer.next, kAppendBytes);
     size_t bytes = 0;
     for (const Entry& entry : entries) bytes += size_of(entry);
     const uint64_t next = peer.next + entries.size();
-    say(std::move(entries), next == peer.next && !beat_due_);
+    send_append(std::move(entries), next == peer.next && !heartbeat_due_);
     if (next == peer.next) break;
     peer.next = next;
     peer.in_flight.emplace_back(next - 1, bytes);
     peer.in_flight_bytes += bytes;
   }
-  if (beat_due_ && !said) say({});
+  if (heartbeat_due_ && !sent) send_append({});
 }
 
-Output Core::take(bool tell) {
+Output Core::take(bool flush_commit) {
   Output out;
   if (role_ == Role::leader) {
-    advance();
+    advance_commit();
     confirm_reads();
   }
   apply(out.committed);
   if (role_ == Role::leader) {
-    for (auto& [id, peer] : peers_) send_to(id, peer, tell);
-    beat_due_ = false;
+    for (auto& [id, peer] : peers_) send_to(id, peer, flush_commit);
+    heartbeat_due_ = false;
   }
-  out.must_persist = kept_ != kept_last_;
-  kept_last_ = kept_;
+  out.must_persist = persistent_ != last_persisted_;
+  last_persisted_ = persistent_;
   out.changed_from = std::exchange(changed_from_, {});
-  out.reads = std::exchange(answered_, {});
+  out.reads = std::exchange(ready_reads_, {});
   out.messages = std::exchange(messages_, {});
   return out;
 }
@@ -534,8 +550,8 @@ void Core::forget(uint64_t index) { log_.forget(std::min(index, applied_)); }
 
 void Core::restore(const Point& at, uint64_t time_ms, Members members) {
   if (at.index <= committed_ && !outdated()) return;
-  if (at.term > kept_.term) follow_term(at.term, {});
-  if (log_.has(at)) {  // what lies after it may have been acknowledged
+  if (at.term > persistent_.term) become_follower(at.term, {});
+  if (log_.has(at)) {  // keep later entries: they may have been acknowledged
     log_.forget(at.index);
     if (changed_from_) changed_from_ = std::max(*changed_from_, at.index + 1);
   } else {

@@ -1,13 +1,16 @@
-// One replica's part in a group that agrees on one order (D. Ongaro, J. Ousterhout: In Search of an
-// Understandable Consensus Algorithm, 2014): without I/O, clock, thread or chance. Whoever drives
-// it calls `tick`, `receive`, `propose`, `read`, then `take`, keeps durably what that says, and
-// only then sends its messages.
+// The Raft state machine of one replica (D. Ongaro, J. Ousterhout: In Search of an Understandable
+// Consensus Algorithm, 2014). It is deterministic: no I/O, clock or threads. Not thread-safe. The
+// caller invokes `tick`, `receive`, `propose` or `read`, then `take`, persists what that returns,
+// and only then sends the returned messages.
 //
-// Beyond the paper: nobody's term rises unless a majority would vote for it; a leader that hears no
-// majority steps down; whoever hears a leader votes for nobody else; who joins follows first, and
-// votes once it has caught up; anybody may follow without being a member. And where a majority is
-// gone for good, one replica begins a new era of terms alone: whoever hears of it elects nobody
-// before it has that one's state.
+// Extensions to the paper:
+//   - Pre-vote: the term rises only if the candidate could win.
+//   - A leader steps down when it loses contact with a quorum.
+//   - A replica that has recently heard from a leader ignores vote requests.
+//   - A new member is a learner until it has caught up. Non-members may also follow the log.
+//   - Eras: if the quorum is permanently lost, one replica can force a new group, whose terms start
+//     in a later range (an era). A replica that sees such a term neither votes nor campaigns until
+//     it has installed a snapshot from that era.
 #pragma once
 #include <deque>
 #include <map>
@@ -19,125 +22,141 @@
 
 namespace ptwop::raft {
 
-/// What must outlast a restart beside the log.
+/// State that must survive a restart, in addition to the log.
 struct PersistentState {
   uint64_t term = 0;
-  std::optional<Id> voted;  ///< In this term.
+  std::optional<Id> voted;  ///< The candidate this replica voted for in `term`.
   bool operator==(const PersistentState&) const = default;
 };
 
 struct Config {
   Id me;
   PersistentState persistent;
-  Members members;       ///< As of the last entry that was applied.
-  uint64_t applied = 0;  ///< Its index.
+  Members members;       ///< Membership as of the last applied entry.
+  uint64_t applied = 0;  ///< Index of the last applied entry.
   Log log;
-  uint64_t seed = 1;  ///< For when to stand for election.
-  /// This is an older copy: what was acknowledged since is not here. Until a leader has given all
-  /// of it again, we elect nobody.
+  uint64_t seed = 1;  ///< Seeds the randomized election timeout.
+  /// The log may lack entries that this replica once acknowledged, for example after a restore from
+  /// backup. The replica neither votes nor campaigns until a leader has brought it up to date.
   bool lost_log = false;
-  /// All voters of a new group say that we were elected in this term.
+  /// Start as leader. All voters of the new group must start with a vote for this replica.
   bool elected = false;
 };
 
-/// An answer to `read`.
+/// The result of `Core::read`.
 struct ReadIndex {
   uint64_t number = 0;
-  uint64_t index = 0;  ///< Who has applied this may answer it.
+  uint64_t index = 0;  ///< The read may be served once this index is applied.
 };
 
 struct Output {
-  bool must_persist = false;  ///< kept() is another one.
-  /// The log from this index on is new; what was behind it is gone.
+  bool must_persist = false;  ///< `Core::persistent()` changed and must be stored.
+  /// First log index that changed. Stored entries from this index on must be replaced.
   std::optional<uint64_t> changed_from;
-  std::vector<Entry> committed;  ///< To be applied now, in this order.
+  std::vector<Entry> committed;  ///< Newly committed entries, to be applied in this order.
   std::vector<ReadIndex> reads;
-  std::vector<Message> messages;  ///< Once all of that is durable.
+  std::vector<Message> messages;  ///< To be sent after the state and log are durable.
 };
 
 class Core {
  public:
   enum class Role : uint8_t { follower, candidate, leader };
 
-  /// How many ticks without a leader make a replica stand for election, at least; up to twice that.
+  /// Minimum election timeout. The actual timeout is random, between this and twice this.
   static constexpr unsigned kElectionTicks = 10;
 
   explicit Core(Config start);
 
+  /// Advances the logical clock that drives heartbeats and election timeouts.
   void tick();
   void receive(Message message);
-  /// False: we do not lead, or are about to end that. `asker`: who waits for it.
-  bool propose(Bytes data, uint64_t time_ms, const Id& asker = {});
-  /// False: the same, or the last change is still under way.
+  /// Appends a data entry. Returns false if this replica is not the leader or is transferring
+  /// leadership. The peer `proposer` is notified as soon as the entry commits.
+  bool propose(Bytes data, uint64_t time_ms, const Id& proposer = {});
+  /// Appends a membership change. Returns false when `propose` would, or if the previous change is
+  /// not applied yet.
   bool change(Members members, uint64_t time_ms);
-  /// `number` rises. Answered by Output::reads, or never.
+  /// Requests a read index for a linearizable read. `number` identifies the request and must
+  /// increase. The result appears in Output::reads. Requests can be lost, so the caller must retry.
   void read(uint64_t number);
-  /// Stands for election now, if it may.
+  /// Starts a pre-vote now, if this replica is eligible to lead.
   void campaign() { campaign(true, false); }
-  /// The way to the leader broke. It may be gone: whoever thinks so, too, soon votes for another.
+  /// Call when the connection to the leader breaks. Shortens the election timeout to 1-4 ticks, and
+  /// lets this replica answer vote requests immediately.
   void on_leader_lost();
-  /// Another one is to lead.
+  /// Leader only. Transfers leadership to the voter `to` once its log is up to date. Proposals are
+  /// refused meanwhile. The attempt is abandoned after kElectionTicks.
   void transfer_leadership(const Id& to);
-  /// Follows whoever leads, without being a member: to be said now and then to any that are.
+  /// Builds a message that asks `to` to replicate the log to this replica, which need not be a
+  /// member. Send it to the members periodically while no leader is known.
   Message follow(const Id& to) const;
-  /// `tell`: whoever does not know yet what is committed is told. Else only who waits for it; the
-  /// others hear of it with the next entries, or a tick later.
-  Output take(bool tell = true);
-  /// Of a leader: somebody does not know yet.
+  /// Returns and clears the pending output. With `flush_commit`, every follower is sent the current
+  /// commit index. Otherwise only followers that wait for it are; the rest receive it with the next
+  /// entries or heartbeat.
+  Output take(bool flush_commit = true);
+  /// True if this replica leads and some follower has not been sent the current commit index.
   bool has_unsent_commit() const;
 
-  /// What lies up to here was applied, and need not be sent any more.
+  /// Compacts the log: drops applied entries up to and including `index`.
   void forget(uint64_t index);
-  /// All up to `at`, which is of this time, was applied by another way. Its term may begin an era.
+  /// Installs a snapshot that covers the log up to `at`, whose timestamp is `time_ms`. The snapshot
+  /// may belong to a later era. Ignored if `at` is already committed and `outdated()` is false.
   void restore(const Point& at, uint64_t time_ms, Members members);
 
   Role role() const { return role_; }
   const std::optional<Id>& leader() const { return leader_; }
-  const PersistentState& persistent() const { return kept_; }
+  const PersistentState& persistent() const { return persistent_; }
   const Members& members() const { return members_; }
   const Log& log() const { return log_; }
   uint64_t committed() const { return committed_; }
-  /// The first term of a later era. `draw`: of two that begin one at the same time one is later.
+  /// Returns the first term of a later era. `draw` is a random number, so that two replicas that
+  /// force a new group concurrently are unlikely to pick the same era.
   uint64_t next_era(uint64_t draw) const;
-  /// We heard of an era whose state is not here yet.
+  /// True if this replica has seen a term of a later era but has no snapshot from that era yet.
   bool outdated() const;
-  /// All that the log has counts, whoever else has it.
+  /// Marks the whole local log committed, without a quorum. Only for forcing a new group.
   void commit_all() { committed_ = log_.last_index(); }
 
-  bool lost_log() const { return forgot_; }
-  /// Nobody else decided anything since: it may go on.
-  void clear_lost_log() { forgot_ = false; }
+  /// See Config::lost_log.
+  bool lost_log() const { return lost_log_; }
+  /// Lets this replica vote again. Safe only if nothing was committed that its log lacks.
+  void clear_lost_log() { lost_log_ = false; }
   bool votes(const Id& id) const;
-  /// A leader is known.
   bool has_leader() const { return leader_.has_value(); }
-  /// We lead, and all who vote have all of it, but for some that have been away for a while:
-  /// nothing need be said (see `rest`).
+  /// True if this replica leads, nothing is pending, and every peer is up to date. Unresponsive
+  /// non-voters and long-unresponsive voters are ignored.
   bool can_quiesce() const;
-  /// No ticks until something is asked or heard. A leader tells the others that it will be silent;
-  /// whoever then finds it so when it is needed does not wait long.
+  /// Suspends an idle group: the caller stops ticking until the next request or message. A leader
+  /// tells its followers that heartbeats will stop. A follower shortens its election timeout, so
+  /// that after waking it detects a dead leader quickly.
   void quiesce();
 
+  /// The leader's replication progress for one follower.
   struct Peer {
     enum class State : uint8_t { probe, stream, snapshot };
     State state = State::probe;
-    uint64_t match = 0;                              ///< Up to there its log is ours.
-    uint64_t next = 1;                               ///< To be sent.
-    uint64_t told = 0;                               ///< The last `committed` that it was sent.
-    uint64_t asked = 0;                              ///< It waits until this one is committed.
-    uint64_t read = 0;                               ///< The last read that it confirmed.
-    bool waits = false;                              ///< In `probe`: for an answer.
-    bool heard = false;                              ///< Since the last check.
-    unsigned silent = 0;                             ///< Ticks since it was heard.
-    unsigned pending = 0;                            ///< In `snapshot`: ticks since it was offered.
-    std::deque<std::pair<uint64_t, size_t>> in_flight;  ///< Last index and bytes.
+    uint64_t match = 0;          ///< Highest index known to match the leader's log.
+    uint64_t next = 1;           ///< Next index to send.
+    uint64_t sent_commit = 0;    ///< Last commit index sent to it.
+    uint64_t awaited_index = 0;  ///< It waits for this index to commit.
+    uint64_t read = 0;           ///< Highest read sequence it acknowledged.
+    /// In `probe`: a probe awaits its response.
+    bool probe_sent = false;
+    /// It responded since the last quorum check.
+    bool recently_active = false;
+    unsigned silent_ticks = 0;  ///< Ticks since its last message.
+    /// In `snapshot`: ticks since the snapshot was offered.
+    unsigned snapshot_ticks = 0;
+    /// Last index and byte size of each unacknowledged append.
+    std::deque<std::pair<uint64_t, size_t>> in_flight;
     size_t in_flight_bytes = 0;
   };
-  /// The leader's.
+  /// Progress of each follower. Empty unless this replica leads.
   const std::map<Id, Peer>& peers() const { return peers_; }
 
  private:
   struct Read {
-    uint64_t order = 0;
+    uint64_t sequence = 0;
     uint64_t index = 0;
     Id from;
     uint64_t number = 0;
@@ -145,58 +164,63 @@ class Core {
 
   bool is_me(const Id& id) const { return id == me_; }
   void send(Message message);
-  void follow_term(uint64_t term, std::optional<Id> leader);
+  void become_follower(uint64_t term, std::optional<Id> leader);
   void campaign(bool pre_vote, bool forced);
-  void lead();
+  void become_leader();
   void append(Entry entry);
-  void on_ask_vote(const Message& message);
+  void on_request_vote(const Message& message);
   void on_vote(const Message& message);
   void on_append(Message& message);
-  void on_appended(const Message& message);
+  void on_append_response(const Message& message);
   void on_read(const Id& from, uint64_t number);
   void on_follow(const Message& message);
   void count_votes();
-  /// The greatest number that a majority of the voters has reached. `own`: ours.
+  /// Returns the highest value that a quorum of voters has reached. `own` is this replica's value;
+  /// `of(peer)` gives a peer's.
   template <class Of>
   uint64_t majority(uint64_t own, Of of) const;
-  bool heard_majority() const;
-  void advance();
+  bool has_active_quorum() const;
+  void advance_commit();
   void confirm_reads();
   void apply(std::vector<Entry>& out);
-  void send_to(const Id& id, Peer& peer, bool tell);
-  void match_peers();
-  void let_join();
-  void hand_over_now();
-  unsigned drawn_ticks();
+  void send_to(const Id& id, Peer& peer, bool flush_commit);
+  void add_missing_peers();
+  void promote_learner();
+  void send_timeout_now();
+  unsigned random_timeout();
 
   const Id me_;
-  PersistentState kept_, kept_last_;
+  PersistentState persistent_, last_persisted_;
   Members members_;
   Log log_;
   uint64_t seed_;
   uint64_t committed_, applied_;
-  bool forgot_;
+  bool lost_log_;
   std::optional<uint64_t> changed_from_;
 
   Role role_ = Role::follower;
   std::optional<Id> leader_;
-  unsigned elapsed_ = 0;  ///< Ticks since the leader was heard, or since the leader's last check.
-  unsigned patience_;     ///< Ticks after which we stand for election.
+  /// Ticks since the last message from the leader; on a leader, since the last quorum check.
+  unsigned elapsed_ = 0;
+  unsigned election_timeout_;  ///< In ticks.
 
-  // A candidate's.
-  bool trial_ = false, forced_ = false;
+  // Candidate state.
+  bool pre_vote_ = false, forced_ = false;
   std::map<Id, bool> votes_;
 
-  // The leader's.
+  // Leader state.
   std::map<Id, Peer> peers_;
-  uint64_t changing_ = 0;  ///< No members are changed before this index is applied.
-  bool beat_due_ = false;
-  uint64_t reads_ = 0;           ///< Rises with each read.
-  std::deque<Read> confirming_;  ///< Until a majority says that we still lead.
-  std::vector<Read> early_;      ///< Until an entry of our term is committed.
-  std::optional<Id> heir_;
+  /// Membership changes are refused until this index is applied.
+  uint64_t pending_change_index_ = 0;
+  bool heartbeat_due_ = false;
+  uint64_t read_sequence_ = 0;  ///< Incremented for each read request.
+  /// Reads waiting for a quorum to confirm that this replica still leads.
+  std::deque<Read> pending_reads_;
+  /// Reads waiting for the first commit in the current term.
+  std::vector<Read> deferred_reads_;
+  std::optional<Id> transfer_target_;
 
-  std::vector<ReadIndex> answered_;
+  std::vector<ReadIndex> ready_reads_;
   std::vector<Message> messages_;
 };
 

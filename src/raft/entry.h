@@ -1,4 +1,4 @@
-// What a group agrees on: one order of entries, and who decides it.
+// Raft log entries and group membership.
 #pragma once
 #include <compare>
 #include <cstdint>
@@ -9,30 +9,30 @@
 
 namespace ptwop::raft {
 
-/// A replica: the identity of its daemon.
+/// Identifies a replica by its daemon's public key.
 using Id = list::PublicKey;
 
-/// Who decides; each in order.
+/// Group membership. Both vectors are sorted.
 struct Members {
   std::vector<Id> voters;
-  std::vector<Id> learners;  ///< They vote once they have caught up.
+  std::vector<Id> learners;  ///< Promoted to voters once they have caught up.
   bool operator==(const Members&) const = default;
 };
 
-/// Of two logs the one whose last point is greater has all that the other may have committed.
+/// A log position. Comparing the last points of two logs tells which log is more up to date.
 struct Point {
   uint64_t term = 0;
-  uint64_t index = 0;  ///< From 1.
+  uint64_t index = 0;  ///< The first entry has index 1.
   auto operator<=>(const Point&) const = default;
 };
 
 struct Entry {
   enum class Kind : uint8_t { data, members };
   Point at;
-  uint64_t time_ms = 0;  ///< By the group's own clock, which never goes back.
+  uint64_t time_ms = 0;  ///< Group time, assigned by the leader; never decreases.
   Kind kind = Kind::data;
-  Bytes data;       ///< Empty: the entry with which a leader begins its term.
-  Members members;  ///< Of its kind: who decides once it is applied.
+  Bytes data;       ///< Empty in the no-op entry that starts a leader's term.
+  Members members;  ///< For Kind::members: takes effect when the entry is applied.
 };
 
 }  // namespace ptwop::raft

@@ -33,7 +33,7 @@ void Log::append(Entry entry) {
   entries_.push_back(std::move(entry));
 }
 
-void Log::cut(uint64_t index) {
+void Log::truncate(uint64_t index) {
   while (last_index() > index && !entries_.empty()) {
     bytes_ -= size_of(entries_.back());
     entries_.pop_back();

@@ -1,5 +1,4 @@
-// The end of the order that a replica has in memory: all after a point up to which it was applied
-// and forgotten.
+// The in-memory Raft log: all entries after `base()`, the last entry dropped by compaction.
 #pragma once
 #include <deque>
 #include <optional>
@@ -10,29 +9,31 @@ namespace ptwop::raft {
 
 class Log {
  public:
-  /// `entries` follow `base`, which is of this time, without a gap.
+  /// `entries` must follow `base` without a gap. `time_ms` is a lower bound for `last_time_ms()`.
   explicit Log(Point base = {}, uint64_t time_ms = 0, std::vector<Entry> entries = {});
 
   const Point& base() const { return base_; }
   uint64_t last_index() const { return base_.index + entries_.size(); }
   Point last() const { return entries_.empty() ? base_ : entries_.back().at; }
-  /// None that is appended may be of an earlier time.
+  /// The latest timestamp seen. New entries must not have an earlier one.
   uint64_t last_time_ms() const { return time_ms_; }
   size_t bytes() const { return bytes_; }
-  /// Nothing: it was forgotten, or never there.
+  /// Returns the term at `index`, or nullopt if `index` is before the base or after the last entry.
   std::optional<uint64_t> term(uint64_t index) const;
   bool has(const Point& point) const { return term(point.index) == point.term; }
+  /// Requires base().index < index <= last_index().
   const Entry& at(uint64_t index) const { return entries_[index - base_.index - 1]; }
-  /// Of the indices up to this one the last whose term is not later than this, as far as that is
-  /// known: one before the base may be.
+  /// Returns the highest index <= `index` whose term is <= `term`; used to find where two logs
+  /// diverge. The result can be below the base, where terms are unknown.
   uint64_t last_not_after(uint64_t index, uint64_t term) const;
 
   void append(Entry entry);
-  /// Drops what lies after this index.
-  void cut(uint64_t index);
-  /// Forgets what lies up to this index.
+  /// Drops all entries after `index`.
+  void truncate(uint64_t index);
+  /// Drops all entries up to and including `index`, and advances the base.
   void forget(uint64_t index);
-  /// Entries from this index on: at least one if it is there, and about `bytes_max`.
+  /// Returns entries starting at `index`, up to `bytes_max` in total. The first entry is returned
+  /// even if it is larger.
   std::vector<Entry> from(uint64_t index, size_t bytes_max) const;
 
  private:
@@ -42,7 +43,7 @@ class Log {
   uint64_t time_ms_ = 0;
 };
 
-/// What an entry costs, in memory and on its way.
+/// Approximate size of an entry in bytes, for memory limits and flow control.
 size_t size_of(const Entry& entry);
 
 }  // namespace ptwop::raft

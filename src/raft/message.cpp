@@ -3,7 +3,8 @@
 namespace ptwop::raft {
 namespace {
 
-constexpr uint64_t kRefused = 1, kTrial = 2, kForced = 4, kNews = 8, kRest = 16, kForgot = 32;
+constexpr uint64_t kRefused = 1, kPreVote = 2, kForced = 4, kCommitOnly = 8, kQuiesce = 16,
+                   kLostLog = 32;
 constexpr size_t kMembersMax = 64;
 
 Bytes keys(const std::vector<Id>& ids) {
@@ -12,7 +13,7 @@ Bytes keys(const std::vector<Id>& ids) {
   return out;
 }
 
-/// In order, none twice.
+/// Reads concatenated keys, which must be sorted and unique.
 std::vector<Id> read_keys(ipld::CborReader& in) {
   const BytesView bytes = in.bytes();
   std::vector<Id> out;
@@ -84,9 +85,9 @@ Bytes encode(const Message& m) {
   out.array(8).unsigned_integer(static_cast<uint64_t>(m.kind)).unsigned_integer(m.term);
   out.array(2).unsigned_integer(m.at.term).unsigned_integer(m.at.index);
   out.unsigned_integer(m.committed);
-  out.unsigned_integer((m.refused ? kRefused : 0) | (m.pre_vote ? kTrial : 0) |
-                       (m.forced ? kForced : 0) | (m.news ? kNews : 0) | (m.rest ? kRest : 0) |
-                       (m.lost_log ? kForgot : 0));
+  out.unsigned_integer((m.refused ? kRefused : 0) | (m.pre_vote ? kPreVote : 0) |
+                       (m.forced ? kForced : 0) | (m.commit_only ? kCommitOnly : 0) |
+                       (m.quiesce ? kQuiesce : 0) | (m.lost_log ? kLostLog : 0));
   out.unsigned_integer(m.number).bytes(m.leader ? m.leader->view() : "");
   out.array(m.entries.size());
   for (const Entry& entry : m.entries) write_entry(out, entry);
@@ -106,13 +107,13 @@ Result<Message> decode(BytesView bytes) {
   m.at.index = in.unsigned_integer();
   m.committed = in.unsigned_integer();
   const uint64_t flags = in.unsigned_integer();
-  if (flags > (kRefused | kTrial | kForced | kNews | kRest | kForgot)) in.fail();
+  if (flags > (kRefused | kPreVote | kForced | kCommitOnly | kQuiesce | kLostLog)) in.fail();
   m.refused = flags & kRefused;
-  m.pre_vote = flags & kTrial;
+  m.pre_vote = flags & kPreVote;
   m.forced = flags & kForced;
-  m.news = flags & kNews;
-  m.rest = flags & kRest;
-  m.lost_log = flags & kForgot;
+  m.commit_only = flags & kCommitOnly;
+  m.quiesce = flags & kQuiesce;
+  m.lost_log = flags & kLostLog;
   m.number = in.unsigned_integer();
   const BytesView leader = in.bytes();
   if (leader.size() == Id::kSize)
@@ -126,9 +127,9 @@ Result<Message> decode(BytesView bytes) {
     if (entry.at.term < before || entry.at.term > m.term) in.fail();
     m.entries.push_back(std::move(entry));
   }
-  // An index near the end of what there is would wrap around.
+  // Reject values so large that later arithmetic could overflow.
   if (m.at.index > UINT64_MAX / 2 || m.term > UINT64_MAX / 2) in.fail();
-  PTWOP_CHECK(in.finish("a group's message"));
+  PTWOP_CHECK(in.finish("Raft message"));
   return m;
 }
 

@@ -1,9 +1,11 @@
-// What the replicas of a group tell each other. By whom it was said and to whom is for who carries
-// it to know.
+// Raft messages and their encoding. Sender and recipient are not encoded; the transport supplies
+// them.
 //
-// As sent: a strict DAG-CBOR array [kind, term, [term, index], committed, flags, number, leader,
-// entries]; an entry is [term, time_ms, data] or [term, time_ms, voters, joining], whose keys stand
-// one after the other, and follows the one before it.
+// Wire format, in strict DAG-CBOR:
+//   message  [kind, term, [term, index], committed, flags, number, leader, entries]
+//   entry    [term, time_ms, data] or [term, time_ms, voters, learners]
+// `voters` and `learners` are concatenated public keys. Entry indices are implicit: they count up
+// from the message's index + 1.
 #pragma once
 #include <optional>
 
@@ -15,16 +17,26 @@ namespace ptwop::raft {
 
 struct Message {
   enum class Kind : uint8_t {
-    append,           ///< The leader's: `entries` follow the point `at`. None: a sign of life.
-    append_response,  ///< All up to `at.index` is here as the leader has it; refused: look there.
-    request_vote,     ///< `at` is the end of the candidate's log.
-    vote,             ///< `at`: what the sender knows to be committed.
-    read_index,       ///< How far must who asks be to answer a read? `number` is the asker's.
-    read_index_response,  ///< There: `at.index`.
-    timeout_now,          ///< Stand for election at once.
-    snapshot,  ///< The log does not go back as far as is needed: the state at `at` instead.
-    follow,    ///< The sender's log ends at `at`, and it wants to have what comes.
-    redirect,  ///< To that, from who does not lead: ask `leader`.
+    /// From the leader: append `entries` after `at`. Without entries it is a heartbeat.
+    append,
+    /// The log matches the leader's up to `at.index`. If `refused`, `at` hints where to retry.
+    append_response,
+    /// `at` is the candidate's last log position.
+    request_vote,
+    /// Response to `request_vote`. `at` is the sender's last committed position.
+    vote,
+    /// Asks the leader for a read index. `number` identifies the request.
+    read_index,
+    /// `at.index` is the read index for request `number`.
+    read_index_response,
+    /// Leadership transfer: the recipient must start an election immediately.
+    timeout_now,
+    /// The recipient needs a snapshot, because the leader's log is compacted up to `at`.
+    snapshot,
+    /// The sender, possibly a non-member, asks to be sent the entries after `at`.
+    follow,
+    /// A non-leader's response to `follow`. Names the `leader`, if known.
+    redirect,
   };
   Kind kind = Kind::append;
   Id from, to;
@@ -32,21 +44,28 @@ struct Message {
   Point at;
   uint64_t committed = 0;
   bool refused = false;
-  bool pre_vote = false;  ///< Would you vote for me? Nobody's term changes by it.
-  bool forced = false;  ///< The leader asked for this election.
-  bool news = false;    ///< Of what is committed, and no more: nobody waits for an answer.
-  bool rest = false;    ///< The same, and nobody says anything more until somebody has to.
-  bool lost_log = false;  ///< The sender has less than it once said.
-  uint64_t number = 0;  ///< Of reads: all that were asked for before are confirmed by an answer.
+  /// The vote or vote request is a pre-vote, which changes no replica's term.
+  bool pre_vote = false;
+  /// The election is part of a leadership transfer.
+  bool forced = false;
+  /// The append only carries the commit index and needs no response.
+  bool commit_only = false;
+  /// The leader stops sending heartbeats until there is new work (Core::quiesce).
+  bool quiesce = false;
+  /// The sender may have lost entries that it acknowledged (Config::lost_log).
+  bool lost_log = false;
+  /// In an append and its response: the leader's read sequence. The response confirms leadership
+  /// for all reads up to it. In `read_index` and its response: the request's id.
+  uint64_t number = 0;
   std::optional<Id> leader;
   std::vector<Entry> entries;
 };
 
 Bytes encode(const Message& message);
-/// Strict; from and to are not in it.
+/// Fails on any malformed input. Leaves `from` and `to` unset.
 Result<Message> decode(BytesView bytes);
 
-/// An entry as it is stored and sent; its index is for who holds it to know.
+/// Encodes an entry for storage. The index is not included; pass it to `entry_from`.
 Bytes encode(const Entry& entry);
 Result<Entry> entry_from(BytesView bytes, uint64_t index);
 

@@ -397,7 +397,7 @@ class Page(fixtures.FolderCase):
         self.has("Nothing can be written now: this copy is from a backup")
         self.page.click("12a")
         self.page.click("Save")
-        self.has("Nothing was written: this copy is from a backup, and others may have decided since.")
+        self.has("Nothing was written: this copy is from a backup and may be missing later writes.")
         self.keep("cannot-write")
         self.page.click("Close")
         self.page.click("Voters")

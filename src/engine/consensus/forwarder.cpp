@@ -8,130 +8,135 @@ namespace ptwop::engine {
 namespace {
 
 constexpr uint64_t kCallMsMax = 600'000;
-/// Who cannot answer in time is to say why: so much earlier, and so much later it may come.
-constexpr uint64_t kWhyMs = 500;
-constexpr size_t kQuestionBytesMax = 768 << 10;
-/// So long a stream to one who votes there is awaited, and how often that is looked for.
-constexpr uint64_t kMeetMs = 1'000, kMeetLookMs = 20;
-constexpr uint64_t kSilentMs = 60'000;
-/// Of questions that are being answered here: all together, and of one member.
-constexpr size_t kTakenMax = 256, kTakenOfOneMax = 64;
+/// The remote timeout is shortened, and the local wait extended, by up to this much, so that the
+/// remote daemon's more specific error arrives before the local timeout.
+constexpr uint64_t kErrorMarginMs = 500;
+constexpr size_t kRequestBytesMax = 768 << 10;
+/// How long to wait for a stream to one of the partition's voters, and how often to check.
+constexpr uint64_t kConnectMs = 1'000, kConnectPollMs = 20;
+constexpr uint64_t kUnresponsiveMs = 60'000;
+/// Limits on concurrent incoming requests: in total, and per member.
+constexpr size_t kIncomingMax = 256, kIncomingPerMemberMax = 64;
 constexpr size_t kPartBytes = 256 << 10;
-/// Of one answer; and of all that wait here for one member's stream.
-constexpr size_t kCallAnswerMax = 8 << 20, kPartsBytesMax = 16 << 20;
+/// Size limits for one response, and for all responses queued for one member.
+constexpr size_t kResponseBytesMax = 8 << 20, kPartsBytesMax = 16 << 20;
 
 }  // namespace
 
 Forwarder::~Forwarder() {
-  for (Asking& its : asking_) give_up(its);
-  for (auto& [whose, left] : taken_) *left = true;
+  for (Pending& pending : pending_) give_up(pending);
+  for (auto& [whose, left] : incoming_) *left = true;
 }
 
-// --- what we ask ---------------------------------------------------------------------------------
+// --- outgoing requests ---------------------------------------------------------------------------
 
 void Forwarder::ask(ForwardRequest question, const std::vector<list::PublicKey>& voters,
                     Done<Response> done) {
-  if (question.bytes.size() > kQuestionBytesMax)
+  if (question.bytes.size() > kRequestBytesMax)
     return turn_.reply<Response>(std::move(done), Response());
   const uint64_t now = world_.now_ms();
-  Asking its;
-  its.number = ++numbers_;
-  its.until_ms = now + std::min(question.timeout_ms, kCallMsMax);
-  if (!core_.reach.lane.own_id().empty()) its.meet_ms = now + kMeetMs;
-  its.question = std::move(question);
-  if (its.question.only)
-    its.may.insert(*its.question.only);
+  Pending pending;
+  pending.number = ++last_number_;
+  pending.until_ms = now + std::min(question.timeout_ms, kCallMsMax);
+  if (!core_.reach.lane.own_id().empty()) pending.connect_until_ms = now + kConnectMs;
+  pending.question = std::move(question);
+  if (pending.question.only)
+    pending.candidates.insert(*pending.question.only);
   else
-    its.may.insert(voters.begin(), voters.end());
-  its.done = std::move(done);
-  if (ask_next(its)) asking_.push_back(std::move(its));
+    pending.candidates.insert(voters.begin(), voters.end());
+  pending.done = std::move(done);
+  if (try_next(pending)) pending_.push_back(std::move(pending));
 }
 
-std::optional<list::PublicKey> Forwarder::nearest(const Asking& its) const {
+std::optional<list::PublicKey> Forwarder::nearest(const Pending& pending) const {
   std::optional<std::tuple<bool, uint64_t, list::PublicKey>> best;
-  for (const list::PublicKey& id : its.may) {
+  for (const list::PublicKey& id : pending.candidates) {
     const auto ms = core_.reach.lane.round_trip_ms(id, record_.cid);
-    if (!ms || its.were.contains(id) || !access::reads(membership_->role(id))) continue;
-    const std::tuple one(silent_.contains(id), *ms, id);
+    if (!ms || pending.tried.contains(id) || !access::reads(membership_->role(id))) continue;
+    const std::tuple one(unresponsive_.contains(id), *ms, id);
     if (!best || one < *best) best = one;
   }
   return best ? std::optional(std::get<2>(*best)) : std::nullopt;
 }
 
-/// False: there is nobody left, and that was said.
-bool Forwarder::ask_next(Asking& its) {
+/// Sends the request to the nearest untried candidate, or keeps waiting for a stream. Returns false
+/// if no candidate is left, in which case the request has been completed.
+bool Forwarder::try_next(Pending& pending) {
   const uint64_t now = world_.now_ms();
-  its.to = nearest(its);
-  its.answer.clear();
-  if (!its.to) {
-    its.look_ms = now + kMeetLookMs;
-    if (now < its.meet_ms && its.were.size() < its.may.size()) return true;
-    turn_.reply<Response>(std::move(its.done),
-                          its.busy ? Result<Response>(fail(Code::overloaded,
-                                                           "Who has this partition has too much to "
-                                                           "do: ask again soon."))
-                                   : Response());
+  pending.to = nearest(pending);
+  pending.answer.clear();
+  if (!pending.to) {
+    pending.check_at_ms = now + kConnectPollMs;
+    if (now < pending.connect_until_ms && pending.tried.size() < pending.candidates.size())
+      return true;
+    turn_.reply<Response>(std::move(pending.done),
+                          pending.busy
+                              ? Result<Response>(fail(Code::overloaded,
+                                                      "The daemons that hold this partition "
+                                                      "are overloaded. Retry later."))
+                              : Response());
     return false;
   }
-  its.were.insert(*its.to);
-  const uint64_t left_ms = its.until_ms - std::min(now, its.until_ms);
+  pending.tried.insert(*pending.to);
+  const uint64_t left_ms = pending.until_ms - std::min(now, pending.until_ms);
   ipld::CborWriter out;
-  out.array(4).unsigned_integer(its.number).text(its.question.partition);
-  out.unsigned_integer(left_ms - std::min(left_ms / 4, kWhyMs)).bytes(its.question.bytes);
-  core_.reach.lane.send(*its.to, record_.cid, 'q' + out.take(), true);
+  out.array(4).unsigned_integer(pending.number).text(pending.question.partition);
+  out.unsigned_integer(left_ms - std::min(left_ms / 4, kErrorMarginMs))
+      .bytes(pending.question.bytes);
+  core_.reach.lane.send(*pending.to, record_.cid, 'q' + out.take(), true);
   return true;
 }
 
-void Forwarder::give_up(Asking& its) {
+void Forwarder::give_up(Pending& pending) {
   turn_.reply<Response>(
-      std::move(its.done),
-      its.question.writes && its.to
+      std::move(pending.done),
+      pending.question.writes && pending.to
           ? fail(Code::outcome_unknown,
-                 "The daemon that was asked to write it has not answered: "
-                 "it may be written.")
-          : fail(Code::timed_out, "Nobody who has this partition answered in time: ask again."));
+                 "The daemon that holds this partition did not respond. "
+                 "The write may have been committed.")
+          : fail(Code::timed_out, "No daemon that holds this partition responded in time. Retry."));
 }
 
-void Forwarder::hear(const list::PublicKey& from, BytesView message) {
+void Forwarder::on_response(const list::PublicKey& from, BytesView message) {
   ipld::CborReader in(message);
   in.array(3);
   const uint64_t number = in.unsigned_integer(), kind = in.unsigned_integer();
   const BytesView bytes = in.bytes();
-  if (!in.finish("answer") || kind > static_cast<uint64_t>(Kind::busy))
+  if (!in.finish("response") || kind > static_cast<uint64_t>(Kind::busy))
     return world_.refuse("malformed_message");
-  silent_.erase(from);
-  const auto found = std::ranges::find(asking_, number, &Asking::number);
-  if (found == asking_.end() || found->to != from) return;  // nobody waits for it any more
-  Asking& its = *found;
+  unresponsive_.erase(from);
+  const auto found = std::ranges::find(pending_, number, &Pending::number);
+  if (found == pending_.end() || found->to != from) return;  // late response
+  Pending& pending = *found;
   if (kind >= static_cast<uint64_t>(Kind::elsewhere)) {
-    its.busy |= kind == static_cast<uint64_t>(Kind::busy);
+    pending.busy |= kind == static_cast<uint64_t>(Kind::busy);
     for (size_t at = 0; at + list::PublicKey::kSize <= bytes.size(); at += list::PublicKey::kSize)
       if (const auto id = list::PublicKey::from(bytes.substr(at, list::PublicKey::kSize));
-          core_.is_member(id) && !its.question.only)
-        its.may.insert(id);
-    if (!ask_next(its)) asking_.erase(found);
+          core_.is_member(id) && !pending.question.only)
+        pending.candidates.insert(id);
+    if (!try_next(pending)) pending_.erase(found);
     return;
   }
-  its.answer += bytes;
-  if (its.answer.size() > kCallAnswerMax) {
+  pending.answer += bytes;
+  if (pending.answer.size() > kResponseBytesMax) {
     world_.refuse("oversized");
-    give_up(its);
+    give_up(pending);
   } else if (kind == static_cast<uint64_t>(Kind::last)) {
-    turn_.reply<Response>(std::move(its.done), Response({from, std::move(its.answer)}));
+    turn_.reply<Response>(std::move(pending.done), Response({from, std::move(pending.answer)}));
   } else {
     return;
   }
-  asking_.erase(found);
+  pending_.erase(found);
 }
 
 void Forwarder::on_disconnected(const list::PublicKey& peer) {
-  std::erase_if(asking_, [&](Asking& its) {
-    if (its.to != peer) return false;
-    if (its.question.again) return !ask_next(its);
-    give_up(its);
+  std::erase_if(pending_, [&](Pending& pending) {
+    if (pending.to != peer) return false;
+    if (pending.question.again) return !try_next(pending);
+    give_up(pending);
     return true;
   });
-  std::erase_if(taken_, [&](const auto& item) {
+  std::erase_if(incoming_, [&](const auto& item) {
     if (item.first.first == peer) *item.second = true;
     return item.first.first == peer;
   });
@@ -141,49 +146,50 @@ void Forwarder::on_disconnected(const list::PublicKey& peer) {
 
 void Forwarder::tick() {
   const uint64_t now = world_.now_ms();
-  std::erase_if(silent_, [now](const auto& item) { return now >= item.second; });
-  std::erase_if(asking_, [&](Asking& its) {
-    if (now < its.until_ms + (its.to ? kWhyMs : 0))
-      return !its.to && now >= its.look_ms && !ask_next(its);
-    if (its.to) silent_[*its.to] = now + kSilentMs;
-    give_up(its);
+  std::erase_if(unresponsive_, [now](const auto& item) { return now >= item.second; });
+  std::erase_if(pending_, [&](Pending& pending) {
+    if (now < pending.until_ms + (pending.to ? kErrorMarginMs : 0))
+      return !pending.to && now >= pending.check_at_ms && !try_next(pending);
+    if (pending.to) unresponsive_[*pending.to] = now + kUnresponsiveMs;
+    give_up(pending);
     return true;
   });
 }
 
 uint64_t Forwarder::due_ms() const {
   uint64_t due = UINT64_MAX;
-  for (const Asking& its : asking_)
-    due = std::min(due, its.to ? its.until_ms + kWhyMs : std::min(its.until_ms, its.look_ms));
+  for (const Pending& pending : pending_)
+    due = std::min(due, pending.to ? pending.until_ms + kErrorMarginMs
+                                   : std::min(pending.until_ms, pending.check_at_ms));
   return due;
 }
 
-// --- what others ask -----------------------------------------------------------------------------
+// --- incoming requests ---------------------------------------------------------------------------
 
 void Forwarder::on_message(const list::PublicKey& from, BytesView message) {
   if (!membership_) return;
   if (!access::reads(membership_->role(from))) return world_.refuse("no_role");
-  message[0] == 'q' ? take(from, message.substr(1)) : hear(from, message.substr(1));
+  message[0] == 'q' ? on_request(from, message.substr(1)) : on_response(from, message.substr(1));
 }
 
-void Forwarder::take(const list::PublicKey& from, BytesView message) {
+void Forwarder::on_request(const list::PublicKey& from, BytesView message) {
   ipld::CborReader in(message);
   in.array(4);
   const uint64_t number = in.unsigned_integer();
   const std::string partition(in.text());
   const uint64_t timeout_ms = std::min(in.unsigned_integer(), kCallMsMax);
   const BytesView question = in.bytes();
-  if (!in.finish("question") || taken_.contains({from, number}))
+  if (!in.finish("request") || incoming_.contains({from, number}))
     return world_.refuse("malformed_message");
-  if (parts_bytes_[from] > kPartsBytesMax) return;  // it takes no answers
+  if (parts_bytes_[from] > kPartsBytesMax) return;  // the sender is not reading responses
   const auto theirs =
-      std::ranges::count_if(taken_, [&](const auto& item) { return item.first.first == from; });
+      std::ranges::count_if(incoming_, [&](const auto& item) { return item.first.first == from; });
   if (!world_.ports.called || !membership_->readable() || !partitions_.holds(partition))
-    return cannot_say(from, number, partition);
-  if (taken_.size() >= kTakenMax || static_cast<size_t>(theirs) >= kTakenOfOneMax)
+    return redirect(from, number, partition);
+  if (incoming_.size() >= kIncomingMax || static_cast<size_t>(theirs) >= kIncomingPerMemberMax)
     return queue(from, number, Kind::busy, {});
   const auto left = std::make_shared<std::atomic<bool>>(false);
-  taken_.emplace(std::pair(from, number), left);
+  incoming_.emplace(std::pair(from, number), left);
   world_.ports.called({.channel = core_.view,
                        .from = from,
                        .number = number,
@@ -195,9 +201,9 @@ void Forwarder::take(const list::PublicKey& from, BytesView message) {
 }
 
 void Forwarder::answer(const IncomingRequest& call, const std::optional<Bytes>& answer) {
-  if (taken_.erase({call.from, call.number}) == 0) return;
+  if (incoming_.erase({call.from, call.number}) == 0) return;
   if (!answer) {
-    cannot_say(call.from, call.number, call.partition);
+    redirect(call.from, call.number, call.partition);
   } else if (parts_bytes_[call.from] + answer->size() > kPartsBytesMax) {
     queue(call.from, call.number, Kind::busy, {});
   } else {
@@ -208,9 +214,8 @@ void Forwarder::answer(const IncomingRequest& call, const std::optional<Bytes>& 
   }
 }
 
-/// Who asks goes on with those whom it does not know yet.
-void Forwarder::cannot_say(const list::PublicKey& to, uint64_t number,
-                           const std::string& partition) {
+/// Responds with the partition's known voters, so that the requester can try those instead.
+void Forwarder::redirect(const list::PublicKey& to, uint64_t number, const std::string& partition) {
   Bytes keys;
   const auto known = partitions_.voters_of(partition);
   if (!known) return core_.break_turn(known.error());

@@ -1,10 +1,13 @@
-// Questions about a partition go to a member's daemon that holds it, instead of fetching all of it:
-// to the nearest of those who vote there, and on to the next one where it cannot say. Over streams
-// only, by the first byte:
-//   'q'  strict DAG-CBOR [number, partition, timeout_ms, question]
-//   'a'  strict DAG-CBOR [number, kind, bytes], of one question, by `kind`:
-//        0 a part of the answer; 1 its last one; 2 the sender cannot say: who votes there, as far
-//        as it knows (their keys, one after the other); 3 it has too much to do
+// Forwards requests for a partition to a daemon that holds it, which avoids fetching a copy. A
+// request goes to the partition's nearest voter, then to the next if that one cannot serve it.
+//
+// Messages travel over peer streams only. The first byte gives the kind:
+//   'q'  request: strict DAG-CBOR [number, partition, timeout_ms, request]
+//   'a'  response: strict DAG-CBOR [number, kind, bytes], where `kind` is
+//          0  a part of the response
+//          1  the last part
+//          2  the sender cannot serve it; `bytes` holds the concatenated keys of the known voters
+//          3  the sender is overloaded
 #pragma once
 #include <map>
 #include <optional>
@@ -20,37 +23,43 @@ class Forwarder : ChannelPart {
  public:
   Forwarder(ChannelCore& core, Partitions& partitions)
       : ChannelPart(core), partitions_(partitions) {}
-  /// Whoever waits is answered.
+  /// Fails all pending outgoing requests and cancels the incoming ones.
   ~Forwarder();
 
   using Response = std::optional<ForwardResponse>;
-  /// Nothing: there is nobody to ask. `voters`: of whom somebody may hold it.
+  /// Sends the request to one of `voters` and calls `done` with the response. The response is
+  /// nullopt if no daemon can serve the request or it is too large to forward. Errors: overloaded,
+  /// timed_out, outcome_unknown (a write was sent but not answered).
   void ask(ForwardRequest question, const std::vector<list::PublicKey>& voters,
            Done<Response> done);
-  /// To one that came. Nothing: another one is to be asked.
+  /// Responds to an incoming request. Passing nullopt tells the requester to try another daemon.
   void answer(const IncomingRequest& call, const std::optional<Bytes>& answer);
 
   static bool is_for(BytesView message) {
     return !message.empty() && (message[0] == 'q' || message[0] == 'a');
   }
   void on_message(const list::PublicKey& from, BytesView message);
-  /// The stream to `peer` ended.
+  /// Call when the stream to `peer` closes. Requests sent to it are retried elsewhere if that is
+  /// safe, and fail otherwise. Requests received from it are cancelled.
   void on_disconnected(const list::PublicKey& peer);
   void tick();
   uint64_t due_ms() const;
-  /// Sends what there is room for.
+  /// Sends queued response parts, as far as the streams' flow control allows.
   void publish();
 
  private:
-  struct Asking {
+  struct Pending {
     uint64_t number = 0;
     ForwardRequest question;
-    uint64_t until_ms = 0;                ///< mono
-    uint64_t meet_ms = 0, look_ms = 0;    ///< Until when a stream is awaited, and the next look.
-    std::set<list::PublicKey> may, were;  ///< Who can be asked, and was.
-    std::optional<list::PublicKey> to;    ///< Nothing: nobody yet.
-    bool busy = false;                    ///< Somebody who was asked.
-    Bytes answer;                         ///< What came of it.
+    uint64_t until_ms = 0;  ///< Deadline (monotonic).
+    /// Deadline for a stream to a candidate to open, and the time of the next check for one.
+    uint64_t connect_until_ms = 0, check_at_ms = 0;
+    /// Daemons that may hold the partition, and those already tried.
+    std::set<list::PublicKey> candidates, tried;
+    /// The daemon that has the request; nullopt while waiting for a stream.
+    std::optional<list::PublicKey> to;
+    bool busy = false;  ///< A daemon reported that it is overloaded.
+    Bytes answer;       ///< The response parts received so far.
     Done<Response> done;
   };
   enum class Kind : uint8_t { part, last, elsewhere, busy };
@@ -59,22 +68,23 @@ class Forwarder : ChannelPart {
     Bytes message;
   };
 
-  std::optional<list::PublicKey> nearest(const Asking& its) const;
-  bool ask_next(Asking& its);
-  void give_up(Asking& its);
-  void take(const list::PublicKey& from, BytesView message);
-  void hear(const list::PublicKey& from, BytesView message);
+  std::optional<list::PublicKey> nearest(const Pending& pending) const;
+  bool try_next(Pending& pending);
+  void give_up(Pending& pending);
+  void on_request(const list::PublicKey& from, BytesView message);
+  void on_response(const list::PublicKey& from, BytesView message);
   void queue(const list::PublicKey& to, uint64_t number, Kind kind, BytesView bytes);
-  void cannot_say(const list::PublicKey& to, uint64_t number, const std::string& partition);
+  void redirect(const list::PublicKey& to, uint64_t number, const std::string& partition);
 
   Partitions& partitions_;
-  uint64_t numbers_ = 0;
-  std::vector<Asking> asking_;
-  std::map<list::PublicKey, uint64_t> silent_;  ///< Who did not answer: asked last until then.
-  /// Others' questions, by who asks and its number.
-  std::map<std::pair<list::PublicKey, uint64_t>, std::shared_ptr<std::atomic<bool>>> taken_;
+  uint64_t last_number_ = 0;
+  std::vector<Pending> pending_;
+  /// Daemons that timed out. Each is tried last until the given time.
+  std::map<list::PublicKey, uint64_t> unresponsive_;
+  /// Cancellation flags of the incoming requests in progress, by sender and request number.
+  std::map<std::pair<list::PublicKey, uint64_t>, std::shared_ptr<std::atomic<bool>>> incoming_;
   std::vector<Part> parts_;
-  std::map<list::PublicKey, size_t> parts_bytes_;  ///< By whom they are for.
+  std::map<list::PublicKey, size_t> parts_bytes_;  ///< Queued bytes per recipient.
 };
 
 }  // namespace ptwop::engine

@@ -16,16 +16,18 @@ namespace ptwop::engine {
 namespace {
 
 constexpr uint64_t kGroupTickMs = 100, kSlowTickMs = 500, kTickMsMax = 1'000;
-/// So long a leader waits to say what is committed to those who do not wait for it, and a follower
-/// to store what became of it: mostly the next entries come first.
-constexpr uint64_t kBringAlongMs = 3;
+/// How long a leader may delay announcing the commit index to followers that do not wait for it,
+/// and a follower may delay storing what it applied. Usually the next entries arrive sooner and the
+/// work is batched with them.
+constexpr uint64_t kFlushDelayMs = 3;
 constexpr uint64_t kAsleepMs = 60'000;
-constexpr uint64_t kRestAfterMs = 2'000, kAnnounceMs = 30'000, kRolesMs = 5'000;
-constexpr size_t kAskedMax = 16;
-/// What the log holds: beyond that a part of it goes, and who needs that gets a snapshot.
+constexpr uint64_t kQuiesceAfterMs = 2'000, kAnnounceMs = 30'000, kRolesMs = 5'000;
+constexpr size_t kContactsMax = 16;
+/// A log above kLogBytesMax is compacted down to kLogBytesKept. Replicas that still need the
+/// dropped entries receive a snapshot.
 constexpr size_t kLogBytesMax = 4 << 20, kLogBytesKept = 1 << 20;
-/// While somebody gets one it holds more; beyond that they begin anew.
-constexpr size_t kLogBytesForOthers = 64 << 20;
+/// During a snapshot transfer the log may grow to this size. Beyond it the transfer restarts.
+constexpr size_t kLogBytesDuringTransfer = 64 << 20;
 
 }  // namespace
 
@@ -34,17 +36,17 @@ list::ListId Group::order_of(const ipld::Cid& channel) {
   return list::ListId::from(hash);
 }
 
-// --- what is kept --------------------------------------------------------------------------------
+// --- persistence ---------------------------------------------------------------------------------
 
 void Group::begin() {
-  group_.emplace(raft::Config{.me = world_.me.key(),
-                              .persistent = {},
-                              .members = {{world_.me.key()}, {}},
-                              .applied = 0,
-                              .log = raft::Log(),
-                              .seed = read_be64(world_.ports.entropy.bytes(8))});
-  group_->campaign();
-  (void)group_->change(group_->members(), 0);  // so that who follows learns of them
+  raft_.emplace(raft::Config{.me = world_.me.key(),
+                             .persistent = {},
+                             .members = {{world_.me.key()}, {}},
+                             .applied = 0,
+                             .log = raft::Log(),
+                             .seed = read_be64(world_.ports.entropy.bytes(8))});
+  raft_->campaign();
+  (void)raft_->change(raft_->members(), 0);  // log the voters for future followers
   save();
 }
 
@@ -58,7 +60,7 @@ void Group::begin_with(const std::vector<list::PublicKey>& voters, bool lost_log
   if (votes) start.persistent = {1, voters.front()};
   start.lost_log = votes && lost_log;
   start.elected = votes && !lost_log && voters.front() == me;
-  group_.emplace(std::move(start));
+  raft_.emplace(std::move(start));
   time_seen_at_ms_ = world_.now_ms();
   wake();
   turn_.sync_with_commit();
@@ -66,35 +68,35 @@ void Group::begin_with(const std::vector<list::PublicKey>& voters, bool lost_log
 }
 
 void Group::save() {
-  const raft::Core& core = *group_;
+  const raft::Core& core = *raft_;
   raft::Members members = core.members();
-  if (next_ && members.voters == std::vector{world_.me.key()}) members.voters = {*next_};
+  if (next_key_ && members.voters == std::vector{world_.me.key()}) members.voters = {*next_key_};
   ipld::CborWriter out;
   out.array(11).unsigned_integer(core.persistent().term);
   out.bytes(core.persistent().voted ? core.persistent().voted->view() : "");
   write_members(out, members);
   out.unsigned_integer(core.committed()).unsigned_integer(core.log().last_time_ms());
   out.unsigned_integer(core.log().base().term).unsigned_integer(core.log().base().index);
-  out.unsigned_integer(decided_.number())
-      .unsigned_integer(decided_.position().tag)
+  out.unsigned_integer(state_machine_.number())
+      .unsigned_integer(state_machine_.position().tag)
       .boolean(core.lost_log());
   turn_.txn.put(Table::meta, meta_key('g', home_.number), out.take());
 }
 
 void Group::hand_over(const list::PublicKey& next) {
-  next_ = next;
-  if (group_) save();
+  next_key_ = next;
+  if (raft_) save();
 }
 
 Result<list::Position> Group::applied_in(const StoreReader& store, uint32_t number) {
   PTWOP_TRY(const auto stored, store.get(Table::meta, meta_key('g', number)));
-  if (!stored) return fail(Code::corrupt, "a partition's order is missing");
+  if (!stored) return fail(Code::corrupt, "a partition's Raft state is missing");
   ipld::CborReader in(*stored);
   in.array(11);
   for (int item = 0; item < 8; ++item) in.item();
   const list::Position out{in.unsigned_integer(), in.unsigned_integer()};
   return in.ok() ? Result<list::Position>(out)
-                 : fail(Code::corrupt, "a partition's order is damaged");
+                 : fail(Code::corrupt, "a partition's Raft state is corrupt");
 }
 
 Result<void> Group::load() {
@@ -114,7 +116,7 @@ Result<void> Group::load() {
     raft::Point base;
     base.term = in.unsigned_integer();
     base.index = in.unsigned_integer();
-    decided_.set({in.unsigned_integer(), in.unsigned_integer()});
+    state_machine_.set({in.unsigned_integer(), in.unsigned_integer()});
     start.lost_log = in.boolean();
     PTWOP_CHECK(in.finish("group", Code::corrupt));
     std::vector<raft::Entry> entries;
@@ -127,66 +129,69 @@ Result<void> Group::load() {
           if (!damaged) entries.push_back(std::move(*entry));
           return !damaged;
         }));
-    if (damaged) return fail(Code::corrupt, "the channel's order is damaged");
+    if (damaged) return fail(Code::corrupt, "the channel's Raft log is corrupt");
     start.log = raft::Log(base, time_ms, std::move(entries));
   }
   stored_to_ = start.log.last_index();
-  group_.emplace(std::move(start));
-  if (group_->members().voters == std::vector{world_.me.key()}) group_->campaign();
+  raft_.emplace(std::move(start));
+  if (raft_->members().voters == std::vector{world_.me.key()}) raft_->campaign();
   time_seen_at_ms_ = world_.now_ms();
-  time_seen_ms_ = group_->log().last_time_ms();
+  time_seen_ms_ = raft_->log().last_time_ms();
   PTWOP_CHECK(transfer_.load());
-  return asked_.load();
+  return proposals_.load();
 }
 
 void Group::begin_anew() {
-  if (!group_) return;
-  const raft::Core& core = *group_;
-  const auto may_decide = [this](const access::Member& member) {
+  if (!raft_) return;
+  const raft::Core& core = *raft_;
+  const auto may_vote = [this](const access::Member& member) {
     return member.id != world_.me.key() && member.role != access::Role::read;
   };
   const bool others = core.members().voters.size() > 1 ||
-                      (membership_ && std::ranges::any_of(membership_->members(), may_decide));
-  group_.emplace(raft::Config{.me = world_.me.key(),
-                              .persistent = core.persistent(),
-                              .members = core.members(),
-                              .applied = core.committed(),
-                              .log = core.log(),
-                              .seed = read_be64(world_.ports.entropy.bytes(8)),
-                              .lost_log = others});
-  if (!others) group_->campaign();
+                      (membership_ && std::ranges::any_of(membership_->members(), may_vote));
+  raft_.emplace(raft::Config{.me = world_.me.key(),
+                             .persistent = core.persistent(),
+                             .members = core.members(),
+                             .applied = core.committed(),
+                             .log = core.log(),
+                             .seed = read_be64(world_.ports.entropy.bytes(8)),
+                             .lost_log = others});
+  if (!others) raft_->campaign();
   save();
 }
 
 Result<void> Group::force_new_group() {
   ChannelState state = state_now();
   PTWOP_TRY(const uint64_t version, types::last_write_version(state));
-  const uint64_t last = decided_.number();
-  group_->commit_all();  // what else the log has may have been acknowledged
-  keep(group_->take());
+  const uint64_t last = state_machine_.number();
+  raft_->commit_all();  // clients may have seen the uncommitted entries succeed
+  persist(raft_->take());
   apply();
-  if (!membership_->readable() || decided_.number() < group_->committed()) {
-    const Error error = fail(Code::no_read_key, "not all that was written can be read here yet");
-    core_.break_turn(error);  // nothing of the above holds
+  if (!membership_->readable() || state_machine_.number() < raft_->committed()) {
+    const Error error =
+        fail(Code::no_read_key,
+             "this replica cannot read all log entries yet, so nothing was changed; "
+             "retry once it has the channel's keys");
+    core_.break_turn(error);  // roll back the changes above
     return error;
   }
-  decided_.set({decided_.number() + types::kRestartGap, decided_.position().tag});
-  const uint64_t term = group_->next_era(read_be64(world_.ports.entropy.bytes(8)));
-  PTWOP_CHECK(types::record_forced_restart(state, {version, last, decided_.number(), term}));
-  restore({.at = {term, decided_.number()},
-           .tag = decided_.position().tag,
+  state_machine_.set({state_machine_.number() + types::kRestartGap, state_machine_.position().tag});
+  const uint64_t term = raft_->next_era(read_be64(world_.ports.entropy.bytes(8)));
+  PTWOP_CHECK(types::record_forced_restart(state, {version, last, state_machine_.number(), term}));
+  restore({.at = {term, state_machine_.number()},
+           .tag = state_machine_.position().tag,
            .time_ms = group_ms(),
            .members = {{world_.me.key()}, {}},
            .chunks = {}});
   restored_ = false;
-  group_->campaign();
-  (void)group_->change(group_->members(), group_ms());  // so that who follows learns of them
+  raft_->campaign();
+  (void)raft_->change(raft_->members(), group_ms());  // log the voters for future followers
   announce_at_ms_ = follow_at_ms_ = 0;
   return {};
 }
 
-void Group::keep(const raft::Output& out) {
-  const raft::Log& log = group_->log();
+void Group::persist(const raft::Output& out) {
+  const raft::Log& log = raft_->log();
   if (out.changed_from) {
     for (uint64_t index = log.last_index() + 1; index <= stored_to_; ++index)
       turn_.txn.erase(Table::nodes, entry_key(index));
@@ -195,84 +200,86 @@ void Group::keep(const raft::Output& out) {
       turn_.txn.put(Table::nodes, entry_key(index), raft::encode(log.at(index)));
     stored_to_ = log.last_index();
   }
-  // A leader's entries count by the others' copies, too: these may be made meanwhile.
-  early_ = early_ && is_leader() && !out.must_persist && !alone_;
+  // A leader may send entries while it is still syncing them, so that followers write in parallel.
+  send_before_sync_ = send_before_sync_ && is_leader() && !out.must_persist && !alone_;
   if (out.changed_from || out.must_persist)
-    early_ ? turn_.sync_by_turn_end() : turn_.sync_with_commit();
+    send_before_sync_ ? turn_.sync_by_turn_end() : turn_.sync_with_commit();
   if (out.changed_from || out.must_persist || !out.committed.empty()) save();
   if (log.last_time_ms() == time_seen_ms_) return;
   time_seen_ms_ = log.last_time_ms();
   time_seen_at_ms_ = world_.now_ms();
 }
 
-/// It never goes faster than that of any leader before: what ends by it ends late rather than
-/// early.
+/// Returns the group time: the log's latest timestamp plus the time elapsed since it was seen. It
+/// never runs ahead of an earlier leader's clock, so TTLs expire late rather than early.
 uint64_t Group::group_ms() const { return time_seen_ms_ + (world_.now_ms() - time_seen_at_ms_); }
 
-/// What is applied need not stay for ever. Who cannot read applies nothing, and needs it no more.
-void Group::trim() {
-  const raft::Log& log = group_->log();
+/// Compacts the log by dropping applied entries. A replica without the read key applies nothing, so
+/// it drops committed entries instead.
+void Group::compact_log() {
+  const raft::Log& log = raft_->log();
   if (log.bytes() <= kLogBytesMax) return;
-  uint64_t until = membership_->readable() ? decided_.number() : group_->committed();
-  if (log.bytes() < kLogBytesForOthers)
-    until = std::min(until, transfer_.from().value_or(UINT64_MAX));
+  uint64_t until = membership_->readable() ? state_machine_.number() : raft_->committed();
+  if (log.bytes() < kLogBytesDuringTransfer)
+    until = std::min(until, transfer_.outgoing_index().value_or(UINT64_MAX));
   while (log.bytes() > kLogBytesKept && log.base().index < until) {
     turn_.txn.erase(Table::nodes, entry_key(log.base().index + 1));
-    group_->forget(log.base().index + 1);
+    raft_->forget(log.base().index + 1);
   }
   save();
 }
 
 // --- snapshots -----------------------------------------------------------------------------------
 
-void Group::take_snapshot(const list::PublicKey& from, BytesView block) {
+void Group::on_snapshot(const list::PublicKey& from, BytesView block) {
   auto snapshot = snapshot_from(core_, from, block);
   if (!snapshot) return world_.refuse("malformed_message");
-  const bool lacks = decided_.number() < group_->log().base().index &&
-                     snapshot->at.index >= group_->log().base().index;
-  if (transfer_.takes() || group_->leader().value_or(from) != from ||
-      (snapshot->at.index <= group_->committed() && !lacks && !group_->outdated()))
+  const bool lacks = state_machine_.number() < raft_->log().base().index &&
+                     snapshot->at.index >= raft_->log().base().index;
+  if (transfer_.receiving() || raft_->leader().value_or(from) != from ||
+      (snapshot->at.index <= raft_->committed() && !lacks && !raft_->outdated()))
     return;
-  if (!membership_->readable()) return restore(*snapshot);  // it follows, and reads nothing
-  transfer_.take(std::move(*snapshot));
+  if (!membership_->readable()) return restore(*snapshot);  // no read key: skip the data
+  transfer_.receive(std::move(*snapshot));
 }
 
 void Group::fetch_snapshot() {
   const auto taken = transfer_.fetch();
   if (!taken) return;
-  // It took a while: more may have been decided here since, or the order begun anew.
-  if (taken->snapshot.at.index <= decided_.number() && !group_->outdated())
+  // The download took time. Discard the snapshot if the log has passed it, unless it starts a new
+  // era.
+  if (taken->snapshot.at.index <= state_machine_.number() && !raft_->outdated())
     return transfer_.drop(taken->number);
   ChannelState fresh(turn_.txn, taken->number);
   transfer_.save_discarded(fresh);
   for (const Table table : {Table::state, Table::index})
     turn_.txn.erase_prefix(table, channel_prefix(home_.state));
-  if (decided_.type().has_partitions()) {
+  if (state_machine_.type().has_partitions()) {
     home_.state = taken->number;
     transfer_.keep(taken->number);
-  } else if (!decided_.copy(fresh)) {
+  } else if (!state_machine_.copy(fresh)) {
     return;
   } else {
     transfer_.drop(taken->number);
   }
   ChannelState state = state_now();
   restore(taken->snapshot);
-  decided_.begin_at({taken->snapshot.at.index, taken->snapshot.tag});
+  state_machine_.begin_at({taken->snapshot.at.index, taken->snapshot.tag});
   const auto last = types::last_applied_time(state, world_.me.key());
   if (!last) return core_.break_turn(last.error());
-  asked_.fail_as_unknown(*last);
+  proposals_.fail_as_unknown(*last);
   save();
 }
 
 void Group::restore(const Snapshot& snapshot) {
   restored_ = true;
-  if (snapshot.at.index <= group_->committed() && !group_->outdated())
-    return;  // it was only not readable before
-  const uint64_t until = group_->log().has(snapshot.at) ? snapshot.at.index : stored_to_;
-  for (uint64_t index = group_->log().base().index + 1; index <= until; ++index)
+  if (snapshot.at.index <= raft_->committed() && !raft_->outdated())
+    return;  // the log is current; only the state was behind, for lack of a key
+  const uint64_t until = raft_->log().has(snapshot.at) ? snapshot.at.index : stored_to_;
+  for (uint64_t index = raft_->log().base().index + 1; index <= until; ++index)
     turn_.txn.erase(Table::nodes, entry_key(index));
   stored_to_ = std::max(snapshot.at.index, until < stored_to_ ? stored_to_ : 0);
-  group_->restore(snapshot.at, snapshot.time_ms, snapshot.members);
+  raft_->restore(snapshot.at, snapshot.time_ms, snapshot.members);
   turn_.sync_with_commit();
   save();
 }
@@ -280,105 +287,105 @@ void Group::restore(const Snapshot& snapshot) {
 void Group::change(const list::PublicKey& id, bool add, uint64_t timeout_ms,
                    Done<std::string> done) {
   wake();
-  voters_.change(*group_, id, add, timeout_ms, std::move(done));
+  voters_.change(*raft_, id, add, timeout_ms, std::move(done));
 }
 
 void Group::send_to_leader() {
-  asked_.send_to_leader(*group_, group_ms(), outgoing_);
-  voters_.send_to_leader(*group_, group_ms(), outgoing_);
+  proposals_.send_to_leader(*raft_, group_ms(), outgoing_);
+  voters_.send_to_leader(*raft_, group_ms(), outgoing_);
 }
 
-// --- what comes in -------------------------------------------------------------------------------
+// --- incoming messages ---------------------------------------------------------------------------
 
 void Group::on_message(const list::PublicKey& from, BytesView message) {
-  if (!group_ || !membership_) return;
+  if (!raft_ || !membership_) return;
   const access::Role role = membership_->role(from);
   if (role == access::Role::none) return world_.refuse("stranger");
   const BytesView rest = message.substr(1);
   if (message[0] != 'r') wake();
-  if (message[0] == 'p') return take_node(from, rest);
-  if (message[0] == 's' && role != access::Role::read) return take_snapshot(from, rest);
-  if (message[0] == 'w') return transfer_.lacks(from);
-  if (message[0] == 'm') return voters_.on_message(*group_, group_ms(), from, rest);
+  if (message[0] == 'p') return on_proposal(from, rest);
+  if (message[0] == 's' && role != access::Role::read) return on_snapshot(from, rest);
+  if (message[0] == 'w') return transfer_.request_for(from);
+  if (message[0] == 'm') return voters_.on_message(*raft_, group_ms(), from, rest);
   auto decoded = raft::decode(rest);
   if (!decoded) return world_.refuse("malformed_message");
   using Kind = raft::Message::Kind;
-  // Who may only read follows, and decides nothing.
+  // Read-only members may follow the log and request reads, but take no part in elections.
   if (role == access::Role::read && decoded->kind != Kind::follow &&
       decoded->kind != Kind::read_index && decoded->kind != Kind::append_response)
     return world_.refuse("no_role");
-  if (role == access::Role::read && decoded->term > group_->persistent().term) return;
+  if (role == access::Role::read && decoded->term > raft_->persistent().term) return;
   if (decoded->kind == Kind::redirect && decoded->leader && *decoded->leader != world_.me.key())
-    outgoing_.emplace_back(*decoded->leader, 'r', raft::encode(group_->follow(*decoded->leader)));
+    outgoing_.emplace_back(*decoded->leader, 'r', raft::encode(raft_->follow(*decoded->leader)));
   voters_.heard(from);
   decoded->from = from;
   decoded->to = world_.me.key();
-  const bool rests = decoded->rest,
+  const bool quiesces = decoded->quiesce,
              answer = decoded->kind == Kind::append_response && !decoded->refused;
-  // What a leader hears when it has just told all to rest is no news.
-  if (!rests && !(resting_ && answer)) {
-    const bool beat = decoded->kind == Kind::append && decoded->entries.empty();
+  // Acknowledgements that arrive after the leader has quiesced must not wake the group.
+  if (!quiesces && !(quiesced_ && answer)) {
+    const bool heartbeat = decoded->kind == Kind::append && decoded->entries.empty();
     const uint64_t active = active_ms_;
     wake();
-    if (beat || answer) active_ms_ = active;
+    if (heartbeat || answer) active_ms_ = active;
   }
-  const bool lost_log = group_->lost_log();
-  group_->receive(std::move(*decoded));
-  if (lost_log) decided_.mark_replayed_up_to(group_->log().last_index());
-  if (rests && !is_leader() && idle() && group_->committed() == group_->log().last_index()) {
-    group_->quiesce();
-    resting_ = true;
+  const bool lost_log = raft_->lost_log();
+  raft_->receive(std::move(*decoded));
+  if (lost_log) state_machine_.mark_replayed_up_to(raft_->log().last_index());
+  if (quiesces && !is_leader() && idle() && raft_->committed() == raft_->log().last_index()) {
+    raft_->quiesce();
+    quiesced_ = true;
   }
 }
 
-void Group::take_node(const list::PublicKey& from, BytesView block) {
+void Group::on_proposal(const list::PublicKey& from, BytesView block) {
   if (!is_leader()) return;
   const auto node = list::decode(block);
   if (!node || node->channel != record_.cid || node->list.writer != from)
     return world_.refuse("malformed_message");
   if (!membership_->may_write(from)) return world_.refuse("no_role");
-  // What nobody can read would stop all that comes after it.
+  // Reject proposals that cannot be decrypted: such an entry would block all later ones.
   if (membership_->readable() && !open_operations(*node, membership_->epochs())) return;
-  if (std::exchange(taken_term_, group_->persistent().term) != group_->persistent().term)
-    taken_.clear();
-  uint64_t& last = taken_[from];
-  if (node->time > last && group_->propose(Bytes(block), group_ms(), from)) last = node->time;
+  if (std::exchange(accepted_term_, raft_->persistent().term) != raft_->persistent().term)
+    last_accepted_.clear();
+  uint64_t& last = last_accepted_[from];
+  if (node->time > last && raft_->propose(Bytes(block), group_ms(), from)) last = node->time;
 }
 
-// --- the turn ------------------------------------------------------------------------------------
+// --- per-turn processing -------------------------------------------------------------------------
 
 void Group::resign() {
-  if (!group_ || !is_leader()) return;
+  if (!raft_ || !is_leader()) return;
   const raft::Id* next = nullptr;
   uint64_t furthest = 0;
-  for (const auto& [id, peer] : group_->peers())
-    if (group_->votes(id) && peer.silent < 2 && peer.match > furthest) {
+  for (const auto& [id, peer] : raft_->peers())
+    if (raft_->votes(id) && peer.silent_ticks < 2 && peer.match > furthest) {
       next = &id;
       furthest = peer.match;
     }
-  if (next) group_->transfer_leadership(*next);
+  if (next) raft_->transfer_leadership(*next);
 }
 
 uint64_t Group::only_here() const {
-  if (!group_ || !is_leader()) return 0;
+  if (!raft_ || !is_leader()) return 0;
   uint64_t there = 0;
-  for (const auto& [id, peer] : group_->peers()) there = std::max(there, peer.match);
-  return group_->log().last_index() - there;
+  for (const auto& [id, peer] : raft_->peers()) there = std::max(there, peer.match);
+  return raft_->log().last_index() - there;
 }
 
 bool Group::has_streams() const {
   const auto reached = [this](const raft::Id& id) {
     return core_.reach.lane.reaches(id, record_.cid);
   };
-  return std::ranges::any_of(group_->members().voters, reached);
+  return std::ranges::any_of(raft_->members().voters, reached);
 }
 
-/// By the way there and back. A leader speaks as often as the nearest needs it, and who votes has
-/// the patience that the farthest takes. Without streams all members hear each message: fewer,
-/// then.
+/// Returns the tick interval, based on round-trip times to the voters. A leader uses the shortest,
+/// so that its heartbeats are frequent enough; a follower uses the longest, so that it does not
+/// time out early. Without streams every message is broadcast to all members, so ticks are slower.
 uint64_t Group::tick_ms() const {
   uint64_t nearest = UINT64_MAX, farthest = 0;
-  for (const raft::Id& id : group_->members().voters)
+  for (const raft::Id& id : raft_->members().voters)
     if (const auto ms = core_.reach.lane.round_trip_ms(id, record_.cid)) {
       nearest = std::min(nearest, *ms);
       farthest = std::max(farthest, *ms);
@@ -388,52 +395,56 @@ uint64_t Group::tick_ms() const {
 }
 
 void Group::on_disconnected(const list::PublicKey& peer) {
-  if (!group_ || resting_ || group_->leader() != peer) return;
-  group_->on_leader_lost();
+  if (!raft_ || quiesced_ || raft_->leader() != peer) return;
+  raft_->on_leader_lost();
   next_tick_ms_ = 0;
 }
 
 void Group::wake() {
   active_ms_ = world_.now_ms();
-  if (std::exchange(resting_, false)) next_tick_ms_ = active_ms_;
+  if (std::exchange(quiesced_, false)) next_tick_ms_ = active_ms_;
 }
 
-bool Group::idle() const { return asked_.idle() && voters_.idle() && transfer_.idle(); }
+bool Group::idle() const { return proposals_.idle() && voters_.idle() && transfer_.idle(); }
 
 void Group::tick() {
   const uint64_t now = world_.now_ms();
-  if (!group_ || now < (resting_ ? expiry_due_ms() : next_tick_ms_)) return;
-  if (resting_) {
-    decided_.find_next_expiry();  // what was to end may be gone
+  if (!raft_ || now < (quiesced_ ? expiry_due_ms() : next_tick_ms_)) return;
+  if (quiesced_) {
+    state_machine_.find_next_expiry();  // the expiring item may have been deleted
     if (now < expiry_due_ms()) return;
     wake();
   }
-  // All groups at the same time: what they say to the same daemon goes together.
+  // Align the ticks of all groups, so that their messages to the same daemon are batched.
   const uint64_t pause = tick_ms();
   next_tick_ms_ = now - now % pause + pause;
-  group_->tick();
+  raft_->tick();
   maintain_voters();
-  if (group_->can_quiesce() && idle() && now > active_ms_ + kRestAfterMs && now < expiry_due_ms()) {
-    group_->quiesce();
-    resting_ = true;
+  if (raft_->can_quiesce() && idle() && now > active_ms_ + kQuiesceAfterMs &&
+      now < expiry_due_ms()) {
+    raft_->quiesce();
+    quiesced_ = true;
   }
   if (now < follow_at_ms_) return;
   follow_at_ms_ = now + kResendMs;
-  const bool lacks = membership_ && membership_->readable() && !transfer_.takes() &&
-                     decided_.number() < group_->log().base().index;
-  if (lacks && group_->leader()) outgoing_.emplace_back(*group_->leader(), 'w', "");
-  // A leader asks, too: others may have gone on without it, or it without them.
-  if (!membership_ || (is_leader() ? now < announce_at_ms_ : group_->has_leader())) return;
+  const bool lacks = membership_ && membership_->readable() && !transfer_.receiving() &&
+                     state_machine_.number() < raft_->log().base().index;
+  if (lacks && raft_->leader()) outgoing_.emplace_back(*raft_->leader(), 'w', "");
+  // Look for the current leader. A leader also does this, less often, to discover a group that was
+  // split off by `raft.restore`.
+  if (!membership_ || (is_leader() ? now < announce_at_ms_ : raft_->has_leader())) return;
   announce_at_ms_ = now + kAnnounceMs;
-  // Who voted when we last heard of it; and some others, who may know who does now.
-  std::set<list::PublicKey> asked(group_->members().voters.begin(), group_->members().voters.end());
-  if (home_.address.empty())  // of a partition the channel's order says who does
+  // Contact the last known voters, and some other members that may know the current ones.
+  std::set<list::PublicKey> contacts(raft_->members().voters.begin(),
+                                     raft_->members().voters.end());
+  if (home_.address.empty())  // a partition's voters are recorded in the main group
     for (const access::Member& member : membership_->members())
-      if (member.role != access::Role::read && asked.size() < kAskedMax) asked.insert(member.id);
-  asked.erase(world_.me.key());
-  for (const auto& [id, peer] : group_->peers()) asked.erase(id);
-  for (const list::PublicKey& id : asked)
-    outgoing_.emplace_back(id, 'r', raft::encode(group_->follow(id)));
+      if (member.role != access::Role::read && contacts.size() < kContactsMax)
+        contacts.insert(member.id);
+  contacts.erase(world_.me.key());
+  for (const auto& [id, peer] : raft_->peers()) contacts.erase(id);
+  for (const list::PublicKey& id : contacts)
+    outgoing_.emplace_back(id, 'r', raft::encode(raft_->follow(id)));
 }
 
 void Group::replicate_roles(const list::At& at, Done<std::string> done) {
@@ -441,81 +452,86 @@ void Group::replicate_roles(const list::At& at, Done<std::string> done) {
   if (!node) return core_.break_turn(node.error());
   Bytes block = list::encode(*node);
   if (block.size() > limits::kInlineNodeBytesMax || !membership_->readable())
-    return turn_.reply<std::string>(std::move(done), at.token());  // it spreads by itself
-  proposals().submit(types::roles_op(block), kRolesMs,
-                     [at = at.token(), done = std::move(done)](const Result<ProposalResult>& said) {
-                       if (said) return done(at);
-                       done(fail(Code::outcome_unknown,
-                                 "it holds here, and everywhere once a majority hears of it"));
-                     });
+    return turn_.reply<std::string>(std::move(done), at.token());  // left to CRDT replication
+  proposals().submit(
+      types::roles_op(block), kRolesMs,
+      [at = at.token(), done = std::move(done)](const Result<ProposalResult>& result) {
+        if (result) return done(at);
+        done(fail(Code::outcome_unknown,
+                  "the change is in effect on this daemon but no quorum has "
+                  "confirmed it yet; it will replicate when one is reachable"));
+      });
 }
 
-void Group::maintain_voters() { voters_.maintain(*group_, group_ms()); }
+void Group::maintain_voters() { voters_.maintain(*raft_, group_ms()); }
 
 bool Group::asleep() const {
-  return resting_ && idle() && due_ms() == UINT64_MAX && world_.now_ms() > active_ms_ + kAsleepMs;
+  return quiesced_ && idle() && due_ms() == UINT64_MAX && world_.now_ms() > active_ms_ + kAsleepMs;
 }
 
-/// When the next thing ends (mono). If the leader does not say so, another one is needed.
+/// Returns the monotonic time at which the next TTL expires. A follower wakes a little later, so
+/// that it starts an election if the leader failed to propose the expiry.
 uint64_t Group::expiry_due_ms() const {
-  if (decided_.next_expiry_ms() == UINT64_MAX || !membership_ || !membership_->readable())
+  if (state_machine_.next_expiry_ms() == UINT64_MAX || !membership_ || !membership_->readable())
     return UINT64_MAX;
-  const uint64_t due = time_seen_at_ms_ + (decided_.next_expiry_ms() -
-                                           std::min(decided_.next_expiry_ms(), time_seen_ms_));
-  return is_leader() ? due : due + kRestAfterMs / 2;
+  const uint64_t due =
+      time_seen_at_ms_ +
+      (state_machine_.next_expiry_ms() - std::min(state_machine_.next_expiry_ms(), time_seen_ms_));
+  return is_leader() ? due : due + kQuiesceAfterMs / 2;
 }
 
 uint64_t Group::due_ms() const {
-  if (!group_) return UINT64_MAX;
-  if (asked_.has_unbatched() || transfer_.makes()) return 0;
-  return std::min(resting_ ? expiry_due_ms() : next_tick_ms_, soon_ms_);
+  if (!raft_) return UINT64_MAX;
+  if (proposals_.has_unbatched() || transfer_.building()) return 0;
+  return std::min(quiesced_ ? expiry_due_ms() : next_tick_ms_, flush_at_ms_);
 }
 
 void Group::advance() {
-  if (!group_ || !membership_) return;
-  asked_.batch();
-  // What one voter decides alone is committed, and applied, in the turn in which it is asked.
+  if (!raft_ || !membership_) return;
+  proposals_.batch();
+  // With a single voter, a proposal is committed and applied in the turn that submits it.
   restored_ = false;
-  alone_ = group_->members().voters.size() < 2;
-  early_ = true;
+  alone_ = raft_->members().voters.size() < 2;
+  send_before_sync_ = true;
   fetch_snapshot();
-  put_off_ = false;
-  const bool tell = world_.now_ms() >= soon_ms_;
+  apply_deferred_ = false;
+  const bool flush_commit = world_.now_ms() >= flush_at_ms_;
   for (int round = 0; round < 2; ++round) {
     send_to_leader();
-    let_expire();
-    raft::Output out = group_->take(tell);
-    keep(out);
-    // The leader waits for these entries, and for nothing that was decided before.
-    put_off_ |= out.changed_from && !is_leader();
-    for (const raft::ReadIndex& read : out.reads) asked_.on_read_index(read);
+    propose_expiry();
+    raft::Output out = raft_->take(flush_commit);
+    persist(out);
+    // A follower acknowledges new entries before it applies older ones: the leader waits only for
+    // the acknowledgement.
+    apply_deferred_ |= out.changed_from && !is_leader();
+    for (const raft::ReadIndex& read : out.reads) proposals_.on_read_index(read);
     for (const raft::Message& message : out.messages)
       if (message.kind == raft::Message::Kind::snapshot)
-        transfer_.lacks(message.to);
+        transfer_.request_for(message.to);
       else
         outgoing_.emplace_back(message.to, 'r', raft::encode(message));
-    if (!put_off_) apply();
+    if (!apply_deferred_) apply();
   }
-  if (!put_off_ && !group_->has_unsent_commit())
-    soon_ms_ = UINT64_MAX;
-  else if (tell || soon_ms_ == UINT64_MAX)
-    soon_ms_ = world_.now_ms() + kBringAlongMs;
-  trim();
-  transfer_.give(*group_, applied(), outgoing_);
+  if (!apply_deferred_ && !raft_->has_unsent_commit())
+    flush_at_ms_ = UINT64_MAX;
+  else if (flush_commit || flush_at_ms_ == UINT64_MAX)
+    flush_at_ms_ = world_.now_ms() + kFlushDelayMs;
+  compact_log();
+  transfer_.send(*raft_, applied(), outgoing_);
   const auto why = [this] { return why_not(); };
-  voters_.answer(*group_, applied(), why);
-  asked_.complete_reads(applied());
-  asked_.retry_locks();
-  asked_.fail_timed_out(why);
-  if (early_ && !turn_.broken) publish();
+  voters_.complete(*raft_, applied(), why);
+  proposals_.complete_reads(applied());
+  proposals_.retry_locks();
+  proposals_.fail_timed_out(why);
+  if (send_before_sync_ && !turn_.broken) publish();
 }
 
 void Group::show() {
-  if (group_) transfer_.begin(*group_, applied());
+  if (raft_) transfer_.begin(*raft_, applied());
 }
 
 bool Group::apply_deferred() {
-  if (!std::exchange(put_off_, false)) return false;
+  if (!std::exchange(apply_deferred_, false)) return false;
   apply();
   return true;
 }
@@ -527,72 +543,77 @@ void Group::publish() {
 void Group::send(const list::PublicKey& to, char kind, BytesView message) {
   if (!core_.reach.lane.reaches(to, record_.cid))
     core_.reach.topics.use(record_.cid, world_.now_ms());
-  (void)talk_.direct(to, home_.address + kind + Bytes(message));  // what is lost is said again
+  (void)talk_.direct(to, home_.address + kind + Bytes(message));  // lost messages are resent
 }
 
-/// A leader that reads says what has outlived its time.
-void Group::let_expire() {
-  if (!membership_->readable() || decided_.number() < group_->committed()) return;
-  if (decided_.next_expiry_ms() == 0) decided_.find_next_expiry();
-  if (!is_leader() || group_ms() < decided_.next_expiry_ms()) return;
+/// On a leader that has the read key, proposes the removal of items whose TTL has expired.
+void Group::propose_expiry() {
+  if (!membership_->readable() || state_machine_.number() < raft_->committed()) return;
+  if (state_machine_.next_expiry_ms() == 0) state_machine_.find_next_expiry();
+  if (!is_leader() || group_ms() < state_machine_.next_expiry_ms()) return;
   const auto op = types::expire_op(state_now(), group_ms());
   if (!op) return core_.break_turn(op.error());
-  if (op->empty()) return decided_.find_next_expiry();
-  decided_.look_again_at(group_ms() + kGroupTickMs);
-  asked_.submit(*op, kResendMs, [](const Result<ProposalResult>&) {});
-  asked_.batch();
+  if (op->empty()) return state_machine_.find_next_expiry();
+  state_machine_.look_again_at(group_ms() + kGroupTickMs);
+  proposals_.submit(*op, kResendMs, [](const Result<ProposalResult>&) {});
+  proposals_.batch();
   send_to_leader();
 }
 
 void Group::apply() {
-  if (!membership_->readable() || restored_ || decided_.number() < group_->log().base().index)
+  if (!membership_->readable() || restored_ || state_machine_.number() < raft_->log().base().index)
     return;
-  const uint64_t before = decided_.number();
-  while (decided_.number() < group_->committed() && !turn_.broken)
-    if (!decided_.apply(group_->log().at(decided_.number() + 1), asked_, alone_)) break;
-  if (decided_.number() != before) save();
+  const uint64_t before = state_machine_.number();
+  while (state_machine_.number() < raft_->committed() && !turn_.broken)
+    if (!state_machine_.apply(raft_->log().at(state_machine_.number() + 1), proposals_, alone_))
+      break;
+  if (state_machine_.number() != before) save();
 }
 
 Result<bool> Group::reached(const list::At& at) const {
-  if (at.position.number > decided_.number()) return false;
-  const raft::Log& log = group_->log();
+  if (at.position.number > state_machine_.number()) return false;
+  const raft::Log& log = raft_->log();
   if (at.position.number > log.base().index) {
     if (ipld::Cid::of(log.at(at.position.number).data).tag() == at.position.tag) return true;
-    return fail(Code::unreachable, "the order has something else there");
+    return fail(Code::unreachable, "the Raft log has a different entry at that position");
   }
-  PTWOP_TRY(const auto anew, types::last_forced_restart(state_stored()));
-  if (anew && at.position.number > anew->last && at.position.number < anew->first)
-    return fail(Code::unreachable, "the order was begun anew without it");
+  PTWOP_TRY(const auto restart, types::last_forced_restart(state_stored()));
+  if (restart && at.position.number > restart->last && at.position.number < restart->first)
+    return fail(Code::unreachable, "that position was discarded by raft.restore");
   return true;
 }
 
 GroupStatus Group::status() const {
   GroupStatus out;
-  if (!group_) return out;
-  const raft::Core& core = *group_;
+  if (!raft_) return out;
+  const raft::Core& core = *raft_;
   if (core.leader()) out.leader = access::did_from(*core.leader());
   out.term = core.persistent().term;
   out.committed = core.committed();
-  out.applied = decided_.number();
+  out.applied = state_machine_.number();
   out.voters = voters_.status(core);
   out.why_not = why_not();
   out.by_topic = out.voters.size() > 1 && !has_streams();
-  const auto behind = transfer_.discarded_writes("", 1);
-  out.discarded_writes = behind && !behind->entries.empty();
+  const auto discarded = transfer_.discarded_writes("", 1);
+  out.discarded_writes = discarded && !discarded->entries.empty();
   return out;
 }
 
+/// Returns why the group is unavailable, as "cause; advice", or "" if a leader is known. The web
+/// page shows only the cause, and recognizes a restored replica by the word "backup".
 std::string Group::why_not() const {
-  const raft::Core& core = *group_;
+  const raft::Core& core = *raft_;
   if (core.leader()) return "";
   if (core.lost_log() && core.members().voters == std::vector{world_.me.key()})
-    return "this copy is from a backup, and others may have decided since; if nobody did, raft.add "
-           "with this daemon's own id lets it go on";
-  if (core.members().voters.empty()) return "nobody of those who decide was heard yet";
+    return "this copy is from a backup and may be missing later writes; connect it to the other "
+           "members or, if none of them has later writes, run raft.add with this daemon's own id";
+  if (core.members().voters.empty())
+    return "no quorum is reachable (no voter has responded yet); check that the voters are "
+           "running and connected";
   return fmt::format(
-      "no majority of the {} who vote can be reached from here; if they are gone for good, "
-      "raft.restore goes on without them",
-      core.members().voters.size());
+      "no quorum is reachable ({} of {} voters needed); check that the voters are running and "
+      "connected, and use raft.restore only if a majority is permanently lost",
+      core.members().voters.size() / 2 + 1, core.members().voters.size());
 }
 
 }  // namespace ptwop::engine

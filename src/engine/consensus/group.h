@@ -1,15 +1,17 @@
-// This replica's part in deciding what is written in a channel of one order (raft/core.h): what is
-// asked here goes to the leader, what is decided is applied here, and then answered. All that it
-// keeps goes into the turn's transaction, and nothing that promises it leaves before it is durable.
+// Runs one Raft group (raft/core.h) on this replica: sends local proposals to the leader, applies
+// committed entries and completes the clients' requests. All storage writes go into the current
+// turn's transaction. Votes and acknowledgements are sent only after that is durable. Like all
+// classes in this folder, it is used on the engine thread only.
 //
-// Over streams, else on the channel's topic (sync::Direct), by the first byte (a channel's other
-// messages begin with a CBOR map):
-//   'r'  raft/message.h
-//   'p'  operations that the leader is to put into the order: a node (list/node.h), signed as
-//        "order", of whose writer each later one has a later time
-//   'm'  strict DAG-CBOR [add, key]: an admin wants somebody to vote, or no longer
-//   's'  a snapshot (snapshot.h)      'w'  the sender wants one
-//   'P'  one of these, of a partition's order (partitions.h)
+// Messages travel over peer streams or, without one, on the channel's topic (sync::Direct). The
+// first byte gives the kind; a channel's other messages begin with a CBOR map.
+//   'r'  a Raft message (raft/message.h)
+//   'p'  a proposal for the leader: a node (list/node.h) signed in the "order" domain. The
+//        timestamps of one writer's proposals strictly increase.
+//   'm'  strict DAG-CBOR [add, key]: a request to add or remove a voter
+//   's'  a snapshot descriptor (snapshot.h)
+//   'w'  a request for a snapshot
+//   'P'  one of the above, addressed to a partition's group (partitions.h)
 #pragma once
 #include <map>
 #include <optional>
@@ -25,85 +27,89 @@ class Group : GroupPart {
  public:
   Group(ChannelCore& core, GroupLocation& home)
       : GroupPart(core, home),
-        decided_(core, home),
-        asked_(core, home),
+        state_machine_(core, home),
+        proposals_(core, home),
         transfer_(core, home),
         voters_(core, home) {}
 
-  /// A new channel of ours: we are all who vote.
+  /// Creates the group of a new channel, with this daemon as the only voter.
   void begin();
-  /// A new order with these voters, of whom the first one leads: whoever holds it says the same.
-  /// `forgot`: we may have voted there before.
+  /// Creates a group whose first leader is `voters.front()`, without an election. Every replica
+  /// must pass the same voters. Set `lost_log` if this daemon may have voted in the group before.
   void begin_with(const std::vector<list::PublicKey>& voters, bool lost_log);
   Result<void> load();
-  /// Who decides alone goes on as `next`, another key of ours, when this store is opened as that.
-  /// Others have to let the new one vote.
+  /// Prepares for identity rotation. If this daemon is the only voter, stores `next` as the voter,
+  /// effective when the store is reopened with that key. Otherwise an admin must add the new key.
   void hand_over(const list::PublicKey& next);
-  /// The store comes from a backup: what was said since is forgotten.
+  /// Call after a restore from backup. If other members could have committed entries since, this
+  /// replica stops voting until it has caught up (raft::Config::lost_log).
   void begin_anew();
 
-  /// The others are gone for good: a new group from what is here, in which we decide alone. Who
-  /// hears of it leaves the old one.
+  /// Implements `raft.restore`: commits the whole local log and starts a new era with this daemon
+  /// as the only voter. Replicas of the old group join the new one when they learn of it. Fails
+  /// with no_read_key if some entries cannot be applied yet.
   Result<void> force_new_group();
 
-  /// What clients ask.
+  /// Returns the queue of client writes and reads, and wakes the group.
   Proposals& proposals() {
     wake();
-    return asked_;
+    return proposals_;
   }
-  /// `id` is to vote, or no longer.
+  /// Adds or removes the voter `id`. See Voters::change.
   void change(const list::PublicKey& id, bool add, uint64_t timeout_ms, Done<std::string> done);
-  /// What we said there about roles gets a place in the order, too: whoever has applied that knows
-  /// of it.
+  /// Copies our control node at `at` (a change of roles or keys) into the Raft log, so that every
+  /// replica that applies the entry also sees the change. Calls `done` with the node's position
+  /// token, or with outcome_unknown if the entry is not applied in time.
   void replicate_roles(const list::At& at, Done<std::string> done);
-  /// What others said so, and about partitions, in this turn.
-  StateMachine& state_machine() { return decided_; }
-  /// A leader's: who has no role any more votes no more, and who cannot read leads only until one
-  /// who can has caught up.
+  StateMachine& state_machine() { return state_machine_; }
+  /// Leader only. See Voters::maintain.
   void maintain_voters();
   void replace_lost(const std::function<std::vector<list::PublicKey>()>& by) {
-    voters_.replace_lost(*group_, group_ms(), by);
+    voters_.replace_lost(*raft_, group_ms(), by);
   }
-  bool is_leader() const { return group_->role() == raft::Core::Role::leader; }
+  bool is_leader() const { return raft_->role() == raft::Core::Role::leader; }
   GroupStatus status() const;
-  const std::vector<list::PublicKey>& voters() const { return group_->members().voters; }
-  bool votes(const list::PublicKey& id) const { return group_->votes(id); }
-  /// Nothing happens here, and has not for a while.
+  const std::vector<list::PublicKey>& voters() const { return raft_->members().voters; }
+  bool votes(const list::PublicKey& id) const { return raft_->votes(id); }
+  /// True if the group is quiesced and has been idle for a minute, so it can be unloaded.
   bool asleep() const;
-  /// How far the order whose rows lie under this number is applied.
+  /// Reads the applied position of the group stored under `number`, without loading the group.
   static Result<list::Position> applied_in(const StoreReader& store, uint32_t number);
-  /// If we lead, another one is to.
+  /// If this replica leads, transfers leadership to the most up-to-date responsive voter.
   void resign();
-  /// Entries that nobody else has.
+  /// Returns the number of log entries that no follower has acknowledged; 0 unless this replica
+  /// leads.
   uint64_t only_here() const;
-  /// Something is asked for, or about to be.
+  /// Records activity, and resumes ticking if the group was quiesced.
   void wake();
 
   static bool is_for(BytesView message) {
     return !message.empty() && BytesView("rpmswP").find(message[0]) != BytesView::npos;
   }
   void on_message(const list::PublicKey& from, BytesView message);
-  /// The stream to `peer` ended.
+  /// Call when the stream to `peer` closes. If `peer` was the leader, an election starts early.
   void on_disconnected(const list::PublicKey& peer);
   SnapshotTransfer& transfer() { return transfer_; }
   void tick();
   uint64_t due_ms() const;
-  /// Before the commit…
+  /// Call before the turn commits. Steps Raft, stores new entries and applies committed ones.
   void advance();
-  /// …after it…
+  /// Call after the turn commits. Starts a snapshot if a replica needs one.
   void show();
-  /// …and once it is durable.
+  /// Call once the commit is durable. Sends the queued messages.
   void publish();
-  /// What could wait until then: the next turn's commit has it. False: nothing could.
+  /// Applies the entries that a follower deferred in order to acknowledge the leader first. The
+  /// changes go into the next turn's commit. Returns false if nothing was deferred.
   bool apply_deferred();
 
-  /// Under which a state lies that is still coming.
-  std::optional<uint32_t> coming() const { return transfer_.number(); }
+  /// Returns the storage number of the snapshot being received, if any.
+  std::optional<uint32_t> incoming_number() const { return transfer_.number(); }
   using GroupPart::state_now;
-  /// How far the order is applied here.
-  list::At applied() const { return {home_.order, decided_.position()}; }
+  /// Returns the position of the last applied entry.
+  list::At applied() const { return {home_.order, state_machine_.position()}; }
   /// See Channel::reached.
   Result<bool> reached(const list::At& at) const;
+  /// Returns the id by which position tokens refer to the channel's main Raft log.
   static list::ListId order_of(const ipld::Cid& channel);
 
  private:
@@ -113,11 +119,11 @@ class Group : GroupPart {
   uint64_t tick_ms() const;
   uint64_t expiry_due_ms() const;
   void send_to_leader();
-  void let_expire();
-  void take_node(const list::PublicKey& from, BytesView block);
-  void keep(const raft::Output& out);
-  void trim();
-  void take_snapshot(const list::PublicKey& from, BytesView block);
+  void propose_expiry();
+  void on_proposal(const list::PublicKey& from, BytesView block);
+  void persist(const raft::Output& out);
+  void compact_log();
+  void on_snapshot(const list::PublicKey& from, BytesView block);
   void fetch_snapshot();
   void restore(const Snapshot& snapshot);
   void save();
@@ -126,26 +132,32 @@ class Group : GroupPart {
   void send(const list::PublicKey& to, char kind, BytesView message);
   Bytes entry_key(uint64_t index) const { return node_key(home_.number, home_.order, index); }
 
-  std::optional<list::PublicKey> next_;
-  std::optional<raft::Core> group_;
-  uint64_t stored_to_ = 0;        ///< The last index that the store has.
-  uint64_t time_seen_ms_ = 0;     ///< The log's last time…
-  uint64_t time_seen_at_ms_ = 0;  ///< …and since when it is (mono).
+  std::optional<list::PublicKey> next_key_;
+  std::optional<raft::Core> raft_;
+  uint64_t stored_to_ = 0;        ///< Last log index written to the store.
+  uint64_t time_seen_ms_ = 0;     ///< Latest group time seen in the log.
+  uint64_t time_seen_at_ms_ = 0;  ///< Monotonic time at which it was seen.
   uint64_t next_tick_ms_ = 0, follow_at_ms_ = 0, announce_at_ms_ = 0;
-  uint64_t soon_ms_ = UINT64_MAX;  ///< What can wait a little: another turn may bring it along.
-  bool resting_ = false;           ///< Nobody in the group has anything to say.
-  uint64_t active_ms_ = 0;         ///< When somebody last had (mono).
-  StateMachine decided_;
-  Proposals asked_;
+  /// Deadline for a deferred commit notification or apply, unless an earlier turn does that work.
+  uint64_t flush_at_ms_ = UINT64_MAX;
+  bool quiesced_ = false;   ///< Ticking is suspended (raft::Core::quiesce).
+  uint64_t active_ms_ = 0;  ///< Monotonic time of the last activity.
+  StateMachine state_machine_;
+  Proposals proposals_;
   SnapshotTransfer transfer_;
   Voters voters_;
-  std::map<list::PublicKey, uint64_t> taken_;  ///< A leader's: the last node of each in this term.
-  uint64_t taken_term_ = 0;
-  bool restored_ = false;  ///< In this turn: what it erased can still be read.
+  /// Leader only: timestamp of each writer's last accepted proposal in this term, to drop resends.
+  std::map<list::PublicKey, uint64_t> last_accepted_;
+  uint64_t accepted_term_ = 0;
+  /// A snapshot was installed in this turn. Rows that it erased are still visible until the commit,
+  /// so no entries may be applied before then.
+  bool restored_ = false;
   Outgoing outgoing_;
-  bool alone_ = true;     ///< Nobody else votes.
-  bool early_ = false;    ///< These may go before what they say is durable here.
-  bool put_off_ = false;  ///< What is committed is applied once the leader has its answer.
+  bool alone_ = true;  ///< The group has no second voter.
+  /// `outgoing_` may be sent before this turn's commit is durable.
+  bool send_before_sync_ = false;
+  /// Committed entries are applied only after the leader has been sent its acknowledgement.
+  bool apply_deferred_ = false;
 };
 
 }  // namespace ptwop::engine

@@ -1,16 +1,18 @@
-// A channel has one order for what is written there (group.h), and each of its partitions may have
-// one of its own (partitions.h). What the parts of one of them share.
+// State shared by the components of one Raft group. A channel has one main group (group.h), and
+// each of its partitions may have another (partitions.h).
 #pragma once
 #include "engine/channel/core.h"
 #include "engine/turn/transaction.h"
 
 namespace ptwop::engine {
 
+/// Where a group is stored and how it is addressed. A storage number is the key prefix of a set of
+/// rows (engine/records.h).
 struct GroupLocation {
-  uint32_t number = 0;  ///< Its log lies under it, as a channel's lists do (engine/records.h).
-  uint32_t state = 0;   ///< And its state under this one, which changes with a snapshot.
-  list::ListId order;   ///< By which tokens name it.
-  Bytes address;        ///< Stands before its messages; empty: it is the channel's own.
+  uint32_t number = 0;  ///< Storage number of the log.
+  uint32_t state = 0;   ///< Storage number of the state; a snapshot can change it.
+  list::ListId order;   ///< Identifies the log in position tokens.
+  Bytes address;        ///< Prefix of its messages; empty for the main group.
 };
 
 class GroupPart : protected ChannelPart {
@@ -18,9 +20,9 @@ class GroupPart : protected ChannelPart {
   GroupPart(ChannelCore& core, GroupLocation& home) : ChannelPart(core), home_(home) {}
   ~GroupPart() = default;
 
-  /// Its state in this turn…
+  /// The group's state, including this turn's uncommitted changes.
   ChannelState state_now() const { return ChannelState(turn_.txn, home_.state); }
-  /// …and as it is committed.
+  /// The group's state as of the last commit to the store.
   StateView state_stored() const { return StateView(world_.ports.store, home_.state); }
 
   GroupLocation& home_;

@@ -9,16 +9,17 @@
 namespace ptwop::engine {
 namespace {
 
-/// So long somebody else's partition stays here after it was last asked for.
-constexpr uint64_t kUnusedMs = 3'600'000, kLookAfterMs = 60'000;
-constexpr uint64_t kMoveStepMs =
-    1'000;  ///< One of a move is tried again when it is next looked after.
-/// By which a partition has grown or shrunk before others are told.
-constexpr uint64_t kSizeSaidBytes = 1 << 20;
+/// A partition in which this daemon does not vote is dropped after kUnusedMs without use. Periodic
+/// maintenance runs every kMaintenanceMs.
+constexpr uint64_t kUnusedMs = 3'600'000, kMaintenanceMs = 60'000;
+/// Timeout for one step of a move. A failed step is retried at the next maintenance.
+constexpr uint64_t kMoveStepMs = 1'000;
+/// Minimum change in a partition's size that is reported to the main group.
+constexpr uint64_t kSizeReportBytes = 1 << 20;
 
 }  // namespace
 
-// --- which are here ------------------------------------------------------------------------------
+// --- local replicas ------------------------------------------------------------------------------
 
 GroupLocation Partitions::home_of(const std::string& name, uint64_t made, uint32_t number) const {
   Bytes what = "ptwop/order/1" + Bytes(record_.cid.bytes()) + name;
@@ -156,32 +157,33 @@ Result<Bytes> Partitions::keep_op(const std::string& name, bool kept) const {
   return types::placement_op(name, *placement);
 }
 
-/// Its leader sees to it that others know where it is, and how large; and that it moves where the
-/// channel's order says so (rebalancer.h).
+/// Partition leader only. Reports the partition's voters and size to the main group, and carries
+/// out a move that the rebalancer requested (rebalancer.h).
 void Partitions::maintain(const std::string& name, Held& held, bool again) {
   Group& group = *held.group;
-  if (!group.is_leader() || (held.told == group.voters() && !again)) return;
-  held.told = group.voters();
+  if (!group.is_leader() || (held.reported_voters == group.voters() && !again)) return;
+  held.reported_voters = group.voters();
   const auto placement = types::placement(main_.state_now(), name);
   if (!placement) return core_.break_turn(placement.error());
   const auto head = types::sql_head(group.state_now(), name);  // no other type has partitions
   if (!head) return core_.break_turn(head.error());
   if (!*placement) return;
   types::Placement next = **placement;
-  next.voters = held.told;
-  if (next.move && !go_on_moving(group, *next.move)) next.move.reset();
+  next.voters = held.reported_voters;
+  if (next.move && !continue_move(group, *next.move)) next.move.reset();
   const uint64_t bytes = uint64_t{head->count} * types::kSqlPageBytes;
   const auto [less, more] = std::minmax(bytes, next.bytes);
-  if (more - less > std::max(kSizeSaidBytes, more / 8)) next.bytes = bytes;
+  if (more - less > std::max(kSizeReportBytes, more / 8)) next.bytes = bytes;
   if (next.bytes == (*placement)->bytes && next.move == (*placement)->move &&
       std::ranges::is_permutation((*placement)->voters, next.voters))
     return;
-  main_.proposals().submit(types::placement_op(name, next), kLookAfterMs,
+  main_.proposals().submit(types::placement_op(name, next), kMaintenanceMs,
                            [](const Result<ProposalResult>&) {});
 }
 
-/// False: it is over, or given up where the new one is gone.
-bool Partitions::go_on_moving(Group& group, const types::Placement::Move& move) {
+/// Takes the next step of a move: adds the new voter, then removes the old one. Returns false if
+/// the move is complete, or was abandoned because the target is unavailable.
+bool Partitions::continue_move(Group& group, const types::Placement::Move& move) {
   const bool there = group.votes(move.to);
   if (there && !group.votes(move.from)) return false;
   const bool goes = main_.votes(move.to) && core_.reaches(move.to);
@@ -214,7 +216,7 @@ Result<std::vector<PartitionStatus>> Partitions::status(const std::string& after
 void Partitions::follow(const StateMachine::PlacementChanges& placed) {
   if (placed.any || !placed.names.empty()) unknown_.clear();
   std::map<std::string, bool> names = placed.names;
-  if (placed.any) {  // what had been said of each is not known
+  if (placed.any) {  // after a snapshot, any placement may have changed
     for (const auto& [name, held] : held_) names.emplace(name, true);
     const auto read = types::each_placement(
         main_.state_now(), "", [&](std::string_view name, const types::Placement& placement) {
@@ -231,11 +233,12 @@ void Partitions::follow(const StateMachine::PlacementChanges& placed) {
     if (held != held_.end() && (!*placement || (*placement)->made != held->second.made)) drop(name);
     if (*placement && !held_.contains(name) &&
         std::ranges::find((*placement)->voters, world_.me.key()) != (*placement)->voters.end())
-      // Where others vote by now than at its beginning, somebody has led since.
+      // If the placement changed since creation, the group has already run, so this replica must
+      // catch up before it votes.
       hold(name, **placement, lost_log || (*placement)->version != (*placement)->made);
     const auto now_held = held_.find(name);
     if (now_held == held_.end()) continue;
-    now_held->second.told.clear();  // it is looked after anew
+    now_held->second.reported_voters.clear();  // makes maintain() run again
     if (!(*placement)->move) continue;
     const auto group = wake(now_held->second);
     if (!group) return core_.break_turn(group.error());
@@ -243,11 +246,11 @@ void Partitions::follow(const StateMachine::PlacementChanges& placed) {
   }
 }
 
-void Partitions::rest(Held& held) {
+void Partitions::unload(Held& held) {
   held.applied = held.group->applied().position;
   awake_.erase(names_.at(held.home.order));
   held.group.reset();
-  held.told.clear();  // it may have been lost
+  held.reported_voters.clear();  // the last report may have been lost
 }
 
 void Partitions::drop_unused() {
@@ -265,15 +268,16 @@ void Partitions::drop_unused() {
   for (const std::string& name : unused) drop(name);
 }
 
-/// Somebody wants us to have it. The channel's order may not be here yet up to where it says so.
-void Partitions::meet(const list::ListId& order) {
+/// Handles an append for a partition that is not stored here, by creating a local replica. Does
+/// nothing if the main group has not applied the partition's placement yet.
+void Partitions::on_unknown_group(const list::ListId& order) {
   if (!unknown_.insert(order).second) return;
-  const auto found = whose(order);
+  const auto found = find_by_log_id(order);
   if (!found) return core_.break_turn(found.error());
   if (*found && !held_.contains((*found)->first)) hold((*found)->first, (*found)->second, true);
 }
 
-Result<std::optional<std::pair<std::string, types::Placement>>> Partitions::whose(
+Result<std::optional<std::pair<std::string, types::Placement>>> Partitions::find_by_log_id(
     const list::ListId& order) const {
   std::optional<std::pair<std::string, types::Placement>> found;
   PTWOP_CHECK(types::each_placement(
@@ -285,7 +289,7 @@ Result<std::optional<std::pair<std::string, types::Placement>>> Partitions::whos
   return found;
 }
 
-// --- what happens there --------------------------------------------------------------------------
+// --- messages and ticks --------------------------------------------------------------------------
 
 void Partitions::on_message(const list::PublicKey& from, BytesView message) {
   if (!core_.is_member(from)) return world_.refuse("stranger");
@@ -293,9 +297,9 @@ void Partitions::on_message(const list::PublicKey& from, BytesView message) {
   const BytesView rest = message.substr(1 + list::ListId::kSize);
   const auto order = list::ListId::from(message.substr(1, list::ListId::kSize));
   if (!names_.contains(order) && rest[0] == 'r')
-    if (const auto said = raft::decode(rest.substr(1));
-        said && said->kind == raft::Message::Kind::append)
-      meet(order);
+    if (const auto decoded = raft::decode(rest.substr(1));
+        decoded && decoded->kind == raft::Message::Kind::append)
+      on_unknown_group(order);
   const auto name = names_.find(order);
   if (name == names_.end()) return;
   const auto group = wake(held_.at(name->second));
@@ -324,11 +328,11 @@ void Partitions::tick() {
     Held& held = held_.at(name);
     held.group->tick();
     held.group->replace_lost([this] { return nearest(); });
-    maintain(name, held, world_.now_ms() >= look_at_ms_);
-    if (held.group->asleep()) rest(held);
+    maintain(name, held, world_.now_ms() >= maintain_at_ms_);
+    if (held.group->asleep()) unload(held);
   }
-  if (world_.now_ms() < look_at_ms_) return;
-  look_at_ms_ = world_.now_ms() + kLookAfterMs;
+  if (world_.now_ms() < maintain_at_ms_) return;
+  maintain_at_ms_ = world_.now_ms() + kMaintenanceMs;
   drop_unused();
 }
 
@@ -338,12 +342,12 @@ uint64_t Partitions::due_ms() const {
   return due;
 }
 
-// --- how far each is -----------------------------------------------------------------------------
+// --- positions and storage numbers ---------------------------------------------------------------
 
 std::optional<Result<bool>> Partitions::reached(const list::At& at) const {
   const auto name = names_.find(at.list);
-  if (name == names_.end()) {  // those who have it gave this place, and are asked again
-    const auto elsewhere = whose(at.list);
+  if (name == names_.end()) {  // not stored here: reads go to the daemons that issued the token
+    const auto elsewhere = find_by_log_id(at.list);
     if (!elsewhere) return Result<bool>(elsewhere.error());
     return *elsewhere ? std::optional(Result<bool>(true)) : std::nullopt;
   }
@@ -364,7 +368,7 @@ std::vector<list::At> Partitions::clock() const {
 std::set<uint32_t> Partitions::numbers_of(const Held& held) {
   std::set<uint32_t> out{held.home.number, held.home.state};
   if (held.group)
-    if (const auto coming = held.group->coming()) out.insert(*coming);
+    if (const auto incoming_number = held.group->incoming_number()) out.insert(*incoming_number);
   return out;
 }
 

@@ -1,9 +1,9 @@
-// The partitions of a channel that have an order, and voters, of their own: the channel's order
-// says which (types/placement.h), and is there for all else. A daemon holds those in which it
-// votes, and those that somebody asked for here lately. Of them only those are in memory in which
-// something happens.
+// Manages the partitions of a channel that have their own Raft group and voters. The channel's main
+// group records their placement (types/placement.h) and handles all other data. A daemon stores the
+// partitions in which it votes and those it has used recently. Only active partitions are loaded in
+// memory.
 //
-// Their messages are those of group.h, behind 'P' and the order's id.
+// A partition's messages are those of group.h, prefixed with 'P' and the id of its log.
 #pragma once
 #include <functional>
 #include <map>
@@ -19,36 +19,39 @@ class Partitions : ChannelPart {
   Partitions(ChannelCore& core, Group& main) : ChannelPart(core), main_(main) {}
 
   Result<void> load();
-  /// With each that is held.
+  /// Calls `use` for every locally stored partition, loading it if necessary.
   void each(const std::function<void(Group&)>& use);
-  /// With each in which something happens.
+  /// Calls `use` for every loaded partition.
   void each_awake(const std::function<void(Group&)>& use) {
     for (const std::string& name : awake_) use(*held_.at(name).group);
   }
 
-  /// It is held from now on. Null: the channel's order knows none of this name.
+  /// Returns the partition's group, creating a local replica if there is none. Returns null if the
+  /// main group has no placement for `name`.
   Result<Group*> find(const std::string& name);
   bool holds(const std::string& name) const { return held_.contains(name); }
   Result<std::vector<PartitionStatus>> status(const std::string& after, size_t limit);
-  /// Those who vote in the channel: we, and then the nearest.
+  /// Returns the main group's voters that may write: this daemon first, then by round-trip time.
   std::vector<list::PublicKey> nearest() const;
-  /// Three of them at most.
+  /// Returns the default voters for a new partition: the first three of `nearest()`.
   std::vector<list::PublicKey> best_voters() const {
     auto out = nearest();
     if (out.size() > kVoters) out.resize(kVoters);
     return out;
   }
-  /// Who votes in this one, as far as the channel's order says; nobody: there is none.
+  /// Returns the partition's voters as recorded in the main group; empty if it does not exist.
   Result<std::vector<list::PublicKey>> voters_of(const std::string& name) const;
-  /// What begins it.
+  /// Returns the main-group operation that creates the partition.
   Bytes begin_op(const std::string& name) const {
     return types::placement_op(name, {.voters = best_voters()});
   }
-  /// What ends it. Empty: there is none.
+  /// Returns the main-group operation that deletes the partition; empty if it does not exist.
   Result<Bytes> end_op(const std::string& name) const;
-  /// Whether it stays where it is, or may move for others' sake. Empty: that is so.
+  /// Returns the operation that pins the partition to its voters (`kept`) or lets the rebalancer
+  /// move it, and cancels any move in progress. Empty if nothing would change.
   Result<Bytes> keep_op(const std::string& name, bool kept) const;
-  /// The channel's order said something about these.
+  /// Creates, drops or wakes local replicas to match the placements that the main group just
+  /// applied.
   void follow(const StateMachine::PlacementChanges& placed);
 
   void on_message(const list::PublicKey& from, BytesView message);
@@ -58,12 +61,12 @@ class Partitions : ChannelPart {
   void advance();
   uint64_t due_ms() const;
 
-  /// Nothing: it is none of these orders.
+  /// Like Channel::reached. Returns nullopt if `at` does not refer to a partition's log.
   std::optional<Result<bool>> reached(const list::At& at) const;
   std::vector<list::At> clock() const;
-  /// Under which anything of theirs lies.
+  /// Returns every storage number that the partitions use.
   std::vector<uint32_t> all_numbers() const;
-  /// Under which their logs lie, by their orders.
+  /// Returns the storage number of each partition's log, by log id.
   std::map<list::ListId, uint32_t> numbers() const;
   uint64_t only_here() const;
 
@@ -73,11 +76,11 @@ class Partitions : ChannelPart {
   struct Held {
     GroupLocation home;
     uint64_t made = 0;                  ///< types::Placement::made
-    uint64_t used_ms = 0;               ///< When somebody last asked for it (mono).
-    std::vector<list::PublicKey> told;  ///< Who votes, as we told the channel's order.
-    uint32_t stored = 0;                ///< home.state, as the store has it.
+    uint64_t used_ms = 0;               ///< Monotonic time of the last local use.
+    std::vector<list::PublicKey> reported_voters;  ///< Voters last reported to the main group.
+    uint32_t stored = 0;                           ///< `home.state` as last written to the store.
     list::Position applied;
-    std::unique_ptr<Group> group;  ///< None: nothing happens there.
+    std::unique_ptr<Group> group;  ///< Null while the partition is unloaded.
   };
   using Item = std::map<std::string, Held>::value_type;
 
@@ -86,22 +89,23 @@ class Partitions : ChannelPart {
   static std::set<uint32_t> numbers_of(const Held& held);
   void save(const std::string& name, Held& held);
   Result<Group*> wake(Held& held);
-  void rest(Held& held);
+  void unload(Held& held);
   void drop(const std::string& name);
   void drop_unused();
-  void meet(const list::ListId& order);
-  /// Nothing: the channel's order knows none that has this one.
-  Result<std::optional<std::pair<std::string, types::Placement>>> whose(
+  void on_unknown_group(const list::ListId& order);
+  /// Returns the name and placement of the partition with this log id, or nullopt if there is none.
+  Result<std::optional<std::pair<std::string, types::Placement>>> find_by_log_id(
       const list::ListId& order) const;
   void maintain(const std::string& name, Held& held, bool again);
-  bool go_on_moving(Group& group, const types::Placement::Move& move);
+  bool continue_move(Group& group, const types::Placement::Move& move);
 
   Group& main_;
   std::map<std::string, Held> held_;
   std::map<list::ListId, std::string> names_;
-  std::set<std::string> awake_;     ///< With a group.
-  std::set<list::ListId> unknown_;  ///< Orders that others spoke of, and the channel's does not.
-  uint64_t look_at_ms_ = 0;
+  std::set<std::string> awake_;  ///< Names of the loaded partitions.
+  /// Log ids from peers that were already looked up since the last placement change.
+  std::set<list::ListId> unknown_;
+  uint64_t maintain_at_ms_ = 0;
 };
 
 }  // namespace ptwop::engine

@@ -1,5 +1,5 @@
-// What clients asked of a channel of one order (group.h) and have no answer to yet. It goes to the
-// leader in nodes, and is answered once these are applied here.
+// Pending client writes, lock requests and read barriers of one Raft group (group.h). Writes are
+// batched into nodes, sent to the leader, and completed once they are applied locally.
 #pragma once
 #include <deque>
 #include <functional>
@@ -12,101 +12,110 @@
 
 namespace ptwop::engine {
 
-/// To whom, of which kind (group.h), and what.
+/// Messages to send: recipient, kind byte (see group.h) and payload.
 using Outgoing = std::vector<std::tuple<list::PublicKey, char, Bytes>>;
 
-/// After which a leader that did not put it into the order is told again.
+/// Interval at which unanswered requests are resent to the leader.
 inline constexpr uint64_t kResendMs = 1'000;
 
-/// `what` became of it: nothing, since no majority was heard. Empty `why`: not in time.
+/// Builds a no_majority error with the text "`what`: `why`". An empty `why` reports a timeout.
 Error no_majority(const std::string& what, const std::string& why);
 
 class Proposals : GroupPart {
  public:
   Proposals(ChannelCore& core, GroupLocation& home) : GroupPart(core, home) {}
-  /// Whoever waits is answered.
+  /// Fails all pending requests.
   ~Proposals();
   Result<void> load();
 
-  /// `op`: of the type's. Answered once it is applied here.
+  /// Proposes `op`, an operation of the channel's type, and calls `done` once it is applied
+  /// locally. On timeout it fails with no_majority if nothing was written, otherwise with
+  /// outcome_unknown.
   void submit(Bytes op, uint64_t timeout_ms, Done<ProposalResult> done);
-  /// The lock `name`, for which to wait so long while somebody else has it.
+  /// A request for the lock `name`. Waits up to `wait_ms` while another client holds it.
   struct LockRequest {
     std::string name;
-    Bytes request;  ///< Exactly-once id, or empty.
+    Bytes request;  ///< Idempotency key, or empty.
     uint64_t ttl_ms = 0, wait_ms = 0;
     std::function<bool()> left = nullptr;  ///< True once the client is gone; may be null.
   };
   void lock(LockRequest wanted, uint64_t timeout_ms, Done<ProposalResult> done);
-  /// Answered once all is applied here that anybody was told of before: a token of that.
+  /// Linearizable read barrier. Calls `done` with a position token once every write acknowledged
+  /// before this call has been applied locally. Fails with no_majority on timeout.
   void read(uint64_t timeout_ms, Done<std::string> done);
 
   bool idle() const {
-    return asks_.empty() && nodes_.empty() && waiting_.empty() && barriers_.empty();
+    return unbatched_.empty() && nodes_.empty() && lock_waiters_.empty() && barriers_.empty();
   }
-  bool has_unbatched() const { return !asks_.empty(); }
-  /// What was asked in this turn becomes a node, or several where it is much.
+  bool has_unbatched() const { return !unbatched_.empty(); }
+  /// Packs the operations submitted in this turn into one or more signed nodes.
   void batch();
-  /// To the leader, once, and again where another one leads or it seems to be lost.
-  void send_to_leader(raft::Core& order, uint64_t group_ms, Outgoing& out);
+  /// Sends new nodes and read index requests to the leader. Resends a node when the term changes,
+  /// and either kind if a remote leader has not responded within kResendMs.
+  void send_to_leader(raft::Core& core, uint64_t group_ms, Outgoing& out);
 
   void on_read_index(const raft::ReadIndex& read);
-  /// A node of ours that is on its way, without its body, and the operations in it.
+  /// A pending local proposal: its node, without the body, and its plaintext operations.
   struct Own {
     list::Node node;
     std::vector<Bytes> ops;
   };
-  std::optional<Own> own(BytesView block) const;
-  /// A node of ours was applied, and its operations had these outcomes. `alone`: nobody else has
+  /// Returns the pending proposal encoded as `block`, if any. This saves verifying and decrypting
   /// it.
-  void answer(const raft::Entry& entry, const list::Node& node, const std::string& at,
-              std::vector<Result<types::CommandResult>> outcomes, bool alone);
-  /// Nodes of ours up to this time that were not applied never will be: what they held is asked
-  /// anew.
+  std::optional<Own> own(BytesView block) const;
+  /// Completes the requests in the local proposal `node`, which was applied at token `at` with
+  /// these `outcomes`. `alone` means there is no other voter, so a failed local commit is a
+  /// definite failure rather than outcome_unknown.
+  void complete(const raft::Entry& entry, const list::Node& node, const std::string& at,
+                std::vector<Result<types::CommandResult>> outcomes, bool alone);
+  /// Requeues the operations of pending nodes with a timestamp up to `time`. Those nodes were
+  /// overtaken by a later one and can never be applied.
   void repropose(uint64_t time);
-  /// What we wrote up to this time was carried out, but with what outcome is not known.
+  /// Fails the pending nodes with a timestamp up to `time`. Used after a snapshot, which may
+  /// include them but does not carry their results.
   void fail_as_unknown(uint64_t time);
 
-  /// All up to there is applied here.
+  /// Completes the read barriers whose read index is at or below `applied`.
   void complete_reads(const list::At& applied);
-  /// Who waits for a lock asks again when it is free, and once more at the end.
+  /// Resubmits waiting lock requests when the lock is free, and one last time when their wait ends.
   void retry_locks();
-  /// What takes too long is answered: whether it may still come is known. `why` nothing can be
-  /// written now, if so.
+  /// Fails requests that are past their deadline: with outcome_unknown if a write may still commit,
+  /// otherwise with no_majority. `why` returns the reason the group is unavailable, or "".
   void fail_timed_out(const std::function<std::string()>& why);
 
  private:
-  struct Ask {
+  struct Request {
     Bytes op;
-    uint64_t since_ms = 0, until_ms = 0;  ///< mono
+    uint64_t since_ms = 0, until_ms = 0;  ///< Submission time and deadline (monotonic).
     Done<ProposalResult> done;
     std::optional<LockRequest> lock = {};
-    uint64_t wait_until_ms = 0;  ///< For the lock.
+    uint64_t wait_until_ms = 0;  ///< When to stop waiting for the lock.
   };
-  /// Operations that went into one node.
+  /// A batch of operations that is proposed as one log entry.
   struct Node {
     uint64_t time = 0;
     Bytes block;
-    list::Node node = {};  ///< Without its body.
-    std::vector<Ask> asks;
-    uint64_t told_term = 0, told_ms = 0;  ///< Of the leader that has it; 0: nobody was told.
+    list::Node node = {};  ///< The decoded `block`, without its body.
+    std::vector<Request> requests;
+    /// Term and time at which it was last sent to a leader; 0 if it was never sent.
+    uint64_t sent_term = 0, sent_ms = 0;
   };
   struct Barrier {
-    uint64_t number = 0;  ///< Of the question to the leader; 0: not asked yet.
+    uint64_t number = 0;  ///< Id of the read index request; 0 if not sent yet.
     std::optional<uint64_t> index;
-    uint64_t asked_ms = 0, until_ms = 0;
+    uint64_t sent_ms = 0, until_ms = 0;
     Done<std::string> done;
   };
 
   Result<void> seal(Node& node);
-  void ask_for_lock(Ask ask);
+  void submit_lock(Request pending);
   void drop(Node& node);
-  bool may_come(const Ask& ask) const;
+  bool may_still_commit(const Request& pending) const;
 
-  uint64_t last_time_ = 0;  ///< Of our nodes.
-  uint64_t questions_ = 0;
-  std::vector<Ask> asks_;     ///< Not in a node yet.
-  std::vector<Ask> waiting_;  ///< For locks that others have.
+  uint64_t last_time_ = 0;  ///< Timestamp of the latest local node.
+  uint64_t last_read_id_ = 0;
+  std::vector<Request> unbatched_;     ///< Not batched yet.
+  std::vector<Request> lock_waiters_;  ///< Lock requests waiting for a held lock.
   std::deque<Node> nodes_;
   std::vector<Barrier> barriers_;
 };

@@ -5,32 +5,34 @@
 namespace ptwop::engine {
 namespace {
 
-/// It is worth the way if two are further apart than this, and than a quarter of what one has.
-constexpr uint64_t kWorthBytes = 16 << 20;
-/// What a partition costs beside its bytes, which are not said exactly: small ones are work, too.
-constexpr uint64_t kEachBytes = 1 << 20;
+/// A move requires two daemons' loads to differ by more than this and by more than a quarter of the
+/// larger load.
+constexpr uint64_t kMinImbalanceBytes = 16 << 20;
+/// Fixed load per partition. Reported sizes are approximate, and small partitions also cost work.
+constexpr uint64_t kOverheadBytes = 1 << 20;
 constexpr uint64_t kMovingMs = 60'000;
 
-uint64_t load_of(const types::Placement& partition) { return partition.bytes + kEachBytes; }
+uint64_t load_of(const types::Placement& partition) { return partition.bytes + kOverheadBytes; }
 
 }  // namespace
 
 void Rebalancer::tick() {
   const uint64_t now = world_.now_ms();
-  if (now < look_at_ms_) return;
-  look_at_ms_ = now + kLookMs;
+  if (now < check_at_ms_) return;
+  check_at_ms_ = now + kCheckMs;
   if (!main_.is_leader() || !membership_ || !membership_->readable()) return;
   const auto found = find();
   if (!found) return core_.break_turn(found.error());
   if (!*found) return;
-  // One that moves already is told again: whoever leads there now may not know of it.
-  look_at_ms_ = now + kMovingMs;
+  // A move in progress is proposed again, because the partition's current leader may have missed
+  // it.
+  check_at_ms_ = now + kMovingMs;
   main_.proposals().submit(types::placement_op((*found)->first, (*found)->second), kMovingMs,
                            [](const Result<ProposalResult>&) {});
 }
 
 Result<std::optional<Rebalancer::Named>> Rebalancer::find() const {
-  std::vector<std::pair<uint64_t, list::PublicKey>> loads;  // of those who are here now
+  std::vector<std::pair<uint64_t, list::PublicKey>> loads;  // reachable voters only
   for (const list::PublicKey& id : main_.voters())
     if (membership_->may_write(id) && core_.reaches(id)) loads.emplace_back(0, id);
   const auto votes = [](const types::Placement& its, const list::PublicKey& id) {
@@ -62,8 +64,9 @@ Result<std::optional<Rebalancer::Named>> Rebalancer::find() const {
         if (its.kept || to == loads.end() || from == loads.rend() || to->first >= from->first)
           return true;
         const uint64_t apart = from->first - to->first, load = load_of(its);
-        // One that is as large as what they are apart would only change sides.
-        if (apart <= std::max(kWorthBytes, from->first / 4) || load > apart / 4 * 3) return true;
+        // Moving a partition nearly as large as the difference would only reverse the imbalance.
+        if (apart <= std::max(kMinImbalanceBytes, from->first / 4) || load > apart / 4 * 3)
+          return true;
         const uint64_t closer = std::min(load, apart - load);
         if (closer <= most || !can_move(its)) return true;
         most = closer;

@@ -1,6 +1,6 @@
-// Who keeps the partitions of a channel: where somebody has much more than another one, the leader
-// of the channel's order has one of them move, and looks again after a while. What it says the
-// partition's leader carries out (Partitions::maintain).
+// Balances a channel's partitions across its voters. If one daemon stores much more than another,
+// the main group's leader proposes moving one partition and checks again later. That partition's
+// leader carries out the move (Partitions::maintain).
 #pragma once
 #include "engine/consensus/group.h"
 #include "types/placement.h"
@@ -10,19 +10,19 @@ namespace ptwop::engine {
 class Rebalancer : ChannelPart {
  public:
   Rebalancer(ChannelCore& core, Group& main)
-      : ChannelPart(core), main_(main), look_at_ms_(core.world.now_ms() + kLookMs) {}
+      : ChannelPart(core), main_(main), check_at_ms_(core.world.now_ms() + kCheckMs) {}
   void tick();
-  uint64_t due_ms() const { return look_at_ms_; }
+  uint64_t due_ms() const { return check_at_ms_; }
 
  private:
-  static constexpr uint64_t kLookMs = 600'000;
+  static constexpr uint64_t kCheckMs = 600'000;
 
   using Named = std::pair<std::string, types::Placement>;
-  /// What moves, or is to. Nothing: all is well.
+  /// Returns a move in progress, or else the best new one. Returns nullopt if no move would help.
   Result<std::optional<Named>> find() const;
 
   Group& main_;
-  uint64_t look_at_ms_;
+  uint64_t check_at_ms_;
 };
 
 }  // namespace ptwop::engine

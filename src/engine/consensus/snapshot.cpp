@@ -14,18 +14,18 @@ struct ChunkBytes {
   size_t least, most;
 };
 constexpr ChunkBytes kChunk{256 << 10, 512 << 10};
-/// One message names them all: where there are many, the others are larger. So it has room for
-/// those of 14 GB.
+/// The descriptor must fit in one message, so chunks after the first kManyChunks are larger. This
+/// allows snapshots of up to 14 GB.
 constexpr ChunkBytes kLargeChunk{640 << 10, 900 << 10};
 constexpr size_t kManyChunks = 4096;
 constexpr size_t kTurnBytes = 1 << 20;
 constexpr types::Space kSpaces[] = {types::Space::state, types::Space::index};
 
-/// One row in so many ends a chunk that is large enough: which ones does not depend on what lies
-/// before.
+/// Once a chunk has its minimum size, it ends at a row whose hash is a multiple of this. The test
+/// depends only on the row, so boundaries realign after a change.
 constexpr size_t kEndEvery = 64;
 
-list::Node nobodys(const ipld::Cid& channel) {
+list::Node unsigned_node(const ipld::Cid& channel) {
   list::Node node;
   node.channel = channel;
   node.number = 1;
@@ -36,11 +36,12 @@ list::Node nobodys(const ipld::Cid& channel) {
 }  // namespace
 
 Result<Block> SnapshotMaker::seal(const std::vector<Bytes>& rows) const {
-  list::Node node = nobodys(core_.record.cid);
+  list::Node node = unsigned_node(core_.record.cid);
   node.body = access::frame_ops(rows, false);
   if (!core_.membership->manifest().is_public) {
     const access::Epoch* epoch = core_.membership->current_epoch();
-    if (!epoch || epoch->secret.empty()) return fail(Code::no_read_key, "there is no key");
+    if (!epoch || epoch->secret.empty())
+      return fail(Code::no_read_key, "cannot create a snapshot without the channel's key");
     const access::Secret key = access::body_key(epoch->secret);
     node.epoch = epoch->cid;
     node.nonce = access::nonce_for(node.body, key);
@@ -84,15 +85,15 @@ Result<std::vector<Block>> SnapshotMaker::make() {
     if (next_.empty()) ++space_;
   }
   if (space_ < std::size(kSpaces)) return out;
-  ipld::CborWriter names;
-  names.array(7).unsigned_integer(snapshot_.at.term).unsigned_integer(snapshot_.at.index);
-  names.unsigned_integer(snapshot_.tag).unsigned_integer(snapshot_.time_ms);
-  write_members(names, snapshot_.members);
-  names.array(snapshot_.chunks.size());
-  for (const ipld::Cid& cid : snapshot_.chunks) names.bytes(cid.bytes());
-  list::Node node = nobodys(core_.record.cid);
+  ipld::CborWriter descriptor;
+  descriptor.array(7).unsigned_integer(snapshot_.at.term).unsigned_integer(snapshot_.at.index);
+  descriptor.unsigned_integer(snapshot_.tag).unsigned_integer(snapshot_.time_ms);
+  write_members(descriptor, snapshot_.members);
+  descriptor.array(snapshot_.chunks.size());
+  for (const ipld::Cid& cid : snapshot_.chunks) descriptor.bytes(cid.bytes());
+  list::Node node = unsigned_node(core_.record.cid);
   node.list.writer = core_.world.me.key();
-  node.body = access::frame_ops({names.take()}, false);
+  node.body = access::frame_ops({descriptor.take()}, false);
   node.signature = core_.world.me.sign("order", list::encode_unsigned(node));
   block_ = list::encode(node);
   store_.reset();
@@ -105,9 +106,9 @@ Result<Snapshot> snapshot_from(const ChannelCore& core, const list::PublicKey& m
   PTWOP_TRY(const list::Node node, list::decode(block));
   if (node.channel != core.record.cid || node.list.writer != maker || node.epoch ||
       !access::verify(maker, "order", list::encode_unsigned(node), node.signature))
-    return fail(Code::invalid_params, "no snapshot of this channel");
+    return fail(Code::invalid_params, "not a valid snapshot of this channel");
   PTWOP_TRY(const auto ops, access::unframe_ops(node.body));
-  if (ops.size() != 1) return fail(Code::invalid_params, "no snapshot");
+  if (ops.size() != 1) return fail(Code::invalid_params, "malformed snapshot");
   ipld::CborReader in(ops[0]);
   Snapshot out;
   in.array(7);

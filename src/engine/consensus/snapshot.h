@@ -1,10 +1,11 @@
-// The state of a channel of one order as blocks, for who lacks what the log has no more. Rows lie
-// in chunks of some 256 KiB whose ends follow from the rows, and which are encrypted so that equal
-// ones are equal blocks: of a state that changed a little most of them are there already.
+// Snapshots of a Raft group's state, stored as IPFS blocks, for replicas that need entries the log
+// has dropped. Rows are split into chunks of about 256 KiB. Chunk boundaries are content-defined
+// and encryption is deterministic, so similar states share most of their blocks.
 //
-// A chunk is a node (list/node.h) of nobody's, whose operations are [space, key, value]. What names
-// them is a node too, in clear, signed as "order" by who made it:
-//   [term, index, tag, time_ms, voters, joining, [CID bytes…]]
+// A chunk is an unsigned node (list/node.h) whose operations are [space, key, value]. The
+// descriptor that lists the chunks is an unencrypted node, signed by its creator in the "order"
+// domain:
+//   [term, index, tag, time_ms, voters, learners, [CID bytes…]]
 #pragma once
 #include <map>
 #include <memory>
@@ -17,27 +18,27 @@ namespace ptwop::engine {
 
 struct Snapshot {
   raft::Point at;
-  uint64_t tag = 0;  ///< Of the entry there.
+  uint64_t tag = 0;  ///< Hash tag of the entry at `at`, as used in position tokens.
   uint64_t time_ms = 0;
   raft::Members members;
   std::vector<ipld::Cid> chunks;
 };
 
-/// Makes one, a part in each turn.
+/// Builds a snapshot incrementally, about 1 MiB per turn.
 class SnapshotMaker {
  public:
-  /// Of the state as it is committed.
+  /// Captures the committed state stored under `number`. Later writes do not affect the snapshot.
   SnapshotMaker(ChannelCore& core, uint32_t number, Snapshot snapshot)
       : core_(core),
         number_(number),
         snapshot_(std::move(snapshot)),
         store_(core.world.ports.store.as_now()) {}
 
-  /// Goes on, and gives chunks that Kubo is to have. Those end with what names them: then it is
-  /// done.
+  /// Returns the next chunks, which the caller must store in Kubo. After the last ones, `done()` is
+  /// true and `block()` is valid.
   Result<std::vector<Block>> make();
   bool done() const { return done_; }
-  /// What names the chunks.
+  /// The signed descriptor that lists the chunks.
   const Bytes& block() const { return block_; }
   const Snapshot& snapshot() const { return snapshot_; }
 
@@ -49,19 +50,19 @@ class SnapshotMaker {
   Snapshot snapshot_;
   std::shared_ptr<const StoreReader> store_;
   size_t space_ = 0;
-  Bytes next_;  ///< The row to go on with.
+  Bytes next_;  ///< Key at which the scan resumes.
   bool done_ = false;
   Bytes block_;
 };
 
-/// What a block names that `maker` is to have signed.
+/// Decodes a snapshot descriptor. Fails unless it belongs to this channel and `maker` signed it.
 Result<Snapshot> snapshot_from(const ChannelCore& core, const list::PublicKey& maker,
                                BytesView block);
 struct SnapshotRow {
   types::Space space = types::Space::state;
   Bytes key, value;
 };
-/// Errors: no_read_key, invalid_params.
+/// Decrypts and decodes a chunk. Errors: no_read_key, invalid_params.
 Result<std::vector<SnapshotRow>> rows_in(const ChannelCore& core, BytesView chunk);
 
 }  // namespace ptwop::engine

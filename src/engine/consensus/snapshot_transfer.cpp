@@ -8,50 +8,50 @@
 namespace ptwop::engine {
 namespace {
 
-constexpr uint64_t kSnapshotMs = 60'000;  ///< So long its blocks may take.
-constexpr uint64_t kLookAgainMs = 1'000;
+/// A transfer is abandoned after this long without progress.
+constexpr uint64_t kSnapshotMs = 60'000;
+constexpr uint64_t kRetryMs = 1'000;
 constexpr size_t kChunksAtOnce = 8;
 
 }  // namespace
 
-void SnapshotTransfer::begin(const raft::Core& order, const list::At& applied) {
+void SnapshotTransfer::begin(const raft::Core& core, const list::At& applied) {
   const uint64_t index = applied.position.number;
-  if (lacking_.empty() || maker_ || !world_.kubo.connected || !membership_->readable() ||
-      index != order.committed())
+  if (recipients_.empty() || maker_ || !world_.kubo.connected || !membership_->readable() ||
+      index != core.committed())
     return;
   maker_.emplace(core_, home_.state,
-                 Snapshot{.at = {order.log().term(index).value_or(0), index},
+                 Snapshot{.at = {core.log().term(index).value_or(0), index},
                           .tag = applied.position.tag,
-                          .time_ms = order.log().last_time_ms(),
-                          .members = order.members(),
+                          .time_ms = core.log().last_time_ms(),
+                          .members = core.members(),
                           .chunks = {}});
   made_at_ms_ = world_.now_ms();
-  putting_ = 0;
+  pending_puts_ = 0;
 }
 
-void SnapshotTransfer::give(const raft::Core& order, const list::At& applied, Outgoing& out) {
+void SnapshotTransfer::send(const raft::Core& core, const list::At& applied, Outgoing& out) {
   if (!maker_) return;
-  const bool old = maker_->done() && maker_->snapshot().at.index < order.log().base().index;
+  const bool old = maker_->done() && maker_->snapshot().at.index < core.log().base().index;
   if (old || world_.now_ms() > made_at_ms_ + kSnapshotMs) return maker_.reset();
-  if (makes()) {
+  if (building()) {
     auto blocks = maker_->make();
     if (!blocks) return core_.break_turn(blocks.error());
     if (!blocks->empty()) {
       made_at_ms_ = world_.now_ms();
-      ++putting_;
+      ++pending_puts_;
       core_.outbox.put_passing(core_.number, std::move(*blocks),
                                {applied.list, applied.position.number, {}});
     }
   }
-  if (!maker_->done() || putting_ > 0) return;
-  for (const list::PublicKey& to : std::exchange(lacking_, {}))
+  if (!maker_->done() || pending_puts_ > 0) return;
+  for (const list::PublicKey& to : std::exchange(recipients_, {}))
     out.emplace_back(to, 's', maker_->block());
 }
 
-// --- to us
-// ----------------------------------------------------------------------------------------
+// --- receiving -----------------------------------------------------------------------------------
 
-Bytes SnapshotTransfer::note_of(uint32_t number) const {
+Bytes SnapshotTransfer::marker_key(uint32_t number) const {
   Bytes rest;
   append_be32(rest, number);
   return meta_key('u', home_.number, rest);
@@ -72,12 +72,12 @@ void SnapshotTransfer::drop(uint32_t number) {
   keep(number);
 }
 
-void SnapshotTransfer::keep(uint32_t number) { turn_.txn.erase(Table::meta, note_of(number)); }
+void SnapshotTransfer::keep(uint32_t number) { turn_.txn.erase(Table::meta, marker_key(number)); }
 
-void SnapshotTransfer::take(Snapshot snapshot) {
+void SnapshotTransfer::receive(Snapshot snapshot) {
   if (incoming_) return;
   const uint32_t number = world_.take_number();
-  turn_.txn.put(Table::meta, note_of(number), {});
+  turn_.txn.put(Table::meta, marker_key(number), {});
   incoming_ = {.snapshot = std::move(snapshot), .number = number};
   incoming_->until_ms = world_.now_ms() + kSnapshotMs;
 }
@@ -86,7 +86,7 @@ std::optional<SnapshotTransfer::Taken> SnapshotTransfer::fetch() {
   for (const uint32_t number : std::exchange(left_over_, {})) drop(number);
   if (!incoming_) return std::nullopt;
   const uint64_t now = world_.now_ms();
-  const auto give_up = [this] {  // it is offered again
+  const auto give_up = [this] {  // the leader will offer it again
     drop(incoming_->number);
     incoming_.reset();
     return std::nullopt;
@@ -98,7 +98,8 @@ std::optional<SnapshotTransfer::Taken> SnapshotTransfer::fetch() {
     const auto block = incoming_->blocks.find(chunks[incoming_->taken]);
     if (block == incoming_->blocks.end()) break;
     const auto rows = rows_in(core_, block->second);
-    if (!rows && rows.error().code == Code::no_read_key) return std::nullopt;  // it is on its way
+    // Wait for the key.
+    if (!rows && rows.error().code == Code::no_read_key) return std::nullopt;
     if (!rows) {
       world_.refuse("void");
       return give_up();
@@ -111,11 +112,11 @@ std::optional<SnapshotTransfer::Taken> SnapshotTransfer::fetch() {
     incoming_->blocks.erase(block);
   }
   const size_t until = std::min(chunks.size(), incoming_->taken + kChunksAtOnce);
-  for (size_t i = incoming_->taken; i < until && now >= incoming_->again_ms; ++i) {
+  for (size_t i = incoming_->taken; i < until && now >= incoming_->retry_at_ms; ++i) {
     const ipld::Cid& cid = chunks[i];
-    if (!incoming_->blocks.contains(cid) && !incoming_->asked.contains(cid) &&
+    if (!incoming_->blocks.contains(cid) && !incoming_->requested.contains(cid) &&
         talk_.fetch(cid, true)) {
-      incoming_->asked.insert(cid);
+      incoming_->requested.insert(cid);
       world_.ports.blocks.get(cid);
     }
   }
@@ -127,25 +128,24 @@ std::optional<SnapshotTransfer::Taken> SnapshotTransfer::fetch() {
 
 void SnapshotTransfer::on_block(const ipld::Cid& cid, const Result<Bytes>& block) {
   (void)talk_.fetched(cid);
-  incoming_->asked.erase(cid);
+  incoming_->requested.erase(cid);
   const uint64_t now = world_.now_ms();
   if (!block) {
-    incoming_->again_ms = now + kLookAgainMs;
+    incoming_->retry_at_ms = now + kRetryMs;
     return;
   }
   incoming_->until_ms = now + kSnapshotMs;
   incoming_->blocks[cid] = *block;
 }
 
-/// What our old group wrote after the new one began is in no order any more.
 void SnapshotTransfer::save_discarded(const types::StateReader& state) {
-  const auto kept = types::find_discarded_writes(state_stored(), state);
-  if (!kept) return core_.break_turn(kept.error());
-  for (const auto& [key, entry] : *kept)
+  const auto discarded = types::find_discarded_writes(state_stored(), state);
+  if (!discarded) return core_.break_turn(discarded.error());
+  for (const auto& [key, entry] : *discarded)
     turn_.txn.put(Table::meta, meta_key('k', home_.number, key), entry);
-  if (!kept->empty())
-    log::warn("engine", "the group was begun anew without what was written here since: it is kept",
-              {{"channel", core_.view->address}, {"keys", kept->size()}});
+  if (!discarded->empty())
+    log::warn("engine", "raft.restore on another replica discarded local writes; see raft.aside",
+              {{"channel", core_.view->address}, {"keys", discarded->size()}});
 }
 
 Result<DiscardedWrites> SnapshotTransfer::discarded_writes(const std::string& after,

@@ -9,12 +9,12 @@
 
 namespace ptwop::engine {
 
-/// Its manifest says so, or there would be no group (Engine::Impl::make_channel).
+/// The cast is safe: only channels of a consensus type have a group (Engine::Impl::make_channel).
 const types::ConsensusType& StateMachine::type() const {
   return static_cast<const types::ConsensusType&>(*core_.view->type.load());
 }
 
-/// Readers look for it where it was.
+/// The rows are copied because readers expect them under the channel's own storage number.
 bool StateMachine::copy(const types::StateReader& from) {
   ChannelState state = state_now();
   Result<void> put;
@@ -31,26 +31,26 @@ bool StateMachine::copy(const types::StateReader& from) {
 void StateMachine::find_next_expiry() {
   const auto next = types::next_expiry_time(state_now());
   if (!next) return core_.break_turn(next.error());
-  next_end_ms_ = *next;
+  next_expiry_ms_ = *next;
 }
 
-/// False: its key is not here yet.
-bool StateMachine::apply(const raft::Entry& entry, Proposals& asked, bool alone) {
+bool StateMachine::apply(const raft::Entry& entry, Proposals& proposals, bool alone) {
   uint64_t tag = 0;
   if (entry.kind == raft::Entry::Kind::data && !entry.data.empty()) {
-    if (const auto own = asked.own(entry.data)) {
-      if (!apply_node(entry, own->node, own->ops, asked, alone)) return false;
+    if (const auto own = proposals.own(entry.data)) {
+      if (!apply_node(entry, own->node, own->ops, proposals, alone)) return false;
       at_ = {entry.at.index, own->node.cid.tag()};
       return true;
     }
     const auto node = list::decode(entry.data);
-    // The leader looked at it, and may be wrong: what is void is so everywhere.
+    // Do not rely on the leader's checks. Every replica validates the entry and skips it if
+    // invalid.
     if (node && node->channel == record_.cid &&
         access::verify(node->list.writer, "order", list::encode_unsigned(*node), node->signature)) {
       const auto ops = open_operations(*node, membership_->epochs());
       if (!ops && ops.error().code == Code::no_read_key) return false;
       tag = node->cid.tag();
-      if (ops && !apply_node(entry, *node, *ops, asked, alone)) return false;
+      if (ops && !apply_node(entry, *node, *ops, proposals, alone)) return false;
     } else {
       world_.refuse("void");
     }
@@ -60,12 +60,12 @@ bool StateMachine::apply(const raft::Entry& entry, Proposals& asked, bool alone)
 }
 
 bool StateMachine::apply_node(const raft::Entry& entry, const list::Node& node,
-                              const std::vector<Bytes>& ops, Proposals& asked, bool alone) {
+                              const std::vector<Bytes>& ops, Proposals& proposals, bool alone) {
   ChannelState state = state_now();
   const auto last = types::last_applied_time(state, node.list.writer);
   if (!last) return core_.break_turn(last.error()), false;
-  if (node.time <= *last) {  // it came twice, or later ones overtook it
-    if (node.list.writer == world_.me.key()) asked.repropose(*last);
+  if (node.time <= *last) {  // a duplicate, or overtaken by a later proposal
+    if (node.list.writer == world_.me.key()) proposals.repropose(*last);
     return true;
   }
   if (const auto set = types::set_last_applied_time(state, node.list.writer, node.time); !set)
@@ -82,7 +82,7 @@ bool StateMachine::apply_node(const raft::Entry& entry, const list::Node& node,
         !roles.empty() && node.list.writer != world_.me.key())
       roles_.emplace_back(roles);
     if (const std::string_view placed = types::placement_in(op); !placed.empty())
-      placed_.names[std::string(placed)] = entry.at.index <= forgot_to_;
+      placed_.names[std::string(placed)] = entry.at.index <= replayed_to_;
     if (core_.places_watched) {
       std::vector<types::Touched> touched;
       type().add_touched({}, op, touched);
@@ -91,14 +91,14 @@ bool StateMachine::apply_node(const raft::Entry& entry, const list::Node& node,
   }
   for (const auto& outcome : outcomes) {
     if (!outcome) continue;
-    if (outcome->lock.expires_ms) note_end(outcome->lock.expires_ms);
+    if (outcome->lock.expires_ms) note_expiry(outcome->lock.expires_ms);
     for (const types::VersionedValue& result : outcome->results)
-      if (result.expires_ms) note_end(result.expires_ms);
+      if (result.expires_ms) note_expiry(result.expires_ms);
   }
-  if (entry.time_ms >= next_end_ms_) next_end_ms_ = 0;  // it has to be looked for
+  if (entry.time_ms >= next_expiry_ms_) next_expiry_ms_ = 0;  // recompute the next expiry
   if (node.list.writer == world_.me.key())
-    asked.answer(entry, node, list::At{home_.order, {entry.at.index, node.cid.tag()}}.token(),
-                 std::move(outcomes), alone);
+    proposals.complete(entry, node, list::At{home_.order, {entry.at.index, node.cid.tag()}}.token(),
+                       std::move(outcomes), alone);
   return true;
 }
 

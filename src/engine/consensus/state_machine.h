@@ -1,4 +1,5 @@
-// What an order (group.h) makes of the state, entry by entry: the same on every replica that reads.
+// Applies a Raft group's committed entries to its state (group.h). The result is the same on every
+// replica that has the read key.
 #pragma once
 #include <map>
 #include <string>
@@ -15,47 +16,48 @@ class StateMachine : GroupPart {
   StateMachine(ChannelCore& core, GroupLocation& home) : GroupPart(core, home) {}
   const types::ConsensusType& type() const;
 
-  /// Up to there; more may be committed where a key is missing.
+  /// The last applied position. It lags behind the commit index while a read key is missing.
   const list::Position& position() const { return at_; }
   uint64_t number() const { return at_.number; }
   void set(const list::Position& at) { at_ = at; }
-  /// False: its key is not here yet. Who asked for it here is answered; `alone`: nobody else has
-  /// it.
-  bool apply(const raft::Entry& entry, Proposals& asked, bool alone);
+  /// Applies `entry` and completes the local requests in it (see Proposals::complete for `alone`).
+  /// Returns false if the entry's read key has not arrived, or if an error aborted the turn.
+  bool apply(const raft::Entry& entry, Proposals& proposals, bool alone);
 
-  /// Of a state that came as a whole: what was said in it is not known.
+  /// Continues from a snapshot at `at`. Any placement or expiry time may have changed.
   void begin_at(const list::Position& at) {
     at_ = at;
     placed_.any = true;
-    next_end_ms_ = 0;
+    next_expiry_ms_ = 0;
   }
-  /// Makes it what `from` is. False: that failed, and with it the turn.
+  /// Copies all rows of `from` into the group's state. On error, aborts the turn and returns false.
   bool copy(const types::StateReader& from);
 
-  /// When the next thing ends, by the group's clock; 0: not known.
-  uint64_t next_expiry_ms() const { return next_end_ms_; }
+  /// Group time of the next TTL expiry: 0 if unknown, UINT64_MAX if there is none.
+  uint64_t next_expiry_ms() const { return next_expiry_ms_; }
   void find_next_expiry();
-  void look_again_at(uint64_t group_ms) { next_end_ms_ = group_ms; }
+  void look_again_at(uint64_t group_ms) { next_expiry_ms_ = group_ms; }
 
-  /// What was said in this turn about partitions that have an order of their own.
+  /// The partitions whose placement changed in this turn.
   struct PlacementChanges {
-    std::map<std::string, bool> names;  ///< Whether we were told before, and forgot it.
-    bool any = false;                   ///< And perhaps about others.
+    /// Maps each name to true if the change was replayed after this replica lost its log.
+    std::map<std::string, bool> names;
+    bool any = false;  ///< Partitions not in `names` may have changed too.
   };
   PlacementChanges take_placement_changes() { return std::exchange(placed_, {}); }
-  /// Control nodes of others that came in this turn.
+  /// Returns and clears other members' control nodes (role and key changes) applied in this turn.
   std::vector<Bytes> take_roles() { return std::exchange(roles_, {}); }
-  /// Up to this entry a leader told us again what we forgot.
-  void mark_replayed_up_to(uint64_t index) { forgot_to_ = index; }
+  /// Records that entries up to `index` were received again after this replica lost its log.
+  void mark_replayed_up_to(uint64_t index) { replayed_to_ = index; }
 
  private:
   bool apply_node(const raft::Entry& entry, const list::Node& node, const std::vector<Bytes>& ops,
-                  Proposals& asked, bool alone);
-  void note_end(uint64_t at_ms) { next_end_ms_ = std::min(next_end_ms_, at_ms); }
+                  Proposals& proposals, bool alone);
+  void note_expiry(uint64_t at_ms) { next_expiry_ms_ = std::min(next_expiry_ms_, at_ms); }
 
   list::Position at_;
-  uint64_t next_end_ms_ = 0;
-  uint64_t forgot_to_ = 0;
+  uint64_t next_expiry_ms_ = 0;
+  uint64_t replayed_to_ = 0;
   std::vector<Bytes> roles_;
   PlacementChanges placed_;
 };

@@ -8,11 +8,12 @@
 namespace ptwop::engine {
 namespace {
 
-constexpr uint64_t kChangeAgainMs = 100;  ///< One that was under way may be over.
+/// Retry interval. The leader ignores a change while another one is in progress.
+constexpr uint64_t kChangeRetryMs = 100;
 constexpr uint64_t kAwayMs = 5'000, kLostMs = 86'400'000;
 constexpr unsigned kSilentTicks = 50;
 
-bool is_leader(const raft::Core& order) { return order.role() == raft::Core::Role::leader; }
+bool is_leader(const raft::Core& core) { return core.role() == raft::Core::Role::leader; }
 
 }  // namespace
 
@@ -21,138 +22,140 @@ Voters::~Voters() {
     turn_.reply<std::string>(std::move(change.done), no_majority("nothing was changed", ""));
 }
 
-void Voters::change(raft::Core& order, const list::PublicKey& id, bool add, uint64_t timeout_ms,
+void Voters::change(raft::Core& core, const list::PublicKey& id, bool add, uint64_t timeout_ms,
                     Done<std::string> done) {
-  const bool alone = order.members().voters == std::vector{id};
+  const bool alone = core.members().voters == std::vector{id};
   if (!add && alone)
     return turn_.reply<std::string>(
-        std::move(done),
-        fail(Code::invalid_params, "nobody would be left to decide: raft.add somebody first"));
-  if (add && alone && id == world_.me.key() && order.lost_log()) {
-    order.clear_lost_log();
-    order.campaign();
+        std::move(done), fail(Code::invalid_params,
+                              "cannot remove the last voter; add another with raft.add first"));
+  if (add && alone && id == world_.me.key() && core.lost_log()) {
+    core.clear_lost_log();
+    core.campaign();
   }
   changes_.push_back(
       {.id = id, .add = add, .until_ms = world_.now_ms() + timeout_ms, .done = std::move(done)});
 }
 
-void Voters::send_to_leader(raft::Core& order, uint64_t group_ms, Outgoing& out) {
+void Voters::send_to_leader(raft::Core& core, uint64_t group_ms, Outgoing& out) {
   const uint64_t now = world_.now_ms();
-  if (!order.leader()) return;
+  if (!core.leader()) return;
   for (Change& change : changes_) {
-    if (change.told_ms && now < change.told_ms + kChangeAgainMs) continue;
-    change.told_ms = now;
-    if (is_leader(order)) {
-      take(order, group_ms, world_.me.key(), change.id, change.add);
+    if (change.sent_ms && now < change.sent_ms + kChangeRetryMs) continue;
+    change.sent_ms = now;
+    if (is_leader(core)) {
+      propose_change(core, group_ms, world_.me.key(), change.id, change.add);
     } else {
       ipld::CborWriter message;
       message.array(2).boolean(change.add).bytes(change.id.view());
-      out.emplace_back(*order.leader(), 'm', message.take());
+      out.emplace_back(*core.leader(), 'm', message.take());
     }
   }
 }
 
-void Voters::on_message(raft::Core& order, uint64_t group_ms, const list::PublicKey& from,
+void Voters::on_message(raft::Core& core, uint64_t group_ms, const list::PublicKey& from,
                         BytesView message) {
   ipld::CborReader in(message);
   in.array(2);
   const bool add = in.boolean();
   const BytesView id = in.bytes(raft::Id::kSize);
   if (!in.finish("change")) return world_.refuse("malformed_message");
-  if (is_leader(order)) take(order, group_ms, from, raft::Id::from(id), add);
+  if (is_leader(core)) propose_change(core, group_ms, from, raft::Id::from(id), add);
 }
 
-void Voters::take(raft::Core& order, uint64_t group_ms, const list::PublicKey& from,
-                  const list::PublicKey& id, bool add) {
-  // Whoever writes a partition may say where it is.
+void Voters::propose_change(raft::Core& core, uint64_t group_ms, const list::PublicKey& from,
+                            const list::PublicKey& id, bool add) {
+  // Any writer may change a partition's voters. Only admins may change the main group's.
   const bool may =
       home_.address.empty() ? membership_->is_admin(from) : membership_->may_write(from);
   if (!may) return world_.refuse("no_role");
-  if (!add) return put_out(order, group_ms, id);
-  raft::Members next = order.members();
-  if (order.votes(id) || std::ranges::binary_search(next.learners, id)) return;
+  if (!add) return remove_member(core, group_ms, id);
+  raft::Members next = core.members();
+  if (core.votes(id) || std::ranges::binary_search(next.learners, id)) return;
   next.learners.insert(std::ranges::upper_bound(next.learners, id), id);
-  (void)order.change(std::move(next), group_ms);
+  (void)core.change(std::move(next), group_ms);
 }
 
-void Voters::put_out(raft::Core& order, uint64_t group_ms, const list::PublicKey& id) {
-  raft::Members next = order.members();
-  if (next.voters == std::vector{id}) return;  // nobody would be left
+void Voters::remove_member(raft::Core& core, uint64_t group_ms, const list::PublicKey& id) {
+  raft::Members next = core.members();
+  if (next.voters == std::vector{id}) return;  // never remove the last voter
   if (std::erase(next.voters, id) + std::erase(next.learners, id) > 0)
-    (void)order.change(std::move(next), group_ms);
+    (void)core.change(std::move(next), group_ms);
 }
 
-void Voters::maintain(raft::Core& order, uint64_t group_ms) {
-  if (!is_leader(order) || !membership_) return;
-  for (const raft::Id& id : order.members().voters) {
+void Voters::maintain(raft::Core& core, uint64_t group_ms) {
+  if (!is_leader(core) || !membership_) return;
+  for (const raft::Id& id : core.members().voters) {
     const access::Role role = membership_->role(id);
-    if (role == access::Role::none || role == access::Role::read) put_out(order, group_ms, id);
-    const auto peer = order.peers().find(id);
-    if (!membership_->readable() && access::reads(role) && peer != order.peers().end() &&
-        peer->second.match == order.log().last_index())
-      return order.transfer_leadership(id);
+    if (role == access::Role::none || role == access::Role::read) remove_member(core, group_ms, id);
+    const auto peer = core.peers().find(id);
+    if (!membership_->readable() && access::reads(role) && peer != core.peers().end() &&
+        peer->second.match == core.log().last_index())
+      return core.transfer_leadership(id);
   }
 }
 
-void Voters::replace_lost(raft::Core& order, uint64_t group_ms,
+void Voters::replace_lost(raft::Core& core, uint64_t group_ms,
                           const std::function<std::vector<list::PublicKey>()>& by) {
-  if (!is_leader(order)) return;
+  if (!is_leader(core)) return;
   const auto lost = [&](const list::PublicKey& id) {
     const uint64_t heard = core_.heard.try_emplace(id, world_.wall_ms()).first->second;
-    const auto peer = order.peers().find(id);
-    return heard + kLostMs < world_.wall_ms() && peer != order.peers().end() &&
-           peer->second.silent > kSilentTicks;  // it was asked again just now
+    const auto peer = core.peers().find(id);
+    return heard + kLostMs < world_.wall_ms() && peer != core.peers().end() &&
+           peer->second.silent_ticks > kSilentTicks;  // and it ignored recent heartbeats
   };
-  raft::Members next = order.members();
+  raft::Members next = core.members();
   const bool waits = !next.learners.empty() && !lost(next.learners.front());
   const auto gone = std::ranges::find_if(next.voters, lost);
   if (waits || (gone == next.voters.end() && next.learners.empty())) return;
   const std::vector<list::PublicKey> others = by();
   const auto other = std::ranges::find_if(others, [&](const list::PublicKey& id) {
-    return !order.votes(id) && std::ranges::find(next.learners, id) == next.learners.end();
+    return !core.votes(id) && std::ranges::find(next.learners, id) == next.learners.end();
   });
   if (other == others.end()) return;
   if (next.learners.empty()) next.voters.erase(gone);
   next.learners = {*other};
-  (void)order.change(std::move(next), group_ms);
+  (void)core.change(std::move(next), group_ms);
 }
 
-void Voters::answer(const raft::Core& order, const list::At& applied,
-                    const std::function<std::string()>& why) {
-  const raft::Members& members = order.members();
+void Voters::complete(const raft::Core& core, const list::At& applied,
+                      const std::function<std::string()>& why) {
+  const raft::Members& members = core.members();
   for (Change& change : changes_)
-    if ((order.votes(change.id) || std::ranges::binary_search(members.learners, change.id)) ==
+    if ((core.votes(change.id) || std::ranges::binary_search(members.learners, change.id)) ==
         change.add)
       turn_.reply<std::string>(std::exchange(change.done, nullptr), applied.token());
     else if (world_.now_ms() >= change.until_ms)
       turn_.reply<std::string>(
           std::exchange(change.done, nullptr),
-          change.told_ms ? fail(Code::outcome_unknown, "it may still come: raft.status shows it")
-                         : no_majority("nothing was changed", why()));
+          change.sent_ms
+              ? fail(Code::outcome_unknown, "the change may still be committed; check raft.status")
+              : no_majority("nothing was changed", why()));
   std::erase_if(changes_, [](const Change& change) { return !change.done; });
 }
 
-std::vector<GroupStatus::Voter> Voters::status(const raft::Core& order) const {
+std::vector<GroupStatus::Voter> Voters::status(const raft::Core& core) const {
   std::vector<GroupStatus::Voter> out;
   const auto add = [&](const raft::Id& id, bool learners) {
-    const auto peer = order.peers().find(id);
+    const auto peer = core.peers().find(id);
     GroupStatus::Voter voter{access::did_from(id), learners ? "catching up" : "follower", {}};
     if (const auto heard = core_.heard.find(id); heard != core_.heard.end())
       voter.last_seen_ms = heard->second;
     if (id == world_.me.key()) voter.last_seen_ms = world_.wall_ms();
-    // Who leads knows, and where nobody does all were asked just now.
+    // A leader tracks each peer's silence. Without a leader, all voters were polled recently, so
+    // the time last seen is reliable.
     const bool silent =
-        peer != order.peers().end()
-            ? peer->second.silent > raft::Core::kElectionTicks
-            : !order.leader() && voter.last_seen_ms.value_or(0) + kAwayMs < world_.wall_ms();
-    if (order.leader() == id)
+        peer != core.peers().end()
+            ? peer->second.silent_ticks > raft::Core::kElectionTicks
+            : !core.leader() && voter.last_seen_ms.value_or(0) + kAwayMs < world_.wall_ms();
+    if (core.leader() == id)
       voter.state = "leader";
     else if (silent && !learners)
       voter.state = "away";
     out.push_back(std::move(voter));
   };
-  for (const raft::Id& id : order.members().voters) add(id, false);
-  for (const raft::Id& id : order.members().learners) add(id, true);
+  for (const raft::Id& id : core.members().voters) add(id, false);
+  for (const raft::Id& id : core.members().learners) add(id, true);
   return out;
 }
 

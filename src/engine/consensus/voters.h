@@ -1,5 +1,5 @@
-// Who decides in a channel of one order (group.h): what admins asked for and is not done yet, and
-// what this daemon knows of each who votes.
+// Membership of a Raft group (group.h): pending requests to add or remove voters, automatic voter
+// maintenance, and the status of each voter.
 #pragma once
 #include <functional>
 #include <map>
@@ -13,43 +13,48 @@ namespace ptwop::engine {
 class Voters : GroupPart {
  public:
   Voters(ChannelCore& core, GroupLocation& home) : GroupPart(core, home) {}
-  /// Whoever waits is answered.
+  /// Fails all pending changes.
   ~Voters();
   bool idle() const { return changes_.empty(); }
 
-  /// `id` is to vote, or no longer.
-  void change(raft::Core& order, const list::PublicKey& id, bool add, uint64_t timeout_ms,
+  /// Queues a request to add `id` (as a learner first) or remove it. Calls `done` with a position
+  /// token once the change is committed. Errors: invalid_params (`id` is the last voter),
+  /// no_majority, outcome_unknown. A sole voter restored from a backup adds itself to resume.
+  void change(raft::Core& core, const list::PublicKey& id, bool add, uint64_t timeout_ms,
               Done<std::string> done);
-  /// To the leader.
-  void send_to_leader(raft::Core& order, uint64_t group_ms, Outgoing& out);
-  /// From somebody who is an admin, or not.
-  void on_message(raft::Core& order, uint64_t group_ms, const list::PublicKey& from,
+  /// Sends pending changes to the leader, or proposes them if this replica leads. Retries
+  /// periodically.
+  void send_to_leader(raft::Core& core, uint64_t group_ms, Outgoing& out);
+  /// Handles another replica's change request. The sender must be an admin or, for a partition's
+  /// group, a writer.
+  void on_message(raft::Core& core, uint64_t group_ms, const list::PublicKey& from,
                   BytesView message);
-  /// `why` nothing can be written now, if so.
-  void answer(const raft::Core& order, const list::At& applied,
-              const std::function<std::string()>& why);
-  /// A leader's: who has no role any more votes no more, and who cannot read leads only until one
-  /// who can has caught up.
-  void maintain(raft::Core& order, uint64_t group_ms);
+  /// Completes the changes that took effect and fails those that timed out. `why` returns the
+  /// reason the group is unavailable, or "".
+  void complete(const raft::Core& core, const list::At& applied,
+                const std::function<std::string()>& why);
+  /// Leader only. Removes voters whose role was revoked or reduced to `read`. A leader without the
+  /// read key transfers leadership to an up-to-date voter whose role allows reading.
+  void maintain(raft::Core& core, uint64_t group_ms);
 
-  /// A leader's: who has not been heard for a day gives its place to one of these.
-  void replace_lost(raft::Core& order, uint64_t group_ms,
+  /// Leader only. Replaces a member that has been silent for a day with a candidate from `by()`.
+  void replace_lost(raft::Core& core, uint64_t group_ms,
                     const std::function<std::vector<list::PublicKey>()>& by);
 
   void heard(const list::PublicKey& id) { core_.heard[id] = world_.wall_ms(); }
-  std::vector<GroupStatus::Voter> status(const raft::Core& order) const;
+  std::vector<GroupStatus::Voter> status(const raft::Core& core) const;
 
  private:
   struct Change {
     list::PublicKey id;
     bool add = false;
-    uint64_t told_ms = 0, until_ms = 0;
+    uint64_t sent_ms = 0, until_ms = 0;
     Done<std::string> done;
   };
 
-  void take(raft::Core& order, uint64_t group_ms, const list::PublicKey& from,
-            const list::PublicKey& id, bool add);
-  static void put_out(raft::Core& order, uint64_t group_ms, const list::PublicKey& id);
+  void propose_change(raft::Core& core, uint64_t group_ms, const list::PublicKey& from,
+                      const list::PublicKey& id, bool add);
+  static void remove_member(raft::Core& core, uint64_t group_ms, const list::PublicKey& id);
 
   std::vector<Change> changes_;
 };
