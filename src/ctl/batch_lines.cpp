@@ -34,7 +34,8 @@ void BatchLines::read(char c) {
 
 bool BatchLines::ready() {
   for (; at_ < text_.size(); ++at_) {
-    if (text_[at_] != '\n') {
+    // The decoder has replaced CRLF, so a CR outside quotes is a line end of its own.
+    if (text_[at_] != '\n' && (text_[at_] != '\r' || goes_on())) {
       read(text_[at_]);
     } else if (goes_on()) {
       ++lines_;

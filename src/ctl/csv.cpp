@@ -2,66 +2,102 @@
 
 #include <fmt/format.h>
 
-#include <algorithm>
+#include <utility>
 
 #include "ctl/values.h"
 
 namespace ptwop::ctl {
 
+std::string separator_name(char separator) {
+  switch (separator) {
+    case ',':
+      return "comma";
+    case ';':
+      return "semicolon";
+    case '\t':
+      return "tab";
+    case '|':
+      return "pipe";
+    default:
+      return fmt::format("'{}'", separator);
+  }
+}
+
 void CsvReader::add(std::string_view text) {
-  text_.erase(0, begin_);
-  looked_ -= begin_;
-  begin_ = 0;
+  text_.erase(0, std::exchange(at_, 0));
   text_ += text;
 }
 
 Result<std::optional<CsvRow>> CsvReader::next() {
-  for (;;) {
-    for (; looked_ < text_.size() && (at_ == At::quoted || text_[looked_] != '\n'); ++looked_) {
-      const bool quote = text_[looked_] == '"';
-      if (at_ == At::quoted)
-        at_ = quote ? At::closed : At::quoted;
-      else if (text_[looked_] == ',')
-        at_ = At::begin;
-      else  // one that is there twice closes and opens again; elsewhere it is a character
-        at_ = quote && at_ != At::plain ? At::quoted : At::plain;
-    }
-    const bool at_end = looked_ == text_.size();
-    if (at_end && !finished_) return std::optional<CsvRow>();
-    if (at_ == At::quoted)
-      return wrong(
-          fmt::format("line {}: a quote is opened there or later and never closed", line_));
-    std::string_view row = std::string_view(text_).substr(begin_, looked_ - begin_);
-    if (at_end && row.empty()) return std::optional<CsvRow>();
-    at_ = At::begin;
-    CsvRow out{line_, {}};
-    for (const char c : row) line_ += c == '\n';
-    ++line_;
-    looked_ += !at_end;
-    begin_ = looked_;
-    if (row.ends_with('\r')) row.remove_suffix(1);
-    if (row.empty()) continue;
-    for (size_t at = 0;; ++at) {
-      std::string& cell = out.cells.emplace_back();
-      if (at < row.size() && row[at] == '"') {
-        for (++at; at < row.size(); ++at) {
-          if (row[at] == '"' && (at + 1 == row.size() || row[++at] != '"')) break;
-          cell += row[at];
-        }
-        if (at < row.size() && row[at] == '"') ++at;  // the last one of the row
-        if (at < row.size() && row[at] != ',')
-          return wrong(
-              fmt::format("line {}: there is something between a closing quote and the "
-                          "next comma",
-                          out.line));
-      } else {
-        const size_t end = std::min(row.find(',', at), row.size());
-        cell = row.substr(at, end - at);
-        at = end;
-      }
-      if (at >= row.size()) return std::optional(std::move(out));
+  while (at_ < text_.size()) {
+    const char c = text_[at_++];
+    const bool ends_crlf = std::exchange(after_cr_, c == '\r') && c == '\n';
+    const bool line_end = c == '\n' || c == '\r';
+    if (line_end && !ends_crlf) ++line_;
+    if (line_end && state_ != State::quoted) {
+      if (in_row_) return std::optional(end_row());
+    } else if (line_ >= format_.first_line) {
+      PTWOP_CHECK(take(c));
     }
   }
+  if (!finished_ || !in_row_) return std::optional<CsvRow>();
+  if (state_ == State::quoted)
+    return wrong(fmt::format("line {}: a quote is opened there and never closed.", quote_line_));
+  return std::optional(end_row());
+}
+
+Result<void> CsvReader::take(char c) {
+  if (!std::exchange(in_row_, true)) row_.line = line_;
+  const bool padding = format_.trim && c == ' ';
+  if (state_ == State::quoted) {
+    if (c == '"')
+      state_ = State::after_quote;
+    else
+      cell_ += c;
+  } else if (c == format_.separator) {
+    end_cell();
+  } else if (state_ == State::cell_start && padding) {
+    indented_ = true;
+  } else if (state_ == State::cell_start && c == '"') {
+    state_ = State::quoted;
+    row_.quoted = true;
+    quote_line_ = line_;
+  } else if (state_ == State::cell_start || state_ == State::plain) {
+    state_ = State::plain;
+    cell_ += c;
+  } else if (state_ == State::after_quote && c == '"') {
+    state_ = State::quoted;
+    cell_ += c;
+  } else if (padding) {
+    state_ = State::after_padding;
+  } else {
+    return wrong(fmt::format(
+        "line {}: there is something between a closing quote{} and the next {}. Inside quotes, "
+        "write a quote as \"\".",
+        quote_line_, line_ == quote_line_ ? "" : fmt::format(" (on line {})", line_),
+        separator_name(format_.separator)));
+  }
+  if (row_bytes_ + cell_.size() <= kRowBytesMax) return {};
+  if (state_ == State::quoted)
+    return wrong(fmt::format(
+        "line {}: a quote is opened there and not closed within 1 MiB, the size limit of a row.",
+        quote_line_));
+  return wrong(fmt::format("line {}: the row is larger than the limit of 1 MiB.", row_.line));
+}
+
+void CsvReader::end_cell() {
+  if (format_.trim && state_ == State::plain) cell_.erase(cell_.find_last_not_of(' ') + 1);
+  if (std::exchange(indented_, false) && !row_.cells.empty()) ++row_.indented;
+  row_bytes_ += cell_.size() + 1;
+  row_.cells.push_back(std::exchange(cell_, {}));
+  state_ = State::cell_start;
+}
+
+CsvRow CsvReader::end_row() {
+  end_cell();
+  in_row_ = false;
+  row_bytes_ = 0;
+  return std::exchange(row_, {});
 }
 
 }  // namespace ptwop::ctl

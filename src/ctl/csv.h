@@ -1,4 +1,4 @@
-// Reads CSV (RFC 4180), piece by piece.
+// An incremental CSV parser (RFC 4180, with a choice of separator).
 #pragma once
 #include <cstdint>
 #include <optional>
@@ -10,26 +10,56 @@
 
 namespace ptwop::ctl {
 
-struct CsvRow {
-  size_t line = 1;  ///< Where it begins, from 1.
-  std::vector<std::string> cells;
+struct CsvFormat {
+  char separator = ',';
+  bool trim = false;      ///< Drops the spaces around cells. Spaces inside quotes always stay.
+  size_t first_line = 1;  ///< Earlier lines are skipped without being parsed.
 };
 
-/// Rows end with \n or \r\n; within quotes both stay as they are. Empty lines are no rows.
+struct CsvRow {
+  size_t line = 1;  ///< The line on which the row begins, from 1.
+  std::vector<std::string> cells;
+  bool quoted = false;  ///< At least one cell was in quotes.
+  size_t indented = 0;  ///< With `trim`: the number of separators that a space followed.
+};
+
+/// The separator as a word for messages, such as "semicolon".
+std::string separator_name(char separator);
+
+/// Rows end with LF, CRLF or CR. Inside quotes, line ends are kept unchanged. Empty lines are not
+/// rows.
 class CsvReader {
  public:
+  /// SQL accepts no larger row. The limit also bounds the memory that an unclosed quote takes.
+  static constexpr size_t kRowBytesMax = 1 << 20;
+
+  explicit CsvReader(CsvFormat format = {}) : format_(format) {}
   void add(std::string_view text);
   void finish() { finished_ = true; }
-  /// The next one that is whole. Refused: what follows a closing quote, a quote that is never
-  /// closed.
+  /// Returns the next complete row, or nothing if more input is needed or the input has ended.
+  /// Errors begin with "line N: ": text after a closing quote, an unclosed quote, a row that is too
+  /// large. The reader is unusable after an error.
   Result<std::optional<CsvRow>> next();
+  /// The line that the reader has reached.
+  size_t line() const { return line_; }
 
  private:
+  enum class State : uint8_t { cell_start, plain, quoted, after_quote, after_padding };
+
+  Result<void> take(char c);
+  void end_cell();
+  CsvRow end_row();
+
+  CsvFormat format_;
   std::string text_;
-  bool finished_ = false;
-  size_t begin_ = 0, looked_ = 0, line_ = 1;
-  enum class At : uint8_t { begin, plain, quoted, closed };
-  At at_ = At::begin;  ///< Of a cell, at `looked_`.
+  size_t at_ = 0, line_ = 1;
+  bool finished_ = false, after_cr_ = false;
+  // The row that is being read:
+  CsvRow row_;
+  std::string cell_;
+  State state_ = State::cell_start;
+  bool in_row_ = false, indented_ = false;
+  size_t row_bytes_ = 0, quote_line_ = 0;
 };
 
 }  // namespace ptwop::ctl

@@ -1,8 +1,13 @@
 #include "ctl/decode.h"
 
+#include <fmt/format.h>
+
+#include <array>
 #include <boost/locale/utf.hpp>
+#include <cerrno>
 #include <iterator>
 
+#include "ctl/text.h"
 #include "ctl/values.h"
 
 namespace ptwop::ctl {
@@ -15,10 +20,9 @@ constexpr std::string_view kMark8 = "\xef\xbb\xbf", kMark16le = "\xff\xfe", kMar
 // What tells UTF-16 and UTF-32 from each other and from UTF-8.
 constexpr size_t kDetectBytes = 4;
 
-Error other_encoding(std::string_view name) {
-  return wrong("The text is in " + std::string(name) +
-               ", which ptwopctl does not read: nothing was sent. Save it as UTF-8, or send it as "
-               "it is with --bytes.");
+Error other_encoding(std::string_view name, std::string_view iconv_name) {
+  return wrong(
+      fmt::format("The text is in {}. Convert it with `iconv -f {} -t UTF-8`.", name, iconv_name));
 }
 
 }  // namespace
@@ -51,10 +55,15 @@ Result<void> Decoder::detect(bool at_end) {
   const bool may_be_wide = text.size() < 2 || first == '\0' || text[1] == '\0';
   if (!at_end && text.size() < kDetectBytes && (may_be_marked || may_be_wide)) return {};
   if (text.starts_with("\xff\xfe\0\0"sv) || text.starts_with("\0\0\xfe\xff"sv))
-    return other_encoding("UTF-32");
+    return other_encoding("UTF-32", "UTF-32");
   const auto zero = [&](size_t at) { return text[at] == '\0'; };
-  if (text.size() >= kDetectBytes && zero(0) == zero(2) && zero(1) == zero(3) && zero(0) != zero(1))
-    return other_encoding("UTF-16 without a byte-order mark");
+  if (text.size() >= kDetectBytes && zero(0) == zero(2) && zero(1) == zero(3) &&
+      zero(0) != zero(1)) {
+    if (mode_ == Mode::lines)
+      return other_encoding("UTF-16 without a byte-order mark", zero(0) ? "UTF-16BE" : "UTF-16LE");
+    encoding_ = zero(0) ? Encoding::utf16be : Encoding::utf16le;
+    return {};
+  }
   // Two bytes alone are rather data than text of which nothing is there.
   const bool marked16 = text.size() > kMark16le.size();
   encoding_ = marked16 && text.starts_with(kMark16le)   ? Encoding::utf16le
@@ -79,7 +88,10 @@ Result<void> Decoder::take_utf16(std::string& out) {
     auto next = at;
     const utf::code_point character = utf::utf_traits<char16_t>::decode(next, units.cend());
     if (character == utf::incomplete) break;
-    if (character == utf::illegal) return wrong("The text is marked as UTF-16, and is not.");
+    if (character == utf::illegal) {
+      append(out, text);
+      return wrong("The text begins as UTF-16, but is not valid UTF-16 here.");
+    }
     utf::utf_traits<char>::encode(character, std::back_inserter(text));
     at = next;
   }
@@ -89,6 +101,10 @@ Result<void> Decoder::take_utf16(std::string& out) {
 }
 
 void Decoder::append(std::string& out, std::string_view text) {
+  if (mode_ == Mode::verbatim) {
+    out += text;
+    return;
+  }
   for (size_t at = 0; at < text.size();) {
     if (return_ && text[at] != '\n') out += '\r';
     const size_t end = std::min(text.find('\r', at), text.size());
@@ -96,6 +112,47 @@ void Decoder::append(std::string& out, std::string_view text) {
     return_ = end < text.size();
     at = end + 1;
   }
+}
+
+Result<Transcoder> Transcoder::open(const std::string& encoding) {
+  // "" would mean the locale's encoding, and a suffix such as //IGNORE would drop characters.
+  if (!encoding.empty() && encoding.find('/') == encoding.npos) {
+    iconv_t handle = ::iconv_open("UTF-8", encoding.c_str());
+    if (reinterpret_cast<intptr_t>(handle) != -1) return Transcoder(handle, encoding);
+  }
+  return wrong(fmt::format("The encoding \"{}\" is unknown. `iconv -l` lists the known ones.",
+                           clean(encoding)));
+}
+
+Result<void> Transcoder::add(std::string_view piece, std::string& out) {
+  rest_ += piece;
+  char* from = rest_.data();
+  size_t left = rest_.size();
+  std::array<char, 4096> buffer;
+  for (int error = E2BIG; error == E2BIG;) {
+    char* to = buffer.data();
+    size_t room = buffer.size();
+    error = ::iconv(handle_.get(), &from, &left, &to, &room) == SIZE_MAX ? errno : 0;
+    out.append(buffer.data(), to);
+    if (error == EILSEQ) return invalid();
+  }
+  rest_.erase(0, rest_.size() - left);
+  return {};
+}
+
+Result<void> Transcoder::finish(std::string& out) {
+  // Some encodings hold a letter back until they know whether an accent follows.
+  std::array<char, 64> buffer;
+  char* to = buffer.data();
+  size_t room = buffer.size();
+  if (!rest_.empty() || ::iconv(handle_.get(), nullptr, nullptr, &to, &room) == SIZE_MAX)
+    return invalid();
+  out.append(buffer.data(), to);
+  return {};
+}
+
+Error Transcoder::invalid() const {
+  return wrong(fmt::format("The text is not valid {}.", clean(encoding_)));
 }
 
 }  // namespace ptwop::ctl

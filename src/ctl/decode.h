@@ -1,6 +1,9 @@
-// Text as people and Windows save it, made into ours: UTF-8, with \n at the end of a line.
+// Converts text from the encodings in which people save it to UTF-8.
 #pragma once
+#include <iconv.h>
+
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
 
@@ -8,14 +11,24 @@
 
 namespace ptwop::ctl {
 
-/// Leaves out a byte-order mark, reads UTF-16 where the mark says so, and takes \r\n for \n.
-/// UTF-32, and UTF-16 without the mark, are refused by name. What is no UTF-8 otherwise stays as it
-/// is.
+/// Detects UTF-8 and UTF-16, and drops a byte-order mark. Refuses UTF-32 by name. Any other input
+/// passes unchanged, so the caller must check that the result is valid UTF-8.
 class Decoder {
  public:
-  /// Appends to `out` what is complete by now. After an error the input is of no use.
+  enum class Mode : uint8_t {
+    /// CRLF becomes LF. UTF-16 needs a byte-order mark, because the input may be binary data.
+    lines,
+    /// For SQL and CSV, whose parsers know which line ends are data: keeps line ends. Also reads
+    /// UTF-16 without a byte-order mark if it begins with two Latin-1 characters.
+    verbatim,
+  };
+
+  Decoder() = default;
+  explicit Decoder(Mode mode) : mode_(mode) {}
+  /// Appends the complete characters to `out`; on an error, those before it. The decoder is
+  /// unusable after an error.
   Result<void> add(std::string_view piece, std::string& out);
-  /// The input is at its end.
+  /// Marks the end of the input.
   Result<void> finish(std::string& out);
 
  private:
@@ -25,9 +38,32 @@ class Decoder {
   Result<void> take_utf16(std::string& out);
   void append(std::string& out, std::string_view text);
 
+  Mode mode_ = Mode::lines;
   Encoding encoding_ = Encoding::unknown;
   std::string rest_;     ///< Came, and was not decoded yet.
   bool return_ = false;  ///< The last character was \r, and is held back.
+};
+
+/// Converts from an encoding that the user named, with iconv(3). `add` and `finish` work as
+/// Decoder's do.
+class Transcoder {
+ public:
+  /// Fails if the system does not know the encoding.
+  static Result<Transcoder> open(const std::string& encoding);
+  Result<void> add(std::string_view piece, std::string& out);
+  Result<void> finish(std::string& out);
+
+ private:
+  struct Close {
+    void operator()(iconv_t handle) const { ::iconv_close(handle); }
+  };
+  Transcoder(iconv_t handle, std::string encoding)
+      : handle_(handle), encoding_(std::move(encoding)) {}
+  Error invalid() const;
+
+  std::unique_ptr<void, Close> handle_;
+  std::string encoding_;
+  std::string rest_;  ///< An incomplete character.
 };
 
 }  // namespace ptwop::ctl

@@ -120,6 +120,8 @@ constexpr std::array kExtras = {
         "terminal\n"
         "each statement is tried before, on what is there then: nobody waits for somebody who "
         "types.\n\n"
+        "A script is UTF-8 or UTF-16, with LF, CRLF or CR line ends. Bytes inside quotes are kept\n"
+        "exactly. `.import FILE TABLE` loads a CSV file; `.import --help` lists its options.\n\n"
         "A channel that is called like one of the commands below: ptwopctl sql channel=exec"},
     Extra{
         "page", "page", "Open the daemon's page in a browser, signed in",

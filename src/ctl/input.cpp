@@ -51,7 +51,9 @@ Result<std::string> read_text(Input& input, std::string_view word) {
   std::string text;
   auto done = decoder.add(bytes, text);
   if (done) done = decoder.finish(text);
-  if (!done) return wrong(fmt::format("{}: {}", source_name(word), done.error().message));
+  if (!done)
+    return wrong(fmt::format("{}: {} Nothing was sent. With --bytes, a value is sent unchanged.",
+                             source_name(word), done.error().message));
   return text;
 }
 

@@ -26,7 +26,8 @@ constexpr std::array kSqlCommands = {
     SqlCommand{".mode", "MODE",
                "Show rows as list, column, table, box, csv, spreadsheet, json or line"},
     SqlCommand{".headers", "on|off", "Show the columns' names"},
-    SqlCommand{".import", "[--skip N] FILE TABLE", "Add a CSV file's rows to a table, new or not"},
+    SqlCommand{".import", "[OPTIONS] FILE TABLE",
+               "Load a CSV file; .import --help lists the options"},
     SqlCommand{".dump", "[TABLE]", "All of it as SQL"},
     SqlCommand{".read", "FILE", "Run the statements in a file"},
     SqlCommand{".partitions", "", "The databases of the channel"},
@@ -67,7 +68,7 @@ int SqlShell::command(const SqlPiece& piece) {
   const auto usage = [&] {
     return mistake(piece.line, fmt::format("Usage: {} {}", found->name, found->arguments), kUsage);
   };
-  const size_t most = name == ".import" ? 5 : found->arguments.empty() ? 0 : 1;
+  const size_t most = name == ".import" ? words.size() : found->arguments.empty() ? 0 : 1;
   if (words.size() > most ||
       (words.empty() && !found->arguments.empty() && !found->arguments.starts_with('[')))
     return usage();

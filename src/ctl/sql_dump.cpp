@@ -8,6 +8,7 @@
 
 #include "base/bytes.h"
 #include "ctl/render.h"
+#include "ctl/sql_characters.h"
 #include "ctl/sql_shell.h"
 #include "ctl/text.h"
 #include "ctl/values.h"
@@ -74,7 +75,7 @@ int SqlShell::dump(std::span<const std::string> words, const SqlPiece& piece) {
   std::vector<std::string> names, last;
   for (const json::Value& row : schema->items) {
     const auto& cells = row.items;
-    const std::string table = cells[2].text, sql = cells[3].text + ';';
+    const std::string table = cells[2].text, sql = for_script(cells[3].text) + ';';
     if (!only.empty() && lower(table) != only) continue;
     if (cells[0].text == "index") {
       tables[table].after.push_back(sql);

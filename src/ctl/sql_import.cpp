@@ -1,15 +1,13 @@
+// The SQL shell's `.import`: checks the whole file, then writes it in several transactions.
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 #include <unistd.h>
 
 #include <algorithm>
-#include <charconv>
 #include <chrono>
 
-#include "base/bytes.h"
-#include "base/files.h"
-#include "ctl/csv.h"
-#include "ctl/decode.h"
+#include "ctl/import_rows.h"
+#include "ctl/import_values.h"
 #include "ctl/sql_shell.h"
 #include "ctl/text.h"
 #include "ctl/values.h"
@@ -20,191 +18,196 @@ namespace {
 constexpr std::chrono::milliseconds kShowEvery{100};
 constexpr size_t kRowsAtOnce = 1000, kBytesAtOnce = 256 << 10;
 
-/// Rows of a file, whatever it is saved as.
-class CsvFile {
- public:
-  static Result<CsvFile> open(const std::string& path) {
-    PTWOP_TRY(auto file, files::Input::open(path));
-    return CsvFile(std::move(file));
-  }
+/// The result of checking a whole file.
+struct ImportPlan {
+  ImportLayout layout;
+  ImportValues values;
+  uint64_t rows = 0;  ///< To be written.
+  std::vector<std::string> notes;
+};
 
-  Result<std::optional<CsvRow>> next() {
-    for (;;) {
-      PTWOP_TRY(auto row, reader_.next());
-      if (row || ended_) return row;
-      std::string chunk(256 << 10, '\0'), text;
-      PTWOP_TRY(const size_t size, file_.read(chunk.data(), chunk.size()));
-      chunk.resize(size);
-      ended_ = size == 0;
-      if (read_ == 0) wide_ = chunk.starts_with("\xff\xfe") || chunk.starts_with("\xfe\xff");
-      if (read_ == 0 && chunk.starts_with("\xef\xbb\xbf")) chunk.erase(0, 3);
-      read_ += size;
-      if (wide_)  // only then: it would make \r\n within a cell \n
-        PTWOP_CHECK(ended_ ? decoder_.finish(text) : decoder_.add(chunk, text));
-      reader_.add(wide_ ? text : chunk);
-      if (ended_) reader_.finish();
-    }
+Result<ImportPlan> plan_import(const ImportOptions& options, ImportColumns columns) {
+  PTWOP_TRY(const ImportLayout layout, detect_layout(options, columns));
+  ImportPlan plan{layout, ImportValues(options, layout, columns.empty()), 0, layout.notes};
+  PTWOP_TRY(ImportRows rows, ImportRows::open(options, layout));
+  for (;; ++plan.rows) {
+    PTWOP_TRY(const auto row, rows.next());
+    if (!row) break;
+    PTWOP_CHECK(plan.values.inspect(*row));
+  }
+  PTWOP_CHECK(plan.values.settle());
+  for (const auto& more : {rows.notes(), plan.values.notes()})
+    plan.notes.insert(plan.notes.end(), more.begin(), more.end());
+  return plan;
+}
+
+/// The command that continues an import at `position`, and reads the file the same way.
+std::string resume_command(ImportOptions options, const ImportPlan& plan, uint64_t position) {
+  options.skip = position;
+  options.decimal = plan.values.decimal();
+  if (plan.layout.header) {
+    options.header = true;
+    options.header_line = plan.layout.header->line;
+  }
+  return import_command(options);
+}
+
+std::vector<std::string> quoted_columns(const ImportLayout& layout) {
+  std::vector<std::string> names;
+  for (const ImportColumn& column : layout.stored_columns())
+    names.push_back(sql_quoted_name(column.name));
+  return names;
+}
+
+/// A status line on stderr, if that is a terminal. It is erased on destruction.
+class ImportProgress {
+ public:
+  ImportProgress() = default;
+  ImportProgress(const ImportProgress&) = delete;
+  ImportProgress& operator=(const ImportProgress&) = delete;
+  ~ImportProgress() { print(""); }
+
+  void show(const std::string& text) {
+    const auto now = std::chrono::steady_clock::now();
+    if (now - shown_ < kShowEvery) return;
+    shown_ = now;
+    print(text);
   }
 
  private:
-  explicit CsvFile(files::Input file) : file_(std::move(file)) {}
-  files::Input file_;
-  Decoder decoder_;
-  CsvReader reader_;
-  uint64_t read_ = 0;
-  bool wide_ = false, ended_ = false;
+  void print(const std::string& text) const {
+    const std::string line = "\r\x1b[K" + text;
+    if (terminal_) (void)!::write(STDERR_FILENO, line.data(), line.size());
+  }
+
+  bool terminal_ = ::isatty(STDERR_FILENO) == 1;
+  std::chrono::steady_clock::time_point shown_ = std::chrono::steady_clock::now();
 };
 
-json::Value list_of_texts(const std::vector<std::string>& texts) {
-  json::Value out;
-  out.kind = json::Kind::array;
-  for (const std::string& text : texts) out.items.push_back(text_value(text));
-  return out;
+struct ImportCounts {
+  uint64_t written;   ///< Committed rows.
+  uint64_t position;  ///< The `--skip` that continues after them.
+};
+
+struct ImportFailure {
+  std::string message;
+  int exit_code;
+};
+
+/// Names the line of the row that the daemon refused, if it refused a row.
+ImportFailure refused_row(const json::Value& error, std::span<const SqlStatement> rows,
+                          const std::string& path) {
+  const auto why = static_cast<Code>(member_integer(error, "code"));
+  const auto index = static_cast<size_t>(member_integer(member(error, "data"), "statement", 1));
+  std::string message(member_text(error, "message"));
+  const bool one_row = why == Code::invalid_params || why == Code::too_large;
+  if (one_row && index >= 1 && index <= rows.size()) {
+    if (message.starts_with("Statement ")) message.erase(0, message.find(": ") + 2);
+    message = csv_error(path, rows[index - 1].line, message).message;
+  }
+  return {message, error_row(why).exit_code};
+}
+
+/// Writes the rows. Updates `counts` after each commit.
+std::optional<ImportFailure> write_rows(SqlSession& session, const ImportOptions& options,
+                                        const ImportPlan& plan, ImportCounts& counts) {
+  const std::vector<std::string> names = quoted_columns(plan.layout);
+  const std::string insert =
+      fmt::format("INSERT INTO {}({}) VALUES({})", sql_quoted_name(options.table),
+                  fmt::join(names, ","), fmt::join(std::vector<char>(names.size(), '?'), ","));
+  auto rows = ImportRows::open(options, plan.layout);
+  if (!rows) return ImportFailure{rows.error().message, kUsage};
+  ImportProgress progress;
+  std::vector<SqlStatement> pending;
+  std::vector<uint64_t> positions;  // after each pending row
+  size_t at_once = kRowsAtOnce;
+  for (;;) {
+    // Rows that a failed attempt left behind are written before more are read.
+    const bool refill = pending.empty();
+    for (size_t bytes = 0; refill && pending.size() < at_once && bytes < kBytesAtOnce;) {
+      auto row = rows->next();
+      if (!row) return ImportFailure{row.error().message, kUsage};
+      if (!*row) break;
+      for (const std::string& cell : (*row)->cells) bytes += cell.size();
+      const size_t line = (*row)->line;
+      pending.push_back({insert, plan.values.convert(std::move(**row)), line});
+      positions.push_back(rows->position());
+    }
+    if (pending.empty()) return std::nullopt;
+    const auto count = static_cast<ptrdiff_t>(std::min(pending.size(), at_once));
+    const std::vector<SqlStatement> part(pending.begin(), pending.begin() + count);
+    const auto done = session.write(part);
+    if (!done) return ImportFailure{done.error().message, kUnreachable};
+    if (says(done, Code::too_large) && count > 1) {  // indexes can enlarge a transaction
+      at_once = part.size() / 2;
+      continue;
+    }
+    if (!done->ok) return refused_row(done->body, part, options.source.path);
+    counts.written += part.size();
+    counts.position = positions[part.size() - 1];
+    pending.erase(pending.begin(), pending.begin() + count);
+    positions.erase(positions.begin(), positions.begin() + count);
+    progress.show(
+        fmt::format("{}: {} of {} rows", clean(options.table), counts.written, plan.rows));
+    if (was_interrupted()) return ImportFailure{"Interrupted.", kFailed};
+  }
 }
 
 }  // namespace
 
 int SqlShell::import(std::span<const std::string> words, const SqlPiece& piece) {
-  const auto usage = [&](std::string_view what) { return mistake(piece.line, what, kUsage); };
-  uint64_t skip = 0;
-  std::vector<std::string> names;
-  for (size_t i = 0; i < words.size(); ++i) {
-    if (words[i] == "--csv") continue;  // as for sqlite3; it is always that
-    if (words[i] != "--skip") {
-      names.push_back(words[i]);
-      continue;
-    }
-    const std::string count = ++i < words.size() ? words[i] : "";
-    const auto [end, error] = std::from_chars(count.data(), count.data() + count.size(), skip);
-    if (error != std::errc() || end != count.data() + count.size())
-      return usage("--skip takes a number of rows.");
+  if (std::ranges::find(words, "--help") != words.end()) {
+    out_.write(import_help());
+    return kDone;
   }
-  if (names.size() != 2) return usage("Usage: .import [--skip N] FILE TABLE");
+  const auto options = parse_import_options(words);
+  if (!options) return mistake(piece.line, options.error().message, kUsage);
   if (open_)
-    return usage("A transaction is open, and .import has its own: COMMIT or ROLLBACK first.");
-  const std::string& path = names[0];
-  const std::string& table = names[1];
+    return mistake(piece.line,
+                   "A transaction is open, and .import has its own: COMMIT or ROLLBACK first.",
+                   kUsage);
+  const std::string& table = options->table;
 
   int code = kDone;
-  const json::Value of = list_of_texts({table});
-  const auto known = rows_of("select name from pragma_table_info(?)", &of, code);
+  json::Value name;
+  name.kind = json::Kind::array;
+  name.items.push_back(text_value(table));
+  const auto known =
+      rows_of("select name, type, \"notnull\" or pk from pragma_table_info(?)", &name, code);
   if (!known) return code;
-  std::vector<std::string> columns;
+  std::vector<ImportColumn> columns;
   columns.reserve(known->items.size());
-  for (const json::Value& row : known->items) columns.push_back(row.items[0].text);
+  for (const json::Value& row : known->items)
+    columns.push_back(
+        {row.items[0].text, import_type(row.items[1].text), row.items[2].integer != 0});
 
-  // All of it is looked through before anything is written.
-  const bool is_new = columns.empty();
-  bool has_headings = is_new;
-  uint64_t rows = 0;
-  auto file = CsvFile::open(path);
-  if (!file) return usage(file.error().message);
-  for (uint64_t number = 0;; ++number) {
-    const auto row = file->next();
-    if (!row) return usage(fmt::format("{}, {}. Nothing was written.", path, row.error().message));
-    if (!*row) break;
-    const CsvRow& its = **row;
-    if (number == 0 && is_new) columns = its.cells;
-    if (number == 0 && !is_new)
-      has_headings = std::ranges::equal(
-          its.cells, columns, {}, [](const std::string& s) { return lower(s); },
-          [](const std::string& s) { return lower(s); });
-    if (its.cells.size() != columns.size())
-      return usage(
-          fmt::format("{}, line {}: it has {} cells where there are {} columns. Nothing was "
-                      "written.",
-                      path, its.line, its.cells.size(), columns.size()));
-    if (!std::ranges::all_of(its.cells, [](const std::string& cell) { return valid_utf8(cell); }))
-      return usage(
-          fmt::format("{}, line {}: that is no valid UTF-8. Nothing was written. `iconv -f "
-                      "WINDOWS-1252 -t UTF-8` makes it that.",
-                      path, its.line));
-    ++rows;
-  }
-  if (rows == 0) return usage(fmt::format("{} has no rows.", path));
-  rows -= has_headings ? 1 : 0;
-
-  std::vector<std::string> quoted;
-  quoted.reserve(columns.size());
-  for (const std::string& column : columns) quoted.push_back(sql_quoted_name(column));
-  if (is_new) {
-    const std::vector<SqlStatement> make = {
+  const auto plan = plan_import(*options, columns);
+  if (!plan) return mistake(piece.line, plan.error().message + " Nothing was written.", kUsage);
+  if (columns.empty()) {
+    const std::vector<SqlStatement> create = {
         {fmt::format("CREATE TABLE {}({} TEXT)", sql_quoted_name(table),
-                     fmt::join(quoted, " TEXT, ")),
+                     fmt::join(quoted_columns(plan->layout), " TEXT, ")),
          {},
          piece.line}};
-    const auto made = session_.write(make);
-    if (!made || !made->ok) return failed(made, make, "Nothing was written.");
+    const auto created = session_.write(create);
+    if (!created || !created->ok) return failed(created, create, "Nothing was written.");
   }
-  const std::string insert =
-      fmt::format("INSERT INTO {}({}) VALUES({})", sql_quoted_name(table), fmt::join(quoted, ","),
-                  fmt::join(std::vector<std::string>(columns.size(), "?"), ","));
-  const bool bar = ::isatty(STDERR_FILENO) == 1;
-  auto shown = std::chrono::steady_clock::now();
-  const auto progress = [&](const std::string& text) {
-    const auto now = std::chrono::steady_clock::now();
-    if (!bar || (!text.empty() && now - shown < kShowEvery)) return;
-    shown = now;
-    const std::string line = "\r\x1b[K" + text;
-    (void)!::write(STDERR_FILENO, line.data(), line.size());
-  };
 
-  auto again = CsvFile::open(path);
-  if (!again) return usage(again.error().message);
-  uint64_t written = 0, number = 0;
-  std::vector<SqlStatement> step;
-  size_t bytes = 0, at_once = kRowsAtOnce;
-  const auto stop = [&](const std::string& what, int with) {
-    progress("");
+  ImportCounts counts{0, plan->layout.skip};
+  const auto failure = write_rows(session_, *options, *plan, counts);
+  out_.flush();
+  if (!failure || counts.written > 0)
+    for (const std::string& warning : plan->notes) complain("warning: " + warning);
+  if (failure)
     return mistake(piece.line,
-                   fmt::format("{}\n{} of {} rows are in {}, the others are not. To go on: .import "
-                               "--skip {} {} {}",
-                               what, written + skip, rows, table, written + skip, path, table),
-                   with);
-  };
-  for (bool end = false; !end || !step.empty();) {
-    while (!end && step.size() < at_once && bytes < kBytesAtOnce) {
-      auto row = again->next();
-      if (!row) return stop(row.error().message, kUsage);
-      end = !*row;
-      if (end || (number++ == 0 && has_headings)) continue;
-      if (number - (has_headings ? 1 : 0) <= skip) continue;
-      for (const std::string& cell : (*row)->cells) bytes += cell.size();
-      step.push_back({insert, list_of_texts((*row)->cells), (*row)->line});
-    }
-    if (step.empty()) break;
-    const size_t count = std::min(step.size(), at_once);
-    const std::vector<SqlStatement> part(step.begin(),
-                                         step.begin() + static_cast<ptrdiff_t>(count));
-    const auto done = session_.write(part);
-    if (!done) return stop(done.error().message, kUnreachable);
-    if (!done->ok) {
-      const auto why = static_cast<Code>(member_integer(done->body, "code"));
-      if (why == Code::too_large && count > 1) {  // its indexes change more than it says itself
-        at_once = count / 2;
-        continue;
-      }
-      const json::Value* const statement = member(done->body, "data").find("statement");
-      const auto index = static_cast<size_t>(statement ? statement->integer : 1);
-      const std::string message(member_text(done->body, "message"));
-      const bool row = why == Code::invalid_params && index >= 1 && index <= part.size();
-      return stop(row ? fmt::format("{}, line {}: {}", path, part[index - 1].line,
-                                    message.starts_with("Statement ")
-                                        ? message.substr(message.find(": ") + 2)
-                                        : message)
-                      : message,
-                  error_row(why).exit_code);
-    }
-    written += count;
-    step.erase(step.begin(), step.begin() + static_cast<ptrdiff_t>(count));
-    bytes = 0;
-    progress(fmt::format("{}: {} of {} rows", clean(table), written + skip, rows));
-    if (was_interrupted()) return stop("Interrupted.", kFailed);
-  }
-  progress("");
-  if (source_.talking || bar)
-    note(fmt::format("{} row{} {} in {}.", written, written == 1 ? " is" : "s are",
-                     is_new ? "now" : "more", table));
+                   fmt::format("{}\n{} of {} rows are in {}, the others are not. To go on: {}",
+                               failure->message, plan->layout.skip + counts.written,
+                               plan->layout.skip + plan->rows, table,
+                               resume_command(*options, *plan, counts.position)),
+                   failure->exit_code);
+  if (source_.talking || ::isatty(STDERR_FILENO) == 1)
+    note(fmt::format("Imported {} row{} into {}.", counts.written, counts.written == 1 ? "" : "s",
+                     table));
   return kDone;
 }
 

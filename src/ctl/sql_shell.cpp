@@ -15,6 +15,7 @@
 #include "ctl/completion.h"
 #include "ctl/decode.h"
 #include "ctl/line_editor.h"
+#include "ctl/sql_characters.h"
 #include "ctl/text.h"
 #include "ctl/values.h"
 
@@ -134,7 +135,7 @@ int SqlShell::run_all(std::string_view all, const std::string& source) {
 int SqlShell::run_file(int fd, const std::string& source) {
   const Source before = std::exchange(source_, {source, false});
   SqlText text;
-  Decoder decoder;
+  Decoder decoder(Decoder::Mode::verbatim);
   std::string chunk(64 << 10, '\0'), came;
   int code = kDone;
   while (code == kDone && !quit_) {
@@ -150,9 +151,9 @@ int SqlShell::run_file(int fd, const std::string& source) {
     const auto done = size > 0 ? decoder.add({chunk.data(), static_cast<size_t>(size)}, came)
                                : decoder.finish(came);
     text.add(came);
-    if (!done) code = mistake(text.line(), done.error().message, kUsage);
-    if (size == 0 || !done) break;
     code = run_pieces(text);
+    if (!done && code == kDone && !quit_) code = unreadable(text.line(), done.error().message);
+    if (size == 0) break;
   }
   if (code == kDone && !quit_) code = finish(text);
   source_ = before;
@@ -161,10 +162,18 @@ int SqlShell::run_file(int fd, const std::string& source) {
 
 int SqlShell::run_pieces(SqlText& text) {
   while (const auto piece = text.next()) {
+    if (const auto bad = find_bad_character(*piece)) return unreadable(bad->line, bad->message);
     const int code = run(*piece);
     if (code != kDone || quit_) return code;
   }
   return kDone;
+}
+
+/// Refuses input that cannot be read as SQL, after writing the statements before it.
+int SqlShell::unreadable(size_t line, const std::string& why) {
+  if (const int code = write_waiting(); code != kDone) return code;
+  const bool abandoned = open_ && !source_.talking;
+  return mistake(line, why + (abandoned ? " The open transaction was not committed." : ""), kUsage);
 }
 
 /// What is there is all.

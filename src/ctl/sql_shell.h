@@ -42,6 +42,7 @@ class SqlShell {
 
   int run(const SqlPiece& piece);
   int run_pieces(SqlText& text);
+  int unreadable(size_t line, const std::string& why);
   int finish(SqlText& text);
   int ask(const SqlPiece& piece);
   int write(const SqlPiece& piece);

@@ -51,6 +51,28 @@ size_t behind_quote(std::string_view text, size_t at, char close) {
   }
 }
 
+/// Like sql_token, but a CR also ends a `--` comment, as it ends the line in an editor.
+SqlToken script_token(std::string_view text, size_t at) {
+  if (text.substr(at, 2) != "--") return sql_token(text, at);
+  return {TokenKind::blank, std::min(text.find_first_of("\r\n", at), text.size())};
+}
+
+/// Replaces CRLF and CR with LF, except inside strings and quoted names.
+std::string with_lf_line_ends(std::string_view text) {
+  if (text.find('\r') == text.npos) return std::string(text);
+  std::string out;
+  for (size_t at = 0; at < text.size();) {
+    const SqlToken token = script_token(text, at);
+    for (; at < token.end; ++at) {
+      if (text[at] != '\r' || token.kind == TokenKind::quoted)
+        out += text[at];
+      else if (text.substr(at, 2) != "\r\n")
+        out += '\n';
+    }
+  }
+  return out;
+}
+
 /// Words and signs, one after the other, without what is blank.
 class Tokens {
  public:
@@ -106,6 +128,8 @@ SqlToken sql_token(std::string_view text, size_t at) {
     while (at < text.size() && is_blank(text[at])) ++at;
     return {TokenKind::blank, at};
   }
+  // SQLite skips a byte-order mark here. `cat a.sql b.sql` puts one in the middle of a script.
+  if (text.substr(at, 3) == "\xef\xbb\xbf") return {TokenKind::blank, at + 3};
   if (text.substr(at, 2) == "--")
     return {TokenKind::blank, std::min(text.find('\n', at), text.size())};
   if (text.substr(at, 2) == "/*") {
@@ -118,6 +142,13 @@ SqlToken sql_token(std::string_view text, size_t at) {
   if (!in_word(c)) return {TokenKind::sign, at + 1};
   while (at < text.size() && in_word(text[at])) ++at;
   return {TokenKind::word, at};
+}
+
+size_t count_line_ends(std::string_view text) {
+  size_t count = 0;
+  for (size_t at = 0; at < text.size(); ++at)
+    count += text[at] == '\n' || (text[at] == '\r' && text.substr(at, 2) != "\r\n");
+  return count;
 }
 
 // --- several statements
@@ -143,7 +174,7 @@ void SqlText::read(const SqlToken& token, std::string_view word) {
 std::optional<SqlPiece> SqlText::next() {
   open_ = false;
   while (at_ < text_.size()) {
-    const SqlToken token = sql_token(text_, at_);
+    const SqlToken token = script_token(text_, at_);
     const std::string_view its = std::string_view(text_).substr(at_, token.end - at_);
     // What is at the end of what came may go on.
     const bool whole = finished_ || token.end < text_.size() || its == ";" || its.ends_with('\n');
@@ -152,14 +183,14 @@ std::optional<SqlPiece> SqlText::next() {
       return std::nullopt;
     }
     if (token.kind == TokenKind::blank) {
-      if (!begun_) line_ += static_cast<size_t>(std::ranges::count(its, '\n'));
+      if (!begun_) line_ += count_line_ends(its);
       at_ = token.end;
       continue;
     }
     if (!begun_) {
       first_ = at_;
       if (its == "." || its == "#") {
-        const size_t end = text_.find('\n', at_);
+        const size_t end = text_.find_first_of("\r\n", at_);
         if (end == text_.npos && !finished_) return std::nullopt;
         SqlPiece line = take(std::min(end, text_.size()), true);
         if (line.text.front() == '#') continue;
@@ -186,9 +217,12 @@ std::optional<SqlPiece> SqlText::next() {
 
 /// The next one begins at `end`.
 SqlPiece SqlText::take(size_t end, bool command) {
-  SqlPiece out{line_, text_.substr(first_, end - first_), command};
-  line_ += static_cast<size_t>(std::ranges::count(out.text, '\n'));
+  SqlPiece out{line_, with_lf_line_ends(std::string_view(text_).substr(first_, end - first_)),
+               command};
+  line_ += count_line_ends(out.text);
   out.text.erase(out.text.find_last_not_of(" \t\r\n\f") + 1);
+  // A semicolon typed out of habit is not part of the last argument: `.import a.csv t;`.
+  if (command && out.text.ends_with(';') && !out.text.ends_with("\\;")) out.text.pop_back();
   text_.erase(0, end);
   first_ = at_ = 0;
   begun_ = after_semicolon_ = after_end_ = false;

@@ -22,6 +22,9 @@ struct SqlToken {
 /// The one that begins at `at`, which is within `text`.
 SqlToken sql_token(std::string_view text, size_t at);
 
+/// Counts LF, CRLF and CR as one line end each.
+size_t count_line_ends(std::string_view text);
+
 /// A statement without its `;`, or a line that begins with a dot.
 struct SqlPiece {
   size_t line = 1;  ///< Where it begins, from 1.
@@ -30,6 +33,7 @@ struct SqlPiece {
 };
 
 /// Takes text by pieces, gives statements. A `;` in a text, a comment or a trigger ends none.
+/// Lines may end with LF, CRLF or CR. Statements get LF, but bytes inside quotes stay unchanged.
 class SqlText {
  public:
   void add(std::string_view text) { text_ += text; }

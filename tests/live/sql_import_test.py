@@ -1,0 +1,288 @@
+"""`.import` and SQL scripts read files as people save them, or refuse and name the cause."""
+
+import contextlib
+import gzip
+import itertools
+import os
+import resource
+import subprocess
+import unittest
+
+import fixtures
+from daemon import PATIENCE_S, PTWOPCTL, Daemon
+
+DONE, FAILED, USAGE = 0, 1, 3
+
+PEOPLE = 'name,city\nJosé,Zürich\n"Smith, Ann",Rome\n'
+ROWS = [["José", "Zürich"], ["Smith, Ann", "Rome"]]
+TEXTS = "name text, city text"
+AMOUNTS = "name text, amount real"
+
+
+class Files(unittest.TestCase):
+    """All tests share one daemon. Each import gets a table of its own."""
+
+    numbers = itertools.count()
+
+    @classmethod
+    def setUpClass(cls):
+        stack = contextlib.ExitStack()
+        cls.addClassCleanup(stack.close)
+        cls.folder = fixtures.temporary_folder(stack)
+        cls.daemon = Daemon(cls.folder / "one")
+        stack.callback(cls.daemon.kill)
+        cls.daemon.start()
+        cls.daemon.call("channel.create", name="shop", type="sql")
+
+    def shell(self, *arguments, stdin=b"", channel="shop", **more):
+        environment = {"PATH": os.environ["PATH"], "HOME": str(self.folder), "PTWOP_SOCKET": str(self.daemon.socket_path)}
+        return subprocess.run([PTWOPCTL, "sql", channel, *arguments], input=stdin, capture_output=True, timeout=PATIENCE_S, env=environment, cwd=self.folder, **more)
+
+    def query(self, sql, channel="shop"):
+        return self.daemon.call("sql.query", channel=channel, sql=sql, limit=10_000)["rows"]
+
+    def new_table(self, columns=None):
+        """Returns an unused name. Creates the table if `columns` is given."""
+        self.table = f"t{next(self.numbers)}"
+        if columns:
+            self.daemon.call("sql.exec", channel="shop", statements=[{"sql": f"create table {self.table}({columns})"}])
+        return self.table
+
+    def column_names(self):
+        return [name for name, in self.query(f"select name from pragma_table_info('{self.table}')")]
+
+    def rows(self):
+        return self.query(f"select * from {self.table} order by rowid")
+
+    def load(self, content, columns, options):
+        (self.folder / "in.csv").write_bytes(content if isinstance(content, bytes) else content.encode())
+        return self.shell(f".import {options} in.csv {self.new_table(columns)}")
+
+    def reads(self, content, columns, rows, options="", warning=None, names=None):
+        """The import stores `rows`. It prints nothing, unless a warning is expected."""
+        with self.subTest(content=content[:80], columns=columns, options=options):
+            done = self.load(content, columns, options)
+            self.assertEqual(done.returncode, DONE, done.stderr)
+            self.assertEqual(self.rows(), rows)
+            if names:
+                self.assertEqual(self.column_names(), names)
+            self.assertRegex(done.stderr.decode(), f"warning: in.csv.*{warning}" if warning else r"\A\Z")
+
+    def refuses(self, content, columns, cause, options=""):
+        with self.subTest(content=content[:80], columns=columns, options=options):
+            done = self.load(content, columns, options)
+            self.assertEqual(done.returncode, USAGE, done.stderr)
+            self.assertRegex(done.stderr.decode(), cause + ".* Nothing was written.")
+            self.assertEqual(self.rows() if columns else self.column_names(), [])
+
+    def reads_people(self, content, **more):
+        for columns in (None, TEXTS):
+            self.reads(content, columns, ROWS, names=["name", "city"], **more)
+
+    # --- .import ---
+
+    def test_line_ends(self):
+        for end in ("\r\n", "\r", "\r\r\n"):
+            self.reads_people(PEOPLE.replace("\n", end))
+        self.reads('name,city\r"a\r\nb","c\rd"', TEXTS, [["a\r\nb", "c\rd"]])
+
+    def test_encodings(self):
+        for encoding in ("utf-8-sig", "utf-16", "utf-16-le", "utf-16-be"):
+            self.reads_people(PEOPLE.encode(encoding))
+        self.reads('name,city\r\n"a\r\nb",c\r\n'.encode("utf-16"), TEXTS, [["a\r\nb", "c"]])
+        self.refuses(PEOPLE.encode("cp1252"), None, r'line 2: "Jos\\xe9" is not valid UTF-8.*--encoding WINDOWS-1252')
+        self.reads_people(PEOPLE.encode("cp1252"), options="--encoding windows-1252")
+        self.refuses(PEOPLE.encode("utf-32"), None, "UTF-32")
+        self.reads_people(PEOPLE.encode("utf-32"), options="--encoding=UTF-32")
+        self.refuses("имя,город\nя,ты\n".encode("utf-16-le"), None, "line 1: .*--encoding UTF-16LE")
+        self.refuses(b"name,city\na,b\nc,\x81\n", None, "line 3: .*not valid CP1252", "--encoding CP1252")
+        self.refuses(PEOPLE.encode("utf-8-sig"), None, "byte-order mark", "--encoding CP1252")
+        self.refuses(PEOPLE, None, "unknown", "--encoding nonsense")
+        self.refuses(gzip.compress(PEOPLE.encode()), None, "gzip")
+        self.refuses(b"PK\3\4\24\0", None, "workbook")
+
+    def test_separators(self):
+        for separator in ";\t|":
+            self.reads_people("name_city\nJosé_Zürich\nSmith, Ann_Rome\n".replace("_", separator))
+        self.reads_people('"name";"city"\n"José";"Zürich"\n"Smith, Ann";"Rome"\n')
+        self.reads_people("sep=:\r\nname:city\r\nJosé:Zürich\r\nSmith, Ann:Rome\r\n")
+        self.reads_people("name~city\nJosé~Zürich\nSmith, Ann~Rome\n", options="--separator ~")
+        self.reads("Ann;2\nBob;3\n", AMOUNTS, [["Ann", 2], ["Bob", 3]])
+        self.refuses("Ann;1,5\nBob;2,5\n", AMOUNTS, "--separator comma or --separator semicolon")
+        self.reads("Ann;1,5\nBob;2,5\n", AMOUNTS, [["Ann", 1.5], ["Bob", 2.5]], "--separator semicolon --decimal comma --no-header")
+        self.refuses("a,b;c\n1,2;3\n", None, "--separator comma or --separator semicolon")
+        self.refuses("name;city\nAnn;Rome\nBob\n", None, "line 3: it has 1 cell.*semicolon")
+
+    def test_other_separators_inside_cells_stay(self):
+        self.reads("a;b\nc;d\n", "tags", [["a;b"], ["c;d"]], "--no-header")
+        self.reads("tags\na;b\nc\n", None, [["a;b"], ["c"]])
+        self.reads("tags\na;b\nc;d\n", None, [["a;b"], ["c;d"]], warning="--header-line 2")
+        self.reads("1,a|b\n2,c|d\n", "id integer, tags", [[1, "a|b"], [2, "c|d"]], warning="--separator pipe")
+
+    def test_spaces(self):
+        padded = 'name, city\nAnn, "Rome, Italy"\nBob , " Oslo"\n'
+        for columns in (None, TEXTS):
+            self.reads(padded, columns, [["Ann", "Rome, Italy"], ["Bob", " Oslo"]], warning="spaces", names=["name", "city"])
+            self.reads("name ,city\u00a0\n Ann , Rome\n", columns, [[" Ann ", " Rome"]], names=["name", "city"])
+        self.reads("name, city\nAnn, Rome\n", None, [["Ann", " Rome"]], "--as-is", names=["name", " city"])
+        self.reads("1, a\n2,b\n", "id integer, t", [[1, " a"], [2, "b"]])
+
+    def test_headings_are_matched_by_name(self):
+        self.reads("CITY,Name\nRome,Ann\n", TEXTS, [["Ann", "Rome"]])
+        self.reads("Last Name,first-name\nSmith,Ann\n", "first_name, last_name", [["Ann", "Smith"]])
+        self.reads("ab,a_b\n1,2\n", "a_b, ab", [["2", "1"]])
+        self.reads("name\nAnn\n", "id integer primary key, name, city default 'Rome'", [[1, "Ann", "Rome"]], warning='no heading names "id", "city"')
+        extra = "city,note,name\nRome,x,Ann\n"
+        self.refuses(extra, TEXTS, 'line 1: .*no column for the heading "note".*--ignore-extra')
+        self.reads(extra, TEXTS, [["Ann", "Rome"]], "--ignore-extra")
+        for columns in (None, TEXTS):
+            self.refuses("name,city,Name\na,b,c\n", columns, "line 1: .*appears twice")
+            self.refuses(PEOPLE + "\ufeff" + PEOPLE, columns, "line 4: it repeats the headings")
+
+    def test_headings_with_other_names(self):
+        self.refuses("name,town\nAnn,Rome\n", TEXTS, '"town", and no heading names "city".*--header to import by position')
+        self.reads("name,town\nAnn,Rome\n", TEXTS, [["Ann", "Rome"]], "--header")
+        self.refuses("town,name\nRome,Ann\n", TEXTS, '"town"', "--header")
+        self.refuses("Wer,Betrag\nAnn,2\n", AMOUNTS, 'line 1: "Betrag" in column "amount" is not a number.*--header')
+        self.reads("Wer,Betrag\nAnn,2\n", AMOUNTS, [["Ann", 2]], "--header")
+
+    def test_files_without_headings(self):
+        self.reads("name,2\nBob,3\n", AMOUNTS, [["name", 2], ["Bob", 3]])
+        self.reads("Ann,Rome\n", TEXTS, [["Ann", "Rome"]], warning="line 1: .*imported as data")
+        self.reads("name,city\n", TEXTS, [["name", "city"]], "--no-header")
+        self.reads("Ann,2\nBob,3\n", None, [["Bob", "3"]], warning="line 1: .*--no-header")
+        self.reads("Ann,2\nBob,3\n", None, [["Ann", "2"], ["Bob", "3"]], "--no-header", names=["c1", "c2"])
+        self.reads(",name\n0,Ann\n", None, [["0", "Ann"]], names=["", "name"])
+
+    def test_titles(self):
+        for title in ("Report,\n,\n", "# Exported today\n# by Ann\n"):
+            self.reads(title + PEOPLE, TEXTS, ROWS, warning="line 3: .*title")
+            self.refuses(title + PEOPLE, None, "add --header-line 3")
+        self.reads_people('The "big\n"report\n' + PEOPLE, options="--header-line 3")
+        self.refuses("Bob,Oslo\n" + PEOPLE, TEXTS, "line 2: .*line 1 above it looks like data")
+
+    def test_empty_rows_and_columns(self):
+        self.reads_people(PEOPLE + ",\n  \n,\n", warning=r"line 4: .*\(3 in all\)")
+        self.reads(PEOPLE + ",\n", TEXTS, [*ROWS, ["", ""]], "--as-is")
+        self.reads(PEOPLE + '"",""\n', TEXTS, [*ROWS, ["", ""]])
+        self.reads_people(PEOPLE.replace("\n", ",,\n"))
+        self.reads_people('name,city\nJosé,Zürich,\n"Smith, Ann",Rome,\n')
+        self.refuses("name,city\nBob,Oslo\nSmith, Ann,\n", TEXTS, "line 3: it has 3 cells")
+        self.refuses("name,city,\nBob,Oslo,\nAnn,Rome,x\n", TEXTS, 'line 3: cell 3 contains "x", but has no heading')
+        self.refuses("", None, "has no rows")
+
+    def test_numbers(self):
+        def amounts(*cells, separator=";"):
+            return f"name{separator}amount\n" + "".join(f'a{separator}"{cell}"\n' for cell in cells)
+
+        def stored(*values):
+            return [["a", value] for value in values]
+
+        self.reads(amounts("1.234", "12,5", "1\u00a0234,5", "-1.234.567"), AMOUNTS, stored(1234, 12.5, 1234.5, -1234567), warning='line 3: "12,5".*decimal comma')
+        self.reads(amounts("1,234", "1,234.5", " 2e3 ", "", separator=","), AMOUNTS, stored(1234, 1234.5, 2000, None))
+        self.reads(amounts("1.234", separator=","), AMOUNTS, stored(1.234))
+        self.reads(amounts("9,007,199,254,740,993"), "name, amount bigint", stored(9007199254740993))
+        self.refuses(amounts("1", "1,234", separator=","), AMOUNTS, 'line 3: "1,234" in column "amount" is ambiguous.*--decimal')
+        self.refuses(amounts("1.234"), AMOUNTS, "ambiguous")
+        self.reads(amounts("1.234"), AMOUNTS, stored(1234), "--decimal comma")
+        self.reads(amounts("1.234"), AMOUNTS, stored(1.234), "--decimal point")
+        self.refuses(amounts("1.5"), AMOUNTS, "not a number with a decimal comma", "--decimal comma")
+        self.refuses(amounts("1.5", "2,5"), AMOUNTS, 'line 3: "2,5".*"1.5".* on line 2')
+        self.refuses(amounts("12 kg"), AMOUNTS, 'line 2: "12 kg" in column "amount" is not a number.*--as-is')
+        self.refuses(amounts("１２"), AMOUNTS, "is not a number")
+        self.reads(amounts("12 kg", "1,5", ""), AMOUNTS, stored("12 kg", "1,5", ""), "--as-is")
+        self.refuses(amounts(""), AMOUNTS + " not null", "line 2: .*is empty")
+        self.reads(amounts("n/a"), AMOUNTS, stored("n/a"), warning='line 2: "n/a".*stored as text')
+        self.reads(amounts("1,5", ""), "name, amount point", stored("1,5", ""))
+        self.reads(amounts("1,5", "007"), None, stored("1,5", "007"), warning='line 2: "1,5".*stored as text')
+        self.refuses(amounts("1,5"), None, "numeric columns", "--decimal comma")
+
+    def test_warnings_about_dates_and_totals(self):
+        self.reads("day\n2024-01-02\n01/02/2024\n", "day date", [["2024-01-02"], ["01/02/2024"]], warning='line 3: "01/02/2024".*YYYY-MM-DD')
+        self.reads("name,amount\nAnn,2\nTotal,2\n", AMOUNTS, [["Ann", 2], ["Total", 2]], warning="line 3: .*totals")
+
+    def test_skip(self):
+        for headings in ("Who,Where", "name,town", "name ,city "):
+            self.reads(headings + "\nAnn,Rome\n", TEXTS, [["Ann", "Rome"]], "--csv --skip 1")
+        self.reads("city,name\nRome,Ann\n", TEXTS, [["Ann", "Rome"]], "--skip 1")
+        self.reads("Report,\n,\n" + PEOPLE, TEXTS, ROWS, "--skip 3")
+        self.reads(PEOPLE, TEXTS, ROWS[1:], "--skip 1", warning="--skip left out the row below")
+        self.reads(PEOPLE, TEXTS, ROWS[1:], "--header --skip 1")
+
+    def test_the_printed_command_resumes_a_failed_import(self):
+        def content(last):
+            return ("Café\namount;id\n0,5;0\n;\n" + "".join(f"1.000;{number}\n" for number in [*range(1, 1100), last])).encode("cp1252")
+
+        done = self.load(content(7), "id integer primary key, amount real", "--encoding CP1252")
+        self.assertEqual(done.returncode, FAILED, done.stderr)
+        self.assertRegex(done.stderr.decode(), "line 1104: .*UNIQUE.*\n1000 of 1101 rows")
+        (self.folder / "in.csv").write_bytes(content(1100))
+        resumed = self.shell(done.stderr.decode().partition("To go on: ")[2])
+        self.assertEqual((resumed.returncode, resumed.stderr), (DONE, b""))
+        self.assertEqual(self.rows(), [[0, 0.5], *([number, 1000] for number in range(1, 1101))])
+
+    def test_an_unclosed_quote_does_not_fill_memory(self):
+        with (self.folder / "large.csv").open("wb") as file:
+            file.write(b'id,name\n1,"Ada\n')
+            file.truncate(1 << 30)  # sparse
+        limit = 256 << 20
+        done = self.shell(".import large.csv large", preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_DATA, (limit, limit)))
+        self.assertEqual(done.returncode, USAGE, done.stderr)
+        self.assertRegex(done.stderr.decode(), "line 2: a quote .* 1 MiB")
+
+    def test_wrong_options(self):
+        for options, cause in (("--skp 1", "no option --skp"), (r"--separator \t", "tab"), ("--header --no-header", "combined"), ("--header-line 0", "line number")):
+            done = self.load(PEOPLE, None, options)
+            self.assertEqual(done.returncode, USAGE)
+            self.assertIn(cause, done.stderr.decode())
+        self.assertIn(b"--separator", self.shell(".import --help").stdout)
+        self.assertEqual(self.shell(f".import in.csv {self.new_table()};").returncode, DONE)
+        self.assertEqual(self.rows(), ROWS)
+
+    # --- scripts ---
+
+    def run_script(self, text, encoding="utf-8"):
+        """Runs the script for a new table T(a), piped and with `.read`. Yields each result."""
+        for piped in (True, False):
+            content = text.replace("T", self.new_table("a")).encode(encoding, "surrogatepass")
+            (self.folder / "in.sql").write_bytes(content)
+            yield self.shell(stdin=content) if piped else self.shell(".read in.sql")
+
+    def test_script_line_ends_and_encodings(self):
+        lines = ["-- first", "insert into T values ('é\r\n\r'); -- second", ".headers off", "insert into T -- third", "values (2)"]
+        for end, encoding in (("\n", "utf-8"), ("\r", "utf-8"), ("\r\n", "utf-8-sig"), ("\r\n", "utf-16"), ("\r", "utf-16-be")):
+            for done in self.run_script(end.join(lines), encoding):
+                with self.subTest(end=end, encoding=encoding):
+                    self.assertEqual(done.returncode, DONE, done.stderr)
+                    self.assertEqual(self.rows(), [["é\r\n\r"], [2]])
+
+    def test_concatenated_scripts_with_byte_order_marks(self):
+        for done in self.run_script("\ufeffinsert into T values (1);\n\ufeffbegin; insert into T values (2); commit;\n"):
+            self.assertEqual(done.returncode, DONE, done.stderr)
+            self.assertEqual(self.rows(), [[1], [2]])
+
+    def test_a_script_stops_at_characters_that_would_be_misread(self):
+        for statement, encoding, cause in (
+            ("insert into T values ('é')", "cp1252", "not valid UTF-8.*iconv"),
+            ("delete from T\0 where a = 2", "utf-8", "NUL"),
+            ("alter table T add b default ‘x’", "utf-8", "typographic quote"),
+            ("alter table T add b\u00a0integer", "utf-8", "no-break space"),
+            ("insert into T values ('\udc00')", "utf-16", "not valid UTF-16"),
+        ):
+            for done in self.run_script(f"insert into T values (1);\r{statement};\rinsert into T values (3);", encoding):
+                with self.subTest(statement=statement):
+                    self.assertEqual(done.returncode, USAGE, done.stderr)
+                    self.assertRegex(done.stderr.decode(), "line 2: .*" + cause)
+                    self.assertEqual(self.rows(), [[1]])
+
+    def test_a_dump_with_such_characters_loads_again(self):
+        for channel in ("odd", "copy"):
+            self.daemon.call("channel.create", name=channel, type="sql")
+        self.daemon.call("sql.exec", channel="odd", statements=[{"sql": "create table t(a\u00a0b -- c\r, d\n, e default 'f\r\n')"}])
+        done = self.shell(stdin=self.shell(".dump", channel="odd").stdout, channel="copy")
+        self.assertEqual(done.returncode, DONE, done.stderr)
+        self.assertEqual(self.query("select name, dflt_value from pragma_table_info('t')", "copy"), [["a\u00a0b", None], ["e", "'f\r\n'"]])
+
+
+if __name__ == "__main__":
+    unittest.main()
