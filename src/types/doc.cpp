@@ -133,8 +133,8 @@ Bytes with_upon(const Operation& patch, uint64_t upon) {
 }
 
 DocEntry entry_of(std::string_view id, const Document::Row& row, Bytes value) {
-  return {std::string(id), std::move(value), row.shown_writer, row.shown.id.time >> 16,
-          row.version()};
+  return {std::string(id),         std::move(value), row.shown_writer,
+          row.shown.id.time >> 16, row.version(),    row.expires_ms};
 }
 
 /// What one write makes of a document.

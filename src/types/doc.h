@@ -28,6 +28,7 @@ struct DocEntry {
   list::PublicKey writer;
   uint64_t time_ms = 0;  ///< Of the latest change that counts.
   uint64_t version = 0;
+  uint64_t expires_ms = 0;  ///< 0: never
 };
 /// Nothing where there is no such document now.
 Result<std::optional<DocEntry>> doc_get(const StateReader& state, std::string_view id,

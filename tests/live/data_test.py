@@ -134,6 +134,35 @@ class Contents(OfflineCase):
         for ttl in (0, -1, 1.5, "1", 2**63):
             self.refused("invalid_params", "kv.put", {"channel": name, "key": "k", "value": 1, "ttl_ms": ttl})
 
+    def test_expiry_is_returned_and_can_be_kept(self):
+        name = self.channel("kv")
+        def put(value, **more):
+            self.connection.call("kv.put", channel=name, key="k", value=value, **more)
+            return self.connection.call("kv.get", channel=name, key="k")
+        self.assertNotIn("expires_ms", put(1, keep_ttl=True))
+        before = int(time.time() * 1000)
+        expires = put(2, ttl_ms=3_600_000)["expires_ms"]
+        self.assertTrue(before <= expires - 3_600_000 <= time.time() * 1000)
+        self.assertEqual(self.connection.call("kv.get", channel=name, key="k", siblings=True)["expires_ms"], expires)
+        kept = put(3, keep_ttl=True)
+        self.assertEqual((kept["value"], kept["expires_ms"]), (3, expires))
+        self.refused("invalid_params", "kv.put", {"channel": name, "key": "k", "value": 1, "ttl_ms": 5, "keep_ttl": True})
+        self.refused("other_version", "kv.put", {"channel": name, "key": "k", "value": 1, "if_version": 0, "keep_ttl": True})
+        self.assertEqual(put(4, ttl_ms=2**63 - 1)["expires_ms"], 2**53 - 1)
+        self.assertNotIn("expires_ms", put(5))
+        self.connection.call("kv.put", channel=name, key="k", value=6, ttl_ms=1)
+        wait_until(lambda: not self.connection.call("kv.list", channel=name)["entries"])
+        self.assertNotIn("expires_ms", put(7, keep_ttl=True))  # an expired key has no expiry to keep
+
+    def test_a_transaction_returns_the_remaining_time_to_live(self):
+        name = self.channel("raft")
+        self.connection.call("raft.put", channel=name, key="brief", value=1, ttl_ms=3_600_000)
+        self.connection.call("raft.put", channel=name, key="stays", value=1)
+        steps = [{"get": {"key": "brief"}}, {"get": {"key": "stays"}}]
+        brief, stays = self.connection.call("raft.txn", channel=name, **{"if": [], "then": steps})["results"]
+        self.assertTrue(0 < brief["left_ms"] <= 3_600_000, brief)
+        self.assertNotIn("left_ms", stays)
+
     def test_writer_time_and_siblings(self):
         name = self.channel("kv")
         before = time.time() * 1000

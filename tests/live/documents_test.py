@@ -102,6 +102,17 @@ class Documents(OfflineCase):
         self.call("patch", id="d", patch={"c": 3})
         self.assertEqual(self.value(), {"c": 3})
 
+    def test_expiry_is_returned(self):
+        before = int(time.time() * 1000)
+        self.call("put", id="d", value={"a": 1}, ttl_ms=3_600_000)
+        expires = self.call("get", id="d")["expires_ms"]
+        self.assertTrue(before <= expires - 3_600_000 <= time.time() * 1000)
+        self.call("patch", id="d", patch={"b": 2})
+        self.assertEqual(self.call("get", id="d", path="/b")["expires_ms"], expires)
+        self.assertEqual(self.call("list")["entries"][0]["expires_ms"], expires)
+        self.call("put", id="d", value={})
+        self.assertNotIn("expires_ms", self.call("get", id="d"))
+
     def test_a_large_document(self):
         """It is read in parts; one that is too large takes what makes it smaller."""
         fields = {f"field {i}": "x" * 90 for i in range(1000)}

@@ -311,6 +311,7 @@ class DocEntry(TypedDict):
     writer: str
     time_ms: int
     version: int
+    expires_ms: NotRequired[int]
 
 
 class DocHistoryResult(TypedDict):
@@ -394,6 +395,7 @@ class KvGetResult(TypedDict):
     writer: str
     time_ms: int
     version: int
+    expires_ms: NotRequired[int]
     siblings: NotRequired[List[KvSibling | KvSibling1]]
 
 
@@ -601,6 +603,7 @@ class RaftResult2(TypedDict):
     value: Value
     version: int
     time_ms: int
+    left_ms: NotRequired[int]
 
 
 class RaftUnlockResult(TypedDict):
@@ -959,9 +962,9 @@ class Kv:
         """List keys and values."""
         return cast("KvListResult", self._call("kv.list", {"channel": channel, "prefix": prefix, "after": after, "limit": limit, "reverse": reverse, "details": details, "as_of": as_of}))
 
-    def put(self, channel: str, key: str, value: Value, *, ttl_ms: int | None = None, request: str | None = None, if_version: int | None = None) -> KvPutResult:
+    def put(self, channel: str, key: str, value: Value, *, ttl_ms: int | None = None, request: str | None = None, if_version: int | None = None, keep_ttl: bool | None = None) -> KvPutResult:
         """Set a key."""
-        return cast("KvPutResult", self._call("kv.put", {"channel": channel, "key": key, "value": value, "ttl_ms": ttl_ms, "request": request, "if_version": if_version}))
+        return cast("KvPutResult", self._call("kv.put", {"channel": channel, "key": key, "value": value, "ttl_ms": ttl_ms, "request": request, "if_version": if_version, "keep_ttl": keep_ttl}))
 
 
 class Log:
@@ -1355,9 +1358,9 @@ class AsyncKv:
         """List keys and values."""
         return cast("KvListResult", await self._call("kv.list", {"channel": channel, "prefix": prefix, "after": after, "limit": limit, "reverse": reverse, "details": details, "as_of": as_of}))
 
-    async def put(self, channel: str, key: str, value: Value, *, ttl_ms: int | None = None, request: str | None = None, if_version: int | None = None) -> KvPutResult:
+    async def put(self, channel: str, key: str, value: Value, *, ttl_ms: int | None = None, request: str | None = None, if_version: int | None = None, keep_ttl: bool | None = None) -> KvPutResult:
         """Set a key."""
-        return cast("KvPutResult", await self._call("kv.put", {"channel": channel, "key": key, "value": value, "ttl_ms": ttl_ms, "request": request, "if_version": if_version}))
+        return cast("KvPutResult", await self._call("kv.put", {"channel": channel, "key": key, "value": value, "ttl_ms": ttl_ms, "request": request, "if_version": if_version, "keep_ttl": keep_ttl}))
 
 
 class AsyncLog:

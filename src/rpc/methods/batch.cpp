@@ -17,6 +17,11 @@ Result<std::optional<uint64_t>> expiry(const Clock& clock, const json::Value* tt
   return std::optional(clock.wall_ms() + static_cast<uint64_t>(ttl_ms->integer));
 }
 
+void append_expiry(std::string& out, uint64_t expires_ms) {
+  constexpr uint64_t kExactInJson = (uint64_t{1} << 53) - 1;
+  if (expires_ms) out += fmt::format(R"(,"expires_ms":{})", std::min(expires_ms, kExactInJson));
+}
+
 Result<Members> members(const json::Value& object, std::initializer_list<std::string_view> names) {
   if (!object.is(json::Kind::object))
     return fail(Code::invalid_params, "An operation is an object, and so is what it says.");

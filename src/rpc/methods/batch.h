@@ -8,6 +8,8 @@ namespace ptwop::rpc {
 
 /// When a value written now with this time to live expires; nothing without one.
 Result<std::optional<uint64_t>> expiry(const Clock& clock, const json::Value* ttl_ms);
+/// Appends `,"expires_ms":…`, or nothing for 0 (never).
+void append_expiry(std::string& out, uint64_t expires_ms);
 
 /// Members of `object` by name, in the order of `names`; invalid_params for any other.
 using Members = std::vector<const json::Value*>;

@@ -29,7 +29,9 @@ Result<void> append_document(std::string& out, const types::DocEntry& entry, Byt
   out += R"(,"writer":)";
   append_writer(out, entry.writer);
   out += R"(,"time_ms":)";
-  out += fmt::format(R"({},"version":{}}})", entry.time_ms, entry.version);
+  out += fmt::format(R"({},"version":{})", entry.time_ms, entry.version);
+  append_expiry(out, entry.expires_ms);
+  out += '}';
   return {};
 }
 

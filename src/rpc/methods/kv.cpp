@@ -72,6 +72,7 @@ Result<void> render_value(const Look& look, std::string_view key, std::string& o
   out += '{';
   PTWOP_CHECK(append_entry(out, *entry));
   append_version(out, *entry);
+  append_expiry(out, entry->expires_ms);
   out += '}';
   return {};
 }
@@ -83,6 +84,7 @@ Result<void> render_siblings(const Look& look, std::string_view key, std::string
     out += '{';
     PTWOP_CHECK(append_entry(out, entries.front()));
     append_version(out, entries.front());
+    append_expiry(out, entries.front().expires_ms);
     out += ',';
     PTWOP_CHECK(append_siblings(out, entries, now_ms));
     out += '}';
@@ -143,6 +145,17 @@ Result<void> append_op(Write& write, const Clock& clock, const json::Value& op) 
   return {};
 }
 
+/// Gives the put the expiry that the key has when the engine runs the write.
+engine::Engine::Admit with_current_expiry(const Clock& clock, std::string key, Bytes value) {
+  return [&clock, key = std::move(key), value = std::move(value)](
+             const types::StateReader& state, std::vector<Bytes>& ops) -> Result<void> {
+    PTWOP_TRY(const auto entry, types::kv_get(state, key));
+    if (entry && entry->live(clock.wall_ms()) && entry->expires_ms)
+      ops = {types::kv_put_op(key, value, entry->expires_ms)};
+    return {};
+  };
+}
+
 }  // namespace
 
 Result<void> kv_put(Request& request) {
@@ -158,6 +171,13 @@ Result<void> kv_put(Request& request) {
   if (write.size.ok()) write.size = check_value_size(value);
   if (write.size.ok()) write.ops.push_back(types::kv_put_op(key, value, expires));
   PTWOP_CHECK(expect_version(write, key, request.has(5) ? &request.value(5) : nullptr));
+  if (request.boolean(6)) {
+    if (expires)
+      return fail(Code::invalid_params,
+                  R"(Give "ttl_ms" or "keep_ttl", not both: nothing was written.)");
+    PTWOP_CHECK(channel_to_read(request, types::kv_type()));  // the expiry has to be readable
+    write.admit = with_current_expiry(*request.backend.clock, std::string(key), value);
+  }
   return submit_if(request, std::move(write), version_at);
 }
 

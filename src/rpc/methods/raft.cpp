@@ -28,9 +28,11 @@ Error other_version(std::string_view key, uint64_t version) {
 }
 
 /// So long it is certainly there, whatever the others' clocks say.
-uint64_t left_ms(const Ordered& ordered) {
-  const uint64_t ends = ordered.outcome.lock.expires_ms;
+uint64_t left_ms(const Ordered& ordered, uint64_t ends) {
   return ends > ordered.group_ms ? ends - ordered.group_ms : 0;
+}
+uint64_t left_ms(const Ordered& ordered) {
+  return left_ms(ordered, ordered.outcome.lock.expires_ms);
 }
 
 /// Appends `"value":…,"version":…,"time_ms":…`.
@@ -115,7 +117,8 @@ Result<Bytes> txn_op(std::string_view request, const types::RaftTxn& txn) {
   return op;
 }
 
-Result<void> append_result(std::string& out, const RaftStep& step, const OrderEntry& result) {
+Result<void> append_result(std::string& out, const Ordered& ordered, const RaftStep& step,
+                           const OrderEntry& result) {
   if (step.kind == RaftStep::Kind::get && result.version == 0) {
     out += "null";
   } else if (step.kind == RaftStep::Kind::get) {
@@ -125,6 +128,8 @@ Result<void> append_result(std::string& out, const RaftStep& step, const OrderEn
                   "again.");
     out += '{';
     PTWOP_CHECK(append_value(out, result));
+    if (result.expires_ms)
+      out += fmt::format(R"(,"left_ms":{})", left_ms(ordered, result.expires_ms));
     out += '}';
   } else if (step.kind == RaftStep::Kind::put) {
     out += fmt::format(R"({{"version":{}}})", result.version);
@@ -306,7 +311,7 @@ Result<void> raft_txn(Request& request) {
                   out = fmt::format(R"({{"held":{},"results":[)", ordered.outcome.held);
                   for (size_t i = 0; i < results.size() && i < steps.size(); ++i) {
                     if (i) out += ',';
-                    PTWOP_CHECK(append_result(out, steps[i], results[i]));
+                    PTWOP_CHECK(append_result(out, ordered, steps[i], results[i]));
                   }
                   out += fmt::format(R"(],"at":"{}"}})", ordered.at);
                   return {};
