@@ -14,6 +14,7 @@ from bundle import FOLDER, bundle
 HEAD = "Made by rpc-schema/clients.py from the schemas."
 COMPONENT = "#/components/schemas/"
 VALUES = ("value",)
+LONG_INTEGERS = ("by",)  # Parameters that use all 64 bits.
 
 
 def types_of_data() -> list[str]:
@@ -185,7 +186,7 @@ def typescript(document: dict[str, Any]) -> tuple[str, str]:
             name = method["name"]
             typed = [(param["name"], types.type_of(param["schema"], camel(name) + camel(param["name"])), param["required"]) for param in method["params"]]
             given = [f"{word(its)}: {kind}" for its, kind, needed in typed if needed]
-            options = "; ".join(f"{its}?: {kind}" for its, kind, needed in typed if not needed)
+            options = "; ".join(f"{its}?: {kind}{' | bigint' if its in LONG_INTEGERS else ''}" for its, kind, needed in typed if not needed)
             result = types.type_of(method["result"]["schema"], camel(name) + "Result")
             nouns += (f"    /** {method['summary']}. */\n    {name.partition('.')[2]}({', '.join([*given, *([f'more?: {{ {options} }}'] if options else [])])}): "
                       f"Promise<{result}>;\n")

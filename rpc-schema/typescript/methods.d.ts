@@ -303,6 +303,7 @@ export interface DocEntry {
   writer: string;
   time_ms: number;
   version: number;
+  expires_ms?: number;
 }
 
 export interface DocHistoryResult {
@@ -387,6 +388,7 @@ export interface KvGetResult {
   writer: string;
   time_ms: number;
   version: number;
+  expires_ms?: number;
   siblings?: Array<KvSibling | KvSibling1>;
 }
 
@@ -595,6 +597,7 @@ export interface RaftResult2 {
   value: Value;
   version: number;
   time_ms: number;
+  left_ms?: number;
 }
 
 export interface RaftUnlockResult {
@@ -816,7 +819,7 @@ export interface Methods {
   };
   count: {
     /** Add to a counter. */
-    add(channel: string, more?: { key?: string; by?: number; request?: string }): Promise<CountAddResult>;
+    add(channel: string, more?: { key?: string; by?: number | bigint; request?: string }): Promise<CountAddResult>;
     /** Read a counter. */
     get(channel: string, more?: { key?: string }): Promise<CountGetResult>;
     /** List counters. */
@@ -862,7 +865,7 @@ export interface Methods {
     /** List keys and values. */
     list(channel: string, more?: { prefix?: string; after?: string; limit?: number; reverse?: boolean; details?: boolean; as_of?: number }): Promise<KvListResult>;
     /** Set a key. */
-    put(channel: string, key: string, value: Value, more?: { ttl_ms?: number; request?: string; if_version?: number }): Promise<KvPutResult>;
+    put(channel: string, key: string, value: Value, more?: { ttl_ms?: number; request?: string; if_version?: number; keep_ttl?: boolean }): Promise<KvPutResult>;
   };
   log: {
     /** Append an entry. */

@@ -1,12 +1,14 @@
-"""The client for Node and browsers, over the socket and over HTTP."""
+"""The client for Node and browsers, over the socket and over HTTP, with the `node` of the PATH."""
 
+import contextlib
 import json
 import re
 import subprocess
+import threading
 import unittest
 
 import fixtures
-from daemon import REPO, Daemon
+from daemon import PATIENCE_S, REPO, Daemon
 from kubo_nodes import free_port
 
 CID = "bafyreigfduauxqelvuthca6ukkz3hl65mtmj5igocekqr4rsteg4uk6ftu"
@@ -89,6 +91,42 @@ class Node(fixtures.FolderCase):
                 done = subprocess.run(["node", script, where, secret, f"node {name}"], capture_output=True, text=True, timeout=60)
                 self.assertEqual(done.returncode, 0, done.stderr)
                 self.assertEqual(json.loads(done.stdout), {"same": True, "kind": "not_found", "seen": ["a", "c"], "all": 3})
+
+
+class Scripts(unittest.TestCase):
+    """A test for each function of the scripts in node/, all against one daemon."""
+
+    @classmethod
+    def setUpClass(cls):
+        stack = contextlib.ExitStack()
+        cls.addClassCleanup(stack.close)
+        cls.folder, port = fixtures.temporary_folder(stack), free_port()
+        cls.daemon = stack.enter_context(Daemon(cls.folder / "d", extra=["--http", f"127.0.0.1:{port}"]))
+        for kind in ("kv", "doc", "count", "sql"):
+            cls.daemon.call("channel.create", name=kind, type=kind)
+        cls.input = {"socket": str(cls.daemon.socket_path), "url": f"http://127.0.0.1:{port}",
+                     "token": cls.daemon.call("token.add", name="x", role="admin")["token"]}
+
+    def run_script(self, script, name):
+        with contextlib.ExitStack() as stack:
+            given = json.dumps({**self.input, "folder": str(fixtures.temporary_folder(stack))})
+            node = stack.enter_context(subprocess.Popen(["node", script, name, given], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                                                        stderr=subprocess.STDOUT, text=True))
+            limit = threading.Timer(PATIENCE_S, node.kill)
+            stack.callback(limit.cancel)
+            limit.start()
+            output = ""
+            for line in node.stdout:
+                output += line
+                if line.strip() in ("stop", "kill", "start"):
+                    getattr(self.daemon, line.strip())()
+                    print(file=node.stdin, flush=True)
+            self.assertEqual((node.wait(), "passed" in output.splitlines()), (0, True), output[-4000:])
+
+
+for script in (REPO / "tests/live/node").glob("*.mjs"):
+    for name in re.findall(r"^  async (\w+)\(\) \{$", script.read_text(), re.MULTILINE):
+        setattr(Scripts, f"test_{name}", lambda self, script=script, name=name: self.run_script(script, name))
 
 
 if __name__ == "__main__":

@@ -1,0 +1,125 @@
+// Runs one call: checks and encodes its parameters, sends it, retries where that is safe, and decodes the result.
+import { Disconnected, invalidRequest, LOCK_HELD, NOT_PERMITTED, OUTCOME_UNKNOWN, PtwopError, SHUTTING_DOWN, STARTING } from "./errors.js";
+import { Http } from "./http.js";
+import { METHODS } from "./methods.js";
+import { fromJson, stringify, toJsonAt } from "./values.js";
+
+const RETRY_PAUSE_MS = 200;
+const TIMER_MAX_MS = 2 ** 31 - 1;  // A longer timer fires at once.
+const REQUEST_BYTES_MAX = 4 << 20;  // Beyond it the daemon closes the connection, which other calls share.
+
+/** Resolves after `ms`, or as soon as `signal` aborts. */
+export function pause(ms, signal) {
+  return new Promise((resolve) => {
+    const end = () => {
+      clearTimeout(timer);
+      signal?.removeEventListener("abort", end);
+      resolve();
+    };
+    const timer = setTimeout(end, signal?.aborted ? 0 : ms);
+    signal?.addEventListener("abort", end);
+  });
+}
+
+/** The daemon is down, stopping or starting. */
+export const isUnavailable = (error) => error instanceof Disconnected || error.code === SHUTTING_DOWN || error.code === STARTING;
+
+const mayHaveRun = (error) => (error instanceof Disconnected ? error.sent : error.code === SHUTTING_DOWN);
+
+/** The daemon raises these before it looks up the idempotency key, so they say nothing about an earlier attempt. */
+const isInconclusive = (error) => error.code === NOT_PERMITTED || (error.retryable && error.code !== LOCK_HELD && error.code !== OUTCOME_UNKNOWN);
+
+function encode(method, params) {
+  const rules = {
+    allowsInfinity: (path) => /^(sql|query)\./.test(method) && (path[0] === "args" || (path[0] === "statements" && path[2] === "args")),
+    isPatch: (path) => path[0] === "patch" || (path[0] === "ops" && path[2] === "patch" && path[3] === "patch"),
+  };
+  // -0 is a float when stored, but an integer parameter such as `by: -count` means 0.
+  const given = Object.entries(params).map(([name, value]) => [name, value === 0 && name !== "value" ? 0 : value]);
+  return toJsonAt(Object.fromEntries(given), [], rules);
+}
+
+function checkSize(body) {
+  if (body.length * 3 > REQUEST_BYTES_MAX && new TextEncoder().encode(body).length > REQUEST_BYTES_MAX)
+    throw invalidRequest(`A request has at most ${REQUEST_BYTES_MAX} bytes: nothing was sent. Split it.`);
+}
+
+function refuseLongInteger(digits) {
+  throw new RangeError(`The result contains ${digits}, which a number cannot hold exactly. Create the client with { bigint: true }.`);
+}
+
+async function importNode() {
+  const node = globalThis.process?.versions?.node ? await import("./node.js") : {};
+  if (!node.Socket) throw new TypeError('The unix socket needs Node. In a browser, give a URL: new Client("https://host", { token }).');
+  return node;
+}
+
+export class Caller {
+  #where;
+  #http;
+  #timeoutMs;
+  #bigint;
+  #loaded = null;
+  #nextId = 1;
+
+  constructor(where, { token = "", timeoutMs = 30_000, bigint = false }) {
+    this.#where = where;
+    this.#http = /^https?:/.test(where) ? new Http(where, token) : null;
+    this.#timeoutMs = timeoutMs;
+    this.#bigint = bigint;
+  }
+
+  /** `signal` makes the call fail at once. */
+  async call(method, params, signal) {
+    const { reads = false, once = false } = METHODS[method] ?? {};
+    const given = encode(method, params);
+    const { transport, crypto } = await (this.#loaded ??= this.#load());  // Every call waits here, so calls stay in order.
+    // A statement inside a transaction has no idempotency key, and a held document ends with its connection.
+    const idempotent = once && (given.tx ?? null) === null && !given.held;
+    if (idempotent) given.request ??= Array.from(crypto.getRandomValues(new Uint32Array(4)), (part) => part.toString(36)).join("-");
+    const harmless = reads || method === "sql.begin";  // A transaction that nobody uses ends by itself.
+    const limitMs = this.#timeoutMs + Math.max(Number(given.wait_ms) || 0, Number(given.timeout_ms) || 0);
+    const until = performance.now() + limitMs;
+    for (let unresolved = false; ; await pause(RETRY_PAUSE_MS, signal)) {
+      try {
+        const result = await this.#attempt(transport, method, given, limitMs, signal);
+        // A write has taken effect by now, so its result must not turn into an error.
+        return fromJson(result, this.#bigint || !reads ? BigInt : refuseLongInteger);
+      } catch (error) {
+        const retry = isUnavailable(error) && (harmless || idempotent || !mayHaveRun(error));
+        if (!retry || signal?.aborted || performance.now() > until) {
+          if (unresolved && !mayHaveRun(error) && (isUnavailable(error) || isInconclusive(error)))
+            throw new Disconnected(`The response to ${method} was lost, and the retry failed too (see \`cause\`)`, true, { cause: error });
+          throw error;
+        }
+        unresolved ||= !harmless && mayHaveRun(error);
+      }
+    }
+  }
+
+  async close() {
+    await (await this.#loaded?.catch(() => null))?.transport.close();
+  }
+
+  async #load() {
+    const node = this.#http && globalThis.crypto ? null : await importNode();
+    return { transport: this.#http ?? new node.Socket(this.#where), crypto: globalThis.crypto ?? node.crypto };
+  }
+
+  async #attempt(transport, method, params, limitMs, signal) {
+    const id = this.#nextId++, body = stringify({ jsonrpc: "2.0", id, method, params });
+    checkSize(body);
+    signal?.throwIfAborted();
+    const attempt = new AbortController(), abort = () => attempt.abort();
+    const timer = setTimeout(abort, Math.min(limitMs, TIMER_MAX_MS));
+    signal?.addEventListener("abort", abort);
+    try {
+      const response = await transport.send(id, body, attempt.signal);
+      if (response.error) throw new PtwopError(fromJson(response.error));
+      return response.result;
+    } finally {
+      clearTimeout(timer);
+      signal?.removeEventListener("abort", abort);
+    }
+  }
+}

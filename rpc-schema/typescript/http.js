@@ -1,0 +1,42 @@
+// The transport over HTTP: one POST /rpc for each request.
+import { Disconnected, invalidRequest } from "./errors.js";
+import { parse } from "./values.js";
+
+const NOT_CONNECTED = ["ECONNREFUSED", "ENOTFOUND", "EAI_AGAIN"];  // Only Node gives the reason.
+
+function parsedOrNull(text) {
+  try {
+    return parse(text);
+  } catch {
+    return null;
+  }
+}
+
+export class Http {
+  constructor(url, token) {
+    this.url = new URL(`${url.replace(/\/$/, "")}/rpc`).href;
+    this.headers = new Headers({ Authorization: `Bearer ${token}`, "Content-Type": "application/json" });
+  }
+
+  /** Resolves with the JSON-RPC response to `body`. `signal` stops waiting for it. */
+  async send(_id, body, signal) {
+    let response, text;
+    try {
+      response = await fetch(this.url, { method: "POST", headers: this.headers, body, signal });
+      text = await response.text();
+    } catch (cause) {
+      const reason = cause.cause?.code;
+      throw new Disconnected(`No response from ${this.url} (${reason ?? cause.message})`, !NOT_CONNECTED.includes(reason), { cause });
+    }
+    const content = parsedOrNull(text);
+    if (response.ok && content?.jsonrpc === "2.0") return content;
+    if (Number.isInteger(content?.code) && typeof content.kind === "string")
+      return { error: { code: content.code, message: content.detail, data: { kind: content.kind, retryable: content.retryable } } };
+    // The response is not the daemon's. After a proxy's 4xx the request went no further; after anything else it may have.
+    const what = `${this.url} returned HTTP ${response.status} without a response from ptwopd`;
+    if (response.status >= 400 && response.status < 500) throw invalidRequest(`${what}. Check the URL and the proxy's limits.`);
+    throw new Disconnected(what, true);
+  }
+
+  close() {}
+}

@@ -1,0 +1,122 @@
+// What only Node has: the transport over the unix socket. Bundles for browsers leave this file out ("browser" in package.json).
+import { webcrypto } from "node:crypto";
+import { createConnection } from "node:net";
+import process from "node:process";
+
+import { Disconnected, OVERLOADED } from "./errors.js";
+import { parse } from "./values.js";
+
+/** Node 18 has no global `crypto`. */
+export const crypto = webcrypto;
+
+function defaultPaths() {
+  const { env } = process;
+  if (env.PTWOP_SOCKET) return [env.PTWOP_SOCKET];
+  const run = env.XDG_RUNTIME_DIR || `/run/user/${process.getuid()}`, state = env.XDG_STATE_HOME || `${env.HOME}/.local/state`;
+  return [`${run}/ptwop/rpc.sock`, "/run/ptwop/rpc.sock", `${state}/ptwop/rpc.sock`, "/var/lib/ptwop/rpc.sock"];
+}
+
+/** One open connection. Requests are pipelined, and responses are matched by id. It keeps the process alive only while a request waits. */
+class Connection {
+  #socket;
+  #waiting = new Map();
+
+  constructor(socket, onEnd) {
+    this.#socket = socket.unref();
+    let unread = "";
+    // With an encoding set, Node holds back the start of a character until its other bytes arrive.
+    socket.setEncoding("utf8").on("data", (text) => {
+      const lines = text.split("\n");
+      lines[0] = unread + lines[0];
+      unread = lines.pop();
+      for (const line of lines) this.#receive(line);
+    });
+    socket.on("close", () => {
+      onEnd();
+      this.#settleAll(new Disconnected("The connection ended", true));
+    });
+  }
+
+  send(id, body, signal) {
+    if (!this.#socket.writable) throw new Disconnected("The connection ended", false);
+    return new Promise((resolve, reject) => {
+      this.#waiting.set(id, { resolve, reject });
+      signal.addEventListener("abort", () => this.#settle(id, new Disconnected("No response in time", true)));
+      this.#socket.ref().write(`${body}\n`);
+    });
+  }
+
+  /** Requests that were sent still get their responses. */
+  close() {
+    if (this.#waiting.size) this.#socket.end();
+    else this.#socket.destroy();
+  }
+
+  #receive(line) {
+    let response;
+    try {
+      response = parse(line);
+    } catch { /* handled below */ }
+    if (response?.jsonrpc !== "2.0") return this.#fail(new Disconnected("The socket returned something that is not JSON-RPC", true));
+    if (response.id !== null || !response.error) return this.#settle(response.id, response);
+    // An error without an id is about the connection. Only `overloaded` is certain to come before any request has run.
+    const { error } = response;
+    if (error.code !== OVERLOADED) error.message += " The connection was closed; a write in progress may have taken effect.";
+    return this.#fail(response);
+  }
+
+  #fail(outcome) {
+    this.#settleAll(outcome);
+    this.#socket.destroy();
+  }
+
+  #settleAll(outcome) {
+    for (const id of this.#waiting.keys()) this.#settle(id, outcome);
+  }
+
+  #settle(id, outcome) {
+    this.#waiting.get(id)?.[outcome instanceof Error ? "reject" : "resolve"](outcome);
+    this.#waiting.delete(id);
+    if (!this.#waiting.size) this.#socket.unref();
+  }
+}
+
+/** Connects when a request needs it, and again after the connection has ended. */
+export class Socket {
+  #path;
+  #opening = null;
+
+  constructor(path) { this.#path = path; }
+
+  /** Resolves with the JSON-RPC response to `body`. `signal` stops waiting for it. */
+  async send(id, body, signal) {
+    if (!this.#opening) {
+      const forget = () => { if (this.#opening === opening) this.#opening = null; };
+      const opening = this.#opening = this.#connect(forget);
+    }
+    const connection = await this.#opening;
+    if (signal.aborted) throw new Disconnected("No connection in time", false);
+    return connection.send(id, body, signal);
+  }
+
+  async close() {
+    const opening = this.#opening;
+    this.#opening = null;
+    (await opening?.catch(() => null))?.close();
+  }
+
+  async #connect(onEnd) {
+    const failures = [];
+    for (const path of this.#path ? [this.#path] : defaultPaths()) {
+      try {
+        return await new Promise((resolve, reject) => {
+          const socket = createConnection({ path }, () => resolve(new Connection(socket, onEnd))).on("error", reject);
+        });
+      } catch (error) {
+        failures.push(`${path} (${error.code})`);
+      }
+    }
+    onEnd();
+    throw new Disconnected(`No ptwopd answers at ${failures.join(", ")}`, false);
+  }
+}

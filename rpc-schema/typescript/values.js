@@ -1,0 +1,115 @@
+// Converts between JavaScript values and DAG-JSON. A value that would not be read back as it was written is refused.
+
+const DEPTH_MAX = 62;  // The daemon takes 64 levels of brackets, two of which are the request's own.
+const LONE_SURROGATE = /\p{Surrogate}/u;
+const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
+const REMEDIES = {
+  Date: "Use toISOString() or getTime()",
+  Map: "Use Object.fromEntries(map)",
+  Set: "Use [...set]",
+  Blob: "Use await blob.arrayBuffer()",
+  File: "Use await file.arrayBuffer()",
+};
+
+/** A link to a block, by its CID. */
+export class Link {
+  constructor(cid) { this.cid = cid; }
+}
+
+// These checks avoid `instanceof`, which fails for values from another realm (an iframe, or a test runner's sandbox).
+const tagOf = (value) => Object.prototype.toString.call(value).slice(8, -1);
+
+function isPlainObject(value) {
+  if (tagOf(value) !== "Object") return false;
+  const parent = Object.getPrototypeOf(value);
+  return parent === null || (Object.getPrototypeOf(parent) === null && parent.constructor?.name === "Object");
+}
+
+function base64(bytes) {
+  let text = "";
+  for (let at = 0; at < bytes.length; at += 8192) text += String.fromCharCode(...bytes.subarray(at, at + 8192));
+  return btoa(text).replace(/=+$/, "");
+}
+
+function refuse(path, problem, remedy) {
+  throw new TypeError(`${path.join(".") || "The value"} ${problem}: nothing was sent. ${remedy}.`);
+}
+
+function checkText(text, path) {
+  if (LONE_SURROGATE.test(text)) refuse(path, "contains a lone surrogate, which UTF-8 cannot encode", "Do not cut a string inside a character");
+  return text;
+}
+
+function checkNumber(number, path, rules) {
+  if (Number.isNaN(number) || (!Number.isFinite(number) && !rules.allowsInfinity?.(path)))
+    refuse(path, `is ${number}, which cannot be stored`, "Use null or a string");
+  // A number beyond the range of 64-bit integers is unambiguous: it is a float.
+  if (Number.isInteger(number) && !Number.isSafeInteger(number) && Math.abs(number) <= 2 ** 63)
+    refuse(path, `is ${number}, an integer beyond 2^53 that may have been rounded`, "Use a BigInt");
+  return number;
+}
+
+function objectToJson(object, path, rules) {
+  if (Object.hasOwn(object, "/")) refuse(path, 'has the key "/", which is reserved', "Use a Link or a Uint8Array, or rename the key");
+  if (Object.getOwnPropertySymbols(object).some((key) => Object.prototype.propertyIsEnumerable.call(object, key)))
+    refuse(path, "has a symbol as a key", "Use string keys");
+  const members = Object.entries(object).filter(([, member]) => member !== undefined || rules.isPatch?.(path));
+  return Object.fromEntries(members.map(([name, member]) => [checkText(name, path), toJsonAt(member, [...path, name], rules)]));
+}
+
+/**
+ * Returns a checked copy of `value` in the form of DAG-JSON, for `stringify`. Throws a TypeError that names the `path` of what
+ * cannot be stored. `rules.allowsInfinity(path)` and `rules.isPatch(path)` say what applies at a path.
+ */
+export function toJsonAt(value, path, rules) {
+  if (value === null || typeof value === "boolean") return value;
+  if (typeof value === "string") return checkText(value, path);
+  if (typeof value === "number") return checkNumber(value, path, rules);
+  if (typeof value === "bigint")
+    return BigInt.asIntN(64, value) === value ? value : refuse(path, "does not fit into a signed 64-bit integer", "Use a string");
+  if (value === undefined) refuse(path, "is undefined", "Leave it out, or use null (which in a patch deletes the field)");
+  const tag = tagOf(value), isBytes = tag === "Uint8Array" || tag === "ArrayBuffer";
+  if (path.length + (isBytes ? 1 : 0) > DEPTH_MAX) refuse(path.slice(0, 4), `is circular or more than ${DEPTH_MAX} levels deep`, "Flatten it");
+  if (isBytes) return { "/": { bytes: base64(new Uint8Array(value)) } };
+  if (value instanceof Link)
+    return typeof value.cid === "string" ? { "/": checkText(value.cid, path) } : refuse(path, "is a Link without a CID string", "Use new Link(String(cid))");
+  if (Array.isArray(value)) return Array.from(value, (item, index) => toJsonAt(item, [...path, index], rules));
+  if (isPlainObject(value)) return objectToJson(value, path, rules);
+  const remedy = ArrayBuffer.isView(value) ? "Use an array of numbers, or a Uint8Array of its bytes" : REMEDIES[tag] ?? "Convert it to a plain object, an array or a string";
+  return refuse(path, `is of type ${value.constructor?.name || tag}, which cannot be stored`, remedy);
+}
+
+export const toJson = (value) => toJsonAt(value, [], {});
+
+/** JSON.stringify for the result of `toJson`, exact for every number. */
+export function stringify(json) {
+  if (typeof json === "bigint") return String(json);
+  if (typeof json === "number") {
+    if (!Number.isFinite(json)) return json > 0 ? "9e999" : "-9e999";
+    if (Object.is(json, -0)) return "-0.0";
+    return Math.abs(json) > Number.MAX_SAFE_INTEGER ? json.toExponential() : String(json);
+  }
+  if (Array.isArray(json)) return `[${json.map(stringify).join(",")}]`;
+  if (json === null || typeof json !== "object") return JSON.stringify(json);
+  return `{${Object.entries(json).map(([name, member]) => `${JSON.stringify(name)}:${stringify(member)}`).join(",")}}`;
+}
+
+/** JSON.parse that keeps the digits of an integer beyond 2^53, under the reserved key "/", for `fromJson`. */
+export function parse(text) {
+  const isLong = (token) => /^-?\d{16,}$/.test(token) && !Number.isSafeInteger(Number(token));
+  return JSON.parse(!/\d{16}/.test(text) ? text : text.replace(STRING_OR_NUMBER, (token) => (isLong(token) ? `{"/":{"integer":"${token}"}}` : token)));
+}
+
+/** The value for the result of `parse`. `longInteger(digits)` gives the value of an integer beyond 2^53. */
+export function fromJson(json, longInteger = BigInt) {
+  if (Array.isArray(json)) return json.map((item) => fromJson(item, longInteger));
+  if (json === null || typeof json !== "object") return json;
+  const members = Object.entries(json);
+  if (members.length === 1 && members[0][0] === "/") {
+    const content = members[0][1];
+    if (typeof content === "string") return new Link(content);
+    if (typeof content?.bytes === "string") return Uint8Array.from(atob(content.bytes), (letter) => letter.charCodeAt(0));
+    if (typeof content?.integer === "string") return longInteger(content.integer);
+  }
+  return Object.fromEntries(members.map(([name, member]) => [name, fromJson(member, longInteger)]));
+}

@@ -1,0 +1,119 @@
+"""The JavaScript client as users get it: packed, installed, type-checked, bundled, and run in a real browser. Needs the npm registry."""
+
+import contextlib
+import functools
+import http.server
+import json
+import shutil
+import subprocess
+import threading
+import unittest
+
+import fixtures
+from browser import PROGRAM, Browser
+from daemon import REPO, Daemon
+from kubo_nodes import free_port
+
+TOOLS = ("esbuild@0.28.2", "typescript@5.9.3", "vite@5.4.21")  # They all run on Node 18.
+APP = """
+import { Client } from "ptwop";
+
+export async function use(where, token) {
+  const db = new Client(where, { token, bigint: true });
+  const changes = db.changes("notes", { prefix: "id" });
+  const { at } = await db.kv.put("notes", "id", [2n ** 62n + 1n, new Uint8Array([255]), "😀"]);
+  const seen = (await changes.next()).value.value;
+  const refused = await db.kv.put("notes", "date", new Date()).catch((error) => error.name);
+  const missing = await db.kv.get("notes", "none").catch((error) => error.kind);
+  await db.close();
+  return [typeof at, seen.map(String), refused, missing];
+}
+globalThis.use = use;
+"""
+EXPECTED = ["string", [str(2**62 + 1), "255", "😀"], "TypeError", "not_found"]
+TYPED = """
+import { Client } from "ptwop";
+
+const db = new Client("", { bigint: true });
+await db.count.add("visits", { by: 1n });
+await db.kv.put("notes", "a", { id: 1n, bytes: new ArrayBuffer(1) }, { keep_ttl: true });
+export const expires: number | undefined = (await db.kv.get("notes", "a")).expires_ms;
+db.changes("notes", { signal: AbortSignal.timeout(1) });
+// @ts-expect-error A Date is not a value.
+await db.kv.put("notes", "a", new Date());
+"""
+
+
+class Files(http.server.SimpleHTTPRequestHandler):
+    def log_message(self, *_):
+        pass
+
+
+@unittest.skipUnless(PROGRAM and shutil.which("npm"), "needs a browser and npm")
+class Bundles(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        stack = contextlib.ExitStack()
+        cls.addClassCleanup(stack.close)
+        cls.folder = fixtures.temporary_folder(stack)
+        cls.app = cls.folder / "app"
+        cls.app.mkdir()
+        for name, text in {"package.json": '{"type": "module"}', "app.js": APP, "typed.ts": TYPED}.items():
+            (cls.app / name).write_text(text)
+        packed = cls.command("npm", "pack", "--silent", REPO / "rpc-schema/typescript").strip()
+        cls.command("npm", "install", "--no-audit", "--no-fund", "--ignore-scripts", f"./{packed}", *TOOLS)
+        server = stack.enter_context(http.server.ThreadingHTTPServer(("127.0.0.1", 0), functools.partial(Files, directory=cls.app)))
+        threading.Thread(target=server.serve_forever).start()
+        stack.callback(server.shutdown)
+        cls.origin, address = f"http://127.0.0.1:{server.server_port}", f"127.0.0.1:{free_port()}"
+        cls.daemon = stack.enter_context(Daemon(cls.folder / "d", extra=["--http", address, "--http-origin", cls.origin]))
+        cls.daemon.call("channel.create", name="notes", type="kv")
+        cls.url, cls.token = f"http://{address}", cls.daemon.call("token.add", name="x", role="write")["token"]
+        cls.browser = Browser(cls.folder / "profile")
+        stack.callback(cls.browser.close)
+
+    @classmethod
+    def command(cls, *words):
+        done = subprocess.run(words, cwd=cls.app, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=300)
+        assert done.returncode == 0, done.stdout
+        return done.stdout
+
+    def tool(self, name, *words):
+        output = self.command(self.app / "node_modules/.bin" / name, *words)
+        self.assertNotRegex(output, "(?i)warning|externalized")
+
+    def write_page(self, name, script, head=""):
+        (self.app / name).write_text(f'<!doctype html><meta charset="utf-8">{head}<script type="module" src="./{script}"></script>')
+
+    def check_in_browser(self, page):
+        self.browser.open(f"{self.origin}/{page}")
+        self.browser.wait(f"location.pathname === '/{page}' && !!globalThis.use")
+        self.browser.run("delete Crypto.prototype.randomUUID")  # as on any http:// origin but this machine
+        self.assertEqual(self.browser.run(f"use({self.url!r}, {self.token!r})"), EXPECTED)
+        self.assertIn("needs Node", self.browser.run("use('').catch((error) => error.message)"))
+
+    def test_esbuild(self):
+        self.tool("esbuild", "app.js", "--bundle", "--minify", "--outfile=esbuild.js")
+        self.write_page("esbuild.html", "esbuild.js")
+        self.check_in_browser("esbuild.html")
+
+    def test_vite(self):
+        self.write_page("index.html", "app.js")
+        self.tool("vite", "build", "--base=./")
+        self.check_in_browser("dist/index.html")
+
+    def test_without_a_bundler(self):
+        self.write_page("plain.html", "app.js", '<script type="importmap">{"imports": {"ptwop": "./node_modules/ptwop/index.js"}}</script>')
+        self.check_in_browser("plain.html")
+
+    def test_a_bundle_for_node(self):
+        self.tool("esbuild", "app.js", "--bundle", "--platform=node", "--outfile=server.cjs")
+        script = "require('./server.cjs').use(process.argv[1]).then((seen) => console.log(JSON.stringify(seen)))"
+        self.assertEqual(json.loads(self.command("node", "-e", script, self.daemon.socket_path)), EXPECTED)
+
+    def test_types(self):
+        self.tool("tsc", "--noEmit", "--strict", "--target", "es2022", "--module", "nodenext", "typed.ts")
+
+
+if __name__ == "__main__":
+    unittest.main()
