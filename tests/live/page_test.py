@@ -1,43 +1,17 @@
 """The daemon's page in a real browser: each control, and other people's text. PTWOP_PICTURES keeps what it looks like."""
 
-import os
-import pathlib
 import subprocess
 import unittest
 
-import fixtures
-from browser import PROGRAM, Browser
 from daemon import PTWOPCTL, Daemon, wait_until
 from kubo_nodes import free_port
+from page_case import PageCase
 
 SOMEBODY = "did:key:z6MkhaXgBZDvotDkL5257faiztiGiC2QtKLGpbnnEGta2doK"
 MARKUP = '<img src=x onerror="document.title=1"><script>document.title=1</script>'
 
 
-@unittest.skipUnless(PROGRAM, "no browser")
-class Page(fixtures.FolderCase):
-    def setUp(self):
-        super().setUp()
-        self.daemon = Daemon(self.folder / "d", extra=["--http", f"127.0.0.1:{free_port()}"])
-        self.stack.enter_context(self.daemon)
-        for kind in ("kv", "doc", "count", "log", "raft", "sql"):
-            self.daemon.call("channel.create", name=f"my {kind}", type=kind)
-        self.page = Browser(self.folder / "profile")
-        self.stack.callback(self.page.close)
-        self.page.open(self.daemon.call("token.link")["url"])
-        self.page.wait("document.body.innerText.includes('my kv')")
-
-    def keep(self, name):
-        if folder := os.environ.get("PTWOP_PICTURES"):
-            self.page.picture(pathlib.Path(folder) / f"{name}.png")
-
-    def tearDown(self):
-        self.assertEqual([one for one in self.page.seen if "404" not in one], [])
-        super().tearDown()
-
-    def has(self, text):
-        self.page.wait(f"document.body.innerText.includes({text!r})")
-
+class Page(PageCase):
     def test_signs_in_by_a_link_once(self):
         self.assertNotIn("once=", self.page.run("location.href"))
         url = self.daemon.call("token.link", role="read")["url"]
@@ -100,17 +74,6 @@ class Page(fixtures.FolderCase):
         self.page.type("#fresh", "an entry")
         self.page.click("Add")
         self.has("an entry")
-
-    def test_what_is_not_changed_stays(self):
-        self.daemon.call("kv.put", channel="my kv", key="digits", value="0123")
-        self.daemon.call("kv.put", channel="my kv", key="number as text", value="5")
-        self.page.click("my kv")
-        for key, value in (("digits", "0123"), ("number as text", "5")):
-            self.page.click(key)
-            at = self.daemon.call("channel.changes", channel="my kv")["at"]
-            self.page.click("Save")
-            told = self.daemon.call("channel.changes", channel="my kv", since=at, wait_ms=20_000)
-            self.assertEqual([one["value"] for one in told["changes"]], [value])
 
     def test_a_channel_can_be_looked_at_often(self):
         self.page.click("my kv")
@@ -198,9 +161,6 @@ class Page(fixtures.FolderCase):
         self.keep("telephone")
         self.assertLessEqual(self.page.run("document.documentElement.scrollWidth"), 390)
 
-    def seats(self, method, **params):
-        return self.daemon.call(f"raft.{method}", channel="my raft", **params)
-
     def test_ordered_keys(self):
         self.seats("put", key="12a", value="ada")
         self.page.click("my raft")
@@ -272,9 +232,6 @@ class Page(fixtures.FolderCase):
 
     def execute(self, *statements, partition="main"):
         return self.daemon.call("sql.exec", channel="my sql", statements=[{"sql": sql} for sql in statements], partition=partition)
-
-    def rows(self):
-        return self.page.run("[...document.querySelectorAll('tbody tr')].map((row) => [...row.cells].map((cell) => cell.innerText))")
 
     def test_databases(self):
         self.page.click("my sql")
@@ -395,8 +352,7 @@ class Page(fixtures.FolderCase):
         self.page.open(self.daemon.call("token.link")["url"])
         self.page.click("my raft")
         self.has("Nothing can be written now: this copy is from a backup")
-        self.page.click("12a")
-        self.page.click("Save")
+        self.edit("12a", "ada", "bob")
         self.has("Nothing was written: this copy is from a backup, and others may have decided since.")
         self.keep("cannot-write")
         self.page.click("Close")

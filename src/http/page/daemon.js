@@ -1,4 +1,5 @@
 // The daemon, as the page talks to it. Its token is kept for this tab alone.
+import {parse, stringify} from "./json.js";
 
 const KEPT = "ptwop-token";
 const listeners = {gone: [], out: []};
@@ -37,7 +38,10 @@ async function ask(target, options = {}) {
     if (error.name !== "AbortError") tell("gone", true);
     throw error;
   }
-  tell("gone", false);
+  // A proxy responds in the daemon's place while that is down.
+  const gone = answer.status >= 500 && !answer.headers.get("Content-Type")?.startsWith("application/problem+json");
+  tell("gone", gone);
+  if (gone) throw new Error(`The daemon did not respond (HTTP ${answer.status}). A write may or may not have taken effect.`);
   if (answer.status === 401) {
     signOut();
     throw new Refused({message: "That token is not good here, or not any more."});
@@ -47,8 +51,10 @@ async function ask(target, options = {}) {
 
 /** A method of the socket. */
 export async function call(method, params = {}) {
-  const body = JSON.stringify({jsonrpc: "2.0", id: 1, method, params});
-  const answer = await (await ask("/rpc", {method: "POST", headers: {"Content-Type": "application/json"}, body})).json();
+  const body = stringify({jsonrpc: "2.0", id: 1, method, params});
+  const response = await ask("/rpc", {method: "POST", headers: {"Content-Type": "application/json"}, body});
+  if (!response.ok) throw new Refused(await response.json().catch(() => ({message: `The request was refused (HTTP ${response.status}).`})));
+  const answer = parse(await response.text());
   if (answer.error) throw new Refused(answer.error);
   return answer.result;
 }
@@ -60,6 +66,7 @@ export async function follow(channel, signal, then) {
     try {
       const headers = {Accept: "text/event-stream", ...(last && {"Last-Event-ID": last})};
       const answer = await ask(`/changes/${encodeURIComponent(channel)}${last ? "" : "?since=now"}`, {headers, signal});
+      if (answer.status >= 500) throw new Error("The daemon is starting, stopping or overloaded.");
       if (!answer.ok) return;
       const reader = answer.body.pipeThrough(new TextDecoderStream()).getReader();
       let text = "";
@@ -71,7 +78,7 @@ export async function follow(channel, signal, then) {
           const event = Object.fromEntries(text.slice(0, end).split("\n").map((line) => line.split(/: (.*)/s)));
           text = text.slice(end + 2);
           last = event.id ?? last;
-          if (event.data) then(JSON.parse(event.data));
+          if (event.data) then(parse(event.data));
         }
       }
     } catch (error) {

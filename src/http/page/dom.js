@@ -1,4 +1,5 @@
 // Elements, made of text that stays text: nothing here reads markup.
+import {isNumber, stringify} from "./json.js";
 
 function fill(element, parts) {
   for (const part of parts.flat()) if (part !== null && part !== undefined && part !== false) element.append(part);
@@ -22,24 +23,25 @@ export function svg(name, options = {}, ...parts) {
   return fill(element, parts);
 }
 
-export const shown = (value) => (typeof value === "string" ? value : JSON.stringify(value));
-/** A value to edit: what is typed is JSON, or else a text. */
-export function fromText(text) {
+export const shown = (value) => (typeof value === "string" || isNumber(value) ? String(value) : stringify(value));
+/** Indented. A string is in quotes only if it could be mistaken for JSON. */
+export function asText(value) {
   try {
-    return JSON.parse(text);
+    if (typeof value === "string") JSON.parse(value);
   } catch {
-    return text;
+    return value;
   }
+  return stringify(value, "  ");
 }
-export const asText = (value) => (typeof value === "string" && fromText(value) === value ? value : JSON.stringify(value, null, 2));
-export const when = (ms) => new Date(ms).toLocaleString();
+const DATE_MAX_MS = 8.64e15;
+export const when = (ms) => new Date(Math.min(ms, DATE_MAX_MS)).toLocaleString();
 export const who = (did) => (did ? `…${did.slice(-8)}` : "");
 
 export function table(columns, rows) {
   return h("div", {class: "scroll"}, h("table", {},
     h("thead", {}, h("tr", {}, columns.map((name) => h("th", {scope: "col"}, name)))),
     h("tbody", {}, rows.map((row) => h("tr", {}, row.map((cell) =>
-      h("td", {class: typeof cell === "number" ? "number" : null}, cell instanceof Node ? cell : cell === null ? "" : shown(cell))))))));
+      h("td", {class: isNumber(cell) ? "number" : null}, cell instanceof Node ? cell : cell === null ? "" : shown(cell))))))));
 }
 
 /** A line that goes through the values, on a scale of its own. */

@@ -1,100 +1,22 @@
 // What a channel has: browsed, followed and changed.
 import {call, follow} from "./daemon.js";
-import {action, asText, dialog, fromText, h, shown, when, who} from "./dom.js";
-import {editOrdered, trouble} from "./raft.js";
+import {editDocument} from "./documents.js";
+import {action, asText, dialog, h, shown, when, who} from "./dom.js";
+import {Numeral} from "./json.js";
+import {keyEditor} from "./keys.js";
+import {trouble} from "./raft.js";
+import {fromJsonOrText} from "./value.js";
 
 const PLACE = {kv: "key", doc: "id", count: "key", log: "id", raft: "key"};
 
-/** What RFC 7396 makes of two documents: the patch that leads from one to the other. */
-export function difference(from, to) {
-  const patch = {};
-  for (const name of new Set([...Object.keys(from), ...Object.keys(to)])) {
-    const [before, after] = [from[name], to[name]];
-    const both = [before, after].every((value) => value && typeof value === "object" && !Array.isArray(value) && !("/" in value));
-    if (!(name in to)) patch[name] = null;
-    else if (both) {
-      const inner = difference(before, after);
-      if (Object.keys(inner).length) patch[name] = inner;
-    } else if (JSON.stringify(before) !== JSON.stringify(after)) patch[name] = after;
-  }
-  return patch;
-}
-
-export function patched(target, patch) {
-  const out = {...target};
-  for (const [name, value] of Object.entries(patch)) {
-    if (value === null) delete out[name];
-    else if (typeof value === "object" && !Array.isArray(value)) out[name] = patched(typeof out[name] === "object" && out[name] && !Array.isArray(out[name]) ? out[name] : {}, value);
-    else out[name] = value;
-  }
-  return out;
-}
-
-function editDocument(channel, id, entry, writable) {
-  const base = entry?.value ?? {};
-  const text = h("textarea", {"aria-label": "The document", spellcheck: "false"});
-  text.value = asText(base);
-  const preview = h("pre", {"aria-live": "polite"});
-  const read = () => {
-    const value = JSON.parse(text.value);
-    if (!value || typeof value !== "object" || Array.isArray(value)) throw new Error("A document is a JSON object.");
-    return value;
+async function editCount(channel, key, _, writable) {
+  const by = h("input", {value: "1", "aria-label": "Add"});  // The arrow keys of a number field would round a long integer.
+  const value = h("p", {}, await call("count.get", {channel, key}).then((now) => String(now.value), (error) => error.message));
+  const add = async () => {
+    if (!/^[-+]?\d+$/.test(by.value.trim())) throw new Error("Nothing was added: enter a whole number.");
+    value.textContent = String((await call("count.add", {channel, key, by: new Numeral(String(BigInt(by.value)))})).value);
   };
-  const show = async () => {
-    try {
-      const patch = difference(base, read());
-      const now = await call("doc.get", {channel, id}).then((one) => one.value, () => ({}));
-      const others = JSON.stringify(now) === JSON.stringify(base) ? "" : "Others changed it meanwhile: theirs stays.\n\n";
-      preview.textContent = `${others}Sent: ${JSON.stringify(patch)}\nThen: ${JSON.stringify(patched(now, patch), null, 2)}`;
-    } catch (error) {
-      preview.textContent = error.message;
-    }
-  };
-  text.addEventListener("input", show);
-  const box = dialog(id, entry && h("p", {class: "dim small"}, `Last changed by ${who(entry.writer)}, ${when(entry.time_ms)}`), text,
-    writable && h("div", {class: "row"},
-      action("Save", async () => {
-        await call("doc.patch", {channel, id, patch: difference(base, read())});
-        box.close();
-      }, {class: "main"}),
-      action("Delete", async () => { await call("doc.del", {channel, id}); box.close(); })),
-    h("h3", {}, "What becomes of it"), preview, h("h3", {}, "History"), history("doc.history", channel, id));
-  show();
-}
-
-function history(method, channel, id) {
-  const list = h("ul", {class: "small"});
-  call(method, {channel, id, limit: 50}).then(({entries}) => {
-    for (const one of entries) {
-      const what = one.deleted ? "deleted" : "put" in one ? `put ${JSON.stringify(one.put)}` : `patched ${JSON.stringify(one.patch)}`;
-      list.append(h("li", {}, `${when(one.time_ms)}, ${who(one.writer)}: ${what}`));
-    }
-  }, (error) => list.append(h("li", {class: "dim"}, error.message)));
-  return list;
-}
-
-function editKey(channel, key, entry, writable) {
-  const text = h("textarea", {"aria-label": "The value", spellcheck: "false"});
-  text.value = entry ? asText(entry.value) : "";
-  const lost = h("div", {});
-  if (entry)
-    call("kv.get", {channel, key, siblings: true}).then(({siblings}) => {
-      const others = (siblings ?? []).filter((one) => JSON.stringify(one.value) !== JSON.stringify(entry.value));
-      if (others.length)
-        lost.append(h("h3", {}, "Written at the same time, and lost"), h("ul", {}, others.map((one) => h("li", {}, `${who(one.writer)}: ${one.deleted ? "deleted" : shown(one.value)}`))));
-    }, () => {});
-  const box = dialog(key, entry?.writer && h("p", {class: "dim small"}, `Written by ${who(entry.writer)}, ${when(entry.time_ms)}`),
-    h("p", {class: "dim small"}, "JSON, or else a text."), text,
-    writable && h("div", {class: "row"},
-      action("Save", async () => { await call("kv.put", {channel, key, value: fromText(text.value)}); box.close(); }, {class: "main"}),
-      entry && action("Delete", async () => { await call("kv.del", {channel, key}); box.close(); })), lost);
-}
-
-function editCount(channel, key, entry, writable) {
-  const by = h("input", {type: "number", value: "1", "aria-label": "Add"});
-  const value = h("p", {}, String(entry?.value ?? 0));
-  dialog(key, value, writable && h("div", {class: "row"}, by,
-    action("Add", async () => { value.textContent = (await call("count.add", {channel, key, by: Number(by.value)})).value; }, {class: "main"})));
+  dialog(key, value, writable && h("div", {class: "row"}, by, action("Add", add, {class: "main"})));
 }
 
 function showEntry(channel, id, entry, writable) {
@@ -102,7 +24,7 @@ function showEntry(channel, id, entry, writable) {
     writable && action("Delete", async () => { await call("log.del", {channel, id}); box.close(); }));
 }
 
-const OPEN = {kv: editKey, doc: editDocument, count: editCount, log: showEntry, raft: editOrdered};
+const OPEN = {kv: keyEditor("kv"), doc: editDocument, count: editCount, log: showEntry, raft: keyEditor("raft")};
 
 /** `signal` ends it. */
 export function entries(channel, signal) {
@@ -156,9 +78,10 @@ export function entries(channel, signal) {
     }
   });
 
-  const fresh = h("input", {id: "fresh", autocomplete: "off"});
+  const fresh = h("input", {id: "fresh", autocomplete: "off"}), refusal = h("div", {class: "bad", role: "alert"});
   const add = async () => {
-    if (type === "log") await call("log.add", {channel: name, value: fromText(fresh.value)});
+    refusal.textContent = "";
+    if (type === "log") await call("log.add", {channel: name, value: fromJsonOrText(fresh.value)});
     else if (fresh.value) OPEN[type](name, fresh.value, known.get(fresh.value), true);
     fresh.value = "";
   };
@@ -166,7 +89,7 @@ export function entries(channel, signal) {
   return h("div", {}, type === "raft" && trouble(name, signal),
     h("div", {class: "row"},
       type !== "log" && h("div", {class: "wide"}, h("label", {for: "search"}, `Find a ${place} that begins with`), search),
-      writable && h("form", {class: "row wide", onsubmit: (event) => { event.preventDefault(); add(); }},
+      writable && h("form", {class: "row wide", onsubmit: (event) => { event.preventDefault(); add().catch((error) => { refusal.textContent = error.message; }); }},
         h("div", {class: "wide"}, h("label", {for: "fresh"}, type === "log" ? "New entry" : `New ${place}`), fresh), h("button", {class: "main"}, "Add"))),
-    list, more);
+    refusal, list, more);
 }

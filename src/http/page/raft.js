@@ -1,8 +1,8 @@
-// Channels with one order for all: keys of the type raft, which change only as they were shown, writes that count once, and who decides.
+// Channels with one order for all: writes that are applied once, and the voters.
 import {call, Refused} from "./daemon.js";
-import {action, asText, dialog, fromText, h, table, when, who} from "./dom.js";
+import {action, dialog, h, table, when, who} from "./dom.js";
 
-const NOT_FOUND = 102, NO_MAJORITY = 601, OUTCOME_UNKNOWN = 602, OTHER_VERSION = 603;
+const SHUTTING_DOWN = -32000, NOT_FOUND = 102, NO_MAJORITY = 601, OUTCOME_UNKNOWN = 602, OTHER_VERSION = 603;
 const STATES = {leader: "leads", follower: "votes", "catching up": "catches up, then votes", away: "away"};
 const unique = () => Array.from(crypto.getRandomValues(new Uint32Array(4)), (part) => part.toString(36)).join("-");
 
@@ -13,8 +13,8 @@ export const ask = (method, params) => call(method, params).catch((error) => {
   throw error;
 });
 
-/** null where the key is not there. `stale`: as this daemon knows it, at once. */
-const get = (channel, key, stale) => ask("raft.get", {channel, key, stale}).catch((error) => {
+/** A read that gives null for a missing key or document. */
+export const find = (method, params) => ask(method, params).catch((error) => {
   if (error.code !== NOT_FOUND) throw error;
   return null;
 });
@@ -33,7 +33,7 @@ export function once({buttons, waits, written, overtaken}) {
   };
   const write = async (method, params) => {
     const repeated = asked !== null;
-    asked ??= {method, params: {...params, request: unique()}};
+    asked ??= {method, params: method === "kv.del" ? params : {...params, request: unique()}};  // kv.del relies on `if_version` alone
     buttons.inert = true;  // one write at a time
     try {
       const answer = await ask(asked.method, asked.params);
@@ -41,7 +41,7 @@ export function once({buttons, waits, written, overtaken}) {
       wait(false);
       written(answer);
     } catch (error) {
-      const silent = !(error instanceof Refused) || error.code === OUTCOME_UNKNOWN;
+      const silent = !(error instanceof Refused) || error.code === OUTCOME_UNKNOWN || error.code === SHUTTING_DOWN;
       if (error.code === OTHER_VERSION) {
         asked = null;
         wait(false);
@@ -61,50 +61,6 @@ export function once({buttons, waits, written, overtaken}) {
   const askAgain = action("Ask again", () => write(), {class: "main"});
   const again = h("div", {hidden: true}, h("p", {class: "bad", role: "alert"}, "There is no answer: it may have been written, or may still be. Asking again never writes it twice."), h("div", {class: "row"}, askAgain));
   return {write, again};
-}
-
-export async function editOrdered(channel, key, _, writable) {
-  let version = 0;  // of what was shown last: only that is written over
-  const about = h("p", {class: "dim small"}), text = h("textarea", {"aria-label": "The value", spellcheck: "false", readonly: !writable});
-  const told = h("div", {role: "alert", tabindex: "-1"});
-  const tell = (...parts) => {
-    told.replaceChildren(...parts);
-    if (parts.length) told.focus();
-  };
-  const show = (now) => {
-    version = now?.version ?? 0;
-    about.textContent = now ? `Version ${version}, last changed ${when(now.time_ms)}` : "Nothing is there yet.";
-    remove.hidden = !now;
-  };
-  const compare = async () => {
-    const now = await get(channel, key, false);
-    show(now);
-    if (!now) return tell(h("p", {}, "It is not there any more. Save puts it there again."));
-    tell(h("h3", {}, "What is there now"), h("pre", {}, asText(now.value)), h("p", {}, "Save puts yours in its place."),
-      action("Edit this one instead", () => {
-        text.value = asText(now.value);
-        tell();
-        text.focus();
-      }));
-  };
-  const buttons = h("div", {class: "row"});
-  const {write, again} = once({buttons, waits: (now) => { text.readOnly = now; }, written: () => box.close(),
-    overtaken: ({data}) => tell(h("p", {class: "bad"}, `Somebody ${data.version ? "changed" : "deleted"} it meanwhile: nothing was done.`), action("Look at what is there now", compare))});
-  const put = (method, more) => {
-    tell();
-    return write(method, {channel, key, if_version: version, ...more});
-  };
-  const remove = action("Delete", () => put("raft.del"));
-  buttons.append(action("Save", () => put("raft.put", {value: fromText(text.value)}), {class: "main"}), remove);
-  let box;
-  try {
-    const now = await get(channel, key, true);
-    text.value = now ? asText(now.value) : "";
-    show(now);
-    box = dialog(key, about, h("p", {class: "dim small"}, "JSON, or else a text."), text, writable && buttons, again, told);
-  } catch (error) {
-    dialog(key, h("p", {class: "bad", role: "alert"}, error.message));
-  }
 }
 
 /** Asks who decides, and whether they can, again and again until `signal`. */

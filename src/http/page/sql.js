@@ -1,6 +1,7 @@
 // SQL: a box to ask in, and the databases of channels of the type sql.
 import {follow} from "./daemon.js";
 import {action, bars, h, table} from "./dom.js";
+import {isNumber} from "./json.js";
 import {ask, once, trouble} from "./raft.js";
 
 const FEW = 100, MOST = 100_000;
@@ -16,7 +17,7 @@ export function box(label, first, answer, more = () => "") {
   sql.value = first;
   const show = (its, started) => {
     const {columns, rows} = its;
-    const draws = columns.length > 1 && rows.length > 1 && rows.length <= 40 && rows.every((row) => typeof row.at(-1) === "number");
+    const draws = columns.length > 1 && rows.length > 1 && rows.length <= 40 && rows.every((row) => isNumber(row.at(-1)) && Number.isFinite(Number(row.at(-1))));
     out.replaceChildren(h("p", {class: "dim small"}, `${rows.length} rows${its.more ? ", and there are more" : ""}, ${Math.round(performance.now() - started)} ms`),
       ...differences(its.differs), h("div", {class: "answer"}, table(columns, rows)), more(its), draws ? bars(rows) : "");
   };
