@@ -32,7 +32,6 @@ const isInconclusive = (error) => error.code === NOT_PERMITTED || (error.retryab
 function encode(method, params) {
   const rules = {
     allowsInfinity: (path) => /^(sql|query)\./.test(method) && (path[0] === "args" || (path[0] === "statements" && path[2] === "args")),
-    isPatch: (path) => path[0] === "patch" || (path[0] === "ops" && path[2] === "patch" && path[3] === "patch"),
   };
   // -0 is a float when stored, but an integer parameter such as `by: -count` means 0.
   const given = Object.entries(params).map(([name, value]) => [name, value === 0 && name !== "value" ? 0 : value]);

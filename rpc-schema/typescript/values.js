@@ -19,8 +19,10 @@ export class Link {
 // These checks avoid `instanceof`, which fails for values from another realm (an iframe, or a test runner's sandbox).
 const tagOf = (value) => Object.prototype.toString.call(value).slice(8, -1);
 
-function isPlainObject(value) {
+/** A plain object, or a class instance with public fields. An instance without any keeps its data where it cannot be read. */
+function isRecord(value) {
   if (tagOf(value) !== "Object") return false;
+  if (Object.keys(value).length > 0) return true;
   const parent = Object.getPrototypeOf(value);
   return parent === null || (Object.getPrototypeOf(parent) === null && parent.constructor?.name === "Object");
 }
@@ -50,16 +52,17 @@ function checkNumber(number, path, rules) {
 }
 
 function objectToJson(object, path, rules) {
-  if (Object.hasOwn(object, "/")) refuse(path, 'has the key "/", which is reserved', "Use a Link or a Uint8Array, or rename the key");
+  const isDagJson = Object.keys(object).length === 1 && typeof (object["/"]?.bytes ?? object["/"]) === "string";  // a link or bytes
+  if (Object.hasOwn(object, "/") && !isDagJson) refuse(path, 'has the key "/", which is reserved', "Use a Link or a Uint8Array, or rename the key");
   if (Object.getOwnPropertySymbols(object).some((key) => Object.prototype.propertyIsEnumerable.call(object, key)))
     refuse(path, "has a symbol as a key", "Use string keys");
-  const members = Object.entries(object).filter(([, member]) => member !== undefined || rules.isPatch?.(path));
+  const members = Object.entries(object).filter(([, member]) => member !== undefined);
   return Object.fromEntries(members.map(([name, member]) => [checkText(name, path), toJsonAt(member, [...path, name], rules)]));
 }
 
 /**
  * Returns a checked copy of `value` in the form of DAG-JSON, for `stringify`. Throws a TypeError that names the `path` of what
- * cannot be stored. `rules.allowsInfinity(path)` and `rules.isPatch(path)` say what applies at a path.
+ * cannot be stored. `rules.allowsInfinity(path)` says where infinity is accepted.
  */
 export function toJsonAt(value, path, rules) {
   if (value === null || typeof value === "boolean") return value;
@@ -67,14 +70,14 @@ export function toJsonAt(value, path, rules) {
   if (typeof value === "number") return checkNumber(value, path, rules);
   if (typeof value === "bigint")
     return BigInt.asIntN(64, value) === value ? value : refuse(path, "does not fit into a signed 64-bit integer", "Use a string");
-  if (value === undefined) refuse(path, "is undefined", "Leave it out, or use null (which in a patch deletes the field)");
+  if (value === undefined) refuse(path, "is undefined", "Use null");
   const tag = tagOf(value), isBytes = tag === "Uint8Array" || tag === "ArrayBuffer";
   if (path.length + (isBytes ? 1 : 0) > DEPTH_MAX) refuse(path.slice(0, 4), `is circular or more than ${DEPTH_MAX} levels deep`, "Flatten it");
   if (isBytes) return { "/": { bytes: base64(new Uint8Array(value)) } };
   if (value instanceof Link)
     return typeof value.cid === "string" ? { "/": checkText(value.cid, path) } : refuse(path, "is a Link without a CID string", "Use new Link(String(cid))");
   if (Array.isArray(value)) return Array.from(value, (item, index) => toJsonAt(item, [...path, index], rules));
-  if (isPlainObject(value)) return objectToJson(value, path, rules);
+  if (isRecord(value)) return objectToJson(value, path, rules);
   const remedy = ArrayBuffer.isView(value) ? "Use an array of numbers, or a Uint8Array of its bytes" : REMEDIES[tag] ?? "Convert it to a plain object, an array or a string";
   return refuse(path, `is of type ${value.constructor?.name || tag}, which cannot be stored`, remedy);
 }

@@ -16,6 +16,7 @@ await run({
       JSON.parse('{"__proto__": {"a": 1}, "constructor": 2, "toJSON": 3}'), nested(62, 1), nested(60, new Uint8Array(1))];
     const converted = [[5n, 5], [Buffer.from("xabc").subarray(1), new Uint8Array([97, 98, 99])], [new Uint8Array([1, 2]).buffer, new Uint8Array([1, 2])],
       [{ a: undefined, b: 1 }, { b: 1 }], [Object.assign(Object.create(null), { a: 1 }), { a: 1 }],
+      [new (class User { name = "a"; })(), { name: "a" }], [{ "/": CID }, new Link(CID)], [{ "/": { bytes: "AQ" } }, new Uint8Array([1])],
       [vm.runInNewContext("({ a: [new Uint8Array([7])] })"), { a: [new Uint8Array([7])] }]];
     for (const db of clients({ bigint: true }))
       for (const [value, expected] of [...values.map((one) => [one, one]), ...converted]) {
@@ -33,14 +34,12 @@ await run({
     const circular = {};
     circular.self = circular;
     const values = [new Date(0), new Map([[1, 2]]), new Set([1]), new Blob(["a"]), new Float32Array(1), new Int8Array(1), new DataView(new ArrayBuffer(1)),
-      /a/, new Error("a"), new URL("a:b"), Promise.resolve(), new (class User { name = "a"; })(), Object.create({ inherited: 1 }), Object("a"), () => {},
-      Symbol("a"), { [Symbol("a")]: 1 }, NaN, Infinity, -Infinity, 2 ** 53, -(2 ** 63), 2n ** 63n, [undefined], new Array(1), { "/": CID },
-      { "/": { bytes: "" } }, { "/": 1, a: 2 }, new Link({}), "\ud83d", "a\ude00", { "\ud83d": 1 }, circular, nested(62, 1), nested(60, new Uint8Array(1))];
+      /a/, new Error("a"), new URL("a:b"), Promise.resolve(), new (class User { #name = "a"; })(), Object.create({ inherited: 1 }), Object("a"), () => {},
+      Symbol("a"), { [Symbol("a")]: 1 }, NaN, Infinity, -Infinity, 2 ** 53, -(2 ** 63), 2n ** 63n, [undefined], new Array(1),
+      { "/": 1 }, { "/": CID, a: 2 }, new Link({}), "\ud83d", "a\ude00", { "\ud83d": 1 }, circular, nested(62, 1), nested(60, new Uint8Array(1))];
     for (const [i, value] of values.entries())
       await assert.rejects(db.doc.put("doc", "d", { field: value }), { name: "TypeError", message: /^value\.field.* nothing was sent/ }, `value ${i}`);
     for (const call of [
-      () => db.doc.patch("doc", "d", { a: { b: undefined } }),
-      () => db.doc.batch("doc", [{ patch: { id: "d", patch: { a: undefined } } }]),
       () => db.doc.patch("doc", "d", { args: [Infinity] }),
       () => db.kv.put("kv", "\ud83d", 1),
       () => db.kv.put("kv", "k", 1, { ttl_ms: NaN }),
