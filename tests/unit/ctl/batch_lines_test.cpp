@@ -68,3 +68,8 @@ TEST_CASE("nothing within a quote that is never closed, or that is too long, is 
   CHECK(requests(much + "' b\nc", 64 << 10) ==
         Texts{"1 too long", std::to_string(lines + 2) + " c"});
 }
+
+TEST_CASE("a CR ends a line, except inside a quoted text") {
+  for (const size_t piece : {1, 2, 1000})
+    CHECK(requests("# note\ra 'x\ry'\rb\r", piece) == Texts{"1 # note", "2 a 'x\ry'", "3 b"});
+}

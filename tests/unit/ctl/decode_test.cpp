@@ -11,8 +11,9 @@ using namespace std::string_literals;
 namespace {
 
 /// The text that comes of it in pieces of that size, or "refused: …".
-std::string decoded(std::string_view bytes, size_t piece) {
-  Decoder decoder;
+std::string decoded(std::string_view bytes, size_t piece,
+                    Decoder::Mode mode = Decoder::Mode::lines) {
+  Decoder decoder(mode);
   std::string out;
   Result<void> done;
   for (size_t at = 0; at < bytes.size() && done; at += piece)
@@ -56,4 +57,30 @@ TEST_CASE("encodings that are not read are refused by name") {
     CHECK(decoded(wide(u"\ufeffab", false) + "c", piece).starts_with("refused"));
     CHECK(decoded(wide(u"\ufeffa\xdc00", false), piece).starts_with("refused"));
   }
+}
+
+TEST_CASE("verbatim decoding keeps line ends and reads UTF-16 without a mark") {
+  for (size_t piece = 1; piece < 9; ++piece)
+    for (const std::string& bytes : {"\xef\xbb\xbf"s + "a\r\nb\r", wide(u"\ufeffa\r\nb\r", true),
+                                     wide(u"a\r\nb\r", false), wide(u"a\r\nb\r", true)})
+      CHECK(decoded(bytes, piece, Decoder::Mode::verbatim) == "a\r\nb\r");
+}
+
+TEST_CASE("a named encoding is converted, in pieces of any size") {
+  const auto converted = [](const std::string& encoding, std::string_view bytes, size_t piece) {
+    auto transcoder = Transcoder::open(encoding);
+    REQUIRE(transcoder);
+    std::string out;
+    for (size_t at = 0; at < bytes.size(); at += piece)
+      if (!transcoder->add(bytes.substr(at, piece), out)) return out + " refused";
+    return transcoder->finish(out) ? out : out + " refused";
+  };
+  for (const size_t piece : {1, 3, 100'000}) {
+    CHECK(converted("WINDOWS-1252", "\x80 \xe9", piece) == "€ é");
+    CHECK(converted("WINDOWS-1252", std::string(9000, '\xe9'), piece).size() == 18000);
+    CHECK(converted("WINDOWS-1252", "a\x81z", piece) == "a refused");
+    CHECK(converted("SHIFT_JIS", "\x93\xfa\x96\x7b", piece) == "日本");
+    CHECK(converted("SHIFT_JIS", "\x93\xfa\x96", piece) == "日 refused");
+  }
+  for (const char* name : {"", "nonsense", "UTF-8//IGNORE"}) CHECK_FALSE(Transcoder::open(name));
 }

@@ -2,7 +2,7 @@
 
 #include <doctest/doctest.h>
 
-#include "ctl/csv.h"
+#include "ctl/sql_characters.h"
 #include "ctl/sql_rows.h"
 
 using namespace ptwop;
@@ -37,27 +37,6 @@ Strings pieces(std::string_view input) {
   return whole;
 }
 
-/// "line cell|cell" of each row, or what is wrong.
-Strings csv(std::string_view input, size_t bytes) {
-  CsvReader reader;
-  Strings out;
-  for (size_t at = 0;;) {
-    auto row = reader.next();
-    if (!row) return {row.error().message};
-    if (*row) {
-      out.push_back(std::to_string((*row)->line));
-      for (const std::string& cell : (*row)->cells)
-        out.back() += (&cell == &(*row)->cells.front() ? " " : "|") + cell;
-    } else if (at >= input.size() + bytes) {
-      return out;
-    } else {
-      reader.add(input.substr(std::min(at, input.size()), bytes));
-      if (at >= input.size()) reader.finish();
-      at += bytes;
-    }
-  }
-}
-
 }  // namespace
 
 TEST_CASE("statements end at their semicolon") {
@@ -85,6 +64,34 @@ TEST_CASE("a line with a dot is a command") {
   CHECK(pieces(".mode csv\nselect 1;\n.import 'a;b' t\n# no\n.quit") ==
         Strings{"1!.mode csv", "2 select 1", "3!.import 'a;b' t", "5!.quit"});
   CHECK(pieces("select\n.5;") == Strings{"1 select\n.5"});
+}
+
+TEST_CASE("CR and CRLF end lines, but stay unchanged inside quotes") {
+  CHECK(pieces("-- a\rselect 1; -- b\r.mode csv\r# c\rselect -- d\r2;\r") ==
+        Strings{"2 select 1", "3!.mode csv", "5 select -- d\n2"});
+  CHECK(pieces("-- a\r\n\r\nselect /*\r\n*/ 'x\r\ny\rz',\r\n\"q\r\n\";\r\n.quit\r\n") ==
+        Strings{"3 select /*\n*/ 'x\r\ny\rz',\n\"q\r\n\"", "9!.quit"});
+}
+
+TEST_CASE("a byte-order mark between statements and a semicolon after a command are dropped") {
+  CHECK(pieces("a;\n\ufeffbegin;\ufeff-- b;\n\ufeff.read c;\n.read d\\;") ==
+        Strings{"1 a", "2 begin", "3!.read c", "4!.read d\\;"});
+}
+
+TEST_CASE("characters that SQLite would misread") {
+  const auto found = [](std::string sql) {
+    const auto bad = find_bad_character({5, std::move(sql)});
+    return bad ? std::to_string(bad->line) + ' ' + bad->message : "";
+  };
+  CHECK(
+      found("create table t(\nid\u00a0int)").starts_with("6 \"id\u00a0int\" contains a no-break"));
+  CHECK(found("select \u2018a\u2019").find("typographic quote (U+2018)") != std::string::npos);
+  CHECK(found("select 1 \u2014note").find("typographic dash") != std::string::npos);
+  CHECK(found("select\n'\n\xe9'").starts_with("7 The line is not valid UTF-8"));
+  CHECK(found(std::string("select 1\0x", 10)).starts_with("5 The line contains a NUL"));
+  CHECK(found("select '\u2018\u00a0', \"\u00a0\", owner\u2019s, größe -- \u201c\u00a0").empty());
+  CHECK(for_script("create table t(a\u00a0b, c -- d\re\r\n)") ==
+        "create table t(\"a\u00a0b\", c -- d e\r\n)");
 }
 
 TEST_CASE("what a statement does") {
@@ -120,16 +127,6 @@ TEST_CASE("names and what completes them") {
   CHECK(sql_candidates(".t", names, commands) == Strings{".tables"});
   CHECK(sql_candidates(".schema i", names, commands) == Strings{"id"});
   CHECK(sql_last_word("select t.na") == 9);
-}
-
-TEST_CASE("rows of CSV") {
-  for (const size_t bytes : {1, 2, 5, 100}) {
-    CHECK(csv("a,b\r\n1,\n\n\"x,\"\"y\"\"\r\nz\",5\" wide", bytes) ==
-          Strings{"1 a|b", "2 1|", "4 x,\"y\"\r\nz|5\" wide"});
-    CHECK(csv("\"\"\n,\n", bytes) == Strings{"1 ", "2 |"});
-    CHECK(csv("a\n\"b\nc", bytes)[0].starts_with("line 2: a quote"));
-    CHECK(csv("a\n\"b\"c\n", bytes)[0].starts_with("line 2: there is something"));
-  }
 }
 
 TEST_CASE("rows as they are shown") {
