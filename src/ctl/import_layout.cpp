@@ -16,7 +16,7 @@ namespace ptwop::ctl {
 namespace {
 
 bool is_number_cell(const std::string& cell) {
-  return plain_number(trimmed_cell(cell), '.').has_value();
+  return plain_number(trimmed_cell(cell), '.') || plain_number(trimmed_cell(cell), ',');
 }
 
 class LayoutDetector {

@@ -87,6 +87,7 @@ class ImportProgress {
 struct ImportCounts {
   uint64_t written;   ///< Committed rows.
   uint64_t position;  ///< The `--skip` that continues after them.
+  uint64_t uncertain = 0;  ///< Rows of a last transaction whose outcome is unknown.
 };
 
 struct ImportFailure {
@@ -137,6 +138,8 @@ std::optional<ImportFailure> write_rows(SqlSession& session, const ImportOptions
     const auto count = static_cast<ptrdiff_t>(std::min(pending.size(), at_once));
     const std::vector<SqlStatement> part(pending.begin(), pending.begin() + count);
     const auto done = session.write(part);
+    if (done ? says(done, Code::outcome_unknown) : done.error().code != Code::invalid_params)
+      counts.uncertain = part.size();
     if (!done) return ImportFailure{done.error().message, kUnreachable};
     if (says(done, Code::too_large) && count > 1) {  // indexes can enlarge a transaction
       at_once = part.size() / 2;
@@ -197,14 +200,21 @@ int SqlShell::import(std::span<const std::string> words, const SqlPiece& piece) 
   const auto failure = write_rows(session_, *options, *plan, counts);
   out_.flush();
   if (!failure || counts.written > 0)
-    for (const std::string& warning : plan->notes) complain("warning: " + warning);
-  if (failure)
+    for (const std::string& warning : plan->notes) warn(warning);
+  if (failure) {
+    const std::string rest =
+        counts.uncertain == 0
+            ? ", the others are not. To go on"
+            : fmt::format(
+                  ". The next {} may have been written too, so check the table. If they "
+                  "were not, go on with",
+                  counts.uncertain);
     return mistake(piece.line,
-                   fmt::format("{}\n{} of {} rows are in {}, the others are not. To go on: {}",
-                               failure->message, plan->layout.skip + counts.written,
-                               plan->layout.skip + plan->rows, table,
-                               resume_command(*options, *plan, counts.position)),
+                   fmt::format("{}\n{} of {} rows are in {}{}: {}", failure->message,
+                               plan->layout.skip + counts.written, plan->layout.skip + plan->rows,
+                               table, rest, resume_command(*options, *plan, counts.position)),
                    failure->exit_code);
+  }
   if (source_.talking || ::isatty(STDERR_FILENO) == 1)
     note(fmt::format("Imported {} row{} into {}.", counts.written, counts.written == 1 ? "" : "s",
                      table));

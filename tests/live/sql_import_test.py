@@ -3,15 +3,19 @@
 import contextlib
 import gzip
 import itertools
+import json
 import os
 import resource
+import socket
 import subprocess
+import threading
 import unittest
 
 import fixtures
 from daemon import PATIENCE_S, PTWOPCTL, Daemon
 
 DONE, FAILED, USAGE = 0, 1, 3
+OUTCOME_UNKNOWN = 602
 
 PEOPLE = 'name,city\nJosé,Zürich\n"Smith, Ann",Rome\n'
 ROWS = [["José", "Zürich"], ["Smith, Ann", "Rome"]]
@@ -109,7 +113,7 @@ class Files(unittest.TestCase):
         self.reads_people("name~city\nJosé~Zürich\nSmith, Ann~Rome\n", options="--separator ~")
         self.reads("Ann;2\nBob;3\n", AMOUNTS, [["Ann", 2], ["Bob", 3]])
         self.refuses("Ann;1,5\nBob;2,5\n", AMOUNTS, "--separator comma or --separator semicolon")
-        self.reads("Ann;1,5\nBob;2,5\n", AMOUNTS, [["Ann", 1.5], ["Bob", 2.5]], "--separator semicolon --decimal comma --no-header")
+        self.reads("Ann;1,5\nBob;2,5\n", AMOUNTS, [["Ann", 1.5], ["Bob", 2.5]], "--separator semicolon --decimal comma")
         self.refuses("a,b;c\n1,2;3\n", None, "--separator comma or --separator semicolon")
         self.refuses("name;city\nAnn;Rome\nBob\n", None, "line 3: it has 1 cell.*semicolon")
 
@@ -220,6 +224,23 @@ class Files(unittest.TestCase):
         resumed = self.shell(done.stderr.decode().partition("To go on: ")[2])
         self.assertEqual((resumed.returncode, resumed.stderr), (DONE, b""))
         self.assertEqual(self.rows(), [[0, 0.5], *([number, 1000] for number in range(1, 1101))])
+
+    def test_rows_whose_outcome_is_unknown_are_not_reported_as_missing(self):
+        def relay(listener):
+            """Passes requests to the daemon, but hides the result of each write."""
+            with listener.accept()[0] as client, client.makefile("rb") as requests:
+                for request in map(json.loads, requests):
+                    response = {"result": self.daemon.call(request["method"], **request["params"])}
+                    if request["method"] == "sql.exec":
+                        response = {"error": {"code": OUTCOME_UNKNOWN, "message": "The leader was lost."}}
+                    client.sendall(json.dumps({"jsonrpc": "2.0", "id": request["id"], **response}).encode() + b"\n")
+
+        (self.folder / "in.csv").write_bytes(PEOPLE.encode())
+        with socket.create_server(str(self.folder / "relay"), family=socket.AF_UNIX) as listener:
+            threading.Thread(target=relay, args=[listener], daemon=True).start()
+            done = self.shell(f".import in.csv {self.new_table(TEXTS)}", "--socket", self.folder / "relay")
+        self.assertEqual((done.returncode, self.rows()), (FAILED, ROWS), done.stderr)
+        self.assertIn("The next 2 may have been written", done.stderr.decode())
 
     def test_an_unclosed_quote_does_not_fill_memory(self):
         with (self.folder / "large.csv").open("wb") as file:
