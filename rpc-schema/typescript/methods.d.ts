@@ -624,8 +624,16 @@ export interface SqlExecStatements {
   args?: Array<Value> | { [name: string]: Value } | null;
 }
 
+export interface Session {
+  foreign_keys?: boolean;
+  last_insert_rowid?: number;
+  changes?: number;
+  total_changes?: number;
+}
+
 export interface SqlExecResult {
   results: Array<SqlExecResultResults>;
+  session?: Session;
   at?: string;
 }
 
@@ -655,6 +663,12 @@ export interface SqlMigrateStatements {
 
 export interface SqlMigrateResult {
   at: string;
+  failed?: Array<SqlMigrateResultFailed>;
+}
+
+export interface SqlMigrateResultFailed {
+  partition: string;
+  reason: string;
 }
 
 export interface SqlPartitionsResult {
@@ -923,7 +937,7 @@ export interface Methods {
     /** End a transaction, which then counts. */
     commit(tx: string, more?: { timeout_ms?: number }): Promise<SqlCommitResult>;
     /** Run statements, all of them or none. */
-    exec(channel: string, statements: Array<SqlExecStatements>, more?: { partition?: string; request?: string; tx?: string; timeout_ms?: number }): Promise<SqlExecResult>;
+    exec(channel: string, statements: Array<SqlExecStatements>, more?: { partition?: string; request?: string; tx?: string; timeout_ms?: number; session?: Session }): Promise<SqlExecResult>;
     /** Write a database to a plain SQLite file. */
     export(channel: string, file: string, more?: { partition?: string }): Promise<SqlExportResult>;
     /** Make a plain SQLite file a database of a channel. */
@@ -935,7 +949,7 @@ export interface Methods {
     /** Say who keeps a partition. */
     place(channel: string, partition: string, more?: { voters?: Array<string>; drop?: boolean; timeout_ms?: number }): Promise<SqlPlaceResult>;
     /** Ask a database. */
-    query(channel: string, sql: string, more?: { args?: Value; partition?: string; stale?: boolean; limit?: number; timeout_ms?: number }): Promise<SqlQueryResult>;
+    query(channel: string, sql: string, more?: { args?: Value; partition?: string; stale?: boolean; limit?: number; timeout_ms?: number; session?: Session }): Promise<SqlQueryResult>;
     /** End a transaction, of which nothing counts. */
     rollback(tx: string): Promise<SqlRollbackResult>;
   };

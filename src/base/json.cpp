@@ -373,7 +373,9 @@ void append_escaped(std::string& out, std::string_view text) {
 
 bool valid(std::string_view text) {
   simdjson::dom::parser parser;
-  return !parser.parse(simdjson::padded_string(text)).error();
+  const simdjson::error_code error = parser.parse(simdjson::padded_string(text)).error();
+  // That parser refuses numbers that are out of range, such as SQL's infinity.
+  return error == simdjson::NUMBER_ERROR ? parse(text, kDepthMax).ok() : !error;
 }
 
 void append_string(std::string& out, std::string_view text) {

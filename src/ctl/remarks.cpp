@@ -77,10 +77,20 @@ std::string about_partitions(const json::Value& differs) {
   return out;
 }
 
+std::string about_migration(const json::Value& result) {
+  std::string out;
+  for (const json::Value& one : member(result, "failed").items)
+    out += fmt::format("{}The version is recorded, but partition {} was not migrated: {}",
+                       out.empty() ? "" : "\n", clean(member_text(one, "partition")),
+                       clean(member_text(one, "reason")));
+  return out;
+}
+
 }  // namespace
 
 std::string remark(const Call& call, const json::Value& result, Connection& connection) {
   if (call.method == "channel.import") return about_import(result);
+  if (call.method == "sql.migrate") return about_migration(result);
   if (call.method == "channel.export") return about_export(call, connection);
   if (call.method == "channel.invite" || call.method == "channel.grant")
     return about_newcomer(call, connection);

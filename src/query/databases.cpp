@@ -18,6 +18,13 @@ void ask_beside(const SqlTask& task, std::function<void()> job) {
     task.done(fail(Code::overloaded, "Too many questions wait already: ask again soon."));
 }
 
+/// Within an open transaction, a request need not name the channel or the partition.
+bool names_other_database(const SqlTask& task, const engine::ChannelView& channel,
+                          const std::string& partition) {
+  return (task.channel && task.channel->number != channel.number) ||
+         (!task.partition.empty() && task.partition != partition);
+}
+
 }  // namespace
 
 void Databases::ask(SqlTask task) {
@@ -46,9 +53,15 @@ void Databases::run(SqlTask task) {
   if (task.kind == SqlTask::Kind::ask) return ask(std::move(task));
   std::shared_ptr<Writer> writer;
   {
-    const std::scoped_lock lock(mutex_);
+    std::unique_lock lock(mutex_);
     const auto begun = task.tx.empty() ? begun_.end() : begun_.find(task.tx);
     if (begun != begun_.end()) {
+      if (names_other_database(task, *begun->second.first, begun->second.second)) {
+        lock.unlock();
+        return task.done(fail(Code::invalid_params,
+                              "\"tx\" was begun on another channel or partition. The statements "
+                              "were not run."));
+      }
       task.channel = begun->second.first;
       task.partition = begun->second.second;
     }

@@ -50,6 +50,7 @@ Result<std::string> Readers::ask(Reader reader, std::shared_ptr<const Stored> pa
   const sql::Bounds bounds{task.rows, kAnswerMax, task.until_ms, task.left};
   const Bytes last = pages->head().id;
   PTWOP_CHECK(reader.connection->begin(std::move(pages), !last.empty() && last == reader.seen));
+  if (const json::Value* const session = one.find("session")) reader.connection->resume(*session);
   std::string out;
   PTWOP_CHECK(reader.connection->ask(one.find("sql")->text, one.find("args"), bounds, out));
   reader.connection->rollback();  // the store is not held any longer

@@ -23,7 +23,9 @@ struct SqlTask {
   std::string tx;              ///< The open one; empty: none. `begin` makes it.
   engine::ChannelRef channel;  ///< Not needed where `tx` is.
   std::string partition;
-  std::string statements;      ///< JSON: [{"sql": …, "args": …}…]
+  /// JSON: [{"sql": …, "args": …}…]. The first may also have the client's "session" (see
+  /// sql::Connection::resume), which is how that reaches another daemon.
+  std::string statements;
   std::string request;         ///< Exactly-once id, or empty.
   uint64_t until_ms = 0;       ///< mono
   bool here = false;           ///< On this replica, which fetches the database if need be.

@@ -26,6 +26,10 @@ constexpr size_t kOnWayBytesMax = 32 << 20;
 /// Of one database, until others have their turn.
 constexpr int kAtOnce = 16;
 
+sql::Bounds bounds_of(const SqlTask& task) {
+  return {kRowsMax, kAnswerBytesMax, task.until_ms, task.left};
+}
+
 /// What the order has of a transaction's outcome: its id, and what it answered.
 struct Told {
   BytesView id;
@@ -251,11 +255,11 @@ void Writer::within(SqlTask task) {
     const std::scoped_lock lock(mutex_);
     tx_idle_ms_ = ports_.clock.mono_ms() + kIdleMs;
     if (!connection_.going()) close();
-    return task.done(done ? Result<std::string>(out + "]}") : done.error());
+    return task.done(done ? Result<std::string>(out + '}') : done.error());
   }
   Result<sql::Changes> changes = sql::Changes{};
   if (task.kind == SqlTask::Kind::commit)
-    changes = connection_.commit();
+    changes = connection_.commit(bounds_of(task));
   else
     connection_.rollback();
   {
@@ -309,14 +313,17 @@ Result<std::string> Writer::run_statements(const SqlTask& task, sql::Changes& ch
     connection_.rollback();
     return done.error();
   }
-  PTWOP_TRY(changes, connection_.commit());
-  return out += "],";
+  PTWOP_TRY(changes, connection_.commit(bounds_of(task)));
+  return out += ',';
 }
 
-/// Appends what they gave, as far as they went well.
+/// Sets `out` to the response, without its closing brace.
 Result<void> Writer::run_all(const SqlTask& task, std::string& out) {
-  const sql::Bounds bounds{kRowsMax, kAnswerBytesMax, task.until_ms, task.left};
+  const sql::Bounds bounds = bounds_of(task);
   PTWOP_TRY(const json::Value statements, json::parse(task.statements));
+  const json::Value* const session =
+      statements.items.empty() ? nullptr : statements.items.front().find("session");
+  if (session && connection_.going()) connection_.resume(*session);
   out = R"({"results":[)";
   for (size_t i = 0; i < statements.items.size(); ++i) {
     const json::Value& statement = statements.items[i];
@@ -331,6 +338,8 @@ Result<void> Writer::run_all(const SqlTask& task, std::string& out) {
       return error;
     }
   }
+  out += ']';
+  if (session) out += R"(,"session":)" + connection_.session();
   return {};
 }
 

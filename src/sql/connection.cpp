@@ -1,9 +1,12 @@
 #include "sql/connection.h"
 
+#include <fmt/format.h>
 #include <sqlite3.h>
 
+#include <algorithm>
 #include <utility>
 
+#include "base/json_value.h"
 #include "sql/statement.h"
 
 namespace ptwop::sql {
@@ -53,9 +56,7 @@ Result<void> Connection::open() {
   sqlite3* const made = handle_.get();
   if (!made) return said(nullptr, SQLITE_NOMEM);
   PTWOP_CHECK(restrain(made));
-  for (const auto& [setting, on] :
-       {std::pair{SQLITE_DBCONFIG_DEFENSIVE, 1}, {SQLITE_DBCONFIG_ENABLE_FKEY, 1}})
-    sqlite3_db_config(made, setting, on, nullptr);
+  sqlite3_db_config(made, SQLITE_DBCONFIG_DEFENSIVE, 1, nullptr);
   distrust_schema(made);
   for (const char* const settings :
        {kSettings, writes_ ? "" : kKept,
@@ -70,18 +71,13 @@ Result<void> Connection::open() {
   sqlite3_create_function(
       made, "changes", 0, kKind, this,
       [](sqlite3_context* to, int, sqlite3_value**) {
-        const auto& self = *static_cast<Connection*>(sqlite3_user_data(to));
-        sqlite3* const its = self.handle_.get();
-        const bool any = sqlite3_total_changes64(its) != self.changed_before_;
-        sqlite3_result_int64(to, any ? sqlite3_changes64(its) : 0);
+        sqlite3_result_int64(to, static_cast<Connection*>(sqlite3_user_data(to))->changes());
       },
       nullptr, nullptr);
   sqlite3_create_function(
       made, "total_changes", 0, kKind, this,
       [](sqlite3_context* to, int, sqlite3_value**) {
-        const auto& self = *static_cast<Connection*>(sqlite3_user_data(to));
-        sqlite3_result_int64(to,
-                             sqlite3_total_changes64(self.handle_.get()) - self.changed_before_);
+        sqlite3_result_int64(to, static_cast<Connection*>(sqlite3_user_data(to))->total_changes());
       },
       nullptr, nullptr);
   sqlite3_progress_handler(
@@ -118,10 +114,49 @@ Result<void> Connection::begin(std::shared_ptr<const Pages> pages, bool same) {
     return error;
   }
   sqlite3_set_last_insert_rowid(handle_.get(), 0);
-  changed_before_ = sqlite3_total_changes64(handle_.get());
+  counters_ = {.mark = sqlite3_total_changes64(handle_.get())};
+  set_foreign_keys(true);
+  orphans_ = {};
   changed_.begin();
   going_ = true;
   return {};
+}
+
+bool Connection::foreign_keys() const {
+  int on = 0;
+  sqlite3_db_config(handle_.get(), SQLITE_DBCONFIG_ENABLE_FKEY, -1, &on);
+  return on != 0;
+}
+
+/// Unlike the PRAGMA, this works inside a transaction. SQLite then recompiles prepared statements.
+void Connection::set_foreign_keys(bool on) {
+  sqlite3_db_config(handle_.get(), SQLITE_DBCONFIG_ENABLE_FKEY, on ? 1 : 0, nullptr);
+}
+
+int64_t Connection::changes() const {
+  const bool any = sqlite3_total_changes64(handle_.get()) != counters_.mark;
+  return any ? sqlite3_changes64(handle_.get()) : counters_.changes;
+}
+
+int64_t Connection::total_changes() const {
+  const int64_t since = sqlite3_total_changes64(handle_.get()) - counters_.mark;
+  return std::min(counters_.total_changes, INT64_MAX - since) + since;
+}
+
+void Connection::resume(const json::Value& session) {
+  sqlite3* const made = handle_.get();
+  if (const json::Value* const on = session.find("foreign_keys")) set_foreign_keys(on->boolean);
+  sqlite3_set_last_insert_rowid(
+      made, json::member_integer(session, "last_insert_rowid", sqlite3_last_insert_rowid(made)));
+  counters_ = {.changes = json::member_integer(session, "changes", changes()),
+               .total_changes = json::member_integer(session, "total_changes", total_changes()),
+               .mark = sqlite3_total_changes64(made)};
+}
+
+std::string Connection::session() const {
+  return fmt::format(
+      R"({{"foreign_keys":{},"last_insert_rowid":{},"changes":{},"total_changes":{}}})",
+      foreign_keys(), sqlite3_last_insert_rowid(handle_.get()), changes(), total_changes());
 }
 
 Result<void> Connection::guarded(const Bounds& bounds, std::string& out,
@@ -174,21 +209,42 @@ Result<void> Connection::step(sqlite3_stmt* statement, const Bounds& bounds, std
   return {};
 }
 
+Result<void> Connection::drop_table(sqlite3_stmt* statement, const std::string& table,
+                                    const Bounds& bounds) {
+  rights_.own();
+  PTWOP_TRY(const bool referred_to, orphans_.before_drop(handle_.get(), table));
+  // For other tables SQLite's own way is needed: it forgets their deferred violations.
+  set_foreign_keys(!referred_to);
+  std::string no_rows;
+  Result<void> done = step(statement, bounds, no_rows);
+  set_foreign_keys(true);
+  return done;
+}
+
 Result<void> Connection::run(std::string_view sql, const json::Value* args, const Bounds& bounds,
                              std::string& out) {
   return guarded(bounds, out, [&](std::string& its) -> Result<void> {
     sqlite3* const made = handle_.get();
     PTWOP_TRY(const Statement statement, prepare(made, sql));
     const bool changes = rights_.changes_rows(), inserts = rights_.inserts_rows();
+    const std::optional<std::string> dropped = rights_.dropped();
+    const std::optional<bool> keys_on = rights_.foreign_keys();
+    const bool writes = !sqlite3_stmt_readonly(statement.get());
     PTWOP_CHECK(bind(statement.get(), args, true));
     const int64_t before = sqlite3_total_changes64(made);
     std::string rows;
-    PTWOP_CHECK(step(statement.get(), bounds, rows));
+    const bool has_rows = sqlite3_column_count(statement.get()) > 0;  // EXPLAIN DROP TABLE has
+    const auto done = dropped && !has_rows && foreign_keys()
+                          ? drop_table(statement.get(), *dropped, bounds)
+                          : step(statement.get(), bounds, rows);
+    if (changes && writes) counters_.changes = 0;  // for a statement that changed no row
+    PTWOP_CHECK(done);
+    if (keys_on) set_foreign_keys(*keys_on);
     const int64_t changed =
         changes && sqlite3_total_changes64(made) != before ? sqlite3_changes64(made) : 0;
     its = R"({"changed":)" + std::to_string(changed) + R"(,"last_id":)" +
           (inserts && changed > 0 ? std::to_string(sqlite3_last_insert_rowid(made)) : "null");
-    if (sqlite3_column_count(statement.get()) > 0) its += ',' + rows;
+    if (has_rows) its += ',' + rows;
     its += '}';
     return {};
   });
@@ -228,10 +284,21 @@ Error Connection::why(int code) const {
   return overlay_.failed ? *overlay_.failed : said(handle_.get(), code);
 }
 
-Result<Changes> Connection::commit() {
+Result<Changes> Connection::commit(const Bounds& bounds) {
   if (!going_)
     return fail(Code::invalid_params, "The transaction has ended, and nothing of it was kept.");
   sqlite3* const made = handle_.get();
+  if (orphans_.needed()) {
+    std::string nothing;
+    const auto verified = guarded(bounds, nothing, [&](std::string&) {
+      rights_.own();
+      return orphans_.verify(made);
+    });
+    if (!verified) {
+      rollback();
+      return verified.error();
+    }
+  }
   const auto end = [&] {
     const ChangedRows::Noting noting(changed_, made);  // modules write what they had kept back
     return sqlite3_exec(made, "COMMIT", nullptr, nullptr, nullptr);

@@ -9,6 +9,7 @@
 #include "sql/bounds.h"
 #include "sql/changed_rows.h"
 #include "sql/files.h"
+#include "sql/orphans.h"
 #include "sql/rights.h"
 
 namespace ptwop::sql {
@@ -28,6 +29,13 @@ class Connection {
   /// False once an error has ended the transaction: nothing of it is kept then.
   bool going() const { return going_; }
 
+  /// A transaction starts like a new SQLite connection with foreign keys on. This continues a
+  /// client's connection instead, from the `session` object of rpc-schema/sql.json. Members that
+  /// are missing keep their values.
+  void resume(const json::Value& session);
+  /// That object as it stands now, in JSON.
+  std::string session() const;
+
   /// Appends `{"changed":n,"last_id":id|null}`, and of what has rows also `"columns":[…],
   /// "rows":[[…],…],"more":…`. A mistake (invalid_params, where a constraint was violated with its
   /// kind in `constraint`) leaves the transaction as it was before the statement, save where its
@@ -45,12 +53,18 @@ class Connection {
   Error why(int code) const;
 
   /// Ends the transaction. Some constraints are checked only here: on an error nothing is kept.
-  Result<Changes> commit();
+  /// `bounds` limit the search for orphans after a DROP TABLE.
+  Result<Changes> commit(const Bounds& bounds = {.until_ms = UINT64_MAX, .ending = {}});
   void rollback();
 
  private:
   Result<void> open();
   void close();
+  bool foreign_keys() const;
+  void set_foreign_keys(bool on);
+  int64_t changes() const;
+  int64_t total_changes() const;
+  Result<void> drop_table(sqlite3_stmt* statement, const std::string& table, const Bounds& bounds);
   Result<void> step(sqlite3_stmt* statement, const Bounds& bounds, std::string& out);
   Result<void> guarded(const Bounds& bounds, std::string& out,
                        const std::function<Result<void>(std::string&)>& statement);
@@ -62,7 +76,12 @@ class Connection {
   Rights rights_;
   ChangedRows changed_;
   const Bounds* bounds_ = nullptr;  ///< Of the statement that runs.
-  int64_t changed_before_ = 0;      ///< By earlier transactions.
+  OrphanCheck orphans_;
+  /// SQLite's counters cannot be set, and cover all clients. These are the client's values from
+  /// when SQLite's total was `mark`.
+  struct Counters {
+    int64_t changes = 0, total_changes = 0, mark = 0;
+  } counters_;
   bool going_ = false;
   Handle handle_;    ///< Closes while those above are still there.
   Statement asked_;  ///< The last question, for when it is asked again.

@@ -24,6 +24,7 @@ constexpr std::string_view kAskingPragmas[] = {
 /// They tell or change what is in the database, or hold until the transaction's end.
 constexpr std::string_view kWritePragmas[] = {"application_id", "defer_foreign_keys",
                                               "incremental_vacuum", "optimize", "user_version"};
+constexpr std::string_view kOn[] = {"1", "on", "true", "yes"}, kOff[] = {"0", "off", "false", "no"};
 constexpr std::string_view kModules[] = {"fts5", "fts5vocab", "rtree", "rtree_i32"};
 /// Some programs add the first three to SQLite.
 constexpr std::string_view kForbiddenFunctions[] = {"edit", "readfile", "writefile",
@@ -71,6 +72,11 @@ bool Rights::allows(int action, const char* first, const char* second, bool inne
     case SQLITE_PRAGMA: {
       const std::string name = named(first);
       if (among(kWritePragmas, name)) return true;
+      if (name == "foreign_keys" && second) {
+        foreign_keys_ = among(kOn, named(second));
+        return *foreign_keys_ || among(kOff, named(second)) ||
+               refuse("PRAGMA foreign_keys takes ON or OFF.");
+      }
       if (second ? among(kAskingPragmas, name) : among(kReadPragmas, name)) return true;
       return refuse(fmt::format("PRAGMA {} is not available{}.", name.substr(0, 64),
                                 second && among(kReadPragmas, name) ? " with a value" : ""));
@@ -82,6 +88,10 @@ bool Rights::allows(int action, const char* first, const char* second, bool inne
     case SQLITE_DELETE:
       data_ = true;
       if (!std::string_view(first).starts_with("sqlite_")) written_.insert(first);
+      return true;
+    case SQLITE_DROP_TABLE:
+      dropped_ = first;
+      definitions_ = true;
       return true;
     case SQLITE_CREATE_VTABLE:
       if (!among(kModules, named(second)))
@@ -95,7 +105,6 @@ bool Rights::allows(int action, const char* first, const char* second, bool inne
     case SQLITE_CREATE_TRIGGER:
     case SQLITE_CREATE_VIEW:
     case SQLITE_DROP_INDEX:
-    case SQLITE_DROP_TABLE:
     case SQLITE_DROP_TRIGGER:
     case SQLITE_DROP_VIEW:
     case SQLITE_DROP_VTABLE:

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <limits>
 
 #include "ipld/dag_cbor.h"
 #include "ipld/dag_json.h"
@@ -14,6 +15,9 @@ namespace {
 
 /// Of all connections together; questions leave the rest to transactions.
 constexpr sqlite3_int64 kMemoryMax = 64 << 20, kQuestionsMemoryMax = 48 << 20;
+
+/// JSON has no infinity. As in SQLite's own JSON, it is written as a number too large for a double.
+constexpr std::string_view kInfinity = "9e999", kMinusInfinity = "-9e999";
 
 Error no_memory() {
   return fail(Code::too_large,
@@ -41,6 +45,16 @@ Result<void> bind(sqlite3_stmt* to, int index, const json::Value& value, bool ex
     case json::Kind::string:
       code = text(value.text);
       break;
+    case json::Kind::out_of_range: {
+      if (value.text != kInfinity && value.text != kMinusInfinity)
+        return fail(Code::invalid_params,
+                    fmt::format("Argument {} is out of range: integers have 64 bits, and infinity "
+                                "is written 9e999 or -9e999.",
+                                index));
+      constexpr double kReal = std::numeric_limits<double>::infinity();
+      code = sqlite3_bind_double(to, index, value.text == kInfinity ? kReal : -kReal);
+      break;
+    }
     default: {  // as `value` shows it
       PTWOP_TRY(const Bytes cbor, ipld::cbor_from_json(value));
       if (ipld::CborReader in(cbor); exact && in.peek() == ipld::CborKind::bytes) {
@@ -67,8 +81,11 @@ Result<void> append_value(std::string& out, sqlite3_stmt* row, int column) {
       return {};
     case SQLITE_FLOAT: {
       const double real = sqlite3_column_double(row, column);
-      if (!std::isfinite(real)) break;
-      return ipld::append_json_from_cbor(out, ipld::CborWriter().real(real).out());
+      if (std::isnan(real)) break;
+      if (std::isfinite(real))
+        return ipld::append_json_from_cbor(out, ipld::CborWriter().real(real).out());
+      out += real > 0 ? kInfinity : kMinusInfinity;
+      return {};
     }
     case SQLITE_TEXT:
       if (const BytesView text = bytes(sqlite3_column_text(row, column)); valid_utf8(text)) {

@@ -70,6 +70,15 @@ class Elsewhere(ThreeCase):
             page = guest.call("channel.changes", channel="shop", prefix="paris", since=at, wait_ms=30_000)
             told, at = page["changes"], page["at"]
 
+    def test_sessions_and_infinity_are_forwarded(self):
+        def execute(sql, session):
+            return self.guest.call("sql.exec", channel="shop", partition="paris", timeout_ms=30_000, statements=[{"sql": sql}], session=session)
+        result = execute("select last_insert_rowid(), -9e999", {"last_insert_rowid": 7})
+        self.assertEqual((result["results"][0]["rows"], result["session"]["last_insert_rowid"]), ([[7, float("-inf")]], 7))
+        self.assertFalse(self.entry(self.guest)["here"])
+        result = execute("select count(*), (select * from pragma_foreign_keys) from stock", {"foreign_keys": False})
+        self.assertEqual(result["results"][0]["rows"], [[1000, 0]])
+
     def test_all_partitions_are_asked_as_one(self):
         call = self.one.call
         for name, first in (("rome", 5000), ("oslo", 7000)):

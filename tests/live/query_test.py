@@ -165,7 +165,7 @@ class Questions(OfflineCase):
         for args in (["a", 1], {"b": 1}, 5):
             self.refused("invalid_params", "query.run", {"sql": "SELECT :a", "args": args})
         self.assertEqual(self.ask("SELECT ?, ?, ?, ?, ?", None, True, 2**62, 1.5, {"a": ["ü"]}), [[None, 1, 2**62, 1.5, '{"a":["ü"]}']])
-        self.assertEqual(self.ask("SELECT x'00ff', CAST(x'ff' AS TEXT), 9e999"), [[{"/": {"bytes": "AP8"}}, {"/": {"bytes": "/w"}}, None]])
+        self.assertEqual(self.ask("SELECT x'00ff', CAST(x'ff' AS TEXT), 9e999"), [[{"/": {"bytes": "AP8"}}, {"/": {"bytes": "/w"}}, float("inf")]])
 
     def test_bounds(self):
         endless = "WITH RECURSIVE t(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM t) SELECT "

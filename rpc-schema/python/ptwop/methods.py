@@ -630,8 +630,16 @@ class SqlExecStatements(TypedDict):
     args: NotRequired[List[Value] | dict[str, Value] | None]
 
 
+class Session(TypedDict):
+    foreign_keys: NotRequired[bool]
+    last_insert_rowid: NotRequired[int]
+    changes: NotRequired[int]
+    total_changes: NotRequired[int]
+
+
 class SqlExecResult(TypedDict):
     results: List[SqlExecResultResults]
+    session: NotRequired[Session]
     at: NotRequired[str]
 
 
@@ -661,6 +669,12 @@ class SqlMigrateStatements(TypedDict):
 
 class SqlMigrateResult(TypedDict):
     at: str
+    failed: NotRequired[List[SqlMigrateResultFailed]]
+
+
+class SqlMigrateResultFailed(TypedDict):
+    partition: str
+    reason: str
 
 
 class SqlPartitionsResult(TypedDict):
@@ -1083,9 +1097,9 @@ class Sql:
         """End a transaction, which then counts."""
         return cast("SqlCommitResult", self._call("sql.commit", {"tx": tx, "timeout_ms": timeout_ms}))
 
-    def exec(self, channel: str, statements: List[SqlExecStatements], *, partition: str | None = None, request: str | None = None, tx: str | None = None, timeout_ms: int | None = None) -> SqlExecResult:
+    def exec(self, channel: str, statements: List[SqlExecStatements], *, partition: str | None = None, request: str | None = None, tx: str | None = None, timeout_ms: int | None = None, session: Session | None = None) -> SqlExecResult:
         """Run statements, all of them or none."""
-        return cast("SqlExecResult", self._call("sql.exec", {"channel": channel, "statements": statements, "partition": partition, "request": request, "tx": tx, "timeout_ms": timeout_ms}))
+        return cast("SqlExecResult", self._call("sql.exec", {"channel": channel, "statements": statements, "partition": partition, "request": request, "tx": tx, "timeout_ms": timeout_ms, "session": session}))
 
     def export(self, channel: str, file: str, *, partition: str | None = None) -> SqlExportResult:
         """Write a database to a plain SQLite file."""
@@ -1107,9 +1121,9 @@ class Sql:
         """Say who keeps a partition."""
         return cast("SqlPlaceResult", self._call("sql.place", {"channel": channel, "partition": partition, "voters": voters, "drop": drop, "timeout_ms": timeout_ms}))
 
-    def query(self, channel: str, sql: str, *, args: Value | None = None, partition: str | None = None, stale: bool | None = None, limit: int | None = None, timeout_ms: int | None = None) -> SqlQueryResult:
+    def query(self, channel: str, sql: str, *, args: Value | None = None, partition: str | None = None, stale: bool | None = None, limit: int | None = None, timeout_ms: int | None = None, session: Session | None = None) -> SqlQueryResult:
         """Ask a database."""
-        return cast("SqlQueryResult", self._call("sql.query", {"channel": channel, "sql": sql, "args": args, "partition": partition, "stale": stale, "limit": limit, "timeout_ms": timeout_ms}))
+        return cast("SqlQueryResult", self._call("sql.query", {"channel": channel, "sql": sql, "args": args, "partition": partition, "stale": stale, "limit": limit, "timeout_ms": timeout_ms, "session": session}))
 
     def rollback(self, tx: str) -> SqlRollbackResult:
         """End a transaction, of which nothing counts."""
@@ -1479,9 +1493,9 @@ class AsyncSql:
         """End a transaction, which then counts."""
         return cast("SqlCommitResult", await self._call("sql.commit", {"tx": tx, "timeout_ms": timeout_ms}))
 
-    async def exec(self, channel: str, statements: List[SqlExecStatements], *, partition: str | None = None, request: str | None = None, tx: str | None = None, timeout_ms: int | None = None) -> SqlExecResult:
+    async def exec(self, channel: str, statements: List[SqlExecStatements], *, partition: str | None = None, request: str | None = None, tx: str | None = None, timeout_ms: int | None = None, session: Session | None = None) -> SqlExecResult:
         """Run statements, all of them or none."""
-        return cast("SqlExecResult", await self._call("sql.exec", {"channel": channel, "statements": statements, "partition": partition, "request": request, "tx": tx, "timeout_ms": timeout_ms}))
+        return cast("SqlExecResult", await self._call("sql.exec", {"channel": channel, "statements": statements, "partition": partition, "request": request, "tx": tx, "timeout_ms": timeout_ms, "session": session}))
 
     async def export(self, channel: str, file: str, *, partition: str | None = None) -> SqlExportResult:
         """Write a database to a plain SQLite file."""
@@ -1503,9 +1517,9 @@ class AsyncSql:
         """Say who keeps a partition."""
         return cast("SqlPlaceResult", await self._call("sql.place", {"channel": channel, "partition": partition, "voters": voters, "drop": drop, "timeout_ms": timeout_ms}))
 
-    async def query(self, channel: str, sql: str, *, args: Value | None = None, partition: str | None = None, stale: bool | None = None, limit: int | None = None, timeout_ms: int | None = None) -> SqlQueryResult:
+    async def query(self, channel: str, sql: str, *, args: Value | None = None, partition: str | None = None, stale: bool | None = None, limit: int | None = None, timeout_ms: int | None = None, session: Session | None = None) -> SqlQueryResult:
         """Ask a database."""
-        return cast("SqlQueryResult", await self._call("sql.query", {"channel": channel, "sql": sql, "args": args, "partition": partition, "stale": stale, "limit": limit, "timeout_ms": timeout_ms}))
+        return cast("SqlQueryResult", await self._call("sql.query", {"channel": channel, "sql": sql, "args": args, "partition": partition, "stale": stale, "limit": limit, "timeout_ms": timeout_ms, "session": session}))
 
     async def rollback(self, tx: str) -> SqlRollbackResult:
         """End a transaction, of which nothing counts."""

@@ -3,7 +3,8 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <atomic>
+#include <cstring>
+#include <mutex>
 
 #include "base/json_value.h"
 #include "query/databases.h"
@@ -34,8 +35,22 @@ Result<void> check_args(const json::Value* args) {
   return fail(Code::invalid_params, "\"args\" is a list, or an object for :name.");
 }
 
+/// The request's `session`, or null if it has none.
+Result<const json::Value*> sql_session_of(const Request& request, size_t param) {
+  if (!request.has(param)) return nullptr;
+  const json::Value& session = request.value(param);
+  PTWOP_TRY(const auto given,
+            members(session, {"foreign_keys", "last_insert_rowid", "changes", "total_changes"}));
+  for (size_t i = 0; i < given.size(); ++i)
+    if (given[i] && !given[i]->is(i == 0 ? json::Kind::boolean : json::Kind::integer))
+      return fail(Code::invalid_params,
+                  "In \"session\", \"foreign_keys\" is a boolean and the others are integers.");
+  return &session;
+}
+
 /// As JSON, which takes less memory than what it is read to.
-Result<std::string> statements_of(const json::Value& statements) {
+Result<std::string> statements_of(const json::Value& statements,
+                                  const json::Value* session = nullptr) {
   if (statements.items.empty() || statements.items.size() > kStatementsMax)
     return fail(Code::invalid_params,
                 fmt::format("\"statements\" has 1 to {} of them.", kStatementsMax));
@@ -45,7 +60,9 @@ Result<std::string> statements_of(const json::Value& statements) {
       return fail(Code::invalid_params, "A statement needs its \"sql\".");
     PTWOP_CHECK(check_args(its[1]));
   }
-  return json::to_json(statements);
+  std::string text = json::to_json(statements);
+  if (session) text.insert(std::strlen("[{"), R"("session":)" + json::to_json(*session) + ',');
+  return text;
 }
 
 /// Its answer is the request's.
@@ -123,6 +140,47 @@ void ask_all(Backend& backend, const SqlTask& task, uint64_t timeout_ms) {
   });
 }
 
+/// Migrates the partitions that this daemon holds, and answers with those where that failed. The
+/// others are migrated before their next write.
+void migrate_held_partitions(Backend& backend, const engine::ChannelRef& channel, uint64_t until_ms,
+                             const std::string& at, const Later& later) {
+  struct Progress {
+    std::mutex mutex;
+    size_t pending = 1;
+    json::Value failed{.kind = json::Kind::array};
+  };
+  const auto found = query::partitions_in(*backend.store, channel->number);
+  if (!found) return later.fail(found.error());
+  const auto progress = std::make_shared<Progress>();
+  progress->pending += found->size();
+  const auto one_done = [progress, later, at](const std::string& name, const std::string& reason) {
+    const std::scoped_lock lock(progress->mutex);
+    if (!reason.empty()) {
+      json::Value& entry = progress->failed.items.emplace_back(json::object_value());
+      json::set(entry, "partition", json::text_value(name));
+      json::set(entry, "reason", json::text_value(reason));
+    }
+    if (--progress->pending > 0) return;
+    json::Value result = json::object_value();
+    json::set(result, "at", json::text_value(at));
+    if (!progress->failed.items.empty()) json::set(result, "failed", progress->failed);
+    later.result(json::to_json(result));
+  };
+  for (const std::string& name : *found)
+    backend.databases->run(
+        {.kind = SqlTask::Kind::migrate,
+         .channel = channel,
+         .partition = name,
+         .until_ms = until_ms,
+         .left = [&backend] { return backend.ending(); },
+         .done =
+             [&backend, channel, name, one_done](const Result<std::string>& done) {
+               one_done(name, done ? backend.databases->why_behind(channel->number, name)
+                                   : done.error().message);
+             }});
+  one_done("", "");
+}
+
 }  // namespace
 
 Result<std::string> partition_of(const Request& request, size_t param) {
@@ -141,12 +199,16 @@ Result<void> sql_exec(Request& request) {
   PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, types::sql_type()));
   PTWOP_TRY(const std::string partition, partition_of(request, 2));
   PTWOP_CHECK(check_request_id(request, 3));
-  PTWOP_TRY(std::string statements, statements_of(request.value(1)));
+  PTWOP_TRY(const json::Value* const session, sql_session_of(request, 6));
+  PTWOP_TRY(std::string statements, statements_of(request.value(1), session));
   SqlTask task = task_of(request, wait_of(request, 5));
   task.tx = request.text(4);
   task.channel = channel;
-  task.partition = partition;
+  if (task.tx.empty() || request.has(2)) task.partition = partition;
   task.statements = std::move(statements);
+  // Not forwarded: a daemon that does not know "session" would run it with foreign keys on.
+  const json::Value* const keys_on = session ? session->find("foreign_keys") : nullptr;
+  task.here = keys_on && !keys_on->boolean;
   task.request = request.text(3);
   request.backend.databases->run(std::move(task));
   return {};
@@ -195,26 +257,6 @@ Result<void> sql_migrate(Request& request) {
   const Later later = request.later(AnswerSize::large);
   const uint64_t version = wait_of(request, 1),
                  until_ms = backend.clock->mono_ms() + wait_of(request, 3);
-  const auto bring_along = [&backend, later, channel, until_ms](const std::string& at) {
-    // Answered once all that are here have it, or said why not. The others get it before their next
-    // write.
-    const auto left = std::make_shared<std::atomic<size_t>>(1);
-    const auto one_done = [left, later, at] {
-      if (--*left == 0) later.result(fmt::format(R"({{"at":"{}"}})", at));
-    };
-    const auto found = query::partitions_in(*backend.store, channel->number);
-    if (!found) return later.fail(found.error());
-    for (const std::string& name : *found) {
-      ++*left;
-      backend.databases->run({.kind = SqlTask::Kind::migrate,
-                              .channel = channel,
-                              .partition = name,
-                              .until_ms = until_ms,
-                              .left = [&backend] { return backend.ending(); },
-                              .done = [one_done](const Result<std::string>&) { one_done(); }});
-    }
-    one_done();
-  };
   backend.databases->run(
       {.channel = channel,
        .partition = std::string(query::kMigrations),
@@ -222,7 +264,7 @@ Result<void> sql_migrate(Request& request) {
        .until_ms = until_ms,
        .left = [&backend, later] { return backend.ending() || later.cancelled(); },
        .done =
-           [&backend, later, version, bring_along](const Result<std::string>& answer) {
+           [&backend, later, version, channel, until_ms](const Result<std::string>& answer) {
              const auto read = answer ? json::parse(*answer) : answer.error();
              if (!read) return later.fail(read.error());
              const auto& rows = read->find("results")->items.back().find("rows")->items;
@@ -234,7 +276,9 @@ Result<void> sql_migrate(Request& request) {
                return later.fail(fail(
                    Code::invalid_params,
                    fmt::format("Version {} is there already, with other statements.", version)));
-             backend.read([bring_along, at = read->find("at")->text] { bring_along(at); });
+             backend.read([&backend, channel, until_ms, later, at = read->find("at")->text] {
+               migrate_held_partitions(backend, channel, until_ms, at, later);
+             });
            }});
   return {};
 }
@@ -247,6 +291,9 @@ Result<void> sql_query(Request& request) {
   if (request.text(3) != kAllPartitions) {
     PTWOP_TRY(partition, partition_of(request, 3));
   }
+  PTWOP_TRY(const json::Value* const session, sql_session_of(request, 7));
+  if (session && partition == kAllPartitions)
+    return fail(Code::invalid_params, "\"session\" is for one partition, not for \"*\".");
   const int64_t rows = request.integer(5);
   if (rows < 1 || rows > kSqlRowsMax)
     return fail(Code::invalid_params, fmt::format("\"limit\" is 1 to {}.", kSqlRowsMax));
@@ -262,7 +309,9 @@ Result<void> sql_query(Request& request) {
   };
   json::Writer w(task.statements);
   w.array().object().key("sql").string(request.text(1)).key("args");
-  w.raw(given ? json::to_json(*given) : "null").end_object().end_array();
+  w.raw(given ? json::to_json(*given) : "null");
+  if (session) w.key("session").raw(json::to_json(*session));
+  w.end_object().end_array();
   if (partition == kAllPartitions)
     ask_all(backend, task, wait_of(request, 6));
   else

@@ -31,7 +31,7 @@ TEST_CASE("nothing gets beyond the database") {
                                 "PRAGMA journal_mode",
                                 "PRAGMA locking_mode = EXCLUSIVE",
                                 "PRAGMA trusted_schema = 1",
-                                "PRAGMA foreign_keys = 0",
+                                "PRAGMA foreign_keys = perhaps",
                                 "PRAGMA temp_store_directory = '/tmp'",
                                 "PRAGMA cache_size = 1000000",
                                 "PRAGMA hard_heap_limit = 1",
@@ -63,8 +63,7 @@ TEST_CASE("nothing gets beyond the database") {
   CHECK(client.rows("SELECT count(*) FROM sqlite_master WHERE name NOT LIKE 'f%'") == "[[1]]");
   client.begin();
   CHECK(client.run("COMMIT").find("SAVEPOINT") != std::string::npos);
-  CHECK(client.run("PRAGMA foreign_keys = 0") ==
-        "PRAGMA foreign_keys is not available with a value.");
+  CHECK(client.run("PRAGMA page_size = 512") == "PRAGMA page_size is not available with a value.");
 }
 
 TEST_CASE("what says something of the database is there") {
