@@ -2,6 +2,7 @@
 
 import contextlib
 import datetime
+import os
 import pathlib
 import re
 import sqlite3
@@ -227,6 +228,32 @@ class DbApi(fixtures.FolderCase):
             db.commit()
         db.rollback()
         db.commit()
+
+    def test_an_interrupted_statement_ends_the_transaction(self):
+        db = self.connect()
+        db.execute("create table t(a)")
+        db.execute("insert into t values (1)")
+        with unittest.mock.patch.object(db._client.sql, "exec", side_effect=KeyboardInterrupt), self.assertRaises(KeyboardInterrupt):
+            db.execute("insert into t values (2)")
+        with self.assertRaisesRegex(dbapi.OperationalError, "interrupted"):
+            db.commit()
+        db.rollback()
+        self.assertEqual(db.execute("select * from t").fetchall(), [])
+
+    def test_a_forked_child_cannot_commit_its_parents_transaction(self):
+        db = self.connect()
+        db.execute("create table t(a)")
+        db.execute("insert into t values (1)")
+        if (child := os.fork()) == 0:
+            try:
+                db.commit()
+            except dbapi.OperationalError:
+                os._exit(0)
+            finally:
+                os._exit(1)
+        self.assertEqual(os.waitpid(child, 0)[1], 0)
+        db.rollback()
+        self.assertEqual(db.execute("select * from t").fetchall(), [])
 
     def test_a_mistake_that_ends_the_transaction(self):
         db = self.connect()

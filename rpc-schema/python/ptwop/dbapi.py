@@ -6,6 +6,7 @@ import contextlib
 import dataclasses
 import functools
 import hashlib
+import os
 import re
 import sqlite3
 import threading
@@ -38,7 +39,7 @@ from typing import Any, Literal, Self, cast
 
 from ptwop import errors
 from ptwop.client import Client
-from ptwop.methods import SqlExecResultResults, SqlExecStatements
+from ptwop.methods import Session, SqlExecResultResults, SqlExecStatements
 from ptwop.statements import Statement, parsed, split
 from ptwop.wire import Disconnected
 
@@ -106,14 +107,16 @@ class Connection:
     def __init__(self, client: Client, channel: str, partition: str | None, timeout: float, isolation_level: str | None) -> None:
         self.row_factory: Callable[[Any, Any], Any] | None = None
         self.text_factory: Callable[[Any], Any] = str
-        self.total_changes = 0
         self._client, self._channel, self._partition = client, channel, partition
         self._wait_ms, self._timeout_ms = (max(least, int(timeout * 1000)) for least in (WAIT_MS, STATEMENT_MS))
-        self._lock = threading.RLock()
+        self._lock, self._pid = threading.RLock(), os.getpid()
         self._closed = False
         self._tx = ""
         self._steps: list[Step] = []
-        self._savepoint = ""  # that began the transaction
+        self._savepoints: list[str] = []  # outermost first; empty unless a SAVEPOINT began the transaction
+        self._session: Session = {}  # what SQLite keeps per connection
+        self._session_at_begin: Session = {}
+        self._unsent_session: Session = {}  # for the first statement of the daemon's transaction
         self._lost = ""  # why the transaction is, until the program rolls it back
         self._level: str | None = None
         self.isolation_level = isolation_level
@@ -133,6 +136,10 @@ class Connection:
     @property
     def in_transaction(self) -> bool:
         return bool(self._tx or self._lost)
+
+    @property
+    def total_changes(self) -> int:
+        return self._session.get("total_changes", 0)
 
     def cursor(self, factory: "type[Cursor] | None" = None) -> "Cursor":
         with self._used():
@@ -157,7 +164,7 @@ class Connection:
                     self._client.sql.commit(self._tx, timeout_ms=self._timeout_ms)
                 except (errors.NotFound, errors.OtherVersion) as error:
                     self._again(error, until)
-                except (errors.OutcomeUnknown, errors.TimedOut, Disconnected) as error:
+                except (errors.OutcomeUnknown, errors.TimedOut, errors.ShuttingDown, Disconnected) as error:
                     if isinstance(error, Disconnected) and not error.sent:
                         raise
                     self._lose("Whether the transaction was written is not known: look before you do it again")
@@ -198,6 +205,10 @@ class Connection:
     def _used(self) -> Iterator[None]:
         if self._closed:
             raise ProgrammingError("Cannot operate on a closed database.")
+        if self._pid != os.getpid():
+            self._lock, self._pid = threading.RLock(), os.getpid()
+            if self._tx:
+                self._lose("The open transaction belongs to the process that this one was forked from")
         with self._lock:
             try:
                 yield
@@ -207,13 +218,16 @@ class Connection:
     # --- transactions
 
     def _begin(self) -> None:
+        if not self._steps:  # else the transaction runs again
+            self._session_at_begin = self._session
+        self._unsent_session = self._session_at_begin
         try:
             self._tx = self._client.sql.begin(self._channel, partition=self._partition, wait_ms=self._wait_ms)["tx"]
         except errors.TimedOut as error:
             raise OperationalError("database is locked") from error  # programs look for these words
 
     def _end(self) -> None:
-        self._tx, self._steps, self._savepoint = "", [], ""
+        self._tx, self._steps, self._savepoints = "", [], []
 
     def _lose(self, why: str) -> None:
         self._end()
@@ -222,9 +236,16 @@ class Connection:
     def _try(self, statements: list[SqlExecStatements]) -> tuple[bytes, list[Answer] | errors.Error]:
         """What a program is told, in short, and at length. A mistake leaves the transaction open."""
         try:
-            answers = self._client.sql.exec(self._channel, statements, tx=self._tx, timeout_ms=self._timeout_ms)["results"]
+            result = self._client.sql.exec(self._channel, statements, tx=self._tx, timeout_ms=self._timeout_ms, session=self._unsent_session)
         except errors.InvalidParams as error:
             return repr((error.data, str(error))).encode(), error
+        except (errors.Error, Disconnected):
+            raise
+        except BaseException:  # such as KeyboardInterrupt: the statements may have run, but could not be replayed
+            self.rollback()
+            self._lose("A statement was interrupted. Nothing of the transaction was written")
+            raise
+        self._session, self._unsent_session, answers = result["session"], {}, result["results"]
         told = [(answer["changed"], answer.get("rows"), answer.get("more")) for answer in answers]
         return hashlib.sha256(repr(told).encode(errors="surrogatepass")).digest(), answers
 
@@ -295,20 +316,32 @@ class Connection:
             return Step([], [NOTHING])
         if verb == "pragma" and (name := next((word for word in words[1:] if word != "main"), "")) in SETTINGS:
             return Step([], [{**NOTHING, "columns": [name], "rows": [[SETTINGS[name]]]}])
-        if verb == "pragma" and name == "foreign_keys" and words[-1] in ("on", "1", "true", "yes"):  # as they are
+        if verb == "pragma" and name == "foreign_keys" and not self._tx and (on := statement.flag) is not None:
+            self._session = {**self._session, "foreign_keys": on}
             return Step([], [NOTHING])
         if verb == "vacuum" and not self._tx:
             return self._vacuum()
         filled = cast(SqlExecStatements, statement.filled(parameters))
-        if not self._tx and (verb == "savepoint" or (statement.changes and self._level is not None)):
+        outermost = verb == "savepoint" and not self._tx
+        if outermost or (not self._tx and statement.changes and self._level is not None):
             self._begin()
-            self._savepoint = statement.last if verb == "savepoint" else ""
         step = self._within([filled]) if self._tx else Step([], [self._ask(filled) if statement.asks else self._exec([filled])[0]])
         if step.answers[0].get("more"):
             step = Step([], [{**step.answers[0], "rows": self._pages(statement, filled)}])
-        if verb == "release" and statement.last == self._savepoint:
-            self.commit()
+        if outermost or (self._savepoints and verb in ("savepoint", "release", "rollback")):
+            self._follow_savepoint(verb, statement.last)
         return step
+
+    def _follow_savepoint(self, verb: str, name: str) -> None:
+        """Releasing the savepoint that began the transaction commits it. A name means the latest savepoint that has it."""
+        if verb == "savepoint":
+            self._savepoints.append(name)
+            return
+        latest = max((index for index, known in enumerate(self._savepoints) if known == name), default=len(self._savepoints))
+        if verb == "release" and latest == 0:
+            self.commit()
+        else:
+            del self._savepoints[latest + (verb == "rollback"):]
 
     def _vacuum(self) -> Step:
         """In steps, as a transaction changes 32 MiB at most; ends when one frees nothing more."""
@@ -321,7 +354,10 @@ class Connection:
         request = uuid.uuid4().hex
         for last in (False, True):
             try:
-                return self._client.sql.exec(self._channel, statements, partition=self._partition, request=request, timeout_ms=self._timeout_ms)["results"]
+                result = self._client.sql.exec(self._channel, statements, partition=self._partition, request=request, timeout_ms=self._timeout_ms,
+                                               session=self._session)
+                self._session = result.get("session", self._session)  # an older daemon that holds the partition returns none
+                return result["results"]
             except errors.OutcomeUnknown:  # the same request tells
                 if last:
                     raise
@@ -329,7 +365,7 @@ class Connection:
 
     def _ask(self, filled: SqlExecStatements) -> Answer:
         answer = self._client.sql.query(self._channel, filled["sql"], args=filled.get("args"), partition=self._partition, limit=ROWS_MAX,
-                                        timeout_ms=self._timeout_ms)
+                                        timeout_ms=self._timeout_ms, session=None if self._partition == "*" else self._session)
         return cast(Answer, {**NOTHING, **answer})
 
     def _pages(self, statement: Statement, filled: SqlExecStatements) -> list[Any]:
@@ -384,7 +420,7 @@ class Cursor:
                 self.description = tuple((name, None, None, None, None, None, None) for name in columns)
                 self._rows = iter(answer.get("rows", []))
             if statement and statement.changes:
-                self._changed(answer["changed"])
+                self.rowcount = answer["changed"]
                 if answer["last_id"] is not None:
                     self._inserted = step
         return self
@@ -400,10 +436,10 @@ class Cursor:
                 raise OperationalError(its._lost)
             if not its._tx and its._level is not None:
                 its._begin()
-            self._changed(0)
+            self.rowcount = 0
             for statements in together(statement, parameters):
                 answers = its._within(statements).answers if its._tx else its._exec(statements)
-                self._changed(self.rowcount + sum(answer["changed"] for answer in answers))
+                self.rowcount += sum(answer["changed"] for answer in answers)
         return self
 
     def executescript(self, script: str, /) -> Self:
@@ -465,10 +501,6 @@ class Cursor:
         self.description, self.rowcount, self._rows = None, -1, iter(())
         with self.connection._used():
             yield
-
-    def _changed(self, count: int) -> None:
-        self.connection.total_changes += count - max(0, self.rowcount)
-        self.rowcount = count
 
 
 def together(statement: Statement, parameters: Iterable[Any]) -> Iterator[list[SqlExecStatements]]:

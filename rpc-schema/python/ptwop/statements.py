@@ -13,6 +13,7 @@ TOKEN = re.compile(r"""(?P<nothing> \s+ | --[^\n]* | /\*.*?(?:\*/|\Z) )
                      | (?P<word> \w[\w$]* )
                      | (?P<sign> . )""", re.VERBOSE | re.DOTALL)
 CHANGES = ("insert", "update", "delete", "replace")
+FLAGS = dict.fromkeys(("1", "on", "true", "yes"), True) | dict.fromkeys(("0", "off", "false", "no"), False)
 PLACES_MAX = 32766  # SQLite's
 
 
@@ -43,23 +44,28 @@ class Statement:
 
     @property
     def last(self) -> str:
-        """The name of a savepoint."""
-        return self.text.split()[-1].strip("\"'`[]").lower()
+        """The last name or value, in lower case and without quotes: a savepoint, or what a PRAGMA sets."""
+        last = [token for token in TOKEN.finditer(self.text) if token.lastgroup in ("word", "quoted")][-1]
+        return (last[0][1:-1].replace(2 * last[0][-1], last[0][-1]) if last.lastgroup == "quoted" else last[0]).lower()
+
+    @property
+    def flag(self) -> bool | None:
+        """The value of a PRAGMA, if it is ON or OFF in one of SQLite's spellings."""
+        return FLAGS.get(self.last)
 
     def filled(self, given: Any) -> dict[str, Any]:
         """As `sql.exec` takes it."""
         values = self._values(given)
-        if not any(isinstance(value, bytes) for value in values):
+        literals = [literal(value) for value in values]
+        if not any(literals):
             return {"sql": self.text, "args": values}
-        # The daemon takes bytes among `args` for JSON, so they stand in the text.
         text, last = self.parts[0], 0
         for place, part in zip(self.places, self.parts[1:], strict=True):
-            value = values[place - 1]
-            if isinstance(value, bytes):
-                text += f"x'{value.hex()}'" + part
+            if literals[place - 1]:
+                text += literals[place - 1] + part
             else:
                 text, last = f"{text}?{place}{part}", max(last, place)
-        return {"sql": text, "args": [None if isinstance(value, bytes) else value for value in values[:last]]}
+        return {"sql": text, "args": [None if literals[index] else value for index, value in enumerate(values[:last])]}
 
     def _values(self, given: Any) -> list[Any]:
         if isinstance(given, Mapping):
@@ -76,6 +82,15 @@ class Statement:
         return [adapted(given[number], number + 1) for number in range(len(given))]
 
 
+def literal(value: Any) -> str:
+    """SQL for a value that JSON cannot carry as it is; "" for any other."""
+    if isinstance(value, bytes):
+        return f"x'{value.hex()}'"
+    if isinstance(value, float) and math.isinf(value):
+        return "(9e999)" if value > 0 else "(-9e999)"
+    return ""
+
+
 def adapted(value: Any, number: int) -> Any:
     """What SQLite stores for it; sqlite3's adapters count here, too."""
     if type(value) not in (int, float, str, bytes, type(None)):
@@ -84,10 +99,8 @@ def adapted(value: Any, number: int) -> Any:
         return bytes(value)
     if isinstance(value, str):
         value.encode()  # half a character is refused here
-    if isinstance(value, float) and not math.isfinite(value):
-        if math.isnan(value):
-            return None
-        raise sqlite3.DataError(f"Binding {number} is infinite, which the daemon would answer as NULL")
+    if isinstance(value, float) and math.isnan(value):
+        return None
     if isinstance(value, int) and not -(1 << 63) <= value < 1 << 63:
         raise OverflowError("Python int too large to convert to SQLite INTEGER")
     if not isinstance(value, (int, float, str, bytes, type(None))):
