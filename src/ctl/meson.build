@@ -4,7 +4,7 @@ ctl_lib = static_library('ctl',
   'output.cpp', 'remarks.cpp', 'render.cpp', 'requests.cpp', 'run.cpp', 'schemas.cpp', 'shell.cpp', 'socket_path.cpp', 'sql.cpp',
   'sql_commands.cpp', 'sql_dump.cpp', 'sql_import.cpp', 'sql_rows.cpp', 'sql_session.cpp', 'sql_shell.cpp', 'sql_text.cpp',
   'csv_file.cpp', 'csv_separator.cpp', 'import_layout.cpp', 'import_options.cpp', 'import_rows.cpp', 'import_table.cpp', 'import_values.cpp',
-  'number_text.cpp', 'sql_characters.cpp',
+  'number_text.cpp', 'sql_characters.cpp', 'sql_literal.cpp', 'sql_shell_transaction.cpp', 'sql_transaction.cpp', 'sql_virtual_tables.cpp',
   'status.cpp', 'text.cpp', 'times.cpp', 'typed_value.cpp', 'watch.cpp',
   cpp_args: edit_dep.found() ? ['-DPTWOP_LIBEDIT'] : [],
   dependencies: [rpc_wire_dep, base_dep, boost_dep, edit_dep])

@@ -91,12 +91,35 @@ int SqlShell::command(const SqlPiece& piece) {
   return kDone;
 }
 
-Result<json::Value> SqlShell::rows_of(std::string_view sql, const json::Value* args, int& code) {
-  const auto answer = session_.ask(sql, args);
-  code = kDone;
-  if (answer && answer->ok) return member(answer->body, "rows");
-  code = failed(answer, {}, "");
+Result<json::Value> SqlShell::page_of(std::string_view sql, const json::Value* args, int& code,
+                                      bool whole) {
+  if (open_) {
+    code = run_pending();
+    if (code != kDone) return fail(Code::internal, "");
+    open_->transaction.add({std::string(sql), args ? std::optional(*args) : std::nullopt, 0});
+  }
+  const auto answer = open_ ? open_->transaction.run() : session_.ask(sql, args);
+  if (open_ && source_.talking) open_->transaction.remove_last();
+  code = answer && answer->ok ? kDone : failed(answer, {}, "");
+  if (code != kDone) return fail(Code::internal, "");
+  const json::Value& page = open_ ? member(answer->body, "results").items.back() : answer->body;
+  if (!whole || !member_true(page, "more")) return page;
+  code = mistake(0, "The schema is larger than one response (4 MiB), so it cannot be listed.");
   return fail(Code::internal, "");
+}
+
+Result<json::Value> SqlShell::rows_of(std::string_view sql, const json::Value* args, int& code) {
+  PTWOP_TRY(const json::Value page, page_of(sql, args, code, true));
+  return member(page, "rows");
+}
+
+Result<std::vector<std::string>> SqlShell::columns_of(const std::string& table, int& code) {
+  const json::Value name = arguments(table);
+  PTWOP_TRY(const json::Value rows, rows_of("select name from pragma_table_info(?)", &name, code));
+  std::vector<std::string> columns;
+  columns.reserve(rows.items.size());
+  for (const json::Value& row : rows.items) columns.push_back(sql_quoted_name(row.items[0].text));
+  return columns;
 }
 
 int SqlShell::show_tables(Words words) {
@@ -122,10 +145,7 @@ int SqlShell::show_schema(Words words) {
       "'~' and (?1 = '' or lower(tbl_name) = lower(?1)) order by rowid",
       &table, code);
   if (!rows) return code;
-  for (const json::Value& row : rows->items) {
-    const std::string& sql = row.items[0].text;
-    out_.line((out_.terminal() ? clean_lines(sql) : sql) + ';');
-  }
+  for (const json::Value& row : rows->items) print_sql(sql_terminated(row.items[0].text));
   return kDone;
 }
 

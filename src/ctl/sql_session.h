@@ -27,22 +27,31 @@ class SqlSession {
   /// One transaction, all or nothing. Where the answer was lost it asks once more what became of
   /// it.
   Result<Answer> write(const std::vector<SqlStatement>& statements);
-  /// What they would do: nothing of it is kept.
-  Result<Answer> try_out(const std::vector<SqlStatement>& statements);
   Result<Answer> partitions(const std::string& after);
 
   const std::string& channel() const { return channel_; }
   const std::string& partition() const { return partition_; }
 
- private:
-  Result<Answer> call(std::string_view method, const json::Value& params);
-  Result<Answer> write_in_parts(const std::vector<SqlStatement>& statements, bool keep);
-  json::Value database() const;
+  /// What SQLite keeps per connection, as the `session` of rpc-schema/sql.json.
+  const json::Value& state() const { return state_; }
+  /// Takes it from a result of sql.exec.
+  void update_state(const json::Value& result);
+  void set_foreign_keys(bool on);
 
+  // For SqlTransaction.
+  Result<Answer> call(std::string_view method, const json::Value& params);
+  /// One sql.exec that starts from `state`, with the retry of write().
+  Result<Answer> execute(json::Value statements, const json::Value& state);
+  /// The parameters `channel` and `partition`.
+  json::Value database() const;
+  void add_timeout(json::Value& params) const;
+
+ private:
   Options options_;
   std::string channel_, partition_;
   uint64_t timeout_ms_;
   std::optional<Connection> connection_;
+  json::Value state_{.kind = json::Kind::object};
 };
 
 /// As long as one is there Ctrl-C ends a request, and not the program.

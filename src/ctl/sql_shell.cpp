@@ -27,6 +27,9 @@ constexpr std::string_view kNamesSql =
     "escape '~' union select c.name from sqlite_schema t, pragma_table_info(t.name) c where t.type "
     "in ('table', 'view')";
 constexpr std::string_view kNothingWritten = "Nothing was written.";
+constexpr std::string_view kRowsMissing =
+    "There are more rows than one answer holds: the others are missing. Ask for them by WHERE, or "
+    "with LIMIT and OFFSET.";
 constexpr size_t kWaitingMax = 1000, kWaitingBytesMax = 128 << 10;
 
 bool has_input(int fd) {
@@ -67,17 +70,6 @@ std::string without_number(std::string_view message) {
                          : message);
 }
 
-bool says_off(std::string_view pragma) {
-  const std::string small = lower(std::string(pragma));
-  const size_t value = small.find_first_of("=(") + 1;
-  return small.find("off", value) != small.npos || small.find('0', value) != small.npos ||
-         small.find("no", value) != small.npos || small.find("false", value) != small.npos;
-}
-
-std::string rows_changed(int64_t count) {
-  return count == 1 ? "1 row changed." : fmt::format("{} rows changed.", count);
-}
-
 }  // namespace
 
 SqlShell::SqlShell(const Options& options, std::string channel, std::string partition, Output& out)
@@ -89,7 +81,7 @@ SqlShell::SqlShell(const Options& options, std::string channel, std::string part
 // -------------------------------------------------------------------
 
 int SqlShell::talk() {
-  source_.talking = true;
+  source_.talking = interactive_ = true;
   // Better now than after a statement over many lines.
   if (const auto known = session_.partitions(""); !known || !known->ok)
     return failed(known, {}, "");
@@ -118,6 +110,7 @@ int SqlShell::talk() {
     }
     text.add(line + '\n');
     if (run_pieces(text) != kDone) text.clear();
+    if (open_) open_->transaction.release();  // a command may have run it
     if (!out_.flush()) return kFailed;
   }
   if (!quit_) note("");
@@ -139,7 +132,8 @@ int SqlShell::run_file(int fd, const std::string& source) {
   std::string chunk(64 << 10, '\0'), came;
   int code = kDone;
   while (code == kDone && !quit_) {
-    if (!has_input(fd)) code = write_waiting();
+    // The producer may be waiting for the rows of its last statement.
+    if (!has_input(fd)) code = open_ && open_->rows_pending ? run_pending() : write_waiting();
     if (code != kDone) break;
     const ssize_t size = ::read(fd, chunk.data(), chunk.size());
     if (size < 0 && errno == EINTR && !was_interrupted()) continue;
@@ -155,16 +149,17 @@ int SqlShell::run_file(int fd, const std::string& source) {
     if (!done && code == kDone && !quit_) code = unreadable(text.line(), done.error().message);
     if (size == 0) break;
   }
-  if (code == kDone && !quit_) code = finish(text);
+  if (code == kDone) code = finish(text);
   source_ = before;
   return code;
 }
 
 int SqlShell::run_pieces(SqlText& text) {
-  while (const auto piece = text.next()) {
+  while (!quit_) {
+    const auto piece = text.next();
+    if (!piece) break;
     if (const auto bad = find_bad_character(*piece)) return unreadable(bad->line, bad->message);
-    const int code = run(*piece);
-    if (code != kDone || quit_) return code;
+    if (const int code = run(*piece); code != kDone) return code;
   }
   return kDone;
 }
@@ -179,17 +174,13 @@ int SqlShell::unreadable(size_t line, const std::string& why) {
 /// What is there is all.
 int SqlShell::finish(SqlText& text) {
   text.finish();
-  if (const int code = run_pieces(text); code != kDone || quit_) return code;
+  if (const int code = run_pieces(text); code != kDone) return code;
   if (const int code = write_waiting(); code != kDone) return code;
-  if (text.never_closed())
+  if (!quit_ && text.never_closed())
     return mistake(text.line(),
                    "A text or a comment is opened there and never closed: it was not run.", kUsage);
   // In a file that a person reads in, it is theirs to end.
-  if (!open_ || depth_ > 0) return kDone;
-  const size_t line = open_->line;
-  open_.reset();
-  return mistake(line,
-                 "The transaction that begins there has no COMMIT: nothing of it was written.");
+  return !open_ || depth_ > 0 ? kDone : abandon();
 }
 
 // --- statements
@@ -197,14 +188,17 @@ int SqlShell::finish(SqlText& text) {
 
 int SqlShell::run(const SqlPiece& piece) {
   const SqlKind kind = piece.command ? SqlKind::ask : sql_kind(piece.text);
-  if (kind == SqlKind::write && !open_ && !source_.name.empty()) {
+  if (kind == SqlKind::write && !open_ && !source_.name.empty() && sql_can_be_batched(piece.text)) {
     waiting_.push_back({piece.text, {}, piece.line});
     waiting_bytes_ += piece.text.size();
     const bool many = waiting_.size() >= kWaitingMax || waiting_bytes_ >= kWaitingBytesMax;
     return many ? write_waiting() : kDone;
   }
   if (const int code = write_waiting(); code != kDone) return code;
-  if (piece.command) return command(piece);
+  if (piece.command) {
+    const int code = run_pending();
+    return code == kDone ? command(piece) : code;
+  }
   switch (kind) {
     case SqlKind::begin:
       return begin(piece);
@@ -214,12 +208,15 @@ int SqlShell::run(const SqlPiece& piece) {
       return rollback(piece);
     case SqlKind::vacuum:
       return vacuum(piece);
+    case SqlKind::savepoint:
+    case SqlKind::release:
+    case SqlKind::rollback_to:
+      return savepoint(kind, piece);
     case SqlKind::foreign_keys:
-      checks_late_ = says_off(piece.text);
-      if (source_.talking)
-        note(checks_late_ ? "Foreign keys stay on, and are checked at the end of each transaction."
-                          : "Foreign keys are on.");
-      return kDone;
+      return set_foreign_keys(piece);
+    case SqlKind::writable_schema:
+    case SqlKind::edits_schema:
+      return edit_schema(kind, piece);
     default:
       if (open_) return add(piece);
       return kind == SqlKind::ask ? ask(piece) : write(piece);
@@ -232,23 +229,17 @@ int SqlShell::ask(const SqlPiece& piece) {
   if (!answer || !answer->ok) return failed(answer, {&its, 1}, "");
   show(answer->body);
   if (!member_true(answer->body, "more")) return kDone;
-  return mistake(piece.line,
-                 "There are more rows than one answer holds: the others are missing. Ask for them "
-                 "by WHERE, or with LIMIT and OFFSET.");
+  return mistake(piece.line, kRowsMissing);
 }
 
 int SqlShell::write(const SqlPiece& piece) {
-  std::vector<SqlStatement> statements;
-  if (checks_late_) statements.push_back({"PRAGMA defer_foreign_keys=ON", {}, piece.line});
-  statements.push_back({piece.text, {}, piece.line});
+  const std::vector<SqlStatement> statements{{piece.text, {}, piece.line}};
   const auto answer = session_.write(statements);
   if (!answer || !answer->ok) return failed(answer, statements, kNothingWritten);
   const json::Value& result = member(answer->body, "results").items.back();
-  if (result.find("columns"))
-    show(result);
-  else if (source_.talking && !sql_defines(piece.text))
-    note(rows_changed(member_integer(result, "changed")));
-  return kDone;
+  if (source_.talking && !result.find("columns") && !sql_defines(piece.text))
+    note(rows_changed(result));
+  return show_results(answer->body, piece.line, "The statement was committed.");
 }
 
 int SqlShell::write_waiting() {
@@ -259,100 +250,27 @@ int SqlShell::write_waiting() {
 
 /// In one transaction where that goes, and else in several: up to the first mistake all is written.
 int SqlShell::write_all(std::span<const SqlStatement> statements) {
-  std::vector<SqlStatement> all;
-  if (checks_late_) all.push_back({"PRAGMA defer_foreign_keys=ON", {}, statements.front().line});
-  const size_t before = all.size();
-  all.insert(all.end(), statements.begin(), statements.end());
-  const auto answer = session_.write(all);
-  if (answer && answer->ok) {
-    for (const json::Value& result : member(answer->body, "results").items)
-      if (result.find("columns")) show(result);
-    return kDone;
-  }
+  const auto answer = session_.write({statements.begin(), statements.end()});
+  if (answer && answer->ok)
+    return show_results(answer->body, statements.back().line,
+                        "The statements up to this line were committed.");
   const auto why = static_cast<Code>(answer ? member_integer(answer->body, "code") : 0);
   const bool its_own =
       why == Code::invalid_params || why == Code::too_large || why == Code::timed_out;
   const json::Value* const number =
       its_own ? member(answer->body, "data").find("statement") : nullptr;
-  const size_t good =
-      number ? static_cast<size_t>(number->integer) - 1 - before : statements.size() / 2;
+  const size_t good = number ? static_cast<size_t>(number->integer) - 1 : statements.size() / 2;
   if (!its_own || good == 0 || good >= statements.size())
-    return failed(answer, all, kNothingWritten);
+    return failed(answer, statements, kNothingWritten);
   const int code = write_all(statements.first(good));
   return code == kDone ? write_all(statements.subspan(good)) : code;
 }
 
-/// Within a transaction that waits for its end.
-int SqlShell::add(const SqlPiece& piece) {
-  SqlStatement its{piece.text, {}, piece.line};
-  if (!source_.talking) {
-    open_->statements.push_back(std::move(its));
-    return kDone;
-  }
-  std::vector<SqlStatement> all = open_->statements;
-  all.push_back(its);
-  const auto answer = session_.try_out(all);
-  if (!answer || !answer->ok)
-    return failed(answer, all, "It is left out, and the transaction goes on without it.");
-  const json::Value& result = member(answer->body, "results").items.back();
-  if (result.find("columns")) show(result);
-  if (sql_kind(piece.text) == SqlKind::ask) return kDone;
-  if (!result.find("columns") && !sql_defines(piece.text))
-    note(fmt::format("{} (Not written before COMMIT.)",
-                     rows_changed(member_integer(result, "changed"))));
-  open_->statements = std::move(all);
-  return kDone;
-}
-
-int SqlShell::begin(const SqlPiece& piece) {
-  if (open_)
-    return mistake(piece.line, "A transaction has begun already: COMMIT or ROLLBACK ends it.");
-  open_ = Open{piece.line, {}};
-  if (checks_late_) open_->statements.push_back({"PRAGMA defer_foreign_keys=ON", {}, piece.line});
-  if (source_.talking)
-    note(
-        "Up to COMMIT each statement is only tried. COMMIT runs them all, as one transaction, on "
-        "what others have written by then.");
-  return kDone;
-}
-
-int SqlShell::commit(const SqlPiece& piece) {
-  if (!open_) return mistake(piece.line, "There is no transaction: BEGIN begins one.");
-  if (open_->statements.size() <= (checks_late_ ? 1 : 0)) {
-    open_.reset();
-    if (source_.talking) note("It was empty: there was nothing to write.");
-    return kDone;
-  }
-  const auto answer = session_.write(open_->statements);
-  if (!answer || !answer->ok) {
-    std::string_view kept =
-        "Nothing of the transaction was written. It is still open: COMMIT tries it again, ROLLBACK "
-        "drops it.";
-    if (!source_.talking) kept = "Nothing of its transaction was written.";
-    if (!source_.talking && says(answer, Code::too_large))
-      kept =
-          "Nothing of its transaction was written. Without its BEGIN and COMMIT the file is "
-          "written "
-          "in steps.";
-    const int code = failed(answer, open_->statements, kept);
-    if (!source_.talking) open_.reset();
-    return code;
-  }
-  const size_t count = open_->statements.size() - (checks_late_ ? 1 : 0);
-  open_.reset();
-  if (source_.talking)
-    note(fmt::format("Written: {} statement{}.", count, count == 1 ? "" : "s"));
-  else
-    for (const json::Value& result : member(answer->body, "results").items)
-      if (result.find("columns")) show(result);
-  return kDone;
-}
-
-int SqlShell::rollback(const SqlPiece& piece) {
-  if (!open_) return mistake(piece.line, "There is no transaction: nothing was changed.");
-  open_.reset();
-  if (source_.talking) note("Nothing of it was written.");
-  return kDone;
+int SqlShell::set_foreign_keys(const SqlPiece& piece) {
+  const std::optional<bool> on = sql_pragma_flag(piece.text);
+  if (!on) return mistake(piece.line, "PRAGMA foreign_keys takes ON or OFF.");
+  session_.set_foreign_keys(*on);
+  return open_ ? add(piece) : kDone;
 }
 
 /// In steps, as a transaction changes 32 MiB at most; ends when one frees nothing more.
@@ -378,6 +296,25 @@ void SqlShell::show(const json::Value& answer) {
   out_.flush();  // what is said about it stands below it
 }
 
+int SqlShell::show_results(const json::Value& answer, size_t line, std::string_view outcome) {
+  bool cut_off = false;
+  for (const json::Value& result : member(answer, "results").items) {
+    if (result.find("columns")) show(result);
+    cut_off = cut_off || member_true(result, "more");
+  }
+  if (!cut_off) return kDone;
+  return mistake(line, fmt::format("{}{}{}", kRowsMissing, outcome.empty() ? "" : " ", outcome));
+}
+
+void SqlShell::print_sql(const std::string& sql) {
+  out_.line(out_.terminal() ? clean_lines(sql) : sql);
+}
+
+std::string SqlShell::rows_changed(const json::Value& result) {
+  const int64_t count = member_integer(result, "changed");
+  return count == 1 ? "1 row changed." : fmt::format("{} rows changed.", count);
+}
+
 int SqlShell::mistake(size_t line, std::string_view what, int code) {
   out_.flush();
   if (source_.talking)
@@ -387,11 +324,13 @@ int SqlShell::mistake(size_t line, std::string_view what, int code) {
   else
     complain(fmt::format("{}, line {}: {}\nWhat stands before it was run, nothing after it.",
                          source_.name, line, what));
+  if (open_ && !source_.talking && !interactive_)
+    note("Nothing of the open transaction was written.");
   return code;
 }
 
 int SqlShell::refused(const json::Value& error, std::span<const SqlStatement> statements,
-                      std::string_view kept) {
+                      std::string_view kept, std::string_view advice) {
   const json::Value& data = member(error, "data");
   const auto code =
       static_cast<Code>(member_integer(error, "code", static_cast<int>(Code::internal)));
@@ -405,14 +344,15 @@ int SqlShell::refused(const json::Value& error, std::span<const SqlStatement> st
   if (code == Code::too_large && number >= 1 && number <= statements.size() &&
       sql_makes_index(statements[number - 1].sql))
     what += " An index is made before its table has many rows.";
+  if (!advice.empty()) what += '\n' + std::string(advice);
   if (const std::string_view next = next_step(code); !next.empty())
     what += '\n' + std::string(next);
   return mistake(line, what, error_row(code).exit_code);
 }
 
 int SqlShell::failed(const Result<Answer>& answer, std::span<const SqlStatement> statements,
-                     std::string_view kept) {
-  if (answer) return refused(answer->body, statements, kept);
+                     std::string_view kept, std::string_view advice) {
+  if (answer) return refused(answer->body, statements, kept, advice);
   const Error& error = answer.error();
   return mistake(statements.empty() ? 0 : statements.front().line, error.message,
                  error.code == Code::invalid_params ? kUsage : kUnreachable);

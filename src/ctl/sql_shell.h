@@ -10,6 +10,7 @@
 #include "ctl/sql_rows.h"
 #include "ctl/sql_session.h"
 #include "ctl/sql_text.h"
+#include "ctl/sql_transaction.h"
 
 namespace ptwop::ctl {
 
@@ -30,11 +31,24 @@ class SqlShell {
   int run_file(int fd, const std::string& source);
 
  private:
-  /// A transaction that somebody began: its statements wait here for their COMMIT.
-  struct Open {
+  /// A row that a dump inserts into sqlite_schema.
+  struct DumpedVirtualTable {
+    std::string name, sql;
     size_t line = 0;
-    std::vector<SqlStatement> statements;
   };
+  /// The transaction that BEGIN or SAVEPOINT opened.
+  struct Open {
+    Open(SqlSession& session, size_t first_line) : transaction(session), line(first_line) {}
+    SqlTransaction transaction;
+    size_t line;
+    bool by_savepoint = false;
+    std::vector<std::string> savepoints;  ///< In lower case, outermost first.
+    bool rows_pending = false;            ///< A statement that has not run yet may return rows.
+    bool writable_schema = false;
+    std::vector<DumpedVirtualTable> virtual_tables;  ///< Still to be created.
+  };
+  struct DumpedTable;
+  struct DumpProgress;
   struct Source {
     std::string name;
     bool talking = false;
@@ -48,11 +62,32 @@ class SqlShell {
   int write(const SqlPiece& piece);
   int write_waiting();
   int write_all(std::span<const SqlStatement> statements);
-  int add(const SqlPiece& piece);
+  int set_foreign_keys(const SqlPiece& piece);
+  int vacuum(const SqlPiece& piece);
+
+  // sql_shell_transaction.cpp
   int begin(const SqlPiece& piece);
+  int savepoint(SqlKind kind, const SqlPiece& piece);
+  int add(const SqlPiece& piece);
+  /// Runs the statements of the open transaction that have not run yet, and prints their rows.
+  int run_pending();
   int commit(const SqlPiece& piece);
   int rollback(const SqlPiece& piece);
-  int vacuum(const SqlPiece& piece);
+  int transaction_failed(const Result<Answer>& answer);
+  int abandon();
+
+  // sql_virtual_tables.cpp
+  int edit_schema(SqlKind kind, const SqlPiece& piece);
+  int restore_virtual_tables();
+  int restore_fts5(const DumpedVirtualTable& table);
+  int restore_rtree(const DumpedVirtualTable& table);
+
+  // sql_dump.cpp
+  int dump(std::span<const std::string> words, const SqlPiece& piece);
+  int dump_table(const DumpedTable& table, DumpProgress& progress);
+  int dump_rows(const DumpedTable& table, DumpProgress& progress);
+  int dump_sequences(std::span<const DumpedTable> tables);
+  int dump_header_fields();
 
   int command(const SqlPiece& piece);
   int show_tables(std::span<const std::string> words);
@@ -61,16 +96,28 @@ class SqlShell {
   int set_mode(std::span<const std::string> words, const SqlPiece& piece);
   int read(const std::string& path, const SqlPiece& piece);
   int import(std::span<const std::string> words, const SqlPiece& piece);
-  int dump(std::span<const std::string> words, const SqlPiece& piece);
+
+  // Queries of the shell itself. They see the open transaction. An error is reported, and `code` is
+  // set to the exit code.
+  /// `rows` and `more`. With `whole`, more rows than one response holds are an error.
+  Result<json::Value> page_of(std::string_view sql, const json::Value* args, int& code,
+                              bool whole = false);
   Result<json::Value> rows_of(std::string_view sql, const json::Value* args, int& code);
+  /// The quoted names of the columns that an INSERT fills.
+  Result<std::vector<std::string>> columns_of(const std::string& table, int& code);
 
   void show(const json::Value& answer);
+  /// Prints the rows in the `results` of sql.exec. If some were cut off, that is an error, and its
+  /// message ends with `outcome`.
+  int show_results(const json::Value& answer, size_t line, std::string_view outcome);
+  void print_sql(const std::string& sql);
+  static std::string rows_changed(const json::Value& result);
   /// What happened, and where; returns the exit code.
   int mistake(size_t line, std::string_view what, int code = kFailed);
   int refused(const json::Value& error, std::span<const SqlStatement> statements,
-              std::string_view kept);
+              std::string_view kept, std::string_view advice);
   int failed(const Result<Answer>& answer, std::span<const SqlStatement> statements,
-             std::string_view kept);
+             std::string_view kept, std::string_view advice = "");
   std::vector<std::string> complete(std::string_view before, size_t& begin);
 
   SqlSession session_;
@@ -82,9 +129,9 @@ class SqlShell {
   /// Of a file, each to be written by itself: as many as wait go together, which is faster.
   std::vector<SqlStatement> waiting_;
   size_t waiting_bytes_ = 0;
-  bool checks_late_ = false;  ///< Foreign keys: at the end of each transaction.
   Source source_;
   int depth_ = 0;  ///< Of files that read files.
+  bool interactive_ = false;  ///< Also while a file is read.
   bool quit_ = false;
 };
 

@@ -111,6 +111,7 @@ SqlKind kind_of_pragma(Tokens& tokens) {
   std::string name = tokens.next(), then = tokens.next();
   if (then == ".") name = tokens.next(), then = tokens.next();
   if (name == "foreign_keys" && (then == "=" || then == "(")) return SqlKind::foreign_keys;
+  if (name == "writable_schema" && then == "=") return SqlKind::writable_schema;
   if (name == "incremental_vacuum" || name == "optimize") return SqlKind::write;
   const bool writes =
       name == "user_version" || name == "application_id" || name == "defer_foreign_keys";
@@ -248,15 +249,83 @@ SqlKind sql_kind(std::string_view statement) {
   if (word == "begin") return SqlKind::begin;
   if (word == "commit" || word == "end") return SqlKind::commit;
   if (word == "vacuum") return SqlKind::vacuum;
+  if (word == "savepoint") return SqlKind::savepoint;
+  if (word == "release") return SqlKind::release;
+  if (word == "insert" || word == "create") {
+    std::string name = tokens.next();
+    while (name == "into" || name == "table" || name == "if" || name == "not" || name == "exists")
+      name = tokens.next();
+    const bool edits = word == "create" ? name == "sqlite_sequence"
+                                        : name == "sqlite_schema" || name == "sqlite_master";
+    return edits ? SqlKind::edits_schema : SqlKind::write;
+  }
   if (word != "rollback") return SqlKind::write;
   std::string then = tokens.next();
   if (then == "transaction") then = tokens.next();
-  return then == "to" ? SqlKind::write : SqlKind::rollback;
+  return then == "to" ? SqlKind::rollback_to : SqlKind::rollback;
 }
 
 bool sql_defines(std::string_view statement) {
   const std::string word = Tokens(statement).next();
   return word == "create" || word == "drop" || word == "alter";
+}
+
+bool sql_can_be_batched(std::string_view statement) {
+  // A dropped table's orphans are looked for at the commit, and a PRAGMA may last until then.
+  const std::string word = Tokens(statement).next();
+  return word != "drop" && word != "pragma";
+}
+
+std::vector<std::string_view> sql_tokens(std::string_view statement) {
+  std::vector<std::string_view> out;
+  for (size_t at = 0; at < statement.size();) {
+    const SqlToken token = sql_token(statement, at);
+    if (token.kind != TokenKind::blank) out.push_back(statement.substr(at, token.end - at));
+    at = token.end;
+  }
+  return out;
+}
+
+std::string sql_unquoted(std::string_view token) {
+  if (token.size() < 2 || in_word(token[0])) return std::string(token);
+  std::string out;
+  for (size_t i = 1; i + 1 < token.size(); i += token[i] == token.back() ? 2 : 1) out += token[i];
+  return out;
+}
+
+std::optional<bool> sql_pragma_flag(std::string_view pragma) {
+  std::vector<std::string_view> tokens = sql_tokens(pragma);
+  if (!tokens.empty() && tokens.back() == ")") tokens.pop_back();
+  if (tokens.size() < 2 || (tokens.end()[-2] != "=" && tokens.end()[-2] != "("))
+    return std::nullopt;
+  const std::string value = lower(sql_unquoted(tokens.back()));
+  if (value == "1" || value == "on" || value == "true" || value == "yes") return true;
+  if (value == "0" || value == "off" || value == "false" || value == "no") return false;
+  return std::nullopt;
+}
+
+std::string sql_module(std::string_view statement) {
+  if (Tokens head(statement); head.next() != "create" || head.next() != "virtual") return "";
+  const std::vector<std::string_view> tokens = sql_tokens(statement);
+  for (size_t i = 0; i + 1 < tokens.size(); ++i)
+    if (lower(std::string(tokens[i])) == "using") return lower(sql_unquoted(tokens[i + 1]));
+  return "";
+}
+
+std::optional<std::string> sql_fts5_content(std::string_view statement) {
+  if (sql_module(statement) != "fts5") return std::nullopt;
+  const std::vector<std::string_view> tokens = sql_tokens(statement);
+  for (size_t i = 0; i + 2 < tokens.size(); ++i) {
+    if (lower(std::string(tokens[i])) != "content" || tokens[i + 1] != "=") continue;
+    return tokens[i + 2] == "," || tokens[i + 2] == ")" ? "" : sql_unquoted(tokens[i + 2]);
+  }
+  return std::nullopt;
+}
+
+std::string sql_terminated(std::string_view statement) {
+  for (const char* const end : {";", "\n;"})
+    if (std::string out = std::string(statement) + end; sql_tokens(out).back() == ";") return out;
+  return std::string(statement) + "*/;";
 }
 
 bool sql_makes_index(std::string_view statement) {

@@ -71,11 +71,32 @@ enum class SqlKind : uint8_t {
   commit,
   rollback,
   vacuum,
-  foreign_keys, /* PRAGMA foreign_keys=…, as dumps of sqlite3 begin */
+  savepoint,
+  release,
+  rollback_to,
+  foreign_keys,    /* PRAGMA foreign_keys=… */
+  writable_schema, /* PRAGMA writable_schema=… */
+  edits_schema,    /* inserts into sqlite_schema, or creates sqlite_sequence */
 };
 SqlKind sql_kind(std::string_view statement);
 /// Whether a statement may change what tables and columns there are.
 bool sql_defines(std::string_view statement);
+
+/// Whether the result is the same when it shares a transaction with its neighbours.
+bool sql_can_be_batched(std::string_view statement);
+
+/// All tokens but blanks, as they are written.
+std::vector<std::string_view> sql_tokens(std::string_view statement);
+/// The text or name that a token stands for.
+std::string sql_unquoted(std::string_view token);
+/// The value that a PRAGMA sets, if it is ON or OFF in one of SQLite's spellings.
+std::optional<bool> sql_pragma_flag(std::string_view pragma);
+/// The module of a CREATE VIRTUAL TABLE in lower case; "" for any other statement.
+std::string sql_module(std::string_view statement);
+/// The `content` option of an FTS5 table: another table's name, or "" for a contentless one.
+std::optional<std::string> sql_fts5_content(std::string_view statement);
+/// With a semicolon that no trailing comment swallows.
+std::string sql_terminated(std::string_view statement);
 
 /// CREATE INDEX, which changes as much as the table has rows.
 bool sql_makes_index(std::string_view statement);
