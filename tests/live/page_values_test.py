@@ -107,9 +107,6 @@ class Values(PageCase):
         self.assertEqual(self.rows(), [["1.0", str(LONG)], ["2.5", "1"]])
 
     def test_infinity_is_shown(self):
-        self.page.run("""{
-            const real = window.fetch, body = '{"jsonrpc":"2.0","id":1,"result":{"columns":["a","b"],"rows":[[1,9e999],[2,-9e999]],"more":false}}';
-            window.fetch = async (where, options) => (options?.body?.includes?.("query.run") ? new Response(body) : real(where, options)); }""")
         self.page.click("SQL")
         self.page.type("#sql", "SELECT 1, 9e999 UNION ALL SELECT 2, -9e999")
         self.page.click("Run")

@@ -81,7 +81,7 @@ TEST_CASE("a DROP TABLE that leaves no new orphans commits") {
   SUBCASE("both tables, the parent first") {
     client.change({"DROP TABLE maker", "DROP TABLE part"});
   }
-  SUBCASE("the referring rows too") { client.change({"DROP TABLE maker", "DELETE FROM part"}); }
+  SUBCASE("the referring rows too") { client.change({"DELETE FROM part", "DROP TABLE maker"}); }
   SUBCASE("rolled back") { client.change({"SAVEPOINT a", "DROP TABLE maker", "ROLLBACK TO a"}); }
   SUBCASE("only explained") { client.change({"EXPLAIN DROP TABLE maker"}); }
   SUBCASE("with a deferred violation in the dropped table") {
