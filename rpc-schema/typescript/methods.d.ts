@@ -303,6 +303,7 @@ export interface DocEntry {
   writer: string;
   time_ms: number;
   version: number;
+  expires_ms?: number;
 }
 
 export interface DocHistoryResult {
@@ -387,6 +388,7 @@ export interface KvGetResult {
   writer: string;
   time_ms: number;
   version: number;
+  expires_ms?: number;
   siblings?: Array<KvSibling | KvSibling1>;
 }
 
@@ -595,6 +597,7 @@ export interface RaftResult2 {
   value: Value;
   version: number;
   time_ms: number;
+  left_ms?: number;
 }
 
 export interface RaftUnlockResult {
@@ -621,8 +624,16 @@ export interface SqlExecStatements {
   args?: Array<Value> | { [name: string]: Value } | null;
 }
 
+export interface Session {
+  foreign_keys?: boolean;
+  last_insert_rowid?: number;
+  changes?: number;
+  total_changes?: number;
+}
+
 export interface SqlExecResult {
   results: Array<SqlExecResultResults>;
+  session?: Session;
   at?: string;
 }
 
@@ -652,6 +663,12 @@ export interface SqlMigrateStatements {
 
 export interface SqlMigrateResult {
   at: string;
+  failed?: Array<SqlMigrateResultFailed>;
+}
+
+export interface SqlMigrateResultFailed {
+  partition: string;
+  reason: string;
 }
 
 export interface SqlPartitionsResult {
@@ -816,7 +833,7 @@ export interface Methods {
   };
   count: {
     /** Add to a counter. */
-    add(channel: string, more?: { key?: string; by?: number; request?: string }): Promise<CountAddResult>;
+    add(channel: string, more?: { key?: string; by?: number | bigint; request?: string }): Promise<CountAddResult>;
     /** Read a counter. */
     get(channel: string, more?: { key?: string }): Promise<CountGetResult>;
     /** List counters. */
@@ -862,7 +879,7 @@ export interface Methods {
     /** List keys and values. */
     list(channel: string, more?: { prefix?: string; after?: string; limit?: number; reverse?: boolean; details?: boolean; as_of?: number }): Promise<KvListResult>;
     /** Set a key. */
-    put(channel: string, key: string, value: Value, more?: { ttl_ms?: number; request?: string; if_version?: number }): Promise<KvPutResult>;
+    put(channel: string, key: string, value: Value, more?: { ttl_ms?: number; request?: string; if_version?: number; keep_ttl?: boolean }): Promise<KvPutResult>;
   };
   log: {
     /** Append an entry. */
@@ -920,7 +937,7 @@ export interface Methods {
     /** End a transaction, which then counts. */
     commit(tx: string, more?: { timeout_ms?: number }): Promise<SqlCommitResult>;
     /** Run statements, all of them or none. */
-    exec(channel: string, statements: Array<SqlExecStatements>, more?: { partition?: string; request?: string; tx?: string; timeout_ms?: number }): Promise<SqlExecResult>;
+    exec(channel: string, statements: Array<SqlExecStatements>, more?: { partition?: string; request?: string; tx?: string; timeout_ms?: number; session?: Session }): Promise<SqlExecResult>;
     /** Write a database to a plain SQLite file. */
     export(channel: string, file: string, more?: { partition?: string }): Promise<SqlExportResult>;
     /** Make a plain SQLite file a database of a channel. */
@@ -932,7 +949,7 @@ export interface Methods {
     /** Say who keeps a partition. */
     place(channel: string, partition: string, more?: { voters?: Array<string>; drop?: boolean; timeout_ms?: number }): Promise<SqlPlaceResult>;
     /** Ask a database. */
-    query(channel: string, sql: string, more?: { args?: Value; partition?: string; stale?: boolean; limit?: number; timeout_ms?: number }): Promise<SqlQueryResult>;
+    query(channel: string, sql: string, more?: { args?: Value; partition?: string; stale?: boolean; limit?: number; timeout_ms?: number; session?: Session }): Promise<SqlQueryResult>;
     /** End a transaction, of which nothing counts. */
     rollback(tx: string): Promise<SqlRollbackResult>;
   };

@@ -51,6 +51,28 @@ size_t behind_quote(std::string_view text, size_t at, char close) {
   }
 }
 
+/// Like sql_token, but a CR also ends a `--` comment, as it ends the line in an editor.
+SqlToken script_token(std::string_view text, size_t at) {
+  if (text.substr(at, 2) != "--") return sql_token(text, at);
+  return {TokenKind::blank, std::min(text.find_first_of("\r\n", at), text.size())};
+}
+
+/// Replaces CRLF and CR with LF, except inside strings and quoted names.
+std::string with_lf_line_ends(std::string_view text) {
+  if (text.find('\r') == text.npos) return std::string(text);
+  std::string out;
+  for (size_t at = 0; at < text.size();) {
+    const SqlToken token = script_token(text, at);
+    for (; at < token.end; ++at) {
+      if (text[at] != '\r' || token.kind == TokenKind::quoted)
+        out += text[at];
+      else if (text.substr(at, 2) != "\r\n")
+        out += '\n';
+    }
+  }
+  return out;
+}
+
 /// Words and signs, one after the other, without what is blank.
 class Tokens {
  public:
@@ -89,6 +111,7 @@ SqlKind kind_of_pragma(Tokens& tokens) {
   std::string name = tokens.next(), then = tokens.next();
   if (then == ".") name = tokens.next(), then = tokens.next();
   if (name == "foreign_keys" && (then == "=" || then == "(")) return SqlKind::foreign_keys;
+  if (name == "writable_schema" && then == "=") return SqlKind::writable_schema;
   if (name == "incremental_vacuum" || name == "optimize") return SqlKind::write;
   const bool writes =
       name == "user_version" || name == "application_id" || name == "defer_foreign_keys";
@@ -106,6 +129,8 @@ SqlToken sql_token(std::string_view text, size_t at) {
     while (at < text.size() && is_blank(text[at])) ++at;
     return {TokenKind::blank, at};
   }
+  // SQLite skips a byte-order mark here. `cat a.sql b.sql` puts one in the middle of a script.
+  if (text.substr(at, 3) == "\xef\xbb\xbf") return {TokenKind::blank, at + 3};
   if (text.substr(at, 2) == "--")
     return {TokenKind::blank, std::min(text.find('\n', at), text.size())};
   if (text.substr(at, 2) == "/*") {
@@ -118,6 +143,13 @@ SqlToken sql_token(std::string_view text, size_t at) {
   if (!in_word(c)) return {TokenKind::sign, at + 1};
   while (at < text.size() && in_word(text[at])) ++at;
   return {TokenKind::word, at};
+}
+
+size_t count_line_ends(std::string_view text) {
+  size_t count = 0;
+  for (size_t at = 0; at < text.size(); ++at)
+    count += text[at] == '\n' || (text[at] == '\r' && text.substr(at, 2) != "\r\n");
+  return count;
 }
 
 // --- several statements
@@ -143,7 +175,7 @@ void SqlText::read(const SqlToken& token, std::string_view word) {
 std::optional<SqlPiece> SqlText::next() {
   open_ = false;
   while (at_ < text_.size()) {
-    const SqlToken token = sql_token(text_, at_);
+    const SqlToken token = script_token(text_, at_);
     const std::string_view its = std::string_view(text_).substr(at_, token.end - at_);
     // What is at the end of what came may go on.
     const bool whole = finished_ || token.end < text_.size() || its == ";" || its.ends_with('\n');
@@ -152,14 +184,14 @@ std::optional<SqlPiece> SqlText::next() {
       return std::nullopt;
     }
     if (token.kind == TokenKind::blank) {
-      if (!begun_) line_ += static_cast<size_t>(std::ranges::count(its, '\n'));
+      if (!begun_) line_ += count_line_ends(its);
       at_ = token.end;
       continue;
     }
     if (!begun_) {
       first_ = at_;
       if (its == "." || its == "#") {
-        const size_t end = text_.find('\n', at_);
+        const size_t end = text_.find_first_of("\r\n", at_);
         if (end == text_.npos && !finished_) return std::nullopt;
         SqlPiece line = take(std::min(end, text_.size()), true);
         if (line.text.front() == '#') continue;
@@ -186,9 +218,12 @@ std::optional<SqlPiece> SqlText::next() {
 
 /// The next one begins at `end`.
 SqlPiece SqlText::take(size_t end, bool command) {
-  SqlPiece out{line_, text_.substr(first_, end - first_), command};
-  line_ += static_cast<size_t>(std::ranges::count(out.text, '\n'));
+  SqlPiece out{line_, with_lf_line_ends(std::string_view(text_).substr(first_, end - first_)),
+               command};
+  line_ += count_line_ends(out.text);
   out.text.erase(out.text.find_last_not_of(" \t\r\n\f") + 1);
+  // A semicolon typed out of habit is not part of the last argument: `.import a.csv t;`.
+  if (command && out.text.ends_with(';') && !out.text.ends_with("\\;")) out.text.pop_back();
   text_.erase(0, end);
   first_ = at_ = 0;
   begun_ = after_semicolon_ = after_end_ = false;
@@ -214,15 +249,83 @@ SqlKind sql_kind(std::string_view statement) {
   if (word == "begin") return SqlKind::begin;
   if (word == "commit" || word == "end") return SqlKind::commit;
   if (word == "vacuum") return SqlKind::vacuum;
+  if (word == "savepoint") return SqlKind::savepoint;
+  if (word == "release") return SqlKind::release;
+  if (word == "insert" || word == "create") {
+    std::string name = tokens.next();
+    while (name == "into" || name == "table" || name == "if" || name == "not" || name == "exists")
+      name = tokens.next();
+    const bool edits = word == "create" ? name == "sqlite_sequence"
+                                        : name == "sqlite_schema" || name == "sqlite_master";
+    return edits ? SqlKind::edits_schema : SqlKind::write;
+  }
   if (word != "rollback") return SqlKind::write;
   std::string then = tokens.next();
   if (then == "transaction") then = tokens.next();
-  return then == "to" ? SqlKind::write : SqlKind::rollback;
+  return then == "to" ? SqlKind::rollback_to : SqlKind::rollback;
 }
 
 bool sql_defines(std::string_view statement) {
   const std::string word = Tokens(statement).next();
   return word == "create" || word == "drop" || word == "alter";
+}
+
+bool sql_can_be_batched(std::string_view statement) {
+  // A dropped table's orphans are looked for at the commit, and a PRAGMA may last until then.
+  const std::string word = Tokens(statement).next();
+  return word != "drop" && word != "pragma";
+}
+
+std::vector<std::string_view> sql_tokens(std::string_view statement) {
+  std::vector<std::string_view> out;
+  for (size_t at = 0; at < statement.size();) {
+    const SqlToken token = sql_token(statement, at);
+    if (token.kind != TokenKind::blank) out.push_back(statement.substr(at, token.end - at));
+    at = token.end;
+  }
+  return out;
+}
+
+std::string sql_unquoted(std::string_view token) {
+  if (token.size() < 2 || in_word(token[0])) return std::string(token);
+  std::string out;
+  for (size_t i = 1; i + 1 < token.size(); i += token[i] == token.back() ? 2 : 1) out += token[i];
+  return out;
+}
+
+std::optional<bool> sql_pragma_flag(std::string_view pragma) {
+  std::vector<std::string_view> tokens = sql_tokens(pragma);
+  if (!tokens.empty() && tokens.back() == ")") tokens.pop_back();
+  if (tokens.size() < 2 || (tokens.end()[-2] != "=" && tokens.end()[-2] != "("))
+    return std::nullopt;
+  const std::string value = lower(sql_unquoted(tokens.back()));
+  if (value == "1" || value == "on" || value == "true" || value == "yes") return true;
+  if (value == "0" || value == "off" || value == "false" || value == "no") return false;
+  return std::nullopt;
+}
+
+std::string sql_module(std::string_view statement) {
+  if (Tokens head(statement); head.next() != "create" || head.next() != "virtual") return "";
+  const std::vector<std::string_view> tokens = sql_tokens(statement);
+  for (size_t i = 0; i + 1 < tokens.size(); ++i)
+    if (lower(std::string(tokens[i])) == "using") return lower(sql_unquoted(tokens[i + 1]));
+  return "";
+}
+
+std::optional<std::string> sql_fts5_content(std::string_view statement) {
+  if (sql_module(statement) != "fts5") return std::nullopt;
+  const std::vector<std::string_view> tokens = sql_tokens(statement);
+  for (size_t i = 0; i + 2 < tokens.size(); ++i) {
+    if (lower(std::string(tokens[i])) != "content" || tokens[i + 1] != "=") continue;
+    return tokens[i + 2] == "," || tokens[i + 2] == ")" ? "" : sql_unquoted(tokens[i + 2]);
+  }
+  return std::nullopt;
+}
+
+std::string sql_terminated(std::string_view statement) {
+  for (const char* const end : {";", "\n;"})
+    if (std::string out = std::string(statement) + end; sql_tokens(out).back() == ";") return out;
+  return std::string(statement) + "*/;";
 }
 
 bool sql_makes_index(std::string_view statement) {

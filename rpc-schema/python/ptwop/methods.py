@@ -311,6 +311,7 @@ class DocEntry(TypedDict):
     writer: str
     time_ms: int
     version: int
+    expires_ms: NotRequired[int]
 
 
 class DocHistoryResult(TypedDict):
@@ -394,6 +395,7 @@ class KvGetResult(TypedDict):
     writer: str
     time_ms: int
     version: int
+    expires_ms: NotRequired[int]
     siblings: NotRequired[List[KvSibling | KvSibling1]]
 
 
@@ -601,6 +603,7 @@ class RaftResult2(TypedDict):
     value: Value
     version: int
     time_ms: int
+    left_ms: NotRequired[int]
 
 
 class RaftUnlockResult(TypedDict):
@@ -627,8 +630,16 @@ class SqlExecStatements(TypedDict):
     args: NotRequired[List[Value] | dict[str, Value] | None]
 
 
+class Session(TypedDict):
+    foreign_keys: NotRequired[bool]
+    last_insert_rowid: NotRequired[int]
+    changes: NotRequired[int]
+    total_changes: NotRequired[int]
+
+
 class SqlExecResult(TypedDict):
     results: List[SqlExecResultResults]
+    session: NotRequired[Session]
     at: NotRequired[str]
 
 
@@ -658,6 +669,12 @@ class SqlMigrateStatements(TypedDict):
 
 class SqlMigrateResult(TypedDict):
     at: str
+    failed: NotRequired[List[SqlMigrateResultFailed]]
+
+
+class SqlMigrateResultFailed(TypedDict):
+    partition: str
+    reason: str
 
 
 class SqlPartitionsResult(TypedDict):
@@ -959,9 +976,9 @@ class Kv:
         """List keys and values."""
         return cast("KvListResult", self._call("kv.list", {"channel": channel, "prefix": prefix, "after": after, "limit": limit, "reverse": reverse, "details": details, "as_of": as_of}))
 
-    def put(self, channel: str, key: str, value: Value, *, ttl_ms: int | None = None, request: str | None = None, if_version: int | None = None) -> KvPutResult:
+    def put(self, channel: str, key: str, value: Value, *, ttl_ms: int | None = None, request: str | None = None, if_version: int | None = None, keep_ttl: bool | None = None) -> KvPutResult:
         """Set a key."""
-        return cast("KvPutResult", self._call("kv.put", {"channel": channel, "key": key, "value": value, "ttl_ms": ttl_ms, "request": request, "if_version": if_version}))
+        return cast("KvPutResult", self._call("kv.put", {"channel": channel, "key": key, "value": value, "ttl_ms": ttl_ms, "request": request, "if_version": if_version, "keep_ttl": keep_ttl}))
 
 
 class Log:
@@ -1080,9 +1097,9 @@ class Sql:
         """End a transaction, which then counts."""
         return cast("SqlCommitResult", self._call("sql.commit", {"tx": tx, "timeout_ms": timeout_ms}))
 
-    def exec(self, channel: str, statements: List[SqlExecStatements], *, partition: str | None = None, request: str | None = None, tx: str | None = None, timeout_ms: int | None = None) -> SqlExecResult:
+    def exec(self, channel: str, statements: List[SqlExecStatements], *, partition: str | None = None, request: str | None = None, tx: str | None = None, timeout_ms: int | None = None, session: Session | None = None) -> SqlExecResult:
         """Run statements, all of them or none."""
-        return cast("SqlExecResult", self._call("sql.exec", {"channel": channel, "statements": statements, "partition": partition, "request": request, "tx": tx, "timeout_ms": timeout_ms}))
+        return cast("SqlExecResult", self._call("sql.exec", {"channel": channel, "statements": statements, "partition": partition, "request": request, "tx": tx, "timeout_ms": timeout_ms, "session": session}))
 
     def export(self, channel: str, file: str, *, partition: str | None = None) -> SqlExportResult:
         """Write a database to a plain SQLite file."""
@@ -1104,9 +1121,9 @@ class Sql:
         """Say who keeps a partition."""
         return cast("SqlPlaceResult", self._call("sql.place", {"channel": channel, "partition": partition, "voters": voters, "drop": drop, "timeout_ms": timeout_ms}))
 
-    def query(self, channel: str, sql: str, *, args: Value | None = None, partition: str | None = None, stale: bool | None = None, limit: int | None = None, timeout_ms: int | None = None) -> SqlQueryResult:
+    def query(self, channel: str, sql: str, *, args: Value | None = None, partition: str | None = None, stale: bool | None = None, limit: int | None = None, timeout_ms: int | None = None, session: Session | None = None) -> SqlQueryResult:
         """Ask a database."""
-        return cast("SqlQueryResult", self._call("sql.query", {"channel": channel, "sql": sql, "args": args, "partition": partition, "stale": stale, "limit": limit, "timeout_ms": timeout_ms}))
+        return cast("SqlQueryResult", self._call("sql.query", {"channel": channel, "sql": sql, "args": args, "partition": partition, "stale": stale, "limit": limit, "timeout_ms": timeout_ms, "session": session}))
 
     def rollback(self, tx: str) -> SqlRollbackResult:
         """End a transaction, of which nothing counts."""
@@ -1355,9 +1372,9 @@ class AsyncKv:
         """List keys and values."""
         return cast("KvListResult", await self._call("kv.list", {"channel": channel, "prefix": prefix, "after": after, "limit": limit, "reverse": reverse, "details": details, "as_of": as_of}))
 
-    async def put(self, channel: str, key: str, value: Value, *, ttl_ms: int | None = None, request: str | None = None, if_version: int | None = None) -> KvPutResult:
+    async def put(self, channel: str, key: str, value: Value, *, ttl_ms: int | None = None, request: str | None = None, if_version: int | None = None, keep_ttl: bool | None = None) -> KvPutResult:
         """Set a key."""
-        return cast("KvPutResult", await self._call("kv.put", {"channel": channel, "key": key, "value": value, "ttl_ms": ttl_ms, "request": request, "if_version": if_version}))
+        return cast("KvPutResult", await self._call("kv.put", {"channel": channel, "key": key, "value": value, "ttl_ms": ttl_ms, "request": request, "if_version": if_version, "keep_ttl": keep_ttl}))
 
 
 class AsyncLog:
@@ -1476,9 +1493,9 @@ class AsyncSql:
         """End a transaction, which then counts."""
         return cast("SqlCommitResult", await self._call("sql.commit", {"tx": tx, "timeout_ms": timeout_ms}))
 
-    async def exec(self, channel: str, statements: List[SqlExecStatements], *, partition: str | None = None, request: str | None = None, tx: str | None = None, timeout_ms: int | None = None) -> SqlExecResult:
+    async def exec(self, channel: str, statements: List[SqlExecStatements], *, partition: str | None = None, request: str | None = None, tx: str | None = None, timeout_ms: int | None = None, session: Session | None = None) -> SqlExecResult:
         """Run statements, all of them or none."""
-        return cast("SqlExecResult", await self._call("sql.exec", {"channel": channel, "statements": statements, "partition": partition, "request": request, "tx": tx, "timeout_ms": timeout_ms}))
+        return cast("SqlExecResult", await self._call("sql.exec", {"channel": channel, "statements": statements, "partition": partition, "request": request, "tx": tx, "timeout_ms": timeout_ms, "session": session}))
 
     async def export(self, channel: str, file: str, *, partition: str | None = None) -> SqlExportResult:
         """Write a database to a plain SQLite file."""
@@ -1500,9 +1517,9 @@ class AsyncSql:
         """Say who keeps a partition."""
         return cast("SqlPlaceResult", await self._call("sql.place", {"channel": channel, "partition": partition, "voters": voters, "drop": drop, "timeout_ms": timeout_ms}))
 
-    async def query(self, channel: str, sql: str, *, args: Value | None = None, partition: str | None = None, stale: bool | None = None, limit: int | None = None, timeout_ms: int | None = None) -> SqlQueryResult:
+    async def query(self, channel: str, sql: str, *, args: Value | None = None, partition: str | None = None, stale: bool | None = None, limit: int | None = None, timeout_ms: int | None = None, session: Session | None = None) -> SqlQueryResult:
         """Ask a database."""
-        return cast("SqlQueryResult", await self._call("sql.query", {"channel": channel, "sql": sql, "args": args, "partition": partition, "stale": stale, "limit": limit, "timeout_ms": timeout_ms}))
+        return cast("SqlQueryResult", await self._call("sql.query", {"channel": channel, "sql": sql, "args": args, "partition": partition, "stale": stale, "limit": limit, "timeout_ms": timeout_ms, "session": session}))
 
     async def rollback(self, tx: str) -> SqlRollbackResult:
         """End a transaction, of which nothing counts."""
