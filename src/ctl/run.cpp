@@ -25,7 +25,7 @@
 #include "ctl/render.h"
 #include "ctl/requests.h"
 #include "ctl/shell.h"
-#include "ctl/sql.h"
+#include "ctl/sql/entry.h"
 #include "ctl/status.h"
 #include "ctl/text.h"
 #include "ctl/values.h"

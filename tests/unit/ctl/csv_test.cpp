@@ -1,8 +1,8 @@
-#include "ctl/csv.h"
+#include "ctl/sql/csv.h"
 
 #include <doctest/doctest.h>
 
-#include "ctl/number_text.h"
+#include "ctl/sql/number_text.h"
 
 using namespace ptwop;
 using namespace ptwop::ctl;

@@ -1,9 +1,9 @@
-#include "ctl/sql_text.h"
+#include "ctl/sql/text.h"
 
 #include <doctest/doctest.h>
 
-#include "ctl/sql_characters.h"
-#include "ctl/sql_rows.h"
+#include "ctl/sql/characters.h"
+#include "ctl/sql/rows.h"
 
 using namespace ptwop;
 using namespace ptwop::ctl;

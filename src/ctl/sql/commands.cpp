@@ -1,0 +1,189 @@
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <cstring>
+
+#include "base/files.h"
+#include "ctl/command.h"
+#include "ctl/nearest.h"
+#include "ctl/render.h"
+#include "ctl/sql/shell.h"
+#include "ctl/text.h"
+#include "ctl/values.h"
+
+namespace ptwop::ctl {
+namespace {
+
+using Words = std::span<const std::string>;
+
+constexpr std::array kSqlCommands = {
+    SqlCommand{".tables", "[LIKE]", "Tables and views"},
+    SqlCommand{".schema", "[TABLE]", "The statements that made them"},
+    SqlCommand{".mode", "MODE",
+               "Show rows as list, column, table, box, csv, spreadsheet, json or line"},
+    SqlCommand{".headers", "on|off", "Show the columns' names"},
+    SqlCommand{".import", "[OPTIONS] FILE TABLE",
+               "Load a CSV file; .import --help lists the options"},
+    SqlCommand{".dump", "[TABLE]", "All of it as SQL"},
+    SqlCommand{".read", "FILE", "Run the statements in a file"},
+    SqlCommand{".partitions", "", "The databases of the channel"},
+    SqlCommand{".help", "", "This"},
+    SqlCommand{".quit", "", "End (as does Ctrl-D)"},
+};
+
+constexpr int kDepthOfFilesMax = 16;
+
+json::Value arguments(std::string text) {
+  json::Value out;
+  out.kind = json::Kind::array;
+  out.items.push_back(text_value(std::move(text)));
+  return out;
+}
+
+}  // namespace
+
+std::span<const SqlCommand> sql_commands() { return kSqlCommands; }
+
+int SqlShell::command(const SqlPiece& piece) {
+  const auto split = split_words(piece.text);
+  if (!split) return mistake(piece.line, split.error().message, kUsage);
+  const std::string name = split->front() == ".exit" ? ".quit" : split->front();
+  const Words words = Words(*split).subspan(1);
+  const auto found = std::ranges::find(kSqlCommands, name, &SqlCommand::name);
+  if (found == kSqlCommands.end()) {
+    std::vector<std::string_view> names;
+    names.reserve(kSqlCommands.size());
+    for (const SqlCommand& one : kSqlCommands) names.push_back(one.name);
+    const std::string_view near = nearest(name, names);
+    return mistake(
+        piece.line,
+        fmt::format("There is no command {}. {}", clean(name),
+                    near.empty() ? ".help shows them." : fmt::format("Did you mean {}?", near)),
+        kUsage);
+  }
+  const auto usage = [&] {
+    return mistake(piece.line, fmt::format("Usage: {} {}", found->name, found->arguments), kUsage);
+  };
+  const size_t most = name == ".import" ? words.size() : found->arguments.empty() ? 0 : 1;
+  if (words.size() > most ||
+      (words.empty() && !found->arguments.empty() && !found->arguments.starts_with('[')))
+    return usage();
+  if (name == ".tables") return show_tables(words);
+  if (name == ".schema") return show_schema(words);
+  if (name == ".mode") return set_mode(words, piece);
+  if (name == ".import") return import(words, piece);
+  if (name == ".dump") return dump(words, piece);
+  if (name == ".read") return read(words[0], piece);
+  if (name == ".partitions") return show_partitions();
+  if (name == ".headers") {
+    if (words[0] != "on" && words[0] != "off") return usage();
+    headings_ = words[0] == "on";
+  }
+  if (name == ".quit") quit_ = true;
+  if (name == ".help")
+    for (const SqlCommand& one : kSqlCommands)
+      out_.line(
+          fmt::format("{:<32}{}", fmt::format("{} {}", one.name, one.arguments), one.summary));
+  return kDone;
+}
+
+Result<json::Value> SqlShell::page_of(std::string_view sql, const json::Value* args, int& code,
+                                      bool whole) {
+  if (open_) {
+    code = run_pending();
+    if (code != kDone) return fail(Code::internal, "");
+    open_->transaction.add({std::string(sql), args ? std::optional(*args) : std::nullopt, 0});
+  }
+  const auto answer = open_ ? open_->transaction.run() : session_.ask(sql, args);
+  if (open_ && source_.talking) open_->transaction.remove_last();
+  code = answer && answer->ok ? kDone : failed(answer, {}, "");
+  if (code != kDone) return fail(Code::internal, "");
+  const json::Value& page = open_ ? member(answer->body, "results").items.back() : answer->body;
+  if (!whole || !member_true(page, "more")) return page;
+  code = mistake(0, "The schema is larger than one response (4 MiB), so it cannot be listed.");
+  return fail(Code::internal, "");
+}
+
+Result<json::Value> SqlShell::rows_of(std::string_view sql, const json::Value* args, int& code) {
+  PTWOP_TRY(const json::Value page, page_of(sql, args, code, true));
+  return member(page, "rows");
+}
+
+Result<std::vector<std::string>> SqlShell::columns_of(const std::string& table, int& code) {
+  const json::Value name = arguments(table);
+  PTWOP_TRY(const json::Value rows, rows_of("select name from pragma_table_info(?)", &name, code));
+  std::vector<std::string> columns;
+  columns.reserve(rows.items.size());
+  for (const json::Value& row : rows.items) columns.push_back(sql_quoted_name(row.items[0].text));
+  return columns;
+}
+
+int SqlShell::show_tables(Words words) {
+  const json::Value like = arguments(words.empty() ? "%" : words[0]);
+  int code = kDone;
+  const auto rows = rows_of(
+      "select name from sqlite_schema where type in ('table', 'view') and name not like "
+      "'sqlite~_%' escape '~' and name like ? order by 1",
+      &like, code);
+  if (!rows) return code;
+  std::vector<std::string> names;
+  names.reserve(rows->items.size());
+  for (const json::Value& row : rows->items) names.push_back(clean(row.items[0].text));
+  out_.write(in_columns(names, out_.terminal() ? out_.columns() : 1));
+  return kDone;
+}
+
+int SqlShell::show_schema(Words words) {
+  const json::Value table = arguments(words.empty() ? "" : words[0]);
+  int code = kDone;
+  const auto rows = rows_of(
+      "select sql from sqlite_schema where sql is not null and name not like 'sqlite~_%' escape "
+      "'~' and (?1 = '' or lower(tbl_name) = lower(?1)) order by rowid",
+      &table, code);
+  if (!rows) return code;
+  for (const json::Value& row : rows->items) print_sql(sql_terminated(row.items[0].text));
+  return kDone;
+}
+
+int SqlShell::show_partitions() {
+  std::string after;
+  do {
+    const auto answer = session_.partitions(after);
+    if (!answer || !answer->ok) return failed(answer, {}, "");
+    if (mode_ == SqlMode::answer)
+      out_.line(clean_json(to_json(answer->body)));
+    else
+      out_.write(render_human(answer->body, out_.columns()));
+    after = member_text(answer->body, "next");
+  } while (!after.empty() && out_.flush());
+  return kDone;
+}
+
+int SqlShell::set_mode(Words words, const SqlPiece& piece) {
+  const auto mode = sql_mode(words[0]);
+  if (!mode)
+    return mistake(piece.line,
+                   "The modes are list, column, table, box, csv, spreadsheet, json and line.",
+                   kUsage);
+  mode_ = *mode;
+  return kDone;
+}
+
+int SqlShell::read(const std::string& path, const SqlPiece& piece) {
+  if (depth_ == kDepthOfFilesMax)
+    return mistake(piece.line, "Files that read files are too deep: does one read itself?", kUsage);
+  const files::Fd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  if (!file)
+    return mistake(piece.line, fmt::format("{} cannot be opened: {}.", path, std::strerror(errno)),
+                   kUsage);
+  ++depth_;
+  const int code = run_file(file.get(), path);
+  --depth_;
+  return code;
+}
+
+}  // namespace ptwop::ctl

@@ -1,0 +1,50 @@
+// Reads the rows of a CSV file as UTF-8, with bounded memory.
+#pragma once
+#include <optional>
+#include <string>
+
+#include "base/files.h"
+#include "ctl/decode.h"
+#include "ctl/sql/csv.h"
+
+namespace ptwop::ctl {
+
+struct CsvSource {
+  std::string path;
+  std::optional<std::string> encoding;  ///< A name for iconv. Default: UTF-8 or UTF-16, detected.
+};
+
+class CsvFile {
+ public:
+  /// Fails if the file cannot be opened, or is a known binary format such as a workbook.
+  static Result<CsvFile> open(const CsvSource& source, CsvFormat format);
+  /// Returns nothing at the end of the file. Errors name the file and the line.
+  Result<std::optional<CsvRow>> next();
+
+ private:
+  CsvFile(files::Input file, std::string path, CsvFormat format)
+      : file_(std::move(file)), path_(std::move(path)), reader_(format) {}
+  Result<std::string> read_chunk();
+  void decode(std::string_view chunk);
+
+  files::Input file_;
+  std::string path_;
+  std::optional<Transcoder> transcoder_;
+  Decoder decoder_{Decoder::Mode::verbatim};
+  CsvReader reader_;
+  std::optional<Error> undecodable_;  ///< Reported after the rows that precede it.
+  bool ended_ = false;
+};
+
+/// An error of the form "PATH, line N: WHAT".
+Error csv_error(const std::string& path, size_t line, std::string_view what);
+/// A cell in double quotes, shortened and safe to print.
+std::string shown_cell(std::string_view cell);
+/// Without the spaces, tabs, no-break spaces and byte-order marks at either end.
+std::string_view trimmed_cell(std::string_view cell);
+/// The number of cells that contain more than white space.
+size_t filled_cells(const CsvRow& row);
+/// Whether the row has only separators and white space, as a spreadsheet saves an empty row.
+inline bool is_empty_row(const CsvRow& row) { return !row.quoted && filled_cells(row) == 0; }
+
+}  // namespace ptwop::ctl

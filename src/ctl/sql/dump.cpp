@@ -1,0 +1,192 @@
+// The shell's .dump: a script that makes the same database again, here or in sqlite3.
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <map>
+
+#include "base/bytes.h"
+#include "ctl/sql/characters.h"
+#include "ctl/sql/literal.h"
+#include "ctl/sql/shell.h"
+#include "ctl/text.h"
+#include "ctl/values.h"
+
+namespace ptwop::ctl {
+namespace {
+
+/// So much SQL between BEGIN and COMMIT: what it changes fits into one transaction of a channel.
+constexpr size_t kDumpedAtOnce = 128 << 10;
+
+/// Shadow tables are left out: their virtual table creates them. The last column says whether the
+/// rowid is also a declared column (INTEGER PRIMARY KEY).
+constexpr std::string_view kDumpedSchemaSql =
+    "select s.type, s.name, s.tbl_name, s.sql, t.wr, iif(t.type = 'table',"
+    " exists (select 1 from pragma_table_info(s.name) where pk)"
+    " and not exists (select 1 from pragma_index_list(s.name) where origin = 'pk'), 0)"
+    " from sqlite_schema s left join pragma_table_list t on t.name = s.name and t.schema = 'main'"
+    " where s.sql is not null and t.type is not 'shadow' order by s.rowid";
+
+/// A name for the rowid that none of the (quoted) columns hides; "" if there is none.
+std::string rowid_name(const std::vector<std::string>& columns) {
+  for (const std::string_view name : {"rowid", "_rowid_", "oid"})
+    if (std::ranges::none_of(columns, [&](const std::string& column) {
+          return lower(column) == sql_quoted_name(name);
+        }))
+      return std::string(name);
+  return "";
+}
+
+}  // namespace
+
+struct SqlShell::DumpedTable {
+  std::string name, sql;
+  bool without_rowid = false, rowid_is_column = false;
+  std::vector<std::string> indexes;
+};
+
+struct SqlShell::DumpProgress {
+  std::string at;  ///< The position that the last query read.
+  bool changed = false;
+  size_t bytes = 0;  ///< Since the last BEGIN.
+};
+
+int SqlShell::dump(std::span<const std::string> words, const SqlPiece& piece) {
+  int code = kDone;
+  const std::string only = words.empty() ? "" : lower(words[0]);
+  const auto schema = page_of(kDumpedSchemaSql, nullptr, code, true);
+  if (!schema) return code;
+  DumpProgress progress{.at = std::string(member_text(*schema, "at"))};
+  std::vector<DumpedTable> tables;
+  std::map<std::string, std::vector<std::string>> indexes;
+  std::vector<std::string> last;  // views and triggers
+  bool has_sequences = false;
+  for (const json::Value& row : member(*schema, "rows").items) {
+    const auto& cells = row.items;
+    const std::string &type = cells[0].text, &name = cells[1].text, table = lower(cells[2].text);
+    has_sequences = has_sequences || name == "sqlite_sequence";
+    if (lower(name).starts_with("sqlite_") || (!only.empty() && table != only)) continue;
+    const std::string sql = for_script(cells[3].text);
+    if (sql.empty() || sql_fts5_content(sql) == "")
+      return mistake(piece.line,
+                     fmt::format("{} cannot be dumped: {}. Copy the database with `ptwopctl sql "
+                                 "export CHANNEL FILE`.",
+                                 sql_quoted_name(name),
+                                 sql.empty() ? "its definition is not UTF-8"
+                                             : "a contentless FTS5 table does not keep its rows"));
+    if (type == "table")
+      tables.push_back({name, sql, cells[4].integer != 0, cells[5].integer != 0, {}});
+    else
+      (type == "index" ? indexes[table] : last).push_back(sql_terminated(sql));
+  }
+  if (!only.empty() && tables.empty() && last.empty())
+    return mistake(piece.line, fmt::format("There is no table {}.", words[0]));
+
+  print_sql("PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;");
+  for (DumpedTable& table : tables) {
+    table.indexes = std::move(indexes[lower(table.name)]);
+    if ((code = dump_table(table, progress)) != kDone) return code;
+  }
+  if (has_sequences && (code = dump_sequences(tables)) != kDone) return code;
+  if (only.empty() && (code = dump_header_fields()) != kDone) return code;
+  for (const std::string& sql : last) print_sql(sql);
+  print_sql("COMMIT;");
+  if (!progress.changed) return kDone;
+  return mistake(piece.line,
+                 "Others wrote meanwhile: what was printed is not all of one moment. Dump it again "
+                 "when it is quiet.");
+}
+
+int SqlShell::dump_table(const DumpedTable& table, DumpProgress& progress) {
+  print_sql(sql_terminated(table.sql));
+  // Before the rows: indexing a full table may be too much for one transaction.
+  for (const std::string& sql : table.indexes) print_sql(sql);
+  const std::string module = sql_module(table.sql), name = sql_quoted_name(table.name);
+  if (module == "fts5vocab") return kDone;  // it only shows another table
+  int code = kDone;
+  if (module == "fts5") {
+    const auto settings =
+        rows_of(fmt::format("select quote(k), quote(v) from {} where k != 'version'",
+                            sql_quoted_name(table.name + "_config")),
+                nullptr, code);
+    if (!settings) return code;
+    for (const json::Value& row : settings->items)
+      print_sql(fmt::format("INSERT INTO {0}({0},rank) VALUES({1},{2});", name, row.items[0].text,
+                            row.items[1].text));
+  }
+  return dump_rows(table, progress);
+}
+
+int SqlShell::dump_rows(const DumpedTable& table, DumpProgress& progress) {
+  int code = kDone;
+  const auto columns = columns_of(table.name, code);
+  if (!columns) return code;
+  const std::string name = sql_quoted_name(table.name), module = sql_module(table.sql);
+  const std::string rowid = table.without_rowid ? "" : rowid_name(*columns);
+  const bool hidden_rowid =
+      !rowid.empty() && !table.rowid_is_column && !module.starts_with("rtree");
+  std::string select = "select " + (rowid.empty() ? "0" : rowid);
+  for (const std::string& column : *columns) select += ',' + sql_select_for_literal(column);
+  select += " from " + name;
+
+  int64_t count = 0, previous = 0;
+  for (bool more = true; more;) {
+    const std::string range = rowid.empty() ? fmt::format(" limit -1 offset {}", count)
+                              : count == 0
+                                  ? " order by 1"
+                                  : fmt::format(" where {} > {} order by 1", rowid, previous);
+    const auto page = page_of(select + range, nullptr, code);
+    if (!page) return code;
+    progress.changed = progress.changed || member_text(*page, "at") != progress.at;
+    for (const json::Value& row : member(*page, "rows").items) {
+      const int64_t id = row.items[0].integer;
+      // SQLite assigns the next rowid by itself. Any other has to be named.
+      const bool named =
+          hidden_rowid && (!module.empty() || previous == INT64_MAX || id != previous + 1);
+      std::string insert = named ? fmt::format("INSERT INTO {}({},{}) VALUES({},", name, rowid,
+                                               fmt::join(*columns, ","), id)
+                                 : fmt::format("INSERT INTO {} VALUES(", name);
+      for (size_t i = 1; i < row.items.size(); ++i)
+        insert += (i > 1 ? "," : "") + sql_literal(row.items[i]);
+      print_sql(insert + ");");
+      progress.bytes += insert.size();
+      if (progress.bytes > kDumpedAtOnce) {
+        print_sql("COMMIT;\nBEGIN TRANSACTION;");
+        progress.bytes = 0;
+      }
+      previous = id;
+      ++count;
+    }
+    more = member_true(*page, "more");
+    if (!out_.flush()) return kFailed;
+  }
+  return kDone;
+}
+
+/// So that AUTOINCREMENT does not reuse ids.
+int SqlShell::dump_sequences(std::span<const DumpedTable> tables) {
+  int code = kDone;
+  const auto rows =
+      rows_of("select name, quote(seq) from sqlite_sequence order by 1", nullptr, code);
+  if (!rows) return code;
+  for (const json::Value& row : rows->items)
+    if (std::ranges::find(tables, row.items[0].text, &DumpedTable::name) != tables.end())
+      print_sql(
+          fmt::format("DELETE FROM sqlite_sequence WHERE name={0};\nINSERT INTO sqlite_sequence "
+                      "VALUES({0},{1});",
+                      sql_text_literal(row.items[0].text), row.items[1].text));
+  return kDone;
+}
+
+int SqlShell::dump_header_fields() {
+  for (const std::string_view field : {"user_version", "application_id"}) {
+    int code = kDone;
+    const auto rows = rows_of(fmt::format("PRAGMA {}", field), nullptr, code);
+    if (!rows) return code;
+    if (const int64_t value = rows->items[0].items[0].integer; value != 0)
+      print_sql(fmt::format("PRAGMA {}={};", field, value));
+  }
+  return kDone;
+}
+
+}  // namespace ptwop::ctl

@@ -1,0 +1,232 @@
+#include "ctl/sql/import_layout.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <set>
+
+#include "base/bytes.h"
+#include "ctl/sql/csv_separator.h"
+#include "ctl/sql/number_text.h"
+#include "ctl/text.h"
+#include "ctl/values.h"
+
+namespace ptwop::ctl {
+namespace {
+
+bool is_number_cell(const std::string& cell) {
+  return plain_number(trimmed_cell(cell), '.') || plain_number(trimmed_cell(cell), ',');
+}
+
+class LayoutDetector {
+ public:
+  LayoutDetector(const ImportOptions& options, ImportColumns columns)
+      : options_(options), columns_(columns) {}
+
+  Result<ImportLayout> run() {
+    PTWOP_TRY(sample_, detect_separator(options_, columns_, layout_.notes));
+    if (sample_.rows.empty())
+      return sample_.error.value_or(wrong(fmt::format("{} has no rows.", options_.source.path)));
+    const CsvRow& first = sample_.rows[0];
+    for (const std::string& cell : first.cells)
+      if (cell.find('\0') != cell.npos && !options_.source.encoding)
+        return refuse(first,
+                      "it contains NUL bytes. Name the file's encoding, for example --encoding "
+                      "UTF-16LE, or --encoding UTF-8 to keep them.");
+    layout_.format = sample_.format;
+    layout_.skip = options_.skip;
+    const CsvRow& fullest = *std::ranges::max_element(sample_.rows, {}, filled_cells);
+    if (&fullest != &first && options_.header_line == 0) layout_.fullest_line = fullest.line;
+
+    PTWOP_CHECK(columns_.empty() ? for_new_table() : for_existing_table());
+    if (!(layout_.header ? is_padded(*layout_.header)
+                         : std::ranges::all_of(sample_.rows, is_padded)))
+      layout_.format.trim = false;
+    if (layout_.format.trim)
+      warn(layout_.header ? *layout_.header : first,
+           "a space follows each separator, so the spaces around all cells were removed. --as-is "
+           "keeps them.");
+    if (layout_.header && layout_.skip > 0 && !options_.header)
+      warn(*layout_.header,
+           fmt::format("these headings are never imported, so --skip left out {} below them. Add "
+                       "--header if that is intended.",
+                       layout_.skip == 1 ? "the row" : fmt::format("{} rows", layout_.skip)));
+    return std::move(layout_);
+  }
+
+ private:
+  using Use = ImportField::Use;
+
+  Error refuse(const CsvRow& row, std::string_view what) const {
+    return csv_error(options_.source.path, row.line, what);
+  }
+  void warn(const CsvRow& row, std::string_view what) {
+    layout_.notes.push_back(refuse(row, what).message);
+  }
+  void set_header(const CsvRow& row) {
+    layout_.header = row;
+    layout_.format.first_line = row.line;
+  }
+  void store_by_position() {
+    for (const ImportColumn& column : columns_) layout_.fields.push_back({Use::stored, column});
+  }
+
+  Result<void> check_duplicates() const {
+    std::set<std::string> names;
+    for (const ImportColumn& column : layout_.stored_columns())
+      if (!names.insert(lower(column.name)).second)
+        return refuse(*layout_.header,
+                      fmt::format("the heading {} appears twice. Rename one, or add --no-header if "
+                                  "the line is data, or --header-line N if it is a title.",
+                                  shown_cell(column.name)));
+    return {};
+  }
+
+  Result<void> for_new_table() {
+    const CsvRow& first = sample_.rows[0];
+    if (options_.header == false) {
+      for (size_t i = 1; i <= first.cells.size(); ++i)
+        layout_.fields.push_back({Use::stored, {fmt::format("c{}", i)}});
+      return {};
+    }
+    set_header(first);
+    // pandas and R write their row labels into a first column without a heading.
+    const bool has_labels = std::ranges::any_of(
+        sample_.rows, [](const CsvRow& row) { return !trimmed_cell(row.cells[0]).empty(); });
+    for (const std::string& cell : first.cells) {
+      const std::string name(options_.as_is ? cell : trimmed_cell(cell));
+      const bool stored = !name.empty() || options_.as_is || (layout_.fields.empty() && has_labels);
+      const Use otherwise = options_.ignore_extra ? Use::ignored : Use::unnamed;
+      layout_.fields.push_back({stored ? Use::stored : otherwise, {name}});
+    }
+    if (layout_.stored_columns().empty()) return refuse(first, "all headings are empty.");
+    const auto number = std::ranges::find_if(first.cells, is_number_cell);
+    if (number != first.cells.end() && !options_.header)
+      warn(first, fmt::format("it was used as the headings, although {} is a number. If it is "
+                              "data, drop the table and import it with --no-header.",
+                              shown_cell(*number)));
+    return check_duplicates();
+  }
+
+  /// The index of the sample row that names the most columns, if any row looks like headings.
+  std::optional<size_t> find_header() const {
+    std::optional<size_t> best;
+    size_t most = 0;
+    const size_t candidates = options_.header_line != 0 ? 1 : sample_.rows.size();
+    for (size_t i = 0; i < candidates; ++i) {
+      const CsvRow& row = sample_.rows[i];
+      const HeadingMatch match = match_headings(row, columns_);
+      // A data row can contain a column's name by chance, so later rows need more evidence.
+      const bool plausible =
+          (match.known > 1 && match.known > match.unknown) ||
+          (i == 0 && (match.unknown == 0 || std::ranges::none_of(row.cells, is_number_cell)));
+      if (plausible && match.known > most) {
+        most = match.known;
+        best = i;
+      }
+    }
+    return !best && options_.header ? 0 : best;
+  }
+
+  Result<void> for_existing_table() {
+    const auto index = options_.header == false ? std::nullopt : find_header();
+    if (!index) {
+      store_by_position();
+      if (!options_.header && options_.skip == 0 &&
+          std::ranges::none_of(sample_.rows[0].cells, is_number_cell))
+        warn(sample_.rows[0],
+             fmt::format("it does not name the columns of {}, so it was imported as data. "
+                         "--header leaves it out; --no-header confirms that it is data.",
+                         clean(options_.table)));
+      return {};
+    }
+    const CsvRow& header = sample_.rows[*index];
+    set_header(header);
+    layout_.fullest_line = 0;
+
+    // sqlite3's --skip counts the header. It is not counted if the options declare it, or if it
+    // repeats the table's columns exactly: released versions resume an import that way.
+    const uint64_t above = sample_.indexes[*index];
+    const auto lowered = [](const std::string& text) { return lower(text); };
+    const bool exact = above == 0 && sample_.format.first_line == 1 && !sample_.format.trim &&
+                       sample_.format.separator == ',';
+    const bool from_top =
+        !options_.header &&
+        !(exact && std::ranges::equal(header.cells, columns_, {}, lowered,
+                                      [](const ImportColumn& c) { return lower(c.name); }));
+    if (from_top) layout_.skip -= std::min(layout_.skip, above + 1);
+    if (*index > 0 && !(from_top && options_.skip >= above)) PTWOP_CHECK(skip_titles(*index));
+    return map_headings(header, options_.header || (from_top && options_.skip > above));
+  }
+
+  /// Accepts the rows above the header as titles if they are at most half as full as the header.
+  Result<void> skip_titles(size_t header_index) {
+    const CsvRow& header = sample_.rows[header_index];
+    for (const CsvRow& row : std::span(sample_.rows).first(header_index))
+      if (2 * filled_cells(row) > filled_cells(header))
+        return refuse(header, fmt::format("it looks like headings, but line {} above it looks like "
+                                          "data. Add --header-line {} to skip the lines above, or "
+                                          "--no-header to import all lines.",
+                                          row.line, header.line));
+    warn(header, "the lines above these headings were taken as a title and left out.");
+    return {};
+  }
+
+  /// `declared`: the user said that the row is not data, so its headings may have other names.
+  Result<void> map_headings(const CsvRow& header, bool declared) {
+    const HeadingMatch match = match_headings(header, columns_);
+    bool in_order = header.cells.size() == columns_.size();
+    for (size_t i = 0; in_order && i < columns_.size(); ++i)
+      in_order = !match.columns[i] || match.columns[i] == &columns_[i];
+    if (declared && in_order && !options_.ignore_extra) {
+      store_by_position();
+      return {};
+    }
+    std::vector<std::string> unknown, missing;
+    for (size_t i = 0; i < header.cells.size(); ++i) {
+      if (match.columns[i]) {
+        layout_.fields.push_back({Use::stored, *match.columns[i]});
+        continue;
+      }
+      layout_.fields.push_back({options_.ignore_extra ? Use::ignored : Use::unnamed, {}});
+      if (!trimmed_cell(header.cells[i]).empty() && unknown.size() < 10)
+        unknown.push_back(shown_cell(header.cells[i]));
+    }
+    for (const ImportColumn& column : columns_)
+      if (std::ranges::find(match.columns, &column) == match.columns.end())
+        missing.push_back(shown_cell(column.name));
+    const std::string no_heading = fmt::format("no heading names {}", fmt::join(missing, ", "));
+    if (match.known == 0 || (!unknown.empty() && !options_.ignore_extra))
+      return refuse(
+          header,
+          fmt::format("{} has no column for the heading{} {}{}. Rename the headings, or add {}{}"
+                      "--no-header if the line is data.",
+                      clean(options_.table), unknown.size() == 1 ? "" : "s",
+                      fmt::join(unknown, ", "), missing.empty() ? "" : ", and " + no_heading,
+                      match.known > 0 ? "--ignore-extra to leave those cells out, or " : "",
+                      in_order && !declared ? "--header to import by position, or " : ""));
+    if (!missing.empty()) warn(header, no_heading + ", so the default value was used.");
+    return check_duplicates();
+  }
+
+  const ImportOptions& options_;
+  ImportColumns columns_;
+  CsvSample sample_;
+  ImportLayout layout_;
+};
+
+}  // namespace
+
+std::vector<ImportColumn> ImportLayout::stored_columns() const {
+  std::vector<ImportColumn> columns;
+  for (const ImportField& field : fields)
+    if (field.use == ImportField::Use::stored) columns.push_back(field.column);
+  return columns;
+}
+
+Result<ImportLayout> detect_layout(const ImportOptions& options, ImportColumns columns) {
+  return LayoutDetector(options, columns).run();
+}
+
+}  // namespace ptwop::ctl

@@ -1,0 +1,113 @@
+#include "ctl/sql/import_rows.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "ctl/text.h"
+
+namespace ptwop::ctl {
+namespace {
+
+bool is_totals_label(std::string_view cell) {
+  std::string label = lower(std::string(trimmed_cell(cell).substr(0, 16)));
+  if (label.ends_with(':')) label.pop_back();
+  return label == "total" || label == "totals" || label == "grand total" || label == "sum";
+}
+
+}  // namespace
+
+Result<ImportRows> ImportRows::open(const ImportOptions& options, const ImportLayout& layout) {
+  PTWOP_TRY(CsvFile file, CsvFile::open(options.source, layout.format));
+  if (layout.header) PTWOP_CHECK(file.next());
+  return ImportRows(std::move(file), options, layout);
+}
+
+Result<std::optional<CsvRow>> ImportRows::next() {
+  for (;;) {
+    PTWOP_TRY(auto row, file_.next());
+    if (!row) return row;
+    if (++position_ <= layout_.skip) continue;
+    if (!options_.as_is && is_empty_row(*row)) {
+      if (empty_rows_++ == 0) first_empty_line_ = row->line;
+      continue;
+    }
+    PTWOP_CHECK(check_width(*row));
+    if (!options_.as_is && repeats_header(*row))
+      return refuse(*row, "it repeats the headings. Remove the line, or add --as-is to import it.");
+    totals_line_ = !options_.as_is && is_totals_label(row->cells[0]) ? row->line : 0;
+
+    std::vector<std::string> stored;
+    for (size_t i = 0; i < row->cells.size(); ++i) {
+      const auto use =
+          i < layout_.fields.size() ? layout_.fields[i].use : ImportField::Use::unnamed;
+      if (use == ImportField::Use::stored)
+        stored.push_back(std::move(row->cells[i]));
+      else if (use == ImportField::Use::unnamed && !trimmed_cell(row->cells[i]).empty())
+        return refuse(
+            *row,
+            fmt::format("cell {} contains {}, but has no {}.", i + 1, shown_cell(row->cells[i]),
+                        layout_.header ? "heading. Add a heading, or --ignore-extra "
+                                         "to leave such cells out"
+                                       : "column"));
+    }
+    row->cells = std::move(stored);
+    return row;
+  }
+}
+
+/// All data rows must be equally wide: an unquoted separator would otherwise shift cells unnoticed.
+/// They may differ from the header in empty cells at the end.
+Result<void> ImportRows::check_width(const CsvRow& row) {
+  const size_t cells = row.cells.size(), fields = layout_.fields.size();
+  if (width_ == 0) {
+    const bool fits =
+        cells >= fields
+            ? std::ranges::all_of(std::span(row.cells).subspan(fields),
+                                  [](const std::string& c) { return trimmed_cell(c).empty(); })
+            : std::ranges::none_of(
+                  std::span(layout_.fields).subspan(cells),
+                  [](const ImportField& field) { return field.use == ImportField::Use::stored; });
+    width_ = fits ? cells : fields;
+    width_line_ = row.line;
+  }
+  if (cells == width_) return {};
+  const std::string expected =
+      width_ != fields ? fmt::format("line {} has {}", width_line_, width_)
+      : layout_.header ? fmt::format("the header on line {} has {}", layout_.header->line, fields)
+                       : fmt::format("{} has {} column{}", clean(options_.table), fields,
+                                     fields == 1 ? "" : "s");
+  return refuse(row, fmt::format("it has {} cell{}, but {}. The separator is {}: put a cell that "
+                                 "contains it in double quotes, or set another with --separator.",
+                                 cells, cells == 1 ? "" : "s", expected,
+                                 separator_name(layout_.format.separator)));
+}
+
+bool ImportRows::repeats_header(const CsvRow& row) const {
+  return layout_.header && row.cells.size() > 1 &&
+         std::ranges::equal(row.cells, layout_.header->cells, {}, trimmed_cell, trimmed_cell);
+}
+
+Error ImportRows::refuse(const CsvRow& row, const std::string& what) const {
+  if (row.line > layout_.fullest_line) return csv_error(options_.source.path, row.line, what);
+  return csv_error(options_.source.path, row.line,
+                   fmt::format("{0} If the file begins with a title and the headings are on line "
+                               "{1}, add --header-line {1}.",
+                               what, layout_.fullest_line));
+}
+
+std::vector<std::string> ImportRows::notes() const {
+  std::vector<std::string> out;
+  const auto warn = [&](size_t line, std::string_view what) {
+    out.push_back(csv_error(options_.source.path, line, what).message);
+  };
+  if (empty_rows_ > 0)
+    warn(first_empty_line_,
+         fmt::format("this empty row was left out ({} in all). --as-is keeps empty rows.",
+                     empty_rows_));
+  if (totals_line_ != 0)
+    warn(totals_line_, "the last row looks like a row of totals, and was imported as data.");
+  return out;
+}
+
+}  // namespace ptwop::ctl

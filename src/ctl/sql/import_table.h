@@ -1,0 +1,36 @@
+// The target table of `.import`, and how a row of headings matches its columns.
+#pragma once
+#include <cstdint>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "ctl/sql/csv.h"
+
+namespace ptwop::ctl {
+
+struct ImportColumn {
+  enum class Type : uint8_t { other, number, date };
+  std::string name;
+  Type type = Type::other;
+  bool required = false;  ///< NOT NULL, or part of the primary key.
+};
+/// Empty if the table does not exist yet.
+using ImportColumns = std::span<const ImportColumn>;
+
+/// Classifies a declared type by its name. SQLite's affinity would not do: it is also numeric for
+/// types that hold text, such as DATE, UUID and POINT.
+ImportColumn::Type import_type(std::string_view declared);
+
+struct HeadingMatch {
+  std::vector<const ImportColumn*> columns;  ///< One per cell; null if the cell names no column.
+  size_t known = 0;                          ///< Cells that name a column.
+  size_t unknown = 0;                        ///< Other cells that are not empty.
+};
+
+/// Matches cells to column names. An exact match wins. Otherwise ASCII case, spaces, hyphens and
+/// underscores are ignored, provided that only one column then matches.
+HeadingMatch match_headings(const CsvRow& row, ImportColumns columns);
+
+}  // namespace ptwop::ctl

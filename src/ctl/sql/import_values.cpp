@@ -1,0 +1,163 @@
+#include "ctl/sql/import_values.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "ctl/sql/number_text.h"
+#include "ctl/text.h"
+#include "ctl/values.h"
+
+namespace ptwop::ctl {
+namespace {
+
+/// Includes the full-width digits U+FF10 to U+FF19 that East Asian keyboards produce.
+bool has_digit(std::string_view text) {
+  for (char last = '\x90'; last <= '\x99'; ++last)
+    if (text.find(std::string("\xef\xbc") + last) != text.npos) return true;
+  return text.find_first_of("0123456789") != text.npos;
+}
+
+bool begins_with_iso_date(std::string_view text) {
+  constexpr std::string_view kPattern = "0000-00-00";
+  return std::ranges::equal(text.substr(0, kPattern.size()), kPattern, {},
+                            [](char c) { return c >= '0' && c <= '9' ? '0' : c; });
+}
+
+}  // namespace
+
+ImportValues::ImportValues(const ImportOptions& options, const ImportLayout& layout, bool new_table)
+    : options_(options),
+      columns_(layout.stored_columns()),
+      separator_(layout.format.separator),
+      new_table_(new_table),
+      may_be_header_(!layout.header && !options.header && options.skip == 0) {}
+
+Result<void> ImportValues::inspect(const CsvRow& row) {
+  if (options_.as_is) return {};
+  for (size_t i = 0; i < columns_.size(); ++i) {
+    const std::string_view text = trimmed_cell(row.cells[i]);
+    if (columns_[i].type == ImportColumn::Type::number) {
+      PTWOP_CHECK(inspect_number(row, i));
+    } else if (columns_[i].type == ImportColumn::Type::date) {
+      if (!odd_date_ && !text.empty() && !begins_with_iso_date(text) && !plain_number(text, '.'))
+        odd_date_ = cell_at(row, i);
+    } else if (new_table_ && !number_as_text_ && text.find(',') != text.npos &&
+               (plain_number(text, ',') || plain_number(text, '.'))) {
+      number_as_text_ = cell_at(row, i);
+    }
+  }
+  // Words in every numeric column of the first row are headings with other names, or a title.
+  if (std::exchange(may_be_header_, false) && word_ &&
+      std::ranges::none_of(row.cells, [](const std::string& cell) {
+        return plain_number(trimmed_cell(cell), '.').has_value();
+      }))
+    return about(*word_, fmt::format("is not a number, and the line does not name the columns of "
+                                     "{}. Add --header if it has the headings, --header-line N if "
+                                     "line N has them, or --no-header if it is data.",
+                                     clean(options_.table)));
+  return {};
+}
+
+Result<void> ImportValues::inspect_number(const CsvRow& row, size_t index) {
+  const std::string_view text = trimmed_cell(row.cells[index]);
+  const auto remember = [&](std::optional<Cell>& first) {
+    if (!first) first = cell_at(row, index);
+  };
+  if (text.empty()) {
+    if (!columns_[index].required) return {};
+    return about(cell_at(row, index),
+                 "is empty, but the column needs a number. Fill it in, or remove the row.");
+  }
+  const auto point = options_.decimal == ',' ? std::nullopt : plain_number(text, '.');
+  const auto comma = options_.decimal == '.' ? std::nullopt : plain_number(text, ',');
+  if (!point && !comma) {
+    // SQLite would store "12 kg" as text, and then calculate with 12 and sort it after all numbers.
+    if (has_digit(text))
+      return about(cell_at(row, index),
+                   fmt::format("is not a number{}. Correct it, or {} to store it as text.",
+                               !options_.decimal         ? ""
+                               : options_.decimal == '.' ? " with a decimal point"
+                                                         : " with a decimal comma",
+                               options_.decimal ? "use --as-is instead" : "add --as-is"));
+    remember(word_);
+  } else if (!point || !comma) {
+    remember(point ? needs_point_ : needs_comma_);
+  } else if (*point != *comma) {
+    // 1.234 is an ordinary number, except with semicolons: spreadsheets use those where the comma
+    // is the decimal mark.
+    if (separator_ == ';' || text.find(',') != text.npos) remember(ambiguous_);
+  }
+  return {};
+}
+
+Result<void> ImportValues::settle() {
+  const auto numeric = [](const ImportColumn& c) { return c.type == ImportColumn::Type::number; };
+  if (options_.decimal && std::ranges::none_of(columns_, numeric))
+    return wrong(fmt::format(
+        "--decimal applies to numeric columns, and the import fills none. Create {} with INTEGER "
+        "or REAL columns first.",
+        clean(options_.table)));
+  if (needs_point_ && needs_comma_)
+    return about(*needs_comma_,
+                 fmt::format("needs a comma as the decimal mark, but {} on line {} needs a point. "
+                             "Use one format for all numbers.",
+                             needs_point_->shown, needs_point_->line));
+  if (ambiguous_ && !needs_point_ && !needs_comma_)
+    return about(*ambiguous_,
+                 "is ambiguous: its mark may separate decimals or thousands. Name the decimal mark "
+                 "with --decimal point or --decimal comma.");
+  decimal_ = options_.decimal.value_or(needs_comma_ ? ',' : '.');
+  return {};
+}
+
+json::Value ImportValues::convert(CsvRow row) const {
+  json::Value out;
+  out.kind = json::Kind::array;
+  for (size_t i = 0; i < columns_.size(); ++i) {
+    std::string& cell = row.cells[i];
+    if (columns_[i].type == ImportColumn::Type::number && !options_.as_is) {
+      const std::string_view text = trimmed_cell(cell);
+      if (text.empty()) {
+        out.items.emplace_back();  // NULL
+        continue;
+      }
+      // Still text: the column's affinity converts it, so no digit is rounded on the way.
+      if (auto number = plain_number(text, decimal_)) cell = std::move(*number);
+    }
+    out.items.push_back(text_value(std::move(cell)));
+  }
+  return out;
+}
+
+std::optional<char> ImportValues::decimal() const {
+  return options_.decimal || needs_comma_ || ambiguous_ ? std::optional(decimal_) : std::nullopt;
+}
+
+std::vector<std::string> ImportValues::notes() const {
+  std::vector<std::string> out;
+  const auto warn = [&](const std::optional<Cell>& cell, std::string_view what) {
+    if (cell) out.push_back(about(*cell, what).message);
+  };
+  if (!options_.decimal)
+    warn(needs_comma_, "has a decimal comma, so all numbers were read that way.");
+  warn(word_, "is not a number. Such cells were stored as text, which sum() and avg() count as 0.");
+  warn(odd_date_,
+       "is not a date of the form YYYY-MM-DD. Such cells were stored as text, which SQLite's date "
+       "functions do not read.");
+  warn(number_as_text_,
+       "was stored as text, and SQLite calculates only with the digits before its comma. To store "
+       "numbers, create the table with numeric columns before the import.");
+  return out;
+}
+
+ImportValues::Cell ImportValues::cell_at(const CsvRow& row, size_t index) const {
+  return {row.line, fmt::format("{} in column {}", shown_cell(row.cells[index]),
+                                shown_cell(columns_[index].name))};
+}
+
+Error ImportValues::about(const Cell& cell, std::string_view what) const {
+  return csv_error(options_.source.path, cell.line, fmt::format("{} {}", cell.shown, what));
+}
+
+}  // namespace ptwop::ctl

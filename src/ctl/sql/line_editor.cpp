@@ -1,0 +1,213 @@
+#include "ctl/sql/line_editor.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <clocale>
+#include <cstdio>
+#include <cstring>
+#include <filesystem>
+#include <utility>
+
+#include "base/files.h"
+#include "ctl/output.h"
+#include "ctl/sql/rows.h"
+#include "ctl/text.h"
+
+#ifdef PTWOP_LIBEDIT
+#include <histedit.h>
+#include <langinfo.h>
+#endif
+
+namespace ptwop::ctl {
+namespace {
+
+constexpr size_t kHistoryBytesMax = 1 << 20;
+
+/// One line an entry, appended as it is typed: several shells can run, and a kill loses nothing.
+class HistoryFile {
+ public:
+  explicit HistoryFile(std::string path) : path_(std::move(path)) {}
+
+  std::vector<std::string> read() {
+    std::vector<std::string> lines;
+    if (path_.empty()) return lines;
+    auto file = files::Input::open(path_);
+    if (!file) return lines;
+    std::string text(file->size(), '\0');
+    const auto size = file->read(text.data(), text.size());
+    text.resize(size ? *size : 0);
+    if (text.size() > kHistoryBytesMax) {  // the newer half
+      text.erase(0, text.find('\n', text.size() - kHistoryBytesMax / 2) + 1);
+      if (auto fresh = files::NewFile::make(path_); fresh && fresh->write(text))
+        (void)fresh->finish();
+    }
+    for (size_t at = 0, end; (end = text.find('\n', at)) != text.npos; at = end + 1)
+      lines.push_back(text.substr(at, end - at));
+    return lines;
+  }
+
+  void add(const std::string& line) {
+    if (path_.empty() || line.find('\n') != line.npos) return;
+    if (!file_) open();
+    if (file_ && !files::write_all(file_.get(), line + '\n')) path_.clear();
+  }
+
+ private:
+  void open() {
+    std::error_code error;
+    std::filesystem::create_directories(std::filesystem::path(path_).parent_path(), error);
+    file_ = files::Fd(
+        ::open(path_.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600));
+    if (file_ && ::fchmod(file_.get(), 0600) == 0) return;
+    note("What you type is not kept: " + path_ + ": " + std::strerror(errno) + ".");
+    path_.clear();
+  }
+
+  std::string path_;
+  files::Fd file_;
+};
+
+}  // namespace
+
+#ifdef PTWOP_LIBEDIT
+
+struct LineEditor::Impl {
+  Impl(std::string path, Complete its) : file(std::move(path)), complete(std::move(its)) {
+    // Else what is no ASCII could not be typed.
+    if (!std::setlocale(LC_CTYPE, "") || std::strcmp(::nl_langinfo(CODESET), "UTF-8") != 0)
+      std::setlocale(LC_CTYPE, "C.UTF-8");
+    edit = ::el_init("ptwopctl", stdin, ::isatty(STDOUT_FILENO) == 1 ? stdout : stderr, stderr);
+    history = ::history_init();
+    if (!edit || !history) return;
+    HistEvent event;
+    ::history(history, &event, H_SETSIZE, 10'000);
+    ::history(history, &event, H_SETUNIQUE, 1);
+    for (const std::string& line : file.read()) ::history(history, &event, H_ENTER, line.c_str());
+    ::el_set(edit, EL_CLIENTDATA, this);
+    ::el_set(edit, EL_PROMPT, &Impl::show_prompt);
+    ::el_set(edit, EL_EDITOR, "emacs");
+    ::el_set(edit, EL_SIGNAL, 1);
+    ::el_set(edit, EL_HIST, ::history, history);
+    ::el_set(edit, EL_ADDFN, "complete-sql", "Complete the word", &Impl::on_tab);
+    ::el_set(edit, EL_BIND, "^I", "complete-sql", nullptr);
+    ::el_set(edit, EL_BIND, "^R", "em-inc-search-prev", nullptr);
+    // Typed like any key: a signal that comes just before a read begins would not end it.
+    ::el_set(edit, EL_SETTY, "-d", "-intr", "intr=", nullptr);
+    ::el_set(edit, EL_ADDFN, "interrupt", "Drop what was typed", &Impl::on_interrupt);
+    ::el_set(edit, EL_BIND, "^C", "interrupt", nullptr);
+    ::el_source(edit, nullptr);  // ~/.editrc, as in other programs
+  }
+  ~Impl() {
+    if (edit) ::el_end(edit);
+    if (history) ::history_end(history);
+  }
+  Impl(const Impl&) = delete;
+  Impl& operator=(const Impl&) = delete;
+
+  static Impl& of(EditLine* edit) {
+    void* self = nullptr;
+    ::el_get(edit, EL_CLIENTDATA, &self);
+    return *static_cast<Impl*>(self);
+  }
+  static char* show_prompt(EditLine* edit) { return of(edit).prompt.data(); }
+
+  static unsigned char on_interrupt(EditLine* edit, int) {
+    of(edit).interrupted = true;
+    return CC_EOF;
+  }
+
+  static unsigned char on_tab(EditLine* edit, int) {
+    const LineInfo* const info = ::el_line(edit);
+    const std::string before(info->buffer, info->cursor);
+    size_t begin = before.size();
+    const std::vector<std::string> found = of(edit).complete(before, begin);
+    if (found.empty()) return CC_ERROR;
+    // What all have in common. It may be written otherwise than what was typed.
+    std::string common = found.front();
+    for (const std::string& one : found)
+      while (!one.starts_with(common)) common.pop_back();
+    while (!common.empty() && (static_cast<unsigned char>(common.back()) & 0xc0) == 0x80 &&
+           found.size() > 1)
+      common.pop_back();  // no half of a character
+    if (found.size() == 1 && !common.ends_with('/')) common += ' ';
+    const size_t typed = before.size() - begin;
+    if (common.size() > typed) {
+      const auto characters =
+          std::count_if(before.begin() + static_cast<ptrdiff_t>(begin), before.end(),
+                        [](char c) { return (c & 0xc0) != 0x80; });
+      if (characters > 0) ::el_deletestr(edit, static_cast<int>(characters));
+      ::el_insertstr(edit, common.c_str());
+      if (found.size() == 1) return CC_REFRESH;
+    }
+    std::vector<std::string> shown;
+    shown.reserve(found.size());
+    for (const std::string& one : found) shown.push_back(clean(one));
+    int columns = 80;
+    ::el_get(edit, EL_GETTC, "co", &columns);
+    const std::string list = "\n" + in_columns(shown, static_cast<size_t>(std::max(columns, 20)));
+    FILE* out = nullptr;
+    ::el_get(edit, EL_GETFP, 1, &out);
+    std::fputs(list.c_str(), out);
+    std::fflush(out);
+    return CC_REDISPLAY;
+  }
+
+  HistoryFile file;
+  Complete complete;
+  std::string prompt;
+  bool interrupted = false;
+  EditLine* edit = nullptr;
+  ::History* history = nullptr;
+};
+
+LineEditor::Came LineEditor::read(const std::string& prompt, std::string& line) {
+  if (!impl_->edit) return Came::end;
+  impl_->prompt = prompt;
+  int count = 0;
+  // Else it does that after the prompt, and a Ctrl-D that comes in between is lost.
+  ::el_set(impl_->edit, EL_PREP_TERM, 1);
+  impl_->interrupted = false;
+  errno = 0;
+  const char* const typed = ::el_gets(impl_->edit, &count);
+  if (impl_->interrupted || (!typed && errno == EINTR)) return Came::interrupted;
+  if (!typed || count <= 0) return Came::end;
+  line.assign(typed, static_cast<size_t>(count));
+  while (line.ends_with('\n') || line.ends_with('\r')) line.pop_back();
+  if (line.empty() || line.starts_with(' ')) return Came::line;
+  HistEvent event;
+  ::history(impl_->history, &event, H_ENTER, line.c_str());
+  impl_->file.add(line);
+  return Came::line;
+}
+
+#else
+
+struct LineEditor::Impl {
+  Impl(std::string path, Complete) : file(std::move(path)) {}
+  HistoryFile file;
+};
+
+/// As the terminal edits it.
+LineEditor::Came LineEditor::read(const std::string& prompt, std::string& line) {
+  std::fputs(prompt.c_str(), stderr);
+  line.clear();
+  for (char c = 0;;) {
+    const ssize_t got = ::read(STDIN_FILENO, &c, 1);
+    if (got < 0 && errno == EINTR) return Came::interrupted;
+    if (got <= 0) return Came::end;
+    if (c == '\n') return Came::line;
+    line += c;
+  }
+}
+
+#endif
+
+LineEditor::LineEditor(std::string history, Complete complete)
+    : impl_(std::make_unique<Impl>(std::move(history), std::move(complete))) {}
+LineEditor::~LineEditor() = default;
+
+}  // namespace ptwop::ctl

@@ -1,0 +1,122 @@
+#include "ctl/sql/session.h"
+
+#include <algorithm>
+#include <csignal>
+#include <utility>
+
+#include "ctl/sql/transaction.h"
+#include "ctl/values.h"
+
+namespace ptwop::ctl {
+namespace {
+
+constexpr int64_t kAskedRowsMax = 100'000;  // rpc-schema/sql.json
+constexpr uint64_t kGlanceMs = 1'000, kAwayMs = 10'000;
+constexpr int kTriesMax = 3;
+
+volatile std::sig_atomic_t interrupted = 0;
+
+}  // namespace
+
+Interruptible::Interruptible() {
+  struct sigaction action {};
+  action.sa_handler = [](int) { interrupted = 1; };  // without SA_RESTART: it ends a read
+  ::sigaction(SIGINT, &action, nullptr);
+}
+Interruptible::~Interruptible() { std::signal(SIGINT, SIG_DFL); }
+bool was_interrupted() { return std::exchange(interrupted, 0) != 0; }
+
+SqlSession::SqlSession(const Options& options, std::string channel, std::string partition)
+    : options_(options),
+      channel_(std::move(channel)),
+      partition_(std::move(partition)),
+      // The daemon's own answer says more than none.
+      timeout_ms_(options.timeout_ms ? std::max<uint64_t>(1, *options.timeout_ms / 10 * 9)
+                                     : kTimeoutDefaultMs) {}
+
+json::Value SqlSession::database() const {
+  json::Value params = object_value();
+  set(params, "channel", text_value(channel_));
+  if (!partition_.empty()) set(params, "partition", text_value(partition_));
+  return params;
+}
+
+void SqlSession::add_timeout(json::Value& params) const {
+  set(params, "timeout_ms", integer_value(static_cast<int64_t>(timeout_ms_)));
+}
+
+void SqlSession::update_state(const json::Value& result) {
+  if (const json::Value* const state = result.find("session")) state_ = *state;
+}
+
+void SqlSession::set_foreign_keys(bool on) { set(state_, "foreign_keys", boolean_value(on)); }
+
+Result<Answer> SqlSession::call(std::string_view method, const json::Value& params) {
+  if (!connection_) {
+    PTWOP_TRY(connection_, Connection::open(options_));
+    connection_->client().stop_when(&interrupted);
+  }
+  auto answer = connection_->call(method, params, timeout_ms_);
+  if (!answer) connection_.reset();  // the daemon gives up what nobody waits for
+  if (!answer && interrupted) return fail(Code::shutting_down, "Interrupted.");
+  return answer;
+}
+
+Result<Answer> SqlSession::ask(std::string_view sql, const json::Value* args) {
+  json::Value params = database();
+  set(params, "sql", text_value(std::string(sql)));
+  if (args) set(params, "args", *args);
+  set(params, "limit", integer_value(kAskedRowsMax));
+  if (!state_.members.empty() && partition_ != "*") set(params, "session", state_);
+  add_timeout(params);
+  const bool first = !connection_;
+  auto answer = call("sql.query", params);
+  // It changes nothing: where the daemon was started anew, ask that one.
+  if (!answer && !first && !interrupted && answer.error().code == Code::internal)
+    answer = call("sql.query", params);
+  return answer;
+}
+
+Result<Answer> SqlSession::glance(std::string_view sql) {
+  json::Value params = database();
+  set(params, "sql", text_value(std::string(sql)));
+  set(params, "stale", boolean_value(true));
+  set(params, "limit", integer_value(kAskedRowsMax));
+  set(params, "timeout_ms", integer_value(kGlanceMs));
+  return call("sql.query", params);
+}
+
+Result<Answer> SqlSession::write(const std::vector<SqlStatement>& statements) {
+  SqlTransaction transaction(*this);
+  for (const SqlStatement& statement : statements) transaction.add(statement);
+  return transaction.commit();
+}
+
+Result<Answer> SqlSession::execute(json::Value statements, const json::Value& state) {
+  json::Value params = database();
+  set(params, "statements", std::move(statements));
+  set(params, "request", text_value(random_id()));  // the same is never carried out twice
+  set(params, "session", state);
+  add_timeout(params);
+  bool sent = connection_.has_value();
+  for (int i = 1;; ++i) {
+    auto answer = call("sql.exec", params);
+    if (answer) update_state(answer->body);
+    sent = sent || connection_.has_value();
+    if (interrupted && !answer)
+      return fail(Code::shutting_down, "Interrupted. Whether it was written is not known: look.");
+    const bool lost = !answer && sent && answer.error().code != Code::invalid_params;
+    if ((!lost && !says(answer, Code::outcome_unknown)) || interrupted || i == kTriesMax)
+      return answer;
+    options_.wait_ms = std::max(options_.wait_ms.value_or(0), kAwayMs);
+  }
+}
+
+Result<Answer> SqlSession::partitions(const std::string& after) {
+  json::Value params = object_value();
+  set(params, "channel", text_value(channel_));
+  if (!after.empty()) set(params, "after", text_value(after));
+  return call("sql.partitions", params);
+}
+
+}  // namespace ptwop::ctl

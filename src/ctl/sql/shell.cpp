@@ -1,0 +1,382 @@
+#include "ctl/sql/shell.h"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <poll.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstdlib>
+#include <cstring>
+#include <utility>
+
+#include "base/bytes.h"
+#include "ctl/completion.h"
+#include "ctl/decode.h"
+#include "ctl/sql/characters.h"
+#include "ctl/sql/line_editor.h"
+#include "ctl/text.h"
+#include "ctl/values.h"
+
+namespace ptwop::ctl {
+namespace {
+
+constexpr std::string_view kNamesSql =
+    "select name from sqlite_schema where type in ('table', 'view') and name not like 'sqlite~_%' "
+    "escape '~' union select c.name from sqlite_schema t, pragma_table_info(t.name) c where t.type "
+    "in ('table', 'view')";
+constexpr std::string_view kNothingWritten = "Nothing was written.";
+constexpr std::string_view kRowsMissing =
+    "There are more rows than one answer holds: the others are missing. Ask for them by WHERE, or "
+    "with LIMIT and OFFSET.";
+constexpr size_t kWaitingMax = 1000, kWaitingBytesMax = 128 << 10;
+
+bool has_input(int fd) {
+  pollfd ready{fd, POLLIN, 0};
+  return ::poll(&ready, 1, 0) > 0;
+}
+
+/// Not in the daemon's folder, which is ~/.local/state/ptwop.
+std::string history_path() {
+  const char* const state = std::getenv("XDG_STATE_HOME");
+  if (state && *state == '/') return std::string(state) + "/ptwopctl/sql_history";
+  const char* const home = std::getenv("HOME");
+  return home && *home == '/' ? std::string(home) + "/.local/state/ptwopctl/sql_history" : "";
+}
+
+SqlMode mode_of(const Options& options, const Output& out) {
+  if (options.csv) return options.csv == CsvStyle::exact ? SqlMode::csv : SqlMode::spreadsheet;
+  if (options.raw) return SqlMode::raw;
+  return options.json || !out.terminal() ? SqlMode::answer : SqlMode::column;
+}
+
+/// The line of a statement's mistake, which is so many characters behind its beginning.
+size_t line_of(const SqlStatement& statement, int64_t offset) {
+  size_t line = statement.line;
+  for (const char c : statement.sql) {
+    if ((c & 0xc0) != 0x80 && offset-- <= 0) break;
+    line += c == '\n';
+  }
+  return line;
+}
+
+/// Without "Statement 3: ", where its line is named.
+std::string without_number(std::string_view message) {
+  constexpr std::string_view kStatement = "Statement ";
+  const size_t colon = message.find(": ");
+  return std::string(message.starts_with(kStatement) && colon != message.npos
+                         ? message.substr(colon + 2)
+                         : message);
+}
+
+}  // namespace
+
+SqlShell::SqlShell(const Options& options, std::string channel, std::string partition, Output& out)
+    : session_(options, std::move(channel), std::move(partition)),
+      out_(out),
+      mode_(mode_of(options, out)) {}
+
+// --- where statements come from
+// -------------------------------------------------------------------
+
+int SqlShell::talk() {
+  source_.talking = interactive_ = true;
+  // Better now than after a statement over many lines.
+  if (const auto known = session_.partitions(""); !known || !known->ok)
+    return failed(known, {}, "");
+  const std::string name = clean(session_.channel()) +
+                           (session_.partition().empty() ? "" : "/" + clean(session_.partition()));
+  note(fmt::format("{}: statements end with a semicolon; .help shows the commands, .quit ends.",
+                   name));
+  LineEditor editor(history_path(), [this](std::string_view before, size_t& begin) {
+    return complete(before, begin);
+  });
+  const Interruptible interruptible;
+  SqlText text;
+  while (!quit_) {
+    was_interrupted();
+    const std::string first = name + (open_ ? "*> " : "> ");
+    const size_t size = width(first);
+    const std::string prompt =
+        text.begun() ? std::string(size - std::min<size_t>(size, 5), ' ') + "...> " : first;
+    std::string line;
+    const LineEditor::Came came = editor.read(prompt, line);
+    if (came == LineEditor::Came::end) break;
+    if (came == LineEditor::Came::interrupted) {
+      text.clear();
+      note("");
+      continue;
+    }
+    text.add(line + '\n');
+    if (run_pieces(text) != kDone) text.clear();
+    if (open_) open_->transaction.release();  // a command may have run it
+    if (!out_.flush()) return kFailed;
+  }
+  if (!quit_) note("");
+  if (open_) note("The transaction had no COMMIT: nothing of it was written.");
+  return kDone;
+}
+
+int SqlShell::run_all(std::string_view all, const std::string& source) {
+  source_.name = source;
+  SqlText text;
+  text.add(all);
+  return finish(text);
+}
+
+int SqlShell::run_file(int fd, const std::string& source) {
+  const Source before = std::exchange(source_, {source, false});
+  SqlText text;
+  Decoder decoder(Decoder::Mode::verbatim);
+  std::string chunk(64 << 10, '\0'), came;
+  int code = kDone;
+  while (code == kDone && !quit_) {
+    // The producer may be waiting for the rows of its last statement.
+    if (!has_input(fd)) code = open_ && open_->rows_pending ? run_pending() : write_waiting();
+    if (code != kDone) break;
+    const ssize_t size = ::read(fd, chunk.data(), chunk.size());
+    if (size < 0 && errno == EINTR && !was_interrupted()) continue;
+    if (size < 0) {
+      code = mistake(0, fmt::format("It cannot be read: {}.", std::strerror(errno)), kUsage);
+      break;
+    }
+    came.clear();
+    const auto done = size > 0 ? decoder.add({chunk.data(), static_cast<size_t>(size)}, came)
+                               : decoder.finish(came);
+    text.add(came);
+    code = run_pieces(text);
+    if (!done && code == kDone && !quit_) code = unreadable(text.line(), done.error().message);
+    if (size == 0) break;
+  }
+  if (code == kDone) code = finish(text);
+  source_ = before;
+  return code;
+}
+
+int SqlShell::run_pieces(SqlText& text) {
+  while (!quit_) {
+    const auto piece = text.next();
+    if (!piece) break;
+    if (const auto bad = find_bad_character(*piece)) return unreadable(bad->line, bad->message);
+    if (const int code = run(*piece); code != kDone) return code;
+  }
+  return kDone;
+}
+
+/// Refuses input that cannot be read as SQL, after writing the statements before it.
+int SqlShell::unreadable(size_t line, const std::string& why) {
+  if (const int code = write_waiting(); code != kDone) return code;
+  const bool abandoned = open_ && !source_.talking;
+  return mistake(line, why + (abandoned ? " The open transaction was not committed." : ""), kUsage);
+}
+
+/// What is there is all.
+int SqlShell::finish(SqlText& text) {
+  text.finish();
+  if (const int code = run_pieces(text); code != kDone) return code;
+  if (const int code = write_waiting(); code != kDone) return code;
+  if (!quit_ && text.never_closed())
+    return mistake(text.line(),
+                   "A text or a comment is opened there and never closed: it was not run.", kUsage);
+  // In a file that a person reads in, it is theirs to end.
+  return !open_ || depth_ > 0 ? kDone : abandon();
+}
+
+// --- statements
+// -----------------------------------------------------------------------------------
+
+int SqlShell::run(const SqlPiece& piece) {
+  const SqlKind kind = piece.command ? SqlKind::ask : sql_kind(piece.text);
+  if (kind == SqlKind::write && !open_ && !source_.name.empty() && sql_can_be_batched(piece.text)) {
+    waiting_.push_back({piece.text, {}, piece.line});
+    waiting_bytes_ += piece.text.size();
+    const bool many = waiting_.size() >= kWaitingMax || waiting_bytes_ >= kWaitingBytesMax;
+    return many ? write_waiting() : kDone;
+  }
+  if (const int code = write_waiting(); code != kDone) return code;
+  if (piece.command) {
+    const int code = run_pending();
+    return code == kDone ? command(piece) : code;
+  }
+  switch (kind) {
+    case SqlKind::begin:
+      return begin(piece);
+    case SqlKind::commit:
+      return commit(piece);
+    case SqlKind::rollback:
+      return rollback(piece);
+    case SqlKind::vacuum:
+      return vacuum(piece);
+    case SqlKind::savepoint:
+    case SqlKind::release:
+    case SqlKind::rollback_to:
+      return savepoint(kind, piece);
+    case SqlKind::foreign_keys:
+      return set_foreign_keys(piece);
+    case SqlKind::writable_schema:
+    case SqlKind::edits_schema:
+      return edit_schema(kind, piece);
+    default:
+      if (open_) return add(piece);
+      return kind == SqlKind::ask ? ask(piece) : write(piece);
+  }
+}
+
+int SqlShell::ask(const SqlPiece& piece) {
+  const auto answer = session_.ask(piece.text);
+  const SqlStatement its{piece.text, {}, piece.line};
+  if (!answer || !answer->ok) return failed(answer, {&its, 1}, "");
+  show(answer->body);
+  if (!member_true(answer->body, "more")) return kDone;
+  return mistake(piece.line, kRowsMissing);
+}
+
+int SqlShell::write(const SqlPiece& piece) {
+  const std::vector<SqlStatement> statements{{piece.text, {}, piece.line}};
+  const auto answer = session_.write(statements);
+  if (!answer || !answer->ok) return failed(answer, statements, kNothingWritten);
+  const json::Value& result = member(answer->body, "results").items.back();
+  if (source_.talking && !result.find("columns") && !sql_defines(piece.text))
+    note(rows_changed(result));
+  return show_results(answer->body, piece.line, "The statement was committed.");
+}
+
+int SqlShell::write_waiting() {
+  waiting_bytes_ = 0;
+  const std::vector<SqlStatement> statements = std::exchange(waiting_, {});
+  return statements.empty() ? kDone : write_all(statements);
+}
+
+/// In one transaction where that goes, and else in several: up to the first mistake all is written.
+int SqlShell::write_all(std::span<const SqlStatement> statements) {
+  const auto answer = session_.write({statements.begin(), statements.end()});
+  if (answer && answer->ok)
+    return show_results(answer->body, statements.back().line,
+                        "The statements up to this line were committed.");
+  const auto why = static_cast<Code>(answer ? member_integer(answer->body, "code") : 0);
+  const bool its_own =
+      why == Code::invalid_params || why == Code::too_large || why == Code::timed_out;
+  const json::Value* const number =
+      its_own ? member(answer->body, "data").find("statement") : nullptr;
+  const size_t good = number ? static_cast<size_t>(number->integer) - 1 : statements.size() / 2;
+  if (!its_own || good == 0 || good >= statements.size())
+    return failed(answer, statements, kNothingWritten);
+  const int code = write_all(statements.first(good));
+  return code == kDone ? write_all(statements.subspan(good)) : code;
+}
+
+int SqlShell::set_foreign_keys(const SqlPiece& piece) {
+  const std::optional<bool> on = sql_pragma_flag(piece.text);
+  if (!on) return mistake(piece.line, "PRAGMA foreign_keys takes ON or OFF.");
+  session_.set_foreign_keys(*on);
+  return open_ ? add(piece) : kDone;
+}
+
+/// In steps, as a transaction changes 32 MiB at most; ends when one frees nothing more.
+int SqlShell::vacuum(const SqlPiece& piece) {
+  if (open_) return mistake(piece.line, "VACUUM is for when no transaction is open.");
+  const std::vector<SqlStatement> step{{"PRAGMA incremental_vacuum(1000)", {}, piece.line}};
+  for (int64_t before = 0;;) {
+    const auto free = session_.ask("PRAGMA freelist_count");
+    if (!free || !free->ok) return failed(free, step, "");
+    const int64_t now = member(free->body, "rows").items[0].items[0].integer;
+    if (now == before) return kDone;
+    before = now;
+    const auto answer = session_.write(step);
+    if (!answer || !answer->ok) return failed(answer, step, "Steps before it are done.");
+  }
+}
+
+// --- what is said
+// ---------------------------------------------------------------------------------
+
+void SqlShell::show(const json::Value& answer) {
+  out_.write(sql_rows(answer, mode_, headings_, out_.terminal(), csv_));
+  out_.flush();  // what is said about it stands below it
+}
+
+int SqlShell::show_results(const json::Value& answer, size_t line, std::string_view outcome) {
+  bool cut_off = false;
+  for (const json::Value& result : member(answer, "results").items) {
+    if (result.find("columns")) show(result);
+    cut_off = cut_off || member_true(result, "more");
+  }
+  if (!cut_off) return kDone;
+  return mistake(line, fmt::format("{}{}{}", kRowsMissing, outcome.empty() ? "" : " ", outcome));
+}
+
+void SqlShell::print_sql(const std::string& sql) {
+  out_.line(out_.terminal() ? clean_lines(sql) : sql);
+}
+
+std::string SqlShell::rows_changed(const json::Value& result) {
+  const int64_t count = member_integer(result, "changed");
+  return count == 1 ? "1 row changed." : fmt::format("{} rows changed.", count);
+}
+
+int SqlShell::mistake(size_t line, std::string_view what, int code) {
+  out_.flush();
+  if (source_.talking)
+    note(what);
+  else if (source_.name.empty() || line == 0)
+    complain(source_.name.empty() ? std::string(what) : fmt::format("{}: {}", source_.name, what));
+  else
+    complain(fmt::format("{}, line {}: {}\nWhat stands before it was run, nothing after it.",
+                         source_.name, line, what));
+  if (open_ && !source_.talking && !interactive_)
+    note("Nothing of the open transaction was written.");
+  return code;
+}
+
+int SqlShell::refused(const json::Value& error, std::span<const SqlStatement> statements,
+                      std::string_view kept, std::string_view advice) {
+  const json::Value& data = member(error, "data");
+  const auto code =
+      static_cast<Code>(member_integer(error, "code", static_cast<int>(Code::internal)));
+  const auto number = static_cast<size_t>(member_integer(data, "statement", 1));
+  size_t line = 0;
+  if (number >= 1 && number <= statements.size())
+    line = line_of(statements[number - 1], member_integer(data, "offset"));
+  std::string what = without_number(member_text(error, "message"));
+  if (!kept.empty() && what.find("othing was ") == what.npos && code != Code::outcome_unknown)
+    what += ' ' + std::string(kept);
+  if (code == Code::too_large && number >= 1 && number <= statements.size() &&
+      sql_makes_index(statements[number - 1].sql))
+    what += " An index is made before its table has many rows.";
+  if (!advice.empty()) what += '\n' + std::string(advice);
+  if (const std::string_view next = next_step(code); !next.empty())
+    what += '\n' + std::string(next);
+  return mistake(line, what, error_row(code).exit_code);
+}
+
+int SqlShell::failed(const Result<Answer>& answer, std::span<const SqlStatement> statements,
+                     std::string_view kept, std::string_view advice) {
+  if (answer) return refused(answer->body, statements, kept, advice);
+  const Error& error = answer.error();
+  return mistake(statements.empty() ? 0 : statements.front().line, error.message,
+                 error.code == Code::invalid_params ? kUsage : kUnreachable);
+}
+
+std::vector<std::string> SqlShell::complete(std::string_view before, size_t& begin) {
+  if (before.starts_with(".read ") || before.starts_with(".import ")) {
+    begin = before.rfind(' ') + 1;
+    std::vector<std::string> paths = paths_like(before.substr(begin));
+    std::erase_if(paths, [&](const std::string& path) {
+      return !path.starts_with(before.substr(begin)) || clean(path) != path;
+    });
+    if (!paths.empty()) return paths;
+  }
+  begin = sql_last_word(before);
+  std::vector<std::string> names, commands;
+  for (const SqlCommand& command : sql_commands()) commands.emplace_back(command.name);
+  if (before.empty() || before[begin < before.size() ? begin : 0] != '.')
+    if (const auto answer = session_.glance(kNamesSql); answer && answer->ok)
+      for (const json::Value& row : member(answer->body, "rows").items)
+        // What a terminal would act on is not typed for anybody.
+        if (!row.items.empty() && clean(row.items[0].text) == row.items[0].text)
+          names.push_back(row.items[0].text);
+  return sql_candidates(before, names, commands);
+}
+
+}  // namespace ptwop::ctl

@@ -1,0 +1,138 @@
+// What `ptwopctl sql CHANNEL` does with statements and with commands that begin with a dot.
+#pragma once
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "ctl/output.h"
+#include "ctl/sql/rows.h"
+#include "ctl/sql/session.h"
+#include "ctl/sql/text.h"
+#include "ctl/sql/transaction.h"
+
+namespace ptwop::ctl {
+
+struct SqlCommand {
+  std::string_view name, arguments, summary;
+};
+std::span<const SqlCommand> sql_commands();
+
+class SqlShell {
+ public:
+  SqlShell(const Options& options, std::string channel, std::string partition, Output& out);
+
+  /// Asks at the terminal until it is told to end.
+  int talk();
+  /// All that stands there, up to the first mistake. `source`: its name in messages, "" where it
+  /// was typed as an argument. Returns the exit code.
+  int run_all(std::string_view text, const std::string& source);
+  int run_file(int fd, const std::string& source);
+
+ private:
+  /// A row that a dump inserts into sqlite_schema.
+  struct DumpedVirtualTable {
+    std::string name, sql;
+    size_t line = 0;
+  };
+  /// The transaction that BEGIN or SAVEPOINT opened.
+  struct Open {
+    Open(SqlSession& session, size_t first_line) : transaction(session), line(first_line) {}
+    SqlTransaction transaction;
+    size_t line;
+    bool by_savepoint = false;
+    std::vector<std::string> savepoints;  ///< In lower case, outermost first.
+    bool rows_pending = false;            ///< A statement that has not run yet may return rows.
+    bool writable_schema = false;
+    std::vector<DumpedVirtualTable> virtual_tables;  ///< Still to be created.
+  };
+  struct DumpedTable;
+  struct DumpProgress;
+  struct Source {
+    std::string name;
+    bool talking = false;
+  };
+
+  int run(const SqlPiece& piece);
+  int run_pieces(SqlText& text);
+  int unreadable(size_t line, const std::string& why);
+  int finish(SqlText& text);
+  int ask(const SqlPiece& piece);
+  int write(const SqlPiece& piece);
+  int write_waiting();
+  int write_all(std::span<const SqlStatement> statements);
+  int set_foreign_keys(const SqlPiece& piece);
+  int vacuum(const SqlPiece& piece);
+
+  // shell_transaction.cpp
+  int begin(const SqlPiece& piece);
+  int savepoint(SqlKind kind, const SqlPiece& piece);
+  int add(const SqlPiece& piece);
+  /// Runs the statements of the open transaction that have not run yet, and prints their rows.
+  int run_pending();
+  int commit(const SqlPiece& piece);
+  int rollback(const SqlPiece& piece);
+  int transaction_failed(const Result<Answer>& answer);
+  int abandon();
+
+  // virtual_tables.cpp
+  int edit_schema(SqlKind kind, const SqlPiece& piece);
+  int restore_virtual_tables();
+  int restore_fts5(const DumpedVirtualTable& table);
+  int restore_rtree(const DumpedVirtualTable& table);
+
+  // dump.cpp
+  int dump(std::span<const std::string> words, const SqlPiece& piece);
+  int dump_table(const DumpedTable& table, DumpProgress& progress);
+  int dump_rows(const DumpedTable& table, DumpProgress& progress);
+  int dump_sequences(std::span<const DumpedTable> tables);
+  int dump_header_fields();
+
+  int command(const SqlPiece& piece);
+  int show_tables(std::span<const std::string> words);
+  int show_schema(std::span<const std::string> words);
+  int show_partitions();
+  int set_mode(std::span<const std::string> words, const SqlPiece& piece);
+  int read(const std::string& path, const SqlPiece& piece);
+  int import(std::span<const std::string> words, const SqlPiece& piece);
+
+  // Queries of the shell itself. They see the open transaction. An error is reported, and `code` is
+  // set to the exit code.
+  /// `rows` and `more`. With `whole`, more rows than one response holds are an error.
+  Result<json::Value> page_of(std::string_view sql, const json::Value* args, int& code,
+                              bool whole = false);
+  Result<json::Value> rows_of(std::string_view sql, const json::Value* args, int& code);
+  /// The quoted names of the columns that an INSERT fills.
+  Result<std::vector<std::string>> columns_of(const std::string& table, int& code);
+
+  void show(const json::Value& answer);
+  /// Prints the rows in the `results` of sql.exec. If some were cut off, that is an error, and its
+  /// message ends with `outcome`.
+  int show_results(const json::Value& answer, size_t line, std::string_view outcome);
+  void print_sql(const std::string& sql);
+  static std::string rows_changed(const json::Value& result);
+  /// What happened, and where; returns the exit code.
+  int mistake(size_t line, std::string_view what, int code = kFailed);
+  int refused(const json::Value& error, std::span<const SqlStatement> statements,
+              std::string_view kept, std::string_view advice);
+  int failed(const Result<Answer>& answer, std::span<const SqlStatement> statements,
+             std::string_view kept, std::string_view advice = "");
+  std::vector<std::string> complete(std::string_view before, size_t& begin);
+
+  SqlSession session_;
+  Output& out_;
+  SqlMode mode_;
+  CsvWriter csv_{out_.terminal()};
+  bool headings_ = true;
+  std::optional<Open> open_;
+  /// Of a file, each to be written by itself: as many as wait go together, which is faster.
+  std::vector<SqlStatement> waiting_;
+  size_t waiting_bytes_ = 0;
+  Source source_;
+  int depth_ = 0;             ///< Of files that read files.
+  bool interactive_ = false;  ///< Also while a file is read.
+  bool quit_ = false;
+};
+
+}  // namespace ptwop::ctl

@@ -1,0 +1,134 @@
+// The shell's BEGIN, COMMIT, ROLLBACK and savepoints, and the statements between them.
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "base/bytes.h"
+#include "ctl/sql/shell.h"
+#include "ctl/text.h"
+#include "ctl/values.h"
+
+namespace ptwop::ctl {
+
+int SqlShell::begin(const SqlPiece& piece) {
+  if (open_)
+    return mistake(piece.line, "A transaction has begun already: COMMIT or ROLLBACK ends it.");
+  open_.emplace(session_, piece.line);
+  if (source_.talking)
+    note(
+        "Up to COMMIT each statement is only tried. COMMIT runs them all, as one transaction, on "
+        "what others have written by then.");
+  return kDone;
+}
+
+/// As in SQLite, a SAVEPOINT outside a transaction begins one, and its RELEASE commits.
+int SqlShell::savepoint(SqlKind kind, const SqlPiece& piece) {
+  const bool outermost = !open_ && kind == SqlKind::savepoint;
+  if (!open_ && !outermost) return write(piece);  // SQLite reports the missing savepoint
+  if (outermost) {
+    begin(piece);
+    open_->by_savepoint = true;
+  }
+  const std::string name = lower(sql_unquoted(sql_tokens(piece.text).back()));
+  std::vector<std::string>& names = open_->savepoints;
+  const auto found = std::find(names.rbegin(), names.rend(), name);
+  const bool commits = kind == SqlKind::release && open_->by_savepoint && found != names.rend() &&
+                       found.base() == names.begin() + 1;
+  if (commits) return commit(piece);
+  if (const int code = add(piece); code != kDone) {
+    if (outermost) open_.reset();
+    return code;
+  }
+  if (kind == SqlKind::savepoint)
+    names.push_back(name);
+  else if (found != names.rend())
+    names.erase(found.base() - (kind == SqlKind::release ? 1 : 0), names.end());
+  return kDone;
+}
+
+int SqlShell::add(const SqlPiece& piece) {
+  SqlTransaction& transaction = open_->transaction;
+  const SqlKind kind = sql_kind(piece.text);
+  transaction.add({piece.text, {}, piece.line});
+  if (!source_.talking) {
+    open_->rows_pending |=
+        kind == SqlKind::ask || lower(piece.text).find("returning") != std::string::npos;
+    return transaction.has_full_request() ? run_pending() : kDone;
+  }
+  // A person who is typing must not block other writers.
+  const auto answer = transaction.run();
+  transaction.release();
+  if (!answer || !answer->ok) {
+    const int code = failed(answer, transaction.statements(),
+                            "It is left out, and the transaction goes on without it.");
+    transaction.remove_last();
+    return code;
+  }
+  if (kind == SqlKind::ask) transaction.remove_last();
+  const json::Value& result = member(answer->body, "results").items.back();
+  if (kind == SqlKind::write && !result.find("columns") && !sql_defines(piece.text))
+    note(fmt::format("{} (Not written before COMMIT.)", rows_changed(result)));
+  return show_results(answer->body, piece.line, "");
+}
+
+int SqlShell::run_pending() {
+  if (!open_ || !open_->transaction.has_pending()) return kDone;
+  open_->rows_pending = false;
+  const auto answer = open_->transaction.run();
+  if (!answer || !answer->ok) return transaction_failed(answer);
+  return show_results(answer->body, open_->transaction.statements().back().line, "");
+}
+
+int SqlShell::commit(const SqlPiece& piece) {
+  if (!open_) return mistake(piece.line, "There is no transaction: BEGIN begins one.");
+  if (const int code = restore_virtual_tables(); code != kDone) return code;
+  const size_t count = open_->transaction.statements().size();
+  if (count == 0) {
+    open_.reset();
+    if (source_.talking) note("It was empty: there was nothing to write.");
+    return kDone;
+  }
+  const auto answer = open_->transaction.commit();
+  if (!answer || !answer->ok) return transaction_failed(answer);
+  open_.reset();
+  if (source_.talking) note(fmt::format("Written: {} statement{}.", count, count == 1 ? "" : "s"));
+  return show_results(answer->body, piece.line, "The transaction was committed.");
+}
+
+int SqlShell::rollback(const SqlPiece& piece) {
+  if (!open_) return mistake(piece.line, "There is no transaction: nothing was changed.");
+  if (const int code = run_pending(); code != kDone) return code;
+  open_.reset();
+  if (source_.talking) note("Nothing of it was written.");
+  return kDone;
+}
+
+/// Reports the error. In a script that ends the transaction.
+int SqlShell::transaction_failed(const Result<Answer>& answer) {
+  if (source_.talking)
+    return failed(answer, open_->transaction.statements(),
+                  "Nothing of the transaction was written. It is still open: COMMIT tries it "
+                  "again, ROLLBACK drops it.");
+  const std::vector<SqlStatement> statements = open_->transaction.take_statements();
+  open_.reset();
+  const bool too_much = says(answer, Code::too_large) || says(answer, Code::timed_out) ||
+                        says(answer, Code::not_found);
+  return failed(answer, statements, "Nothing of its transaction was written.",
+                too_much ? "If the transaction is too large, load the SQLite file itself with "
+                           "`ptwopctl sql import CHANNEL FILE`, or remove BEGIN and COMMIT to "
+                           "write the script in steps."
+                         : "");
+}
+
+/// The end of a script with a transaction that is still open.
+int SqlShell::abandon() {
+  if (const int code = run_pending(); code != kDone) return code;
+  const size_t line = open_->line;
+  const bool by_savepoint = open_->by_savepoint;
+  open_.reset();
+  return mistake(line, fmt::format("The transaction that begins there has no {}: nothing of it was "
+                                   "written.",
+                                   by_savepoint ? "RELEASE" : "COMMIT"));
+}
+
+}  // namespace ptwop::ctl

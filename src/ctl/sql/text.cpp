@@ -1,0 +1,394 @@
+#include "ctl/sql/text.h"
+
+#include <algorithm>
+#include <array>
+
+#include "base/bytes.h"
+
+namespace ptwop::ctl {
+namespace {
+
+using TokenKind = SqlToken::Kind;
+
+constexpr auto kKeywords = std::to_array<std::string_view>(
+    {"abort",   "add",        "after",     "all",           "alter",        "analyze",
+     "and",     "as",         "asc",       "autoincrement", "before",       "begin",
+     "between", "blob",       "by",        "cascade",       "case",         "cast",
+     "check",   "collate",    "column",    "commit",        "conflict",     "constraint",
+     "count",   "create",     "cross",     "current_date",  "current_time", "current_timestamp",
+     "default", "deferrable", "deferred",  "delete",        "desc",         "distinct",
+     "do",      "drop",       "each",      "else",          "end",          "escape",
+     "except",  "exists",     "explain",   "filter",        "following",    "for",
+     "foreign", "from",       "generated", "glob",          "group",        "having",
+     "if",      "ignore",     "in",        "index",         "inner",        "insert",
+     "instead", "integer",    "intersect", "into",          "is",           "isnull",
+     "join",    "key",        "left",      "like",          "limit",        "natural",
+     "not",     "nothing",    "notnull",   "null",          "offset",       "on",
+     "or",      "order",      "outer",     "over",          "partition",    "pragma",
+     "primary", "real",       "recursive", "references",    "reindex",      "rename",
+     "replace", "restrict",   "returning", "rollback",      "row",          "rows",
+     "select",  "set",        "strict",    "table",         "text",         "then",
+     "to",      "trigger",    "union",     "unique",        "update",       "using",
+     "values",  "view",       "virtual",   "when",          "where",        "window",
+     "with",    "without"});
+
+bool is_blank(char c) { return c == ' ' || c == '\t' || c == '\n' || c == '\r' || c == '\f'; }
+bool in_word(char c) {
+  return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '_' ||
+         c == '$' || static_cast<unsigned char>(c) >= 0x80;
+}
+
+bool is_keyword(const std::string& small) {
+  return std::ranges::find(kKeywords, small) != kKeywords.end();
+}
+
+/// Behind the first `close` that is not there twice; npos: there is none.
+size_t behind_quote(std::string_view text, size_t at, char close) {
+  for (;; at += 2) {
+    at = text.find(close, at);
+    if (at == text.npos) return at;
+    if (close == ']' || at + 1 >= text.size() || text[at + 1] != close) return at + 1;
+  }
+}
+
+/// Like sql_token, but a CR also ends a `--` comment, as it ends the line in an editor.
+SqlToken script_token(std::string_view text, size_t at) {
+  if (text.substr(at, 2) != "--") return sql_token(text, at);
+  return {TokenKind::blank, std::min(text.find_first_of("\r\n", at), text.size())};
+}
+
+/// Replaces CRLF and CR with LF, except inside strings and quoted names.
+std::string with_lf_line_ends(std::string_view text) {
+  if (text.find('\r') == text.npos) return std::string(text);
+  std::string out;
+  for (size_t at = 0; at < text.size();) {
+    const SqlToken token = script_token(text, at);
+    for (; at < token.end; ++at) {
+      if (text[at] != '\r' || token.kind == TokenKind::quoted)
+        out += text[at];
+      else if (text.substr(at, 2) != "\r\n")
+        out += '\n';
+    }
+  }
+  return out;
+}
+
+/// Words and signs, one after the other, without what is blank.
+class Tokens {
+ public:
+  explicit Tokens(std::string_view text) : text_(text) {}
+  /// In small letters; "" at the end. What is in quotes is its first quote.
+  std::string next() {
+    while (at_ < text_.size()) {
+      const SqlToken token = sql_token(text_, at_);
+      const std::string_view its = text_.substr(at_, token.end - at_);
+      at_ = token.end;
+      if (token.kind == TokenKind::blank) continue;
+      return token.kind == TokenKind::word ? lower(std::string(its))
+                                           : std::string(its.substr(0, 1));
+    }
+    return "";
+  }
+
+ private:
+  std::string_view text_;
+  size_t at_ = 0;
+};
+
+/// What a statement is that begins with WITH.
+SqlKind kind_after_with(Tokens& tokens) {
+  int depth = 0;
+  for (std::string word = tokens.next(); !word.empty(); word = tokens.next()) {
+    depth += word == "(" ? 1 : word == ")" ? -1 : 0;
+    if (depth > 0) continue;
+    if (word == "select" || word == "values") return SqlKind::ask;
+    if (word == "insert" || word == "replace" || word == "update" || word == "delete") break;
+  }
+  return SqlKind::write;
+}
+
+SqlKind kind_of_pragma(Tokens& tokens) {
+  std::string name = tokens.next(), then = tokens.next();
+  if (then == ".") name = tokens.next(), then = tokens.next();
+  if (name == "foreign_keys" && (then == "=" || then == "(")) return SqlKind::foreign_keys;
+  if (name == "writable_schema" && then == "=") return SqlKind::writable_schema;
+  if (name == "incremental_vacuum" || name == "optimize") return SqlKind::write;
+  const bool writes =
+      name == "user_version" || name == "application_id" || name == "defer_foreign_keys";
+  return then == "=" || (writes && then == "(") ? SqlKind::write : SqlKind::ask;
+}
+
+}  // namespace
+
+SqlToken sql_token(std::string_view text, size_t at) {
+  const auto closed = [&](TokenKind kind, size_t end) {
+    return end == text.npos ? SqlToken{TokenKind::open, text.size()} : SqlToken{kind, end};
+  };
+  const char c = text[at];
+  if (is_blank(c)) {
+    while (at < text.size() && is_blank(text[at])) ++at;
+    return {TokenKind::blank, at};
+  }
+  // SQLite skips a byte-order mark here. `cat a.sql b.sql` puts one in the middle of a script.
+  if (text.substr(at, 3) == "\xef\xbb\xbf") return {TokenKind::blank, at + 3};
+  if (text.substr(at, 2) == "--")
+    return {TokenKind::blank, std::min(text.find('\n', at), text.size())};
+  if (text.substr(at, 2) == "/*") {
+    const size_t end = text.find("*/", at + 2);
+    return closed(TokenKind::blank, end == text.npos ? end : end + 2);
+  }
+  if (c == '\'' || c == '"' || c == '`')
+    return closed(TokenKind::quoted, behind_quote(text, at + 1, c));
+  if (c == '[') return closed(TokenKind::quoted, behind_quote(text, at + 1, ']'));
+  if (!in_word(c)) return {TokenKind::sign, at + 1};
+  while (at < text.size() && in_word(text[at])) ++at;
+  return {TokenKind::word, at};
+}
+
+size_t count_line_ends(std::string_view text) {
+  size_t count = 0;
+  for (size_t at = 0; at < text.size(); ++at)
+    count += text[at] == '\n' || (text[at] == '\r' && text.substr(at, 2) != "\r\n");
+  return count;
+}
+
+// --- several statements
+// ---------------------------------------------------------------------------
+
+/// Follows what sqlite3_complete() follows: a trigger ends with `; end;`.
+void SqlText::read(const SqlToken& token, std::string_view word) {
+  const std::string small = token.kind == TokenKind::word ? lower(std::string(word)) : "";
+  const bool goes_on = (head_ == Head::explain && (small == "query" || small == "plan")) ||
+                       (head_ == Head::create && (small == "temp" || small == "temporary"));
+  if (head_ == Head::trigger) {
+    after_end_ = after_semicolon_ && small == "end";
+    after_semicolon_ = word == ";";
+  } else if (head_ == Head::start && small == "explain") {
+    head_ = Head::explain;
+  } else if (head_ != Head::other && head_ != Head::create && small == "create") {
+    head_ = Head::create;
+  } else if (!goes_on) {
+    head_ = head_ == Head::create && small == "trigger" ? Head::trigger : Head::other;
+  }
+}
+
+std::optional<SqlPiece> SqlText::next() {
+  open_ = false;
+  while (at_ < text_.size()) {
+    const SqlToken token = script_token(text_, at_);
+    const std::string_view its = std::string_view(text_).substr(at_, token.end - at_);
+    // What is at the end of what came may go on.
+    const bool whole = finished_ || token.end < text_.size() || its == ";" || its.ends_with('\n');
+    if (token.kind == TokenKind::open || !whole) {
+      open_ = token.kind == TokenKind::open;
+      return std::nullopt;
+    }
+    if (token.kind == TokenKind::blank) {
+      if (!begun_) line_ += count_line_ends(its);
+      at_ = token.end;
+      continue;
+    }
+    if (!begun_) {
+      first_ = at_;
+      if (its == "." || its == "#") {
+        const size_t end = text_.find_first_of("\r\n", at_);
+        if (end == text_.npos && !finished_) return std::nullopt;
+        SqlPiece line = take(std::min(end, text_.size()), true);
+        if (line.text.front() == '#') continue;
+        return line;
+      }
+      if (its == ";") {
+        at_ = token.end;
+        continue;
+      }
+      begun_ = true;
+    }
+    const bool ends = its == ";" && (head_ != Head::trigger || after_end_);
+    if (ends) {
+      SqlPiece piece = take(at_, false);
+      text_.erase(0, 1);
+      return piece;
+    }
+    read(token, its);
+    at_ = token.end;
+  }
+  if (!finished_ || !begun_) return std::nullopt;
+  return take(text_.size(), false);
+}
+
+/// The next one begins at `end`.
+SqlPiece SqlText::take(size_t end, bool command) {
+  SqlPiece out{line_, with_lf_line_ends(std::string_view(text_).substr(first_, end - first_)),
+               command};
+  line_ += count_line_ends(out.text);
+  out.text.erase(out.text.find_last_not_of(" \t\r\n\f") + 1);
+  // A semicolon typed out of habit is not part of the last argument: `.import a.csv t;`.
+  if (command && out.text.ends_with(';') && !out.text.ends_with("\\;")) out.text.pop_back();
+  text_.erase(0, end);
+  first_ = at_ = 0;
+  begun_ = after_semicolon_ = after_end_ = false;
+  head_ = Head::start;
+  return out;
+}
+
+void SqlText::clear() {
+  const size_t line = line_;
+  *this = {};
+  line_ = line;
+}
+
+// --- one statement
+// --------------------------------------------------------------------------------
+
+SqlKind sql_kind(std::string_view statement) {
+  Tokens tokens(statement);
+  const std::string word = tokens.next();
+  if (word == "select" || word == "values" || word == "explain") return SqlKind::ask;
+  if (word == "with") return kind_after_with(tokens);
+  if (word == "pragma") return kind_of_pragma(tokens);
+  if (word == "begin") return SqlKind::begin;
+  if (word == "commit" || word == "end") return SqlKind::commit;
+  if (word == "vacuum") return SqlKind::vacuum;
+  if (word == "savepoint") return SqlKind::savepoint;
+  if (word == "release") return SqlKind::release;
+  if (word == "insert" || word == "create") {
+    std::string name = tokens.next();
+    while (name == "into" || name == "table" || name == "if" || name == "not" || name == "exists")
+      name = tokens.next();
+    const bool edits = word == "create" ? name == "sqlite_sequence"
+                                        : name == "sqlite_schema" || name == "sqlite_master";
+    return edits ? SqlKind::edits_schema : SqlKind::write;
+  }
+  if (word != "rollback") return SqlKind::write;
+  std::string then = tokens.next();
+  if (then == "transaction") then = tokens.next();
+  return then == "to" ? SqlKind::rollback_to : SqlKind::rollback;
+}
+
+bool sql_defines(std::string_view statement) {
+  const std::string word = Tokens(statement).next();
+  return word == "create" || word == "drop" || word == "alter";
+}
+
+bool sql_can_be_batched(std::string_view statement) {
+  // A dropped table's orphans are looked for at the commit, and a PRAGMA may last until then.
+  const std::string word = Tokens(statement).next();
+  return word != "drop" && word != "pragma";
+}
+
+std::vector<std::string_view> sql_tokens(std::string_view statement) {
+  std::vector<std::string_view> out;
+  for (size_t at = 0; at < statement.size();) {
+    const SqlToken token = sql_token(statement, at);
+    if (token.kind != TokenKind::blank) out.push_back(statement.substr(at, token.end - at));
+    at = token.end;
+  }
+  return out;
+}
+
+std::string sql_unquoted(std::string_view token) {
+  if (token.size() < 2 || in_word(token[0])) return std::string(token);
+  std::string out;
+  for (size_t i = 1; i + 1 < token.size(); i += token[i] == token.back() ? 2 : 1) out += token[i];
+  return out;
+}
+
+std::optional<bool> sql_pragma_flag(std::string_view pragma) {
+  std::vector<std::string_view> tokens = sql_tokens(pragma);
+  if (!tokens.empty() && tokens.back() == ")") tokens.pop_back();
+  if (tokens.size() < 2 || (tokens.end()[-2] != "=" && tokens.end()[-2] != "("))
+    return std::nullopt;
+  const std::string value = lower(sql_unquoted(tokens.back()));
+  if (value == "1" || value == "on" || value == "true" || value == "yes") return true;
+  if (value == "0" || value == "off" || value == "false" || value == "no") return false;
+  return std::nullopt;
+}
+
+std::string sql_module(std::string_view statement) {
+  if (Tokens head(statement); head.next() != "create" || head.next() != "virtual") return "";
+  const std::vector<std::string_view> tokens = sql_tokens(statement);
+  for (size_t i = 0; i + 1 < tokens.size(); ++i)
+    if (lower(std::string(tokens[i])) == "using") return lower(sql_unquoted(tokens[i + 1]));
+  return "";
+}
+
+std::optional<std::string> sql_fts5_content(std::string_view statement) {
+  if (sql_module(statement) != "fts5") return std::nullopt;
+  const std::vector<std::string_view> tokens = sql_tokens(statement);
+  for (size_t i = 0; i + 2 < tokens.size(); ++i) {
+    if (lower(std::string(tokens[i])) != "content" || tokens[i + 1] != "=") continue;
+    return tokens[i + 2] == "," || tokens[i + 2] == ")" ? "" : sql_unquoted(tokens[i + 2]);
+  }
+  return std::nullopt;
+}
+
+std::string sql_terminated(std::string_view statement) {
+  for (const char* const end : {";", "\n;"})
+    if (std::string out = std::string(statement) + end; sql_tokens(out).back() == ";") return out;
+  return std::string(statement) + "*/;";
+}
+
+bool sql_makes_index(std::string_view statement) {
+  Tokens tokens(statement);
+  if (tokens.next() != "create") return false;
+  const std::string what = tokens.next();
+  return what == "index" || (what == "unique" && tokens.next() == "index");
+}
+
+std::string sql_quoted_name(std::string_view name) {
+  std::string out = "\"";
+  for (const char c : name) out += c == '"' ? "\"\"" : std::string(1, c);
+  return out + '"';
+}
+
+std::string sql_name(std::string_view name) {
+  const bool plain = !name.empty() && std::ranges::all_of(name, in_word) && name[0] != '$' &&
+                     !(name[0] >= '0' && name[0] <= '9');
+  return plain && !is_keyword(lower(std::string(name))) ? std::string(name) : sql_quoted_name(name);
+}
+
+size_t sql_last_word(std::string_view before) {
+  size_t at = before.size();
+  while (at > 0 && in_word(before[at - 1])) --at;
+  // A name that began with a quote, and a command at the beginning of its line.
+  if (at > 0 && (before[at - 1] == '"' || (before[at - 1] == '.' && at == 1))) --at;
+  return at;
+}
+
+std::vector<std::string> sql_candidates(std::string_view before,
+                                        const std::vector<std::string>& names,
+                                        const std::vector<std::string>& commands) {
+  const std::string_view word = before.substr(sql_last_word(before));
+  const std::string small = lower(std::string(word));
+  const auto fits = [&](std::string_view what) {
+    return lower(std::string(what.substr(0, word.size()))) == small;
+  };
+  std::vector<std::string> out;
+  const auto add = [&](std::string what) {
+    if (fits(what)) out.push_back(std::move(what));
+  };
+  if (word.starts_with('.')) {
+    for (const std::string& command : commands) add(command);
+    return out;
+  }
+  for (const std::string& name : names) {
+    add(sql_name(name));
+    if (word.starts_with('"')) add(sql_quoted_name(name));
+  }
+  // As the word has begun: SELECT or select.
+  const bool capitals = !word.empty() && word[0] >= 'A' && word[0] <= 'Z';
+  const auto add_keyword = [&](std::string keyword) {
+    if (word.empty() || !fits(keyword)) return;
+    if (capitals)
+      for (char& c : keyword)
+        if (c >= 'a' && c <= 'z') c = static_cast<char>(c - 'a' + 'A');
+    out.push_back(std::move(keyword));
+  };
+  if (!before.starts_with('.'))
+    for (const std::string_view keyword : kKeywords) add_keyword(std::string(keyword));
+  std::ranges::sort(out);
+  out.erase(std::unique(out.begin(), out.end()), out.end());
+  return out;
+}
+
+}  // namespace ptwop::ctl
