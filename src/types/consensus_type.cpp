@@ -17,21 +17,24 @@ constexpr std::string_view kLock = "lock", kRenew = "renew", kUnlock = "unlock",
                            kRoles = "roles";
 constexpr size_t kExpireMax = 1000;
 constexpr size_t kExpireBytesMax = 256 << 10;
-constexpr size_t kForgetMax = 8;  ///< Old requests with each new one.
+constexpr size_t kForgetMax = 8;  ///< Expired request ids deleted per new one.
 constexpr size_t kRememberedBytesMax = 64 << 10;
-constexpr size_t kWhatBytes = 8;  ///< Of a hash of what was asked for.
+constexpr size_t kFingerprintBytes = 8;  ///< Size of the hash that fingerprints a request.
 
 // Rows of Space::index, by their first byte:
-//   'n' → the last version   'l' name → LockState   'x' time(8) kind(1) name → version
-//   'w' writer → the time of the last operation of theirs
-//   'r' request → hash(8) outcome    'q' time(8) request → nothing: when it is forgotten
+//   'n' → the last assigned version
+//   'l' name → LockState
+//   'x' time(8) kind(1) name → version: the expiry queue for keys and locks
+//   'w' writer → time of the writer's last applied operation
+//   'r' request id → fingerprint(8) CommandResult
+//   'q' time(8) request id → empty: the expiry queue for request ids
 //   'o' → ForcedRestart
 Bytes timed(char kind, uint64_t time_ms, BytesView rest) {
   Bytes out(1, kind);
   append_be64(out, time_ms);
   return out += rest;
 }
-enum Ends : char { kPlaceEnds = 0, kLockEnds = 1 };
+enum ExpiryKind : char { kKeyExpiry = 0, kLockExpiry = 1 };
 
 Result<uint64_t> number_at(const StateReader& state, BytesView row) {
   PTWOP_TRY(const auto stored, state.get(Space::index, row));
@@ -62,7 +65,7 @@ std::string_view read_name(CborReader& in) {
   return name;
 }
 
-Result<void> move(State& state, Ends what, BytesView name, uint64_t from_ms, uint64_t to_ms,
+Result<void> move(State& state, ExpiryKind what, BytesView name, uint64_t from_ms, uint64_t to_ms,
                   uint64_t version) {
   const auto row = [&](uint64_t ms) {
     return timed('x', ms, static_cast<char>(what) + Bytes(name));
@@ -72,7 +75,7 @@ Result<void> move(State& state, Ends what, BytesView name, uint64_t from_ms, uin
   return state.put(Space::index, row(to_ms), number_bytes(version));
 }
 
-/// One operation.
+/// Applies a single operation to the state.
 class Machine {
  public:
   Machine(const ConsensusType& type, State& state, const CommandContext& at)
@@ -89,7 +92,7 @@ class Machine {
       Bytes what;
       if (!request.empty()) {
         what = ipld::sha256(word == kLock ? Bytes(lock_name) : type_.about(in));
-        what.resize(kWhatBytes);
+        what.resize(kFingerprintBytes);
         PTWOP_TRY(const auto before, state_.get(Space::index, 'r' + Bytes(request)));
         if (before && !PTWOP_MUTANT(requests_twice)) return repeat(*before, what, lock_name);
       }
@@ -100,26 +103,30 @@ class Machine {
       if (!request.empty() && keep) PTWOP_CHECK(remember(request, what, outcome));
       return outcome;
     }
-    if (word == kRenew || word == kUnlock) return keep_or_end(in, word == kRenew);
+    if (word == kRenew || word == kUnlock) return renew_or_unlock(in, word == kRenew);
     if (word == kExpire) return expire(in);
     if (word == kPlace && type_.has_partitions()) {
       CommandStep step{state_, at_};
       return place(step, in);
     }
     if (word == kRoles) return CommandResult{.held = true, .results = {}, .lock = {}};
-    return fail(Code::invalid_params, "an operation that this version does not know");
+    return fail(Code::invalid_params, "this version does not support the operation");
   }
 
  private:
-  /// What came of a request that was carried out before. A lock may have ended since.
+  /// Returns the stored result of a repeated request. Fails if the id was used for a different
+  /// request, or if the lock that it acquired has since been released or has expired.
   Result<CommandResult> repeat(BytesView stored, BytesView what, std::string_view lock_name) const {
     if (!stored.starts_with(what))
-      return fail(Code::invalid_params, "that `request` was for something else: take another id");
-    PTWOP_TRY(CommandResult outcome, command_result_from(stored.substr(kWhatBytes)));
+      return fail(Code::invalid_params,
+                  "this `request` id was already used for a different request: use a new id");
+    PTWOP_TRY(CommandResult outcome, command_result_from(stored.substr(kFingerprintBytes)));
     if (lock_name.empty() || !outcome.held) return outcome;
     PTWOP_TRY(const auto now, find_lock(state_, lock_name));
     if (!now || now->token != outcome.lock.token)
-      return fail(Code::not_holder, "the lock that this `request` got has ended: take another id");
+      return fail(
+          Code::not_holder,
+          "the lock acquired with this `request` id was released or has expired: use a new id");
     outcome.lock = *now;
     return outcome;
   }
@@ -128,11 +135,11 @@ class Machine {
     CborWriter out;
     out.array(3).unsigned_integer(lock.token).unsigned_integer(lock.expires_ms);
     out.unsigned_integer(lock.ttl_ms);
-    PTWOP_CHECK(move(state_, kLockEnds, name, 0, lock.expires_ms, lock.token));
+    PTWOP_CHECK(move(state_, kLockExpiry, name, 0, lock.expires_ms, lock.token));
     return state_.put(Space::index, 'l' + Bytes(name), out.take());
   }
 
-  /// `keep`: whoever asks has it, or waits no longer.
+  /// Sets `keep` if the result is final: the lock was acquired, or this was the last attempt.
   Result<CommandResult> lock(CborReader& in, bool& keep) {
     const std::string_view name = read_name(in);
     const uint64_t ttl_ms = in.unsigned_integer();
@@ -154,7 +161,7 @@ class Machine {
     return outcome;
   }
 
-  Result<CommandResult> keep_or_end(CborReader& in, bool keep) {
+  Result<CommandResult> renew_or_unlock(CborReader& in, bool keep) {
     const std::string_view name = read_name(in);
     const uint64_t token = in.unsigned_integer();
     uint64_t ttl_ms = keep ? in.unsigned_integer() : 0;
@@ -163,7 +170,7 @@ class Machine {
     PTWOP_TRY(const auto now, find_lock(state_, name));
     outcome.held = now && now->token == token;
     if (!outcome.held) return outcome;
-    PTWOP_CHECK(move(state_, kLockEnds, name, now->expires_ms, 0, 0));
+    PTWOP_CHECK(move(state_, kLockExpiry, name, now->expires_ms, 0, 0));
     if (ttl_ms == 0) ttl_ms = now->ttl_ms;
     outcome.lock = {token, keep ? CommandStep{state_, at_}.ends_after(ttl_ms) : 0, ttl_ms};
     PTWOP_CHECK(keep ? put_lock(name, outcome.lock)
@@ -171,7 +178,7 @@ class Machine {
     return outcome;
   }
 
-  /// What was renewed or replaced since has another version, or another end.
+  /// Deletes expired keys and locks. Skips those that were renewed or replaced in the meantime.
   Result<CommandResult> expire(CborReader& in) {
     std::vector<std::tuple<uint64_t, std::string, uint64_t>> ended;
     const size_t count = in.array();
@@ -185,14 +192,14 @@ class Machine {
     PTWOP_CHECK(in.finish("expire"));
     CommandStep step{state_, at_};
     for (const auto& [kind, name, version] : ended) {
-      if (kind == kPlaceEnds) {
+      if (kind == kKeyExpiry) {
         PTWOP_CHECK(type_.end(step, name, version));
         continue;
       }
       PTWOP_TRY(const auto lock, find_lock(state_, name));
       if (!lock || lock->token != version || !lock->expires_ms || lock->expires_ms > at_.group_ms)
         continue;
-      PTWOP_CHECK(move(state_, kLockEnds, name, lock->expires_ms, 0, 0));
+      PTWOP_CHECK(move(state_, kLockExpiry, name, lock->expires_ms, 0, 0));
       PTWOP_CHECK(state_.erase(Space::index, 'l' + Bytes(name)));
     }
     return CommandResult{.held = true, .results = {}, .lock = {}};
@@ -200,7 +207,7 @@ class Machine {
 
   Result<void> remember(BytesView request, BytesView what, CommandResult outcome) {
     Bytes stored = Bytes(what) + types::encode(outcome);
-    if (stored.size() > kRememberedBytesMax) {  // that it was done, but not what it got
+    if (stored.size() > kRememberedBytesMax) {  // too large: store the result without values
       for (VersionedValue& entry : outcome.results) entry.value.clear();
       stored = Bytes(what) + types::encode(outcome);
     }
@@ -328,7 +335,7 @@ uint64_t CommandStep::ends_after(uint64_t ttl_ms) const {
 
 Result<void> CommandStep::move_end(std::string_view place, uint64_t from_ms, uint64_t to_ms,
                                    uint64_t version) {
-  return move(state, kPlaceEnds, place, from_ms, to_ms, version);
+  return move(state, kKeyExpiry, place, from_ms, to_ms, version);
 }
 
 Result<CommandResult> apply_command(const ConsensusType& type, State& state,
@@ -399,7 +406,8 @@ Result<std::vector<std::pair<Bytes, Bytes>>> find_discarded_writes(const StateRe
   PTWOP_TRY(const auto anew, last_forced_restart(now));
   PTWOP_TRY(const uint64_t last, last_write_version(old));
   if (!anew || before == anew || last <= anew->version) return out;
-  // Each place where one has a row that is later than what both had, and the other another one.
+  // Collect the keys that `old` wrote after the last common version and that differ in `now`, then
+  // the keys that `old` deleted.
   Result<void> damage;
   const auto differing = [&](const StateReader& of, const StateReader& other, bool deleted) {
     return of.scan(Space::state, {}, {}, false, [&](BytesView place, BytesView row) {

@@ -1,12 +1,13 @@
-// What the types have in common whose operations all replicas decide in one order
-// (engine/consensus/group), and so alike: nothing is merged or taken back. Beside what a type adds,
-// its operations (DAG-CBOR) are:
-//   ["lock", request, name, ttl_ms, last]   `last`: whoever asks waits no longer
-//   ["renew", name, token, ttl_ms]   ttl_ms 0: as long as before
+// Shared logic of the channel types whose replicas apply operations in Raft log order
+// (engine/consensus/group). Operations are never merged or undone. Besides its own operation, each
+// such type supports these (DAG-CBOR):
+//   ["lock", request, name, ttl_ms, last]   `last`: the caller's final attempt
+//   ["renew", name, token, ttl_ms]          ttl_ms 0: keep the previous TTL
 //   ["unlock", name, token]
-//   ["expire", [[kind, name, version]…]]    what has outlived its time: 0 a place, 1 a lock
-//   ["roles", node]                         a control node, for whom the membership is (group.cpp)
-// `request` (bytes, or empty): the same one again within a day answers the same and does nothing.
+//   ["expire", [[kind, name, version]…]]    deletes expired items; kind 0: key, 1: lock
+//   ["roles", node]                         carries a control node (membership; see group.cpp)
+// `request` is an idempotency key (bytes; may be empty). Repeating it within a day returns the
+// first result and changes nothing.
 #pragma once
 #include "ipld/dag_cbor.h"
 #include "types/type.h"
@@ -17,54 +18,56 @@ Bytes lock_op(BytesView request, std::string_view name, uint64_t ttl_ms, bool la
 Bytes renew_op(std::string_view name, uint64_t token, uint64_t ttl_ms);
 Bytes unlock_op(std::string_view name, uint64_t token);
 Bytes roles_op(BytesView node);
-/// The `request` of an operation; empty: it has none.
+/// Returns the idempotency key of `op`, or an empty view if it has none.
 BytesView request_id_in(BytesView op);
-/// The control node in such an operation; empty: it is another one.
+/// Returns the control node of a "roles" operation, or an empty view for any other operation.
 BytesView roles_node_in(BytesView op);
 
 struct VersionedValue {
-  uint64_t version = 0;  ///< The write's place in the order.
-  uint64_t time_ms = 0;  ///< When its writer's clock said so.
+  uint64_t version = 0;  ///< The write's sequence number in its Raft group.
+  uint64_t time_ms = 0;  ///< Time of the write, by the writer's wall clock.
   list::PublicKey writer;
-  uint64_t expires_ms = 0;  ///< By the group's clock; 0: never.
+  uint64_t expires_ms = 0;  ///< Expiry by the Raft group's clock; 0: never.
   Bytes value;              ///< DAG-CBOR
 };
 Bytes encode(const VersionedValue& entry);
 Result<VersionedValue> versioned_value_from(BytesView stored);
 
 struct LockState {
-  uint64_t token = 0;  ///< Rises with every holder.
+  uint64_t token = 0;  ///< Fencing token; increases with each new holder.
   uint64_t expires_ms = 0;
   uint64_t ttl_ms = 0;
 };
-/// Nothing: nobody has it.
+/// Returns the state of the lock `name`, or nullopt if nobody holds it.
 Result<std::optional<LockState>> find_lock(const StateReader& state, std::string_view name);
 
-/// What came of an operation.
+/// The result of applying one operation.
 struct CommandResult {
-  /// What it was to depend on did hold. lock, renew, unlock: whoever asks has, or had, the lock.
+  /// True if the operation's conditions were met. For lock, renew and unlock: true if the caller
+  /// holds, or held, the lock.
   bool held = false;
-  std::vector<VersionedValue> results;  ///< The type's.
-  LockState lock;                       ///< As it is now, or was when it was let go.
+  std::vector<VersionedValue> results;  ///< Type-specific results.
+  LockState lock;                       ///< The lock's state after the operation.
 };
 Bytes encode(const CommandResult& outcome);
 Result<CommandResult> command_result_from(BytesView bytes);
 
-/// Who asked for an operation and when.
+/// The author and time of an operation.
 struct CommandContext {
   list::PublicKey writer;
-  uint64_t wall_ms = 0;   ///< By the writer's clock.
-  uint64_t group_ms = 0;  ///< By the group's.
+  uint64_t wall_ms = 0;   ///< The writer's wall clock.
+  uint64_t group_ms = 0;  ///< The Raft group's clock, equal on all replicas.
 };
 
-/// The state while one operation changes it.
+/// Gives a type access to the state, versions and expiry queue while it applies one operation.
 struct CommandStep {
   State& state;
   const CommandContext& at;
 
   Result<uint64_t> next_version();
   uint64_t ends_after(uint64_t ttl_ms) const;
-  /// When a place ends moves; 0: it does not end. `version`: who ends it has to name it.
+  /// Moves the expiry of key `place` from `from_ms` to `to_ms`; 0 means no expiry. The "expire"
+  /// operation will carry `version`, so that it cannot delete a newer write.
   Result<void> move_end(std::string_view place, uint64_t from_ms, uint64_t to_ms, uint64_t version);
 };
 
@@ -73,51 +76,56 @@ class ConsensusType : public Type {
  public:
   bool is_crdt() const final { return false; }
 
-  /// Its partitions may have orders of their own (placement.h).
+  /// True if the channel's partitions can have their own Raft groups (placement.h).
   virtual bool has_partitions() const { return false; }
-  /// The word of its own operation: [word, request, …].
+  /// The name of the type's own operation, which is encoded as [name, request, …].
   virtual std::string_view word() const = 0;
-  /// `in` stands after the request. `keep`: the outcome is to be remembered, since something may
-  /// have been written.
+  /// Applies the type's own operation. `in` is positioned after the idempotency key. Sets `keep` if
+  /// the result must be stored for retries, because the operation may have written something.
   virtual Result<CommandResult> decide(CommandStep& step, ipld::CborReader& in,
                                        bool& keep) const = 0;
-  /// What a request is about, whatever it writes there.
+  /// Returns a fingerprint of the request, used to detect an idempotency key that is reused for a
+  /// different request. It does not depend on the values written.
   virtual Bytes about(ipld::CborReader in) const = 0;
-  /// The time of this place is over, if it still has this version.
+  /// Deletes the key `place` if it has expired and still has this version.
   virtual Result<void> end(CommandStep& step, std::string_view place, uint64_t version) const = 0;
 };
 
-/// Errors that change nothing: `op` is none (invalid_params), too much for one answer (too_large),
-/// or repeats a request whose lock has ended (not_holder). All others are the store's.
+/// Applies one committed operation. These errors leave the state unchanged: invalid_params (`op` is
+/// malformed), too_large (the result exceeds the response limit) and not_holder (`op` repeats a
+/// lock request whose lock has ended). Any other error comes from the store.
 Result<CommandResult> apply_command(const ConsensusType& type, State& state,
                                     const CommandContext& at, BytesView op);
-/// The time of the last operations of this writer that were applied: each counts once, and none
-/// after later ones.
+/// Returns the timestamp of the writer's last applied operations. Used to apply each operation at
+/// most once, and never after a later one from the same writer.
 Result<uint64_t> last_applied_time(const StateReader& state, const list::PublicKey& writer);
 Result<void> set_last_applied_time(State& state, const list::PublicKey& writer, uint64_t time);
 
-/// Of the last write: how many there were, unless the order was begun anew.
+/// Returns the version of the last write. This equals the number of writes, unless a forced restart
+/// has added kRestartGap.
 Result<uint64_t> last_write_version(const StateReader& state);
 
-/// What says that everything has ended that should have by now; empty: nothing has.
+/// Builds an "expire" operation for a bounded batch of the keys and locks that are due at
+/// `group_ms`. Returns empty bytes if none is due.
 Result<Bytes> expire_op(const StateReader& state, uint64_t group_ms);
-/// When the next thing does (group's clock); UINT64_MAX: nothing.
+/// Returns the earliest expiry time by the Raft group's clock, or UINT64_MAX if there is none.
 Result<uint64_t> next_expiry_time(const StateReader& state);
 
-/// An order that was begun anew from a replica's state, since the others were gone for good.
+/// Records that a new Raft group was forced from one replica's state after a permanent loss of
+/// quorum (`raft.restore`).
 struct ForcedRestart {
-  uint64_t version = 0;          ///< The last one that the old group is known to have decided.
-  uint64_t last = 0, first = 0;  ///< Its index; and where the new one begins…
-  uint64_t term = 0;             ///< …in a term that no other one begins with.
+  uint64_t version = 0;          ///< Last version that the old group is known to have committed.
+  uint64_t last = 0, first = 0;  ///< Last log index of the old group; first of the new one.
+  uint64_t term = 0;             ///< First term of the new group; unique to this restart.
   bool operator==(const ForcedRestart&) const = default;
 };
-/// How far above what was versions, tokens and indices go on.
+/// A forced restart advances versions, fencing tokens and log indices by this much.
 inline constexpr uint64_t kRestartGap = uint64_t{1} << 40;
 Result<void> record_forced_restart(State& state, const ForcedRestart& anew);
-/// Nothing: it never was.
+/// Returns the most recent forced restart, or nullopt if there was none.
 Result<std::optional<ForcedRestart>> last_forced_restart(const StateReader& state);
-/// What was written in `old` and is not known `now`, since the order was begun anew without it: the
-/// rows of Space::state, or nothing where one was deleted.
+/// Returns the writes in `old` that a forced restart discarded and `now` therefore lacks. Each is a
+/// key of Space::state with its stored row, or with empty bytes for a deletion.
 Result<std::vector<std::pair<Bytes, Bytes>>> find_discarded_writes(const StateReader& old,
                                                                    const StateReader& now);
 

@@ -21,7 +21,8 @@ class Doc final : public CrdtType {
   bool is_lww() const override { return true; }
   std::span<const Form> forms() const override {
     static constexpr Form kForms[] = {{"put", {Item::key, Item::object}},
-                                      {"put", {Item::key, Item::object, Item::time_ms}},  // expires
+                                      // With expiry.
+                                      {"put", {Item::key, Item::object, Item::time_ms}},
                                       {"patch", {Item::key, Item::patch}},
                                       {"patch", {Item::key, Item::patch, Item::upon}},
                                       {"del", {Item::key}},
@@ -64,19 +65,20 @@ class Doc final : public CrdtType {
                                       row.expires_ms, row.holds && !row.holds->holders.empty()});
   }
 
-  // A stamp is never earlier than the time: where that of the last word is not later, none is.
+  // A stamp is never earlier than its operation's time. So if the last operation's stamp is not
+  // after `time_ms`, the document has not changed since then.
   Result<bool> row_as_of(const StateReader& now, const NodeSource& source, std::string_view id,
                          uint64_t time_ms, State& then) const override {
     PTWOP_TRY(const auto row, Document::row(now, id));
     if (!row || row->last.stamp >> 16 <= time_ms) return false;
-    std::vector<std::pair<Rank, DocWord>> all;  // the latest first, back to what ended it
+    std::vector<std::pair<Rank, DocWord>> all;  // newest first, back to the last `over`
     PTWOP_CHECK(Document::operations(now, id, *row, {}, [&](const Rank& rank, DocWord word) {
       if (rank.id.time >> 16 > time_ms) return true;
       all.push_back({rank, word});
       return word != DocWord::over;
     }));
     const bool held = std::ranges::any_of(
-        all, [](const auto& one) { return one.second >= DocWord::hold; });  // then all of it counts
+        all, [](const auto& one) { return one.second >= DocWord::hold; });  // if so, replay all
     const auto put = std::ranges::find(all, DocWord::put, &std::pair<Rank, DocWord>::second);
     if (!held && put != all.end())
       all.erase(put + 1, all.end() - (all.back().second == DocWord::over));
@@ -88,9 +90,10 @@ class Doc final : public CrdtType {
     return true;
   }
 
-  // Of what came before a `put`, or before the end of what was there, nothing is left. (But that
-  // end stays: patches made upon what it ended may still come. And who holds a document follows
-  // from all that was said of it.) Nor of a patch whose places were all patched again.
+  // An operation is superseded by a later `put` or `over`, and a patch also once all its paths were
+  // patched again. The last `over` is kept, because patches based on the old document may still
+  // arrive. Documents that have had holders keep everything: their holders depend on all
+  // operations.
   Result<std::optional<OpId>> superseded_by(const StateReader& state, const NodeSource& source,
                                             const OpContext& at, BytesView bytes,
                                             RetentionWindow& kept) const override {
@@ -137,15 +140,15 @@ DocEntry entry_of(std::string_view id, const Document::Row& row, Bytes value) {
           row.shown.id.time >> 16, row.version(),    row.expires_ms};
 }
 
-/// What one write makes of a document.
-struct Growing {
+/// Tracks one document through a batch of operations, to check its final size.
+struct PendingDoc {
   enum class Now : uint8_t { as_stored, ours, deleted } now = Now::as_stored;
-  uint64_t bytes = 0;             ///< At most.
-  Bytes put;                      ///< By this write, and then…
-  std::map<Path, Bytes> patched;  ///< …these places: with_places.
+  uint64_t bytes = 0;             ///< Upper bound of the document's size.
+  Bytes put;                      ///< The value that this batch put, if any.
+  std::map<Path, Bytes> patched;  ///< Paths patched after that, for apply_paths().
 };
 
-void patch(Growing& its, BytesView patch) {
+void patch(PendingDoc& its, BytesView patch) {
   its.bytes += patch.size();
   each_patched_path(patch, [&](const Path& path, BytesView value) {
     const auto from = its.patched.lower_bound(path);
@@ -156,11 +159,11 @@ void patch(Growing& its, BytesView patch) {
   });
 }
 
-/// A write may leave a document that is too large so, if it makes it smaller.
-Result<void> check_size(const StateReader& state, std::string_view id, const Growing& its) {
+/// Fails if the document would exceed the size limit, unless the write makes it smaller.
+Result<void> check_size(const StateReader& state, std::string_view id, const PendingDoc& its) {
   if (its.bytes <= limits::kValueBytesMax) return {};
   Bytes before = its.put;
-  if (its.now == Growing::Now::as_stored) {
+  if (its.now == PendingDoc::Now::as_stored) {
     PTWOP_TRY(const auto row, Document::row(state, id));
     if (row && row->there()) {
       PTWOP_TRY(before, Document::value(state, id, *row));
@@ -172,8 +175,8 @@ Result<void> check_size(const StateReader& state, std::string_view id, const Gro
   const size_t after = apply_paths(before, places).size();
   if (after <= limits::kValueBytesMax || after < before.size()) return {};
   return fail(Code::too_large,
-              "The document would have more than 900 KiB; nothing was written. Make it smaller "
-              "first, or two of it.");
+              "The document would exceed 900 KiB; nothing was written. Make it smaller, or split "
+              "it into several documents.");
 }
 
 }  // namespace
@@ -198,12 +201,12 @@ Bytes doc_del_op(std::string_view id) {
 
 Result<std::vector<Bytes>> doc_ops_upon(const StateReader& state, const std::vector<Bytes>& ops,
                                         uint64_t now_ms) {
-  using Now = Growing::Now;
-  std::map<std::string_view, Growing> changed;  // by the operations before
+  using Now = PendingDoc::Now;
+  std::map<std::string_view, PendingDoc> changed;  // effect of the operations so far
   std::vector<Bytes> out;
   for (const Bytes& bytes : ops) {
     PTWOP_TRY(const Operation op, doc().read(bytes));
-    Growing& its = changed[op.key];
+    PendingDoc& its = changed[op.key];
     if (op.word == "del") {
       its = {.now = Now::deleted};
       out.push_back(bytes);
@@ -211,7 +214,8 @@ Result<std::vector<Bytes>> doc_ops_upon(const StateReader& state, const std::vec
     }
     PTWOP_TRY(const auto row, Document::row(state, op.key));
     const bool live = row && row->live(now_ms);
-    // What is over already, or never was, needs no end, unless it is to be forgotten who held it.
+    // Restarting a deleted or expired document takes an `over`. One that never existed or has
+    // already ended needs none, unless its holder record must be cleared.
     if (its.now == Now::deleted ||
         (its.now == Now::as_stored && row && !live && (row->shown != Rank{} || row->holds))) {
       out.push_back(over_op(op.key));
@@ -225,7 +229,8 @@ Result<std::vector<Bytes>> doc_ops_upon(const StateReader& state, const std::vec
     }
     if (stored && live && its.patched.empty()) its.bytes = row->base_bytes + row->places_bytes;
     patch(its, op.value);
-    // Upon what is in the same node stands whatever names nothing.
+    // If this batch already rewrote the document, the patch needs no `upon`: it then applies to the
+    // earlier operations of the same node.
     out.push_back(stored ? with_upon(op, row ? row->upon() : 0) : bytes);
   }
   for (const auto& [id, its] : changed) PTWOP_CHECK(check_size(state, id, its));
@@ -238,7 +243,7 @@ Result<std::optional<DocEntry>> doc_get(const StateReader& state, std::string_vi
     PTWOP_TRY(const auto row, Document::row(state, id));
     if (!row || !row->live(now_ms)) return std::optional<DocEntry>();
     auto value = Document::value(state, id, *row);
-    if (!row->small()) {  // it is read in parts, between which it may have changed
+    if (!row->small()) {  // a large document takes several reads: retry if it changed
       PTWOP_TRY(const auto after, Document::row(state, id));
       if (!after || after->last != row->last) continue;
     }
@@ -272,7 +277,7 @@ Result<DocPage> doc_list(const StateReader& state, std::string_view prefix,
     PTWOP_TRY(auto entry, doc_get(state, page.entries[large[i]].id, now_ms));
     if (entry)
       page.entries[large[i]] = std::move(*entry);
-    else  // it went meanwhile
+    else  // deleted or expired since the scan
       page.entries.erase(page.entries.begin() + static_cast<ptrdiff_t>(large[i]));
   }
   return page;

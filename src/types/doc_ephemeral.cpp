@@ -6,7 +6,7 @@
 namespace ptwop::types {
 namespace {
 
-class DocHolding final : public EphemeralRules {
+class DocEphemeralRules final : public EphemeralRules {
  public:
   Result<void> each(const StateReader& state, const Visit& visit) const override {
     return state.scan(Space::index, "h", "i", false, [&](BytesView key, BytesView) {
@@ -40,7 +40,7 @@ class DocHolding final : public EphemeralRules {
     PTWOP_TRY(const Operation op, doc_type().read(bytes));
     if (op.time_ms && op.time_ms <= now_ms) return std::vector<Bytes>();
     if (!row->live(now_ms)) return doc_ops_upon(state, {Bytes(read_stamp(bytes).op)}, now_ms);
-    // What others made of it meanwhile stays.
+    // Hold the current value, to preserve the changes that others made in the meantime.
     PTWOP_TRY(const Bytes value, Document::value(state, id, *row));
     const auto expires_ms = row->expires_ms ? std::optional(row->expires_ms) : std::nullopt;
     return std::vector{doc_put_op(id, value, expires_ms, true)};
@@ -50,7 +50,7 @@ class DocHolding final : public EphemeralRules {
 }  // namespace
 
 const EphemeralRules& doc_ephemeral_rules() {
-  static const DocHolding holding;
+  static const DocEphemeralRules holding;
   return holding;
 }
 

@@ -1,4 +1,4 @@
-// Documents that exist only while somebody holds them: what the engine asks of them (Holding).
+// The engine's interface to ephemeral documents, which exist only while they have a holder.
 #pragma once
 #include "types/type.h"
 
@@ -6,7 +6,7 @@ namespace ptwop::types {
 
 const EphemeralRules& doc_ephemeral_rules();
 
-/// The row of the index that says that this one holds the document.
+/// Returns the index key which records that `holder` holds document `id`.
 Bytes doc_held_key(const list::PublicKey& holder, std::string_view id);
 
 }  // namespace ptwop::types

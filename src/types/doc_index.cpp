@@ -15,7 +15,7 @@ namespace ptwop::types {
 namespace {
 
 constexpr size_t kIndexedMax = 16, kIndexedBytesMax = 255;
-constexpr size_t kTextBytes = 256;  ///< So much of a text is in a row.
+constexpr size_t kTextBytes = 256;  ///< Index keys truncate text to this length.
 constexpr BytesView kPaths("\0\x03", 2), kRows("\0\x04", 2), kRowsOf("\0\x05", 2);
 
 double rounded(const Cell& number) {
@@ -29,18 +29,18 @@ int64_t whole(const Cell& number) {
   return real >= 0x1p63 ? INT64_MAX : real < -0x1p63 ? INT64_MIN : static_cast<int64_t>(real);
 }
 
-/// In SQLite's order: numbers, then texts.
+/// Encodes a value so that byte order matches SQLite's order: numbers first, then text.
 Bytes value_key(const Cell& value) {
   if (const auto* text = std::get_if<std::string>(&value))
     return '\x02' + text->substr(0, kTextBytes);
-  const auto bits = std::bit_cast<uint64_t>(rounded(value) + 0.0);  // −0 is 0
+  const auto bits = std::bit_cast<uint64_t>(rounded(value) + 0.0);  // + 0.0 turns −0 into 0
   constexpr uint64_t kSign = uint64_t{1} << 63;
   Bytes out(1, '\x01');
   append_be64(out, bits & kSign ? ~bits : bits | kSign);
   return out;
 }
 
-/// Where the value begins in a row.
+/// Returns the offset of the encoded value in an index key.
 size_t value_at(BytesView row) {
   return kRows.size() + 1 + static_cast<uint8_t>(row[kRows.size()]);
 }
@@ -65,12 +65,13 @@ Result<std::vector<std::string>> read_list(const std::optional<Bytes>& stored, b
 Result<void> check_new(const std::vector<std::string>& paths, std::string_view path) {
   const auto refuse = [](std::string why) { return fail(Code::invalid_params, std::move(why)); };
   if (path.empty() || path.size() > kIndexedBytesMax || path.find('\0') != std::string_view::npos)
-    return refuse("A \"path\" that is indexed has 1 to 255 bytes, and none of them is 0.");
+    return refuse("An indexed \"path\" must be 1 to 255 bytes long and contain no NUL byte.");
   if (paths.size() == kIndexedMax)
-    return refuse("At most 16 paths of a channel are indexed: drop one first.");
+    return refuse("At most 16 paths of a channel can be indexed: drop an index first.");
   for (const std::string& other : paths)
     if (lower(other) == lower(std::string(path)))
-      return refuse(fmt::format("{} is indexed, and SQL takes both for one column.", other));
+      return refuse(
+          fmt::format("{} is already indexed, and SQL column names are case-insensitive.", other));
   return {};
 }
 
@@ -162,15 +163,16 @@ Bytes doc_index_rows(std::string_view path, const Cell& value) {
   out += path;
   if (value == Cell()) return out;
   Bytes key = escaped(value_key(value));
-  key.resize(key.size() - 2);  // its end: of a longer text the rows start so too
+  key.resize(key.size() - 2);  // drop the terminator, so that longer texts match this prefix too
   return out + key;
 }
 
 bool doc_index_rounds(BytesView row) {
   const size_t at = value_at(row);
-  // Escaped it is longer, if anything.
+  // Text: escaping never shortens it, so this test cannot miss a truncated value.
   if (row[at] == '\x02') return row.size() - doc_index_id(row).size() - at > kTextBytes;
-  // Numbers from 2^53 on, of which the exponent says 1076 at least. (A first byte of 0 is escaped.)
+  // Numbers: a double is inexact from 2^53 on, where its biased exponent is at least 1076. (A
+  // leading zero byte is escaped, so it is tested separately.)
   const auto top = static_cast<uint32_t>(static_cast<uint8_t>(row[at + 1]) << 8 |
                                          static_cast<uint8_t>(row[at + 2]));
   const uint32_t exponent = (top & 0x8000 ? top : ~top) >> 4 & 0x7ff;

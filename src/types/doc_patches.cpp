@@ -8,7 +8,8 @@
 namespace ptwop::types {
 namespace {
 
-/// `later` counts whenever `patch` does, whatever ends the document, and replaces all these places.
+/// True if `later` overwrites all `paths` of `patch`, and stays in effect whenever `patch` does,
+/// even if the document is deleted and recreated.
 bool covers(const Operation& later, const Operation& patch, const std::vector<Path>& paths) {
   if (later.upon && !(patch.upon && *patch.upon <= *later.upon)) return false;
   const std::vector<Path> its = paths_of(later.value);
@@ -19,7 +20,8 @@ bool covers(const Operation& later, const Operation& patch, const std::vector<Pa
   });
 }
 
-/// By what is known of later patches in its own list, to which it is added.
+/// Fast path: looks for a superseding patch among the later patches of the same list that `kept`
+/// has cached. Also adds this patch to the cache.
 std::optional<OpId> replaced_in_list(const Rank& rank, const Operation& patch,
                                      const std::vector<Path>& paths, RetentionWindow& kept) {
   if (!kept.is_past(rank.id)) return std::nullopt;

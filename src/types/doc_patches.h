@@ -1,12 +1,13 @@
-// Which patches of a document have had their day (CrdtType::superseded_by): those of which later
-// patches replaced every place.
+// Finds document patches that compaction can drop, because later patches overwrote all their paths
+// (CrdtType::superseded_by).
 #pragma once
 #include "types/document.h"
 #include "types/type.h"
 
 namespace ptwop::types {
 
-/// A patch from before `kept.since_ms` that took the place of this one. (It does not look far.)
+/// Returns a patch written before `kept.since_ms` that supersedes `patch`. The search is bounded,
+/// so it may miss one.
 Result<std::optional<OpId>> patch_replaced(const StateReader& state, const NodeSource& source,
                                            const DocRow& row, const Rank& rank,
                                            const Operation& patch, RetentionWindow& kept);

@@ -6,7 +6,7 @@
 namespace ptwop::types {
 namespace {
 
-// Most ranks in a row are the last one.
+// Most ranks in a row equal `last`, so that case is encoded as a single `true`.
 void write_rank(ipld::CborWriter& out, const Rank& rank, const Rank& last) {
   if (rank == Rank{})
     out.null();
@@ -57,7 +57,7 @@ Bytes encode(const DocRow& row) {
 Result<DocRow> doc_row_from(BytesView stored) {
   ipld::CborReader in(stored);
   DocRow row;
-  const size_t parts = in.array();  // the last one is new
+  const size_t parts = in.array();  // 15 with the optional `holds`, else 14
   const auto last = rank_from(in.bytes(kRankBytes));
   const uint64_t word = in.unsigned_integer();
   if (!last || word > static_cast<uint8_t>(DocWord::free)) return corrupt_state("doc");

@@ -1,4 +1,4 @@
-// What the state says of one document (document.h).
+// The stored row that summarises one document's state (document.h).
 #pragma once
 #include <vector>
 
@@ -8,40 +8,40 @@ namespace ptwop::types {
 
 enum class DocWord : uint8_t { put, patch, del, over, hold, free };
 
-/// A rank without a time: there is none.
+/// In the fields below, a default-constructed Rank means "none".
 struct DocRow {
   static constexpr size_t kSmallBytes = 4096;
 
-  Rank last;  ///< Of all operations on it.
+  Rank last;  ///< The highest-ranked operation on the document.
   DocWord last_word = DocWord::put;
   list::PublicKey last_writer;
-  Rank over, root;  ///< What ended it last, and the `put` that counts.
-  Rank del;         ///< Where that is the last word.
-  Rank shown;       ///< The latest change that counts.
+  Rank over, root;  ///< The last operation that ended the document; the winning `put`.
+  Rank del;         ///< The `del` in effect, if no later change overrides it.
+  Rank shown;       ///< The latest change that took effect.
   list::PublicKey shown_writer;
-  uint64_t expires_ms = 0;                    ///< 0: never
-  uint64_t places = 0;                        ///< That are patched.
-  uint64_t base_bytes = 0, places_bytes = 0;  ///< Of the `put`, of these.
-  uint64_t marks = 0;                         ///< Of the patches at these.
-  Bytes value;                                ///< DAG-CBOR, where `small`.
+  uint64_t expires_ms = 0;                    ///< Expiry time; 0: never.
+  uint64_t places = 0;                        ///< Number of patched paths.
+  uint64_t base_bytes = 0, places_bytes = 0;  ///< Size of the `put` value; of the patched paths.
+  uint64_t marks = 0;                         ///< Sum of mark_of() over the patched paths.
+  Bytes value;                                ///< The merged DAG-CBOR value, if small().
 
   struct Holds {
-    Rank last;                             ///< The last of the operations that say who holds it.
-    std::vector<list::PublicKey> holders;  ///< In order.
+    Rank last;                             ///< The last `!hold` or `!free`.
+    std::vector<list::PublicKey> holders;  ///< Sorted.
     bool operator==(const Holds&) const = default;
   };
-  std::optional<Holds> holds;  ///< Somebody held it since the last `over`.
+  std::optional<Holds> holds;  ///< Set if the document has had a holder since the last `over`.
 
   bool small() const { return base_bytes + places_bytes <= kSmallBytes; }
-  /// `b` has the value of the `put`.
+  /// True if the value of the winning `put` is stored separately, in index row `b` (document.h).
   bool apart() const { return root != Rank{} && (places > 0 || !small()); }
-  /// False: it never was, is over, or deleted.
+  /// False if the document never existed, has ended or is deleted. Ignores expiry.
   bool there() const { return shown != Rank{} && del == Rank{}; }
-  /// When it goes by itself; 0: never.
+  /// The time at which the document expires; 0 if it never does or does not exist.
   uint64_t expiry_ms() const { return there() ? expires_ms : 0; }
   bool live(uint64_t now_ms) const { return there() && (expires_ms == 0 || now_ms < expires_ms); }
   uint64_t version() const { return version_of(marks + mark_of(root.id) + mark_of(shown.id)); }
-  /// What a patch made now stands on.
+  /// The base stamp that a patch written now must carry.
   uint64_t upon() const { return std::max(over, root).stamp; }
 };
 

@@ -13,16 +13,17 @@ namespace ptwop::types {
 namespace {
 
 constexpr Rank kNone;
-constexpr std::array<std::string_view, 6> kWords = {"put",  "patch", "del",
-                                                    "over", "!hold", "!free"};  // by DocWord
+constexpr std::array<std::string_view, 6> kWords = {"put", "patch", "del",
+                                                    // Indexed by DocWord.
+                                                    "over", "!hold", "!free"};
 
 DocWord doc_word(const Operation& op) {
   return static_cast<DocWord>(std::ranges::find(kWords, op.word) - kWords.begin());
 }
 
-constexpr size_t kFewPlaces = 16;  ///< Are looked for one by one.
-constexpr size_t kOperationsAhead = 64;
-constexpr size_t kPatchesAhead = 4;  ///< Each is read from its node.
+constexpr size_t kFewPlaces = 16;  ///< Larger patches preload all patched paths.
+constexpr size_t kOperationScanMax = 64;
+constexpr size_t kPatchScanMax = 4;  ///< Small, because each needs a node read.
 
 Bytes index_key(char kind, std::string_view id, BytesView rest = {}) {
   Bytes out(1, kind);
@@ -33,7 +34,7 @@ Bytes index_key(char kind, std::string_view id, BytesView rest = {}) {
 
 uint64_t bytes_of(BytesView path, BytesView value) { return path.size() + value.size(); }
 
-/// Those patched at `path` and below it, in byte order.
+/// Visitor for each_patched(), which lists the patched paths at and below `path` in byte order.
 using VisitPlace = std::function<void(BytesView path, const Rank& rank, BytesView value)>;
 Result<void> each_patched(const StateReader& state, std::string_view id, BytesView path,
                           const VisitPlace& visit) {
@@ -50,7 +51,7 @@ Result<void> each_patched(const StateReader& state, std::string_view id, BytesVi
   return damaged ? Result<void>(corrupt_state("doc")) : Result<void>();
 }
 
-/// Of the patch that counts at just this place; kNone: none does.
+/// Returns the rank of the winning patch at exactly `path`, or kNone if there is none.
 Result<Rank> patched_by(const StateReader& state, std::string_view id, BytesView path) {
   PTWOP_TRY(const auto stored, state.get(Space::index, index_key('p', id, path)));
   if (!stored) return kNone;
@@ -105,14 +106,15 @@ Result<std::optional<OpId>> Document::replaced(const StateReader& state, std::st
                                                const Row& row, const Rank& rank,
                                                uint64_t until_ms) {
   const auto is_past = [&](const Rank& one) { return one.id.time >> 16 < until_ms; };
-  // If its end may be taken back, what ended it before then counts again, and who held it.
+  // While the last `over` is inside the retention window it may still be undone. The earlier
+  // history and holders would then matter again, so a `put` supersedes nothing yet.
   const bool ended = is_past(row.over);
   const auto replaces = [&](const Rank& one, DocWord word) {
     return ((word == DocWord::put && ended) || word == DocWord::over) && one > rank && is_past(one);
   };
   if (replaces(row.last, row.last_word)) return std::optional(row.last.id);
   std::optional<OpId> found;
-  size_t left = kOperationsAhead;
+  size_t left = kOperationScanMax;
   const Bytes prefix = index_key('o', id);
   PTWOP_CHECK(state.scan(Space::index, prefix + rank_bytes(rank) + '\0', after_prefix(prefix),
                          false, [&](BytesView key, BytesView word) {
@@ -134,7 +136,7 @@ Result<std::vector<Rank>> Document::later_patches(const StateReader& state, std:
     if (by == rank) return std::vector<Rank>();
     if (by > rank) out.push_back(by);
   }
-  size_t left = kPatchesAhead;
+  size_t left = kPatchScanMax;
   const Bytes prefix = index_key('o', id);
   PTWOP_CHECK(state.scan(Space::index, prefix + rank_bytes(rank) + '\0', after_prefix(prefix),
                          false, [&](BytesView key, BytesView word) {
@@ -166,7 +168,7 @@ Result<void> Document::apply(const OpContext& at, const Operation& op) {
     return state_.put(Space::index, key('o', rank_bytes(older)),
                       Bytes(1, static_cast<char>(its_word)));
   };
-  const bool too_late = comes_too_late(rank, word);
+  const bool too_late = needs_rebuild(rank, word);
   if (rank > row_.last) {
     if (row_.last != kNone) PTWOP_CHECK(note(row_.last, row_.last_word));
     if (row_.shown == row_.last) row_.shown_writer = row_.last_writer;
@@ -176,32 +178,32 @@ Result<void> Document::apply(const OpContext& at, const Operation& op) {
   } else {
     PTWOP_CHECK(note(rank, word));
   }
-  PTWOP_CHECK(too_late ? mark() : count(at, op));
+  PTWOP_CHECK(too_late ? mark() : apply_effect(at, op));
   return save();
 }
 
-/// What came before decides what it does, and whether what came after it counts. (Who holds it does
-/// not follow from patches and deletions.)
-bool Document::comes_too_late(const Rank& rank, DocWord word) const {
+/// True if the operation arrives out of rank order and its effect depends on that order, so that
+/// the document must be rebuilt. Patches and deletions never need this: they do not change holders.
+bool Document::needs_rebuild(const Rank& rank, DocWord word) const {
   if (rank > row_.last || PTWOP_MUTANT(late_hold_counts)) return false;
   if (word == DocWord::patch || word == DocWord::del) return false;
   if (row_.holds && rank < row_.holds->last) return true;
   return (word == DocWord::hold || word == DocWord::free) && rank > row_.over;
 }
 
-/// What the operation does to the document, if it still does something.
-Result<void> Document::count(const OpContext& at, const Operation& op) {
+/// Applies the operation's effect to the row, unless a higher-ranked operation overrides it.
+Result<void> Document::apply_effect(const OpContext& at, const Operation& op) {
   const Rank rank = rank_of(at.id, op.stamp);
   const DocWord word = doc_word(op);
   if (rank < row_.over) return {};
-  if (word == DocWord::over) return count_over(rank);
-  if (word == DocWord::free) return count_free(rank, op.holder);
+  if (word == DocWord::over) return apply_over(rank);
+  if (word == DocWord::free) return apply_free(rank, op.holder);
   if (word == DocWord::del) {
     row_.del = std::max(row_.del, rank);
     return {};
   }
   if (rank < row_.root || (op.upon && *op.upon < row_.over.stamp)) return {};
-  PTWOP_CHECK(word == DocWord::patch ? count_patch(rank, op) : count_put(rank, op));
+  PTWOP_CHECK(word == DocWord::patch ? apply_patch(rank, op) : apply_put(rank, op));
   if (word == DocWord::hold) {
     if (!row_.holds) row_.holds.emplace();
     row_.holds->last = rank;
@@ -218,7 +220,7 @@ Result<void> Document::count(const OpContext& at, const Operation& op) {
   return {};
 }
 
-Result<void> Document::count_put(const Rank& rank, const Operation& op) {
+Result<void> Document::apply_put(const Rank& rank, const Operation& op) {
   PTWOP_CHECK(drop_places({}, rank));
   row_.root = rank;
   row_.base_bytes = op.value.size();
@@ -228,7 +230,7 @@ Result<void> Document::count_put(const Rank& rank, const Operation& op) {
   return {};
 }
 
-Result<void> Document::count_patch(const Rank& rank, const Operation& op) {
+Result<void> Document::apply_patch(const Rank& rank, const Operation& op) {
   std::vector<std::pair<Path, BytesView>> changes;
   each_patched_path(op.value, [&](const Path& path, BytesView value) {
     changes.push_back({path, value});
@@ -248,25 +250,24 @@ Result<void> Document::count_patch(const Rank& rank, const Operation& op) {
   return {};
 }
 
-Result<void> Document::count_free(const Rank& rank, const list::PublicKey& holder) {
+Result<void> Document::apply_free(const Rank& rank, const list::PublicKey& holder) {
   if (!row_.holds) row_.holds.emplace();
   row_.holds->last = rank;
   if (std::erase(row_.holds->holders, holder) == 0 || !row_.holds->holders.empty()) return {};
   row_.over = rank;
-  return begin_anew();
+  return clear_content();
 }
 
-Result<void> Document::count_over(const Rank& rank) {
+Result<void> Document::apply_over(const Rank& rank) {
   row_.over = rank;
   row_.holds.reset();
-  if (row_.shown >
-      rank)  // it comes late: which patches stood on what it ended only their nodes say
+  if (row_.shown > rank)  // late arrival: only a rebuild can tell which patches it voids
     return row_.places > 0 ? mark() : Result<void>();
-  return begin_anew();
+  return clear_content();
 }
 
-/// Nothing of it is left, but what names its operations.
-Result<void> Document::begin_anew() {
+/// Clears the document's content. The index of its operations is kept.
+Result<void> Document::clear_content() {
   PTWOP_CHECK(drop_places({}, std::nullopt));
   if (row_.del < row_.over) row_.del = kNone;
   row_.root = row_.shown = kNone;
@@ -276,7 +277,7 @@ Result<void> Document::begin_anew() {
   return {};
 }
 
-/// A later patch replaced what this place is in.
+/// True if a patch ranked above `rank` has overwritten `path` or one of its ancestors.
 Result<bool> Document::replaced(BytesView path, const Rank& rank) const {
   if (row_.places == 0 || rank > row_.shown || PTWOP_MUTANT(late_patch_wins)) return false;
   for (const BytesView place : path_prefixes(path)) {
@@ -367,11 +368,11 @@ Result<void> Document::save() {
   PTWOP_CHECK(move_expiry(state_, id_, stored_expiry_ms_, row_.expiry_ms()));
   stored_expiry_ms_ = row_.expiry_ms();
   PTWOP_CHECK(state_.put(Space::state, id_, encode(row_)));
-  PTWOP_CHECK(name_holders());
+  PTWOP_CHECK(index_holders());
   return reindex();
 }
 
-Result<void> Document::name_holders() {
+Result<void> Document::index_holders() {
   const std::vector<list::PublicKey> now =
       row_.holds ? row_.holds->holders : std::vector<list::PublicKey>();
   if (now == stored_holders_) return {};
@@ -397,7 +398,7 @@ Result<void> Document::mark() { return state_.put(Space::index, key('m'), {}); }
 Result<void> Document::undo(const OpContext& at, const Operation& op, const NodeSource& source) {
   const Rank rank = rank_of(at.id, op.stamp);
   Rank gone = rank;
-  if (rank == row_.last) {  // the one before it takes its place in the row
+  if (rank == row_.last) {  // the previous operation becomes `last`
     bool found = false;
     PTWOP_CHECK(operations(state_, id_, row_, rank, [&](const Rank& each, DocWord word) {
       found = true;
@@ -422,14 +423,14 @@ Result<void> Document::undo(const OpContext& at, const Operation& op, const Node
   return state_.put(Space::state, id_, encode(row_));
 }
 
-/// No operation on it is left.
+/// Deletes all stored state of the document, after its only remaining operation was undone.
 Result<void> Document::forget() {
   PTWOP_CHECK(drop_places({}, std::nullopt));
   PTWOP_CHECK(move_expiry(state_, id_, stored_expiry_ms_, 0));
   for (const char kind : {'b', 'm'}) PTWOP_CHECK(state_.erase(Space::index, key(kind)));
   PTWOP_CHECK(state_.erase(Space::state, id_));
   row_ = {};
-  PTWOP_CHECK(name_holders());
+  PTWOP_CHECK(index_holders());
   return reindex();
 }
 
@@ -450,12 +451,12 @@ Result<void> Document::rebuild(State& state, const NodeSource& source, const Rea
   }));
   for (const std::string& id : marked) {
     PTWOP_TRY(Document document, open(state, id));
-    PTWOP_CHECK(document.work_out(source, read));
+    PTWOP_CHECK(document.replay(source, read));
   }
   return {};
 }
 
-Result<void> Document::work_out(const NodeSource& source, const Read& read) {
+Result<void> Document::replay(const NodeSource& source, const Read& read) {
   PTWOP_CHECK(state_.erase(Space::index, key('m')));
   std::vector<std::pair<Rank, DocWord>> all;
   PTWOP_CHECK(operations(state_, id_, row_, {}, [&](const Rank& rank, DocWord word) {
@@ -470,16 +471,16 @@ Result<void> Document::work_out(const NodeSource& source, const Read& read) {
   row_.del = kNone;
   row_.holds.reset();
   PTWOP_CHECK(read_places());
-  PTWOP_CHECK(begin_anew());
+  PTWOP_CHECK(clear_content());
   const bool held = std::max(latest(DocWord::hold), latest(DocWord::free)) > row_.over;
   const Rank from = held ? row_.over : std::max(row_.over, latest(DocWord::put));
-  for (size_t i = all.size(); i-- > 0;) {  // the oldest first
+  for (size_t i = all.size(); i-- > 0;) {  // oldest first
     const auto& [rank, word] = all[i];
     if (rank < from || word == DocWord::over) continue;
     PTWOP_TRY(const SourceNode node, source.node(rank.id));
     PTWOP_TRY(const Bytes bytes, source.operation(rank.id));
     PTWOP_TRY(const Operation op, read(bytes));
-    PTWOP_CHECK(count({rank.id, node.writer}, op));
+    PTWOP_CHECK(apply_effect({rank.id, node.writer}, op));
   }
   return save();
 }

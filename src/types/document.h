@@ -1,25 +1,24 @@
-// What a replica keeps of one document, and how an operation changes it.
+// The CRDT for one document: its stored state, and how operations change it.
 //
-// A document is what its changes give, made one after the other in the order of their ranks
-// (lww.h): `put` sets the whole, `patch` some places. `over` says that its writer found the
-// document deleted or expired and begins it anew: with what was there all patches go that were made
-// upon it, later ones too. Therefore a patch names what it stands on: the stamp of the last `put`
-// or `over` that its writer saw there. (Who cannot read names none: such a one stands on whatever
-// is older than itself.) `del` counts only as the last word: else somebody went on with the
-// document who had not seen it, or who had, and began it anew.
+// A document's value is the result of applying its operations in rank order (lww.h):
+// - `put` replaces the whole document, and `patch` changes individual paths.
+// - `over` is written by a writer that found the document deleted or expired and recreates it. It
+//   discards the old content and all patches based on that, even higher-ranked ones. For this, a
+//   patch carries a base stamp (`upon`): that of the last `put` or `over` that its writer saw. A
+//   writer without read access sends none, and its patch applies to whatever ranks below it.
+// - `del` takes effect only if no change ranks above it. A higher-ranked change is either
+//   concurrent, and then wins, or has recreated the document.
+// - `!hold` is a `put` that also adds its writer as a holder of an ephemeral document. `!free`
+//   removes a holder; removing the last one ends the document like `over`. A plain `put` removes
+//   all holders. These effects depend on order, so a late arrival causes a rebuild.
 //
-// `!hold` is a `put` that names its writer as one who holds the document; `!free` says that
-// somebody holds it no more. With the last one it is over, and all that was made upon it. A `put`
-// takes the holders away. So what one of these does depends on all before it: where another comes
-// late, the document is worked out anew.
-//
-// State: id → DocRow. Index: a letter, the id after its length, and
-//   o rank → each operation on it but the last, which the row names;
-//   b → the value of the `put` that counts, where the row does not have it;
-//   p path → the latest patch of a place, unless a later one replaced what it is in;
-//   h holder id → nothing, for each who holds it;
-//   m → the document has to be worked out anew, since something was undone;
-// what expires (keys.h), and what is at indexed paths (doc_index.h).
+// Space::state maps id → DocRow. Keys in Space::index are a letter, the length-prefixed id, and:
+//   o rank → the operation's kind, for each operation except the last, which is in the row
+//   b → the value of the winning `put`, if the row does not contain it
+//   p path → the winning patch of the path, unless a later patch overwrote an ancestor
+//   m → empty: the document must be rebuilt, after an undo or a late arrival
+// The index also has `h` holder id → empty for each holder, the expiry queue (keys.h) and the
+// secondary indexes (doc_index.h).
 #pragma once
 #include <functional>
 #include <map>
@@ -34,28 +33,30 @@ class Document {
  public:
   using Row = DocRow;
 
-  /// Nothing where no operation named the id.
+  /// Returns the document's row, or nullopt if no operation refers to `id`.
   static Result<std::optional<Row>> row(const StateReader& state, std::string_view id);
-  /// The value of a document that is there.
+  /// Returns the merged DAG-CBOR value. Requires `row.there()`.
   static Result<Bytes> value(const StateReader& state, std::string_view id, const Row& row);
-  /// The operations on it, the last one first, as long as `visit` gives true. `before`: only those
-  /// of a lower rank.
+  /// Visitor for operations(), which lists the document's operations newest first until the visitor
+  /// returns false. If `before` is set, only lower-ranked operations are listed.
   using Visit = std::function<bool(const Rank&, DocWord)>;
   static Result<void> operations(const StateReader& state, std::string_view id, const Row& row,
                                  const std::optional<Rank>& before, const Visit& visit);
 
-  /// What was written before that time after which nothing before it matters, such as that
-  /// operation. (It does not look far.)
+  /// Returns a `put` or `over` written before `until_ms` that supersedes the operation at `rank`.
+  /// The search is bounded, so it may miss one.
   static Result<std::optional<OpId>> replaced(const StateReader& state, std::string_view id,
                                               const Row& row, const Rank& rank, uint64_t until_ms);
 
-  /// Some patches above that rank: those that count at `path` and above it, then the next few.
+  /// Returns candidates that may supersede the patch at `rank`: the higher-ranked winners at `path`
+  /// and its ancestors, then the next few patches in rank order.
   static Result<std::vector<Rank>> later_patches(const StateReader& state, std::string_view id,
                                                  const Row& row, const Rank& rank, BytesView path);
 
   static Result<Document> open(State& state, std::string_view id);
   Result<void> apply(const OpContext& at, const Operation& op);
-  /// `rebuild` has to follow, once for many, where any are marked.
+  /// Undoes an applied operation, and may mark the document for a rebuild. After a series of calls,
+  /// the caller must call rebuild() if any_marked() is true.
   Result<void> undo(const OpContext& at, const Operation& op, const NodeSource& source);
   static Result<bool> any_marked(const StateReader& state);
   using Read = std::function<Result<Operation>(BytesView op)>;
@@ -63,17 +64,17 @@ class Document {
 
  private:
   Document(State& state, std::string_view id) : state_(state), id_(id) {}
-  Result<void> count(const OpContext& at, const Operation& op);
-  Result<void> count_put(const Rank& rank, const Operation& op);
-  Result<void> count_patch(const Rank& rank, const Operation& op);
-  Result<void> count_over(const Rank& rank);
-  Result<void> count_free(const Rank& rank, const list::PublicKey& holder);
-  bool comes_too_late(const Rank& rank, DocWord word) const;
-  Result<void> begin_anew();
+  Result<void> apply_effect(const OpContext& at, const Operation& op);
+  Result<void> apply_put(const Rank& rank, const Operation& op);
+  Result<void> apply_patch(const Rank& rank, const Operation& op);
+  Result<void> apply_over(const Rank& rank);
+  Result<void> apply_free(const Rank& rank, const list::PublicKey& holder);
+  bool needs_rebuild(const Rank& rank, DocWord word) const;
+  Result<void> clear_content();
   Result<void> forget();
   Result<void> mark();
-  Result<void> work_out(const NodeSource& source, const Read& read);
-  /// Takes the patches of this place and of all below it away that are older than `until`.
+  Result<void> replay(const NodeSource& source, const Read& read);
+  /// Removes the patches at and below `path` that do not rank above `until` (nullopt: all of them).
   Result<void> drop_places(BytesView path, const std::optional<Rank>& until);
   struct Patched {
     Rank rank;
@@ -81,26 +82,26 @@ class Document {
   };
   using Places = std::map<Path, Patched, std::less<>>;
   Result<Places> places_in(BytesView path) const;
-  /// From then on they are looked for in memory.
+  /// Loads all patched paths into `places_`, so that later lookups need no store reads.
   Result<void> read_places();
   Result<bool> replaced(BytesView path, const Rank& rank) const;
-  /// This patch is the one that counts at one of its places.
+  /// True if this patch is the winner at one or more of its paths.
   Result<bool> shows(const Rank& rank, const Operation& patch) const;
   Result<void> load_base();
   Result<void> save();
-  Result<void> name_holders();
+  Result<void> index_holders();
   Result<void> reindex();
   Bytes key(char kind, BytesView rest = {}) const;
 
   State& state_;
   std::string id_;
   Row row_;
-  std::optional<Places> places_;  ///< All that are patched, once they were read.
-  std::optional<Bytes> base_;     ///< The value of `put`, once it was looked at.
+  std::optional<Places> places_;  ///< All patched paths, once loaded.
+  std::optional<Bytes> base_;     ///< Value of the winning `put`, once loaded.
   bool new_base_ = false, changed_ = false;
-  bool stored_apart_ = false;                    ///< The store has `b`.
-  uint64_t stored_expiry_ms_ = 0;                ///< As the store has it.
-  std::vector<list::PublicKey> stored_holders_;  ///< The same.
+  bool stored_apart_ = false;                    ///< Whether index row `b` exists.
+  uint64_t stored_expiry_ms_ = 0;                ///< The expiry time currently stored.
+  std::vector<list::PublicKey> stored_holders_;  ///< The holders currently stored.
 };
 
 }  // namespace ptwop::types

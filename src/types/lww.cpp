@@ -10,7 +10,7 @@ namespace {
 
 constexpr std::string_view kAt = "at";
 
-/// The last step of SplitMix64 (Steele, Lea, Flood, 2014).
+/// The finalizer of SplitMix64 (Steele, Lea, Flood, 2014).
 uint64_t mixed(uint64_t bits) {
   bits = (bits ^ bits >> 30) * 0xbf58476d1ce4e5b9;
   bits = (bits ^ bits >> 27) * 0x94d049bb133111eb;
@@ -63,8 +63,8 @@ Result<uint64_t> stamp_above(const Rank& seen, const OpId& id) {
   const uint64_t stamp = seen.stamp == UINT64_MAX ? UINT64_MAX : seen.stamp + 1;
   if (rank_of(id, stamp) > seen) return stamp;
   return fail(Code::overloaded,
-              "nothing was written: a member gave what is there the last stamp there is, and this "
-              "machine's clock is behind the time of that; set the clock, then try again");
+              "nothing was written: the current value has the maximum stamp, and was written at a "
+              "time ahead of this machine's clock; correct the clock, then try again");
 }
 
 }  // namespace ptwop::types

@@ -1,20 +1,20 @@
-// Which of several writes to one place (a key) counts: the latest, on every replica, in whatever
-// order they arrive.
+// Last-writer-wins ordering. Every replica picks the same winner among the writes to a key,
+// regardless of arrival order.
 //
-// Each write has a rank: its stamp, then where it stands. The stamp is the time of its node. Where
-// that would not rank above what the writer sees there (a clock was set back, or another's was
-// ahead), the operation carries a stamp of its own: that one's plus one. So a write replaces what
-// its writer had seen, and of those that had not seen each other the one with the latest stamp
-// counts.
+// A write's rank is (stamp, operation id), and the highest rank wins. The stamp is normally the
+// time of the write's node. If that would not outrank the value that the writer sees (its clock was
+// set back, or another clock was ahead), the operation carries an explicit stamp: that value's
+// stamp plus one. So a write always replaces what its writer had seen, and among concurrent writes
+// the highest stamp wins.
 //
-// Stamps end at UINT64_MAX: what replaces such a write carries the same, and the nodes' times
-// decide. So nobody can put a place out of everybody's reach.
+// Stamps saturate at UINT64_MAX, and node times then break the tie. So a writer cannot make a key
+// impossible to overwrite.
 //
-// Replicas agree only while all of them decide alike: another rule needs another form of operation,
-// which released daemons do not know. `latest_type` keeps winners and an index in this order.
+// Replicas converge only if all of them use this rule. A different rule would need a new operation
+// form, which released daemons do not know. LwwType stores winners and its index in this order.
 //
-// An operation with a stamp is ["at", stamp, operation] (DAG-CBOR), whatever its type. Daemons that
-// do not know that form take the whole node for void.
+// In every type, a stamped operation is encoded as ["at", stamp, operation] (DAG-CBOR). Daemons
+// that do not know this form treat the whole node as invalid.
 #pragma once
 #include "types/keys.h"
 #include "types/type.h"
@@ -27,33 +27,33 @@ struct Rank {
   auto operator<=>(const Rank&) const = default;
 };
 
-/// What an operation says, and the stamp that it carries; 0: none.
+/// An operation without its stamp wrapper, and the explicit stamp (0 if it has none).
 struct Stamped {
   BytesView op;
   uint64_t stamp = 0;
 };
 Stamped read_stamp(BytesView op);
 Bytes with_stamp(BytesView op, uint64_t stamp);
-/// What a stamp adds to an operation at most.
+/// The maximum number of bytes that a stamp adds to an encoded operation.
 inline constexpr size_t kStampBytesMax = 13;
 
-/// A stamp that is not later than the node's time changes nothing.
+/// Returns the operation's rank. An explicit stamp is ignored unless it exceeds the node's time.
 Rank rank_of(const OpId& id, uint64_t stamp);
 
-/// A number of its own for each operation, as good as surely.
+/// Returns a 64-bit hash of the operation id; collisions are very unlikely.
 uint64_t mark_of(const OpId& id);
-/// What is shown by operations with these marks, added up: 1 to 2^53 - 1, which readers of JSON can
-/// hold.
+/// Maps a sum of mark_of() values to a version number from 1 to 2^53 - 1, the range that JSON
+/// parsers represent exactly.
 uint64_t version_of(uint64_t marks);
 
-/// Byte order is that of ranks.
+/// Size of an encoded rank. Encoded ranks sort bytewise in rank order.
 inline constexpr size_t kRankBytes = 8 + kOpIdBytes;
 Bytes rank_bytes(const Rank& rank);
-/// Nothing unless `bytes` has exactly kRankBytes.
+/// Decodes a rank. Returns nullopt unless `bytes` is exactly kRankBytes long.
 std::optional<Rank> rank_from(BytesView bytes);
 
-/// The stamp that a write at `id` has to carry to rank above `seen`; 0: none. Error (overloaded):
-/// `seen` has the last stamp there is, and a later time.
+/// Returns the explicit stamp that a write at `id` needs to outrank `seen`, or 0 if it needs none.
+/// Fails with overloaded if `seen` has the maximum stamp and a later time.
 Result<uint64_t> stamp_above(const Rank& seen, const OpId& id);
 
 }  // namespace ptwop::types

@@ -1,10 +1,15 @@
-// State: key → the winner: time (8), list (16), number and place in the node (varints), a byte of
-// flags, expiry (8) and stamp (8) if it has them, writer (32), value. One point read is a get.
-// Index: what expires (keys.h); escaped key, list, time, number, place → nothing: every operation
-// on the key but the winner, so a key that was written once has none. Where a stamp counts instead
-// of the time: escaped key, list, stamp, 0 (8; no node has that number), time, number, place. So
-// the last one of each list is its latest, and finding these costs one seek a list however often
-// the key was written.
+// Storage layout.
+//
+// Space::state maps each key to its winning write, so a get is one point read: time (8), list (16),
+// node number and index in the node (varints), flags (1), optional expiry (8), optional stamp (8),
+// writer (32), value.
+//
+// Space::index holds the expiry queue (keys.h), and an empty row for every operation that is not
+// the winner, so a key that was written once has none. The row's key is:
+//   escaped key, list, time, number, index                 without an explicit stamp
+//   escaped key, list, stamp, 0 (8), time, number, index   with one (no node has number 0)
+// Each list's highest-ranked operation therefore sorts last. Finding these costs one seek per list,
+// however often the key was written.
 #include "types/lww_type.h"
 
 #include <algorithm>
@@ -21,7 +26,7 @@ namespace {
 constexpr uint8_t kDeleted = 1, kExpires = 2, kStamped = 4;
 constexpr size_t kPlaceBytes = list::ListId::kSize + 8 + 8 + 4;  // list, time, number, index
 constexpr size_t kStampedPlaceBytes = kPlaceBytes + 8 + 8;
-constexpr size_t kInListMax = 256;  ///< Of a key that was written more often one operation stays.
+constexpr size_t kInListMax = 256;  ///< Scan limit; beyond it, one operation is kept.
 
 Bytes winner_bytes(const OpContext& at, const Operation& op) {
   const Rank rank = rank_of(at.id, op.stamp);
@@ -54,7 +59,7 @@ Bytes index_key(std::string_view key, const Rank& rank) {
   return out;
 }
 
-/// The inverse, for what follows the key.
+/// Decodes the part of an index key that follows the escaped key (see index_key()).
 std::optional<Rank> rank_at(BytesView place) {
   const bool stamped = place.size() == kStampedPlaceBytes;
   if (!stamped && place.size() != kPlaceBytes) return std::nullopt;
@@ -69,8 +74,9 @@ std::optional<Rank> rank_at(BytesView place) {
   return rank;
 }
 
-/// Up to which number the node of `by` had seen the list of `of`. A node that had no room to name
-/// all lists counts as having seen the earlier ones of its own writer.
+/// Returns the highest node number in `of`'s list that `node`, which contains `by`, had seen. If
+/// the node's version vector is full, the node is assumed to have seen all of its own writer's
+/// earlier lists.
 uint64_t seen_upto(const SourceNode& node, const OpId& by, const OpContext& of) {
   if (const auto named = node.seen.find(of.id.list); named != node.seen.end())
     return named->second.number;
@@ -116,7 +122,7 @@ Result<std::optional<LwwType::Known>> LwwType::known(const StateReader& state,
   return std::optional(Known{winner->rank(), winner->expires_ms});
 }
 
-/// The last operation on the key of each list that has one up to that time, the winner left out.
+/// Returns each list's highest-ranked operation on `key` up to `upto_ms`, excluding the winner.
 Result<std::vector<Rank>> LwwType::last_by_list(const StateReader& state, std::string_view key,
                                                 uint64_t upto_ms) const {
   std::vector<Rank> found;
@@ -135,7 +141,7 @@ Result<std::vector<Rank>> LwwType::last_by_list(const StateReader& state, std::s
       return false;
     }));
     if (damaged) return corrupt_state(name());
-    if (more) until = Bytes(prefix).append(found.back().id.list.view());  // on to the list before
+    if (more) until = Bytes(prefix).append(found.back().id.list.view());  // previous list
   }
   return found;
 }
@@ -183,7 +189,7 @@ Result<void> LwwType::undo(State& state, const OpContext& at, BytesView bytes,
   return state.put(Space::state, op.key, stored);
 }
 
-// Without a clock an expired value still counts as there: the caller, who has one, looks first.
+// There is no clock here, so an expired value counts as present. The caller checks expiry first.
 Result<void> LwwType::admit(const StateReader& state, BytesView bytes) const {
   PTWOP_TRY(const Operation op, read(bytes));
   if (op.word != kDel) return {};
@@ -254,7 +260,8 @@ Result<std::vector<Bytes>> LwwType::siblings(const StateReader& state, const Nod
   return out;
 }
 
-// A stamp is never earlier than the time: where the winner's is not later, no operation is.
+// A stamp is never earlier than its operation's time. So if the winner's stamp is not after
+// `time_ms`, the key has not changed since then.
 Result<bool> LwwType::row_as_of(const StateReader& now, const NodeSource& source,
                                 std::string_view key, uint64_t time_ms, State& then) const {
   PTWOP_TRY(const auto winner, known(now, key));
@@ -263,7 +270,7 @@ Result<bool> LwwType::row_as_of(const StateReader& now, const NodeSource& source
   if (winner->rank.id.time >> 16 <= time_ms) rest.push_back(winner->rank);
   if (rest.empty()) return true;
   const Rank first = *std::ranges::max_element(rest);
-  for (const Rank& rank : rest)  // siblings are looked for there
+  for (const Rank& rank : rest)  // siblings() reads the losers from the index
     if (rank != first) PTWOP_CHECK(then.put(Space::index, index_key(key, rank), {}));
   PTWOP_TRY(Bytes stored, winner_of(source, first.id, key));
   PTWOP_CHECK(then.put(Space::state, key, std::move(stored)));
@@ -272,7 +279,7 @@ Result<bool> LwwType::row_as_of(const StateReader& now, const NodeSource& source
 
 namespace {
 
-/// The first operation on a key that the index has there; `reverse`: the last one.
+/// Returns the first indexed operation on `key` in [from, until), or the last one if `reverse`.
 Result<std::optional<Rank>> find_rank(const StateReader& state, const Bytes& key, const Bytes& from,
                                       const Bytes& until, bool reverse = false) {
   std::optional<Rank> found;
@@ -283,14 +290,15 @@ Result<std::optional<Rank>> find_rank(const StateReader& state, const Bytes& key
   return found;
 }
 
-/// Looks for what replaced the last operation on a key in its list, and stands in another one.
-class Replacing {
+/// Decides whether an operation of another list supersedes a list's last operation on a key.
+class SupersedeCheck {
  public:
-  Replacing(const StateReader& state, const NodeSource& source, const Bytes& key, const Rank& rank,
-            const OpContext& at, RetentionWindow& kept)
+  SupersedeCheck(const StateReader& state, const NodeSource& source, const Bytes& key,
+                 const Rank& rank, const OpContext& at, RetentionWindow& kept)
       : state_(state), source_(source), key_(key), rank_(rank), at_(at), kept_(kept) {}
 
-  /// Its writer had seen all of that list there. Else both are shown, as siblings.
+  /// True if `other` ranks higher, predates the retention window, and its writer had seen all of
+  /// this list's operations on the key. Concurrent writes stay visible as siblings.
   Result<bool> is(const std::optional<Rank>& other) {
     if (!other || *other <= rank_ || !kept_.is_past(other->id)) return false;
     const bool has_end = kept_.end.list == rank_.id.list;
@@ -307,7 +315,8 @@ class Replacing {
     return number >= *last_;
   }
 
-  /// The last one there that is past. Who wrote after it had seen as much.
+  /// Returns the last operation on the key in `list` that predates the retention window. Later
+  /// operations of that list have seen at least as much.
   Result<std::optional<Rank>> last_past_in(const list::ListId& list) const {
     const Bytes in_list = Bytes(key_).append(list.view());
     Bytes until = in_list;
@@ -336,13 +345,14 @@ class Replacing {
   const Rank& rank_;
   const OpContext& at_;
   RetentionWindow& kept_;
-  std::optional<uint64_t> last_;  ///< Of what would come to light in its place.
+  std::optional<uint64_t> last_;  ///< Highest node number among this list's operations on the key.
 };
 
 }  // namespace
 
-// What a later one of its list replaced is never looked at again. The last one of a list goes once
-// another list's replaced it; and what hides others, once it is alone.
+// An operation can be dropped once a later one in the same list has overwritten it. A list's last
+// operation can be dropped once another list's has superseded it. A winning deletion or expired
+// write can be dropped once it hides no other operation.
 Result<std::optional<OpId>> LwwType::superseded_by(const StateReader& state,
                                                    const NodeSource& source, const OpContext& at,
                                                    BytesView bytes, RetentionWindow& kept) const {
@@ -356,15 +366,17 @@ Result<std::optional<OpId>> LwwType::superseded_by(const StateReader& state,
     kept.replaced.insert_or_assign(Bytes(op.key), at.id);
   }
   const std::optional<OpId> needed;
-  // Most often one seek says it: a writer's lists follow each other in the index, in a circle.
+  // Usually one seek decides it: the next index entry, wrapping around, is from the list that the
+  // writer used next.
   const Bytes key = escaped(op.key);
-  Replacing replacing(state, source, key, rank, at, kept);
+  SupersedeCheck replacing(state, source, key, rank, at, kept);
   PTWOP_TRY(auto next, find_rank(state, key, index_key(op.key, rank) + '\0', after_prefix(key)));
   if (next && next->id.list == at.id.list) return kept.is_past(next->id) ? next->id : needed;
   if (!next) {
     PTWOP_TRY(next, find_rank(state, key, key, after_prefix(key)));
   }
-  // Else a stamp may put an operation of that list above it which had seen less.
+  // The shortcut needs a stamp above all explicit stamps. Otherwise that list could hold a
+  // higher-ranked operation that had seen less.
   if (next && next->stamp > kept.stamp_max) {
     PTWOP_TRY(const bool replaced, replacing.is(next));
     if (replaced) return std::optional(next->id);
@@ -374,7 +386,7 @@ Result<std::optional<OpId>> LwwType::superseded_by(const StateReader& state,
   const auto winner = stored ? winner_from(*stored) : std::nullopt;
   if (!winner) return corrupt_state(name());
   const Rank first = winner->rank();
-  if (rank == first) {  // (its stamp may hide what is written later)
+  if (rank == first) {  // keep it while its stamp can still outrank new writes
     if (!kept.is_past(rank.id)) return needed;
     const bool gone =
         (!next || PTWOP_MUTANT(deletion_goes_first)) && rank.stamp >> 16 < kept.since_ms &&
@@ -407,7 +419,7 @@ Result<std::optional<OpId>> LwwType::superseded_by(const StateReader& state,
   return needed;
 }
 
-// The index is in order within each list only.
+// The index is sorted by rank only within each list, so the lists are merged here.
 Result<std::vector<Rank>> LwwType::operations(const StateReader& state, std::string_view key,
                                               const std::optional<Rank>& before,
                                               size_t most) const {
@@ -434,8 +446,8 @@ Result<std::vector<Rank>> LwwType::operations(const StateReader& state, std::str
       const bool later = before && rank->stamp > before->stamp;
       more = later || is_full_at(*rank);
       if (!more) take(*rank);
-      if (more) until = Bytes(prefix).append(rank->id.list.view());  // on to the list before…
-      if (later) append_be64(until, before->stamp + 1);  // …or further back in this one
+      if (more) until = Bytes(prefix).append(rank->id.list.view());  // previous list
+      if (later) append_be64(until, before->stamp + 1);              // or earlier in this list
       return !more;
     }));
     if (damaged) return corrupt_state(name());

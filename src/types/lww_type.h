@@ -1,6 +1,6 @@
-// A type with keys, of which the latest write counts (lww.h): it names its forms, no more. Each
-// has a key, and may have a value and a time, at which it expires. "del" takes the key away.
-// Deletes are kept, and an expired write still hides what is older.
+// Base class of last-writer-wins key-value types (lww.h). A subclass only declares its operation
+// forms. Each form has a key, and optionally a value and an expiry time; "del" deletes the key.
+// Deletions are stored as tombstones, and an expired write still hides older ones.
 #pragma once
 #include "types/lww.h"
 #include "types/type.h"
@@ -9,16 +9,16 @@ namespace ptwop::types {
 
 inline constexpr std::string_view kDel = "del";
 
-/// The write that counts, as it is stored at its key.
+/// The winning write of a key, decoded from its stored row.
 struct Winner {
   OpContext at;
   bool deleted = false;
-  uint64_t expires_ms = 0;  ///< 0: never
-  uint64_t stamp = 0;       ///< That it carries; 0: none.
-  BytesView value;          ///< DAG-CBOR; empty if its operation has none.
+  uint64_t expires_ms = 0;  ///< Expiry time; 0: never.
+  uint64_t stamp = 0;       ///< Explicit stamp; 0: none.
+  BytesView value;          ///< DAG-CBOR; empty if the operation has no value.
   Rank rank() const { return rank_of(at.id, stamp); }
 };
-/// Nothing unless a LwwType stored it.
+/// Decodes a row stored by a LwwType. Returns nullopt if it is malformed.
 std::optional<Winner> winner_from(BytesView stored);
 
 class LwwType : public CrdtType {
@@ -41,14 +41,16 @@ class LwwType : public CrdtType {
                                             RetentionWindow& kept) const final;
   std::optional<BytesView> past_prefix() const final { return ""; }
 
-  /// The winner first, then every concurrent loser, each as it would be stored: the last operation
-  /// on the key of each other list, unless a remaining one's node had seen it.
+  /// Returns the winner, followed by the concurrent writes that lost, each encoded as a stored row.
+  /// These are the last operations on `key` of the other lists, except those that the node of
+  /// another such operation, or of the winner, had seen.
   Result<std::vector<Bytes>> siblings(const StateReader& state, const NodeSource& source,
                                       std::string_view key) const;
-  /// The operations on the key, the latest first: `most` at most, of a lower rank than `before`.
+  /// Returns up to `most` operations on `key`, newest first. If `before` is set, only lower-ranked
+  /// operations are returned.
   Result<std::vector<Rank>> operations(const StateReader& state, std::string_view key,
                                        const std::optional<Rank>& before, size_t most) const;
-  /// One of them as it would be stored.
+  /// Reads the operation `id` from its node and encodes it as a stored row (see winner_from()).
   Result<Bytes> winner_of(const NodeSource& source, const OpId& id, std::string_view key) const;
 
  private:

@@ -1,4 +1,4 @@
-// A state in memory, of a few rows.
+// An in-memory State, intended for a small number of rows.
 #pragma once
 #include <map>
 

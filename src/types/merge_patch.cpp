@@ -11,7 +11,8 @@ namespace {
 constexpr size_t kLengthBytes = 2;
 
 void append_name(Path& path, std::string_view name) {
-  const size_t size = std::min<size_t>(name.size(), UINT16_MAX);  // too long for a path in any case
+  // Longer names exceed kPathBytesMax anyway.
+  const size_t size = std::min<size_t>(name.size(), UINT16_MAX);
   path += static_cast<char>(size >> 8);
   path += static_cast<char>(size & 0xff);
   path += name;
@@ -24,7 +25,7 @@ std::string_view take_name(BytesView& path) {
   return name;
 }
 
-/// Ends where `visit` gives false.
+/// Visits each path that `patch` changes below `path`. Stops and returns false if `visit` does.
 bool each_below(Path& path, BytesView patch,
                 const std::function<bool(const Path&, BytesView value)>& visit) {
   ipld::CborReader in(patch);
@@ -42,15 +43,15 @@ bool each_below(Path& path, BytesView patch,
 }
 
 struct Tree {
-  std::string_view name;  ///< In the object that it is in.
-  BytesView value;        ///< Empty: an object, or nothing.
-  bool object = false;    ///< Of these members.
+  std::string_view name;  ///< Member name in the parent object.
+  BytesView value;        ///< Encoded value; empty if `object` is set or the member is absent.
+  bool object = false;    ///< True if the value is the object formed by `members`.
   std::vector<Tree> members;
 
   bool there() const { return object || !value.empty(); }
 };
 
-/// The members of what may be an object, one after the other.
+/// Iterates over an object's members. Any other value has none.
 class Members {
  public:
   explicit Members(BytesView value) : in_(value) {
@@ -68,12 +69,12 @@ class Members {
 
  private:
   ipld::CborReader in_;
-  size_t left_ = 0;  ///< With this one.
+  size_t left_ = 0;  ///< Remaining members, including the current one.
   std::string_view name_;
   BytesView value_;
 };
 
-/// The paths of `places` all begin with the way to this one, of `above` bytes.
+/// Applies `places` to `value`. The first `above` bytes of each path are the path of `value`.
 Tree tree_of(std::string_view name, BytesView value, std::span<const PatchedPlace> places,
              size_t above) {
   if (!places.empty() && places.front().path.size() == above) {
@@ -89,7 +90,7 @@ Tree tree_of(std::string_view name, BytesView value, std::span<const PatchedPlac
   };
   while (!places.empty()) {
     BytesView rest = BytesView(places.front().path).substr(above);
-    if (rest == kBeObject) break;  // the last one
+    if (rest == kBeObject) break;  // this marker sorts last
     const std::string_view next = take_name(rest);
     const size_t deeper = places.front().path.size() - rest.size();
     const BytesView way = BytesView(places.front().path).substr(0, deeper);
@@ -112,7 +113,7 @@ Tree tree_of(std::string_view name, BytesView value, std::span<const PatchedPlac
 
 bool is_object(BytesView value) { return ipld::CborReader(value).peek() == ipld::CborKind::map; }
 
-/// The members of `to` that `from` has not, or others, and null for those that only `from` has.
+/// Returns a merge patch with the members that `to` adds or changes, and null for those it removes.
 Bytes changes(BytesView from, BytesView to) {
   std::vector<std::pair<std::string_view, Bytes>> changed;
   Members old(from), now(to);
@@ -186,7 +187,7 @@ Bytes apply_paths(BytesView document, const std::vector<PatchedPlace>& places) {
   return out.take();
 }
 
-// Objects with a null in them no patch can make: what it does is held against what it is to do.
+// A merge patch cannot set a member to null, so the patch is verified by applying it.
 std::optional<Bytes> patch_between(BytesView from, BytesView to) {
   Bytes patch = changes(from, to);
   std::vector<PatchedPlace> places;

@@ -1,4 +1,4 @@
-// A document with some places changed: DAG-CBOR in, DAG-CBOR out.
+// JSON Merge Patch (RFC 7396) for DAG-CBOR documents.
 #pragma once
 #include <functional>
 #include <optional>
@@ -9,33 +9,35 @@
 
 namespace ptwop::types {
 
-/// A place in a document: the names on the way to it, each after its length (2 bytes). So what lies
-/// below a place begins with the place, and byte order is the order of members. Empty: the document
-/// itself.
+/// A field path: the member names from the root, each prefixed with its length (2 bytes). A path is
+/// thus a prefix of all paths below it, and byte order equals DAG-CBOR member order. The empty path
+/// is the document itself.
 using Path = Bytes;
 inline constexpr size_t kPathBytesMax = 2048;
-/// At the end of a path, where no name stands: not what the place holds, but that it is an object.
+/// A marker in place of a path's last name. It makes the field an object without setting members.
 inline constexpr std::string_view kBeObject = "\xff\xff";
 
-/// The places that a JSON Merge Patch (RFC 7396) changes, in byte order, with what they become;
-/// empty: nothing.
+/// Calls `visit` for each path that `patch` changes, in byte order, with the new value. An empty
+/// value means that the field is removed, unless the path ends with kBeObject.
 void each_patched_path(BytesView patch,
                        const std::function<void(const Path&, BytesView value)>& visit);
-/// These places alone.
+/// Returns the paths that `patch` changes, in byte order.
 std::vector<Path> paths_of(BytesView patch);
-/// Whether the path to each of them has kPathBytesMax at most.
+/// True if no path in `patch` is longer than kPathBytesMax.
 bool has_short_paths(BytesView patch);
-/// A JSON Merge Patch that makes `to` of `from`, both objects; nothing where there is none.
+/// Returns a merge patch that turns the object `from` into the object `to`, or nullopt if no valid
+/// patch can.
 std::optional<Bytes> patch_between(BytesView from, BytesView to);
-/// The place itself and all above it, the document first.
+/// Returns the ancestors of `path`, starting at the root, followed by `path` itself.
 std::vector<BytesView> path_prefixes(BytesView path);
 
 struct PatchedPlace {
   Path path;
-  Bytes value;  ///< Empty: nothing is there.
+  Bytes value;  ///< Empty: the field is removed.
 };
-/// `places` in byte order: one that lies below another counts after it. What is on the way to them
-/// and no object becomes one. Empty `document`: an empty object.
+/// Returns `document` with `places` applied. They must be in byte order, so that a nested path is
+/// applied after its parent. Ancestors that are not objects become objects. An empty `document` is
+/// treated as an empty object.
 Bytes apply_paths(BytesView document, const std::vector<PatchedPlace>& places);
 
 }  // namespace ptwop::types

@@ -1,4 +1,4 @@
-// What an operation is: where it stands, and the forms that it may have.
+// Operation ids, operation formats, and decoded operations.
 #pragma once
 #include <algorithm>
 #include <array>
@@ -12,41 +12,41 @@
 
 namespace ptwop::types {
 
-/// Where an operation stands, equal on all replicas. `time` is the node's hybrid time (ms << 16 |
-/// logical).
+/// Identifies an operation, identically on all replicas. `time` is the hybrid logical time of its
+/// node (ms << 16 | counter).
 struct OpId {
   uint64_t time = 0;
   list::ListId list;
   uint64_t number = 0;  ///< The node's number in its list.
-  uint32_t index = 0;   ///< The operation's place in the node, from 0.
-  auto operator<=>(const OpId&) const =
-      default;  ///< The channel's order: (time, list, number, index).
+  uint32_t index = 0;   ///< The operation's index in the node, from 0.
+  auto operator<=>(const OpId&) const = default;  ///< Orders by (time, list, number, index).
 };
 
-/// What may stand in an operation after its word.
+/// The kinds of argument that can follow an operation's name.
 enum class Item : uint8_t {
   none,
   key,      ///< 1 to limits::kKeyBytesMax bytes of UTF-8.
   value,    ///< Any IPLD data, up to limits::kValueBytesMax.
-  integer,  ///< 64 bits with sign.
-  time_ms,  ///< Not 0.
-  entry,    ///< The place of another operation (keys.h).
-  object,   ///< A value with members.
-  patch,    ///< The same, whose names are no longer than merge_patch.h allows.
-  upon,     ///< A stamp (document.h).
-  holder    ///< Who holds a document: a public key.
+  integer,  ///< A signed 64-bit integer.
+  time_ms,  ///< A non-zero time in milliseconds.
+  entry,    ///< The id of another operation (keys.h).
+  object,   ///< A value that is a map.
+  patch,    ///< A map whose paths fit kPathBytesMax (merge_patch.h).
+  upon,     ///< The base stamp of a patch (document.h).
+  holder    ///< The public key of an ephemeral document's holder.
 };
 
-/// {"put", {Item::key, Item::value}} stands for ["put", key, value] (DAG-CBOR).
+/// The format of an operation. For example, {"put", {Item::key, Item::value}} describes the
+/// DAG-CBOR array ["put", key, value].
 struct Form {
   std::string_view word;
   std::array<Item, 3> items{};
-  size_t size() const {  ///< How many items it has.
+  size_t size() const {  ///< Number of arguments.
     return static_cast<size_t>(std::ranges::find(items, Item::none) - items.begin());
   }
 };
 
-/// An operation, read. What its form does not have is empty.
+/// A decoded operation. Fields that its Form does not have keep their default values.
 struct Operation {
   std::string_view word;
   std::string_view key;
@@ -56,7 +56,7 @@ struct Operation {
   OpId entry;
   std::optional<uint64_t> upon;
   list::PublicKey holder;
-  uint64_t stamp = 0;  ///< That it carries (lww.h); 0: none.
+  uint64_t stamp = 0;  ///< Explicit stamp (lww.h); 0: none.
 };
 
 }  // namespace ptwop::types

@@ -1,6 +1,5 @@
-// A channel's state as it was: what all operations up to a time give together, by the times of
-// their nodes and the rule of their type. Reads are asked of it as of the state that is there now,
-// with that time as the present.
+// Point-in-time reads. A channel's past state is the result of all operations whose node time is
+// not after a given time. The ordinary read functions work on it, with that time passed as "now".
 #pragma once
 #include <functional>
 
@@ -8,16 +7,17 @@
 
 namespace ptwop::types {
 
-/// The rows of Space::state in that range, in pieces: other than in a scan, `visit` may read what
-/// it likes. It gives false to stop.
+/// Calls `visit` for each key of Space::state in [from, until) until it returns false. Keys are
+/// fetched in batches, so `visit` may read the state, which a scan() callback may not.
 Result<void> each_row(const StateReader& state, Bytes from, Bytes until, bool reverse,
                       const std::function<Result<bool>(const Bytes& row)>& visit);
 
-/// For one thread. Rows are worked out one by one, as they are asked for; of the index it shows
-/// what belongs to the last of them.
+/// A read-only view of the state at a past time. Rows are reconstructed on demand, and index reads
+/// are valid only for the most recently read row. Not thread-safe.
 class PastState final : public StateReader {
  public:
-  /// All of these outlive it. `enough`: a scan has gone on for so long that it is to stop.
+  /// `type`, `now` and `source` must outlive this object. A scan calls `enough` after each row, and
+  /// stops early if it returns true.
   PastState(
       const Type& type, const StateReader& now, const NodeSource& source, uint64_t time_ms,
       std::function<bool()> enough = [] { return false; })
@@ -26,7 +26,7 @@ class PastState final : public StateReader {
   Result<std::optional<Bytes>> get(Space space, BytesView key) const override;
   Result<void> scan(Space space, BytesView from, BytesView until, bool reverse,
                     const Visit& visit) const override;
-  /// The last row that the last scan of Space::state looked at, where it stopped by `enough`.
+  /// If `enough` stopped the last scan of Space::state, the last key that the scan examined.
   const std::optional<Bytes>& stopped() const { return stopped_; }
 
  private:
@@ -37,8 +37,8 @@ class PastState final : public StateReader {
   const NodeSource& source_;
   const uint64_t time_ms_;
   const std::function<bool()> enough_;
-  mutable MemoryRows row_;        ///< The last one, as it was…
-  mutable bool changed_ = false;  ///< …where it is another one now.
+  mutable MemoryRows row_;        ///< Past state of the most recently read row.
+  mutable bool changed_ = false;  ///< Whether that row has changed since; if not, `row_` is unused.
   mutable std::optional<Bytes> stopped_;
 };
 

@@ -8,11 +8,11 @@ namespace {
 
 constexpr size_t kVotersMax = 99;
 
-// A row of Space::index beside those of consensus_type.cpp:
+// Adds one kind of row to Space::index (see consensus_type.cpp for the others):
 //   'v' partition → [made, version, [voter…], bytes, kept, move]
 Bytes row_of(std::string_view partition) { return 'v' + Bytes(partition); }
 
-/// What both an operation and a row end with.
+/// Writes the trailing fields that the operation and the stored row have in common.
 void write_rest(ipld::CborWriter& out, const Placement& its) {
   out.array(its.voters.size());
   for (const list::PublicKey& voter : its.voters) out.bytes(voter.view());

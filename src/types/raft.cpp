@@ -56,7 +56,7 @@ std::vector<RaftStep> read_steps(CborReader& in) {
   return steps;
 }
 
-/// One transaction.
+/// Applies one "txn" operation.
 class Txn {
  public:
   explicit Txn(CommandStep& step) : step_(step), state_(step.state) {}
@@ -109,7 +109,8 @@ class Txn {
   }
 
  private:
-  /// Looked at before anything is written: the steps before a `get` may put what it gives.
+  /// Checks the response size before anything is written. A `get` may return a value that an
+  /// earlier step of the same transaction puts.
   Result<void> answer_fits(const std::vector<RaftStep>& steps) const {
     size_t bytes = 0;
     for (size_t i = 0; i < steps.size(); ++i) {
@@ -126,7 +127,9 @@ class Txn {
       }
     }
     if (bytes <= limits::kPageBytesMax) return {};
-    return fail(Code::too_large, "what it gets is more than 1 MiB: nothing was written; get less");
+    return fail(
+        Code::too_large,
+        "the transaction would return more than 1 MiB: nothing was written; read fewer keys");
   }
 
   CommandStep& step_;

@@ -1,7 +1,8 @@
-// `raft`: keys and conditions (consensus_type.h). Its operation:
-//   ["txn", request, [[key, version]…], [step…], [step…]]   the first steps if each of these keys
-//       has its version (0: is not there), else the second; a step is ["put", key, value],
-//       ["put", key, value, ttl_ms], ["del", key] or ["get", key]
+// The `raft` channel type: a key-value store with conditional transactions (consensus_type.h).
+//   ["txn", request, [[key, version]…], [step…], [step…]]
+// runs the first list of steps if every key has the given version (0: the key must not exist), and
+// the second list otherwise. A step is ["put", key, value], ["put", key, value, ttl_ms], ["del",
+// key] or ["get", key].
 #pragma once
 #include "types/consensus_type.h"
 
@@ -16,7 +17,7 @@ struct RaftStep {
   Bytes value;  ///< DAG-CBOR
   uint64_t ttl_ms = 0;
 };
-inline constexpr size_t kRaftStepsMax = 1000;  ///< And so many conditions.
+inline constexpr size_t kRaftStepsMax = 1000;  ///< Per branch; also limits the conditions.
 struct RaftTxn {
   std::vector<std::pair<std::string, uint64_t>> conditions;
   std::vector<RaftStep> then, otherwise;
@@ -27,7 +28,7 @@ struct RaftPage {
   std::vector<std::pair<std::string, VersionedValue>> entries;
   bool more = false;
 };
-/// As kv_list.
+/// Returns one page of entries in byte order of their keys. Paging works as in kv_list().
 Result<RaftPage> raft_list(const StateReader& state, std::string_view prefix,
                            const std::optional<std::string>& after, size_t limit, bool reverse);
 

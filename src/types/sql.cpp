@@ -14,18 +14,19 @@ using ipld::CborReader;
 using ipld::CborWriter;
 
 constexpr std::string_view kPages = "pages";
-/// What one transaction may cost every replica at once; who writes makes it of 32 MiB at most.
+/// These limits bound the work that one transaction causes on every replica. Writers keep a
+/// transaction within 32 MiB.
 constexpr uint64_t kPartsMax = 100;
 constexpr size_t kRangesBytesMax = 1 << 20;
 constexpr uint64_t kPagesTouchedMax = (128 << 20) / kSqlPageBytes;
-/// That one operation lets go of a database that has ended.
-constexpr size_t kPagesEndedMax = 4096;
+/// Maximum number of pages of an expired staging partition that one operation deletes.
+constexpr size_t kExpirePagesMax = 4096;
 
-// Space::state: partition → VersionedValue, whose value says how large it is.
-// Space::index, beside the rows of consensus_type.cpp, by their first byte:
-//   'd' partition → id(16) count(4) schema(8) place, if that is another name than its own
-//   'p' escaped place, page(4) → the page
-//   's' escaped partition, id(16) part(4) → ranges that wait for the last part
+// Space::state maps partition → VersionedValue, whose value holds the database size. Space::index
+// has these rows besides those of consensus_type.cpp, by first byte:
+//   'd' partition → id(16) count(4) schema(8), then SqlHead::place if it differs from the name
+//   'p' escaped SqlHead::place, page number(4) → the page
+//   's' escaped partition, id(16) part(4) → ranges buffered until the last part arrives
 Bytes head_row(std::string_view partition) { return 'd' + Bytes(partition); }
 Bytes page_row(std::string_view place, uint32_t number) {
   Bytes row = 'p' + escaped(place);
@@ -39,7 +40,8 @@ Bytes part_row(std::string_view partition, BytesView id, uint64_t part) {
   return row;
 }
 
-/// The parts of this transaction, in order. Those of others there count no more.
+/// Returns the buffered parts of transaction `id` in order, and deletes all buffered parts of the
+/// partition, including those of other transactions.
 Result<std::vector<Bytes>> take_parts(State& state, std::string_view partition, BytesView id) {
   const Bytes all = 's' + escaped(partition), ours = all + Bytes(id);
   std::vector<Bytes> rows, parts;
@@ -53,10 +55,10 @@ Result<std::vector<Bytes>> take_parts(State& state, std::string_view partition, 
   return parts;
 }
 
-/// At most so many; says how many there were. (However large it was said to be, only what was
-/// written is there.)
-Result<size_t> forget_after(State& state, std::string_view place, uint32_t count,
-                            size_t most = SIZE_MAX) {
+/// Deletes up to `most` pages numbered above `count`, and returns how many it deleted. It scans the
+/// stored pages, so the cost does not depend on the declared database size.
+Result<size_t> erase_pages_after(State& state, std::string_view place, uint32_t count,
+                                 size_t most = SIZE_MAX) {
   std::vector<Bytes> gone;
   PTWOP_CHECK(state.scan(Space::index, page_row(place, count) + '\0',
                          page_row(place, UINT32_MAX) + '\0', false, [&](BytesView row, BytesView) {
@@ -83,8 +85,10 @@ Result<std::optional<VersionedValue>> entry_at(const StateReader& state,
   return std::optional(std::move(entry));
 }
 
-/// The last transaction of a passing one was a while ago, or is now; 0: it passes no more.
-Result<uint64_t> move_passing(CommandStep& step, std::string_view partition, uint64_t version) {
+/// Restarts the expiry timer of a staging partition, or cancels it if `version` is 0. Returns the
+/// new expiry time; 0 if cancelled or not a staging partition.
+Result<uint64_t> reset_staging_expiry(CommandStep& step, std::string_view partition,
+                                      uint64_t version) {
   if (!partition.starts_with(kSqlStaging)) return 0;
   PTWOP_TRY(const auto before, entry_at(step.state, partition));
   const uint64_t to_ms = version ? step.ends_after(kSqlStagingMs) : 0;
@@ -92,19 +96,20 @@ Result<uint64_t> move_passing(CommandStep& step, std::string_view partition, uin
   return to_ms;
 }
 
-/// A page while the ranges of one operation are put into it.
-class Patched {
+/// Applies byte ranges to pages, buffering one page at a time.
+class PageWriter {
  public:
-  Patched(State& state, std::string_view place) : state_(state), place_(place) {}
+  PageWriter(State& state, std::string_view place) : state_(state), place_(place) {}
 
-  /// [[page, offset, bytes]…] within so many pages. Adds those that they name.
+  /// Validates [[page, offset, bytes]…] for a database of `count` pages, and adds the number of
+  /// pages touched to `pages`.
   static Result<void> check(BytesView ranges, uint64_t count, uint64_t& pages) {
     if (ranges.size() > kRangesBytesMax) return too_much();
     uint64_t last = 0;
     return each(ranges, [&](const SqlRange& range) -> Result<void> {
       const bool inside = range.page > 0 && range.page <= count && range.offset <= kSqlPageBytes &&
                           range.bytes.size() <= kSqlPageBytes - range.offset;
-      if (!inside) return fail(Code::invalid_params, "it is beyond the pages");
+      if (!inside) return fail(Code::invalid_params, "a range lies outside the database's pages");
       if (std::exchange(last, range.page) != range.page && ++pages > kPagesTouchedMax)
         return too_much();
       return {};
@@ -120,7 +125,7 @@ class Patched {
 
  private:
   static Error too_much() {
-    return fail(Code::invalid_params, "it changes more than a transaction may");
+    return fail(Code::invalid_params, "the transaction changes too much data");
   }
   template <class Use>
   static Result<void> each(BytesView ranges, Use use) {
@@ -170,7 +175,7 @@ class Sql final : public ConsensusType {
     const bool moves = in.peek() == ipld::CborKind::text;
     const std::string_view from = moves ? in.text() : "";
     const BytesView ranges = moves ? BytesView("\x80") : in.item();
-    in.item();  // the rows
+    in.item();  // skip `rows`
     if (!valid_key_size(partition) || id.size() != kSqlIdBytes || count > UINT32_MAX ||
         part >= kPartsMax ||
         (moves && (!from.starts_with(kSqlStaging) || partition.starts_with(kSqlStaging) ||
@@ -180,7 +185,7 @@ class Sql final : public ConsensusType {
     const std::string_view answer = in.text();
     PTWOP_CHECK(in.finish("transaction"));
     uint64_t pages = 0;
-    PTWOP_CHECK(Patched::check(ranges, count, pages));
+    PTWOP_CHECK(PageWriter::check(ranges, count, pages));
     PTWOP_TRY(const SqlHead before, sql_head(step.state, partition));
     CommandResult outcome{
         .held = before.id == base || PTWOP_MUTANT(any_base), .results = {}, .lock = {}};
@@ -205,22 +210,22 @@ class Sql final : public ConsensusType {
       outcome.held = parts.size() == part;
       keep &= outcome.held;
       if (!outcome.held) return outcome;
-      for (const Bytes& one : parts) PTWOP_CHECK(Patched::check(one, count, pages));
+      for (const Bytes& one : parts) PTWOP_CHECK(PageWriter::check(one, count, pages));
       PTWOP_TRY(entry.version, step.next_version());
       if (moves) {
-        PTWOP_CHECK(forget_after(step.state, before.place, 0));
-        PTWOP_CHECK(move_passing(step, from, 0));
+        PTWOP_CHECK(erase_pages_after(step.state, before.place, 0));
+        PTWOP_CHECK(reset_staging_expiry(step, from, 0));
         PTWOP_CHECK(step.state.erase(Space::state, from));
         PTWOP_CHECK(step.state.erase(Space::index, head_row(from)));
       }
-      Patched page(step.state, now.place);
+      PageWriter page(step.state, now.place);
       for (const Bytes& one : parts) PTWOP_CHECK(page.put_all(one));
       PTWOP_CHECK(page.put_all(ranges));
       PTWOP_CHECK(page.keep());
       if (!moves && now.count < before.count)
-        PTWOP_CHECK(forget_after(step.state, now.place, now.count));
+        PTWOP_CHECK(erase_pages_after(step.state, now.place, now.count));
       PTWOP_CHECK(put_head(step.state, partition, now));
-      PTWOP_TRY(entry.expires_ms, move_passing(step, partition, entry.version));
+      PTWOP_TRY(entry.expires_ms, reset_staging_expiry(step, partition, entry.version));
       CborWriter size;
       size.map(1).key("bytes").unsigned_integer(uint64_t{now.count} * kSqlPageBytes);
       entry.value = size.take();
@@ -235,16 +240,16 @@ class Sql final : public ConsensusType {
     for (int item = 0; item < 9; ++item) in.item();
     return Bytes(in.bytes());
   }
-  /// In steps, since it may be large.
+  /// Deletes an expired staging partition. A large one takes several calls.
   Result<void> end(CommandStep& step, std::string_view partition, uint64_t version) const override {
     PTWOP_TRY(const auto entry, entry_at(step.state, partition));
     if (!entry || entry->version != version || !entry->expires_ms ||
         entry->expires_ms > step.at.group_ms)
       return {};
     PTWOP_CHECK(step.state.erase(Space::index, head_row(partition)));
-    PTWOP_TRY(const size_t gone, forget_after(step.state, partition, 0, kPagesEndedMax));
-    if (gone == kPagesEndedMax) return {};
-    PTWOP_CHECK(move_passing(step, partition, 0));
+    PTWOP_TRY(const size_t gone, erase_pages_after(step.state, partition, 0, kExpirePagesMax));
+    if (gone == kExpirePagesMax) return {};
+    PTWOP_CHECK(reset_staging_expiry(step, partition, 0));
     return step.state.erase(Space::state, partition);
   }
   void add_touched(const OpId&, BytesView op, std::vector<Touched>& touched) const override {

@@ -1,16 +1,16 @@
-// `sql`: SQLite databases, each under a name (its partition), as pages that all replicas change in
-// one order (consensus_type.h). Its operation:
+// The `sql` channel type: one SQLite database per partition, replicated as page changes through a
+// Raft log (consensus_type.h). One operation carries the changes of a transaction:
 //   ["pages", request, partition, base, id, part, more, schema, count, [[page, offset, bytes]…],
 //       rows, what, answer]
-//       what a transaction made of a database. It counts if `base` is the id of the last one that
-//       did there (empty: there is none). A large one comes in parts, which count with the last:
-//       `more` follow. `what` was asked for, and what its client was told; without that the request
-//       does not count as carried out.
-//       Instead of the ranges there may be another partition that is passing (below), of which `id`
-//       is the last transaction: its pages become those of this one, and it is there no more.
-//       `rows` is for who follows the channel, and counts for nothing else. It says what of the
-//       database changed: null: any of it; or for each row [table, key], where the key is a list
-//       of its primary key's values, or the rowid where the table has none; [table]: any row.
+// - It commits only if `base` is the id of the partition's last transaction (empty if none).
+// - A large transaction is split into parts. All but the last set `more`, and they commit together.
+// - `what` is the request's fingerprint and `answer` the client's response. The idempotency key
+//   `request` is recorded only if `answer` is not empty.
+// - The ranges may be replaced by the name of a staging partition whose last transaction is `id`.
+//   Its pages then become this partition's, and the staging partition is removed.
+// - `rows` is used only for change feeds. It is null if anything may have changed. Otherwise it
+//   lists [table, key] for a row, or [table] for any row of the table. `key` is the list of primary
+//   key values, or the rowid if the table has no primary key.
 #pragma once
 #include "types/consensus_type.h"
 
@@ -20,20 +20,20 @@ const ConsensusType& sql_type();
 
 inline constexpr size_t kSqlPageBytes = 4096;
 inline constexpr size_t kSqlIdBytes = 16;
-/// Of what changed in one operation, about.
+/// Approximate amount of changed page data in one part of a transaction.
 inline constexpr size_t kSqlPartBytes = 700 << 10;
-/// Partitions whose names begin like this are no client's: as with SQLite's tables.
+/// Partition names with this prefix are reserved for internal use, like SQLite's table names.
 inline constexpr std::string_view kSqlReserved = "sqlite_";
-/// One whose name begins like this is passing: it is for a database that comes in many
-/// transactions and is to count as a whole. It ends so long after the last of them.
+/// Prefix of staging partitions, which collect a database over many transactions before it is
+/// installed atomically. A staging partition expires kSqlStagingMs after its last transaction.
 inline constexpr std::string_view kSqlStaging = "sqlite_passing_";
 inline constexpr uint64_t kSqlStagingMs = 600'000;
-/// An operation that names more rows is taken for one that changed any.
+/// If an operation lists more rows than this, change feeds report the whole partition as changed.
 inline constexpr size_t kSqlRowsMax = 2000;
-/// An answer that is larger is not kept for who asks again.
+/// A larger response is not stored for retries of the request.
 inline constexpr size_t kSqlAnswerBytesMax = 60 << 10;
 
-/// Bytes that replace those of a page; pages are counted from 1.
+/// Replacement bytes for part of a page. Page numbers start at 1.
 struct SqlRange {
   uint32_t page = 0, offset = 0;
   BytesView bytes;
@@ -42,28 +42,28 @@ struct SqlWrite {
   Bytes request;
   std::string partition;
   Bytes base, id;
-  uint32_t part = 0;  ///< Those before it.
+  uint32_t part = 0;  ///< Index of this part, from 0.
   bool more = false;
   uint64_t schema = 0;
-  uint32_t count = 0;  ///< Pages afterwards.
+  uint32_t count = 0;  ///< Number of pages after the transaction.
   std::vector<SqlRange> ranges;
-  std::string from;                        ///< Instead of them: the partition whose pages it takes.
-  std::optional<std::vector<Bytes>> rows;  ///< That changed, each as DAG-CBOR; nothing: any.
+  std::string from;                        ///< Staging partition that replaces `ranges`.
+  std::optional<std::vector<Bytes>> rows;  ///< Changed rows (DAG-CBOR); nullopt: any.
   Bytes what;
   std::string answer;
 };
-/// One that changes nothing only says whether `base` is still the last one. The outcome's value is
-/// [id, answer] of who carried the request out.
+/// Encodes a "pages" operation. One without changes only checks that `base` is still current. The
+/// result's value is [id, answer] of the transaction that first executed the request.
 Bytes sql_pages_op(const SqlWrite& write);
 
 struct SqlHead {
-  Bytes id;  ///< Of the last transaction; empty: there was none.
+  Bytes id;  ///< Id of the last transaction; empty if there was none.
   uint32_t count = 0;
-  uint64_t schema = 0;  ///< The version that `sql.migrate` brought it to.
-  std::string place;    ///< Where its pages lie: under its name, or that which it had before.
+  uint64_t schema = 0;  ///< Schema version set by `sql.migrate`.
+  std::string place;    ///< Storage name of its pages: its own, or that of its staging partition.
 };
 Result<SqlHead> sql_head(const StateReader& state, std::string_view partition);
-/// kSqlPageBytes; zeros where nothing was written.
+/// Returns a page of kSqlPageBytes bytes. A page that was never written reads as zeros.
 Result<Bytes> sql_page(const StateReader& state, std::string_view place, uint32_t number);
 
 }  // namespace ptwop::types

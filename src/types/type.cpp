@@ -94,7 +94,7 @@ CrdtType::Unknown CrdtType::unknown(BytesView bytes) const {
 
 Result<bool> CrdtType::row_as_of(const StateReader&, const NodeSource&, std::string_view, uint64_t,
                                  State&) const {
-  return fail(Code::wrong_type, "of this type the past is not kept");
+  return fail(Code::wrong_type, "this channel type keeps no history");
 }
 
 namespace {

@@ -208,7 +208,7 @@ class CrdtType : public Type {
   /// Of a type whose rows are sums: adds to them, or takes from them, what others come to.
   virtual Result<void> add_row(State&, BytesView /*row*/, BytesView /*stored*/,
                                bool /*back*/) const {
-    return fail(Code::internal, "no sums");
+    return fail(Code::internal, "this channel type has no sums");
   }
   /// Adds to a state what versions before this one did not keep.
   virtual Result<void> upgrade(State&) const { return {}; }
