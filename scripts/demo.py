@@ -28,8 +28,8 @@ def share_channel(a, b):
     granted = a.call("channel.grant", channel="demo", id=b.call("identity.show")["id"], role="write")["at"]
     started = time.monotonic()
     b.call("channel.wait", channel="demo", at=granted, timeout_ms=30_000)
-    say(f"A made {address}")
-    say(f"B joined; A granted it the role `write`, and B knew after {(time.monotonic() - started) * 1000:.0f} ms")
+    say(f"A created {address}")
+    say(f"B joined; A granted it the role `write`, which reached B after {(time.monotonic() - started) * 1000:.0f} ms")
 
 
 def show_writes(names, writer, reader):
@@ -62,7 +62,7 @@ def keep_running(daemons, nodes):
     say("Ctrl-C here stops all four and removes their data.")
     while all(one.running() for one in daemons.values()):
         time.sleep(0.5)
-    sys.exit("A daemon has ended; the rest was stopped.")
+    sys.exit("A daemon exited; the other processes were stopped.")
 
 
 class Guardian:
@@ -113,7 +113,7 @@ def main():
         daemons = {name: start(ptwop.Daemon(folder / name, kubo=nodes[name])) for name in "AB"}
         for name, one in daemons.items():
             info = ptwop.wait_until(lambda: (info := one.call("system.info"))["kubo"]["state"] == "connected" and info)
-            say(f"  {name}: {info['identity']}, beside Kubo {info['kubo']['version']}")
+            say(f"  {name}: {info['identity']}, connected to Kubo {info['kubo']['version']}")
         share_channel(daemons["A"], daemons["B"])
         show_writes("AB", daemons["A"], daemons["B"])
         show_writes("BA", daemons["B"], daemons["A"])

@@ -60,7 +60,7 @@ class Readme(fixtures.FolderCase):
 
     def check_run(self, command):
         terminal = self.system.terminal(command, REPO, {QUESTION: "y"})
-        terminal.wait_for("Ctrl-C ends it.")
+        terminal.wait_for("Press Ctrl-C to stop.")
         self.assertIn(QUESTION, terminal.screen)
         suggested = re.findall(r"^  (\S*ptwopctl .*)", terminal.screen.partition("Try, from another terminal")[2], re.MULTILINE)
         self.assertIn("hello", [self.system.run(line, REPO) for line in suggested][-1])
