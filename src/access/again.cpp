@@ -33,7 +33,7 @@ Result<std::vector<Repeated>> read_again(const list::Node& outer, const std::vec
                                          bool by_admin) {
   const bool settles = starts_with(ops, kSettle), excerpts = starts_with(ops, kExcerpt);
   if (excerpts && !may_carry_excerpts(outer.list))
-    return fail(Code::invalid_params, "excerpts in a list that is not named for them");
+    return fail(Code::invalid_params, "excerpts are not allowed in this list");
   if (settles && (!by_admin || outer.list.control))
     return fail(Code::invalid_params, "only an admin may settle a list of another writer");
   std::vector<Repeated> out;
@@ -50,7 +50,7 @@ Result<std::vector<Repeated>> read_again(const list::Node& outer, const std::vec
         (node.excerpt > 0) != excerpts || node.list.control != outer.list.control ||
         (node.id == outer.id && !PTWOP_MUTANT(again_in_place)) ||
         (node.time >= outer.time && !PTWOP_MUTANT(again_of_later)))
-      return fail(Code::invalid_params, "a node that may not be written again here");
+      return fail(Code::invalid_params, "this node may not be re-appended here");
     out.push_back({std::move(node), Bytes(block)});
   }
   // As in a list: a hash-successor's signature covers the nodes before it.
@@ -60,7 +60,7 @@ Result<std::vector<Repeated>> read_again(const list::Node& outer, const std::vec
     const bool covered = after && after->id == node.id && after->prev == node.cid;
     if (!covered && !PTWOP_MUTANT(again_unsigned) &&
         !verify(node.list.writer, "node", list::encode_unsigned(node), node.signature))
-      return fail(Code::invalid_params, "a node without a valid signature is written again");
+      return fail(Code::invalid_params, "a re-appended node has an invalid signature");
     after = &node;
   }
   return out;

@@ -20,7 +20,7 @@ Result<Bytes> unframe(BytesView framed) {
   if (framed.empty()) return void_body("an empty body");
   const BytesView data = framed.substr(1);
   if (framed[0] == kPlain) return Bytes(data);
-  if (framed[0] != kZstd) return void_body("an unknown body form");
+  if (framed[0] != kZstd) return void_body("unknown body encoding");
   const auto size = ZSTD_getFrameContentSize(data.data(), data.size());
   if (size == ZSTD_CONTENTSIZE_UNKNOWN || size == ZSTD_CONTENTSIZE_ERROR ||
       size > limits::kBodyPlainBytesMax ||
@@ -136,7 +136,7 @@ Result<Bytes> open_body(const list::Node& node, const Secret& key) {
 
 Result<Bytes> open_body(const list::Node& node, BytesView epoch_key, BytesView epoch_secret) {
   const auto key = body_key(node, epoch_key, epoch_secret);
-  return key ? open_body(node, *key) : Result<Bytes>(void_body("a body's key is none"));
+  return key ? open_body(node, *key) : Result<Bytes>(void_body("the body's key is invalid"));
 }
 
 }  // namespace ptwop::access

@@ -40,7 +40,7 @@ Result<Bytes> Boxes::make(const BoxName& name, const PublicKey& reader, BytesVie
   Secret shared(crypto_scalarmult_BYTES);
   if (crypto_sign_ed25519_pk_to_curve25519(theirs, reader.raw.data()) != 0 ||
       crypto_scalarmult(shared.data(), secret_.data(), theirs) != 0)
-    return fail(Code::invalid_params, "nothing can be sealed to that key");
+    return fail(Code::invalid_params, "cannot encrypt to that public key");
   const Secret key = derive(name, public_, reader, shared);
   Bytes out(kBoxBytes, '\0');
   std::copy_n(tag(key).data(), kTagBytes, out.data());
@@ -52,7 +52,7 @@ Result<Bytes> Boxes::make(const BoxName& name, const PublicKey& reader, BytesVie
 Result<Bytes> Boxes::make(const BoxName& name, const std::vector<PublicKey>& readers,
                           BytesView secret) const {
   if (readers.size() > limits::kReadersMax)
-    return fail(Code::too_large, "a key cannot be given to so many at once");
+    return fail(Code::too_large, "too many recipients for one key");
   std::vector<Bytes> boxes;
   for (const PublicKey& reader : readers)
     if (auto box = make(name, reader, secret)) boxes.push_back(std::move(*box));

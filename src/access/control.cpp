@@ -325,12 +325,12 @@ Bytes seal_control(const ControlOp& op, BytesView epoch_key, BytesView secret, E
 
 Result<ControlOp> open_control(const SealedOp& sealed, BytesView secret) {
   const auto plain = decrypt(sealed.body, sealed.nonce, derived_key(kSealedContext, secret));
-  if (!plain) return fail(Code::invalid_params, "a sealed control operation does not open");
+  if (!plain) return fail(Code::invalid_params, "cannot decrypt a control operation");
   PTWOP_TRY(ControlOp op, read_control(*plain));
   const auto* grant = std::get_if<GrantOp>(&op);
   if (!std::holds_alternative<RevokeOp>(op) && !std::holds_alternative<InviteOp>(op) &&
       !std::holds_alternative<SumsOp>(op) && !(grant && grant->role == Role::read))
-    return fail(Code::invalid_params, "a sealed control operation that must be in sight");
+    return fail(Code::invalid_params, "this control operation must not be encrypted");
   return op;
 }
 

@@ -14,7 +14,7 @@ Repeated make_excerpt(const list::Node& node, const std::vector<Bytes>& ops,
 
   list::Node out = node;
   out.excerpt = needed.size();
-  // Only what was compressed is known to be of one client.
+  // Compress only if the original was: only then are the operations known to come from one client.
   out.body = frame_ops(kept, node.body.size() < plain_bytes);
   if (out.epoch) {
     out.key.clear();

@@ -1,10 +1,10 @@
-// An excerpt: what its writer makes of a node of which only some operations are still needed
-// (list/README.md, "Compaction"). It stands for that node where that is gone.
+// An excerpt is a reduced copy of a node that keeps only the operations that are still needed
+// (list/README.md, "Compaction"). It replaces the node once compaction has dropped that.
 //
-// It has the node's clear part, and so its place, with `excerpt` set. The operations that are
-// needed keep their indices, and so their ids: for each one before them that is not stands ["?"],
-// which all types pass over. It is encrypted under the node's epoch and signed by its writer, so an
-// admin can carry it on, and cannot make one up.
+// It has the node's unencrypted header, and therefore its position, with `excerpt` set. The kept
+// operations retain their indices and ids: each dropped operation before them is replaced by ["?"],
+// which all types skip. The original writer encrypts the excerpt under the node's epoch and signs
+// it, so an admin can re-append an excerpt but cannot forge one.
 #pragma once
 #include <span>
 
@@ -15,16 +15,17 @@ namespace ptwop::access {
 
 inline constexpr BytesView kLeftOut = "\x81\x61?";
 
-/// Excerpts are written in lists of their own, whose incarnation begins so. Versions that do not
-/// know them stop at the first one and ask for an update, or take it for void: a later version
-/// finds these by the name.
+/// Excerpts go into separate lists whose incarnation id starts with this prefix. An older version
+/// either stops at the first excerpt and asks for an upgrade, or treats it as invalid. After an
+/// upgrade, the prefix identifies the affected lists.
 inline constexpr BytesView kExcerptList = "\xe7\xce\x52\x97";
 inline bool may_carry_excerpts(const list::ListName& list) {
   return !list.control && list.incarnation.view().starts_with(kExcerptList);
 }
 
-/// Of `ops`, which are those of our own `node`, the ones at `needed` (some). `epoch_secret`: of its
-/// epoch, if it has one.
+/// Builds and signs an excerpt of our own `node`. `ops` are the node's operations, and `needed`
+/// lists the indices to keep (at least one). `epoch_secret` is the secret of the node's epoch; it
+/// is unused if the node is not encrypted.
 Repeated make_excerpt(const list::Node& node, const std::vector<Bytes>& ops,
                       std::span<const uint32_t> needed, BytesView epoch_secret, const Identity& me,
                       Entropy& entropy);

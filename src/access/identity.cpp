@@ -114,7 +114,7 @@ std::optional<Secret> Identity::agree(BytesView theirs) const {
 Result<Bytes> seal(const PublicKey& to, BytesView secret) {
   unsigned char public_key[crypto_box_PUBLICKEYBYTES];
   if (crypto_sign_ed25519_pk_to_curve25519(public_key, to.raw.data()) != 0)
-    return fail(Code::invalid_params, "nothing can be sealed to that key");
+    return fail(Code::invalid_params, "cannot encrypt to that public key");
   Bytes out(secret.size() + crypto_box_SEALBYTES, '\0');
   crypto_box_seal(u8(out), u8(secret), secret.size(), public_key);
   return out;

@@ -52,7 +52,7 @@ Result<Secret> stretch(BytesView passphrase, BytesView salt, uint32_t passes, ui
   Secret key(crypto_aead_xchacha20poly1305_ietf_KEYBYTES);
   if (crypto_pwhash(key.data(), key.size(), passphrase.data(), passphrase.size(), u8(salt), passes,
                     size_t{memory_kib} * 1024, crypto_pwhash_ALG_ARGON2ID13) != 0)
-    return fail(Code::overloaded, "there is not enough memory to work the passphrase");
+    return fail(Code::overloaded, "not enough memory to derive a key from the passphrase");
   return key;
 }
 

@@ -108,8 +108,8 @@ Result<void> Membership::room_for(const PublicKey& id, Role role) const {
       readers().size() < limits::kReadersMax)
     return {};
   return fail(Code::too_large,
-              "nobody was granted anything: " + std::to_string(limits::kReadersMax) +
-                  " can read this channel, and no more may; revoke one first");
+              "no role was granted: " + std::to_string(limits::kReadersMax) +
+                  " members can read this channel, which is the limit; revoke one first");
 }
 
 std::vector<Member> Membership::members() const {

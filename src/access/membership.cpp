@@ -503,7 +503,8 @@ Result<void> Membership::admits(const list::Node& first, list::Position held) co
   const PublicKey& writer = first.list.writer;
   if (writer == manifest_.creator) return {};
   if (!first.grant)
-    return fail(Code::invalid_params, "a list without a grant by one who is not the creator");
+    return fail(Code::invalid_params,
+                "a list has no grant, and its writer is not the channel's creator");
   if (first.list.control) {
     const auto offered = seats_offered_.find(*first.grant);
     if (offered != seats_offered_.end() && std::ranges::count(offered->second, writer) > 0)
@@ -521,7 +522,7 @@ Result<void> Membership::admits(const list::Node& first, list::Position held) co
       return {};
   }
   if (first.grant->position.number > held.number)
-    return fail(Code::no_manifest, "the grant is not here yet");
+    return fail(Code::no_manifest, "the grant has not arrived yet");
   return fail(Code::invalid_params, "a list whose grant does not exist");
 }
 

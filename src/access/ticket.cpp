@@ -30,7 +30,7 @@ std::string text_of(const Ticket& ticket) {
 
 Result<Ticket> ticket_from(std::string_view text) {
   const auto refused =
-      fail(Code::invalid_params, "that is no ticket: it may have been cut, or copied in part");
+      fail(Code::invalid_params, "invalid ticket: check that it was copied completely");
   if (!text.starts_with(kTicketPrefix) || text.size() > kTicketTextMax) return refused;
   const auto bytes = ipld::from_multibase(text.substr(kTicketPrefix.size()));
   if (!bytes) return refused;

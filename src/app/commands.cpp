@@ -56,7 +56,7 @@ void give_to_owner(const std::string& folder) {
   std::error_code ignored;
   for (const auto& entry : std::filesystem::recursive_directory_iterator(folder, ignored))
     if (::lchown(entry.path().c_str(), own.st_uid, own.st_gid) != 0)
-      fmt::print(stderr, "ptwopd: {} cannot be given to the owner of {}: {}\n",
+      fmt::print(stderr, "ptwopd: cannot change the owner of {} to the owner of {}: {}\n",
                  entry.path().string(), folder, std::strerror(errno));
 }
 
@@ -75,15 +75,17 @@ int restore(const Config& config) {
     return exit_code_of(done.error());
   }
   fmt::print(
-      "Restored {} into {}: {} files, {} bytes, all as their hashes say. Started with this folder, "
-      "ptwopd is again\n{}, and every channel goes on with new lists of its own.\n{}{}",
+      "Restored {} into {}: {} files, {} bytes, all checksums verified. With this folder, ptwopd "
+      "runs as\n{} and starts a new list (write log) in every channel.\n{}{}",
       config.restore, config.data, done->files, done->bytes, done->identity,
       done->has_key ? ""
                     : "The private key is not in the backup: pass it as the credential "
                       "ptwop-identity.\n",
-      done->replaced ? fmt::format("Who the folder was before, without channels, is in {}/{}.\n",
-                                   config.data, store::kReplaced)
-                     : "");
+      done->replaced
+          ? fmt::format(
+                "The folder's previous identity, which had no channels, was moved to {}/{}.\n",
+                config.data, store::kReplaced)
+          : "");
   return kExitStopped;
 }
 
@@ -101,10 +103,11 @@ int change_passphrase(const Config& config) {
   };
   const auto changed = change();
   give_to_owner(config.data);
-  return told(changed,
-              config.set_passphrase
-                  ? "The private key is under the new passphrase: ptwopd asks for it at its start."
-                  : "The private key is in clear: ptwopd starts without a passphrase.");
+  return told(
+      changed,
+      config.set_passphrase
+          ? "The private key is encrypted with the new passphrase. ptwopd asks for it at startup."
+          : "The private key is now unencrypted. ptwopd starts without a passphrase.");
 }
 
 int export_identity(const Config& config) {
@@ -113,7 +116,8 @@ int export_identity(const Config& config) {
   return told(export_identity_under(config.data, config.export_identity, entropy,
                                     ask_passphrase(config.passphrase_fd),
                                     ask_new_passphrase(config.new_passphrase_fd)),
-              "The private key is in " + config.export_identity + ", under its own passphrase.");
+              "The private key was exported to " + config.export_identity +
+                  ", encrypted with its own passphrase.");
 }
 
 }  // namespace ptwop::app

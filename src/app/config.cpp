@@ -79,10 +79,10 @@ std::optional<Wrong> wrong_with(const Config& config) {
       {"export-identity", config.export_identity}};
   for (const auto& [name, path] : paths) {
     if (std::any_of(path.begin(), path.end(), [](unsigned char c) { return c < 0x20; }))
-      return Wrong{name, "a path has no control characters"};
+      return Wrong{name, "a path must not contain control characters"};
     if (path.starts_with('~'))
-      return Wrong{name, fmt::format("{}: ~/ is your own home folder; another's is to be written "
-                                     "out, and a folder whose name begins so is ./~",
+      return Wrong{name, fmt::format("{}: only ~/ is expanded; use the full path for another "
+                                     "user's home folder, or ./~ for a name that starts with ~",
                                      path)};
   }
   if (config.data.empty())
@@ -100,8 +100,8 @@ std::optional<Wrong> wrong_with(const Config& config) {
     return Wrong{http.error().message.starts_with("--http-origin") ? "http-origin" : "http",
                  http.error().message};
   if (config.topics < limits::kTopicsMin || config.topics > limits::kTopicsMax)
-    return Wrong{"topics", fmt::format("--topics: a number from {} to {}", limits::kTopicsMin,
-                                       limits::kTopicsMax)};
+    return Wrong{"topics", fmt::format("--topics: must be a number from {} to {}",
+                                       limits::kTopicsMin, limits::kTopicsMax)};
   return std::nullopt;
 }
 
@@ -136,49 +136,52 @@ Config parse(const std::vector<std::string>& arguments) {
   Config config;
   config.arguments = arguments;
   std::string level = "info";
-  CLI::App app("PtwopDB's daemon: a database beside your Kubo (IPFS) node.", "ptwopd");
+  CLI::App app("The PtwopDB daemon: a replicated database that syncs through a Kubo (IPFS) node.",
+               "ptwopd");
   app.set_version_flag("--version", std::string("ptwopd ") + PTWOP_VERSION);
-  app.add_option("--data", config.data, "Data folder: one identity, one daemon")
+  app.add_option("--data", config.data,
+                 "Data folder; holds one identity and is used by one daemon at a time")
       ->type_name("DIR")
       ->envname("PTWOP_DATA");
   app.add_option("--socket", config.socket, "Unix socket for JSON-RPC")
       ->type_name("PATH")
       ->envname("PTWOP_SOCKET");
-  app.add_option("--kubo", config.kubo,
-                 "Kubo's API: URL or multiaddr, or 'none'; default: where Kubo says it is")
+  app.add_option(
+         "--kubo", config.kubo,
+         "Kubo API address: a URL, a multiaddr or 'none' (default: read from Kubo's api file)")
       ->type_name("ADDRESS")
       ->envname("PTWOP_KUBO");
   app.add_option("--kubo-auth-file", config.kubo_auth_file,
-                 "File with a secret of Kubo's API.Authorizations")
+                 "File containing a secret from Kubo's API.Authorizations")
       ->type_name("FILE")
       ->envname("PTWOP_KUBO_AUTH_FILE");
-  app.add_option(
-         "--clients", config.clients,
-         "Who else may connect: uid:NUMBER=ROLE or gid:NUMBER=ROLE, ROLE one of read, write "
-         "and admin, several with commas between them")
+  app.add_option("--clients", config.clients,
+                 "Other users allowed to connect, comma-separated: uid:NUMBER=ROLE or "
+                 "gid:NUMBER=ROLE, where ROLE is read, write or admin")
       ->type_name("RULES")
       ->delimiter(',')
       ->envname("PTWOP_CLIENTS");
-  app.add_option("--http", config.http.address,
-                 "Serve HTTP too, for who has a token: 127.0.0.1:PORT, [::1]:PORT or unix:/path")
+  app.add_option(
+         "--http", config.http.address,
+         "Also serve HTTP (access token required) on 127.0.0.1:PORT, [::1]:PORT or unix:/path")
       ->type_name("ADDRESS")
       ->envname("PTWOP_HTTP");
   app.add_option("--http-host", config.http.hosts,
-                 "More names under which it is reached, several with commas between them")
+                 "Additional host names that the HTTP server accepts, comma-separated")
       ->type_name("NAMES")
       ->delimiter(',')
       ->envname("PTWOP_HTTP_HOST");
   app.add_option("--http-origin", config.http.origins,
-                 "Other pages that may ask, like https://example.org, with commas between them")
+                 "Additional allowed origins (CORS), such as https://example.org, comma-separated")
       ->type_name("ORIGINS")
       ->delimiter(',')
       ->envname("PTWOP_HTTP_ORIGIN");
   app.add_flag("--http-behind-proxy", config.http.behind_proxy,
-               "A proxy encrypts what goes to other machines: --http may be any address")
+               "Allow any --http address, because a proxy provides TLS")
       ->envname("PTWOP_HTTP_BEHIND_PROXY");
   app.add_option("--topics", config.topics,
-                 "Of more channels than this only so many are listened to at a time: those in use, "
-                 "and the others by turns")
+                 "Maximum number of pubsub subscriptions; with more channels, active ones take "
+                 "priority and the others rotate")
       ->type_name("N")
       ->envname("PTWOP_TOPICS");
   app.add_option("--log-level", level, "debug, info, warn or error")
@@ -188,29 +191,29 @@ Config parse(const std::vector<std::string>& arguments) {
       ->type_name("FILE")
       ->envname("PTWOP_CONFIG");
   app.add_option("--restore", config.restore,
-                 "Make the data folder, which must have no channels, from a backup, and exit")
+                 "Restore this backup into the data folder, which must have no channels, and exit")
       ->type_name("FROM");
   app.add_option("--passphrase-fd", config.passphrase_fd,
-                 "Read the passphrase of the private key from this file descriptor; else it is the "
-                 "systemd credential ptwop-passphrase, or asked for on the terminal")
+                 "Read the private key's passphrase from this file descriptor (default: the "
+                 "systemd credential ptwop-passphrase, or a terminal prompt)")
       ->type_name("N")
       ->check(CLI::NonNegativeNumber);
-  auto* const set =
-      app.add_flag("--set-passphrase", config.set_passphrase,
-                   "Put the data folder's private key under a new passphrase, and exit");
+  auto* const set = app.add_flag("--set-passphrase", config.set_passphrase,
+                                 "Encrypt the private key with a new passphrase, and exit");
   app.add_flag("--remove-passphrase", config.remove_passphrase,
-               "Put the data folder's private key into clear, and exit")
+               "Store the private key unencrypted, and exit")
       ->excludes(set);
-  app.add_option("--export-identity", config.export_identity,
-                 "Write the data folder's private key to this new file, under a new passphrase of "
-                 "its own, and exit")
+  app.add_option(
+         "--export-identity", config.export_identity,
+         "Export the private key to a new file, encrypted with a separate passphrase, and exit")
       ->type_name("FILE")
       ->excludes("--set-passphrase", "--remove-passphrase");
   app.add_option("--new-passphrase-fd", config.new_passphrase_fd,
                  "Read the new passphrase from this file descriptor")
       ->type_name("N")
       ->check(CLI::NonNegativeNumber);
-  app.add_flag("--check-config", config.check, "Say what would apply, and exit");
+  app.add_flag("--check-config", config.check,
+               "Check the configuration, print the effective settings, and exit");
   std::map<std::string, uint32_t> lines;
   try {
     app.parse(std::vector<std::string>(arguments.rbegin(), arguments.rend()));
@@ -226,9 +229,9 @@ Config parse(const std::vector<std::string>& arguments) {
     throw Failure{kExitUsage, fmt::format("{}\nRun with --help for more information.", e.what())};
   }
   if (config.new_passphrase_fd >= 0 && !config.set_passphrase && config.export_identity.empty())
-    throw Failure{kExitUsage, "--new-passphrase-fd is for --set-passphrase and --export-identity"};
+    throw Failure{kExitUsage, "--new-passphrase-fd requires --set-passphrase or --export-identity"};
   if (config.new_passphrase_fd >= 0 && config.new_passphrase_fd == config.passphrase_fd)
-    throw Failure{kExitUsage, "each passphrase has a file descriptor of its own"};
+    throw Failure{kExitUsage, "--passphrase-fd and --new-passphrase-fd must differ"};
   if (config.data.empty()) config.data = default_data();
   if (config.socket.empty()) config.socket = default_socket(config.data);
   for (std::string* path : {&config.data, &config.socket, &config.kubo_auth_file, &config.restore,
@@ -289,7 +292,7 @@ std::string describe(const Config& config) {
       "# from {}\n", config.file.empty() ? "flags, environment and defaults" : config.file);
   out +=
       fmt::format("data = {}\nsocket = {}\n", toml_string(config.data), toml_string(config.socket));
-  out += config.kubo.empty() ? "# kubo: where Kubo says it is ($IPFS_PATH/api, ~/.ipfs/api)\n"
+  out += config.kubo.empty() ? "# kubo: auto-detected ($IPFS_PATH/api, ~/.ipfs/api)\n"
                              : fmt::format("kubo = {}\n", toml_string(config.kubo));
   if (!config.kubo_auth_file.empty())
     out += fmt::format("kubo-auth-file = {}\n", toml_string(config.kubo_auth_file));

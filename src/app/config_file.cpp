@@ -46,11 +46,12 @@ Result<std::string> content(const std::string& path) {
   if (text.size() > kBytesMax)
     return fail(
         Code::invalid_params,
-        fmt::format("the configuration file {} is larger than 1 MiB: is it the right one?", path));
+        fmt::format("the configuration file {} is larger than 1 MiB: check the path", path));
   return text;
 }
 
-/// Nothing where it is of another form.
+/// Returns the setting's values as strings, or an empty vector if its TOML type does not fit
+/// `form`.
 std::vector<std::string> values_of(const toml::node& node, Form form) {
   std::vector<std::string> out;
   if (const auto* text = node.as_string()) {
@@ -72,22 +73,21 @@ std::vector<std::string> values_of(const toml::node& node, Form form) {
 
 Error wrong_line(const std::string& path, uint32_t line, std::string_view why) {
   return fail(Code::invalid_params,
-              fmt::format("the configuration file is wrong: {}, line {}: {}", path, line, why));
+              fmt::format("invalid configuration file: {}, line {}: {}", path, line, why));
 }
 
 Result<std::map<std::string, FileSetting>> read_config_file(const std::string& path) {
   PTWOP_TRY(const std::string text, content(path));
   if (text.starts_with("\xff\xfe") || text.starts_with("\xfe\xff"))
-    return wrong_line(path, 1, "this is UTF-16 (its byte-order mark says so): save it as UTF-8");
+    return wrong_line(path, 1, "the file is UTF-16 (it has a byte-order mark): save it as UTF-8");
   toml::table table;
   try {
     table = toml::parse(text);
   } catch (const toml::parse_error& error) {
-    return wrong_line(
-        path, error.source().begin.line,
-        fmt::format("{} (a line is NAME = VALUE in TOML, text in quotes, as in: log-level = "
-                    "\"info\")",
-                    error.description()));
+    return wrong_line(path, error.source().begin.line,
+                      fmt::format("{} (expected TOML lines of the form NAME = VALUE, with strings "
+                                  "in quotes, such as: log-level = \"info\")",
+                                  error.description()));
   }
   std::map<std::string, FileSetting> settings;
   for (const auto& [key, node] : table) {
@@ -99,14 +99,14 @@ Result<std::map<std::string, FileSetting>> read_config_file(const std::string& p
         names += fmt::format("{}{}", names.empty() ? "" : ", ", one.name);
       return wrong_line(
           path, line,
-          fmt::format("there is no setting {}: they are {}", toml_string(key.str()), names));
+          fmt::format("unknown setting {}; valid settings: {}", toml_string(key.str()), names));
     }
     FileSetting setting{values_of(node, known->form), line};
     const auto* const array = node.as_array();
     if (setting.values.empty() && !(array && array->empty() && known->form == Form::texts))
-      return wrong_line(
-          path, line,
-          fmt::format("{} is given as in: {} = {}", known->name, known->name, known->example));
+      return wrong_line(path, line,
+                        fmt::format("invalid value for {}; example: {} = {}", known->name,
+                                    known->name, known->example));
     settings.emplace(known->name, std::move(setting));
   }
   return settings;

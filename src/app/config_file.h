@@ -1,4 +1,4 @@
-// The configuration file: TOML, read into settings as flags would give them.
+// Reads the TOML configuration file into the same string values that command-line flags produce.
 #pragma once
 #include <cstdint>
 #include <map>
@@ -10,18 +10,18 @@
 namespace ptwop::app {
 
 struct FileSetting {
-  std::vector<std::string> values;  ///< Of `clients` one for each rule.
+  std::vector<std::string> values;  ///< One value, or one per element of an array setting.
   uint32_t line = 0;
 };
 
-/// By name, as in `log-level`. Errors: not_found (it cannot be read), invalid_params (what is wrong
-/// in it, and in which line).
+/// Returns the file's settings by name, such as `log-level`. Fails with not_found if the file
+/// cannot be read, or with invalid_params if its content is invalid.
 Result<std::map<std::string, FileSetting>> read_config_file(const std::string& path);
 
-/// What is wrong with a line, in the words of all such errors.
+/// Builds the invalid_params error for a bad line, naming the file, the line and the reason.
 Error wrong_line(const std::string& path, uint32_t line, std::string_view why);
 
-/// A TOML string.
+/// Quotes and escapes `text` as a TOML string.
 std::string toml_string(std::string_view text);
 
 }  // namespace ptwop::app

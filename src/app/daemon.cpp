@@ -45,8 +45,8 @@ void check_way_in(const Config& config) {
   if (!config.clients.empty() && ::lstat(config.socket.c_str(), &info) == 0 &&
       !(info.st_mode & 0060))
     log::warn("app",
-              "clients names others, but only this user reaches the socket: give its folder to a "
-              "group that they are in, with mode 0750, and send SIGHUP",
+              "`clients` allows other users, but they cannot access the socket: assign its folder "
+              "to a group that they belong to, set mode 0750, and send SIGHUP",
               {{"socket", config.socket}});
 }
 
@@ -240,8 +240,8 @@ void Daemon::follow_kubo() {
                    known ? std::optional(now.streams == kubo::Pubsub::ok) : std::nullopt,
                    now.pubsub == kubo::Pubsub::refusing};
   if (backend_.phase == rpc::Phase::ready)
-    notify_status(now.connected ? "serving, beside Kubo " + now.version
-                                : "serving offline: no Kubo answers");
+    notify_status(now.connected ? "serving, connected to Kubo " + now.version
+                                : "serving offline: Kubo is unreachable");
 }
 
 // On the files' thread.
@@ -273,7 +273,7 @@ void Daemon::import_identity(const std::string& from, ImportDone done) {
     }
     if (!kept) return done(kept.error());
     done(imported);
-    log::info("app", "another identity was imported, for the next start",
+    log::info("app", "imported an identity; it takes effect at the next start",
               {{"identity", imported.id}});
     stop();
   };
@@ -285,10 +285,10 @@ void Daemon::import_identity(const std::string& from, ImportDone done) {
         channels == 0
             ? keep_for_next_start(folder_, *kept_key)
             : fail(Code::exists,
-                   fmt::format("This data folder has {} channels, and they are those of {}: import "
-                               "into a fresh folder (ptwopd --data DIR), or leave the channels "
-                               "first. Nothing was changed.",
-                               channels, backend_.identity));
+                   fmt::format(
+                       "This data folder has {} channels that belong to {}. Nothing was changed. "
+                       "Import into a new folder (ptwopd --data DIR), or leave the channels first.",
+                       channels, backend_.identity));
     asio::post(loop_, [answer, kept] { answer(kept); });
   };
   asio::post(loop_, [this, look, done] {
@@ -306,7 +306,7 @@ void Daemon::import_identity(const std::string& from, ImportDone done) {
 // start's.
 Result<std::string> Daemon::rotate_identity() {
   PTWOP_TRY(const std::string next, make_successor(folder_, engine_->identity(), entropy_));
-  log::info("app", "a new key takes the identity's place at the next start", {{"identity", next}});
+  log::info("app", "a new key replaces the identity at the next start", {{"identity", next}});
   return next;
 }
 
@@ -336,7 +336,7 @@ bool Daemon::listen(std::optional<int> passed) {
 
 int Daemon::run() {
   if (const auto tokens = backend_.tokens.open(folder_.in("http-tokens")); !tokens)
-    log::error("app", "nobody comes in by a token", {{"why", tokens.error().message}});
+    log::error("app", "cannot load the HTTP access tokens", {{"why", tokens.error().message}});
   if (passed_)
     config_.socket = "passed in by systemd";
   else if (!listen())
@@ -367,7 +367,7 @@ void Daemon::open_engine() {
     const bool restored = folder_.has(store::kRestored);
     PTWOP_TRY(const bool kept, engine->open(restored));
     if (restored && kept) {
-      log::info("app", "restored from a backup: every channel goes on with new lists of its own");
+      log::info("app", "restored from a backup: starting a new list in every channel");
       PTWOP_CHECK(folder_.remove(store::kRestored));
     }
     engine_ = std::move(engine);
@@ -393,7 +393,7 @@ void Daemon::on_ready(Result<void> opened) {
   backend_.reason.clear();
   if (passed_ && !listen(passed_)) return stop();
   if (config_.kubo == "none")
-    log::info("app", "serving offline: no Kubo was asked for");
+    log::info("app", "serving offline: Kubo is disabled (--kubo none)");
   else
     kubo_.start();
   notify_ready("serving");
@@ -432,7 +432,7 @@ void Daemon::reload() {
   std::string wrong;
   const auto fresh = reread_config(config_, wrong);
   if (!fresh) {
-    log::error("app", "reload: the configuration file is wrong; going on with what was in force",
+    log::error("app", "reload: invalid configuration file; keeping the current settings",
                {{"why", wrong}});
   } else {
     log::set_level(fresh->log_level);
@@ -440,11 +440,11 @@ void Daemon::reload() {
     config_.clients = fresh->clients;
     server_.set_clients(*rpc::Clients::parse(config_.clients));
     if (const auto followed = server_.follow_folder(); !followed)
-      log::error("app", "reload: who reaches the socket stays as it was",
+      log::error("app", "reload: cannot update the socket's permissions",
                  {{"why", followed.error().message}});
     check_way_in(config_);
     if (const auto secret = kubo_.reload(); !secret)
-      log::error("app", "reload: Kubo's secret cannot be read; going on with the old one",
+      log::error("app", "reload: cannot read Kubo's secret; keeping the old one",
                  {{"why", secret.error().message}});
     else
       log::info("app", "reloaded");
@@ -502,7 +502,7 @@ int serve(const Config& config) {
   if (!access::Secret::can_be_locked())
     log::warn(
         "app",
-        "keys in memory may be swapped out: this process may lock no memory (RLIMIT_MEMLOCK)");
+        "keys in memory may be swapped out: this process cannot lock memory (RLIMIT_MEMLOCK)");
   std::optional<access::Secret> passphrase;
   const AskPassphrase ask = [&,
                              read = ask_passphrase(config.passphrase_fd)](const std::string& did) {

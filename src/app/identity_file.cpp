@@ -62,10 +62,10 @@ Result<access::Identity> open_key(BytesView file, const std::string& name,
   auto identity = open();
   if (!identity && identity.error().code == Code::corrupt)
     return fail(Code::corrupt,
-                fmt::format("{} is damaged: nothing was changed; put back your copy of it", name));
+                fmt::format("{} is damaged: nothing was changed; restore it from your copy", name));
   if (!identity)
-    return fail(identity.error().code, fmt::format("{} stays locked: {}; nothing was changed", name,
-                                                   identity.error().message));
+    return fail(identity.error().code, fmt::format("cannot unlock {}: {}; nothing was changed",
+                                                   name, identity.error().message));
   return identity;
 }
 
@@ -81,10 +81,10 @@ Result<access::Identity> open_stored(const std::string& folder, const AskPassphr
 Result<void> check_new_file(const std::string& to, const std::string& folder) {
   if (!files::is_outside(to, folder))
     return fail(Code::invalid_params,
-                fmt::format("{} is in the data folder: name a place outside of it", to));
+                fmt::format("{} is inside the data folder: choose a path outside it", to));
   struct stat info {};
   if (::lstat(to.c_str(), &info) == 0)
-    return fail(Code::exists, fmt::format("{} is there already: name a new file", to));
+    return fail(Code::exists, fmt::format("{} already exists: choose a new file name", to));
   return {};
 }
 
@@ -117,8 +117,9 @@ Result<access::Identity> load_identity(const store::DataFolder& folder, Entropy&
   if (next) {
     auto identity = open_key(*next, fmt::format("the imported key {}", folder.in(kNext)), ask);
     if (!identity)
-      return fail(identity.error().code,
-                  identity.error().message + " (remove that file to stay who this folder was)");
+      return fail(
+          identity.error().code,
+          identity.error().message + " (remove that file to keep the folder's current identity)");
     PTWOP_CHECK(take_place(folder, *next));
     return identity;
   }
@@ -135,7 +136,7 @@ Result<access::Identity> load_identity(const store::DataFolder& folder, Entropy&
   if (stored) {
     struct stat info {};
     if (::stat(folder.in(kFile).c_str(), &info) == 0 && (info.st_mode & 0077))
-      log::warn("app", "other users may read the private key: chmod 600 it",
+      log::warn("app", "other users can read the private key: run chmod 600 on the file",
                 {{"file", folder.in(kFile)}});
     return open_key(*stored, kStored, ask);
   }
@@ -152,7 +153,7 @@ Result<void> change_passphrase(const store::DataFolder& folder, Entropy& entropy
                                const AskPassphrase& ask, const AskNewPassphrase& fresh) {
   if (folder.has(kNext))
     return fail(Code::exists,
-                "an imported key waits for the next start: start ptwopd once; nothing was changed");
+                "a key import is pending: start ptwopd once to complete it; nothing was changed");
   PTWOP_TRY(const auto identity, open_stored(folder.path(), ask));
   if (!fresh) return folder.write(kFile, identity.seed());
   PTWOP_TRY(const Secret passphrase, fresh());
@@ -167,8 +168,8 @@ Result<void> export_identity(const store::DataFolder& folder, const access::Iden
   PTWOP_TRY(const auto stored, read_key(folder.in(kFile)));
   if (!stored || !access::has_passphrase(*stored))
     return fail(Code::invalid_params,
-                "The private key has no passphrase here: give the file one of its own (ptwopctl "
-                "identity passphrase export FILE), or ask for the key in clear (clear=true).");
+                "The private key has no passphrase. Export it with one (ptwopctl identity "
+                "passphrase export FILE), or request an unencrypted export (clear=true).");
   return write_new_file(to, *stored);
 }
 

@@ -14,7 +14,7 @@ OpenFiles raise_open_files() {
   if (::setrlimit(RLIMIT_NOFILE, &limit) != 0) limit.rlim_cur = before;
   const OpenFiles files{static_cast<size_t>(limit.rlim_cur)};
   if (files.clients() < rpc::kConnectionsMax)
-    log::warn("app", "few files may be open here (ulimit -n, LimitNOFILE), so fewer clients",
+    log::warn("app", "the open file limit is low (ulimit -n, LimitNOFILE); accepting fewer clients",
               {{"files", files.all}, {"clients", files.clients()}});
   return files;
 }

@@ -1,5 +1,5 @@
-// How many files this process may have open, and who may take how many of them: whoever comes one
-// too late is refused, and nobody else goes without.
+// Divides the process's file descriptor limit into fixed budgets, so that a subsystem that exhausts
+// its own budget cannot starve the others.
 #pragma once
 #include <algorithm>
 #include <cstddef>
@@ -14,10 +14,11 @@ struct OpenFiles {
   size_t all = 0;
 
   size_t clients() const { return part(all / 2, 32, 8, rpc::kConnectionsMax); }
-  /// Beside all others.
+  /// Maximum number of HTTP connections, in addition to clients().
   size_t http() const { return part(all / 8, 0, 8, http::kConnectionsMax); }
   size_t database() const { return part(all / 8, 0, 20, 256); }
-  /// Kubo holds one response open for each topic. The rest is for its other connections and us.
+  /// Maximum number of pubsub subscriptions, each of which keeps a connection to Kubo open. The
+  /// descriptors outside all budgets are left for other Kubo connections and the daemon itself.
   size_t topics(size_t wanted) const { return part(all / 4, 0, limits::kTopicsMin, wanted); }
 
  private:
@@ -26,7 +27,7 @@ struct OpenFiles {
   }
 };
 
-/// Raises the limit as far as it goes.
+/// Raises the soft RLIMIT_NOFILE to the hard limit, and returns the limit now in effect.
 OpenFiles raise_open_files();
 
 }  // namespace ptwop::app

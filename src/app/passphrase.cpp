@@ -87,8 +87,8 @@ Result<Secret> from_terminal(const PassphraseSource& source) {
                      : ", or as the systemd credential " + source.credential));
   PTWOP_TRY(Secret first, ask(terminal.get(), source.prompt));
   if (!source.twice) return first;
-  PTWOP_TRY(const Secret second, ask(terminal.get(), "Once more: "));
-  if (BytesView(first) != BytesView(second)) return none("both times were not the same");
+  PTWOP_TRY(const Secret second, ask(terminal.get(), "Repeat the passphrase: "));
+  if (BytesView(first) != BytesView(second)) return none("the passphrases do not match");
   return first;
 }
 

@@ -13,20 +13,20 @@ constexpr size_t kGuestsWaitingMax = 64;
 
 }  // namespace
 
-std::function<void()> SqlThreads::unless_ending(std::function<void()> job) {
+std::function<void()> SqlThreads::unless_stopping(std::function<void()> job) {
   return [this, job = std::move(job)] {
-    if (!ending_) job();
+    if (!stopping_) job();
   };
 }
 
 bool SqlThreads::ask(std::function<void()> question, bool guests) {
-  auto asked = unless_ending([this, its = std::move(question)] {
+  auto asked = unless_stopping([this, its = std::move(question)] {
     running_.acquire();
     its();
     running_.release();
   });
   if (!guests) {
-    asio::post(questions_, std::move(asked));
+    asio::post(queries_, std::move(asked));
     return true;
   }
   if (guests_waiting_ >= kGuestsWaitingMax) return false;
@@ -42,14 +42,14 @@ query::Databases* SqlThreads::open(
     const Clock& clock, Entropy& entropy, const engine::StateStore& store,
     std::function<void(std::function<void(engine::Engine&)>)> submit) {
   const auto run = [this](std::function<void()> job) {
-    asio::post(transactions_, unless_ending(std::move(job)));
+    asio::post(transactions_, unless_stopping(std::move(job)));
   };
   const auto serve = [this](std::function<void()> job) {
-    asio::post(served_, unless_ending(std::move(job)));
+    asio::post(served_, unless_stopping(std::move(job)));
   };
   const auto wait = [this](bool waits) { waits ? running_.release() : running_.acquire(); };
   const auto after = [this](uint64_t ms, std::function<void()> job) {
-    asio::post(loop_, [this, ms, job = unless_ending(std::move(job))] {
+    asio::post(loop_, [this, ms, job = unless_stopping(std::move(job))] {
       auto timer = std::make_shared<asio::steady_timer>(loop_, std::chrono::milliseconds(ms));
       timer->async_wait([timer, job](const boost::system::error_code&) { job(); });
     });
@@ -60,8 +60,8 @@ query::Databases* SqlThreads::open(
 }
 
 void SqlThreads::join() {
-  ending_ = true;
-  questions_.join();
+  stopping_ = true;
+  queries_.join();
   served_.join();
   transactions_.join();
   if (databases_) databases_->cursors().clear();

@@ -1,4 +1,4 @@
-// What runs SQL beside all else: questions, and transactions of `sql` channels.
+// Thread pools that run SQL queries and the transactions of `sql` channels in the background.
 #pragma once
 #include <atomic>
 #include <boost/asio/io_context.hpp>
@@ -16,25 +16,27 @@ class SqlThreads {
  public:
   explicit SqlThreads(boost::asio::io_context& loop) : loop_(loop) {}
 
-  /// What another daemon asks; once it is open. On the engine's thread.
+  /// Handles a SQL request from another daemon. Call on the engine thread, after open().
   void serve(const engine::IncomingRequest& call) const { databases_->serve(call); }
-  /// As rpc::Backend::ask.
+  /// Queues a query. Queries of guests (clients that are not local users) run one at a time.
+  /// Returns false, without queuing, if too many guest queries are waiting.
   bool ask(std::function<void()> question, bool guests);
-  /// Transactions on what is in this store. It and the others outlive join().
+  /// Creates the transaction manager for `store`. The arguments must stay alive until join()
+  /// returns.
   query::Databases* open(const Clock& clock, Entropy& entropy, const engine::StateStore& store,
                          std::function<void(std::function<void(engine::Engine&)>)> submit);
-  /// What runs gives up by itself; what waits is dropped.
+  /// Drops queued jobs and waits for running ones, which are expected to abort by themselves.
   void join();
 
  private:
-  std::function<void()> unless_ending(std::function<void()> job);
+  std::function<void()> unless_stopping(std::function<void()> job);
 
-  boost::asio::io_context& loop_;  ///< Has the time.
-  std::atomic<bool> ending_ = false;
-  boost::asio::thread_pool questions_{8}, served_{2}, transactions_{4};
-  /// So many questions run at a time. More may wait for other daemons.
+  boost::asio::io_context& loop_;  ///< Runs the timers.
+  std::atomic<bool> stopping_ = false;
+  boost::asio::thread_pool queries_{8}, served_{2}, transactions_{4};
+  /// Limits how many queries run at once. A query frees its slot while it waits for another daemon.
   std::counting_semaphore<> running_{2};
-  boost::asio::strand<boost::asio::thread_pool::executor_type> guests_{questions_.get_executor()};
+  boost::asio::strand<boost::asio::thread_pool::executor_type> guests_{queries_.get_executor()};
   std::atomic<size_t> guests_waiting_ = 0;
   std::unique_ptr<query::Databases> databases_;
 };

@@ -46,13 +46,13 @@ Result<access::Identity> succeed(const store::DataFolder& folder, access::Identi
   PTWOP_TRY(const access::Secret key, store::load_store_key(folder, identity, entropy));
   if (const auto handed = hand_over(folder, key, identity, next->key(), clock, entropy); !handed) {
     log::error("app",
-               "the identity stays as it was, until the next start: " + handed.error().message,
+               "key rotation failed and is retried at the next start: " + handed.error().message,
                {{"identity", identity.did()}});
     return identity;
   }
   PTWOP_CHECK(store::share_store_key(folder, key, identity.key(), next->key()));
   PTWOP_CHECK(put_in_place(folder, *next, passphrase, entropy));
-  log::info("app", "a new identity has taken the place of the old one",
+  log::info("app", "key rotation complete: the new identity replaced the old one",
             {{"identity", next->did()}, {"old", identity.did()}});
   return std::move(*next);
 }

@@ -13,7 +13,7 @@ namespace ptwop {
 
 /// Who waits ends with the daemon.
 inline Error ending() {
-  return fail(Code::shutting_down, "The daemon is stopping: do it again once it is back.");
+  return fail(Code::shutting_down, "The daemon is stopping. Retry after it restarts.");
 }
 
 /// So many answers on their way. Kept alive (shared) by those who bring them, since whoever waits

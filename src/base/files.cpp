@@ -100,9 +100,9 @@ Result<Input> Input::open(const std::string& path, bool follow) {
   Fd fd(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK | (follow ? 0 : O_NOFOLLOW)));
   if (!fd) return system_error("open", path);
   struct stat info {};
-  if (::fstat(fd.get(), &info) != 0) return system_error("look at", path);
+  if (::fstat(fd.get(), &info) != 0) return system_error("stat", path);
   if (!S_ISREG(info.st_mode))
-    return fail(Code::invalid_params, fmt::format("{} is no regular file", path));
+    return fail(Code::invalid_params, fmt::format("{} is not a regular file", path));
   return Input(std::move(fd), path, static_cast<uint64_t>(info.st_size));
 }
 

@@ -3,8 +3,8 @@
 
 namespace ptwop {
 
-/// `~` and `~/…` are in the user's home folder, also where no shell saw to that. Anything else, and
-/// all where no home is known, stays as it is.
+/// Expands a leading `~` or `~/` to the user's home directory, as a shell would. Returns other
+/// paths unchanged, and all paths if the home directory is unknown.
 std::string with_home(const std::string& path);
 
 }  // namespace ptwop

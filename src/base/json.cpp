@@ -29,10 +29,10 @@ Error refuse(std::string message) { return fail(Code::parse_error, std::move(mes
 Error refuse(simdjson::error_code error) {
   // simdjson's own words for it are longer, and no clearer.
   if (error == simdjson::TAPE_ERROR || error == simdjson::INCOMPLETE_ARRAY_OR_OBJECT)
-    return refuse("a comma, a colon, a bracket or a name in quotes is missing or too many");
+    return refuse("missing or extra comma, colon, bracket or quoted name");
   if (error == simdjson::UNCLOSED_STRING) return refuse("a string is not closed");
   if (error == simdjson::UNESCAPED_CHARS)
-    return refuse("within a string a line end or another control character is written with \\");
+    return refuse("newlines and other control characters in a string must be escaped with \\");
   return refuse(simdjson::error_message(error));
 }
 
@@ -130,7 +130,7 @@ class Reader {
 
  private:
   Result<void> read_object(ondemand::value source, Value& out, size_t depth) {
-    if (depth > depth_max_) return refuse("it is nested too deep");
+    if (depth > depth_max_) return refuse("nested too deeply");
     out.kind = Kind::object;
     ondemand::object object;
     if (auto error = source.get_object().get(object)) return refuse(error);
@@ -156,11 +156,11 @@ class Reader {
         if (!field.key().get(name)) mistake_ = name.raw() - 1;
         break;
       }
-    return refuse("this name is in the object already");
+    return refuse("the object repeats this name");
   }
 
   Result<void> read_array(ondemand::value source, Value& out, size_t depth) {
-    if (depth > depth_max_) return refuse("it is nested too deep");
+    if (depth > depth_max_) return refuse("nested too deeply");
     out.kind = Kind::array;
     ondemand::array array;
     if (auto error = source.get_array().get(array)) return refuse(error);
@@ -177,7 +177,7 @@ class Reader {
     std::string_view text;
     if (source.get_string().get(text)) {
       mistake_ = token.data();
-      return refuse("this string has an escape that there is not");
+      return refuse("invalid escape sequence in a string");
     }
     out.text = text;
     return {};
@@ -190,7 +190,7 @@ class Reader {
       out.kind = Kind::boolean;
       out.boolean = token == "true";
     } else {
-      return refuse("this is neither a value nor a text in quotes");
+      return refuse("expected a value or a quoted string");
     }
     return {};
   }
@@ -200,8 +200,8 @@ class Reader {
     if (!form.valid)
       return refuse(token.empty() || token.front() == ',' || token.front() == ']' ||
                             token.front() == '}'
-                        ? "a value is missing here, or a comma is too many"
-                        : "this is neither a value nor a text in quotes");
+                        ? "missing value or extra comma"
+                        : "expected a value or a quoted string");
     out.text = token;
     if (form.integer) {
       const auto parsed = std::from_chars(token.data(), token.data() + token.size(), out.integer);
@@ -295,7 +295,7 @@ struct Workspace {
     }
     if (!seen) return refuse("there is no value");
     if (document.current_location().error() != simdjson::OUT_OF_BOUNDS)
-      return refuse("there is something after the value");
+      return refuse("unexpected text after the value");
     return out;
   }
 };

@@ -1,4 +1,4 @@
-// JSON that is known to be valid, taken apart without reading it.
+// Extracts substrings from JSON text without building a tree. The input must be valid JSON.
 #pragma once
 #include <string>
 #include <string_view>
@@ -6,12 +6,13 @@
 
 namespace ptwop::json {
 
-/// The texts of an array's elements.
+/// Returns the JSON text of each element of `array`.
 std::vector<std::string_view> element_texts(std::string_view array);
-/// The text of an object's member, whose name may be written with escapes; empty: there is none.
+/// Returns the JSON text of the member `name`, or an empty view if there is none. The name may be
+/// escaped in `object`.
 std::string_view member_text(std::string_view object, std::string_view name);
 
-/// The characters that a string's text stands for.
+/// Decodes a JSON string literal.
 std::string characters(std::string_view string);
 
 }  // namespace ptwop::json

@@ -1,4 +1,4 @@
-// Values of JSON, made and looked into.
+// Helpers to build and inspect json::Value objects.
 #pragma once
 #include <string>
 #include <utility>
@@ -31,7 +31,7 @@ inline Value object_value() {
   value.kind = Kind::object;
   return value;
 }
-/// Sets the member of that name, new or not.
+/// Adds the member `name` to `object`, or replaces its value.
 inline void set(Value& object, std::string_view name, Value value) {
   for (auto& [member, held] : object.members)
     if (member == name) {
@@ -47,18 +47,18 @@ inline std::string to_json(const Value& value) {
   append(out, value);
   return out;
 }
-/// A member; null when there is none.
+/// Returns the member `name`, or a JSON null if it is missing.
 inline const Value& member(const Value& object, std::string_view name) {
   static const Value kNothing;
   const Value* found = object.find(name);
   return found ? *found : kNothing;
 }
-/// The text of a string member; "" when there is none.
+/// Returns the string member `name`, or "" if it is missing or not a string.
 inline std::string_view member_text(const Value& object, std::string_view name) {
   const Value* member = object.find(name);
   return member && member->is(Kind::string) ? std::string_view(member->text) : std::string_view();
 }
-/// An integer member; `fallback` when there is none.
+/// Returns the integer member `name`, or `fallback` if it is missing or not an integer.
 inline int64_t member_integer(const Value& object, std::string_view name, int64_t fallback = 0) {
   const Value* member = object.find(name);
   return member && member->is(Kind::integer) ? member->integer : fallback;

@@ -45,8 +45,8 @@ void append_car_block(Bytes& out, const Cid& cid, BytesView block) {
 }
 
 Error CarReader::damaged(std::string_view what) const {
-  return fail(Code::corrupt, fmt::format("This is no CAR file, or a damaged one: {} at byte {}.",
-                                         what, position_));
+  return fail(Code::corrupt,
+              fmt::format("Invalid or damaged CAR file: {} at byte {}.", what, position_));
 }
 
 /// False where the input ends before.
@@ -71,12 +71,12 @@ Result<std::optional<BytesView>> CarReader::section(size_t bytes_max) {
   if (!more && rest.empty()) return std::optional<BytesView>();
   const size_t before = rest.size();
   const auto bytes = read_varint(rest);
-  if (!bytes) return damaged("a length that is none");
-  if (*bytes == 0) return damaged("an empty part");
-  if (*bytes > bytes_max) return damaged(fmt::format("a part of {} bytes", *bytes));
+  if (!bytes) return damaged("invalid section length");
+  if (*bytes == 0) return damaged("empty section");
+  if (*bytes > bytes_max) return damaged(fmt::format("oversized section of {} bytes", *bytes));
   const size_t head = before - rest.size(), size = static_cast<size_t>(*bytes);
   PTWOP_TRY(const bool whole, fill(head + size));
-  if (!whole) return damaged("it ends within a part");
+  if (!whole) return damaged("truncated section");
   const BytesView part = BytesView(buffer_).substr(taken_ + head, size);
   taken_ += head + size;
   position_ += head + size;
@@ -85,7 +85,7 @@ Result<std::optional<BytesView>> CarReader::section(size_t bytes_max) {
 
 Result<std::vector<Bytes>> CarReader::roots() {
   PTWOP_TRY(const auto header, section(kCarHeaderBytesMax));
-  if (!header) return damaged("nothing is there");
+  if (!header) return damaged("missing header");
   CborReader r(*header);
   std::vector<Bytes> roots;
   r.map(2);
@@ -94,7 +94,7 @@ Result<std::vector<Bytes>> CarReader::roots() {
   for (size_t i = 0; i < count && r.ok(); ++i) roots.emplace_back(r.link());
   r.expect_key("version");
   if (r.unsigned_integer() != 1) r.fail();
-  if (!r.finish("CAR header").ok()) return damaged("the header, which is none of version 1,");
+  if (!r.finish("CAR header").ok()) return damaged("no valid version 1 header");
   return roots;
 }
 

@@ -91,8 +91,7 @@ Cid Cid::of(BytesView block) {
 
 Result<Cid> Cid::from_bytes(BytesView bytes) {
   if (bytes.size() != kSize || !std::equal(kOwnPrefix.begin(), kOwnPrefix.end(), u8(bytes)))
-    return fail(Code::invalid_params,
-                "This is not a CID of the kind used here (v1, dag-cbor, sha2-256).");
+    return fail(Code::invalid_params, "Unsupported kind of CID: expected v1, dag-cbor, sha2-256.");
   Cid cid;
   std::copy_n(u8(bytes), kSize, cid.raw_.begin());
   return cid;

@@ -33,7 +33,7 @@ Result<void> write_reserved(CborWriter& out, const Value& object) {
   if (object.members.size() == 1 && content.is(Kind::object) && content.members.size() == 1 &&
       content.members[0].name == "bytes" && content.members[0].value.is(Kind::string)) {
     const auto bytes = from_base64(content.members[0].value.text);
-    if (!bytes) return refuse("Bytes are written in base64 without padding.");
+    if (!bytes) return refuse("Bytes must be base64 without padding.");
     out.bytes(*bytes);
     return {};
   }
@@ -75,8 +75,8 @@ Result<void> write_value(CborWriter& out, const Value& value, size_t depth) {
       return {};
     case Kind::out_of_range:
       return refuse("The number " + value.text.substr(0, 40) +
-                    " would not come back as it is: it fits neither 64-bit integers nor floats. "
-                    "In quotes, as text, it does.");
+                    " cannot be stored exactly as a 64-bit integer or float. Put it in quotes to "
+                    "store it as text.");
     case Kind::string:
       out.text(value.text);
       return {};
@@ -86,7 +86,7 @@ Result<void> write_value(CborWriter& out, const Value& value, size_t depth) {
   }
   if (value.is(Kind::object) && value.members.size() == 1 && value.members[0].name == kReserved)
     return write_reserved(out, value);
-  if (depth == limits::kIpldDepthMax) return refuse("The value is nested too deep.");
+  if (depth == limits::kIpldDepthMax) return refuse("The value is nested too deeply.");
   if (value.is(Kind::object)) return write_object(out, value, depth + 1);
   out.array(value.items.size());
   for (const Value& item : value.items) PTWOP_CHECK(write_value(out, item, depth + 1));

@@ -14,7 +14,7 @@ std::string unescaped(std::string_view name) {
   return out;
 }
 
-/// Digits without a leading zero; SIZE_MAX for what is none.
+/// Parses an array index (digits without a leading zero). Returns SIZE_MAX if it is invalid.
 size_t index_from(std::string_view name) {
   size_t index = SIZE_MAX;
   const char* end = name.data() + name.size();

@@ -1,4 +1,4 @@
-// A place in IPLD data, said as for JSON (RFC 6901).
+// JSON Pointer (RFC 6901) lookup in IPLD data.
 #pragma once
 #include <optional>
 #include <string_view>
@@ -7,11 +7,12 @@
 
 namespace ptwop::ipld {
 
-/// Empty, or names after a `/` each; in them `~` is `~0` and `/` is `~1`.
+/// True if `pointer` is empty or a sequence of `/name` segments, where `~0` escapes `~` and `~1`
+/// escapes `/`.
 bool valid_pointer(std::string_view pointer);
 
-/// What strict DAG-CBOR has there; nothing where there is no such place. Bytes and links have no
-/// places inside.
+/// Returns the item at `pointer` in the strict DAG-CBOR `value`, or nullopt if there is none. A
+/// pointer cannot descend into byte strings or links.
 std::optional<BytesView> at_pointer(BytesView value, std::string_view pointer);
 
 }  // namespace ptwop::ipld

@@ -148,7 +148,7 @@ std::optional<std::string> authorization_of(std::string_view secret) {
 Result<ApiAddress> parse_api_address(std::string_view text) {
   for (const char c : text) {
     if (c <= ' ' || c == 0x7f)
-      return unreadable_address("(it holds white space or control characters)");
+      return unreadable_address("(it contains whitespace or control characters)");
   }
   if (text.starts_with("http://")) return parse_url(text);
   if (text.starts_with('/')) return parse_multiaddr(text);
@@ -179,7 +179,7 @@ Result<std::string> read_authorization(const std::string& path) {
     return fail(Code::not_permitted, path + " can be read by others: run `chmod 600 " + path + "`");
   }
   if (file.info.st_uid != ::geteuid() && file.info.st_uid != 0) {
-    return fail(Code::not_permitted, path + " belongs to somebody else");
+    return fail(Code::not_permitted, path + " belongs to another user");
   }
   std::string_view text = file.text;
   if (constexpr std::string_view kMark = "\xef\xbb\xbf"; text.starts_with(kMark))
@@ -191,8 +191,8 @@ Result<std::string> read_authorization(const std::string& path) {
   if (auto header = authorization_of(text)) return std::move(*header);
   return fail(Code::invalid_params,
               path +
-                  " must hold a secret as Kubo's API.Authorizations has it: bearer:TOKEN, "
-                  "basic:USER:PASSWORD, basic:BASE64, or a token alone");
+                  " must contain a secret in the format of Kubo's API.Authorizations: "
+                  "bearer:TOKEN, basic:USER:PASSWORD, basic:BASE64, or a bare token");
 }
 
 }  // namespace ptwop::kubo

@@ -13,9 +13,8 @@ Result<Bytes> meaning_of(Result<net::HttpResponse> response) {
   if (is_refusal(response->status)) {
     return fail(Code::not_permitted, "Kubo refuses this daemon (HTTP " +
                                          std::to_string(response->status) +
-                                         "): give it with --kubo-auth-file a secret of Kubo's "
-                                         "API.Authorizations whose AllowedPaths hold "
-                                         "/api/v0");
+                                         "): use --kubo-auth-file with a secret from Kubo's "
+                                         "API.Authorizations whose AllowedPaths include /api/v0");
   }
   if (response->status == 200 && response->stream_error.empty()) return std::move(response->body);
   std::string text = response->status == 200 ? printable(response->stream_error)
@@ -33,7 +32,7 @@ void Api::tell_refusal(std::string_view call, const Error& why) {
                     (why.code == Code::kubo_refused && call == "block/put");
   if (!told) return;
   if (const auto times = refusals_.due())
-    log::warn("kubo", "Kubo refuses a call; it is tried again",
+    log::warn("kubo", "Kubo rejected a request; retrying",
               {{"call", std::string(call)}, {"why", why.message}, {"times", *times}});
 }
 

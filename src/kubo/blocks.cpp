@@ -114,7 +114,7 @@ void BlockGets::on_answer(net::HttpClient::Id id, const ipld::Cid& cid, Result<B
   send_next();
   if (is_other(cid, body)) {
     refused_();
-    body = fail(Code::kubo_refused, "Kubo gave other bytes than the block " + cid.text());
+    body = fail(Code::kubo_refused, "Kubo returned data that does not match block " + cid.text());
   }
   told_(cid, std::move(body));
 }
@@ -126,7 +126,7 @@ void BlockGets::fail_all() {
     cids.push_back(cid);
   }
   for (auto& cid : std::exchange(waiting_, {})) cids.push_back(cid);
-  for (auto& cid : cids) told_(cid, fail(Code::kubo_offline, "Kubo went away"));
+  for (auto& cid : cids) told_(cid, fail(Code::kubo_offline, "the connection to Kubo was lost"));
 }
 
 }  // namespace ptwop::kubo

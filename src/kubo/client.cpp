@@ -28,18 +28,16 @@ constexpr uint64_t kLookMs = 30'000;
 
 constexpr const char* kPubsubRemedy =
     "Kubo's pubsub is off: run `ipfs config --json Pubsub.Enabled true` and restart Kubo. Blocks "
-    "are still shared, but "
-    "other replicas hear of changes late or not at all, unless they can be told over p2p streams "
-    "(Experimental.Libp2pStreamMounting)";
+    "are still shared, but other replicas learn of changes late or never, unless p2p streams are "
+    "enabled (Experimental.Libp2pStreamMounting)";
 
 std::string refusal_remedy(const std::string& peer_id) {
-  return "Kubo's pubsub takes no messages from this machine (\"validation ignored\"): Kubo was "
-         "started while the clock was behind, or the clock has been ahead before. See that the "
-         "clock "
-         "is right and restart Kubo; if this stays, run `ipfs pubsub reset --peer " +
+  return "Kubo's pubsub rejects messages from this machine (\"validation ignored\"): the clock was "
+         "behind when Kubo started, or was ahead earlier. Correct the clock and restart Kubo. If "
+         "the problem persists, run `ipfs pubsub reset --peer " +
          peer_id +
-         "` here and beside the other replicas. Until then others are told over p2p streams, where "
-         "they are on (Experimental.Libp2pStreamMounting)";
+         "` here and on the other replicas' machines. Until then, changes are sent over p2p "
+         "streams if those are enabled (Experimental.Libp2pStreamMounting)";
 }
 
 std::string pubsub_remedy(const Error& error) {
@@ -247,7 +245,7 @@ struct Client::Impl : std::enable_shared_from_this<Client::Impl> {
 
   void published(const ipld::Cid& channel, bool ok) {
     if (ok)
-      presence.said();
+      presence.published();
     else
       suspect();  // also when Kubo answered: pubsub may have been switched off
     tell_published(channel, ok);
@@ -399,8 +397,8 @@ void Client::get(const ipld::Cid& cid) {
   if (connected && impl_->gets.add(cid)) return;
   impl_->later([cid, connected](Impl& impl) {
     impl.got(cid, connected
-                      ? fail(Code::overloaded, "too many blocks are being fetched; ask again later")
-                      : fail(Code::kubo_offline, "Kubo is not there"));
+                      ? fail(Code::overloaded, "too many blocks are being fetched; retry later")
+                      : fail(Code::kubo_offline, "Kubo is unreachable"));
   });
 }
 
@@ -417,12 +415,13 @@ void Client::remove(std::vector<ipld::Cid> cids) {
 }
 
 void Client::look(const ipld::Cid& cid, bool fetch, std::function<void(Result<Bytes>)> done) {
-  const Error offline = fail(Code::kubo_offline, "Kubo is not there");
+  const Error offline = fail(Code::kubo_offline, "Kubo is unreachable");
   if (!impl_ || !impl_->connected) return done(offline);
   Call call = block_get(cid, fetch ? impl_->options.block_timeout_ms : kLookMs, !fetch);
   call.done = [cid, fetch, done = std::move(done)](Result<Bytes> body) {
     if (is_other(cid, body))
-      return done(fail(Code::corrupt, "Kubo gives other bytes than the block " + cid.text()));
+      return done(
+          fail(Code::corrupt, "Kubo returned data that does not match block " + cid.text()));
     const Code code = body ? Code::internal : body.error().code;
     if (code == Code::kubo_refused || (fetch && code == Code::timed_out))
       return done(fail(Code::not_found, body.error().message));
@@ -432,7 +431,7 @@ void Client::look(const ipld::Cid& cid, bool fetch, std::function<void(Result<By
 }
 
 void Client::look_at_pin(const ipld::Cid& cid, std::function<void(Result<bool>)> done) {
-  if (!impl_ || !impl_->connected) return done(fail(Code::kubo_offline, "Kubo is not there"));
+  if (!impl_ || !impl_->connected) return done(fail(Code::kubo_offline, "Kubo is unreachable"));
   Call call;
   call.path = "pin/ls?type=recursive&arg=" + cid.text();
   call.timeout_ms = kLookMs;

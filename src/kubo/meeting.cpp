@@ -158,7 +158,7 @@ void Peers::provide(const ipld::Cid& channel, uint64_t now) {
         if (done || !ready_) return;
         if (const auto times = unannounced_.due())
           log::info(
-              "kubo", "a channel is not announced yet; it is tried again",
+              "kubo", "cannot announce a channel yet; retrying",
               {{"channel", channel.text()}, {"why", done.error().message}, {"times", *times}});
       },
       kProvideLimitMs);

@@ -114,11 +114,10 @@ Result<void> Peers::set_ready(bool ready, const std::string& own_id, const std::
     if (const auto listening = listener_->listen(); !listening) {
       listener_.reset();
       ready_ = false;
-      return fail(
-          listening.error().code,
-          "Kubo takes p2p streams, but this daemon " + listening.error().message +
-              ", where Kubo would bring them: all goes by pubsub, more slowly. Let it (in a "
-              "unit of systemd: SocketBindAllow=ipv4:tcp).");
+      return fail(listening.error().code,
+                  "Kubo supports p2p streams, but this daemon " + listening.error().message +
+                      ". All traffic uses pubsub, which is slower. Allow the daemon to listen (in "
+                      "a systemd unit: SocketBindAllow=ipv4:tcp).");
     }
   }
   if (news) {

@@ -9,12 +9,12 @@ namespace ptwop::kubo {
 namespace {
 
 constexpr size_t kPeersMax = 512, kPairsMax = 16'384;
-constexpr uint64_t kForgottenMs = 24ull * 3600 * 1000;  ///< Who is away for so long.
+constexpr uint64_t kForgottenMs = 24ull * 3600 * 1000;  ///< A peer offline this long is dropped.
 constexpr uint64_t kSwarmMs = 10'000;
 constexpr uint64_t kSoonMs = 100;
-/// So far apart are looks for what was said; and while nobody else was heard.
-constexpr uint64_t kSaidMs = 3'000, kUnheardMs = 10'000;
-/// While somebody is away; at a sixtieth of the time that this has lasted.
+/// Interval between polls triggered by publishing: normally, and while no peer is known.
+constexpr uint64_t kActivePollMs = 3'000, kNoPeersPollMs = 10'000;
+/// While a peer is disconnected, poll at 1/60 of the time since it left, within these bounds.
 constexpr uint64_t kAwayMsMin = 1'000, kAwayMsMax = 10'000, kAwayShare = 60;
 
 uint64_t now_ms() {
@@ -29,13 +29,13 @@ void Presence::set_ready(bool ready, const std::string& own_id) {
   own_id_ = own_id;
   if (ready == std::exchange(ready_, ready)) return;
   clock_.cancel();
-  look_at_ms_ = 0;
+  next_poll_ms_ = 0;
   if (!ready) {
-    // A Kubo that ends takes its connections along.
+    // When our Kubo stops, all of its connections are lost.
     for (auto& [id, peer] : peers_)
       if (peer.direct && peer.away_ms == 0) peer.away_ms = now_ms();
   } else if (!peers_.empty()) {
-    look_within(kSoonMs);
+    poll_within(kSoonMs);
   }
 }
 
@@ -45,48 +45,48 @@ void Presence::heard(const ipld::Cid& channel, std::string_view id) {
   if (found == peers_.end()) {
     if (peers_.size() >= kPeersMax) return;
     found = peers_.emplace(id, Peer{}).first;
-    look_within(kSoonMs);
+    poll_within(kSoonMs);
   }
   if (pairs_ < kPairsMax) pairs_ += found->second.channels.insert(channel).second;
 }
 
-void Presence::said() {
-  const uint64_t apart_ms = peers_.empty() ? kUnheardMs : kSaidMs;
-  look_within(looked_ms_ + apart_ms > now_ms() ? apart_ms : kSoonMs);
+void Presence::published() {
+  const uint64_t apart_ms = peers_.empty() ? kNoPeersPollMs : kActivePollMs;
+  poll_within(last_poll_ms_ + apart_ms > now_ms() ? apart_ms : kSoonMs);
 }
 
 void Presence::broke(const std::string& id) {
   const auto found = peers_.find(id);
   if (found == peers_.end()) return;
   if (found->second.direct && found->second.away_ms == 0) found->second.away_ms = now_ms();
-  look_within(kSoonMs);
+  poll_within(kSoonMs);
 }
 
-void Presence::look_within(uint64_t ms) {
+void Presence::poll_within(uint64_t ms) {
   const uint64_t at = now_ms() + ms;
-  if (!ready_ || (look_at_ms_ != 0 && look_at_ms_ <= at)) return;
-  look_at_ms_ = at;
-  clock_.after(ms, [this] { look(); });
+  if (!ready_ || (next_poll_ms_ != 0 && next_poll_ms_ <= at)) return;
+  next_poll_ms_ = at;
+  clock_.after(ms, [this] { poll(); });
 }
 
-void Presence::look() {
-  look_at_ms_ = 0;
-  if (looking_) return look_within(kSoonMs);
-  looking_ = true;
+void Presence::poll() {
+  next_poll_ms_ = 0;
+  if (polling_) return poll_within(kSoonMs);
+  polling_ = true;
   Call call;
   call.path = "swarm/peers";
   call.timeout_ms = kSwarmMs;
   call.body_bytes_max = 4 << 20;
   call.optional = true;
   call.done = [this](const Result<Bytes>& body) {
-    looking_ = false;
-    looked_ms_ = now_ms();
+    polling_ = false;
+    last_poll_ms_ = now_ms();
     const auto swarm =
         body ? parse_swarm_peers(*body) : Result<std::vector<SwarmPeer>>(body.error());
     if (!swarm || !ready_) return;
     std::set<std::string> there;
     for (const SwarmPeer& peer : *swarm) there.insert(peer.peer);
-    on_look_(there.empty());
+    on_poll_(there.empty());
     compare(there);
   };
   api_.start(std::move(call));
@@ -111,7 +111,7 @@ void Presence::compare(const std::set<std::string>& there) {
           std::min(pause_ms, std::clamp((now - peer.away_ms) / kAwayShare, kAwayMsMin, kAwayMsMax));
     }
   }
-  if (pause_ms != UINT64_MAX) look_within(pause_ms);
+  if (pause_ms != UINT64_MAX) poll_within(pause_ms);
   for (const std::string& id : back)
     if (const auto peer = peers_.find(id); peer != peers_.end())
       on_back_(id, peer->second.channels);

@@ -9,19 +9,19 @@
 namespace ptwop::kubo {
 namespace {
 
-/// To say whether a block is pinned, Kubo looks through all that is.
+/// The timeout is long because Kubo searches all pins to decide whether a block is pinned.
 constexpr uint64_t kCallMs = 60'000, kRemovalMarginMs = 5'000;
 constexpr uint64_t kFilesMs = 10'000;
 constexpr size_t kRefBytesMax = 1 << 10;
-constexpr size_t kWordDepthMax = 4;
-constexpr size_t kDigestBytes = 34;  ///< A multihash of SHA-256, with which a CID ends.
+constexpr size_t kJsonDepthMax = 4;
+constexpr size_t kDigestBytes = 34;  ///< Size of the SHA-256 multihash at the end of a CID.
 
-/// An empty folder, as CID v0 and v1.
+/// The CIDs (v0 and v1) of an empty directory.
 constexpr std::string_view kNoFiles[] = {
     "QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn",
     "bafybeiczsscdsbs7ffqz55asqdf3smv6klcw3gofszvwlyarci47bgf354"};
 
-/// The same bytes as a plain block: what a small file is.
+/// Returns the CID that the same bytes have under the raw codec, as a small IPFS file would.
 std::string as_file(const ipld::Cid& cid) {
   constexpr char kRaw = 0x55;
   Bytes raw(cid.bytes());
@@ -31,7 +31,7 @@ std::string as_file(const ipld::Cid& cid) {
 }
 
 std::string text_in(std::string_view body, std::string_view name) {
-  const auto parsed = json::parse(body, kWordDepthMax);
+  const auto parsed = json::parse(body, kJsonDepthMax);
   const json::Value* found = parsed ? parsed->find(name) : nullptr;
   return found && found->is(json::Kind::string) ? found->text : "";
 }
@@ -41,13 +41,13 @@ std::string text_in(std::string_view body, std::string_view name) {
 void Removals::start(std::vector<ipld::Cid> cids) {
   stop();
   left_ = std::move(cids);
-  gone_.clear();
+  removed_.clear();
   call("files/stat?arg=/&hash=true", [this](const Result<Bytes>& body) {
     const std::string root = body ? text_in(*body, "Hash") : "";
     if (std::ranges::count(kNoFiles, root) > 0) return next();
-    // Without a word on what is in MFS nothing is safe.
+    // If the MFS root is unknown, no block is safe to remove.
     if (!ipld::cid_bytes_from_text(root)) return finish();
-    look_through_files(root);
+    exclude_mfs_blocks(root);
   });
 }
 
@@ -69,8 +69,8 @@ void Removals::call(std::string path, std::function<void(const Result<Bytes>& bo
   in_flight_ = api_.start(std::move(call));
 }
 
-// MFS may be large. If it takes too long, nothing is removed this time.
-void Removals::look_through_files(const std::string& root) {
+// Excludes blocks that MFS references. If listing MFS times out, this run removes nothing.
+void Removals::exclude_mfs_blocks(const std::string& root) {
   struct Seen {
     LineSplitter lines{kRefBytesMax};
     std::set<Bytes> digests;
@@ -121,14 +121,14 @@ void Removals::remove() {
     const ipld::Cid cid = left_.back();
     left_.pop_back();
     if (body && text_in(*body, "Hash") == cid.text() && text_in(*body, "Error").empty())
-      gone_.push_back(cid);
+      removed_.push_back(cid);
     next();
   });
 }
 
 void Removals::finish() {
   left_.clear();
-  told_(std::exchange(gone_, {}));
+  on_done_(std::exchange(removed_, {}));
 }
 
 }  // namespace ptwop::kubo

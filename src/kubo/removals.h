@@ -1,6 +1,6 @@
-// Takes blocks out of Kubo that nobody holds. `block/rm` leaves what is pinned under the very CID;
-// but Kubo keeps blocks by their hash alone, so the same bytes may be a file of somebody's as well:
-// those pinned as such and those in MFS are looked for first.
+// Removes unreferenced blocks from Kubo. `block/rm` spares a block that is pinned under the same
+// CID, but Kubo stores blocks by hash alone, so the same bytes may also be a user's file. Blocks
+// that are pinned as raw files or referenced by MFS are therefore skipped.
 #pragma once
 #include <functional>
 #include <set>
@@ -15,24 +15,25 @@ namespace ptwop::kubo {
 
 class Removals {
  public:
-  using Told = std::function<void(std::vector<ipld::Cid> gone)>;
-  Removals(Api& api, Told told) : api_(api), told_(std::move(told)) {}
+  using OnDone = std::function<void(std::vector<ipld::Cid> gone)>;
+  Removals(Api& api, OnDone on_done) : api_(api), on_done_(std::move(on_done)) {}
 
-  /// One after the other. Told when all were tried, or no more can be.
+  /// Tries to remove the blocks one at a time. The callback receives the removed CIDs once all were
+  /// tried, or once an error ends the run.
   void start(std::vector<ipld::Cid> cids);
-  void stop();  ///< Nothing is told.
+  void stop();  ///< Cancels the run without calling the callback.
 
  private:
   void call(std::string path, std::function<void(const Result<Bytes>& body)> then);
-  void look_through_files(const std::string& root);
+  void exclude_mfs_blocks(const std::string& root);
   void next();
   void remove();
   void finish();
 
   Api& api_;
-  Told told_;
-  std::vector<ipld::Cid> left_;  ///< The last one is at hand.
-  std::vector<ipld::Cid> gone_;
+  OnDone on_done_;
+  std::vector<ipld::Cid> left_;  ///< Blocks still to try, processed from the back.
+  std::vector<ipld::Cid> removed_;
   net::HttpClient::Id in_flight_ = 0;
 };
 

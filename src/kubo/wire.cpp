@@ -13,7 +13,7 @@ constexpr size_t kWordBytesMax = 128;
 constexpr size_t kErrorBytesMax = 300;
 
 Error odd(std::string_view what) {
-  return fail(Code::kubo_refused, "Kubo's answer to " + std::string(what) + " makes no sense");
+  return fail(Code::kubo_refused, "Kubo's response to " + std::string(what) + " is malformed");
 }
 
 // A short word of printable ASCII, so that it may be logged and shown as it is.

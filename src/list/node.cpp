@@ -113,7 +113,8 @@ Bytes encode(const Node& node) { return encode_part(node, Part::all); }
 
 Result<Node> decode(BytesView block) {
   auto node = decode_copy(block);
-  if (node && node->excerpt) return fail(Code::invalid_params, "an excerpt is no node of a list");
+  if (node && node->excerpt)
+    return fail(Code::invalid_params, "an excerpt cannot be used as a node of a list");
   return node;
 }
 

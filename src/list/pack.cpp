@@ -115,7 +115,7 @@ Bytes encode_pack(const std::vector<Bytes>& items) {
 }
 
 Result<std::vector<Bytes>> decode_pack(BytesView block) {
-  if (block.size() > kPackBytesMax) return fail(Code::too_large, "a pack over the limit");
+  if (block.size() > kPackBytesMax) return fail(Code::too_large, "a pack exceeds the size limit");
   CborReader r(block);
   auto items = read_items(r);
   PTWOP_CHECK(r.finish("pack"));
@@ -156,7 +156,7 @@ Bytes encode(const Root& root) {
 }
 
 Result<Root> decode_root(BytesView block) {
-  if (block.size() > kRootBytesMax) return fail(Code::too_large, "a root over the limit");
+  if (block.size() > kRootBytesMax) return fail(Code::too_large, "a root exceeds the size limit");
   CborReader r(block);
   Root root;
   r.map(7);

@@ -284,7 +284,7 @@ struct HttpClient::Impl : std::enable_shared_from_this<HttpClient::Impl> {
   }
 
   static Result<HttpResponse> outcome(Transfer& transfer, CURLcode code) {
-    if (transfer.too_large) return fail(Code::too_large, "the answer is larger than expected");
+    if (transfer.too_large) return fail(Code::too_large, "the response is larger than expected");
     if (code == CURLE_OK) {
       return HttpResponse{static_cast<int>(status_of(transfer.easy.get())),
                           std::move(transfer.received), std::move(transfer.stream_error)};

@@ -63,7 +63,7 @@ TcpListener::~TcpListener() = default;
 Result<void> TcpListener::listen(const std::string& address, uint16_t port) {
   error_code error;
   const auto there = asio::ip::make_address(address, error);
-  if (error) return fail(Code::invalid_params, address + " is no IP address");
+  if (error) return fail(Code::invalid_params, address + " is not an IP address");
   const tcp::endpoint endpoint(there, port);
   impl_->acceptor.open(endpoint.protocol(), error);
   if (!error && port != 0) impl_->acceptor.set_option(tcp::acceptor::reuse_address(true), error);
@@ -113,9 +113,9 @@ void connect_loopback(asio::io_context& loop, uint16_t port, uint64_t timeout_ms
   });
   attempt->socket.async_connect(at(port), [attempt, done = std::move(done)](error_code error) {
     attempt->timer.cancel();
-    if (attempt->late) return done(fail(Code::timed_out, "the port is silent"));
+    if (attempt->late) return done(fail(Code::timed_out, "the port does not respond"));
     const int fd = error ? -1 : released(attempt->socket);
-    if (fd < 0) return done(fail(Code::kubo_offline, "nobody listens there"));
+    if (fd < 0) return done(fail(Code::kubo_offline, "nothing is listening on the port"));
     done(fd);
   });
 }

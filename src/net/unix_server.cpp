@@ -44,7 +44,7 @@ Result<void> make_folders(const std::string& folder) {
     if (mkdir(folder.c_str(), 0700) == 0 || errno == EEXIST) return {};
   }
   return configuration(
-      fmt::format("The socket's folder {} cannot be made: {}.", folder, strerror(errno)));
+      fmt::format("Cannot create the socket's folder {}: {}.", folder, strerror(errno)));
 }
 
 Result<struct stat> checked_folder(const std::string& folder) {
@@ -88,10 +88,10 @@ Result<void> clear_stale(const std::string& path) {
   struct stat info {};
   if (lstat(path.c_str(), &info) != 0) {
     if (errno == ENOENT) return {};
-    return configuration(fmt::format("{} cannot be looked at: {}.", path, strerror(errno)));
+    return configuration(fmt::format("Cannot stat {}: {}.", path, strerror(errno)));
   }
   if (!S_ISSOCK(info.st_mode))
-    return configuration(fmt::format("{} is there and is not a socket: it was left alone.", path));
+    return configuration(fmt::format("{} exists and is not a socket. It was not changed.", path));
   const Descriptor probe(socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
   const sockaddr_un address = address_of(path);
   // A full backlog (EAGAIN) is somebody alive, too.
@@ -99,10 +99,11 @@ Result<void> clear_stale(const std::string& path) {
       errno == EAGAIN)
     return fail(
         Code::exists,
-        fmt::format("Another daemon answers on {}: stop it first, or choose another socket.",
+        fmt::format("Another daemon is listening on {}: stop it first, or choose another socket.",
                     path));
   if (errno != ECONNREFUSED && errno != ENOENT)
-    return configuration(fmt::format("{} cannot be tried: {}.", path, strerror(errno)));
+    return configuration(
+        fmt::format("Cannot check whether {} is in use: {}.", path, strerror(errno)));
   if (unlink(path.c_str()) != 0 && errno != ENOENT)
     return configuration(
         fmt::format("The stale socket {} cannot be removed: {}.", path, strerror(errno)));
@@ -112,7 +113,7 @@ Result<void> clear_stale(const std::string& path) {
 Result<int> bind_at(const std::string& path) {
   Descriptor made(socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0));
   if (made.fd < 0)
-    return fail(Code::internal, fmt::format("No socket can be made: {}.", strerror(errno)));
+    return fail(Code::internal, fmt::format("Cannot create a socket: {}.", strerror(errno)));
   const sockaddr_un address = address_of(path);
   const mode_t before = umask(0177);
   const int bound = bind(made.fd, reinterpret_cast<const sockaddr*>(&address), sizeof address);
@@ -121,10 +122,9 @@ Result<int> bind_at(const std::string& path) {
   if (bound != 0 && why == EADDRINUSE)
     return fail(Code::exists, fmt::format("Another daemon has just taken {}.", path));
   if (bound != 0)
-    return configuration(fmt::format("The socket {} cannot be made: {}.", path, strerror(why)));
+    return configuration(fmt::format("Cannot create the socket {}: {}.", path, strerror(why)));
   if (::listen(made.fd, SOMAXCONN) != 0)
-    return fail(Code::internal,
-                fmt::format("{} cannot be listened on: {}.", path, strerror(errno)));
+    return fail(Code::internal, fmt::format("Cannot listen on {}: {}.", path, strerror(errno)));
   return made.release();
 }
 
@@ -135,8 +135,8 @@ Result<void> open_to_group(const std::string& path, gid_t group) {
   const bool given = lstat(path.c_str(), &info) == 0 && info.st_gid == group;
   if ((!given && chown(path.c_str(), static_cast<uid_t>(-1), group) != 0) ||
       chmod(path.c_str(), 0660) != 0)
-    return configuration(fmt::format(
-        "The socket {} cannot be given to the group of its folder: {}.", path, strerror(errno)));
+    return configuration(fmt::format("Cannot assign the socket {} to its folder's group: {}.", path,
+                                     strerror(errno)));
   return {};
 }
 
@@ -234,9 +234,9 @@ void UnixServer::close() { impl_->close(); }
 
 Result<void> UnixServer::listen(const std::string& path) {
   if (path.empty() || path.size() > kSocketPathBytesMax || path.find('\0') != std::string::npos)
-    return configuration(
-        fmt::format("A socket's path has 1 to {} bytes, and {} has {}: choose a shorter one.",
-                    kSocketPathBytesMax, path, path.size()));
+    return configuration(fmt::format(
+        "A socket path must be 1 to {} bytes long, but {} has {}: choose a shorter one.",
+        kSocketPathBytesMax, path, path.size()));
   PTWOP_CHECK(make_folders(folder_of(path)));
   PTWOP_CHECK(checked_folder(folder_of(path)));
   PTWOP_CHECK(clear_stale(path));
@@ -258,7 +258,7 @@ Result<void> UnixServer::follow_folder() {
     group = folder.st_gid;
   } else if (chmod(path.c_str(), 0600) != 0) {
     return configuration(
-        fmt::format("The socket {} cannot be closed to others: {}.", path, strerror(errno)));
+        fmt::format("Cannot restrict access to the socket {}: {}.", path, strerror(errno)));
   }
   impl_->group = group;
   return {};

@@ -137,7 +137,7 @@ Result<files::Fd> lock_folder(const std::string& path, int how) {
   files::Fd fd(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   if (!fd) return files::system_error("open", path);
   if (::flock(fd.get(), how | LOCK_NB) != 0)
-    return fail(Code::exists, fmt::format("another backup or restore uses {} now", path));
+    return fail(Code::exists, fmt::format("another backup or restore is using {}", path));
   return fd;
 }
 
@@ -172,13 +172,13 @@ class Backup {
     if (error || !ours)
       return fail(
           Code::exists,
-          fmt::format("{} holds something else than a backup of PtwopDB: name an empty or a "
-                      "new folder",
-                      to_));
+          fmt::format(
+              "{} contains files that are not a PtwopDB backup: choose an empty or new folder",
+              to_));
     if (auto old = read_list(list_path())) {
       if (old->identity != identity)
-        return fail(Code::exists, fmt::format("{} holds the backup of another data folder, that of "
-                                              "{}: name another one",
+        return fail(Code::exists, fmt::format("{} contains the backup of another data folder "
+                                              "(identity {}): choose another folder",
                                               to_, old->identity));
       for (File& file : old->files) old_.emplace(file.name, std::move(file));
     } else if (old.error().code != Code::not_found && old.error().code != Code::corrupt) {
@@ -259,8 +259,9 @@ class Backup {
   Result<void> tell(uint64_t bytes) {
     told_ += bytes;
     if (progress_(told_, done_.bytes)) return {};
-    return fail(Code::shutting_down,
-                "The daemon is stopping: the backup is as it was before; make it again.");
+    return fail(
+        Code::shutting_down,
+        "The daemon is stopping. The backup was not changed; run it again after the restart.");
   }
 
   const std::string to_;
@@ -354,8 +355,8 @@ Result<bool> make_empty(const DataFolder& folder, const IsUnused& is_unused) {
   const std::string replaced = folder.in(kReplaced);
   if (folder.has(kReplaced) || !is_unused || !is_unused(folder))
     return fail(Code::exists,
-                fmt::format("the data folder {} is not empty ({} is in it): name another "
-                            "one, or move that one away; nothing was changed",
+                fmt::format("the data folder {} is not empty (it contains {}): choose another "
+                            "folder, or move this one away; nothing was changed",
                             folder.path(), found));
   if (::mkdir(replaced.c_str(), 0700) != 0) return files::system_error("make", replaced);
   PTWOP_CHECK(move_all(folder, false));
@@ -430,11 +431,9 @@ Result<RestoreDone> restore_into(const DataFolder& folder, const std::string& fr
 Result<BackupDone> back_up(const DataFolder& folder, RocksStore& store, const std::string& identity,
                            const std::string& to, uint64_t wall_ms, const Progress& progress) {
   if (!files::is_outside(to, folder.path()) || !fs::path(to).is_absolute())
-    return fail(
-        Code::invalid_params,
-        fmt::format("{} is no place for a backup: name a folder outside of the data folder, "
-                    "best on another disk",
-                    to));
+    return fail(Code::invalid_params, fmt::format("cannot back up to {}: choose a folder outside "
+                                                  "the data folder, preferably on another disk",
+                                                  to));
   Backup backup(to, progress);
   const auto run = [&]() -> Result<BackupDone> {
     PTWOP_CHECK(backup.open(identity));
@@ -462,7 +461,7 @@ Result<RestoreDone> restore(const std::string& from, const std::string& data,
     if (std::none_of(list->files.begin(), list->files.end(),
                      [&](const File& file) { return file.name == name; }))
       return fail(Code::corrupt,
-                  fmt::format("the backup in {} is without {}; nothing was changed", from, name));
+                  fmt::format("the backup in {} is missing {}; nothing was changed", from, name));
   PTWOP_TRY(const files::Fd lock, lock_folder(from, LOCK_SH));
   PTWOP_TRY(const DataFolder folder, DataFolder::lock(data));
   PTWOP_TRY(const bool replaced, make_empty(folder, is_unused));

@@ -84,26 +84,28 @@ DataFolder::~DataFolder() {
 
 Result<void> DataFolder::check_format() const {
   if (has(kRestoring))
-    return fail(Code::corrupt,
-                fmt::format("the data folder {} is what an interrupted restore left: "
-                            "run ptwopctl restore again",
-                            path_));
+    return fail(
+        Code::corrupt,
+        fmt::format(
+            "the data folder {} contains an interrupted restore: run ptwopctl restore again",
+            path_));
   PTWOP_TRY(const auto text, read("FORMAT"));
   if (!text) {
     for (const char* name : {"rocksdb", "store.key"})
       if (std::filesystem::exists(in(name)))
         return fail(Code::corrupt,
-                    fmt::format("the data folder {} holds {} but no FORMAT file: restore the "
-                                "folder whole from a backup; nothing was changed",
+                    fmt::format("the data folder {} contains {} but no FORMAT file: restore the "
+                                "whole folder from a backup; nothing was changed",
                                 path_, name));
     return write("FORMAT", fmt::format("{}{}\nmade by ptwopd {}\n", kFormatLine, kFormatVersion,
                                        PTWOP_VERSION));
   }
   const auto version = format_from(*text);
   if (!version)
-    return fail(Code::corrupt, fmt::format("{} is damaged: restore the folder whole from a "
-                                           "backup; nothing was changed",
-                                           in("FORMAT")));
+    return fail(
+        Code::corrupt,
+        fmt::format("{} is damaged: restore the whole folder from a backup; nothing was changed",
+                    in("FORMAT")));
   if (*version != kFormatVersion)
     return fail(Code::corrupt,
                 fmt::format("the data folder {} has format {} ({}), and this ptwopd {} reads "
@@ -119,8 +121,7 @@ Result<std::optional<Bytes>> DataFolder::read(std::string_view name) const {
   if (!file) return fail(Code::internal, file.error().message);
   Bytes bytes(std::min<uint64_t>(file->size(), kFileBytesMax) + 1, '\0');
   PTWOP_TRY(const size_t size, file->read(bytes.data(), bytes.size()));
-  if (size > kFileBytesMax)
-    return fail(Code::corrupt, fmt::format("{} is larger than it can be", in(name)));
+  if (size > kFileBytesMax) return fail(Code::corrupt, fmt::format("{} is too large", in(name)));
   bytes.resize(size);
   return std::optional<Bytes>(std::move(bytes));
 }

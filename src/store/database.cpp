@@ -16,7 +16,7 @@ namespace {
 namespace fs = std::filesystem;
 using engine::Change;
 
-/// The first key after all keys with that prefix.
+/// Returns an exclusive upper bound for all keys that start with `prefix`.
 Bytes prefix_end(BytesView prefix) {
   Bytes end(prefix);
   while (!end.empty() && end.back() == '\xff') end.pop_back();
@@ -25,8 +25,8 @@ Bytes prefix_end(BytesView prefix) {
   return end;
 }
 
-/// Files torn inside their nonce hold nothing that was ever acknowledged; RocksDB cannot read them
-/// (list/README.md).
+/// Quarantines files that a crash left shorter than their encryption nonce. They hold no
+/// acknowledged data, and RocksDB cannot read them (list/README.md).
 Result<void> set_torn_aside(const fs::path& database, const fs::path& aside) {
   std::error_code error;
   for (const auto& entry : fs::directory_iterator(database, error)) {
@@ -35,15 +35,15 @@ Result<void> set_torn_aside(const fs::path& database, const fs::path& aside) {
     if (name.ends_with(".log")) trim_log(entry.path());
     if (fs::file_size(entry.path(), error) >= kNonceBytes) continue;
     if (name == "LOCK") continue;
-    if (name == "CURRENT")  // without it RocksDB would begin a new database in this folder
+    if (name == "CURRENT")  // without it RocksDB would create a new database here
       return fail(Code::corrupt,
                   fmt::format("{} is damaged: restore the data folder from a backup; "
                               "nothing was changed",
                               entry.path().string()));
     fs::rename(entry.path(), aside / name, error);
     if (error)
-      return fail(Code::internal, fmt::format("cannot set {} aside: {}", name, error.message()));
-    log::warn("store", "set a torn file aside", {{"file", name}});
+      return fail(Code::internal, fmt::format("cannot quarantine {}: {}", name, error.message()));
+    log::warn("store", "quarantined a truncated file", {{"file", name}});
   }
   return {};
 }
@@ -73,7 +73,8 @@ Database::~Database() {
 Result<void> Database::collect(rocksdb::WriteBatch& batch, const engine::Changes& changes) const {
   for (const Change& change : changes) {
     if (change.key.size() > kKeyBytesMax)
-      return fail(Code::too_large, fmt::format("a stored key is at most {} bytes", kKeyBytesMax));
+      return fail(Code::too_large,
+                  fmt::format("a stored key must not exceed {} bytes", kKeyBytesMax));
     auto* in = family(change.table);
     rocksdb::Status status;
     switch (change.kind) {
@@ -111,7 +112,7 @@ bool Database::reclaim(BytesView note, std::atomic<bool>& cancel) const {
   const Bytes prefix(note.substr(1)), end = prefix_end(prefix);
   const rocksdb::Slice first = slice(prefix), last = slice(end);
   rocksdb::CompactRangeOptions options;
-  options.exclusive_manual_compaction = false;  // what writers need goes on beside it
+  options.exclusive_manual_compaction = false;  // let automatic compactions continue
   options.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForceOptimized;
   options.canceled = &cancel;
   return db_->CompactRange(options, family(static_cast<engine::Table>(note[0])), &first, &last)

@@ -1,5 +1,5 @@
-// RocksDB's database as the store uses it: its tables, what a turn changes in them, and how the
-// space of what was erased comes back. Internal to this room.
+// Wraps the RocksDB instance: its column families, write batches, and reclaiming the disk space of
+// erased key ranges. Internal to the store module.
 #pragma once
 #include <rocksdb/db.h>
 #include <rocksdb/write_batch.h>
@@ -18,10 +18,10 @@ inline constexpr size_t kKeyBytesMax = 4096;
 inline rocksdb::Slice slice(BytesView bytes) { return {bytes.data(), bytes.size()}; }
 inline BytesView view(const rocksdb::Slice& bytes) { return {bytes.data(), bytes.size()}; }
 
-/// Closed when destroyed.
+/// An open RocksDB database. The destructor closes it.
 class Database {
  public:
-  /// What is torn in its folder goes to `aside`.
+  /// Opens the database in `folder`, after moving files truncated by a crash to the folder `aside`.
   static Result<std::unique_ptr<Database>> open(
       const rocksdb::DBOptions& options, const std::vector<rocksdb::ColumnFamilyDescriptor>& tables,
       const std::string& folder, const std::string& aside, bool read_only);
@@ -35,15 +35,16 @@ class Database {
 
   Result<void> collect(rocksdb::WriteBatch& batch, const engine::Changes& changes) const;
 
-  /// Names a prefix; if that was erased, in the table that the engine does not use.
+  /// Encodes a table and key prefix as a note. The note is stored, in a column family that the
+  /// engine does not use, when the prefix is erased.
   static Bytes note_of(engine::Table table, BytesView prefix);
-  /// Prefixes that were erased and take up space still: a note of each is in the database, so a
-  /// restart forgets none.
+  /// Returns the notes of erased prefixes whose disk space is not reclaimed yet. The notes are
+  /// persistent, so they survive a restart.
   std::vector<Bytes> erased() const;
-  /// Rewrites the sorted files with what lies under the prefix, without that. False: it failed, or
-  /// `cancel` became true.
+  /// Compacts the key range of `note` to free its disk space. Returns false if the compaction
+  /// failed or `cancel` became true.
   bool reclaim(BytesView note, std::atomic<bool>& cancel) const;
-  /// The notes' end.
+  /// Deletes these notes from the database.
   rocksdb::Status forget(const std::vector<Bytes>& notes) const;
 
  private:

@@ -6,21 +6,21 @@
 namespace ptwop::store {
 namespace {
 
-/// Before more space is given back: so many times as long as it took. What was erased meanwhile
-/// goes together, for little more than the first of it.
-constexpr int kReclaimRests = 10;
-constexpr std::chrono::seconds kReclaimRestMax{30};
+/// After a run, pause this many times as long as the run took. Ranges erased during the pause are
+/// reclaimed together, which costs little more than reclaiming one of them.
+constexpr int kPauseFactor = 10;
+constexpr std::chrono::seconds kPauseMax{30};
 
 }  // namespace
 
 void Reclaimer::stop() {
-  ask(Wish::end);
+  ask(Request::end);
   thread_.join();
 }
 
-void Reclaimer::ask(Wish wish) {
+void Reclaimer::ask(Request request) {
   const std::lock_guard lock(mutex_);
-  wish_ = std::max(wish_, wish);
+  request_ = std::max(request_, request);
   wakes_.notify_one();
 }
 
@@ -28,16 +28,15 @@ void Reclaimer::run() {
   using Steady = std::chrono::steady_clock;
   std::unique_lock lock(mutex_);
   for (;;) {
-    wakes_.wait(lock, [this] { return wish_ != Wish::idle; });
-    if (wish_ == Wish::end) return;
-    wish_ = Wish::idle;
+    wakes_.wait(lock, [this] { return request_ != Request::idle; });
+    if (request_ == Request::end) return;
+    request_ = Request::idle;
     lock.unlock();
     const auto began = Steady::now();
     reclaim_();
-    const auto rest =
-        std::min<Steady::duration>(kReclaimRests * (Steady::now() - began), kReclaimRestMax);
+    const auto rest = std::min<Steady::duration>(kPauseFactor * (Steady::now() - began), kPauseMax);
     lock.lock();
-    wakes_.wait_for(lock, rest, [this] { return wish_ >= Wish::at_once; });
+    wakes_.wait_for(lock, rest, [this] { return request_ >= Request::at_once; });
   }
 }
 

@@ -1,4 +1,4 @@
-// The thread on which the space of what was erased comes back, while commits and reads go on.
+// A background thread that reclaims the disk space of erased data while commits and reads continue.
 #pragma once
 #include <condition_variable>
 #include <cstdint>
@@ -11,22 +11,22 @@ namespace ptwop::store {
 class Reclaimer {
  public:
   explicit Reclaimer(std::function<void()> reclaim) : reclaim_(std::move(reclaim)) {}
-  /// Waits for what is under way.
+  /// Waits for the current run, if any, and joins the thread.
   void stop();
-  /// It is done once more, after a rest.
-  void wake() { ask(Wish::due); }
-  void wake_at_once() { ask(Wish::at_once); }
+  /// Requests another run, after the pause that follows the previous one.
+  void wake() { ask(Request::due); }
+  void wake_at_once() { ask(Request::at_once); }
 
  private:
-  enum class Wish : uint8_t { idle, due, at_once, end };
-  void ask(Wish wish);
+  enum class Request : uint8_t { idle, due, at_once, end };
+  void ask(Request request);
   void run();
 
   const std::function<void()> reclaim_;
   std::mutex mutex_;
   std::condition_variable wakes_;
-  Wish wish_ = Wish::idle;
-  std::thread thread_{[this] { run(); }};  ///< Last: it uses the rest.
+  Request request_ = Request::idle;
+  std::thread thread_{[this] { run(); }};  ///< Declared last: it uses the other members.
 };
 
 }  // namespace ptwop::store

@@ -74,8 +74,8 @@ struct Ahead {
 
 /// When a write that failed so is worth another try.
 std::string_view when_again(Code code) {
-  if (code == Code::disk_full) return "writing goes on when there is space again";
-  return error_row(code).retryable ? "try again" : "trying again helps once the disk works again";
+  if (code == Code::disk_full) return "writes resume when space is available";
+  return error_row(code).retryable ? "try again" : "retry once the disk works again";
 }
 
 }  // namespace
@@ -111,7 +111,8 @@ class RocksStore::Impl {
       database_ = std::move(*reading);
       failed_ = no_space();
       writable_ = false;
-      log::warn("store", "the disk is full: reading only", {{"cause", opened.error().message}});
+      log::warn("store", "the disk is full: running read-only",
+                {{"cause", opened.error().message}});
     }
     reclaimer_.wake();
     return {};
@@ -136,7 +137,8 @@ class RocksStore::Impl {
     const auto status =
         database_->db().Get(rocksdb::ReadOptions(), database_->family(table), slice(key), &value);
     if (status.IsNotFound()) return std::optional<Bytes>();
-    if (memory && status.IsAborted()) return fail(Code::overloaded, "the answer is on disk");
+    if (memory && status.IsAborted())
+      return fail(Code::overloaded, "the data is not cached and requires a disk read");
     if (!status.ok()) return error_from(status, "read");
     if (cached && memory) values_.insert(key, view(value), version);
     return std::optional<Bytes>(view(value));
@@ -197,9 +199,7 @@ class RocksStore::Impl {
 
    private:
     bool there() const { return store_.database_ && store_.opened_ == opened_; }
-    static Error over() {
-      return fail(Code::overloaded, "the database was opened anew; try again");
-    }
+    static Error over() { return fail(Code::overloaded, "the database was reopened; try again"); }
     rocksdb::ReadOptions options() const {
       rocksdb::ReadOptions options;
       options.snapshot = snapshot_;
@@ -274,7 +274,7 @@ class RocksStore::Impl {
     PTWOP_CHECK(flush());
     rocksdb::DB& db = database_->db();
     const auto status = db.DisableFileDeletions();
-    if (!status.ok()) return error_from(status, "keep the database's files");
+    if (!status.ok()) return error_from(status, "protect the database's files from deletion");
     auto files = link_files(to);
     enable_file_deletions(db).PermitUncheckedError();
     return files;
@@ -361,7 +361,7 @@ class RocksStore::Impl {
     rocksdb::FlushOptions options;
     options.allow_write_stall = true;
     const auto status = database_->db().Flush(options, database_->families());
-    if (!status.ok()) return error_from(status, "write out what is in memory");
+    if (!status.ok()) return error_from(status, "flush the database to disk");
     return {};
   }
 
@@ -474,19 +474,21 @@ class RocksStore::Impl {
   }
 
   Error no_space() const {
-    return fail(Code::disk_full,
-                fmt::format("the disk is full: that of {} has {} MiB left, and writing stops at {} "
-                            "MiB; reading goes on, and writing when there is space again",
-                            folder_, free_bytes() >> 20, free_bytes_min_ >> 20));
+    return fail(
+        Code::disk_full,
+        fmt::format("the disk is full: the file system of {} has {} MiB left, and writes stop at "
+                    "{} MiB; reads continue, and writes resume when space is available",
+                    folder_, free_bytes() >> 20, free_bytes_min_ >> 20));
   }
 
   /// After a write that failed: nothing of it may come back, and RocksDB is not trusted with
   /// another one.
   Error give_up(Error error) {
-    error.message += !files_->cut_log(mark_)
-                         ? "; it could not be taken back yet, and writing stays off until it is"
-                         : fmt::format("; nothing of it was kept, and reading goes on; {}",
-                                       when_again(error.code));
+    error.message +=
+        !files_->cut_log(mark_)
+            ? "; the write could not be rolled back yet, and writes are disabled until it is"
+            : fmt::format("; the write was rolled back, and reads continue; {}",
+                          when_again(error.code));
     log::error("store", "writing stopped", {{"cause", error.message}});
     failed_ = std::move(error);
     writable_ = false;
@@ -532,7 +534,7 @@ class RocksStore::Impl {
     values_.clear();
     failed_.reset();
     writable_ = true;
-    log::info("store", "writing again");
+    log::info("store", "writing resumed");
     reclaimer_.wake_at_once();
     return {};
   }

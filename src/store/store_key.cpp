@@ -20,8 +20,8 @@ Result<access::Secret> load_store_key(const DataFolder& folder, const access::Id
       key = identity.open(BytesView(*sealed).substr(at, kBoxBytes));
     if (!key || key->size() != kStoreKeyBytes)
       return fail(Code::corrupt,
-                  fmt::format("{} does not open with this folder's identity {}: put back the "
-                              "identity and the {} that belong together; nothing was changed",
+                  fmt::format("cannot decrypt {} with this folder's identity {}: restore the "
+                              "matching identity and {} files; nothing was changed",
                               folder.in(kKeyFile), identity.did(), kKeyFile));
     if (sealed->size() > kBoxBytes) {
       PTWOP_TRY(const Bytes own, access::seal(identity.key(), *key));

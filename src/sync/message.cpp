@@ -191,7 +191,7 @@ Bytes encode_signed(const Message& message) { return encode(message, true); }
 
 Result<Message> decode(BytesView bytes, Bytes& unsigned_part) {
   if (bytes.size() > limits::kMessageBytesMax)
-    return fail(Code::too_large, "a message over the limit");
+    return fail(Code::too_large, "a message exceeds the size limit");
   CborReader r(bytes);
   Message m;
   r.map(8);

@@ -187,7 +187,7 @@ class Values(Live):
             self.assertEqual(self.json("kv", "get", "notes", "n")["value"], {"id": number})
         refused = run(self.daemon.socket_path, "kv", "put", "notes", "n", f'{{"id": {2**63}}}')
         self.assertEqual(refused.returncode, FAILED)
-        self.assertIn(b"In quotes, as text, it does", refused.stderr)
+        self.assertIn(b"Put it in quotes to store it as text", refused.stderr)
 
     def test_files_saved_on_windows(self):
         path = self.folder / "saved"

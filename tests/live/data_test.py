@@ -41,7 +41,7 @@ class Values(OfflineCase):
                             % text)
             self.assertEqual(json.loads(line).get("error", {}).get("code"), -32602, text[:60] + line)
             if text.lstrip("-").isdigit():
-                self.assertIn("In quotes, as text", line)
+                self.assertIn("in quotes to store it as text", line)
         self.refused("not_found", "kv.get", {"channel": "kv", "key": "r"})
 
     def test_sizes(self):

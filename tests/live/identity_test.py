@@ -138,7 +138,7 @@ class Passphrase(Case):
         self.assertIn(self.did, screen)  # whose passphrase it asks for
         code, screen = self.on_terminal(PTWOPCTL, "identity", "passphrase", "set", self.daemon.data,
                                         answers=["tellurium", "xenon", "krypton"])
-        self.assertEqual((code, "not the same" in screen), (CONFIG, True), screen)
+        self.assertEqual((code, "do not match" in screen), (CONFIG, True), screen)
         code, screen = self.on_terminal(PTWOPCTL, "identity", "passphrase", "remove", self.daemon.data,
                                         answers=["tellurium"])
         self.assertEqual(code, STOPPED, screen)

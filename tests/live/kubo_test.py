@@ -143,7 +143,7 @@ class Secrets(Case):
         daemon = self.daemon("a", node, extra=["--kubo-auth-file", self.secret_file("basic:me:right")])
         wait_until(lambda: connected(daemon))
         daemon.call("channel.create", name="c", type="kv")
-        self.log_says(daemon, r"Kubo refuses a call.*block/put.*AllowedPaths")
+        self.log_says(daemon, r"Kubo rejected a request.*block/put.*AllowedPaths")
         self.assertGreater(daemon.call("system.info")["outbox"], 0)
         node.stop()
         node.config("API.Authorizations", {"ptwop": {"AuthSecret": "basic:me:right", "AllowedPaths": ["/api/v0"]}})

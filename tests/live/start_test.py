@@ -156,7 +156,7 @@ class Configuration(Case):
         self.refuses(CONFIG, "log level", *data, "--log-level", "loud")
         self.refuses(CONFIG, "log level", *data, PTWOP_LOG_LEVEL="loud")
         for topics in ("7", "100001"):
-            self.refuses(CONFIG, "--topics: a number from 8 to 100000", *data, "--topics", topics)
+            self.refuses(CONFIG, "--topics: must be a number from 8 to 100000", *data, "--topics", topics)
         self.refuses(USAGE, "--topics", *data, "--topics", "many")
         for address in ("nonsense", "/ip4/1.2.3.4", "https://", "/ip4/127.0.0.1/udp/5001", "ftp://127.0.0.1"):
             self.refuses(CONFIG, "--kubo", "--data", self.folder / "data", "--kubo", address)

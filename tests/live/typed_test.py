@@ -158,7 +158,7 @@ class Typed(ClientCase):
         db = self.client()
         for value, reason in (({1: "a"}, "has the key 1"), ({"a": [{None: 1}]}, r"value\['a'\]\[0\] has the key None"), ([math.nan], "NaN"),
                               (1 << 63, "64-bit"), (-10**5000, "64-bit"), ("\udc80", "surrogate"), ({"\ud83d\ude00": 1}, "surrogate"),
-                              (math.inf, "would not come back"), ({"/": "index.html"}, "CID"), ({"/": 1}, "reserved"), ({"/": CID, "a": 1}, "reserved")):
+                              (math.inf, "cannot be stored exactly"), ({"/": "index.html"}, "CID"), ({"/": 1}, "reserved"), ({"/": CID, "a": 1}, "reserved")):
             with self.subTest(reason), self.assertRaisesRegex(ptwop.errors.InvalidParams, reason):
                 db.kv.put("notes", "k", value)
         self.assertEqual(db.kv.list("notes")["entries"], [])

@@ -102,28 +102,28 @@ TEST_CASE("cut anywhere it is damaged, but for the ends of blocks") {
 TEST_CASE("headers that are none") {
   CborWriter v2;
   v2.map(2).key("roots").array(0).key("version").unsigned_integer(2);
-  CHECK(refused(section(v2.out()), "the header"));
+  CHECK(refused(section(v2.out()), "no valid version 1 header"));
   CborWriter extra;
   extra.map(3).key("a").null().key("roots").array(0).key("version").unsigned_integer(1);
-  CHECK(refused(section(extra.out()), "the header"));
+  CHECK(refused(section(extra.out()), "no valid version 1 header"));
   CborWriter text_root;
   text_root.map(2).key("roots").array(1).text("x").key("version").unsigned_integer(1);
-  CHECK(refused(section(text_root.out()), "the header"));
-  CHECK(refused("", "nothing is there"));
-  CHECK(refused(Bytes("\0", 1), "an empty part"));
-  CHECK(refused(section(Bytes(kCarHeaderBytesMax + 1, 'x')), "a part of 4097 bytes"));
+  CHECK(refused(section(text_root.out()), "no valid version 1 header"));
+  CHECK(refused("", "missing header"));
+  CHECK(refused(Bytes("\0", 1), "empty section"));
+  CHECK(refused(section(Bytes(kCarHeaderBytesMax + 1, 'x')), "oversized section of 4097 bytes"));
   // The file format's second version begins like this (0x0a a1 "version" 2).
-  CHECK(refused(Bytes("\x0a\xa1\x67version\x02", 11), "the header"));
+  CHECK(refused(Bytes("\x0a\xa1\x67version\x02", 11), "no valid version 1 header"));
 }
 
 TEST_CASE("blocks that are none, and those of others") {
   const Bytes header = car_header({});
-  CHECK(refused(header + Bytes("\0", 1), "an empty part"));
-  CHECK(refused(header + Bytes("\x80\0", 2), "a length that is none"));
-  CHECK(refused(header + Bytes(9, '\xff') + "\x01", "a length that is none"));
+  CHECK(refused(header + Bytes("\0", 1), "empty section"));
+  CHECK(refused(header + Bytes("\x80\0", 2), "invalid section length"));
+  CHECK(refused(header + Bytes(9, '\xff') + "\x01", "invalid section length"));
   Bytes huge;
   append_varint(huge, kCarSectionBytesMax + 1);
-  CHECK(refused(header + huge, "a part of"));
+  CHECK(refused(header + huge, "oversized section of"));
   CHECK(refused(header + section("x"), "without a CID"));
   CHECK(refused(header + section("\x12\x20short"), "without a CID"));
   CHECK(refused(header + section(Bytes("\x02\x71\x12\x01x", 5)), "without a CID"));

@@ -124,7 +124,7 @@ TEST_CASE("what is no value is invalid_params") {
     REQUIRE_FALSE(cbor.ok());
     CHECK(cbor.error().code == Code::invalid_params);
   }
-  CHECK(encode("[9223372036854775808]").error().message.find("In quotes, as text") !=
+  CHECK(encode("[9223372036854775808]").error().message.find("in quotes to store it as text") !=
         std::string::npos);
   CHECK(encode(std::string(128, '[') + std::string(128, ']'), 1000).ok());
   CHECK_FALSE(encode(std::string(129, '[') + std::string(129, ']'), 1000).ok());

@@ -229,7 +229,7 @@ TEST_CASE_FIXTURE(Backed, "a list that is damaged, hostile or of another version
     CHECK(replaced("rocksdb/CURRENT", name).find("damaged") != std::string::npos);
   CHECK(replaced("did:key:me", "did:key:\x1b[2J").find("damaged") != std::string::npos);
   CHECK(replaced("backup 1", "backup 2").find("another version") != std::string::npos);
-  CHECK(replaced(" store.key", " rocksdb/x").find("without store.key") != std::string::npos);
+  CHECK(replaced(" store.key", " rocksdb/x").find("missing store.key") != std::string::npos);
   fs::remove(to + "/BACKUP");
   CHECK(message_of(restore(to, again)).find("no backup") != std::string::npos);
   CHECK(message_of(restore(to + "/nowhere", again)).find("no backup") != std::string::npos);
@@ -241,7 +241,7 @@ TEST_CASE_FIXTURE(Backed, "only an empty folder is restored into, and one that w
   CHECK(message_of(restore(to, temp.data())).find("in use") != std::string::npos);
   fs::create_directory(again);
   spill(again + "/mine", "precious");
-  CHECK(message_of(restore(to, again)).find("mine is in it") != std::string::npos);
+  CHECK(message_of(restore(to, again)).find("it contains mine") != std::string::npos);
   CHECK(slurp(again + "/mine") == "precious");
   fs::remove(again + "/mine");
   fs::create_directory(again + "/rocksdb");
