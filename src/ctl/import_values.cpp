@@ -18,7 +18,10 @@ bool has_digit(std::string_view text) {
   return text.find_first_of("0123456789") != text.npos;
 }
 
-bool begins_with_iso_date(std::string_view text) {
+/// An ISO date, a Julian day or a Unix time. A number of up to five digits is none of these in
+/// practice: it is how a spreadsheet counts days.
+bool is_sqlite_date(std::string_view text) {
+  if (plain_number(text, '.')) return text.substr(0, text.find('.')).size() > 5;
   constexpr std::string_view kPattern = "0000-00-00";
   return std::ranges::equal(text.substr(0, kPattern.size()), kPattern, {},
                             [](char c) { return c >= '0' && c <= '9' ? '0' : c; });
@@ -40,8 +43,7 @@ Result<void> ImportValues::inspect(const CsvRow& row) {
     if (columns_[i].type == ImportColumn::Type::number) {
       PTWOP_CHECK(inspect_number(row, i));
     } else if (columns_[i].type == ImportColumn::Type::date) {
-      if (!odd_date_ && !text.empty() && !begins_with_iso_date(text) && !plain_number(text, '.'))
-        odd_date_ = cell_at(row, i);
+      if (!odd_date_ && !text.empty() && !is_sqlite_date(text)) odd_date_ = cell_at(row, i);
     } else if (new_table_ && !number_as_text_ && text.find(',') != text.npos &&
                (plain_number(text, ',') || plain_number(text, '.'))) {
       number_as_text_ = cell_at(row, i);
@@ -143,8 +145,8 @@ std::vector<std::string> ImportValues::notes() const {
     warn(needs_comma_, "has a decimal comma, so all numbers were read that way.");
   warn(word_, "is not a number. Such cells were stored as text, which sum() and avg() count as 0.");
   warn(odd_date_,
-       "is not a date of the form YYYY-MM-DD. Such cells were stored as text, which SQLite's date "
-       "functions do not read.");
+       "is not a date of the form YYYY-MM-DD. Such cells were not converted, so SQLite's date "
+       "functions will not read them correctly.");
   warn(number_as_text_,
        "was stored as text, and SQLite calculates only with the digits before its comma. To store "
        "numbers, create the table with numeric columns before the import.");

@@ -203,6 +203,7 @@ class Files(unittest.TestCase):
 
     def test_warnings_about_dates_and_totals(self):
         self.reads("day\n2024-01-02\n01/02/2024\n", "day date", [["2024-01-02"], ["01/02/2024"]], warning='line 3: "01/02/2024".*YYYY-MM-DD')
+        self.reads("day\n2460311.5\n1704153600\n45293\n", "day date", [[2460311.5], [1704153600], [45293]], warning='line 4: "45293".*YYYY-MM-DD')
         self.reads("name,amount\nAnn,2\nTotal,2\n", AMOUNTS, [["Ann", 2], ["Total", 2]], warning="line 3: .*totals")
 
     def test_skip(self):
