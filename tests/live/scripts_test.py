@@ -39,7 +39,7 @@ class Arguments(unittest.TestCase):
 
 
 class Packages(fixtures.FolderCase):
-    """A copy of the scripts on a system where none of our packages is installed and apt-get only records its arguments."""
+    """A copy of the scripts on a system that has only npm, provided by another package, and where apt-get only records its arguments."""
 
     def setUp(self):
         super().setUp()
@@ -47,7 +47,7 @@ class Packages(fixtures.FolderCase):
         self.log = self.folder / "apt.log"
         self.log.touch()
         (self.folder / "bin").mkdir()
-        for name, script in {"dpkg-query": "echo ii dpkg", "apt-cache": "echo known", "apt-get": f'echo "$@" >>{self.log}',
+        for name, script in {"dpkg-query": "echo 'ii dpkg, one (= 1), npm'", "apt-cache": "echo known", "apt-get": f'echo "$@" >>{self.log}',
                              "sudo": '[ "$1" != -n ] || shift; exec "$@"'}.items():
             (self.folder / "bin" / name).write_text(f"#!/bin/sh\n{script}\n")
             (self.folder / "bin" / name).chmod(0o755)
@@ -69,6 +69,9 @@ class Packages(fixtures.FolderCase):
         self.assertEqual(self.setup("live-page"), (0, ["chromium"]))
         code, installed = self.setup("test,lint")
         self.assertEqual((code, installed.count("python3-venv"), "shellcheck" in installed, "chromium" in installed), (0, 1, True, False))
+
+    def test_a_provided_package_counts_as_installed(self):
+        self.assertEqual(self.setup("live-bundle"), (0, ["chromium"]))
 
     def test_on_a_terminal_it_asks_first(self):
         for typed in (b"n\n", b"\x04"):

@@ -110,7 +110,7 @@ class Selection(unittest.TestCase):
 
     def test_selected_suites_get_their_packages(self):
         self.assertEqual(self.purposes("lint"), {"lint"})
-        self.assertEqual(self.purposes("live page", "live kubo", ci="true"), {"live-page", "live-kubo"})
+        self.assertEqual(self.purposes("live systemd", "live kubo", ci="true"), {"live-systemd", "live-kubo"})
         self.assertEqual(self.purposes("live rpc"), set())
 
     def test_every_purpose_for_a_suite_names_one(self):
