@@ -10,6 +10,8 @@ add_project_arguments(
   cpp.get_supported_arguments('-Wshadow', '-Wnon-virtual-dtor', '-Wno-missing-field-initializers',
     # g++ 12 reports these falsely on std::string, std::variant and fmt at -O2
     '-Wno-restrict', '-Wno-maybe-uninitialized', '-Wno-stringop-overflow'),
+  # Keeps the checkout's path out of __FILE__, so that ccache serves every checkout.
+  '-fmacro-prefix-map=@0@/='.format(meson.project_source_root()),
   '-DPTWOP_VERSION="@0@"'.format(meson.project_version()),
   language: 'cpp')
 
