@@ -125,7 +125,7 @@ engine::Retention keeping_of(const Request& request, size_t first) {
   return out;
 }
 
-/// Whether it does so without being told. (Why a `count` does not: DECISIONS.md.)
+/// Whether a new channel has retention by default (engine/compaction/README.md, "Design").
 bool forgets(const types::Type& type) { return type.is_crdt() && !type.is_sum(); }
 
 Result<void> check_keeping(const engine::Retention& kept, const types::Type& type) {
