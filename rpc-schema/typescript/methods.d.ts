@@ -792,43 +792,43 @@ export interface TokenRemoveResult {
 
 export interface Methods {
   channel: {
-    /** Follow a channel: what changed since an earlier answer. */
+    /** Read a channel's change feed. */
     changes(channel: string, more?: { since?: string | Array<string>; prefix?: string; limit?: number; wait_ms?: number }): Promise<ChannelChangesResult>;
-    /** Tokens of all that this replica has applied. */
+    /** Get this replica's version vector as position tokens. */
     clock(channel: string): Promise<ChannelClockResult>;
     /** Create a channel. */
     create(name: string, type: string, more?: { public?: boolean; history_ms?: number; keep_ms?: number }): Promise<ChannelOpened>;
-    /** Write a channel to a file. */
+    /** Export a channel to a CAR file. */
     export(channel: string, to: string, more?: { list?: string; since?: string | Array<string> }): Promise<ChannelExportResult>;
-    /** Give somebody a role in a channel. */
+    /** Grant a role in a channel. */
     grant(channel: string, id: string, role: string, more?: { adopt?: boolean }): Promise<ChannelGrantResult>;
-    /** Take in a channel from a file. */
+    /** Import a channel from a CAR file. */
     import(from_: string, more?: { name?: string }): Promise<ChannelImportResult>;
-    /** Show one channel with its lists and peers. */
+    /** Show a channel's details, lists and peers. */
     info(channel: string): Promise<ChannelInfoResult>;
-    /** Make a ticket by which somebody may join. */
+    /** Create an invitation ticket for a channel. */
     invite(channel: string, role: string, more?: { ttl_ms?: number; once?: boolean }): Promise<ChannelInviteResult>;
-    /** Join a channel by its address or a ticket. */
+    /** Join a channel by address or ticket. */
     join(address: string, more?: { name?: string }): Promise<ChannelOpened>;
     /** Leave a channel and remove its local data. */
     leave(channel: string): Promise<ChannelLeaveResult>;
-    /** Show the channels of this replica. */
+    /** List the channels on this replica. */
     list(): Promise<ChannelListResult>;
-    /** Show who may do what in a channel. */
+    /** List a channel's members and their roles. */
     members(channel: string, more?: { history?: boolean }): Promise<ChannelMembersResult>;
-    /** Give a channel a new key for what is written from now on. */
+    /** Rotate a channel's encryption key. */
     rekey(channel: string): Promise<ChannelRekeyResult>;
-    /** Make a channel what it was at some time. */
+    /** Revert a channel to an earlier point in time. */
     revert(channel: string, to: number, more?: { prefix?: string; dry_run?: boolean; request?: string }): Promise<ChannelRevertResult>;
-    /** End somebody's roles in a channel. */
+    /** Revoke a member's roles, or a ticket. */
     revoke(channel: string, id: string): Promise<ChannelRevokeResult>;
-    /** Say how long a channel keeps what was. */
+    /** Set a channel's history retention. */
     set(channel: string, more?: { history_ms?: number; keep_ms?: number }): Promise<ChannelSetResult>;
-    /** Let one branch of a forked list count. */
+    /** Resolve a forked list by accepting one branch. */
     settle(channel: string, list: string, more?: { upto?: number }): Promise<ChannelSettleResult>;
-    /** Look through a channel, here and in Kubo. */
+    /** Verify a channel's integrity, locally and in Kubo. */
     verify(channel: string, more?: { repair?: boolean }): Promise<ChannelVerifyResult>;
-    /** Wait until what tokens name is here. */
+    /** Wait until writes have been replicated. */
     wait(channel: string, at: string | Array<string>, more?: { timeout_ms?: number; peer?: string }): Promise<ChannelWaitResult>;
   };
   count: {
@@ -840,35 +840,35 @@ export interface Methods {
     list(channel: string, more?: { prefix?: string; after?: string; limit?: number }): Promise<CountListResult>;
   };
   doc: {
-    /** Put, patch and delete several documents, all or nothing. */
+    /** Put, patch and delete several documents atomically. */
     batch(channel: string, ops: Array<DocOp | DocOp1 | DocOp2>, more?: { request?: string }): Promise<DocBatchResult>;
     /** Delete a document. */
     del(channel: string, id: string, more?: { if_version?: number }): Promise<DocDelResult>;
-    /** Read a document, or a place in it. */
+    /** Read a document or one of its fields. */
     get(channel: string, id: string, more?: { path?: string; as_of?: number }): Promise<DocEntry>;
-    /** List the changes of a document. */
+    /** List the changes to a document. */
     history(channel: string, id: string, more?: { after?: string; limit?: number }): Promise<DocHistoryResult>;
-    /** Find documents fast by what they have at a path. */
+    /** Create or drop a secondary index on a document field. */
     index(channel: string, more?: { path?: string; drop?: boolean }): Promise<DocIndexResult>;
     /** List documents. */
     list(channel: string, more?: { prefix?: string; after?: string; limit?: number; reverse?: boolean; as_of?: number }): Promise<DocListResult>;
     /** Change fields of a document. */
     patch(channel: string, id: string, patch: { [name: string]: Value }, more?: { request?: string; if_version?: number }): Promise<DocPatchResult>;
-    /** Set a document. */
+    /** Create or replace a document. */
     put(channel: string, id: string, value: { [name: string]: Value }, more?: { ttl_ms?: number; request?: string; if_version?: number; held?: boolean }): Promise<DocPutResult>;
   };
   identity: {
-    /** Write the private key to a file. */
+    /** Export the private key to a file. */
     export(to: string, more?: { clear?: boolean }): Promise<IdentityExportResult>;
-    /** Become who a file's private key is. */
+    /** Replace this daemon's identity with a key from a file. */
     import(from_: string): Promise<IdentityImportResult>;
-    /** Take a new private key, and all roles along. */
+    /** Rotate the private key, keeping all channel roles. */
     rotate(): Promise<IdentityRotateResult>;
-    /** Show who this daemon is. */
+    /** Show this daemon's identity. */
     show(): Promise<IdentityShowResult>;
   };
   kv: {
-    /** Put and delete several keys, all or nothing. */
+    /** Put and delete several keys atomically. */
     batch(channel: string, ops: Array<KvOp | KvOp1>, more?: { request?: string }): Promise<KvBatchResult>;
     /** Delete a key. */
     del(channel: string, key: string, more?: { if_version?: number }): Promise<KvDelResult>;
@@ -884,11 +884,11 @@ export interface Methods {
   log: {
     /** Append an entry. */
     add(channel: string, value: Value, more?: { request?: string }): Promise<LogAddResult>;
-    /** Hide an entry. */
+    /** Delete a log entry. */
     del(channel: string, id: string): Promise<LogDelResult>;
     /** Read an entry. */
     get(channel: string, id: string): Promise<LogEntry>;
-    /** List entries in the channel's order. */
+    /** List log entries in order. */
     list(channel: string, more?: { after?: string; limit?: number; reverse?: boolean }): Promise<LogListResult>;
   };
   query: {
@@ -896,13 +896,13 @@ export interface Methods {
     close(cursor: string): Promise<QueryCloseResult>;
     /** Read the next rows of a query. */
     next(cursor: string, more?: { limit?: number; timeout_ms?: number }): Promise<QueryNextResult>;
-    /** Ask a question in SQL over the channels that are here. */
+    /** Run a SQL query across the channels on this replica. */
     run(sql: string, more?: { args?: Value; limit?: number; timeout_ms?: number; cursor?: boolean }): Promise<QueryRunResult>;
   };
   raft: {
-    /** Let a member vote. */
+    /** Add a voter to a channel's Raft group. */
     add(channel: string, id: string, more?: { timeout_ms?: number }): Promise<RaftAddResult>;
-    /** What a group wrote that was replaced. */
+    /** List the writes discarded by `raft.restore`. */
     aside(channel: string, more?: { after?: string; limit?: number }): Promise<RaftAsideResult>;
     /** Delete a key. */
     del(channel: string, key: string, more?: { if_version?: number; request?: string; timeout_ms?: number }): Promise<RaftDelResult>;
@@ -910,69 +910,69 @@ export interface Methods {
     get(channel: string, key: string, more?: { stale?: boolean; timeout_ms?: number }): Promise<RaftGetResult>;
     /** List keys and values. */
     list(channel: string, more?: { prefix?: string; after?: string; limit?: number; reverse?: boolean; stale?: boolean; timeout_ms?: number }): Promise<RaftListResult>;
-    /** Take a lock. */
+    /** Acquire a distributed lock. */
     lock(channel: string, name: string, ttl_ms: number, more?: { wait_ms?: number; request?: string; timeout_ms?: number }): Promise<RaftLockResult>;
     /** Set a key. */
     put(channel: string, key: string, value: Value, more?: { if_version?: number; ttl_ms?: number; request?: string; timeout_ms?: number }): Promise<RaftPutResult>;
-    /** Let a member vote no longer. */
+    /** Remove a voter from a channel's Raft group. */
     remove(channel: string, id: string, more?: { timeout_ms?: number }): Promise<RaftRemoveResult>;
-    /** Hold a lock longer. */
+    /** Extend a lock's lease. */
     renew(channel: string, name: string, token: number, more?: { ttl_ms?: number; timeout_ms?: number }): Promise<RaftRenewResult>;
-    /** Go on where a majority is gone for good. */
+    /** Force a new Raft group after a permanent loss of quorum. */
     restore(channel: string, more?: { timeout_ms?: number; partition?: string }): Promise<RaftRestoreResult>;
-    /** Who decides, and whether they can. */
+    /** Show the Raft leader, voters and quorum status. */
     status(channel: string): Promise<RaftStatusResult>;
-    /** Several steps at once, if conditions hold. */
+    /** Run a conditional transaction (compare-and-swap). */
     txn(channel: string, if_: Array<RaftTxnIf>, then: Array<RaftStep | RaftStep1 | RaftStep2>, more?: { else?: Array<RaftStep | RaftStep1 | RaftStep2>; request?: string; timeout_ms?: number }): Promise<RaftTxnResult>;
-    /** Let a lock go. */
+    /** Release a lock. */
     unlock(channel: string, name: string, token: number, more?: { timeout_ms?: number }): Promise<RaftUnlockResult>;
   };
   rpc: {
-    /** The OpenRPC document of this interface. */
+    /** Get the OpenRPC document for this API. */
     discover(): Promise<RpcDiscoverResult>;
   };
   sql: {
-    /** Begin a transaction over several calls. */
+    /** Begin an interactive transaction. */
     begin(channel: string, more?: { partition?: string; wait_ms?: number }): Promise<SqlBeginResult>;
-    /** End a transaction, which then counts. */
+    /** Commit a transaction. */
     commit(tx: string, more?: { timeout_ms?: number }): Promise<SqlCommitResult>;
-    /** Run statements, all of them or none. */
+    /** Run SQL statements in one atomic transaction. */
     exec(channel: string, statements: Array<SqlExecStatements>, more?: { partition?: string; request?: string; tx?: string; timeout_ms?: number; session?: Session }): Promise<SqlExecResult>;
-    /** Write a database to a plain SQLite file. */
+    /** Export a database to a plain SQLite file. */
     export(channel: string, file: string, more?: { partition?: string }): Promise<SqlExportResult>;
-    /** Make a plain SQLite file a database of a channel. */
+    /** Import a plain SQLite file into a channel. */
     import(channel: string, file: string, more?: { partition?: string; schema?: number }): Promise<SqlImportResult>;
-    /** Give all databases of a channel the next schema. */
+    /** Apply a schema migration to all databases of a channel. */
     migrate(channel: string, version: number, statements: Array<SqlMigrateStatements>, more?: { timeout_ms?: number }): Promise<SqlMigrateResult>;
-    /** List the databases of a channel. */
+    /** List the databases (partitions) of a channel. */
     partitions(channel: string, more?: { after?: string; limit?: number }): Promise<SqlPartitionsResult>;
-    /** Say who keeps a partition. */
+    /** Choose the voters that store a partition. */
     place(channel: string, partition: string, more?: { voters?: Array<string>; drop?: boolean; timeout_ms?: number }): Promise<SqlPlaceResult>;
-    /** Ask a database. */
+    /** Run a SELECT on a sql channel. */
     query(channel: string, sql: string, more?: { args?: Value; partition?: string; stale?: boolean; limit?: number; timeout_ms?: number; session?: Session }): Promise<SqlQueryResult>;
-    /** End a transaction, of which nothing counts. */
+    /** Roll back a transaction. */
     rollback(tx: string): Promise<SqlRollbackResult>;
   };
   system: {
-    /** Back up the whole data folder while it is in use. */
+    /** Back up the data folder while the daemon runs. */
     backup(to: string): Promise<SystemBackupResult>;
-    /** Show version, identity, Kubo and what is pending. */
+    /** Show the version, identity, Kubo status and pending work. */
     info(): Promise<SystemInfoResult>;
-    /** Tell whether the daemon is ready. */
+    /** Check whether the daemon is ready. */
     ready(): Promise<SystemReadyResult>;
-    /** Counters since start. */
+    /** Show statistics since the daemon started. */
     stats(): Promise<SystemStatsResult>;
     /** Stop the daemon. */
     stop(): Promise<SystemStopResult>;
   };
   token: {
-    /** Let somebody in over HTTP. */
+    /** Create an access token for the HTTP API. */
     add(name: string, role: string, more?: { channels?: Array<string>; ttl_ms?: number }): Promise<TokenAddResult>;
-    /** Make a link that opens the page, signed in. */
+    /** Create a sign-in link for the web page. */
     link(more?: { role?: string }): Promise<TokenLinkResult>;
-    /** List who may come over HTTP. */
+    /** List the HTTP access tokens. */
     list(): Promise<TokenListResult>;
-    /** Take a token back. */
+    /** Revoke an HTTP access token. */
     remove(name: string): Promise<TokenRemoveResult>;
   };
 }

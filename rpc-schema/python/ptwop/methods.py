@@ -801,11 +801,11 @@ class Channel:
         self._call = call
 
     def changes(self, channel: str, *, since: str | List[str] | None = None, prefix: str | None = None, limit: int | None = None, wait_ms: int | None = None) -> ChannelChangesResult:
-        """Follow a channel: what changed since an earlier answer."""
+        """Read a channel's change feed."""
         return cast("ChannelChangesResult", self._call("channel.changes", {"channel": channel, "since": since, "prefix": prefix, "limit": limit, "wait_ms": wait_ms}))
 
     def clock(self, channel: str) -> ChannelClockResult:
-        """Tokens of all that this replica has applied."""
+        """Get this replica's version vector as position tokens."""
         return cast("ChannelClockResult", self._call("channel.clock", {"channel": channel}))
 
     def create(self, name: str, type: str, *, public: bool | None = None, history_ms: int | None = None, keep_ms: int | None = None) -> ChannelOpened:
@@ -813,27 +813,27 @@ class Channel:
         return cast("ChannelOpened", self._call("channel.create", {"name": name, "type": type, "public": public, "history_ms": history_ms, "keep_ms": keep_ms}))
 
     def export(self, channel: str, to: str, *, list: str | None = None, since: str | List[str] | None = None) -> ChannelExportResult:
-        """Write a channel to a file."""
+        """Export a channel to a CAR file."""
         return cast("ChannelExportResult", self._call("channel.export", {"channel": channel, "to": to, "list": list, "since": since}))
 
     def grant(self, channel: str, id: str, role: str, *, adopt: bool | None = None) -> ChannelGrantResult:
-        """Give somebody a role in a channel."""
+        """Grant a role in a channel."""
         return cast("ChannelGrantResult", self._call("channel.grant", {"channel": channel, "id": id, "role": role, "adopt": adopt}))
 
     def import_(self, from_: str, *, name: str | None = None) -> ChannelImportResult:
-        """Take in a channel from a file."""
+        """Import a channel from a CAR file."""
         return cast("ChannelImportResult", self._call("channel.import", {"from": from_, "name": name}))
 
     def info(self, channel: str) -> ChannelInfoResult:
-        """Show one channel with its lists and peers."""
+        """Show a channel's details, lists and peers."""
         return cast("ChannelInfoResult", self._call("channel.info", {"channel": channel}))
 
     def invite(self, channel: str, role: str, *, ttl_ms: int | None = None, once: bool | None = None) -> ChannelInviteResult:
-        """Make a ticket by which somebody may join."""
+        """Create an invitation ticket for a channel."""
         return cast("ChannelInviteResult", self._call("channel.invite", {"channel": channel, "role": role, "ttl_ms": ttl_ms, "once": once}))
 
     def join(self, address: str, *, name: str | None = None) -> ChannelOpened:
-        """Join a channel by its address or a ticket."""
+        """Join a channel by address or ticket."""
         return cast("ChannelOpened", self._call("channel.join", {"address": address, "name": name}))
 
     def leave(self, channel: str) -> ChannelLeaveResult:
@@ -841,39 +841,39 @@ class Channel:
         return cast("ChannelLeaveResult", self._call("channel.leave", {"channel": channel}))
 
     def list(self) -> ChannelListResult:
-        """Show the channels of this replica."""
+        """List the channels on this replica."""
         return cast("ChannelListResult", self._call("channel.list", {}))
 
     def members(self, channel: str, *, history: bool | None = None) -> ChannelMembersResult:
-        """Show who may do what in a channel."""
+        """List a channel's members and their roles."""
         return cast("ChannelMembersResult", self._call("channel.members", {"channel": channel, "history": history}))
 
     def rekey(self, channel: str) -> ChannelRekeyResult:
-        """Give a channel a new key for what is written from now on."""
+        """Rotate a channel's encryption key."""
         return cast("ChannelRekeyResult", self._call("channel.rekey", {"channel": channel}))
 
     def revert(self, channel: str, to: int, *, prefix: str | None = None, dry_run: bool | None = None, request: str | None = None) -> ChannelRevertResult:
-        """Make a channel what it was at some time."""
+        """Revert a channel to an earlier point in time."""
         return cast("ChannelRevertResult", self._call("channel.revert", {"channel": channel, "to": to, "prefix": prefix, "dry_run": dry_run, "request": request}))
 
     def revoke(self, channel: str, id: str) -> ChannelRevokeResult:
-        """End somebody's roles in a channel."""
+        """Revoke a member's roles, or a ticket."""
         return cast("ChannelRevokeResult", self._call("channel.revoke", {"channel": channel, "id": id}))
 
     def set(self, channel: str, *, history_ms: int | None = None, keep_ms: int | None = None) -> ChannelSetResult:
-        """Say how long a channel keeps what was."""
+        """Set a channel's history retention."""
         return cast("ChannelSetResult", self._call("channel.set", {"channel": channel, "history_ms": history_ms, "keep_ms": keep_ms}))
 
     def settle(self, channel: str, list: str, *, upto: int | None = None) -> ChannelSettleResult:
-        """Let one branch of a forked list count."""
+        """Resolve a forked list by accepting one branch."""
         return cast("ChannelSettleResult", self._call("channel.settle", {"channel": channel, "list": list, "upto": upto}))
 
     def verify(self, channel: str, *, repair: bool | None = None) -> ChannelVerifyResult:
-        """Look through a channel, here and in Kubo."""
+        """Verify a channel's integrity, locally and in Kubo."""
         return cast("ChannelVerifyResult", self._call("channel.verify", {"channel": channel, "repair": repair}))
 
     def wait(self, channel: str, at: str | List[str], *, timeout_ms: int | None = None, peer: str | None = None) -> ChannelWaitResult:
-        """Wait until what tokens name is here."""
+        """Wait until writes have been replicated."""
         return cast("ChannelWaitResult", self._call("channel.wait", {"channel": channel, "at": at, "timeout_ms": timeout_ms, "peer": peer}))
 
 
@@ -899,7 +899,7 @@ class Doc:
         self._call = call
 
     def batch(self, channel: str, ops: List[DocOp | DocOp1 | DocOp2], *, request: str | None = None) -> DocBatchResult:
-        """Put, patch and delete several documents, all or nothing."""
+        """Put, patch and delete several documents atomically."""
         return cast("DocBatchResult", self._call("doc.batch", {"channel": channel, "ops": ops, "request": request}))
 
     def del_(self, channel: str, id: str, *, if_version: int | None = None) -> DocDelResult:
@@ -907,15 +907,15 @@ class Doc:
         return cast("DocDelResult", self._call("doc.del", {"channel": channel, "id": id, "if_version": if_version}))
 
     def get(self, channel: str, id: str, *, path: str | None = None, as_of: int | None = None) -> DocEntry:
-        """Read a document, or a place in it."""
+        """Read a document or one of its fields."""
         return cast("DocEntry", self._call("doc.get", {"channel": channel, "id": id, "path": path, "as_of": as_of}))
 
     def history(self, channel: str, id: str, *, after: str | None = None, limit: int | None = None) -> DocHistoryResult:
-        """List the changes of a document."""
+        """List the changes to a document."""
         return cast("DocHistoryResult", self._call("doc.history", {"channel": channel, "id": id, "after": after, "limit": limit}))
 
     def index(self, channel: str, *, path: str | None = None, drop: bool | None = None) -> DocIndexResult:
-        """Find documents fast by what they have at a path."""
+        """Create or drop a secondary index on a document field."""
         return cast("DocIndexResult", self._call("doc.index", {"channel": channel, "path": path, "drop": drop}))
 
     def list(self, channel: str, *, prefix: str | None = None, after: str | None = None, limit: int | None = None, reverse: bool | None = None, as_of: int | None = None) -> DocListResult:
@@ -927,7 +927,7 @@ class Doc:
         return cast("DocPatchResult", self._call("doc.patch", {"channel": channel, "id": id, "patch": patch, "request": request, "if_version": if_version}))
 
     def put(self, channel: str, id: str, value: dict[str, Value], *, ttl_ms: int | None = None, request: str | None = None, if_version: int | None = None, held: bool | None = None) -> DocPutResult:
-        """Set a document."""
+        """Create or replace a document."""
         return cast("DocPutResult", self._call("doc.put", {"channel": channel, "id": id, "value": value, "ttl_ms": ttl_ms, "request": request, "if_version": if_version, "held": held}))
 
 
@@ -936,19 +936,19 @@ class Identity:
         self._call = call
 
     def export(self, to: str, *, clear: bool | None = None) -> IdentityExportResult:
-        """Write the private key to a file."""
+        """Export the private key to a file."""
         return cast("IdentityExportResult", self._call("identity.export", {"to": to, "clear": clear}))
 
     def import_(self, from_: str) -> IdentityImportResult:
-        """Become who a file's private key is."""
+        """Replace this daemon's identity with a key from a file."""
         return cast("IdentityImportResult", self._call("identity.import", {"from": from_}))
 
     def rotate(self) -> IdentityRotateResult:
-        """Take a new private key, and all roles along."""
+        """Rotate the private key, keeping all channel roles."""
         return cast("IdentityRotateResult", self._call("identity.rotate", {}))
 
     def show(self) -> IdentityShowResult:
-        """Show who this daemon is."""
+        """Show this daemon's identity."""
         return cast("IdentityShowResult", self._call("identity.show", {}))
 
 
@@ -957,7 +957,7 @@ class Kv:
         self._call = call
 
     def batch(self, channel: str, ops: List[KvOp | KvOp1], *, request: str | None = None) -> KvBatchResult:
-        """Put and delete several keys, all or nothing."""
+        """Put and delete several keys atomically."""
         return cast("KvBatchResult", self._call("kv.batch", {"channel": channel, "ops": ops, "request": request}))
 
     def del_(self, channel: str, key: str, *, if_version: int | None = None) -> KvDelResult:
@@ -990,7 +990,7 @@ class Log:
         return cast("LogAddResult", self._call("log.add", {"channel": channel, "value": value, "request": request}))
 
     def del_(self, channel: str, id: str) -> LogDelResult:
-        """Hide an entry."""
+        """Delete a log entry."""
         return cast("LogDelResult", self._call("log.del", {"channel": channel, "id": id}))
 
     def get(self, channel: str, id: str) -> LogEntry:
@@ -998,7 +998,7 @@ class Log:
         return cast("LogEntry", self._call("log.get", {"channel": channel, "id": id}))
 
     def list(self, channel: str, *, after: str | None = None, limit: int | None = None, reverse: bool | None = None) -> LogListResult:
-        """List entries in the channel's order."""
+        """List log entries in order."""
         return cast("LogListResult", self._call("log.list", {"channel": channel, "after": after, "limit": limit, "reverse": reverse}))
 
 
@@ -1015,7 +1015,7 @@ class Query:
         return cast("QueryNextResult", self._call("query.next", {"cursor": cursor, "limit": limit, "timeout_ms": timeout_ms}))
 
     def run(self, sql: str, *, args: Value | None = None, limit: int | None = None, timeout_ms: int | None = None, cursor: bool | None = None) -> QueryRunResult:
-        """Ask a question in SQL over the channels that are here."""
+        """Run a SQL query across the channels on this replica."""
         return cast("QueryRunResult", self._call("query.run", {"sql": sql, "args": args, "limit": limit, "timeout_ms": timeout_ms, "cursor": cursor}))
 
 
@@ -1024,11 +1024,11 @@ class Raft:
         self._call = call
 
     def add(self, channel: str, id: str, *, timeout_ms: int | None = None) -> RaftAddResult:
-        """Let a member vote."""
+        """Add a voter to a channel's Raft group."""
         return cast("RaftAddResult", self._call("raft.add", {"channel": channel, "id": id, "timeout_ms": timeout_ms}))
 
     def aside(self, channel: str, *, after: str | None = None, limit: int | None = None) -> RaftAsideResult:
-        """What a group wrote that was replaced."""
+        """List the writes discarded by `raft.restore`."""
         return cast("RaftAsideResult", self._call("raft.aside", {"channel": channel, "after": after, "limit": limit}))
 
     def del_(self, channel: str, key: str, *, if_version: int | None = None, request: str | None = None, timeout_ms: int | None = None) -> RaftDelResult:
@@ -1044,7 +1044,7 @@ class Raft:
         return cast("RaftListResult", self._call("raft.list", {"channel": channel, "prefix": prefix, "after": after, "limit": limit, "reverse": reverse, "stale": stale, "timeout_ms": timeout_ms}))
 
     def lock(self, channel: str, name: str, ttl_ms: int, *, wait_ms: int | None = None, request: str | None = None, timeout_ms: int | None = None) -> RaftLockResult:
-        """Take a lock."""
+        """Acquire a distributed lock."""
         return cast("RaftLockResult", self._call("raft.lock", {"channel": channel, "name": name, "ttl_ms": ttl_ms, "wait_ms": wait_ms, "request": request, "timeout_ms": timeout_ms}))
 
     def put(self, channel: str, key: str, value: Value, *, if_version: int | None = None, ttl_ms: int | None = None, request: str | None = None, timeout_ms: int | None = None) -> RaftPutResult:
@@ -1052,27 +1052,27 @@ class Raft:
         return cast("RaftPutResult", self._call("raft.put", {"channel": channel, "key": key, "value": value, "if_version": if_version, "ttl_ms": ttl_ms, "request": request, "timeout_ms": timeout_ms}))
 
     def remove(self, channel: str, id: str, *, timeout_ms: int | None = None) -> RaftRemoveResult:
-        """Let a member vote no longer."""
+        """Remove a voter from a channel's Raft group."""
         return cast("RaftRemoveResult", self._call("raft.remove", {"channel": channel, "id": id, "timeout_ms": timeout_ms}))
 
     def renew(self, channel: str, name: str, token: int, *, ttl_ms: int | None = None, timeout_ms: int | None = None) -> RaftRenewResult:
-        """Hold a lock longer."""
+        """Extend a lock's lease."""
         return cast("RaftRenewResult", self._call("raft.renew", {"channel": channel, "name": name, "token": token, "ttl_ms": ttl_ms, "timeout_ms": timeout_ms}))
 
     def restore(self, channel: str, *, timeout_ms: int | None = None, partition: str | None = None) -> RaftRestoreResult:
-        """Go on where a majority is gone for good."""
+        """Force a new Raft group after a permanent loss of quorum."""
         return cast("RaftRestoreResult", self._call("raft.restore", {"channel": channel, "timeout_ms": timeout_ms, "partition": partition}))
 
     def status(self, channel: str) -> RaftStatusResult:
-        """Who decides, and whether they can."""
+        """Show the Raft leader, voters and quorum status."""
         return cast("RaftStatusResult", self._call("raft.status", {"channel": channel}))
 
     def txn(self, channel: str, if_: List[RaftTxnIf], then: List[RaftStep | RaftStep1 | RaftStep2], *, else_: List[RaftStep | RaftStep1 | RaftStep2] | None = None, request: str | None = None, timeout_ms: int | None = None) -> RaftTxnResult:
-        """Several steps at once, if conditions hold."""
+        """Run a conditional transaction (compare-and-swap)."""
         return cast("RaftTxnResult", self._call("raft.txn", {"channel": channel, "if": if_, "then": then, "else": else_, "request": request, "timeout_ms": timeout_ms}))
 
     def unlock(self, channel: str, name: str, token: int, *, timeout_ms: int | None = None) -> RaftUnlockResult:
-        """Let a lock go."""
+        """Release a lock."""
         return cast("RaftUnlockResult", self._call("raft.unlock", {"channel": channel, "name": name, "token": token, "timeout_ms": timeout_ms}))
 
 
@@ -1081,7 +1081,7 @@ class Rpc:
         self._call = call
 
     def discover(self) -> RpcDiscoverResult:
-        """The OpenRPC document of this interface."""
+        """Get the OpenRPC document for this API."""
         return cast("RpcDiscoverResult", self._call("rpc.discover", {}))
 
 
@@ -1090,43 +1090,43 @@ class Sql:
         self._call = call
 
     def begin(self, channel: str, *, partition: str | None = None, wait_ms: int | None = None) -> SqlBeginResult:
-        """Begin a transaction over several calls."""
+        """Begin an interactive transaction."""
         return cast("SqlBeginResult", self._call("sql.begin", {"channel": channel, "partition": partition, "wait_ms": wait_ms}))
 
     def commit(self, tx: str, *, timeout_ms: int | None = None) -> SqlCommitResult:
-        """End a transaction, which then counts."""
+        """Commit a transaction."""
         return cast("SqlCommitResult", self._call("sql.commit", {"tx": tx, "timeout_ms": timeout_ms}))
 
     def exec(self, channel: str, statements: List[SqlExecStatements], *, partition: str | None = None, request: str | None = None, tx: str | None = None, timeout_ms: int | None = None, session: Session | None = None) -> SqlExecResult:
-        """Run statements, all of them or none."""
+        """Run SQL statements in one atomic transaction."""
         return cast("SqlExecResult", self._call("sql.exec", {"channel": channel, "statements": statements, "partition": partition, "request": request, "tx": tx, "timeout_ms": timeout_ms, "session": session}))
 
     def export(self, channel: str, file: str, *, partition: str | None = None) -> SqlExportResult:
-        """Write a database to a plain SQLite file."""
+        """Export a database to a plain SQLite file."""
         return cast("SqlExportResult", self._call("sql.export", {"channel": channel, "file": file, "partition": partition}))
 
     def import_(self, channel: str, file: str, *, partition: str | None = None, schema: int | None = None) -> SqlImportResult:
-        """Make a plain SQLite file a database of a channel."""
+        """Import a plain SQLite file into a channel."""
         return cast("SqlImportResult", self._call("sql.import", {"channel": channel, "file": file, "partition": partition, "schema": schema}))
 
     def migrate(self, channel: str, version: int, statements: List[SqlMigrateStatements], *, timeout_ms: int | None = None) -> SqlMigrateResult:
-        """Give all databases of a channel the next schema."""
+        """Apply a schema migration to all databases of a channel."""
         return cast("SqlMigrateResult", self._call("sql.migrate", {"channel": channel, "version": version, "statements": statements, "timeout_ms": timeout_ms}))
 
     def partitions(self, channel: str, *, after: str | None = None, limit: int | None = None) -> SqlPartitionsResult:
-        """List the databases of a channel."""
+        """List the databases (partitions) of a channel."""
         return cast("SqlPartitionsResult", self._call("sql.partitions", {"channel": channel, "after": after, "limit": limit}))
 
     def place(self, channel: str, partition: str, *, voters: List[str] | None = None, drop: bool | None = None, timeout_ms: int | None = None) -> SqlPlaceResult:
-        """Say who keeps a partition."""
+        """Choose the voters that store a partition."""
         return cast("SqlPlaceResult", self._call("sql.place", {"channel": channel, "partition": partition, "voters": voters, "drop": drop, "timeout_ms": timeout_ms}))
 
     def query(self, channel: str, sql: str, *, args: Value | None = None, partition: str | None = None, stale: bool | None = None, limit: int | None = None, timeout_ms: int | None = None, session: Session | None = None) -> SqlQueryResult:
-        """Ask a database."""
+        """Run a SELECT on a sql channel."""
         return cast("SqlQueryResult", self._call("sql.query", {"channel": channel, "sql": sql, "args": args, "partition": partition, "stale": stale, "limit": limit, "timeout_ms": timeout_ms, "session": session}))
 
     def rollback(self, tx: str) -> SqlRollbackResult:
-        """End a transaction, of which nothing counts."""
+        """Roll back a transaction."""
         return cast("SqlRollbackResult", self._call("sql.rollback", {"tx": tx}))
 
 
@@ -1135,19 +1135,19 @@ class System:
         self._call = call
 
     def backup(self, to: str) -> SystemBackupResult:
-        """Back up the whole data folder while it is in use."""
+        """Back up the data folder while the daemon runs."""
         return cast("SystemBackupResult", self._call("system.backup", {"to": to}))
 
     def info(self) -> SystemInfoResult:
-        """Show version, identity, Kubo and what is pending."""
+        """Show the version, identity, Kubo status and pending work."""
         return cast("SystemInfoResult", self._call("system.info", {}))
 
     def ready(self) -> SystemReadyResult:
-        """Tell whether the daemon is ready."""
+        """Check whether the daemon is ready."""
         return cast("SystemReadyResult", self._call("system.ready", {}))
 
     def stats(self) -> SystemStatsResult:
-        """Counters since start."""
+        """Show statistics since the daemon started."""
         return cast("SystemStatsResult", self._call("system.stats", {}))
 
     def stop(self) -> SystemStopResult:
@@ -1160,19 +1160,19 @@ class Token:
         self._call = call
 
     def add(self, name: str, role: str, *, channels: List[str] | None = None, ttl_ms: int | None = None) -> TokenAddResult:
-        """Let somebody in over HTTP."""
+        """Create an access token for the HTTP API."""
         return cast("TokenAddResult", self._call("token.add", {"name": name, "role": role, "channels": channels, "ttl_ms": ttl_ms}))
 
     def link(self, *, role: str | None = None) -> TokenLinkResult:
-        """Make a link that opens the page, signed in."""
+        """Create a sign-in link for the web page."""
         return cast("TokenLinkResult", self._call("token.link", {"role": role}))
 
     def list(self) -> TokenListResult:
-        """List who may come over HTTP."""
+        """List the HTTP access tokens."""
         return cast("TokenListResult", self._call("token.list", {}))
 
     def remove(self, name: str) -> TokenRemoveResult:
-        """Take a token back."""
+        """Revoke an HTTP access token."""
         return cast("TokenRemoveResult", self._call("token.remove", {"name": name}))
 
 
@@ -1197,11 +1197,11 @@ class AsyncChannel:
         self._call = call
 
     async def changes(self, channel: str, *, since: str | List[str] | None = None, prefix: str | None = None, limit: int | None = None, wait_ms: int | None = None) -> ChannelChangesResult:
-        """Follow a channel: what changed since an earlier answer."""
+        """Read a channel's change feed."""
         return cast("ChannelChangesResult", await self._call("channel.changes", {"channel": channel, "since": since, "prefix": prefix, "limit": limit, "wait_ms": wait_ms}))
 
     async def clock(self, channel: str) -> ChannelClockResult:
-        """Tokens of all that this replica has applied."""
+        """Get this replica's version vector as position tokens."""
         return cast("ChannelClockResult", await self._call("channel.clock", {"channel": channel}))
 
     async def create(self, name: str, type: str, *, public: bool | None = None, history_ms: int | None = None, keep_ms: int | None = None) -> ChannelOpened:
@@ -1209,27 +1209,27 @@ class AsyncChannel:
         return cast("ChannelOpened", await self._call("channel.create", {"name": name, "type": type, "public": public, "history_ms": history_ms, "keep_ms": keep_ms}))
 
     async def export(self, channel: str, to: str, *, list: str | None = None, since: str | List[str] | None = None) -> ChannelExportResult:
-        """Write a channel to a file."""
+        """Export a channel to a CAR file."""
         return cast("ChannelExportResult", await self._call("channel.export", {"channel": channel, "to": to, "list": list, "since": since}))
 
     async def grant(self, channel: str, id: str, role: str, *, adopt: bool | None = None) -> ChannelGrantResult:
-        """Give somebody a role in a channel."""
+        """Grant a role in a channel."""
         return cast("ChannelGrantResult", await self._call("channel.grant", {"channel": channel, "id": id, "role": role, "adopt": adopt}))
 
     async def import_(self, from_: str, *, name: str | None = None) -> ChannelImportResult:
-        """Take in a channel from a file."""
+        """Import a channel from a CAR file."""
         return cast("ChannelImportResult", await self._call("channel.import", {"from": from_, "name": name}))
 
     async def info(self, channel: str) -> ChannelInfoResult:
-        """Show one channel with its lists and peers."""
+        """Show a channel's details, lists and peers."""
         return cast("ChannelInfoResult", await self._call("channel.info", {"channel": channel}))
 
     async def invite(self, channel: str, role: str, *, ttl_ms: int | None = None, once: bool | None = None) -> ChannelInviteResult:
-        """Make a ticket by which somebody may join."""
+        """Create an invitation ticket for a channel."""
         return cast("ChannelInviteResult", await self._call("channel.invite", {"channel": channel, "role": role, "ttl_ms": ttl_ms, "once": once}))
 
     async def join(self, address: str, *, name: str | None = None) -> ChannelOpened:
-        """Join a channel by its address or a ticket."""
+        """Join a channel by address or ticket."""
         return cast("ChannelOpened", await self._call("channel.join", {"address": address, "name": name}))
 
     async def leave(self, channel: str) -> ChannelLeaveResult:
@@ -1237,39 +1237,39 @@ class AsyncChannel:
         return cast("ChannelLeaveResult", await self._call("channel.leave", {"channel": channel}))
 
     async def list(self) -> ChannelListResult:
-        """Show the channels of this replica."""
+        """List the channels on this replica."""
         return cast("ChannelListResult", await self._call("channel.list", {}))
 
     async def members(self, channel: str, *, history: bool | None = None) -> ChannelMembersResult:
-        """Show who may do what in a channel."""
+        """List a channel's members and their roles."""
         return cast("ChannelMembersResult", await self._call("channel.members", {"channel": channel, "history": history}))
 
     async def rekey(self, channel: str) -> ChannelRekeyResult:
-        """Give a channel a new key for what is written from now on."""
+        """Rotate a channel's encryption key."""
         return cast("ChannelRekeyResult", await self._call("channel.rekey", {"channel": channel}))
 
     async def revert(self, channel: str, to: int, *, prefix: str | None = None, dry_run: bool | None = None, request: str | None = None) -> ChannelRevertResult:
-        """Make a channel what it was at some time."""
+        """Revert a channel to an earlier point in time."""
         return cast("ChannelRevertResult", await self._call("channel.revert", {"channel": channel, "to": to, "prefix": prefix, "dry_run": dry_run, "request": request}))
 
     async def revoke(self, channel: str, id: str) -> ChannelRevokeResult:
-        """End somebody's roles in a channel."""
+        """Revoke a member's roles, or a ticket."""
         return cast("ChannelRevokeResult", await self._call("channel.revoke", {"channel": channel, "id": id}))
 
     async def set(self, channel: str, *, history_ms: int | None = None, keep_ms: int | None = None) -> ChannelSetResult:
-        """Say how long a channel keeps what was."""
+        """Set a channel's history retention."""
         return cast("ChannelSetResult", await self._call("channel.set", {"channel": channel, "history_ms": history_ms, "keep_ms": keep_ms}))
 
     async def settle(self, channel: str, list: str, *, upto: int | None = None) -> ChannelSettleResult:
-        """Let one branch of a forked list count."""
+        """Resolve a forked list by accepting one branch."""
         return cast("ChannelSettleResult", await self._call("channel.settle", {"channel": channel, "list": list, "upto": upto}))
 
     async def verify(self, channel: str, *, repair: bool | None = None) -> ChannelVerifyResult:
-        """Look through a channel, here and in Kubo."""
+        """Verify a channel's integrity, locally and in Kubo."""
         return cast("ChannelVerifyResult", await self._call("channel.verify", {"channel": channel, "repair": repair}))
 
     async def wait(self, channel: str, at: str | List[str], *, timeout_ms: int | None = None, peer: str | None = None) -> ChannelWaitResult:
-        """Wait until what tokens name is here."""
+        """Wait until writes have been replicated."""
         return cast("ChannelWaitResult", await self._call("channel.wait", {"channel": channel, "at": at, "timeout_ms": timeout_ms, "peer": peer}))
 
 
@@ -1295,7 +1295,7 @@ class AsyncDoc:
         self._call = call
 
     async def batch(self, channel: str, ops: List[DocOp | DocOp1 | DocOp2], *, request: str | None = None) -> DocBatchResult:
-        """Put, patch and delete several documents, all or nothing."""
+        """Put, patch and delete several documents atomically."""
         return cast("DocBatchResult", await self._call("doc.batch", {"channel": channel, "ops": ops, "request": request}))
 
     async def del_(self, channel: str, id: str, *, if_version: int | None = None) -> DocDelResult:
@@ -1303,15 +1303,15 @@ class AsyncDoc:
         return cast("DocDelResult", await self._call("doc.del", {"channel": channel, "id": id, "if_version": if_version}))
 
     async def get(self, channel: str, id: str, *, path: str | None = None, as_of: int | None = None) -> DocEntry:
-        """Read a document, or a place in it."""
+        """Read a document or one of its fields."""
         return cast("DocEntry", await self._call("doc.get", {"channel": channel, "id": id, "path": path, "as_of": as_of}))
 
     async def history(self, channel: str, id: str, *, after: str | None = None, limit: int | None = None) -> DocHistoryResult:
-        """List the changes of a document."""
+        """List the changes to a document."""
         return cast("DocHistoryResult", await self._call("doc.history", {"channel": channel, "id": id, "after": after, "limit": limit}))
 
     async def index(self, channel: str, *, path: str | None = None, drop: bool | None = None) -> DocIndexResult:
-        """Find documents fast by what they have at a path."""
+        """Create or drop a secondary index on a document field."""
         return cast("DocIndexResult", await self._call("doc.index", {"channel": channel, "path": path, "drop": drop}))
 
     async def list(self, channel: str, *, prefix: str | None = None, after: str | None = None, limit: int | None = None, reverse: bool | None = None, as_of: int | None = None) -> DocListResult:
@@ -1323,7 +1323,7 @@ class AsyncDoc:
         return cast("DocPatchResult", await self._call("doc.patch", {"channel": channel, "id": id, "patch": patch, "request": request, "if_version": if_version}))
 
     async def put(self, channel: str, id: str, value: dict[str, Value], *, ttl_ms: int | None = None, request: str | None = None, if_version: int | None = None, held: bool | None = None) -> DocPutResult:
-        """Set a document."""
+        """Create or replace a document."""
         return cast("DocPutResult", await self._call("doc.put", {"channel": channel, "id": id, "value": value, "ttl_ms": ttl_ms, "request": request, "if_version": if_version, "held": held}))
 
 
@@ -1332,19 +1332,19 @@ class AsyncIdentity:
         self._call = call
 
     async def export(self, to: str, *, clear: bool | None = None) -> IdentityExportResult:
-        """Write the private key to a file."""
+        """Export the private key to a file."""
         return cast("IdentityExportResult", await self._call("identity.export", {"to": to, "clear": clear}))
 
     async def import_(self, from_: str) -> IdentityImportResult:
-        """Become who a file's private key is."""
+        """Replace this daemon's identity with a key from a file."""
         return cast("IdentityImportResult", await self._call("identity.import", {"from": from_}))
 
     async def rotate(self) -> IdentityRotateResult:
-        """Take a new private key, and all roles along."""
+        """Rotate the private key, keeping all channel roles."""
         return cast("IdentityRotateResult", await self._call("identity.rotate", {}))
 
     async def show(self) -> IdentityShowResult:
-        """Show who this daemon is."""
+        """Show this daemon's identity."""
         return cast("IdentityShowResult", await self._call("identity.show", {}))
 
 
@@ -1353,7 +1353,7 @@ class AsyncKv:
         self._call = call
 
     async def batch(self, channel: str, ops: List[KvOp | KvOp1], *, request: str | None = None) -> KvBatchResult:
-        """Put and delete several keys, all or nothing."""
+        """Put and delete several keys atomically."""
         return cast("KvBatchResult", await self._call("kv.batch", {"channel": channel, "ops": ops, "request": request}))
 
     async def del_(self, channel: str, key: str, *, if_version: int | None = None) -> KvDelResult:
@@ -1386,7 +1386,7 @@ class AsyncLog:
         return cast("LogAddResult", await self._call("log.add", {"channel": channel, "value": value, "request": request}))
 
     async def del_(self, channel: str, id: str) -> LogDelResult:
-        """Hide an entry."""
+        """Delete a log entry."""
         return cast("LogDelResult", await self._call("log.del", {"channel": channel, "id": id}))
 
     async def get(self, channel: str, id: str) -> LogEntry:
@@ -1394,7 +1394,7 @@ class AsyncLog:
         return cast("LogEntry", await self._call("log.get", {"channel": channel, "id": id}))
 
     async def list(self, channel: str, *, after: str | None = None, limit: int | None = None, reverse: bool | None = None) -> LogListResult:
-        """List entries in the channel's order."""
+        """List log entries in order."""
         return cast("LogListResult", await self._call("log.list", {"channel": channel, "after": after, "limit": limit, "reverse": reverse}))
 
 
@@ -1411,7 +1411,7 @@ class AsyncQuery:
         return cast("QueryNextResult", await self._call("query.next", {"cursor": cursor, "limit": limit, "timeout_ms": timeout_ms}))
 
     async def run(self, sql: str, *, args: Value | None = None, limit: int | None = None, timeout_ms: int | None = None, cursor: bool | None = None) -> QueryRunResult:
-        """Ask a question in SQL over the channels that are here."""
+        """Run a SQL query across the channels on this replica."""
         return cast("QueryRunResult", await self._call("query.run", {"sql": sql, "args": args, "limit": limit, "timeout_ms": timeout_ms, "cursor": cursor}))
 
 
@@ -1420,11 +1420,11 @@ class AsyncRaft:
         self._call = call
 
     async def add(self, channel: str, id: str, *, timeout_ms: int | None = None) -> RaftAddResult:
-        """Let a member vote."""
+        """Add a voter to a channel's Raft group."""
         return cast("RaftAddResult", await self._call("raft.add", {"channel": channel, "id": id, "timeout_ms": timeout_ms}))
 
     async def aside(self, channel: str, *, after: str | None = None, limit: int | None = None) -> RaftAsideResult:
-        """What a group wrote that was replaced."""
+        """List the writes discarded by `raft.restore`."""
         return cast("RaftAsideResult", await self._call("raft.aside", {"channel": channel, "after": after, "limit": limit}))
 
     async def del_(self, channel: str, key: str, *, if_version: int | None = None, request: str | None = None, timeout_ms: int | None = None) -> RaftDelResult:
@@ -1440,7 +1440,7 @@ class AsyncRaft:
         return cast("RaftListResult", await self._call("raft.list", {"channel": channel, "prefix": prefix, "after": after, "limit": limit, "reverse": reverse, "stale": stale, "timeout_ms": timeout_ms}))
 
     async def lock(self, channel: str, name: str, ttl_ms: int, *, wait_ms: int | None = None, request: str | None = None, timeout_ms: int | None = None) -> RaftLockResult:
-        """Take a lock."""
+        """Acquire a distributed lock."""
         return cast("RaftLockResult", await self._call("raft.lock", {"channel": channel, "name": name, "ttl_ms": ttl_ms, "wait_ms": wait_ms, "request": request, "timeout_ms": timeout_ms}))
 
     async def put(self, channel: str, key: str, value: Value, *, if_version: int | None = None, ttl_ms: int | None = None, request: str | None = None, timeout_ms: int | None = None) -> RaftPutResult:
@@ -1448,27 +1448,27 @@ class AsyncRaft:
         return cast("RaftPutResult", await self._call("raft.put", {"channel": channel, "key": key, "value": value, "if_version": if_version, "ttl_ms": ttl_ms, "request": request, "timeout_ms": timeout_ms}))
 
     async def remove(self, channel: str, id: str, *, timeout_ms: int | None = None) -> RaftRemoveResult:
-        """Let a member vote no longer."""
+        """Remove a voter from a channel's Raft group."""
         return cast("RaftRemoveResult", await self._call("raft.remove", {"channel": channel, "id": id, "timeout_ms": timeout_ms}))
 
     async def renew(self, channel: str, name: str, token: int, *, ttl_ms: int | None = None, timeout_ms: int | None = None) -> RaftRenewResult:
-        """Hold a lock longer."""
+        """Extend a lock's lease."""
         return cast("RaftRenewResult", await self._call("raft.renew", {"channel": channel, "name": name, "token": token, "ttl_ms": ttl_ms, "timeout_ms": timeout_ms}))
 
     async def restore(self, channel: str, *, timeout_ms: int | None = None, partition: str | None = None) -> RaftRestoreResult:
-        """Go on where a majority is gone for good."""
+        """Force a new Raft group after a permanent loss of quorum."""
         return cast("RaftRestoreResult", await self._call("raft.restore", {"channel": channel, "timeout_ms": timeout_ms, "partition": partition}))
 
     async def status(self, channel: str) -> RaftStatusResult:
-        """Who decides, and whether they can."""
+        """Show the Raft leader, voters and quorum status."""
         return cast("RaftStatusResult", await self._call("raft.status", {"channel": channel}))
 
     async def txn(self, channel: str, if_: List[RaftTxnIf], then: List[RaftStep | RaftStep1 | RaftStep2], *, else_: List[RaftStep | RaftStep1 | RaftStep2] | None = None, request: str | None = None, timeout_ms: int | None = None) -> RaftTxnResult:
-        """Several steps at once, if conditions hold."""
+        """Run a conditional transaction (compare-and-swap)."""
         return cast("RaftTxnResult", await self._call("raft.txn", {"channel": channel, "if": if_, "then": then, "else": else_, "request": request, "timeout_ms": timeout_ms}))
 
     async def unlock(self, channel: str, name: str, token: int, *, timeout_ms: int | None = None) -> RaftUnlockResult:
-        """Let a lock go."""
+        """Release a lock."""
         return cast("RaftUnlockResult", await self._call("raft.unlock", {"channel": channel, "name": name, "token": token, "timeout_ms": timeout_ms}))
 
 
@@ -1477,7 +1477,7 @@ class AsyncRpc:
         self._call = call
 
     async def discover(self) -> RpcDiscoverResult:
-        """The OpenRPC document of this interface."""
+        """Get the OpenRPC document for this API."""
         return cast("RpcDiscoverResult", await self._call("rpc.discover", {}))
 
 
@@ -1486,43 +1486,43 @@ class AsyncSql:
         self._call = call
 
     async def begin(self, channel: str, *, partition: str | None = None, wait_ms: int | None = None) -> SqlBeginResult:
-        """Begin a transaction over several calls."""
+        """Begin an interactive transaction."""
         return cast("SqlBeginResult", await self._call("sql.begin", {"channel": channel, "partition": partition, "wait_ms": wait_ms}))
 
     async def commit(self, tx: str, *, timeout_ms: int | None = None) -> SqlCommitResult:
-        """End a transaction, which then counts."""
+        """Commit a transaction."""
         return cast("SqlCommitResult", await self._call("sql.commit", {"tx": tx, "timeout_ms": timeout_ms}))
 
     async def exec(self, channel: str, statements: List[SqlExecStatements], *, partition: str | None = None, request: str | None = None, tx: str | None = None, timeout_ms: int | None = None, session: Session | None = None) -> SqlExecResult:
-        """Run statements, all of them or none."""
+        """Run SQL statements in one atomic transaction."""
         return cast("SqlExecResult", await self._call("sql.exec", {"channel": channel, "statements": statements, "partition": partition, "request": request, "tx": tx, "timeout_ms": timeout_ms, "session": session}))
 
     async def export(self, channel: str, file: str, *, partition: str | None = None) -> SqlExportResult:
-        """Write a database to a plain SQLite file."""
+        """Export a database to a plain SQLite file."""
         return cast("SqlExportResult", await self._call("sql.export", {"channel": channel, "file": file, "partition": partition}))
 
     async def import_(self, channel: str, file: str, *, partition: str | None = None, schema: int | None = None) -> SqlImportResult:
-        """Make a plain SQLite file a database of a channel."""
+        """Import a plain SQLite file into a channel."""
         return cast("SqlImportResult", await self._call("sql.import", {"channel": channel, "file": file, "partition": partition, "schema": schema}))
 
     async def migrate(self, channel: str, version: int, statements: List[SqlMigrateStatements], *, timeout_ms: int | None = None) -> SqlMigrateResult:
-        """Give all databases of a channel the next schema."""
+        """Apply a schema migration to all databases of a channel."""
         return cast("SqlMigrateResult", await self._call("sql.migrate", {"channel": channel, "version": version, "statements": statements, "timeout_ms": timeout_ms}))
 
     async def partitions(self, channel: str, *, after: str | None = None, limit: int | None = None) -> SqlPartitionsResult:
-        """List the databases of a channel."""
+        """List the databases (partitions) of a channel."""
         return cast("SqlPartitionsResult", await self._call("sql.partitions", {"channel": channel, "after": after, "limit": limit}))
 
     async def place(self, channel: str, partition: str, *, voters: List[str] | None = None, drop: bool | None = None, timeout_ms: int | None = None) -> SqlPlaceResult:
-        """Say who keeps a partition."""
+        """Choose the voters that store a partition."""
         return cast("SqlPlaceResult", await self._call("sql.place", {"channel": channel, "partition": partition, "voters": voters, "drop": drop, "timeout_ms": timeout_ms}))
 
     async def query(self, channel: str, sql: str, *, args: Value | None = None, partition: str | None = None, stale: bool | None = None, limit: int | None = None, timeout_ms: int | None = None, session: Session | None = None) -> SqlQueryResult:
-        """Ask a database."""
+        """Run a SELECT on a sql channel."""
         return cast("SqlQueryResult", await self._call("sql.query", {"channel": channel, "sql": sql, "args": args, "partition": partition, "stale": stale, "limit": limit, "timeout_ms": timeout_ms, "session": session}))
 
     async def rollback(self, tx: str) -> SqlRollbackResult:
-        """End a transaction, of which nothing counts."""
+        """Roll back a transaction."""
         return cast("SqlRollbackResult", await self._call("sql.rollback", {"tx": tx}))
 
 
@@ -1531,19 +1531,19 @@ class AsyncSystem:
         self._call = call
 
     async def backup(self, to: str) -> SystemBackupResult:
-        """Back up the whole data folder while it is in use."""
+        """Back up the data folder while the daemon runs."""
         return cast("SystemBackupResult", await self._call("system.backup", {"to": to}))
 
     async def info(self) -> SystemInfoResult:
-        """Show version, identity, Kubo and what is pending."""
+        """Show the version, identity, Kubo status and pending work."""
         return cast("SystemInfoResult", await self._call("system.info", {}))
 
     async def ready(self) -> SystemReadyResult:
-        """Tell whether the daemon is ready."""
+        """Check whether the daemon is ready."""
         return cast("SystemReadyResult", await self._call("system.ready", {}))
 
     async def stats(self) -> SystemStatsResult:
-        """Counters since start."""
+        """Show statistics since the daemon started."""
         return cast("SystemStatsResult", await self._call("system.stats", {}))
 
     async def stop(self) -> SystemStopResult:
@@ -1556,19 +1556,19 @@ class AsyncToken:
         self._call = call
 
     async def add(self, name: str, role: str, *, channels: List[str] | None = None, ttl_ms: int | None = None) -> TokenAddResult:
-        """Let somebody in over HTTP."""
+        """Create an access token for the HTTP API."""
         return cast("TokenAddResult", await self._call("token.add", {"name": name, "role": role, "channels": channels, "ttl_ms": ttl_ms}))
 
     async def link(self, *, role: str | None = None) -> TokenLinkResult:
-        """Make a link that opens the page, signed in."""
+        """Create a sign-in link for the web page."""
         return cast("TokenLinkResult", await self._call("token.link", {"role": role}))
 
     async def list(self) -> TokenListResult:
-        """List who may come over HTTP."""
+        """List the HTTP access tokens."""
         return cast("TokenListResult", await self._call("token.list", {}))
 
     async def remove(self, name: str) -> TokenRemoveResult:
-        """Take a token back."""
+        """Revoke an HTTP access token."""
         return cast("TokenRemoveResult", await self._call("token.remove", {"name": name}))
 
 
