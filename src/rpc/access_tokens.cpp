@@ -12,9 +12,9 @@ namespace ptwop::rpc {
 namespace {
 
 constexpr size_t kSecretBytes = 32;
-constexpr std::string_view kPrefix = "ptwop_";  ///< So that one is known where it should not be.
+constexpr std::string_view kPrefix = "ptwop_";  ///< Makes a leaked token easy to recognize.
 constexpr size_t kFileBytesMax = 1 << 20;
-constexpr uint64_t kPageMs = 12ull * 3600 * 1000;  ///< So long a page stays signed in.
+constexpr uint64_t kSessionMs = 12ull * 3600 * 1000;  ///< Lifetime of a browser session.
 
 Bytes hash_of(std::string_view secret) {
   Bytes out(crypto_generichash_BYTES, '\0');
@@ -67,12 +67,12 @@ Result<void> AccessTokens::open(std::string path) {
   return {};
 }
 
-Result<void> AccessTokens::keep(ByHash tokens) {
+Result<void> AccessTokens::save(ByHash tokens) {
   std::string text;
   json::Writer w(text);
   w.array();
   for (const auto& [hash, token] : tokens) {
-    if (!token->kept) continue;
+    if (!token->persistent) continue;
     w.object().key("name").string(token->name).key("hash").string(hex(hash));
     w.key("role").string(role_name(token->role)).key("expires_ms").number(token->expires_ms);
     w.key("channels").array();
@@ -91,17 +91,19 @@ Result<std::string> AccessTokens::add(AccessToken token) {
   const std::lock_guard lock(mutex_);
   for (const auto& [hash, other] : by_hash_)
     if (other->name == token.name)
-      return fail(Code::exists, fmt::format("There is a token named \"{}\": remove it first, or "
-                                            "choose another name.",
-                                            token.name));
-  if (!token.kept) return put(by_hash_, std::move(token));
+      return fail(
+          Code::exists,
+          fmt::format(
+              "A token named \"{}\" already exists. Remove it first, or choose another name.",
+              token.name));
+  if (!token.persistent) return put(by_hash_, std::move(token));
   ByHash next = by_hash_;
   std::string secret = put(next, std::move(token));
-  PTWOP_CHECK(keep(std::move(next)));
+  PTWOP_CHECK(save(std::move(next)));
   return secret;
 }
 
-/// Gives its secret.
+/// Inserts `token` under the hash of a new random secret, and returns the secret.
 std::string AccessTokens::put(ByHash& tokens, AccessToken token) {
   Bytes random(kSecretBytes, '\0');
   randombytes_buf(random.data(), random.size());
@@ -113,14 +115,14 @@ std::string AccessTokens::put(ByHash& tokens, AccessToken token) {
 std::optional<std::string> AccessTokens::exchange(std::string_view secret, uint64_t wall_ms) {
   const std::lock_guard lock(mutex_);
   std::erase_if(by_hash_, [&](const auto& item) {
-    return !item.second->kept && !item.second->good(wall_ms);
+    return !item.second->persistent && !item.second->valid(wall_ms);
   });
   const auto found = by_hash_.find(hash_of(secret));
   if (found == by_hash_.end() || !found->second->once) return std::nullopt;
   AccessToken token = *found->second;
   by_hash_.erase(found);
   token.once = false;
-  token.expires_ms = wall_ms + kPageMs;
+  token.expires_ms = wall_ms + kSessionMs;
   return put(by_hash_, std::move(token));
 }
 
@@ -133,7 +135,7 @@ Result<void> AccessTokens::remove(std::string_view name) {
   const auto token = found->second;
   ByHash next = by_hash_;
   next.erase(found->first);
-  PTWOP_CHECK(keep(std::move(next)));
+  PTWOP_CHECK(save(std::move(next)));
   *token->removed = true;
   return {};
 }
@@ -151,7 +153,7 @@ std::shared_ptr<const AccessToken> AccessTokens::find(std::string_view secret,
   const Bytes hash = hash_of(secret);
   const std::lock_guard lock(mutex_);
   const auto found = by_hash_.find(hash);
-  return found != by_hash_.end() && found->second->good(wall_ms) && !found->second->once
+  return found != by_hash_.end() && found->second->valid(wall_ms) && !found->second->once
              ? found->second
              : nullptr;
 }

@@ -1,5 +1,5 @@
-// Who may come without being a user of this machine: whoever has a token. Only hashes are kept, in
-// a file of the data folder.
+// Bearer tokens that authenticate HTTP clients. Only the hashes of their secrets are stored, in a
+// file in the data folder.
 #pragma once
 #include <atomic>
 #include <map>
@@ -19,37 +19,43 @@ namespace ptwop::rpc {
 struct AccessToken {
   std::string name;
   ClientRole role = ClientRole::read;
-  std::vector<std::string> channels;  ///< Their addresses; none: all that there are, and the rest.
-  uint64_t expires_ms = 0;            ///< 0: never
-  bool kept = true;                   ///< Beyond the daemon's end.
-  bool once = false;                  ///< Only good for getting another one, once.
-  /// Copies share it: what is under way for a token that was removed gives nothing any more.
+  /// Addresses of the channels that the token may access. Empty means all channels, and also the
+  /// methods that take no channel.
+  std::vector<std::string> channels;
+  uint64_t expires_ms = 0;  ///< Unix time; 0 means never.
+  bool persistent = true;   ///< Saved to disk, so it survives a restart.
+  bool once = false;        ///< Can only be exchanged for another token, once.
+  /// Set when the token is removed. All copies share the flag, so requests in progress see it too.
   std::shared_ptr<std::atomic<bool>> removed = std::make_shared<std::atomic<bool>>(false);
 
-  /// Whether what this channel has, and that it exists, is for it.
+  /// True if the token may access this channel. Other channels must appear not to exist.
   bool sees(std::string_view address) const;
-  bool good(uint64_t wall_ms) const {
+  bool valid(uint64_t wall_ms) const {
     return !*removed && (expires_ms == 0 || wall_ms < expires_ms);
   }
 };
 
-/// Safe from any thread.
+/// The daemon's set of access tokens. Thread-safe.
 class AccessTokens {
  public:
-  /// What `path` has; no such file: there are none. From then on changes are kept there.
+  /// Loads the tokens from `path`, and saves later changes there. A missing file means no tokens.
+  /// Error: corrupt, or an I/O error.
   Result<void> open(std::string path);
-  /// Gives the secret, which is nowhere else. Error: exists.
+  /// Adds `token` and returns its newly generated secret, which is not stored. Error: exists, if
+  /// the name is taken.
   Result<std::string> add(AccessToken token);
-  /// For the secret of one that is good once: another, for as long as a person looks at a page.
+  /// Consumes a single-use token and returns the secret of a new one, for a browser session of 12
+  /// hours. Returns nullopt if `secret` is not that of a valid single-use token.
   std::optional<std::string> exchange(std::string_view secret, uint64_t wall_ms);
   Result<void> remove(std::string_view name);  ///< Error: not_found.
-  std::vector<AccessToken> all() const;        ///< By name.
-  /// Whose secret this is; null: nobody's, or it has expired.
+  std::vector<AccessToken> all() const;        ///< Sorted by name.
+  /// Returns the token with this secret, or null if it is unknown, expired or single-use.
   std::shared_ptr<const AccessToken> find(std::string_view secret, uint64_t wall_ms) const;
 
  private:
   using ByHash = std::map<std::string, std::shared_ptr<const AccessToken>, std::less<>>;
-  Result<void> keep(ByHash tokens);
+  /// Writes `tokens` to the file, then makes them the current set. The caller must hold `mutex_`.
+  Result<void> save(ByHash tokens);
   static std::string put(ByHash& tokens, AccessToken token);
 
   mutable std::mutex mutex_;

@@ -33,16 +33,16 @@ Result<Clients> Clients::parse(const std::vector<std::string>& rules) {
   for (const std::string& text : rules) {
     const auto rule = rule_from(text);
     if (!rule)
+      return fail(Code::invalid_params,
+                  fmt::format("clients: \"{}\" is not uid:NUMBER=ROLE or gid:NUMBER=ROLE, where "
+                              "ROLE is read, write or admin",
+                              text));
+    if (rule->id == kOverflowId || rule->id == UINT32_MAX)
       return fail(
           Code::invalid_params,
-          fmt::format("clients: \"{}\" is not uid:NUMBER=ROLE or gid:NUMBER=ROLE, with a role of "
-                      "read, write and admin",
-                      text));
-    if (rule->id == kOverflowId || rule->id == UINT32_MAX)
-      return fail(Code::invalid_params,
-                  fmt::format("clients: \"{}\": {} stands for every user that is not known here, "
-                              "so nobody can be named by it",
-                              text, rule->id));
+          fmt::format(
+              "clients: \"{}\": {} stands for every unmapped user, so it cannot be used in a rule",
+              text, rule->id));
     if (std::ranges::any_of(clients.rules_, [&](const Rule& other) {
           return other.group == rule->group && other.id == rule->id;
         }))

@@ -24,9 +24,9 @@ Result<Bytes> place_from(const PageOf& page, const ipld::Cid* channel, std::stri
   const bool valid = raw && raw->size() > 2 * kMarkBytes && raw->starts_with(page_mark(page)) &&
                      (!channel || raw->substr(kMarkBytes, kMarkBytes) == mark_of(*channel));
   if (!valid)
-    return fail(
-        Code::invalid_params,
-        "\"after\" is the \"next\" of an earlier page with the same channel, prefix and reverse.");
+    return fail(Code::invalid_params,
+                "\"after\" must be the \"next\" of an earlier page with the same channel, prefix "
+                "and reverse.");
   return raw->substr(2 * kMarkBytes);
 }
 

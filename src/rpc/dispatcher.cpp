@@ -41,12 +41,12 @@ Envelope open(const json::Value& request) {
 /// What is wrong with it as a request, or nothing.
 std::string_view fault(const Envelope& envelope, bool usable_id) {
   if (!envelope.version || !envelope.version->is(Kind::string) || envelope.version->text != "2.0")
-    return "A request has \"jsonrpc\":\"2.0\".";
+    return "A request must have \"jsonrpc\":\"2.0\".";
   if (!envelope.method || !envelope.method->is(Kind::string))
-    return "A request has a \"method\", a string.";
+    return "A request must have a string \"method\".";
   if (envelope.params && !envelope.params->is(Kind::object) && !envelope.params->is(Kind::array))
-    return "\"params\" is an object or a list.";
-  if (!usable_id) return "An \"id\" is a string, a number or null.";
+    return "\"params\" must be an object or a list.";
+  if (!usable_id) return "\"id\" must be a string, a number or null.";
   return {};
 }
 
@@ -58,7 +58,7 @@ Dispatcher::Dispatcher(Backend& backend, std::shared_ptr<Mailbox> mailbox, Stats
 void Dispatcher::refuse(Code code, std::string message, std::string& out) {
   stats_.refuse(code);
   if (const auto times = refusals_.due())
-    log::warn("rpc", "refused what is no request", {{"last", message}, {"times", *times}});
+    log::warn("rpc", "refused an invalid request", {{"last", message}, {"times", *times}});
   append_error(out, "null", fail(code, std::move(message)));
 }
 
@@ -67,7 +67,7 @@ Dispatcher::Outcome Dispatcher::start(const json::Value& request, std::string_vi
                                       std::string& out) {
   ++stats_.requests;
   if (!request.is(Kind::object)) {
-    refuse(Code::invalid_request, "A request is an object.", out);
+    refuse(Code::invalid_request, "A request must be an object.", out);
     return Outcome::answered;
   }
   const Envelope envelope = open(request);
@@ -106,8 +106,8 @@ Dispatcher::Outcome Dispatcher::run(const Method& method, const json::Value* par
   if (caller->role() < method.role)
     return refused(
         fail(Code::not_permitted,
-             fmt::format("{} is for the role {}, and this user has the role {} here: it "
-                         "is the daemon's setting `clients` that says so.",
+             fmt::format("{} requires the role {}, but this user has the role {}. The daemon's "
+                         "`clients` setting assigns roles.",
                          method.name, role_name(method.role), role_name(caller->role()))),
         id, out);
   const auto bound = bind_params(method, params);
@@ -143,19 +143,20 @@ Dispatcher::Outcome Dispatcher::run(const Method& method, const json::Value* par
 /// A token is worth less than a user of this machine, and may be for some channels only.
 Result<void> Dispatcher::permitted(const Method& method, const Bound& bound,
                                    const AccessToken& token) const {
-  if (!token.good(backend_.clock->wall_ms())) return token_removed();
+  if (!token.valid(backend_.clock->wall_ms())) return token_removed();
   if (method.local)
-    return fail(Code::not_permitted,
-                fmt::format("{} is there on the unix socket only: it is about files or keys of "
-                            "this machine.",
-                            method.name));
+    return fail(Code::not_permitted, fmt::format("{} is available on the unix socket only, because "
+                                                 "it accesses this machine's files or keys.",
+                                                 method.name));
   if (token.channels.empty() || method.name == "channel.list" || method.name.starts_with("query."))
     return {};
   const auto param = std::ranges::find(method.params, "channel", &Param::name);
   if (param == method.params.end())
-    return fail(Code::not_permitted,
-                fmt::format("This token is for some channels only, and {} is about none of them.",
-                            method.name));
+    return fail(
+        Code::not_permitted,
+        fmt::format(
+            "This token is restricted to specific channels, and {} does not take a channel.",
+            method.name));
   const json::Value* const name = bound[static_cast<size_t>(param - method.params.begin())];
   const engine::ChannelRef channel = name ? backend_.directory->find(name->text) : nullptr;
   if (channel && token.sees(channel->address)) return {};

@@ -1,4 +1,4 @@
-// What the dispatcher calls for a row of the method table.
+// Maps each entry of the method table to the function that the dispatcher calls.
 #pragma once
 #include <cstdint>
 
@@ -6,7 +6,8 @@
 
 namespace ptwop::rpc {
 
-/// Bits of the phases in which a method may be called.
+/// Returns the bit for `phase` in `MethodHandler::phases`, the mask of daemon phases in which a
+/// method may be called.
 constexpr uint8_t in_phase(Phase phase) {
   return static_cast<uint8_t>(1u << static_cast<uint8_t>(phase));
 }
@@ -16,7 +17,7 @@ struct MethodHandler {
   uint8_t phases;
 };
 
-/// From a table that is made along with the method table.
+/// Returns the handler of `method`. The build generates the handlers with the method table.
 const MethodHandler& handler_of(const Method& method);
 
 }  // namespace ptwop::rpc

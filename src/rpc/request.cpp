@@ -22,7 +22,7 @@ std::string_view type_words(ParamType type) {
     case ParamType::moment:
       return "an integer from -2^63 to 2^63-1";
     case ParamType::span:
-      return "a length of time in milliseconds, from 0 to 2^53-1";
+      return "a duration in milliseconds, from 0 to 2^53-1";
     case ParamType::boolean:
       return "true or false";
     case ParamType::object:
@@ -98,7 +98,7 @@ Result<Bound> bind_params(const Method& method, const json::Value* params) {
                   fmt::format("{} needs the parameter \"{}\".", method.name, param.name));
     if (bound[i] && !fits(param.type, *bound[i]))
       return fail(Code::invalid_params,
-                  fmt::format("\"{}\" is {}.", param.name, type_words(param.type)));
+                  fmt::format("\"{}\" must be {}.", param.name, type_words(param.type)));
   }
   return bound;
 }
@@ -121,7 +121,7 @@ struct Later::State {
   State& operator=(const State&) = delete;
   ~State() {
     fail(ptwop::fail(Code::shutting_down,
-                     "The daemon is stopping: this was not done, or not for sure."));
+                     "The daemon is stopping: the request may or may not have been carried out."));
   }
 
   void fail(const Error& error) {

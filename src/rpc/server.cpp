@@ -71,8 +71,7 @@ struct Server::Impl : std::enable_shared_from_this<Impl> {
     };
     connection.session.refuse(
         Code::overloaded,
-        fmt::format("There are {} connections, and no room for more: close some and try again.",
-                    connections.size()));
+        fmt::format("Too many connections ({}). Close some and try again.", connections.size()));
     if (crowd) connection.close();
   }
 

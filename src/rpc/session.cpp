@@ -112,7 +112,8 @@ void Session::start_batch(json::Value document, std::string_view source) {
   if (size == 0 || size > limits::kBatchRequestsMax) {
     part_.dispatcher.refuse(
         Code::invalid_request,
-        fmt::format("A batch holds 1 to {} requests.", limits::kBatchRequestsMax), answer_out());
+        fmt::format("A batch must have 1 to {} requests.", limits::kBatchRequestsMax),
+        answer_out());
     answer_out() += '\n';
     return;
   }

@@ -5,7 +5,8 @@
 namespace ptwop::rpc {
 namespace {
 
-// So much is sent while more is being answered: the client goes on with it meanwhile.
+// Flush once this much output is buffered, so that the client can process early responses while
+// later requests are still running.
 constexpr size_t kEarlyBytes = 4 << 10;
 
 }  // namespace
@@ -25,7 +26,8 @@ void UnixConnection::on_hang_up() {
   on_room();
 }
 
-/// Starts whatever may be started, and reads on unless too much is under way.
+/// Starts as many buffered requests as the session accepts. Applies backpressure by pausing reads
+/// while the session is full.
 void UnixConnection::on_room() {
   bool ready = session.ready();
   while (ready && start_next_line()) {
@@ -33,9 +35,9 @@ void UnixConnection::on_room() {
     ready = session.ready();
   }
   if (ended_ && input().empty() && session.idle()) return finish();
-  // A client that closed its socket gets no answers, but every request that it sent is started.
+  // A client that closed its socket gets no responses, but every request that it sent is started.
   if (ended_ && input().empty() && session.hung_up() && !session.batch_left()) return close();
-  if (ended_ || !ready) watch_for_hang_up();  // reading would not notice it
+  if (ended_ || !ready) watch_for_hang_up();  // no read is pending to detect it
   pause_reading(!ready);
 }
 
@@ -49,12 +51,13 @@ bool UnixConnection::start_next_line() {
     case Framing::Found::nothing:
       return false;
     case Framing::Found::too_long:
-      session.refuse(Code::invalid_request,
-                     fmt::format("A line has at most {} bytes.", limits::kRequestBytesMax));
+      session.refuse(Code::invalid_request, fmt::format("A request line must be at most {} bytes.",
+                                                        limits::kRequestBytesMax));
       return false;
     case Framing::Found::too_deep:
       session.refuse(Code::invalid_request,
-                     fmt::format("A line is at most {} brackets deep.", limits::kRequestDepthMax));
+                     fmt::format("A request must be nested at most {} brackets deep.",
+                                 limits::kRequestDepthMax));
       return false;
   }
   return false;

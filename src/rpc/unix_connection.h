@@ -1,4 +1,4 @@
-// One connection to the unix socket: each line is a request or a batch, and so is each answer.
+// A JSON-RPC connection on the unix socket. Each request, batch and response is one line.
 #pragma once
 #include <functional>
 
@@ -16,8 +16,8 @@ class UnixConnection final : public net::UnixStream {
 
   const net::Peer peer;
   Session session;
-  std::function<void()> on_left;  ///< The client will say no more.
-  std::function<void()> on_gone;  ///< Once, when it is closed.
+  std::function<void()> on_left;  ///< Called when the client has finished sending.
+  std::function<void()> on_gone;  ///< Called once, when the connection is closed.
 
  private:
   void on_input() override { on_room(); }
@@ -28,7 +28,7 @@ class UnixConnection final : public net::UnixStream {
   bool start_next_line();
 
   Framing framing_;
-  bool ended_ = false;  ///< Nothing more will be sent to us.
+  bool ended_ = false;  ///< The input has reached end of file.
 };
 
 }  // namespace ptwop::rpc

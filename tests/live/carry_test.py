@@ -333,7 +333,7 @@ class Hostile(Case):
         for size in (len(self.good) - 1, len(self.good) // 2):
             self.write(self.good[:size])
             message = self.refused(502, self.b, name="c")
-            self.assertRegex(message, r"truncated section at byte \d+.*blocks before it were taken")
+            self.assertRegex(message, r"truncated section at byte \d+.*earlier blocks were imported")
         self.assertTrue(self.b.call("kv.list", channel="c")["entries"])
         self.write(self.good)
         self.assertGreater(self.take(self.b)["taken"], 0)

@@ -74,7 +74,7 @@ class Lock(OfflineCase):
         process, _ = self.start("--", *WAITS)
         refused = self.ctl("--", "echo", "ran", code=HELD)
         self.assertEqual(refused.stdout, "")
-        self.assertIn("Somebody else", refused.stderr)
+        self.assertIn("Another client", refused.stderr)
         self.ctl("--wait", "300ms", "--", "true", code=HELD)
         self.assertEqual(self.end(process, "0\n"), (0, ""))
         self.take(ttl_ms=700)
@@ -105,7 +105,7 @@ class Lock(OfflineCase):
         self.let_go(token)
         code, said = self.end(process)
         self.assertEqual(code, LOST)
-        self.assertIn("not yours any more", said)
+        self.assertIn("no longer hold the lock", said)
 
     def test_lost_before_the_end(self):
         process, token = self.start("--", *WAITS)

@@ -75,7 +75,7 @@ class Three(SeatsCase):
         a.call("raft.put", channel="seats", key="k", value=1)
         with self.assertRaises(RpcError) as refused:
             a.call("raft.restore", channel="seats")
-        self.assertIn("majority is there", str(refused.exception))
+        self.assertIn("still has a quorum", str(refused.exception))
         a.kill()
         b.call("raft.put", channel="seats", key="since", value="then", timeout_ms=20_000)
         for other in (b, c):

@@ -199,7 +199,7 @@ class Verify(fixtures.FolderCase):
         self.assertEqual(self.a.refusal("channel.verify", channel="c", repair=True).code, 201)
         done = self.a.ctl("channel", "verify", "c", "--repair")
         self.assertEqual(done.returncode, 1)
-        self.assertIn("Kubo is not there", done.stderr)
+        self.assertIn("Kubo, which is offline", done.stderr)
 
 
 if __name__ == "__main__":

@@ -13,7 +13,7 @@ namespace ptwop::rpc {
 Result<std::optional<uint64_t>> expiry(const Clock& clock, const json::Value* ttl_ms) {
   if (!ttl_ms || ttl_ms->is(json::Kind::null)) return std::optional<uint64_t>();
   if (!ttl_ms->is(json::Kind::integer) || ttl_ms->integer < 1)
-    return fail(Code::invalid_params, "\"ttl_ms\" is an integer from 1.");
+    return fail(Code::invalid_params, "\"ttl_ms\" must be a positive integer.");
   return std::optional(clock.wall_ms() + static_cast<uint64_t>(ttl_ms->integer));
 }
 
@@ -24,13 +24,13 @@ void append_expiry(std::string& out, uint64_t expires_ms) {
 
 Result<Members> members(const json::Value& object, std::initializer_list<std::string_view> names) {
   if (!object.is(json::Kind::object))
-    return fail(Code::invalid_params, "An operation is an object, and so is what it says.");
+    return fail(Code::invalid_params, "An operation and its arguments must be objects.");
   Members out(names.size());
   for (const auto& [name, value] : object.members) {
     const auto place = std::ranges::find(names, name);
     if (place == names.end())
       return fail(Code::invalid_params,
-                  fmt::format("An operation has no \"{}\" there.", shown(name)));
+                  fmt::format("Unknown field \"{}\" in an operation.", shown(name)));
     out[static_cast<size_t>(place - names.begin())] = &value;
   }
   return out;
@@ -39,8 +39,8 @@ Result<Members> members(const json::Value& object, std::initializer_list<std::st
 Result<Members> one_member(const json::Value& op, std::initializer_list<std::string_view> names) {
   PTWOP_TRY(Members found, members(op, names));
   if (std::ranges::count(found, nullptr) + 1 == static_cast<ptrdiff_t>(names.size())) return found;
-  return fail(Code::invalid_params,
-              fmt::format("An operation is {{\"{}\":{{…}}}}.", fmt::join(names, "\":{…}} or {\"")));
+  return fail(Code::invalid_params, fmt::format("An operation must be {{\"{}\":{{…}}}}.",
+                                                fmt::join(names, "\":{…}} or {\"")));
 }
 
 Result<std::string_view> op_key(std::string_view name, const json::Value* key) {
@@ -53,14 +53,15 @@ Result<std::string_view> op_key(std::string_view name, const json::Value* key) {
 Result<void> expect_version(Write& write, std::string_view key, const json::Value* if_version) {
   if (!if_version || if_version->is(json::Kind::null)) return {};
   if (!if_version->is(json::Kind::integer) || if_version->integer < 0)
-    return fail(Code::invalid_params, "\"if_version\" is a \"version\" that was read, or 0.");
+    return fail(Code::invalid_params,
+                "\"if_version\" must be a \"version\" from an earlier read, or 0.");
   write.expected.push_back({std::string(key), static_cast<uint64_t>(if_version->integer)});
   return {};
 }
 
 Result<void> submit_if(Request& request, Write write, VersionAt version_at) {
   if (write.expected.empty()) return submit_write(request, std::move(write));
-  PTWOP_CHECK(channel_to_read(request, *write.type));  // else what is there cannot be known
+  PTWOP_CHECK(channel_to_read(request, *write.type));  // versions need read access
   write.admit = [expected = std::move(write.expected), then = std::move(write.admit), version_at,
                  &clock = *request.backend.clock](const types::StateReader& state,
                                                   std::vector<Bytes>& ops) -> Result<void> {
@@ -69,8 +70,8 @@ Result<void> submit_if(Request& request, Write write, VersionAt version_at) {
       if (there == version) continue;
       Error error =
           fail(Code::other_version,
-               fmt::format("\"{}\" {}: nothing was written. Read it again, and decide anew.",
-                           shown(key), there ? "has another version" : "is not there"));
+               fmt::format("\"{}\" {}: nothing was written. Read it again before you retry.",
+                           shown(key), there ? "has a different version" : "does not exist"));
       error.data = fmt::format(R"("version":{})", there);
       return error;
     }
@@ -81,7 +82,8 @@ Result<void> submit_if(Request& request, Write write, VersionAt version_at) {
 
 Result<void> read_ops(const Request& request, Write& write, AppendOp append) {
   const json::Value& ops = request.value(1);
-  if (ops.items.empty()) return fail(Code::invalid_params, "\"ops\" has at least one operation.");
+  if (ops.items.empty())
+    return fail(Code::invalid_params, "\"ops\" must have at least one operation.");
   for (const json::Value& op : ops.items) PTWOP_CHECK(append(write, *request.backend.clock, op));
   size_t bytes = 0;
   for (const Bytes& op : write.ops) bytes += op.size();

@@ -1,4 +1,4 @@
-// What kv.batch and doc.batch read of their `ops`.
+// Helpers for parsing and submitting writes: batch operations, TTLs and `if_version` conditions.
 #pragma once
 #include <initializer_list>
 
@@ -6,29 +6,36 @@
 
 namespace ptwop::rpc {
 
-/// When a value written now with this time to live expires; nothing without one.
+/// Returns the Unix time at which a value written now with `ttl_ms` expires, or nullopt if `ttl_ms`
+/// is absent or null. Error: invalid_params, unless it is a positive integer.
 Result<std::optional<uint64_t>> expiry(const Clock& clock, const json::Value* ttl_ms);
 /// Appends `,"expires_ms":…`, or nothing for 0 (never).
 void append_expiry(std::string& out, uint64_t expires_ms);
 
-/// Members of `object` by name, in the order of `names`; invalid_params for any other.
+/// Returns the members of `object` in the order of `names`, with null for those that are absent.
+/// Error: invalid_params, if it is not an object or has any other member.
 using Members = std::vector<const json::Value*>;
 Result<Members> members(const json::Value& object, std::initializer_list<std::string_view> names);
-/// The same, of which there is exactly one: the operation that it is.
+/// Like `members`, but exactly one of `names` must be present. It identifies the kind of operation.
 Result<Members> one_member(const json::Value& op, std::initializer_list<std::string_view> names);
-/// The member called `name`, which says what the operation is about.
+/// Validates and returns an operation's key or document id. `name` is the member's name, for error
+/// messages. Error: invalid_params, unless it is a non-empty string.
 Result<std::string_view> op_key(std::string_view name, const json::Value* key);
 
-/// Notes what `if_version` says, where it says something.
+/// Adds the condition that `key` has version `if_version` to `write`. Does nothing if `if_version`
+/// is absent or null.
 Result<void> expect_version(Write& write, std::string_view key, const json::Value* if_version);
-/// The version that is shown at a key; 0: nothing is.
+/// Returns the current version of `key`, or 0 if it has no value.
 using VersionAt = Result<uint64_t> (*)(const types::StateReader& state, std::string_view key,
                                        uint64_t now_ms);
-/// As submit_write, and only if the versions are there that are expected.
+/// Like submit_write, but the write fails with other_version unless every key in `write.expected`
+/// has its expected version.
 Result<void> submit_if(Request& request, Write write, VersionAt version_at);
 
-/// Reads the request's second parameter: `append` adds one of its elements to the write.
+/// Parses one element of a batch's `ops` and appends it to `write`.
 using AppendOp = Result<void> (*)(Write& write, const Clock& clock, const json::Value& op);
+/// Calls `append` for each element of the request's second parameter, `ops`, which must not be
+/// empty. If the batch is too large, records that error in `write.size`.
 Result<void> read_ops(const Request& request, Write& write, AppendOp append);
 
 }  // namespace ptwop::rpc

@@ -131,10 +131,10 @@ bool forgets(const types::Type& type) { return type.is_crdt() && !type.is_sum();
 Result<void> check_keeping(const engine::Retention& kept, const types::Type& type) {
   if (kept.history_ms && !type.is_crdt())
     return fail(Code::wrong_type,
-                fmt::format("\"history_ms\" is not for channels of type {}.", type.name()));
+                fmt::format("\"history_ms\" does not apply to channels of type {}.", type.name()));
   if (kept.keep_ms && type.name() != "log")
     return fail(Code::wrong_type,
-                "\"keep_ms\" is for log channels. In kv, each key can have a time to live.");
+                "\"keep_ms\" applies only to log channels. In kv, set a time to live on each key.");
   return {};
 }
 
@@ -172,8 +172,9 @@ void render_invitations(json::Writer& w, const std::vector<engine::Invitation>& 
 
 Result<void> check_role(std::string_view role) {
   if (role != "read" && role != "write" && role != "send" && role != "admin")
-    return fail(Code::invalid_params,
-                fmt::format("There is no role \"{}\": read, write, send or admin.", shown(role)));
+    return fail(
+        Code::invalid_params,
+        fmt::format("There is no role \"{}\": use read, write, send or admin.", shown(role)));
   return {};
 }
 
@@ -201,7 +202,7 @@ Result<void> channel_create(Request& request) {
   if (!types::find_type(type)) {
     std::vector<std::string_view> names;
     for (const types::Type* known : types::all_types()) names.push_back(known->name());
-    return fail(Code::invalid_params, fmt::format("There is no type \"{}\": it is one of {}.",
+    return fail(Code::invalid_params, fmt::format("There is no type \"{}\": use one of {}.",
                                                   shown(type), fmt::join(names, ", ")));
   }
   engine::Retention kept = keeping_of(request, 3);
@@ -221,7 +222,7 @@ Result<void> channel_create(Request& request) {
 Result<void> channel_set(Request& request) {
   const engine::Retention kept = keeping_of(request, 1);
   if (!kept.history_ms && !kept.keep_ms)
-    return fail(Code::invalid_params, "Say what to set: \"history_ms\" or \"keep_ms\".");
+    return fail(Code::invalid_params, "Nothing to set: pass \"history_ms\" or \"keep_ms\".");
   if (const auto channel = request.backend.directory->find(request.text(kChannelParam)))
     if (const types::Type* type = channel->type) PTWOP_CHECK(check_keeping(kept, *type));
   return with_channel(
@@ -302,7 +303,7 @@ Result<void> channel_invite(Request& request) {
   const int64_t ttl_ms = request.integer(2);
   PTWOP_CHECK(check_role(role));
   if (ttl_ms < 1 || ttl_ms > kTicketTtlMsMax)
-    return fail(Code::invalid_params, "\"ttl_ms\" is an integer from 1 to ten years' worth.");
+    return fail(Code::invalid_params, "\"ttl_ms\" must be from 1 ms to ten years.");
   return with_channel(
       request, [role = std::string(role), ttl_ms, once = request.boolean(3)](
                    engine::Engine& engine, const std::string& channel, const Later& later) {
@@ -321,7 +322,7 @@ Result<void> channel_rekey(Request& request) {
 
 Result<void> channel_settle(Request& request) {
   const int64_t upto = request.has(2) ? request.integer(2) : INT64_MAX;
-  if (upto < 1) return fail(Code::invalid_params, "\"upto\" is an integer from 1.");
+  if (upto < 1) return fail(Code::invalid_params, "\"upto\" must be a positive integer.");
   return with_channel(
       request, [list = std::string(request.text(1)), upto](
                    engine::Engine& engine, const std::string& channel, const Later& later) {
@@ -353,7 +354,7 @@ Result<void> channel_wait(Request& request) {
   for (const json::Value& item : at.items) tokens.push_back(item.text);
   PTWOP_CHECK(tokens_from(at));
   int64_t timeout_ms = request.integer(2);
-  if (timeout_ms < 0) return fail(Code::invalid_params, "\"timeout_ms\" is an integer from 0.");
+  if (timeout_ms < 0) return fail(Code::invalid_params, "\"timeout_ms\" must not be negative.");
   if (!request.on_socket()) timeout_ms = std::min(timeout_ms, kGuestWaitMsMax);
   const std::string_view peer = request.text(3);
   if (request.has(3) && peer != "any") PTWOP_CHECK(access::key_from_did(peer));

@@ -1,5 +1,5 @@
-// channel.changes. Where a client is, its `at` says alone: how far it has read each list, and what
-// had expired by then. The daemon keeps nothing of those who follow a channel.
+// channel.changes: the change feed. The client's `at` cursor holds its whole position: how far it
+// has read each list, and which expirations it has seen. The daemon keeps no state per client.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -28,8 +28,9 @@ Bytes ids_of(const list::ClockMap& clock) {
   return ipld::sha256(ids).substr(0, 8);
 }
 
-/// How `at` says which lists there are: by their ids; in their order, of which it has a digest; or
-/// with a digest of how far each is, which is good until anything is written.
+/// How an encoded cursor identifies the channel's lists, from largest to smallest encoding. `named`
+/// stores each list's id and position. `in_order` stores the positions and one digest of all ids.
+/// `digest` stores only a digest of ids and positions, so any write invalidates it.
 enum class Lists : uint8_t { named, in_order, digest };
 
 Bytes digest_of(const list::ClockMap& clock) {
@@ -61,22 +62,23 @@ Bytes encode(const FeedCursor& at, const ipld::Cid& channel, Lists form) {
   if (form == Lists::in_order) out += ids_of(clock);
   for (const auto& [id, position] : clock) {
     if (form == Lists::named) out += id.view();
-    const auto told = at.clock.find(id);
-    append_varint(out, told == at.clock.end() ? 0 : told->second.number);
+    const auto reported = at.clock.find(id);
+    append_varint(out, reported == at.clock.end() ? 0 : reported->second.number);
     const auto ahead = at.ahead.find(id);
     if (!at.ahead.empty()) append_varint(out, ahead == at.ahead.end() ? 0 : ahead->second.number);
   }
   return out;
 }
 
+/// Encodes `at` in the most detailed form that fits in kAtBytesMax.
 Bytes encode(const FeedCursor& at, const ipld::Cid& channel) {
   for (const Lists form : {Lists::named, Lists::in_order})
     if (Bytes out = encode(at, channel, form); out.size() <= kAtBytesMax) return out;
   return encode(at, channel, Lists::digest);
 }
 
-/// `now`: the lists that are here, for an `at` that does not name them. Nothing: it is none, or of
-/// other lists than these.
+/// Decodes a cursor. `now` is the current version vector, which supplies the list ids that the
+/// cursor omits. Returns nullopt if the cursor is malformed or its digest does not match `now`.
 std::optional<FeedCursor> decode(BytesView in, const list::ClockMap& now) {
   in.remove_prefix(kMagic.size() + kMarkBytes);
   constexpr size_t kHeadBytes = 1 + 8 + 8;
@@ -124,11 +126,11 @@ std::optional<FeedCursor> decode(BytesView in, const list::ClockMap& now) {
     return in == digest_of(now) ? std::optional(std::move(at)) : std::nullopt;
   }
   const auto take_position = [&](const list::ListId& id) {
-    const auto told = read_varint(in);
+    const auto reported = read_varint(in);
     const auto ahead = flags & 32 ? read_varint(in) : 0;
-    if (told && *told > 0) at.clock[id].number = *told;
+    if (reported && *reported > 0) at.clock[id].number = *reported;
     if (ahead && *ahead > 0) at.ahead[id].number = *ahead;
-    return told && ahead;
+    return reported && ahead;
   };
   if (form == Lists::named) {
     list::ListId id;
@@ -142,7 +144,8 @@ std::optional<FeedCursor> decode(BytesView in, const list::ClockMap& now) {
   return in.empty() ? std::optional(std::move(at)) : std::nullopt;
 }
 
-/// What a client gave: nothing, "now", the `at` of an earlier answer, or tokens.
+/// The parsed `since` parameter: absent, "now", the `at` of an earlier response, or position
+/// tokens.
 struct Since {
   enum class Kind : uint8_t { start, now, at, tokens } kind = Kind::start;
   Bytes at;
@@ -151,8 +154,8 @@ struct Since {
 
 Error bad_since(std::string_view why) {
   return fail(Code::invalid_params,
-              fmt::format("\"since\" {}: give the \"at\" of an earlier answer, what channel.clock "
-                          "gave, or \"now\".",
+              fmt::format("\"since\" {}: pass the \"at\" of an earlier response, the tokens from "
+                          "channel.clock, or \"now\".",
                           why));
 }
 
@@ -165,7 +168,7 @@ Result<Since> since_from(const json::Value* value) {
       return Since{Since::Kind::at, std::move(*raw), {}};
   }
   const auto tokens = tokens_from(*value);
-  if (!tokens) return bad_since("is neither");
+  if (!tokens) return bad_since("is not valid");
   Since since{Since::Kind::tokens, {}, {}};
   for (const list::At& at : *tokens) {
     list::Position& known = since.clock[at.list];
@@ -174,7 +177,7 @@ Result<Since> since_from(const json::Value* value) {
   return since;
 }
 
-/// One call, which may wait more than once until something is there that it asks for.
+/// The state of one channel.changes call. It may wait several times before a change matches.
 struct Call : std::enable_shared_from_this<Call> {
   Call(const Request& request, Later its_later, engine::ChannelRef its_channel)
       : backend(request.backend), later(std::move(its_later)), channel(std::move(its_channel)) {}
@@ -186,8 +189,8 @@ struct Call : std::enable_shared_from_this<Call> {
   std::string prefix;
   size_t limit = 0;
   bool waits = false;
-  uint64_t until_ms = 0;      ///< mono
-  std::optional<FeedCursor> at;  ///< Once it was looked at.
+  uint64_t until_ms = 0;         ///< Deadline, on the monotonic clock.
+  std::optional<FeedCursor> at;  ///< Set by `init_cursor`.
   bool anew = false;
 
   void follow(list::ClockMap clock, uint64_t wake_ms) {
@@ -197,18 +200,19 @@ struct Call : std::enable_shared_from_this<Call> {
           self->channel->address, std::move(clock), self->prefix, wake_ms,
           [self](Result<engine::WatchView> now) {
             if (!now) return self->later.fail(now.error());
-            auto look = [self, now = std::move(*now)] { self->look(now); };
-            // What it takes to read rows is bounded, also where guests ask.
-            self->has_rows() ? void(self->backend.ask(std::move(look), false))
-                             : self->backend.read(std::move(look));
+            auto task = [self, now = std::move(*now)] { self->respond_or_wait(now); };
+            // Reading SQL rows takes bounded time, so HTTP clients need not use the throttled
+            // queue.
+            self->has_rows() ? void(self->backend.ask(std::move(task), false))
+                             : self->backend.read(std::move(task));
           },
           [self] { return self->later.left(); });
     });
   }
 
   bool has_rows() const { return channel->type.load() == &types::sql_type(); }
-  Result<void> begin(const engine::WatchView& now);
-  void look(const engine::WatchView& now);
+  Result<void> init_cursor(const engine::WatchView& now);
+  void respond_or_wait(const engine::WatchView& now);
 };
 
 Result<void> append(std::string& out, std::string_view word, const engine::PlaceChange& change) {
@@ -231,14 +235,14 @@ Result<void> append(std::string& out, std::string_view word, const engine::Place
   return {};
 }
 
-/// Where this client is, by what it gave.
-Result<void> Call::begin(const engine::WatchView& now) {
+/// Sets the cursor from `since`. Sets `anew` if the client must reload the whole state.
+Result<void> Call::init_cursor(const engine::WatchView& now) {
   at = FeedCursor::nothing(now, backend.clock->wall_ms());
   if (since.kind == Since::Kind::now) {
     at->listed.reset();
   } else if (since.kind == Since::Kind::at) {
     if (BytesView(since.at).substr(kMagic.size(), kMarkBytes) != mark_of(channel->cid))
-      return bad_since("is of another channel");
+      return bad_since("belongs to another channel");
     auto known = decode(since.at, now.clock);
     anew = !known || known->lost(now, *channel, backend.clock->wall_ms());
     if (!anew) at = std::move(*known);
@@ -246,8 +250,9 @@ Result<void> Call::begin(const engine::WatchView& now) {
     if (std::ranges::none_of(since.clock, [&](const auto& item) {
           return now.clock.contains(item.first) || now.gone->contains(item.first);
         }))
-      return bad_since("is of another channel");
-    FeedCursor known{.clock = since.clock};  // when that was is not known: all that expired is told
+      return bad_since("belongs to another channel");
+    // Tokens carry no time, so every expiration is reported.
+    FeedCursor known{.clock = since.clock};
     anew = known.lost(now, *channel, backend.clock->wall_ms());
     if (!anew) at = std::move(known);
   } else {
@@ -256,14 +261,16 @@ Result<void> Call::begin(const engine::WatchView& now) {
   return {};
 }
 
-void Call::look(const engine::WatchView& now) {
+/// Responds with the next page of changes, or waits again if there are none and time remains.
+void Call::respond_or_wait(const engine::WatchView& now) {
   if (!at)
-    if (const auto begun = begin(now); !begun) return later.fail(begun.error());
+    if (const auto begun = init_cursor(now); !begun) return later.fail(begun.error());
   const uint64_t wall_ms = backend.clock->wall_ms(), mono_ms = backend.clock->mono_ms();
   std::optional<query::RowsNow> rows;
   if (has_rows()) rows.emplace(now.history->store(), channel->number, *backend.clock);
   engine::ChangeFeed changes(*channel, now, rows ? &*rows : nullptr, prefix, limit, wall_ms);
-  // Many may have waited for the same change: who does not read gets no more pages for it.
+  // One change can wake many waiting calls. If the client is not reading its responses, send an
+  // empty page with `more` set instead of buffering more data.
   const auto all = waits && later.behind() ? Result<bool>(false) : changes.tell(*at);
   if (!all) return later.fail(all.error());
   if (changes.told().empty() && *all && !anew && mono_ms < until_ms && !later.left()) {
@@ -290,9 +297,10 @@ Result<void> channel_changes(Request& request) {
   PTWOP_TRY(Since since, since_from(request.has(1) ? &request.value(1) : nullptr));
   const int64_t limit = request.integer(3), wait_ms = request.integer(4);
   if (limit < 1 || limit > static_cast<int64_t>(limits::kPageMax))
-    return fail(Code::invalid_params, fmt::format("\"limit\" is 1 to {}.", limits::kPageMax));
+    return fail(Code::invalid_params,
+                fmt::format("\"limit\" must be from 1 to {}.", limits::kPageMax));
   if (wait_ms < 0 || wait_ms > kWaitMsMax)
-    return fail(Code::invalid_params, fmt::format("\"wait_ms\" is 0 to {}.", kWaitMsMax));
+    return fail(Code::invalid_params, fmt::format("\"wait_ms\" must be from 0 to {}.", kWaitMsMax));
   PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request));
   const auto call = std::make_shared<Call>(
       request, request.later(wait_ms ? AnswerSize::waits : AnswerSize::large), channel);

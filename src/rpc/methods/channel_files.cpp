@@ -100,8 +100,8 @@ class Import {
     if (block) return block;
     const auto sent = send();
     return fail(block.error().code,
-                fmt::format("{}: {} {} blocks before it were taken in.", from_,
-                            block.error().message, sent ? blocks_ : blocks_ - batch_.size()));
+                fmt::format("{}: {} {} earlier blocks were imported.", from_, block.error().message,
+                            sent ? blocks_ : blocks_ - batch_.size()));
   }
 
   Result<void> open_channel(ipld::CarReader& car) {
@@ -113,7 +113,7 @@ class Import {
     if (!first || !*first || (*first)->cid != root->bytes() ||
         ipld::Cid::of((*first)->bytes) != *root)
       return fail(Code::corrupt,
-                  from_ + " holds no channel: a file of channel.export begins with its manifest.");
+                  from_ + " is not a channel export: it does not begin with a channel's manifest.");
     auto opened = ask_engine<engine::ChannelRef>(
         backend_, [manifest = Bytes((*first)->bytes), name = name_](Engine& engine, auto done) {
           engine.import_channel(manifest, name, done);
@@ -191,8 +191,9 @@ Result<void> channel_export(Request& request) {
   if (request.has(2)) {
     const auto id = from_hex(request.text(2));
     if (!id || id->size() != list::ListId::kSize)
-      return fail(Code::invalid_params, fmt::format("\"{}\" is no list: channel.info names them.",
-                                                    shown(request.text(2))));
+      return fail(Code::invalid_params,
+                  fmt::format("\"{}\" is not a list id. channel.info shows the ids.",
+                              shown(request.text(2))));
     what.of.only = list::ListId::from(*id);
   }
   if (request.has(3)) {
@@ -202,10 +203,9 @@ Result<void> channel_export(Request& request) {
   const engine::ChannelRef channel = request.backend.directory->find(name);
   if (!channel) return no_channel(name);
   if (const types::Type* type = channel->type; type && !type->is_crdt())
-    return fail(
-        Code::wrong_type,
-        "What has one order is no set of nodes that a file could carry: system.backup keeps "
-        "it, raft.list shows it.");
+    return fail(Code::wrong_type,
+                "`raft` and `sql` channels cannot be exported as CAR files. Use system.backup, or "
+                "read the data with raft.list or sql.export.");
   request.backend.work([&backend = request.backend, later = request.later(), what = std::move(what),
                         channel] { later.answer(run_export(backend, what, channel)); });
   return {};

@@ -1,5 +1,5 @@
-// channel.revert: ordinary writes that make a channel what it was, as many at a time as travel at
-// once.
+// channel.revert: restores a channel's earlier state with ordinary writes, in batches of up to
+// kRevertBytes.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -23,14 +23,14 @@ using types::Space;
 constexpr size_t kPlacesShown = 200;
 constexpr size_t kShownBytes = 256 << 10;
 constexpr size_t kRevertBytes = 48 << 10;
-constexpr size_t kRowsLooked = 10'000;  ///< Meanwhile the store keeps what it has.
+/// Maximum rows per scan. Each scan holds a snapshot, which keeps the store from freeing old data.
+constexpr size_t kRowsPerScan = 10'000;
 
-/// What to do instead, by type.
+/// Returns the advice for a channel type that cannot be reverted.
 std::string_view instead_of_reverting(std::string_view type) {
-  if (type == "log")
-    return "its entries are never overwritten: take out the wrong ones with log.del";
-  if (type == "count") return "add what is missing, or too much, with count.add";
-  return "its past is not kept: write again what was there, or take it from a backup";
+  if (type == "log") return "it cannot be reverted. Delete the wrong entries with log.del";
+  if (type == "count") return "it cannot be reverted. Correct the totals with count.add";
+  return "it keeps no history. Write the old values again, or restore them from a backup";
 }
 
 class Revert {
@@ -52,14 +52,15 @@ class Revert {
       if (before.error().code != Code::not_found) return before.error();
     }
     types::KeyRange left = types::page_range(prefix_, std::nullopt, false);
-    std::vector<Bytes> full;  // `request` goes with the last ones
+    // Each batch is held back one round, so that the last one can carry the idempotency key.
+    std::vector<Bytes> pending;
     for (bool more = true; more;) {
       std::vector<Bytes> next;
-      PTWOP_TRY(more, look(left, next));
+      PTWOP_TRY(more, scan(left, next));
       if (next.empty()) continue;
-      PTWOP_CHECK(write_changes(std::exchange(full, std::move(next)), ""));
+      PTWOP_CHECK(write_changes(std::exchange(pending, std::move(next)), ""));
     }
-    PTWOP_CHECK(write_changes(std::move(full), request_));
+    PTWOP_CHECK(write_changes(std::move(pending), request_));
     if (dry_) return fmt::format(R"({{"changed":{},"places":[{}]}})", changed_, places_);
     return done(changed_, at_);
   }
@@ -74,16 +75,17 @@ class Revert {
     return out;
   }
 
-  /// Goes through what is left until a write is full, or for some time. False: that was all.
-  Result<bool> look(types::KeyRange& left, std::vector<Bytes>& ops) {
+  /// Scans the key range `left` and appends reverting operations to `ops`, until the batch is full
+  /// or kRowsPerScan rows were read. Advances `left`. Returns false once the range is exhausted.
+  Result<bool> scan(types::KeyRange& left, std::vector<Bytes>& ops) {
     const auto store = backend_.store->as_now();
     PTWOP_TRY(const auto source,
               ask_engine<std::shared_ptr<types::NodeSource>>(
                   backend_, [store, channel = channel_](Engine& engine, auto done) {
                     done(std::shared_ptr<types::NodeSource>(engine.source(channel, store)));
                   }));
-    if (!source) return fail(Code::no_channel, "The channel was left meanwhile.");
-    PTWOP_CHECK(check_kept(*channel_, to_ms_));
+    if (!source) return fail(Code::no_channel, "This replica left the channel during the request.");
+    PTWOP_CHECK(check_retained(*channel_, to_ms_));
     const engine::StateView now(*store, channel_->number);
     const types::PastState then(type_, now, *source, to_ms_);
     bool all = true;
@@ -91,18 +93,18 @@ class Revert {
     const auto visit = [&](const Bytes& row) -> Result<bool> {
       if (backend_.ending()) return ending();
       PTWOP_TRY(Bytes op, compare(now, then, row));
-      if (!ops.empty() && bytes + op.size() > kRevertBytes) return all = false;  // in the next one
+      if (!ops.empty() && bytes + op.size() > kRevertBytes) return all = false;  // batch is full
       left.from = row + '\0';
       bytes += op.size();
       if (!op.empty()) ops.push_back(std::move(op));
-      return all = ++rows < kRowsLooked;
+      return all = ++rows < kRowsPerScan;
     };
     PTWOP_CHECK(types::each_row(now, left.from, left.until, false, visit));
     return !all;
   }
 
-  /// What makes it again what it was; empty: it is. What has expired since does not come back, nor
-  /// what was there for as long as somebody held it.
+  /// Returns the operation that reverts `row`, or empty bytes if none is needed. Values that have
+  /// expired since and ephemeral documents are not restored. A dry run only records the change.
   Result<Bytes> compare(const types::StateReader& now, const types::StateReader& then,
                         const Bytes& row) {
     PTWOP_TRY(const auto stored, now.get(Space::state, row));
@@ -130,7 +132,7 @@ class Revert {
     const auto expires =
         was->expires_ms ? std::optional(was->expires_ms) : std::optional<uint64_t>();
     if (!doc) return types::kv_put_op(row, was->value, expires);
-    // So what others change meanwhile in the rest of it counts.
+    // Prefer a patch, which preserves concurrent changes to the document's other fields.
     if (is && is->expires_ms == was->expires_ms)
       if (const auto patch = types::patch_between(is->value, was->value))
         return types::doc_patch_op(row, *patch);
@@ -162,7 +164,8 @@ class Revert {
     return {};
   }
 
-  /// Answers how many places were changed by now. Without operations: see Engine::write.
+  /// Writes `ops` and waits for the commit. The result carries the number of keys changed so far.
+  /// With empty `ops`, only looks up the result of an earlier write with this `request`.
   Result<engine::Written> write(std::vector<Bytes> ops, const std::string& request) {
     return ask_engine<engine::Written>(
         backend_, [&type = type_, &clock = *backend_.clock, address = channel_->address, request,

@@ -92,7 +92,7 @@ class Verify {
     kubo_.reset();
     if (!repair_) return {};
     return fail(Code::kubo_offline,
-                fmt::format("Kubo went away, or does not answer: {}", looked.error().message));
+                fmt::format("Kubo went offline or is not responding: {}", looked.error().message));
   }
 
   Result<void> look_at_kubo() {
@@ -273,8 +273,8 @@ Result<void> channel_verify(Request& request) {
   const bool online = request.backend.kubo.connected && request.backend.kubo_blocks;
   if (repair && !online)
     return fail(Code::kubo_offline,
-                "Kubo is not there, and what is amiss is mended by it: nothing was done. Without "
-                "repair the channel is looked through all the same.");
+                "Repair needs Kubo, which is offline: nothing was done. Start Kubo, or verify "
+                "without repair.");
   request.backend.work([&backend = request.backend, later = request.later(), channel, repair,
                         online] { later.answer(Verify(backend, channel, repair, online).run()); });
   return {};

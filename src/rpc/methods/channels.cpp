@@ -31,7 +31,7 @@ Result<void> check_name(std::string_view name) {
   if (name.empty() || name.size() > limits::kNameBytesMax || name.front() == '/' ||
       has_control(name))
     return fail(Code::invalid_params,
-                "A channel's name has 1 to 64 bytes, no control characters, and does not start "
+                "A channel's name must be 1 to 64 bytes, have no control characters, and not start "
                 "with \"/\".");
   return {};
 }
@@ -40,7 +40,7 @@ Result<void> check_address(std::string_view address) {
   if (!address.starts_with(kAddressPrefix) ||
       !ipld::Cid::from_text(address.substr(kAddressPrefix.size())).ok())
     return fail(Code::invalid_params,
-                "A channel's address is \"/ptwop/\" and the CID of its manifest.");
+                "A channel's address must be \"/ptwop/\" followed by the CID of its manifest.");
   return {};
 }
 
@@ -58,8 +58,9 @@ Result<std::vector<list::At>> tokens_from(const json::Value& value) {
   const auto add = [&](const std::string& text) -> Result<void> {
     const auto at = list::At::from_token(text);
     if (!at)
-      return fail(Code::invalid_params,
-                  fmt::format("\"{}\" is no token: give the \"at\" of a write.", shown(text)));
+      return fail(
+          Code::invalid_params,
+          fmt::format("\"{}\" is not a position token: give the \"at\" of a write.", shown(text)));
     out.push_back(*at);
     return {};
   };
@@ -73,15 +74,15 @@ Result<void> check_path(std::string_view path) {
   if (!path.starts_with('/') || path.size() > kPathBytesMax || has_control(path))
     return fail(
         Code::invalid_params,
-        fmt::format("\"{}\" is no path: give one that starts with \"/\", as the daemon sees "
-                    "it.",
-                    shown(path)));
+        fmt::format(
+            "\"{}\" is not a valid path. Give an absolute path in the daemon's file system.",
+            shown(path)));
   return {};
 }
 
 Result<void> check_key(std::string_view key, std::string_view name) {
   if (key.empty())
-    return fail(Code::invalid_params, fmt::format("\"{}\" has at least one byte.", name));
+    return fail(Code::invalid_params, fmt::format("\"{}\" must not be empty.", name));
   return {};
 }
 
@@ -124,10 +125,9 @@ Result<engine::ChannelRef> find_to_read(const Request& request, const types::Typ
   if (!channel->read.load(std::memory_order_relaxed)) channel->read = true;
   const types::Type* is = channel->type.load();
   if (!is)
-    return fail(Code::no_manifest,
-                fmt::format("The manifest of \"{}\" is not here yet: it comes from the first "
-                            "reachable replica.",
-                            channel->name));
+    return fail(Code::no_manifest, fmt::format("The manifest of \"{}\" has not arrived yet. It is "
+                                               "fetched as soon as another replica is reachable.",
+                                               channel->name));
   const bool known = types::find_type(is->name()) != nullptr;
   if (!known || (type && is != type))
     return fail(
@@ -136,15 +136,14 @@ Result<engine::ChannelRef> find_to_read(const Request& request, const types::Typ
                     known ? fmt::format("not {}", type->name())
                           : "which this version of ptwopd does not know: update it"));
   if (!channel->readable.load() && channel->revoked.load())
-    return fail(
-        Code::no_read_key,
-        fmt::format("This replica's role in \"{}\" was revoked: it reads nothing more unless "
-                    "an admin of the channel grants it the role read again.",
-                    channel->name));
+    return fail(Code::no_read_key,
+                fmt::format("This replica's role in \"{}\" was revoked. To read again, ask an "
+                            "admin of the channel to grant it the role read.",
+                            channel->name));
   if (!channel->readable.load())
     return fail(Code::no_read_key,
-                fmt::format("The key to read \"{}\" is not here: an admin of the channel grants it "
-                            "to this identity.",
+                fmt::format("This replica has no key to read \"{}\". Ask an admin of the channel "
+                            "to grant this identity read access.",
                             channel->name));
   return channel;
 }
@@ -180,7 +179,8 @@ Result<Page> page_to_read(const Request& request, const types::Type& type,
   if (params.reverse) page.reverse = request.boolean(*params.reverse);
   const int64_t limit = request.integer(params.limit);
   if (limit < 1 || limit > static_cast<int64_t>(limits::kPageMax))
-    return fail(Code::invalid_params, fmt::format("\"limit\" is 1 to {}.", limits::kPageMax));
+    return fail(Code::invalid_params,
+                fmt::format("\"limit\" must be from 1 to {}.", limits::kPageMax));
   page.limit = static_cast<size_t>(limit);
   if (request.has(params.after)) {
     // What no page of any channel gave is refused even when the channel is not here.

@@ -19,7 +19,8 @@ Error no_document(std::string_view id) {
 
 Error no_pointer() {
   return fail(Code::invalid_params,
-              "\"path\" is a JSON Pointer (RFC 6901), like /a/b: a ~ in a name is ~0, a / is ~1.");
+              "\"path\" must be a JSON Pointer (RFC 6901), such as /a/b. In a name, write ~ as ~0 "
+              "and / as ~1.");
 }
 
 Result<void> append_document(std::string& out, const types::DocEntry& entry, BytesView value) {
@@ -35,9 +36,9 @@ Result<void> append_document(std::string& out, const types::DocEntry& entry, Byt
   return {};
 }
 
-Result<void> render_at(const Look& look, std::string_view id, std::string_view path,
+Result<void> render_at(const ReadView& view, std::string_view id, std::string_view path,
                        std::string& out) {
-  PTWOP_TRY(const auto entry, types::doc_get(look.state, id, look.now_ms));
+  PTWOP_TRY(const auto entry, types::doc_get(view.state, id, view.now_ms));
   if (!entry) return no_document(id);
   const auto value = ipld::at_pointer(entry->value, path);
   if (!value)
@@ -46,10 +47,10 @@ Result<void> render_at(const Look& look, std::string_view id, std::string_view p
   return append_document(out, *entry, *value);
 }
 
-Result<void> render_documents(const Look& look, const Page& page, std::string& out) {
-  PTWOP_TRY(const auto found, types::doc_list(look.state, page.prefix, page.after, page.limit,
-                                              page.reverse, look.now_ms));
-  const auto next = found.more ? std::optional(found.entries.back().id) : look.stopped();
+Result<void> render_documents(const ReadView& view, const Page& page, std::string& out) {
+  PTWOP_TRY(const auto found, types::doc_list(view.state, page.prefix, page.after, page.limit,
+                                              page.reverse, view.now_ms));
+  const auto next = found.more ? std::optional(found.entries.back().id) : view.stopped();
   out += R"({"entries":[)";
   for (const types::DocEntry& entry : found.entries) {
     if (out.back() == '}') out += ',';
@@ -79,23 +80,25 @@ Result<void> append_doc_change(std::string& out, const types::DocChange& change)
   return {};
 }
 
-/// The operations are made anew on the engine's thread, upon the documents as they are then.
-engine::Engine::Admit upon_what_is_there(const Clock& clock) {
+/// Returns a hook that rebuilds the operations on the engine thread, against the documents' state
+/// at the time of the write.
+engine::Engine::Admit rebase_on_current_state(const Clock& clock) {
   return [&clock](const types::StateReader& state, std::vector<Bytes>& ops) -> Result<void> {
     PTWOP_TRY(ops, types::doc_ops_upon(state, ops, clock.wall_ms()));
     return {};
   };
 }
 
-/// What a write says of a document; `what` it is, for a person.
+/// Encodes a document or patch as DAG-CBOR; it must be an object. `what` names it in error
+/// messages. A size violation is recorded in `write.size` instead of being returned.
 Result<Bytes> object_from(Write& write, std::string_view id, const json::Value& value,
                           std::string_view what) {
   if (!value.is(json::Kind::object))
-    return fail(Code::invalid_params, fmt::format("{} is an object.", what));
+    return fail(Code::invalid_params, fmt::format("{} must be an object.", what));
   PTWOP_TRY(Bytes object, ipld::cbor_from_json(value));
   if (ipld::CborReader(object).peek() != ipld::CborKind::map)
     return fail(Code::invalid_params,
-                fmt::format("{} is an object with members: no bytes, and no link.", what));
+                fmt::format("{} must be a plain object, not bytes or a link.", what));
   if (write.size.ok()) write.size = check_key_size(id);
   if (write.size.ok()) write.size = check_value_size(object);
   return object;
@@ -111,14 +114,13 @@ Result<void> append_put(Write& write, std::string_view id, const json::Value& va
 Result<void> append_patch(Write& write, std::string_view id, const json::Value& value) {
   PTWOP_TRY(const Bytes patch, object_from(write, id, value, "\"patch\""));
   if (write.size.ok() && !types::has_short_paths(patch))
-    write.size =
-        fail(Code::too_large,
-             "A patch names at most 2 KiB on the way to a place: put the document instead.");
+    write.size = fail(Code::too_large,
+                      "A field path in a patch must be at most 2 KiB. Use doc.put instead.");
   write.ops.push_back(types::doc_patch_op(id, patch));
   return {};
 }
 
-/// One element of `ops`.
+/// Parses one element of doc.batch's `ops` and appends it to `write`.
 Result<void> append_doc_op(Write& write, const Clock& clock, const json::Value& op) {
   PTWOP_TRY(const auto one, one_member(op, {"put", "patch", "del"}));
   if (one[0]) {
@@ -148,10 +150,10 @@ Write write_to(const Request& request, std::string_view request_id) {
   return {.channel = std::string(request.text(kChannelParam)),
           .type = &types::doc_type(),
           .request = std::string(request_id),
-          .admit = upon_what_is_there(*request.backend.clock)};
+          .admit = rebase_on_current_state(*request.backend.clock)};
 }
 
-/// With `if_version` at this place of the parameters.
+/// Submits `write`, on the condition in the `if_version` parameter at index `param`, if present.
 Result<void> submit_if_version(Request& request, Write write, size_t param) {
   const json::Value* version = request.has(param) ? &request.value(param) : nullptr;
   PTWOP_CHECK(expect_version(write, request.text(1), version));
@@ -169,9 +171,11 @@ Result<void> doc_put(Request& request) {
   Write write = write_to(request, request.text(4));
   if (request.boolean(6) && !request.on_socket())
     return fail(Code::not_permitted,
-                "A document is held by a connection to the unix socket: ptwopctl keep holds one.");
+                "An ephemeral (\"held\") document needs a connection to the unix socket. Use "
+                "ptwopctl keep.");
   if (request.boolean(6)) {
-    PTWOP_CHECK(channel_to_read(request, types::doc_type()));  // who holds it has to see it go
+    // The holder needs read access to notice when the document is deleted.
+    PTWOP_CHECK(channel_to_read(request, types::doc_type()));
     write.keeper = request.ended();
   }
   PTWOP_CHECK(append_put(write, request.text(1), request.value(2), expires));
@@ -218,9 +222,10 @@ Result<void> doc_get(Request& request) {
   PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, types::doc_type()));
   PTWOP_CHECK(check_key_size(id));
   if (as_of) {
-    look_at(request, channel, as_of,
-            [wanted = std::string(id), path = std::string(path)](
-                const Look& look, std::string& out) { return render_at(look, wanted, path, out); });
+    read_with_history(
+        request, channel, as_of,
+        [wanted = std::string(id), path = std::string(path)](
+            const ReadView& view, std::string& out) { return render_at(view, wanted, path, out); });
     return {};
   }
   return read_point(
@@ -236,8 +241,8 @@ Result<void> doc_list(Request& request) {
   PTWOP_TRY(const Page page, page_to_read(request, types::doc_type(),
                                           {.prefix = 1, .after = 2, .limit = 3, .reverse = 4}));
   if (as_of) {
-    look_at(request, page.channel, as_of, [page](const Look& look, std::string& out) {
-      return render_documents(look, page, out);
+    read_with_history(request, page.channel, as_of, [page](const ReadView& view, std::string& out) {
+      return render_documents(view, page, out);
     });
     return {};
   }
@@ -277,19 +282,20 @@ Result<void> doc_history(Request& request) {
   PTWOP_TRY(const Page page,
             page_to_read(request, types::doc_type(), {.prefix = 1, .after = 2, .limit = 3}));
   PTWOP_CHECK(check_key_size(page.prefix));
-  look_at(request, page.channel, {}, [page](const Look& look, std::string& out) -> Result<void> {
-    PTWOP_TRY(const auto changes,
-              types::doc_history(look.state, *look.source, page.prefix, page.after, page.limit));
-    if (!changes) return no_document(page.prefix);
-    out += R"({"entries":[)";
-    for (const types::DocChange& change : changes->entries) {
-      if (out.back() == '}') out += ',';
-      PTWOP_CHECK(append_doc_change(out, change));
-    }
-    end_page(out, page,
-             changes->more ? std::optional(changes->entries.back().place) : std::nullopt);
-    return {};
-  });
+  read_with_history(
+      request, page.channel, {}, [page](const ReadView& view, std::string& out) -> Result<void> {
+        PTWOP_TRY(const auto changes, types::doc_history(view.state, *view.source, page.prefix,
+                                                         page.after, page.limit));
+        if (!changes) return no_document(page.prefix);
+        out += R"({"entries":[)";
+        for (const types::DocChange& change : changes->entries) {
+          if (out.back() == '}') out += ',';
+          PTWOP_CHECK(append_doc_change(out, change));
+        }
+        end_page(out, page,
+                 changes->more ? std::optional(changes->entries.back().place) : std::nullopt);
+        return {};
+      });
   return {};
 }
 

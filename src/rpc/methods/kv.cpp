@@ -66,9 +66,9 @@ Result<void> append_siblings(std::string& out, const std::vector<types::KvEntry>
   return {};
 }
 
-Result<void> render_value(const Look& look, std::string_view key, std::string& out) {
-  PTWOP_TRY(const auto entry, types::kv_get(look.state, key));
-  if (!entry || !entry->live(look.now_ms)) return not_there(key);
+Result<void> render_value(const ReadView& view, std::string_view key, std::string& out) {
+  PTWOP_TRY(const auto entry, types::kv_get(view.state, key));
+  if (!entry || !entry->live(view.now_ms)) return not_there(key);
   out += '{';
   PTWOP_CHECK(append_entry(out, *entry));
   append_version(out, *entry);
@@ -77,9 +77,9 @@ Result<void> render_value(const Look& look, std::string_view key, std::string& o
   return {};
 }
 
-Result<void> render_siblings(const Look& look, std::string_view key, std::string& out) {
-  PTWOP_TRY(const auto entries, types::kv_siblings(look.state, *look.source, key));
-  const uint64_t now_ms = look.now_ms;
+Result<void> render_siblings(const ReadView& view, std::string_view key, std::string& out) {
+  PTWOP_TRY(const auto entries, types::kv_siblings(view.state, *view.source, key));
+  const uint64_t now_ms = view.now_ms;
   if (!entries.empty() && entries.front().live(now_ms)) {
     out += '{';
     PTWOP_CHECK(append_entry(out, entries.front()));
@@ -95,10 +95,10 @@ Result<void> render_siblings(const Look& look, std::string_view key, std::string
   return error;
 }
 
-Result<void> render_page(const Look& look, const Page& page, bool details, std::string& out) {
-  PTWOP_TRY(const auto found, types::kv_list(look.state, page.prefix, page.after, page.limit,
-                                             page.reverse, look.now_ms));
-  const auto next = found.more ? std::optional(found.entries.back().first) : look.stopped();
+Result<void> render_page(const ReadView& view, const Page& page, bool details, std::string& out) {
+  PTWOP_TRY(const auto found, types::kv_list(view.state, page.prefix, page.after, page.limit,
+                                             page.reverse, view.now_ms));
+  const auto next = found.more ? std::optional(found.entries.back().first) : view.stopped();
   out += R"({"entries":[)";
   for (const auto& [key, entry] : found.entries) {
     if (out.back() == '}') out += ',';
@@ -108,9 +108,9 @@ Result<void> render_page(const Look& look, const Page& page, bool details, std::
       out += ',';
       append_origin(out, entry);
       append_version(out, entry);
-      PTWOP_TRY(const auto all, types::kv_siblings(look.state, *look.source, key));
+      PTWOP_TRY(const auto all, types::kv_siblings(view.state, *view.source, key));
       const bool conflict = std::ranges::any_of(all, [&](const types::KvEntry& one) {
-        return one.id != all.front().id && (one.deleted || one.live(look.now_ms));
+        return one.id != all.front().id && (one.deleted || one.live(view.now_ms));
       });
       out += conflict ? R"(,"conflict":true)" : R"(,"conflict":false)";
     }
@@ -188,11 +188,11 @@ Result<void> kv_get(Request& request) {
   PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, types::kv_type()));
   PTWOP_CHECK(check_key_size(key));
   if (const bool siblings = request.boolean(2); siblings || as_of) {
-    look_at(request, channel, as_of,
-            [siblings, wanted = std::string(key)](const Look& look, std::string& out) {
-              return siblings ? render_siblings(look, wanted, out)
-                              : render_value(look, wanted, out);
-            });
+    read_with_history(
+        request, channel, as_of,
+        [siblings, wanted = std::string(key)](const ReadView& view, std::string& out) {
+          return siblings ? render_siblings(view, wanted, out) : render_value(view, wanted, out);
+        });
     return {};
   }
   return read_point(request, channel, key,
@@ -235,24 +235,25 @@ Result<void> kv_history(Request& request) {
   PTWOP_TRY(const Page page,
             page_to_read(request, types::kv_type(), {.prefix = 1, .after = 2, .limit = 3}));
   PTWOP_CHECK(check_key_size(page.prefix));
-  look_at(request, page.channel, {}, [page](const Look& look, std::string& out) -> Result<void> {
-    PTWOP_TRY(const auto history,
-              types::kv_history(look.state, *look.source, page.prefix, page.after, page.limit));
-    if (!history) return not_there(page.prefix);
-    out += R"({"entries":[)";
-    for (const types::KvEntry& entry : history->entries) {
-      if (out.back() == '}') out += ',';
-      out += entry.deleted ? R"({"deleted":true,)" : R"({"put":)";
-      if (!entry.deleted) {
-        PTWOP_CHECK(ipld::append_json_from_cbor(out, entry.value));
-        out += ',';
-      }
-      append_origin(out, entry);
-      out += '}';
-    }
-    end_page(out, page, history->next);
-    return {};
-  });
+  read_with_history(
+      request, page.channel, {}, [page](const ReadView& view, std::string& out) -> Result<void> {
+        PTWOP_TRY(const auto history,
+                  types::kv_history(view.state, *view.source, page.prefix, page.after, page.limit));
+        if (!history) return not_there(page.prefix);
+        out += R"({"entries":[)";
+        for (const types::KvEntry& entry : history->entries) {
+          if (out.back() == '}') out += ',';
+          out += entry.deleted ? R"({"deleted":true,)" : R"({"put":)";
+          if (!entry.deleted) {
+            PTWOP_CHECK(ipld::append_json_from_cbor(out, entry.value));
+            out += ',';
+          }
+          append_origin(out, entry);
+          out += '}';
+        }
+        end_page(out, page, history->next);
+        return {};
+      });
   return {};
 }
 
@@ -261,9 +262,10 @@ Result<void> kv_list(Request& request) {
   PTWOP_TRY(const Page page, page_to_read(request, types::kv_type(),
                                           {.prefix = 1, .after = 2, .limit = 3, .reverse = 4}));
   if (const bool details = request.boolean(5); details || as_of) {
-    look_at(request, page.channel, as_of, [page, details](const Look& look, std::string& out) {
-      return render_page(look, page, details, out);
-    });
+    read_with_history(request, page.channel, as_of,
+                      [page, details](const ReadView& view, std::string& out) {
+                        return render_page(view, page, details, out);
+                      });
     return {};
   }
   read_scan(

@@ -44,8 +44,7 @@ Result<void> log_del(Request& request) {
 
 Result<void> log_get(Request& request) {
   const std::string_view id = request.text(1);
-  if (id.empty())
-    return fail(Code::invalid_params, "An entry's \"id\" has at least one character.");
+  if (id.empty()) return fail(Code::invalid_params, "An entry's \"id\" must not be empty.");
   PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, types::log_type()));
   return read_point(request, channel, id,
                     [](const types::StateReader& state, std::string_view wanted,
@@ -66,7 +65,8 @@ Result<void> log_list(Request& request) {
   std::optional<types::OpId> after;
   if (page.after) {
     after = types::log_id_from(*page.after);
-    if (!after) return fail(Code::invalid_params, "\"after\" is no \"next\" of an earlier page.");
+    if (!after)
+      return fail(Code::invalid_params, "\"after\" must be the \"next\" of an earlier page.");
   }
   read_scan(
       request, page.channel,

@@ -1,4 +1,4 @@
-// Databases of `sql` channels by the names that clients give them.
+// Parses the `partition` parameter, which selects one database of a `sql` channel.
 #pragma once
 #include <string>
 
@@ -6,7 +6,8 @@
 
 namespace ptwop::rpc {
 
-/// A partition is named like a key, and without a name it is "main".
+/// Returns the partition name in parameter `param`, or "main" if it is absent. Fails if the name is
+/// not a valid key, or is reserved ("*", "sqlite_…").
 Result<std::string> partition_of(const Request& request, size_t param);
 
 }  // namespace ptwop::rpc

@@ -1,4 +1,5 @@
-// Reads that need a channel's nodes, most of them of how it was.
+// Reads that need a channel's history of writes: point-in-time (`as_of`) reads and history
+// listings.
 #pragma once
 #include <functional>
 #include <optional>
@@ -8,26 +9,31 @@
 
 namespace ptwop::rpc {
 
-/// A parameter that names a time; nothing where it was not given. invalid_params for what was not
-/// yet, and for what cannot be milliseconds.
+/// Returns the time in parameter `index`, or nullopt if it is absent. Error: invalid_params, if it
+/// is in the future or too small to be Unix milliseconds.
 Result<std::optional<uint64_t>> moment(const Request& request, size_t index);
 
-/// `forgotten`, where the channel does not know any more what was then.
-Result<void> check_kept(const engine::ChannelView& channel, uint64_t time_ms);
+/// Fails with `forgotten` if `time_ms` is earlier than the channel's retained history.
+Result<void> check_retained(const engine::ChannelView& channel, uint64_t time_ms);
 
-/// A channel as it is, or as it was.
-struct Look {
+/// A channel's state for one read: either current or at a past time.
+struct ReadView {
   const types::StateReader& state;
-  uint64_t now_ms;                            ///< Also where that was long ago.
-  const types::NodeSource* source = nullptr;  ///< Null: `look_at` was not asked.
-  const types::PastState* past = nullptr;     ///< The same state, where it was.
-  /// The last place of a page that ended since it took long.
+  /// The time of the read, used to decide what has expired. Equals `as_of` for a past state.
+  uint64_t now_ms;
+  /// The channel's nodes. Null unless the view comes from `read_with_history`.
+  const types::NodeSource* source = nullptr;
+  /// Points to `state` in a point-in-time read; otherwise null.
+  const types::PastState* past = nullptr;
+  /// If a point-in-time scan ran out of time, returns the last key that it examined.
   std::optional<std::string> stopped() const { return past ? past->stopped() : std::nullopt; }
 };
 
-/// `render` appends one object, on the reader's thread.
-using RenderLook = std::function<Result<void>(const Look& look, std::string& out)>;
-void look_at(Request& request, const engine::ChannelRef& channel, std::optional<uint64_t> as_of,
-             RenderLook render);
+/// Appends the result, one JSON object, to `out`. Runs on the reader thread.
+using RenderView = std::function<Result<void>(const ReadView& view, std::string& out)>;
+/// Responds to `request` asynchronously with the output of `render`. It sees a snapshot of the
+/// channel and its nodes, at time `as_of` if that is set.
+void read_with_history(Request& request, const engine::ChannelRef& channel,
+                       std::optional<uint64_t> as_of, RenderView render);
 
 }  // namespace ptwop::rpc

@@ -20,19 +20,21 @@ Error no_key(std::string_view key) {
 }
 
 Error other_version(std::string_view key, uint64_t version) {
-  Error error = fail(Code::other_version,
-                     fmt::format("\"{}\" {}: nothing was written. Read it again, and decide anew.",
-                                 shown(key), version ? "has another version" : "is not there"));
+  Error error =
+      fail(Code::other_version,
+           fmt::format("\"{}\" {}: nothing was written. Read it again before you retry.",
+                       shown(key), version ? "has a different version" : "does not exist"));
   error.data = fmt::format(R"("version":{})", version);
   return error;
 }
 
-/// So long it is certainly there, whatever the others' clocks say.
-uint64_t left_ms(const ProposalResult& ordered, uint64_t ends) {
-  return ends > ordered.group_ms ? ends - ordered.group_ms : 0;
+/// Returns the time left until `ends` on the Raft group's clock. The lock or key is guaranteed to
+/// last that long, regardless of clock skew.
+uint64_t left_ms(const ProposalResult& proposal, uint64_t ends) {
+  return ends > proposal.group_ms ? ends - proposal.group_ms : 0;
 }
-uint64_t left_ms(const ProposalResult& ordered) {
-  return left_ms(ordered, ordered.outcome.lock.expires_ms);
+uint64_t left_ms(const ProposalResult& proposal) {
+  return left_ms(proposal, proposal.outcome.lock.expires_ms);
 }
 
 /// Appends `"value":…,"version":…,"time_ms":…`.
@@ -44,9 +46,10 @@ Result<void> append_value(std::string& out, const VersionedValue& entry) {
   return {};
 }
 
-/// Answers what `render(const Ordered&, std::string& out) -> Result<void>` says of the outcome.
+/// Returns a callback that responds with a proposal's error, or with its result as formatted by
+/// `render(const ProposalResult&, std::string& out) -> Result<void>`.
 template <class Render>
-engine::Done<ProposalResult> answered(const Later& later, Render render) {
+engine::Done<ProposalResult> respond_with(const Later& later, Render render) {
   return [later, render](const Result<ProposalResult>& outcome) {
     if (!outcome) return later.fail(outcome.error());
     std::string object;
@@ -55,19 +58,20 @@ engine::Done<ProposalResult> answered(const Later& later, Render render) {
   };
 }
 
-/// `type`: whose operation it is; null: all that have one order know it.
+/// Proposes `op` to the channel's Raft group and responds through `render`. `type` is the required
+/// channel type, or null for an operation that both `raft` and `sql` channels support.
 template <class Render>
 Result<void> submit(Request& request, const types::Type* type, Result<Bytes> op,
                     uint64_t timeout_ms, Render render) {
   request.backend.submit(
       [channel = std::string(request.text(kChannelParam)), type, op = std::move(op), timeout_ms,
-       done = answered(request.later(AnswerSize::large), render)](engine::Engine& engine) {
+       done = respond_with(request.later(AnswerSize::large), render)](engine::Engine& engine) {
         engine.propose(channel, type, op, timeout_ms, done);
       });
   return {};
 }
 
-/// One step, of which each object of `then` and `else` is one.
+/// Parses one element of a transaction's `then` or `else` list.
 Result<RaftStep> step_from(const json::Value& step) {
   PTWOP_TRY(const auto either, one_member(step, {"put", "del", "get"}));
   RaftStep out;
@@ -79,7 +83,7 @@ Result<RaftStep> step_from(const json::Value& step) {
     PTWOP_TRY(out.value, ipld::cbor_from_json(*put[1]));
     if (put[2] && !put[2]->is(json::Kind::null)) {
       if (!put[2]->is(json::Kind::integer) || put[2]->integer < 1)
-        return fail(Code::invalid_params, "\"ttl_ms\" is an integer from 1.");
+        return fail(Code::invalid_params, "\"ttl_ms\" must be a positive integer.");
       out.ttl_ms = static_cast<uint64_t>(put[2]->integer);
     }
   } else {
@@ -98,7 +102,8 @@ Result<std::vector<RaftStep>> steps_from(const json::Value& steps) {
   return out;
 }
 
-/// The operation, or what of it is too large.
+/// Encodes `txn` as an operation. Error: too_large, if a key, a value or the transaction is too
+/// big.
 Result<Bytes> txn_op(std::string_view request, const types::RaftTxn& txn) {
   for (const auto& [key, version] : txn.conditions) PTWOP_CHECK(check_key_size(key));
   for (const auto* steps : {&txn.then, &txn.otherwise})
@@ -110,26 +115,27 @@ Result<Bytes> txn_op(std::string_view request, const types::RaftTxn& txn) {
   if (std::max({txn.then.size(), txn.otherwise.size(), txn.conditions.size()}) >
           types::kRaftStepsMax ||
       op.size() > limits::kBatchBytesMax)
-    return fail(Code::too_large,
-                fmt::format("A transaction has up to {} conditions, as many steps, and {} bytes: "
-                            "split it.",
-                            types::kRaftStepsMax, limits::kBatchBytesMax));
+    return fail(
+        Code::too_large,
+        fmt::format(
+            "A transaction may have at most {} conditions, as many steps, and {} bytes: split it.",
+            types::kRaftStepsMax, limits::kBatchBytesMax));
   return op;
 }
 
-Result<void> append_result(std::string& out, const ProposalResult& ordered, const RaftStep& step,
+Result<void> append_result(std::string& out, const ProposalResult& proposal, const RaftStep& step,
                            const VersionedValue& result) {
   if (step.kind == RaftStep::Kind::get && result.version == 0) {
     out += "null";
   } else if (step.kind == RaftStep::Kind::get) {
     if (result.value.empty())
       return fail(Code::too_large,
-                  "This was carried out before, and what it got was too much to be kept: read it "
-                  "again.");
+                  "This request was already applied, but the values that it read were too large to "
+                  "keep for a retry. Read them again.");
     out += '{';
     PTWOP_CHECK(append_value(out, result));
     if (result.expires_ms)
-      out += fmt::format(R"(,"left_ms":{})", left_ms(ordered, result.expires_ms));
+      out += fmt::format(R"(,"left_ms":{})", left_ms(proposal, result.expires_ms));
     out += '}';
   } else if (step.kind == RaftStep::Kind::put) {
     out += fmt::format(R"({{"version":{}}})", result.version);
@@ -139,10 +145,10 @@ Result<void> append_result(std::string& out, const ProposalResult& ordered, cons
   return {};
 }
 
-/// A write of one step, if a version is there that is expected.
+/// A single put or delete, which is conditional if the request has `if_version`.
 struct OneStep {
   RaftStep step;
-  size_t if_version, request, timeout_ms;  ///< Where the parameters stand.
+  size_t if_version, request, timeout_ms;  ///< Indexes of these parameters in the request.
 };
 template <class Render>
 Result<void> submit_step(Request& request, OneStep one, Render render) {
@@ -153,18 +159,19 @@ Result<void> submit_step(Request& request, OneStep one, Render render) {
   types::RaftTxn txn;
   if (request.has(one.if_version)) {
     if (request.integer(one.if_version) < 0)
-      return fail(Code::invalid_params, "\"if_version\" is a \"version\" that was read, or 0.");
+      return fail(Code::invalid_params,
+                  "\"if_version\" must be a \"version\" from an earlier read, or 0.");
     txn.conditions.emplace_back(key, wait_of(request, one.if_version));
     txn.otherwise.push_back({.key = key});
   }
   txn.then.push_back(std::move(one.step));
   return submit(request, &types::raft_type(), txn_op(request.text(one.request), txn),
                 wait_of(request, one.timeout_ms),
-                [key, render](const ProposalResult& ordered, std::string& out) -> Result<void> {
-                  const auto& results = ordered.outcome.results;
+                [key, render](const ProposalResult& proposal, std::string& out) -> Result<void> {
+                  const auto& results = proposal.outcome.results;
                   if (results.empty()) return fail(Code::internal, "a step has no outcome");
-                  if (!ordered.outcome.held) return other_version(key, results[0].version);
-                  return render(ordered, results[0], out);
+                  if (!proposal.outcome.held) return other_version(key, results[0].version);
+                  return render(proposal, results[0], out);
                 });
 }
 
@@ -191,17 +198,18 @@ Result<void> render_page(const types::StateReader& state, const Page& page, std:
   return {};
 }
 
-/// Answers what `render(const types::StateReader&, std::string& out) -> Result<void>` reads once
-/// all is here that was decided before. `point`: at once where that is in memory.
+/// Linearizable read. Waits for a read barrier, then responds with the output of `render(const
+/// types::StateReader&, std::string& out) -> Result<void>`. A `point` read is first tried from
+/// memory on the engine thread; everything else runs on the reader thread.
 template <class Render>
-void read_settled(Request& request, const engine::ChannelRef& channel, uint64_t timeout_ms,
-                  bool point, Render render) {
+void read_linearizable(Request& request, const engine::ChannelRef& channel, uint64_t timeout_ms,
+                       bool point, Render render) {
   Backend& backend = request.backend;
   backend.submit([later = request.later(AnswerSize::large), channel, timeout_ms, &backend, point,
                   render](engine::Engine& engine) {
     engine.read_barrier(channel->address, timeout_ms,
-                        [=, &backend](const Result<std::string>& settled) {
-                          if (!settled) return later.fail(settled.error());
+                        [=, &backend](const Result<std::string>& barrier) {
+                          if (!barrier) return later.fail(barrier.error());
                           const auto read = [=, store = backend.store](engine::ReadMode mode) {
                             std::string object;
                             const engine::StateView state(*store, channel->number, mode);
@@ -228,11 +236,12 @@ Result<void> set_voter(Request& request, bool votes) {
   return {};
 }
 
-/// Answers `left_ms`, or that the lock is somebody else's.
-Result<void> held_still(const ProposalResult& ordered) {
-  if (ordered.outcome.held) return {};
-  return fail(Code::not_holder,
-              "The lock is not yours any more: it ended, and somebody else may have it.");
+/// Fails with not_holder if the caller no longer held the lock.
+Result<void> check_lock_held(const ProposalResult& proposal) {
+  if (proposal.outcome.held) return {};
+  return fail(
+      Code::not_holder,
+      "You no longer hold the lock. It expired or was released, and another client may hold it.");
 }
 
 }  // namespace
@@ -242,13 +251,13 @@ Result<void> raft_put(Request& request) {
   RaftStep step{RaftStep::Kind::put, std::string(request.text(1)), value, 0};
   if (request.has(4)) {
     if (request.integer(4) < 1)
-      return fail(Code::invalid_params, "\"ttl_ms\" is an integer from 1.");
+      return fail(Code::invalid_params, "\"ttl_ms\" must be a positive integer.");
     step.ttl_ms = wait_of(request, 4);
   }
   return submit_step(
       request, {std::move(step), 3, 5, 6},
-      [](const ProposalResult& ordered, const VersionedValue& put, std::string& out) {
-        out = fmt::format(R"({{"version":{},"at":"{}"}})", put.version, ordered.at);
+      [](const ProposalResult& proposal, const VersionedValue& put, std::string& out) {
+        out = fmt::format(R"({{"version":{},"at":"{}"}})", put.version, proposal.at);
         return Result<void>();
       });
 }
@@ -256,10 +265,10 @@ Result<void> raft_put(Request& request) {
 Result<void> raft_del(Request& request) {
   const std::string key(request.text(1));
   return submit_step(request, {{RaftStep::Kind::del, key, {}, 0}, 2, 3, 4},
-                     [key](const ProposalResult& ordered, const VersionedValue& del,
+                     [key](const ProposalResult& proposal, const VersionedValue& del,
                            std::string& out) -> Result<void> {
                        if (del.version == 0) return no_key(key);
-                       out = fmt::format(R"({{"at":"{}"}})", ordered.at);
+                       out = fmt::format(R"({{"at":"{}"}})", proposal.at);
                        return {};
                      });
 }
@@ -270,10 +279,10 @@ Result<void> raft_get(Request& request) {
   PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, types::raft_type()));
   PTWOP_CHECK(check_key_size(key));
   if (request.boolean(2)) return read_point(request, channel, key, render_key);
-  read_settled(request, channel, wait_of(request, 3), true,
-               [key = std::string(key)](const types::StateReader& state, std::string& out) {
-                 return render_key(state, key, out);
-               });
+  read_linearizable(request, channel, wait_of(request, 3), true,
+                    [key = std::string(key)](const types::StateReader& state, std::string& out) {
+                      return render_key(state, key, out);
+                    });
   return {};
 }
 
@@ -286,7 +295,7 @@ Result<void> raft_list(Request& request) {
   if (request.boolean(5))
     read_scan(request, page.channel, render);
   else
-    read_settled(request, page.channel, wait_of(request, 6), false, render);
+    read_linearizable(request, page.channel, wait_of(request, 6), false, render);
   return {};
 }
 
@@ -298,7 +307,8 @@ Result<void> raft_txn(Request& request) {
     PTWOP_TRY(const auto its, members(condition, {"key", "version"}));
     PTWOP_TRY(const auto key, op_key("key", its[0]));
     if (!its[1] || !its[1]->is(json::Kind::integer) || its[1]->integer < 0)
-      return fail(Code::invalid_params, "A condition needs a \"version\" that was read, or 0.");
+      return fail(Code::invalid_params,
+                  "A condition needs a \"version\" from an earlier read, or 0.");
     txn.conditions.emplace_back(key, static_cast<uint64_t>(its[1]->integer));
   }
   PTWOP_TRY(txn.then, steps_from(request.value(2)));
@@ -308,15 +318,15 @@ Result<void> raft_txn(Request& request) {
   auto op = txn_op(request.text(4), txn);
   return submit(
       request, &types::raft_type(), std::move(op), wait_of(request, 5),
-      [txn = std::move(txn)](const ProposalResult& ordered, std::string& out) -> Result<void> {
-        const auto& steps = ordered.outcome.held ? txn.then : txn.otherwise;
-        const auto& results = ordered.outcome.results;
-        out = fmt::format(R"({{"held":{},"results":[)", ordered.outcome.held);
+      [txn = std::move(txn)](const ProposalResult& proposal, std::string& out) -> Result<void> {
+        const auto& steps = proposal.outcome.held ? txn.then : txn.otherwise;
+        const auto& results = proposal.outcome.results;
+        out = fmt::format(R"({{"held":{},"results":[)", proposal.outcome.held);
         for (size_t i = 0; i < results.size() && i < steps.size(); ++i) {
           if (i) out += ',';
-          PTWOP_CHECK(append_result(out, ordered, steps[i], results[i]));
+          PTWOP_CHECK(append_result(out, proposal, steps[i], results[i]));
         }
-        out += fmt::format(R"(],"at":"{}"}})", ordered.at);
+        out += fmt::format(R"(],"at":"{}"}})", proposal.at);
         return {};
       });
 }
@@ -325,14 +335,15 @@ Result<void> raft_lock(Request& request) {
   PTWOP_CHECK(check_channel(request.text(kChannelParam)));
   PTWOP_CHECK(check_key(request.text(1), "name"));
   PTWOP_CHECK(check_request_id(request, 4));
-  const auto render = [](const ProposalResult& ordered, std::string& out) -> Result<void> {
-    const uint64_t left = left_ms(ordered);
-    if (!ordered.outcome.held) {
-      Error error = fail(Code::lock_held, "Somebody else has the lock: wait, or try again later.");
+  const auto render = [](const ProposalResult& proposal, std::string& out) -> Result<void> {
+    const uint64_t left = left_ms(proposal);
+    if (!proposal.outcome.held) {
+      Error error =
+          fail(Code::lock_held, "Another client holds the lock. Wait, or try again later.");
       error.data = fmt::format(R"("left_ms":{})", left);
       return error;
     }
-    out = fmt::format(R"({{"token":{},"left_ms":{}}})", ordered.outcome.lock.token, left);
+    out = fmt::format(R"({{"token":{},"left_ms":{}}})", proposal.outcome.lock.token, left);
     return {};
   };
   request.backend.submit(
@@ -340,7 +351,7 @@ Result<void> raft_lock(Request& request) {
        ttl_ms = wait_of(request, 2), wait_ms = wait_of(request, 3),
        id = std::string(request.text(4)), timeout_ms = wait_of(request, 5),
        later = request.later(AnswerSize::large), render](engine::Engine& engine) {
-        engine.lock(channel, name, id, ttl_ms, wait_ms, timeout_ms, answered(later, render),
+        engine.lock(channel, name, id, ttl_ms, wait_ms, timeout_ms, respond_with(later, render),
                     [later] { return later.left(); });
       });
   return {};
@@ -352,9 +363,9 @@ Result<void> raft_renew(Request& request) {
   const uint64_t ttl_ms = request.has(3) ? wait_of(request, 3) : 0;
   return submit(request, nullptr, types::renew_op(request.text(1), wait_of(request, 2), ttl_ms),
                 wait_of(request, 4),
-                [](const ProposalResult& ordered, std::string& out) -> Result<void> {
-                  PTWOP_CHECK(held_still(ordered));
-                  out = fmt::format(R"({{"left_ms":{}}})", left_ms(ordered));
+                [](const ProposalResult& proposal, std::string& out) -> Result<void> {
+                  PTWOP_CHECK(check_lock_held(proposal));
+                  out = fmt::format(R"({{"left_ms":{}}})", left_ms(proposal));
                   return {};
                 });
 }
@@ -364,9 +375,9 @@ Result<void> raft_unlock(Request& request) {
   PTWOP_CHECK(check_key(request.text(1), "name"));
   return submit(request, nullptr, types::unlock_op(request.text(1), wait_of(request, 2)),
                 wait_of(request, 3),
-                [](const ProposalResult& ordered, std::string& out) -> Result<void> {
-                  PTWOP_CHECK(held_still(ordered));
-                  out = fmt::format(R"({{"at":"{}"}})", ordered.at);
+                [](const ProposalResult& proposal, std::string& out) -> Result<void> {
+                  PTWOP_CHECK(check_lock_held(proposal));
+                  out = fmt::format(R"({{"at":"{}"}})", proposal.at);
                   return {};
                 });
 }
@@ -411,8 +422,9 @@ Result<void> raft_restore(Request& request) {
         engine.read_barrier(of, timeout_ms, [=, &backend](const Result<std::string>& there) {
           if (!there && there.error().code != Code::no_majority) return later.fail(there.error());
           if (there)
-            return later.fail(fail(Code::invalid_params,
-                                   "A majority is there, and decides: nothing was changed."));
+            return later.fail(
+                fail(Code::invalid_params,
+                     "The group still has a quorum and needs no restore: nothing was changed."));
           backend.submit([of, later](engine::Engine& now) {
             now.force_new_group(
                 of, later.done<std::string>(

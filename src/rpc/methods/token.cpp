@@ -1,4 +1,4 @@
-// AccessTokens for the HTTP door.
+// The token.* methods, which manage access tokens for the HTTP server.
 #include "rpc/access_tokens.h"
 
 #include <fmt/format.h>
@@ -11,19 +11,20 @@
 namespace ptwop::rpc {
 namespace {
 
-/// By name or address, as the token keeps them.
+/// Resolves a non-empty list of channel names or addresses to the addresses that a token stores.
 Result<std::vector<std::string>> addresses(const Request& request, const json::Value& channels) {
   std::vector<std::string> out;
   for (const json::Value& channel : channels.items) {
     if (!channel.is(json::Kind::string))
-      return fail(Code::invalid_params, "\"channels\" is a list of names or addresses.");
+      return fail(Code::invalid_params, "\"channels\" must be a list of names or addresses.");
     PTWOP_CHECK(check_channel(channel.text));
     const engine::ChannelRef known = request.backend.directory->find(channel.text);
     if (!known) return no_channel(channel.text);
     out.push_back(known->address);
   }
   if (out.empty())
-    return fail(Code::invalid_params, "\"channels\" has at least one; left out, it means all.");
+    return fail(Code::invalid_params,
+                "\"channels\" must not be empty. Omit it to allow all channels.");
   return out;
 }
 
@@ -34,13 +35,13 @@ Result<void> token_add(Request& request) {
   PTWOP_CHECK(check_name(token.name));
   const auto* const role = std::ranges::find(kRoleNames, request.text(1));
   if (role == kRoleNames.end())
-    return fail(Code::invalid_params, "\"role\" is one of read, write and admin.");
+    return fail(Code::invalid_params, "\"role\" must be read, write or admin.");
   token.role = static_cast<ClientRole>(role - kRoleNames.begin());
   if (request.has(2)) {
     PTWOP_TRY(token.channels, addresses(request, request.value(2)));
   }
   if (request.has(3)) {
-    if (request.integer(3) < 1) return fail(Code::invalid_params, "\"ttl_ms\" is at least 1.");
+    if (request.integer(3) < 1) return fail(Code::invalid_params, "\"ttl_ms\" must be at least 1.");
     token.expires_ms = request.backend.clock->wall_ms() + static_cast<uint64_t>(request.integer(3));
   }
   request.backend.work([&tokens = request.backend.tokens, token, later = request.later()] {
@@ -54,21 +55,22 @@ Result<void> token_add(Request& request) {
 }
 
 Result<void> token_link(Request& request) {
-  constexpr uint64_t kGoodMs = 60'000;
+  constexpr uint64_t kLinkTtlMs = 60'000;
   if (request.backend.http.empty())
-    return fail(Code::not_found,
-                "There is no page: start ptwopd with --http 127.0.0.1:8421, and try again.");
+    return fail(
+        Code::not_found,
+        "The HTTP server is not enabled: start ptwopd with --http 127.0.0.1:8421, and try again.");
   const auto* const role = std::ranges::find(kRoleNames, request.text(0));
   if (role == kRoleNames.end())
-    return fail(Code::invalid_params, "\"role\" is one of read, write and admin.");
+    return fail(Code::invalid_params, "\"role\" must be read, write or admin.");
   const uint64_t now = request.backend.clock->wall_ms();
   PTWOP_TRY(
       const std::string secret,
       request.backend.tokens.add(
           {.name = fmt::format("page {}", ipld::Cid::of(std::to_string(now)).text().substr(50)),
            .role = static_cast<ClientRole>(role - kRoleNames.begin()),
-           .expires_ms = now + kGoodMs,
-           .kept = false,
+           .expires_ms = now + kLinkTtlMs,
+           .persistent = false,
            .once = true}));
   json::Writer(request.result())
       .object()

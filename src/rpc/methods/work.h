@@ -22,7 +22,7 @@ inline Error path_error(Error error) {
 inline Result<void> check_outside(const Backend& backend, const std::string& path) {
   if (!files::is_outside(path, backend.data))
     return fail(Code::invalid_params,
-                fmt::format("{} is no place for it: name a file outside of the data folder", path));
+                fmt::format("cannot use {}: choose a path outside the data folder", path));
   return {};
 }
 
