@@ -230,6 +230,7 @@ Result<void> Connection::run(std::string_view sql, const json::Value* args, cons
     const std::optional<std::string> dropped = rights_.dropped();
     const std::optional<bool> keys_on = rights_.foreign_keys();
     const bool writes = !sqlite3_stmt_readonly(statement.get());
+    orphans_.touch(rights_.written());
     PTWOP_CHECK(bind(statement.get(), args, true));
     const int64_t before = sqlite3_total_changes64(made);
     std::string rows;
@@ -290,9 +291,13 @@ Result<Changes> Connection::commit(const Bounds& bounds) {
   sqlite3* const made = handle_.get();
   if (orphans_.needed()) {
     std::string nothing;
-    const auto verified = guarded(bounds, nothing, [&](std::string&) {
+    const auto verified = guarded(bounds, nothing, [&](std::string&) -> Result<void> {
       rights_.own();
-      return orphans_.verify(made);
+      Connection before(clock_, false);
+      PTWOP_CHECK(before.begin(overlay_.base(), false));
+      before.bounds_ = &bounds;
+      const auto checked = orphans_.verify(made, before.handle_.get());
+      return before.overlay_.failed ? *before.overlay_.failed : checked;
     });
     if (!verified) {
       rollback();

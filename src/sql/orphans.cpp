@@ -3,7 +3,8 @@
 #include <fmt/format.h>
 #include <sqlite3.h>
 
-#include <functional>
+#include <algorithm>
+#include <map>
 
 #include "base/bytes.h"
 #include "sql/statement.h"
@@ -11,10 +12,7 @@
 namespace ptwop::sql {
 namespace {
 
-/// Per table. Further old orphans count as new, which refuses the commit.
-constexpr size_t kOldOrphansMax = 100'000;
-
-/// Table names by the tables that refer to them.
+/// For each table, the tables that its foreign keys refer to. All names are in lower case.
 using Parents = std::map<std::string, std::set<std::string>>;
 
 std::string text_column(sqlite3_stmt* row, int column) {
@@ -22,32 +20,41 @@ std::string text_column(sqlite3_stmt* row, int column) {
   return text ? text : "";
 }
 
-/// Calls `visit` with each row of a query until it returns false.
-Result<void> each_row(sqlite3* connection, const std::string& query,
-                      const std::function<bool(sqlite3_stmt*)>& visit) {
-  PTWOP_TRY(const Statement rows, prepare(connection, query));
-  int code = SQLITE_ROW;
-  while ((code = sqlite3_step(rows.get())) == SQLITE_ROW)
-    if (!visit(rows.get())) return {};
-  return code == SQLITE_DONE ? Result<void>() : said(connection, code);
-}
-
-/// The rows are (table, rowid, parent table, key). A WITHOUT ROWID table reports rowid 0.
-Result<void> each_orphan(sqlite3* connection, const std::string& table,
-                         const std::function<bool(sqlite3_stmt*)>& visit) {
-  return each_row(connection, "PRAGMA foreign_key_check(" + quoted(table) + ")", visit);
+/// Steps a query. Returns false at its end.
+Result<bool> next_row(const Statement& query) {
+  const int code = sqlite3_step(query.get());
+  if (code != SQLITE_ROW && code != SQLITE_DONE) return said(sqlite3_db_handle(query.get()), code);
+  return code == SQLITE_ROW;
 }
 
 Result<Parents> read_parents(sqlite3* connection) {
-  Parents parents;
-  PTWOP_CHECK(each_row(connection,
-                       "SELECT t.name, k.\"table\" FROM sqlite_schema t,"
-                       " pragma_foreign_key_list(t.name) k WHERE t.type = 'table'",
-                       [&](sqlite3_stmt* row) {
-                         parents[lower(text_column(row, 0))].insert(lower(text_column(row, 1)));
-                         return true;
-                       }));
-  return parents;
+  PTWOP_TRY(const Statement keys,
+            prepare(connection,
+                    "SELECT t.name, k.\"table\" FROM sqlite_schema t LEFT JOIN"
+                    " pragma_foreign_key_list(t.name) k WHERE t.type = 'table'"));
+  for (Parents parents;;) {
+    PTWOP_TRY(const bool found, next_row(keys));
+    if (!found) return parents;
+    std::set<std::string>& of_table = parents[lower(text_column(keys.get(), 0))];
+    if (sqlite3_column_type(keys.get(), 1) != SQLITE_NULL)
+      of_table.insert(lower(text_column(keys.get(), 1)));
+  }
+}
+
+/// The rows are (table, rowid, parent table, key), ordered by rowid. A WITHOUT ROWID table gives
+/// NULL for it, so there only the number of orphans can be compared.
+Result<Statement> orphans_of(sqlite3* connection, const std::string& table) {
+  return prepare(connection, "PRAGMA foreign_key_check(" + quoted(table) + ")");
+}
+
+/// Consumes `orphans` up to `rowid`. Returns whether that row was among them.
+Result<bool> skip_to(const Statement& orphans, int64_t rowid) {
+  for (;;) {
+    PTWOP_TRY(const bool found, next_row(orphans));
+    if (!found) return false;
+    const int64_t next = sqlite3_column_int64(orphans.get(), 1);
+    if (next >= rowid) return next == rowid;
+  }
 }
 
 Error orphan_error(std::string_view problem) {
@@ -61,52 +68,52 @@ Error orphan_error(std::string_view problem) {
   return error;
 }
 
+Result<void> verify_table(sqlite3* now, sqlite3* before, const std::string& table) {
+  // This fails if the table is new or had a malformed foreign key. Then every orphan is new.
+  const Result<Statement> old = orphans_of(before, table);
+  if (!old && old.error().code != Code::invalid_params) return old.error();
+  const Result<Statement> orphans = orphans_of(now, table);
+  if (!orphans && orphans.error().code != Code::invalid_params) return orphans.error();
+  if (!orphans)
+    return orphan_error(
+        fmt::format("table {} cannot be checked. {}", quoted(table), orphans.error().message));
+  for (;;) {
+    PTWOP_TRY(const bool found, next_row(*orphans));
+    if (!found) return {};
+    sqlite3_stmt* const row = orphans->get();
+    PTWOP_TRY(const bool was_orphan,
+              old ? skip_to(*old, sqlite3_column_int64(row, 1)) : Result<bool>(false));
+    if (!was_orphan)
+      return orphan_error(fmt::format("table {} has rows that refer to missing rows of {}.",
+                                      quoted(text_column(row, 0)), quoted(text_column(row, 2))));
+  }
+}
+
 }  // namespace
 
+void OrphanCheck::touch(const std::set<std::string>& tables) {
+  for (const std::string& table : tables) touched_.insert(lower(table));
+}
+
 Result<bool> OrphanCheck::before_drop(sqlite3* connection, const std::string& table) {
-  const std::string dropped = lower(table);
   PTWOP_TRY(const Parents parents, read_parents(connection));
-  bool referred_to = false;
-  for (const auto& [child, its_parents] : parents) {
-    if (!its_parents.contains(dropped)) {
-      if (!needed_) unaffected_.insert(child);
-      continue;
-    }
-    referred_to = true;
-    unaffected_.erase(child);
-    const auto [at, first] = old_orphans_.try_emplace(child);
-    if (!first) continue;
-    std::multiset<int64_t>& rowids = at->second;
-    const auto read = each_orphan(connection, child, [&](sqlite3_stmt* row) {
-      rowids.insert(sqlite3_column_int64(row, 1));
-      return rowids.size() < kOldOrphansMax;
-    });
-    // A malformed foreign key cannot be checked, but the transaction may be about to repair it.
-    if (!read && read.error().code != Code::invalid_params) return read.error();
-  }
-  unaffected_.erase(dropped);
+  const bool referred_to = std::ranges::any_of(
+      parents, [name = lower(table)](const auto& child) { return child.second.contains(name); });
   needed_ = needed_ || referred_to;
   return referred_to;
 }
 
-Result<void> OrphanCheck::verify(sqlite3* connection) const {
-  PTWOP_TRY(const Parents parents, read_parents(connection));
-  for (const auto& [child, its_parents] : parents) {
-    if (unaffected_.contains(child)) continue;
-    const auto known = old_orphans_.find(child);
-    auto old = known == old_orphans_.end() ? std::multiset<int64_t>() : known->second;
-    std::string problem;
-    const auto read = each_orphan(connection, child, [&](sqlite3_stmt* row) {
-      if (!old.extract(sqlite3_column_int64(row, 1)).empty()) return true;
-      problem = fmt::format("table {} has rows that refer to missing rows of {}.",
-                            quoted(text_column(row, 0)), quoted(text_column(row, 2)));
-      return false;
-    });
-    if (!read && read.error().code != Code::invalid_params) return read.error();
-    if (!read)
-      problem = fmt::format("table {} cannot be checked. {}", quoted(child), read.error().message);
-    if (!problem.empty()) return orphan_error(problem);
-  }
+// Not only the dropped table's children: refilling it also lowers SQLite's count of deferred
+// violations, which can hide one in any table that the transaction changed.
+Result<void> OrphanCheck::verify(sqlite3* now, sqlite3* before) const {
+  PTWOP_TRY(const Parents tables, read_parents(now));
+  PTWOP_TRY(const Parents old_tables, read_parents(before));
+  const auto changed = [&](const std::string& table) {
+    return touched_.contains(table) || (tables.contains(table) && !old_tables.contains(table));
+  };
+  for (const auto& [table, parents] : tables)
+    if (!parents.empty() && (changed(table) || std::ranges::any_of(parents, changed)))
+      PTWOP_CHECK(verify_table(now, before, table));
   return {};
 }
 

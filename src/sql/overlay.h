@@ -15,6 +15,8 @@ class Overlay {
   /// Without `pages`: nothing can be read until the next ones.
   void begin(std::shared_ptr<const Pages> pages);
 
+  /// The pages as the transaction found them.
+  const std::shared_ptr<const Pages>& base() const { return pages_; }
   uint32_t count() const { return count_; }
   /// Those beyond the end are zeros.
   Result<Bytes> page(uint32_t number) const;

@@ -91,6 +91,9 @@ bool Rights::allows(int action, const char* first, const char* second, bool inne
       return true;
     case SQLITE_DROP_TABLE:
       dropped_ = first;
+      [[fallthrough]];
+    case SQLITE_ALTER_TABLE:
+      written_.insert(action == SQLITE_DROP_TABLE ? first : second);
       definitions_ = true;
       return true;
     case SQLITE_CREATE_VTABLE:
@@ -98,7 +101,6 @@ bool Rights::allows(int action, const char* first, const char* second, bool inne
         return refuse(fmt::format("Virtual tables are made by fts5 and rtree, not by {}.",
                                   named(second).substr(0, 64)));
       [[fallthrough]];
-    case SQLITE_ALTER_TABLE:
     case SQLITE_ANALYZE:
     case SQLITE_CREATE_INDEX:
     case SQLITE_CREATE_TABLE:

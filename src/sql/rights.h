@@ -27,7 +27,7 @@ class Rights {
   bool changes_rows() const { return data_ && !definitions_; }
   bool inserts_rows() const { return changes_rows() && inserts_; }
   bool defines() const { return definitions_; }
-  /// The tables to which it may write.
+  /// The tables that the statement may write, alter or drop.
   const std::set<std::string>& written() const { return written_; }
   /// BEGIN, RELEASE or ROLLBACK, and its name; empty: it is about none.
   const std::pair<std::string, std::string>& savepoint() const { return savepoint_; }

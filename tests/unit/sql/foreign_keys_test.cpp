@@ -61,6 +61,13 @@ TEST_CASE("a DROP TABLE that leaves new orphans is refused at the commit") {
        "DROP TABLE old"},
       {"DROP TABLE maker", "CREATE TABLE maker(id INTEGER PRIMARY KEY)",
        "ALTER TABLE maker RENAME TO a", "ALTER TABLE part RENAME TO b"},
+      {"CREATE TABLE z(a REFERENCES part)", "DROP TABLE maker", "ALTER TABLE z RENAME TO z2",
+       "ALTER TABLE part RENAME TO z"},
+      // Deferred violations, which SQLite forgets when the parent is refilled.
+      {"PRAGMA defer_foreign_keys = ON", "INSERT INTO part VALUES ('x', 7)", "DROP TABLE maker",
+       "CREATE TABLE maker(id INTEGER PRIMARY KEY)", "INSERT INTO maker VALUES (1), (2)"},
+      {"PRAGMA defer_foreign_keys = ON", "DROP TABLE maker", "INSERT INTO stock VALUES (7)",
+       "CREATE TABLE maker(id INTEGER PRIMARY KEY)", "INSERT INTO maker VALUES (1), (2)"},
       // The parent key is no longer unique.
       {"DROP TABLE maker", "CREATE TABLE maker AS SELECT 1 AS id UNION SELECT 2"}};
   for (const std::string options : {"", "WITHOUT ROWID"})
@@ -68,6 +75,8 @@ TEST_CASE("a DROP TABLE that leaves new orphans is refused at the commit") {
       CAPTURE(statements.back());
       Client client;
       make_maker_and_part(client, "CASCADE", options);
+      client.change({"CREATE TABLE shelf(id INTEGER PRIMARY KEY)",
+                     "CREATE TABLE stock(shelf REFERENCES shelf)"});
       const Error error = refused_commit(client, statements);
       CHECK(error.data == R"("constraint":"foreign_key")");
       CHECK(error.message.find("PRAGMA foreign_keys=OFF") != std::string::npos);
