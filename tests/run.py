@@ -24,7 +24,7 @@ REPO = pathlib.Path(__file__).resolve().parents[1]
 PYTHON_KINDS = ("live", "kubo", "crash", "sim", "fuzz")
 SUITE_LIMIT_S = 900  # ends what hangs
 LINT_LIMIT_S = 1800
-QUICK_LIVE = ("live changes", "live clients", "live clocks", "live ctl", "live ctl_csv", "live data", "live dbapi", "live disconnect", "live documents", "live http", "live http_headers", "live lock", "live members", "live node", "live past", "live query", "live raft", "live released", "live rpc",
+QUICK_LIVE = ("live changes", "live clients", "live clocks", "live ctl", "live ctl_csv", "live data", "live dbapi", "live disconnect", "live documents", "live http", "live http_headers", "live lock", "live members", "live node", "live past", "live query", "live query_random", "live raft", "live released", "live rpc",
               "live sql", "live sql_import", "live sql_scripts", "live sql_shell", "live start", "live streams", "live sync", "live typed", "crash kill", "crash order", "sim beside")
 QUICK_KILLS = "8"
 THREADED = ("live rpc", "live streams", "live sync")  # also with the daemon of a sanitized build: there it has all its threads

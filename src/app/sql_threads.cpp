@@ -64,7 +64,7 @@ void SqlThreads::join() {
   questions_.join();
   served_.join();
   transactions_.join();
-  if (databases_) databases_->cursors().clear();
+  if (databases_) databases_->close_queries();
 }
 
 }  // namespace ptwop::app

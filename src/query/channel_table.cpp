@@ -3,13 +3,14 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <cstring>
 #include <deque>
 #include <vector>
 
 #include "access/identity.h"
 #include "base/limits.h"
 #include "ipld/dag_json.h"
+#include "query/key_ranges.h"
+#include "sql/statement.h"
 #include "types/doc_index.h"
 #include "types/keys.h"
 
@@ -20,29 +21,34 @@ constexpr size_t kRowsAhead = 256;  ///< Are read at a time.
 constexpr size_t kBytesAhead = 256 << 10;
 constexpr size_t kRowBytes = 128;          ///< What a row takes beside its data.
 constexpr size_t kTogetherMax = 64 << 20;  ///< Bytes of rows that have to be put in order.
-/// The last ones, from kIndexed on, are the indexed paths.
+/// The last ones, from kIndexed on, are paths: first those that are indexed.
 enum Column { kPlace, kValue, kWriter, kTime, kIndexed };
 
-/// How a question uses a column: a bit for each bound that it gives, in this order, and whether the
-/// rows have to be in its order. The column's number stands above them.
-enum Use {
-  kEqual = 1,
-  kFrom = 2,
-  kAfter = 4,
-  kUpto = 8,
-  kBefore = 16,
-  kOrdered = 32,
-  kBackwards = 64
+/// How a query finds rows: by conditions on the key or on one indexed path.
+struct Lookup {
+  int column = kPlace;
+  std::vector<Condition> conditions;  ///< One equality, or any number of bounds.
+  bool ordered = false;               ///< Rows must come in the order of the column.
+  bool backwards = false;
+
+  bool by_equality() const { return !conditions.empty() && conditions[0].is_equality(); }
 };
-constexpr int kBounds = kEqual | kFrom | kAfter | kUpto | kBefore;
-constexpr int kUses[] = {kEqual, kFrom, kAfter, kUpto, kBefore};
-constexpr int kColumnShift = 8;
 
 struct Table : sqlite3_vtab {
   engine::ChannelRef channel;
   const types::Type* type = nullptr;
   Moment* moment = nullptr;
-  std::vector<std::string> indexed;
+  std::vector<std::string> paths;
+  int indexed = 0;  ///< So many of the paths, from the first.
+  std::deque<Lookup> lookups;
+  const std::string& path(int column) const {
+    return paths[static_cast<size_t>(column - kIndexed)];
+  }
+  /// Of the key, or of a path.
+  std::string name(int column) const {
+    return std::string(column == kPlace ? type->place_word() : path(column));
+  }
+  bool has_index(int column) const { return column >= kIndexed && column < kIndexed + indexed; }
   /// Rows are in the order of the names that clients know.
   bool in_order() const { return type->place_name("x") == "x"; }
 };
@@ -171,6 +177,7 @@ int Cursor::go_on() {
 struct Aux {
   engine::ChannelRef channel;
   Moment* moment;
+  std::vector<UnindexedPath> paths;
 };
 
 int connect(sqlite3* connection, void* aux, int, const char* const*, sqlite3_vtab** out, char**) {
@@ -184,10 +191,16 @@ int connect(sqlite3* connection, void* aux, int, const char* const*, sqlite3_vta
     its.moment->failed = indexed.error();
     return SQLITE_ERROR;
   }
-  table->indexed = std::move(*indexed);
-  const std::string declared =
-      fmt::format("CREATE TABLE x({})", columns_of(*table->type, table->indexed));
-  const int code = sqlite3_declare_vtab(connection, declared.c_str());
+  table->paths = std::move(*indexed);
+  table->indexed = static_cast<int>(table->paths.size());
+  std::string columns = columns_of(*table->type, table->paths);
+  for (const auto& [path, hidden] : its.paths) {
+    // HIDDEN without a type would give the column numeric affinity.
+    columns += fmt::format(", {} BLOB{}", sql::quoted(path), hidden ? " HIDDEN" : "");
+    table->paths.push_back(path);
+  }
+  const int code =
+      sqlite3_declare_vtab(connection, fmt::format("CREATE TABLE x({})", columns).c_str());
   if (code == SQLITE_OK) *out = table.release();
   return code;
 }
@@ -197,62 +210,47 @@ int disconnect(sqlite3_vtab* table) {
   return SQLITE_OK;
 }
 
-int use_of(int operation) {
-  switch (operation) {
-    case SQLITE_INDEX_CONSTRAINT_EQ:
-      return kEqual;
-    case SQLITE_INDEX_CONSTRAINT_GE:
-      return kFrom;
-    case SQLITE_INDEX_CONSTRAINT_GT:
-      return kAfter;
-    case SQLITE_INDEX_CONSTRAINT_LE:
-      return kUpto;
-    case SQLITE_INDEX_CONSTRAINT_LT:
-      return kBefore;
-    default:
-      return 0;
+/// The conditions on a column that narrow its scan.
+Lookup lookup_by(const Table& table, int column, sqlite3_index_info* info) {
+  Lookup lookup{.column = column};
+  for (int i = 0; i < info->nConstraint; ++i) {
+    if (info->aConstraint[i].iColumn != column) continue;
+    auto condition = Condition::offered(info, i, table.name(column), table.moment->text);
+    if (!condition || condition->collation != "binary") continue;
+    if (condition->is_equality()) return {.column = column, .conditions = {std::move(*condition)}};
+    if (column != kPlace || table.in_order()) lookup.conditions.push_back(std::move(*condition));
   }
+  return lookup;
 }
 
 int best_index(sqlite3_vtab* vtab, sqlite3_index_info* info) {
-  const Table& table = *static_cast<Table*>(vtab);
-  const auto bound = [&](int i, int column) {
-    const auto& one = info->aConstraint[i];
-    const bool usable = one.iColumn == column && one.usable &&
-                        std::strcmp(sqlite3_vtab_collation(info, i), "BINARY") == 0;
-    return usable && (column != kPlace || table.in_order() || use_of(one.op) == kEqual)
-               ? use_of(one.op)
-               : 0;
-  };
+  Table& table = *static_cast<Table*>(vtab);
   // The first column that is to equal something, else the first that has any bound.
-  int column = kPlace, uses = 0, argument = 0;
-  const int columns = kIndexed + static_cast<int>(table.indexed.size());
-  for (int one = kPlace; one < columns && !(uses & kEqual); one = std::max(one + 1, +kIndexed)) {
-    int its = 0;
-    for (int i = 0; i < info->nConstraint; ++i) its |= bound(i, one);
-    if (uses == 0 || its & kEqual) column = one, uses = its;
-  }
-  if (uses & kEqual) uses = kEqual;
-  for (const int use : kUses)
-    for (int i = 0, used = 0; uses & use && i < info->nConstraint && !used; ++i)
-      if (bound(i, column) == use) used = info->aConstraintUsage[i].argvIndex = ++argument;
+  Lookup lookup = lookup_by(table, kPlace, info);
+  for (int column = kIndexed; table.has_index(column) && !lookup.by_equality(); ++column)
+    if (Lookup other = lookup_by(table, column, info);
+        lookup.conditions.empty() || other.by_equality())
+      lookup = std::move(other);
+  int argument = 0;
+  for (const Condition& condition : lookup.conditions) condition.request(info, ++argument);
+  const bool bounded = argument > 0, equal = lookup.by_equality();
   const int order = info->nOrderBy == 1 ? info->aOrderBy[0].iColumn : -1;
-  if (uses == 0) column = order >= kIndexed ? order : +kPlace;
-  if (order == column && (column != kPlace || table.in_order())) {
-    info->orderByConsumed = 1;
-    uses |= kOrdered | (info->aOrderBy[0].desc ? kBackwards : 0);
-  }
-  info->idxNum = uses | column << kColumnShift;
-  const int one = column == kPlace ? 1 : 20;  // documents that have one value there
-  info->estimatedRows = uses & kEqual ? one : uses & kBounds ? 10'000 : 1'000'000;
+  if (!bounded) lookup.column = table.has_index(order) ? order : +kPlace;
+  const bool by_key = lookup.column == kPlace;
+  lookup.ordered = order == lookup.column && (!by_key || table.in_order());
+  lookup.backwards = lookup.ordered && info->aOrderBy[0].desc;
+  info->orderByConsumed = lookup.ordered;
+  const int each = by_key ? 1 : 20;  // documents that have one value there
+  const int values = equal && lookup.conditions[0].is_list ? 25 : 1;  // as SQLite guesses
+  info->estimatedRows = equal ? each * values : bounded ? 10'000 : 1'000'000;
   info->estimatedCost = static_cast<double>(info->estimatedRows);
-  const std::string word(column == kPlace ? table.type->place_word()
-                                          : table.indexed[static_cast<size_t>(column - kIndexed)]);
-  info->idxStr = sqlite3_mprintf("%s%s", word.c_str(),
-                                 uses & kEqual    ? "="
-                                 : uses & kBounds ? " in a range"
-                                                  : ": all");
+  info->idxStr = sqlite3_mprintf("%s%s", table.name(lookup.column).c_str(),
+                                 equal     ? "="
+                                 : bounded ? " in a range"
+                                           : ": all");
   info->needToFreeIdxStr = 1;
+  info->idxNum = static_cast<int>(table.lookups.size());
+  table.lookups.push_back(std::move(lookup));
   return info->idxStr ? SQLITE_OK : SQLITE_NOMEM;
 }
 
@@ -266,84 +264,33 @@ int close(sqlite3_vtab_cursor* cursor) {
   return SQLITE_OK;
 }
 
-/// A value that the question compares with; a blob is none that documents have.
-types::Cell cell_of(sqlite3_value* value) {
-  switch (sqlite3_value_type(value)) {
-    case SQLITE_INTEGER:
-      return sqlite3_value_int64(value);
-    case SQLITE_FLOAT:
-      return sqlite3_value_double(value);
-    case SQLITE_TEXT:
-      if (const auto* text = reinterpret_cast<const char*>(sqlite3_value_text(value)))
-        return std::string(text, static_cast<size_t>(sqlite3_value_bytes(value)));
-      return {};
-    default:
-      return {};
-  }
-}
-
-/// Those documents that have something at the path, within the bounds; without any, also the
-/// others, which SQLite has before all else.
-void look_by_path(Cursor& cursor, int uses, sqlite3_value** values) {
-  Cursor::Range range{types::Space::index, types::doc_index_rows(cursor.path)};
-  range.until = types::after_prefix(range.from);
-  bool none = false;
-  for (const int use : kUses) {
-    if (!(uses & use)) continue;
-    sqlite3_value* const value = *values++;
-    none |= sqlite3_value_type(value) == SQLITE_NULL;  // nothing compares with it
-    const types::Cell cell = cell_of(value);
-    if (cell == types::Cell()) continue;
-    const Bytes rows = types::doc_index_rows(cursor.path, cell);
-    if (use & (kEqual | kFrom | kAfter)) range.from = std::max(range.from, rows);
-    if (use & (kEqual | kUpto | kBefore))
-      range.until = std::min(range.until, types::after_prefix(rows));
-  }
-  if (none) return;
-  cursor.ranges.push_back(std::move(range));
-  const auto end = cursor.backwards ? cursor.ranges.end() : cursor.ranges.begin();
-  if (!(uses & kBounds)) cursor.ranges.insert(end, {.lacking = true});
-}
-
-void look_by_place(Cursor& cursor, int uses, sqlite3_value** values) {
-  const types::Type& type = *cursor.table().type;
-  Cursor::Range range;
-  for (const int use : kUses) {
-    if (!(uses & use)) continue;
-    sqlite3_value* const value = *values++;
-    const int kind = sqlite3_value_type(value);
-    if (kind == SQLITE_NULL) return;
-    if (kind != SQLITE_TEXT) continue;  // a number may equal several texts
-    const auto* text = reinterpret_cast<const char*>(sqlite3_value_text(value));
-    if (!text) continue;
-    const Bytes place(text, static_cast<size_t>(sqlite3_value_bytes(value)));
-    const auto row = type.row_named(place);
-    if (use == kEqual && !row) return;
-    if (!row) continue;
-    if (use & (kEqual | kFrom | kAfter)) range.from = std::max(range.from, *row);
-    if (use & (kEqual | kUpto | kBefore)) {
-      const Bytes after = *row + '\0';
-      range.until = range.until.empty() ? after : std::min(range.until, after);
-    }
-  }
-  cursor.ranges.push_back(std::move(range));
-}
-
-// SQLite looks at every row once more, so bounds may be wider than what was asked.
-int filter(sqlite3_vtab_cursor* base, int uses, const char*, int, sqlite3_value** values) {
+int filter(sqlite3_vtab_cursor* base, int number, const char*, int, sqlite3_value** operands) {
   Cursor& cursor = *static_cast<Cursor*>(base);
+  const Table& table = cursor.table();
+  const Lookup& lookup = table.lookups[static_cast<size_t>(number)];
+  const bool by_key = lookup.column == kPlace;
   cursor.ranges.clear();
   cursor.rows.clear();
   cursor.at = 0;
-  cursor.ordered = uses & kOrdered;
-  cursor.backwards = uses & kBackwards;
-  const int column = uses >> kColumnShift;
-  if (column == kPlace) {
-    look_by_place(cursor, uses, values);
-  } else {
-    cursor.path = cursor.table().indexed[static_cast<size_t>(column - kIndexed)];
-    look_by_path(cursor, uses, values);
+  cursor.ordered = lookup.ordered;
+  cursor.backwards = lookup.backwards;
+  if (!by_key) cursor.path = table.path(lookup.column);
+  KeyRanges ranges{by_key ? KeyRange() : index_range(cursor.path)};
+  for (const Condition& condition : lookup.conditions) {
+    KeyRanges matching;
+    const int code = condition.each_value(*operands++, [&](sqlite3_value* value) {
+      by_key ? add_key_ranges(matching, *table.type, condition, value)
+             : add_index_ranges(matching, cursor.path, condition, value);
+    });
+    if (code != SQLITE_OK) return code;
+    ranges = intersection(ranges, std::move(matching));
   }
+  // Documents without a value at the path are not in its index, and sort first.
+  if (!by_key && lookup.conditions.empty()) cursor.ranges.push_back({.lacking = true});
+  for (auto& [from, until] : ranges)
+    cursor.ranges.push_back(
+        {by_key ? types::Space::state : types::Space::index, std::move(from), std::move(until)});
+  if (cursor.backwards) std::ranges::reverse(cursor.ranges);
   return cursor.go_on();
 }
 
@@ -378,8 +325,7 @@ int column(sqlite3_vtab_cursor* base, sqlite3_context* to, int which) {
   } else if (which == kTime && shown.writer) {
     sqlite3_result_int64(to, static_cast<sqlite3_int64>(shown.time_ms));
   } else if (which >= kIndexed) {
-    const auto& path = cursor.table().indexed[static_cast<size_t>(which - kIndexed)];
-    const auto cell = types::doc_cell(shown.value, path);
+    const auto cell = types::doc_cell(shown.value, cursor.table().path(which));
     if (!cell) return SQLITE_ERROR;
     if (const auto* whole = std::get_if<int64_t>(&*cell)) sqlite3_result_int64(to, *whole);
     if (const auto* real = std::get_if<double>(&*cell)) sqlite3_result_double(to, *real);
@@ -416,17 +362,15 @@ const sqlite3_module kModule = [] {
 std::string columns_of(const types::Type& type, const std::vector<std::string>& indexed) {
   std::string columns = fmt::format("{} TEXT, value {}", type.place_word(),
                                     type.is_sum() ? "INT" : "TEXT, writer TEXT, time_ms INT");
-  for (const std::string& path : indexed) {
-    columns += ", \"";
-    for (const char c : path) columns.append(c == '"' ? 2 : 1, c);
-    columns += '"';
-  }
+  for (const std::string& path : indexed) columns += ", " + sql::quoted(path);
   return columns;
 }
 
 void add_table(sqlite3* connection, const std::string& name, const engine::ChannelRef& channel,
-               Moment& moment) {
-  sqlite3_create_module_v2(connection, name.c_str(), &kModule, new Aux{channel, &moment},
+               Moment& moment, std::vector<UnindexedPath> paths) {
+  moment.without_rowid.insert(name);
+  sqlite3_create_module_v2(connection, name.c_str(), &kModule,
+                           new Aux{channel, &moment, std::move(paths)},
                            [](void* aux) { delete static_cast<Aux*>(aux); });
 }
 

@@ -5,11 +5,13 @@
 
 #include <functional>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
 #include "base/clock.h"
 #include "engine/directory.h"
+#include "query/sql_text.h"
 
 namespace ptwop::query {
 
@@ -25,13 +27,24 @@ struct Moment {
   uint64_t until_ms = 0;                 ///< mono
   std::function<bool()> late;            ///< It is to give up.
   std::optional<Error> failed;           ///< What a table could not read.
+  SqlText text;
+  std::set<std::string> without_rowid;  ///< Tables whose rowid the query must not read.
+  bool reads_rowid = false;
+  bool trusted = false;  ///< The statement that runs is our own: the authorizer allows it.
+};
+
+/// A column of a `doc` channel that is computed from each document.
+struct UnindexedPath {
+  std::string path;
+  bool hidden = false;  ///< Left out of `*`.
 };
 
 /// The columns of a channel's table, as in CREATE TABLE. `indexed`: types::doc_indexed.
 std::string columns_of(const types::Type& type, const std::vector<std::string>& indexed);
 
-/// From now on the connection has the channel as a table of that name. `moment` outlives it.
+/// From now on the connection has the channel as a table of that name, in place of an earlier one.
+/// `moment` outlives it.
 void add_table(sqlite3* connection, const std::string& name, const engine::ChannelRef& channel,
-               Moment& moment);
+               Moment& moment, std::vector<UnindexedPath> paths = {});
 
 }  // namespace ptwop::query

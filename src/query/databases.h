@@ -25,6 +25,11 @@ class Databases {
   void serve(const engine::Call& call) { elsewhere_.serve(call); }
   const Elsewhere& elsewhere() const { return elsewhere_; }
   Cursors& cursors() { return cursors_; }
+  /// Releases the snapshots that open queries hold. Must be called before the store closes.
+  void close_queries() {
+    cursors_.clear();
+    elsewhere_.served_rows().clear();
+  }
   /// For a transaction.
   Bytes new_id() const;
   /// Why a database did not get the channel's next schema, as far as it is known here; empty: it is

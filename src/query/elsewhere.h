@@ -24,6 +24,7 @@ class Elsewhere {
 
   using Waiting = std::shared_ptr<Answers<std::optional<engine::Answer>>>;
   Waiting ask(const engine::ChannelRef& channel, engine::Question question) const;
+  ServedRows& served_rows() { return rows_; }
   const SqlPorts& ports() const { return ports_; }
 
  private:

@@ -7,6 +7,7 @@
 #include <map>
 
 #include "ipld/cid.h"
+#include "query/condition.h"
 #include "query/partitions.h"
 #include "sql/statement.h"
 
@@ -16,26 +17,75 @@ namespace {
 constexpr int kInFront = 1;  ///< Columns that no partition has: its name.
 /// So many daemons are asked at a time.
 constexpr size_t kAhead = 8;
+/// The largest IN list that is passed on to a partition. With a larger one, all rows are read.
+constexpr size_t kListValuesMax = 20'000, kListBytesMax = 256 << 10;
 
 using sql::quoted;
 
 /// What SQLite will ask.
 struct Plan {
-  struct Bound {
-    size_t column;
-    const char* operation;
-    std::string collation;
-  };
   uint64_t used = 0;
-  std::vector<Bound> bounds;
+  std::vector<Condition> conditions;
   std::string order;
+  bool counts = false;  ///< The query reads nothing from the rows: their number is enough.
+};
 
-  /// No row has anything that is asked for: their number is enough.
-  bool counts() const {
-    return used >> kInFront == 0 &&
-           std::ranges::all_of(bounds, [](const Bound& one) { return one.column < kInFront; });
+/// The values that a condition compares with.
+struct Operand {
+  struct Freeing {
+    void operator()(sqlite3_value* value) const { sqlite3_value_free(value); }
+  };
+  std::vector<std::unique_ptr<sqlite3_value, Freeing>> values;
+  bool too_large = false, has_number = false, may_match_numeric_text = false;
+
+  /// Copies them from xFilter's argument. Returns SQLite's result code.
+  int read(const Condition& condition, sqlite3_value* argument) {
+    size_t bytes = 0;
+    const int code = condition.each_value(argument, [&](sqlite3_value* value) {
+      const Value given = Value::of(value);
+      bytes += given.bytes.size();
+      too_large |= condition.is_list && (values.size() == kListValuesMax || bytes > kListBytesMax);
+      has_number |= given.is_number();
+      may_match_numeric_text |= condition.may_match_numeric_text(value);
+      if (!too_large) values.emplace_back(sqlite3_value_dup(value));
+    });
+    return std::ranges::all_of(values, [](const auto& copy) { return copy != nullptr; })
+               ? code
+               : SQLITE_NOMEM;
   }
 };
+
+/// A query for one partition.
+struct PartitionQuery {
+  std::string sql;
+  std::vector<sqlite3_value*> args;
+};
+
+/// A WHERE term that holds for every row that may satisfy the condition; it appends its arguments.
+std::string term_for(const Kind::Column& column, const Condition& condition, const Operand& operand,
+                     std::vector<sqlite3_value*>& args) {
+  const bool keeps_text = column.affinity == "TEXT" || column.affinity == "BLOB";
+  if (operand.too_large || column.affinity.empty() ||
+      (column.affinity == "TEXT" && operand.has_number))
+    return "1";
+  const std::string name = fmt::format("t.{} COLLATE {}", quoted(column.name), condition.collation);
+  const bool widened = keeps_text && operand.may_match_numeric_text;
+  if (widened && !operand.has_number) return fmt::format("{} < '{}'", name, kAfterNumericText);
+  std::string marks;
+  for (const auto& value : operand.values) {
+    marks += marks.empty() ? "?" : ",?";
+    args.push_back(value.get());
+  }
+  const std::string term =
+      fmt::format("{} {} ({})", name, condition.is_list ? "IN" : condition.comparison, marks);
+  if (!widened) return term;
+  return fmt::format("({} OR {} >= '' AND {} < '{}')", term, name, name, kAfterNumericText);
+}
+
+/// "partition" is taken by the column in front.
+std::string declared_name(const Kind::Column& column) {
+  return quoted(lower(column.name) == "partition" ? column.name + ":1" : column.name);
+}
 
 struct PartitionTable : sqlite3_vtab {
   explicit PartitionTable(const TableInAll& all) : sqlite3_vtab{}, its(all) {}
@@ -43,8 +93,11 @@ struct PartitionTable : sqlite3_vtab {
   const TableInAll& its;
   std::deque<Plan> plans;
 
-  std::string question(const Kind& kind, const Plan& plan,
-                       const std::vector<sqlite3_value*>& values) const;
+  const Kind::Column& column(int number) const {
+    return its.columns[static_cast<size_t>(number - kInFront)];
+  }
+  PartitionQuery query_for(const Kind& kind, const Plan& plan,
+                           const std::vector<Operand>& operands) const;
 
   static int connect(sqlite3* connection, void* aux, int, const char* const*, sqlite3_vtab** out,
                      char**);
@@ -56,13 +109,10 @@ struct PartitionTable : sqlite3_vtab {
 };
 
 struct PartitionCursor : sqlite3_vtab_cursor {
-  struct Freeing {
-    void operator()(sqlite3_value* value) const { sqlite3_value_free(value); }
-  };
   const Plan* plan = nullptr;
-  std::vector<std::unique_ptr<sqlite3_value, Freeing>> kept;
-  std::vector<sqlite3_value*> values;
-  size_t place = 0, next_place = 0, until = 0;
+  std::vector<Operand> operands;  ///< One for each of its conditions.
+  std::deque<size_t> places;      ///< The partitions that are still to be read.
+  size_t place = 0;
   std::string question;
   std::unique_ptr<Rows> rows;  ///< Of `place`, asked so.
   /// Of the next ones that are elsewhere.
@@ -71,7 +121,8 @@ struct PartitionCursor : sqlite3_vtab_cursor {
   bool going = false;  ///< Within them.
 
   const PartitionTable& table() const { return *static_cast<const PartitionTable*>(pVtab); }
-  Result<void> ask(size_t which);
+  void choose_places();
+  Result<void> ask_next();
   Result<bool> next_row();
   int go_on();
 
@@ -99,56 +150,37 @@ int PartitionTable::connect(sqlite3* connection, void* aux, int, const char* con
                             sqlite3_vtab** out, char**) {
   const TableInAll& its = *static_cast<const TableInAll*>(aux);
   std::string columns = its.partitions->hidden() ? "partition TEXT HIDDEN" : "partition TEXT";
-  for (const auto& [name, type, collation] : its.columns) {
-    const bool taken = lower(name) == "partition";
-    columns += fmt::format("{}{} {} COLLATE {}", columns.empty() ? "" : ", ",
-                           quoted(taken ? name + ":1" : name), type, collation);
-  }
+  for (const Kind::Column& column : its.columns)
+    columns +=
+        fmt::format(", {} {} COLLATE {}", declared_name(column), column.affinity, column.collation);
   const int code =
       sqlite3_declare_vtab(connection, fmt::format("CREATE TABLE x({})", columns).c_str());
   if (code == SQLITE_OK) *out = new PartitionTable(its);
   return code;
 }
 
-const char* operation_of(int constraint) {
-  switch (constraint) {
-    case SQLITE_INDEX_CONSTRAINT_EQ:
-      return "=";
-    case SQLITE_INDEX_CONSTRAINT_GE:
-      return ">=";
-    case SQLITE_INDEX_CONSTRAINT_GT:
-      return ">";
-    case SQLITE_INDEX_CONSTRAINT_LE:
-      return "<=";
-    case SQLITE_INDEX_CONSTRAINT_LT:
-      return "<";
-    default:
-      return nullptr;
-  }
-}
-
 int PartitionTable::best_index(sqlite3_vtab* vtab, sqlite3_index_info* info) {
   PartitionTable& self = *static_cast<PartitionTable*>(vtab);
   const TableInAll& its = self.its;
-  const auto column = [&](int number) -> const Kind::Column& {
-    return its.columns[static_cast<size_t>(number - kInFront)];
-  };
-  const bool can_look_up =
-      std::ranges::all_of(its.kinds, [](const Kind& kind) { return !kind.row.empty(); });
-  Plan plan{.used = info->colUsed, .bounds = {}, .order = {}};
+  const Moment& moment = its.partitions->moment();
+  Plan plan{.used = info->colUsed, .counts = info->colUsed >> kInFront == 0 && !moment.reads_rowid};
   double rows = 1e6, cost = 1e6;
   std::string said;
+  bool has_list = false;
   for (int i = 0; i < info->nConstraint; ++i) {
-    const auto& one = info->aConstraint[i];
-    const char* const operation = operation_of(one.op);
-    if (!one.usable || !operation || one.iColumn < 0 || !can_look_up) continue;
-    const bool equal = operation[0] == '=', of_partition = one.iColumn < kInFront;
-    if (of_partition && !equal) continue;
-    plan.bounds.push_back(
-        {static_cast<size_t>(one.iColumn), operation, sqlite3_vtab_collation(info, i)});
-    info->aConstraintUsage[i].argvIndex = static_cast<int>(plan.bounds.size());
-    const std::string name = of_partition ? "partition" : column(one.iColumn).name;
-    said += fmt::format("{}{}{}", said.empty() ? "" : " ", name, operation);
+    const int column = info->aConstraint[i].iColumn;
+    const bool of_partition = column < kInFront;
+    const std::string name = of_partition ? "partition" : self.column(column).name;
+    const auto condition = Condition::offered(info, i, name, moment.text);
+    if (!condition) continue;
+    const bool equal = condition->is_equality();
+    if (of_partition && (!equal || condition->collation != "binary")) continue;
+    // One list only, so that a partition's query stays within SQLite's limit on parameters.
+    if (!of_partition && condition->is_list && std::exchange(has_list, true)) continue;
+    plan.counts &= of_partition;
+    plan.conditions.push_back(*condition);
+    condition->request(info, static_cast<int>(plan.conditions.size()));
+    said += fmt::format("{}{}{}", said.empty() ? "" : " ", name, condition->comparison);
     rows /= equal ? 1000 : 4;
     if (of_partition || its.looked_up.contains(lower(name))) cost /= equal ? 10'000 : 4;
   }
@@ -156,13 +188,13 @@ int PartitionTable::best_index(sqlite3_vtab* vtab, sqlite3_index_info* info) {
   const int first = info->nOrderBy > 0 ? info->aOrderBy[0].iColumn : -1;
   if (its.places.size() > 1) {
     info->orderByConsumed = info->nOrderBy == 1 && first == 0 && !info->aOrderBy[0].desc;
-  } else if (first >= kInFront && its.looked_up.contains(lower(column(first).name))) {
+  } else if (first >= kInFront && its.looked_up.contains(lower(self.column(first).name))) {
     for (int i = 0; i < info->nOrderBy; ++i) {
       const auto& [number, backwards] = info->aOrderBy[i];
       if (number < kInFront) break;
-      plan.order +=
-          fmt::format("{}{} COLLATE {}{}", i > 0 ? ", " : " ORDER BY ", quoted(column(number).name),
-                      column(number).collation, backwards ? " DESC" : "");
+      plan.order += fmt::format("{}t.{} COLLATE {}{}", i > 0 ? ", " : " ORDER BY ",
+                                quoted(self.column(number).name), self.column(number).collation,
+                                backwards ? " DESC" : "");
       info->orderByConsumed = i + 1 == info->nOrderBy;
     }
     if (!info->orderByConsumed) plan.order.clear();
@@ -176,69 +208,89 @@ int PartitionTable::best_index(sqlite3_vtab* vtab, sqlite3_index_info* info) {
   return info->idxStr ? SQLITE_OK : SQLITE_NOMEM;
 }
 
-/// In the words of a partition's own SQLite. It may find more than was asked, since all is looked
-/// at once more: there a number and its text are compared as what stands on the other side wants.
-std::string PartitionTable::question(const Kind& kind, const Plan& plan,
-                                     const std::vector<sqlite3_value*>& values) const {
-  std::string out = plan.counts() ? "SELECT count(*)"
-                                  : fmt::format("SELECT {}", kind.row.empty() ? "NULL" : kind.row);
-  for (size_t i = 0; i < its.columns.size() && !plan.counts(); ++i) {
+/// It may find more rows than the conditions allow (condition.h). Column names are qualified, so
+/// that one which was dropped meanwhile is an error and not a string.
+PartitionQuery PartitionTable::query_for(const Kind& kind, const Plan& plan,
+                                         const std::vector<Operand>& operands) const {
+  PartitionQuery out;
+  out.sql = plan.counts ? "SELECT count(*)" : "SELECT " + (kind.row.empty() ? "NULL" : kind.row);
+  for (size_t i = 0; i < its.columns.size() && !plan.counts; ++i) {
+    const std::string& name = its.columns[i].name;
     const bool used = plan.used >> std::min<size_t>(i + size_t{kInFront}, 63) & 1;
-    out += ", ";
-    out += used && kind.has(its.columns[i].name) ? quoted(its.columns[i].name) : "NULL";
+    out.sql += used && kind.has(name) ? ", t." + quoted(name) : ", NULL";
   }
-  out += " FROM " + quoted(its.table);
-  const char* word = " WHERE ";
-  for (size_t i = 0; i < plan.bounds.size(); ++i) {
-    const auto& [number, operation, collation] = plan.bounds[i];
-    if (number < size_t{kInFront}) continue;
-    const Kind::Column& column = its.columns[number - size_t{kInFront}];
-    const int type = sqlite3_value_type(values[i]);
-    const bool number_given = type == SQLITE_INTEGER || type == SQLITE_FLOAT;
-    if (column.affinity == "TEXT" && number_given) continue;
-    const std::string name = kind.has(column.name) ? quoted(column.name) : "NULL";
-    out += fmt::format("{}({} {} ?{} COLLATE {}", word, name, operation, i + 1, collation);
-    if (column.affinity == "BLOB" && type != SQLITE_NULL)
-      out += fmt::format(" OR {} {} ''", name, number_given ? ">=" : "<");
-    out += ')';
-    word = " AND ";
+  out.sql += fmt::format(" FROM {} AS t WHERE 1", quoted(its.table));
+  for (size_t i = 0; i < operands.size(); ++i) {
+    const Condition& condition = plan.conditions[i];
+    if (condition.column < kInFront) continue;
+    const Kind::Column& declared = column(condition.column);
+    const Kind::Column* const own = kind.find(declared.name);
+    if (!own)
+      out.sql += " AND 0";
+    else if (own->affinity == declared.affinity)
+      out.sql += " AND " + term_for(*own, condition, operands[i], out.args);
   }
-  return out + plan.order;
+  out.sql += plan.order;
+  return out;
 }
 
-Result<void> PartitionCursor::ask(size_t which) {
-  const TableInAll& its = table().its;
-  const size_t columns = plan->counts() ? 1 : 1 + its.columns.size();
-  // Those that others have are asked at the same time.
-  for (size_t next = which; next < std::min(until, which + kAhead); ++next) {
-    const auto& [partition, kind] = its.places[next];
-    if (its.partitions->is_here(partition) || ahead.contains(next)) continue;
-    PTWOP_TRY(
-        auto begun,
-        its.partitions->rows(partition, table().question(its.kinds[kind], *plan, values), columns));
-    PTWOP_CHECK(begun->begin(values));
-    ahead[next] = std::move(begun);
+/// The partitions that the conditions on `partition` allow; none if a condition matches no row.
+void PartitionCursor::choose_places() {
+  const auto& all = table().its.places;
+  std::optional<std::set<size_t>> named;
+  places.clear();
+  for (size_t i = 0; i < operands.size(); ++i) {
+    const Operand& operand = operands[i];
+    if (operand.too_large) continue;
+    if (operand.values.empty()) return;
+    if (plan->conditions[i].column >= kInFront || operand.has_number) continue;
+    named.emplace();
+    for (const auto& value : operand.values) {
+      const std::string_view name = Value::of(value.get()).bytes;
+      const auto found = std::ranges::lower_bound(
+          all, name, {}, [](const auto& one) { return std::string_view(one.first); });
+      if (found != all.end() && found->first == name)
+        named->insert(static_cast<size_t>(found - all.begin()));
+    }
   }
-  const bool again = rows && which == place;
-  place = which;
-  if (auto begun = ahead.extract(which); !begun.empty()) {
+  if (named) return places.assign(named->begin(), named->end());
+  for (size_t i = 0; i < all.size(); ++i) places.push_back(i);
+}
+
+/// Starts to read the first of `places`, and removes it there.
+Result<void> PartitionCursor::ask_next() {
+  const TableInAll& its = table().its;
+  const size_t columns = plan->counts ? 1 : 1 + its.columns.size();
+  // Those that others have are asked at the same time.
+  for (size_t i = 0; i < std::min(places.size(), kAhead); ++i) {
+    const auto& [partition, kind] = its.places[places[i]];
+    if (its.partitions->is_here(partition) || ahead.contains(places[i])) continue;
+    auto [sql, args] = table().query_for(its.kinds[kind], *plan, operands);
+    PTWOP_TRY(auto begun, its.partitions->rows(partition, std::move(sql), columns));
+    PTWOP_CHECK(begun->begin(args));
+    ahead[places[i]] = std::move(begun);
+  }
+  const bool again = rows && places.front() == place;
+  place = places.front();
+  places.pop_front();
+  if (auto begun = ahead.extract(place); !begun.empty()) {
     rows = std::move(begun.mapped());
     return {};
   }
-  const auto& [partition, kind] = its.places[which];
-  std::string now = table().question(its.kinds[kind], *plan, values);
-  if (!again || now != question) {
-    PTWOP_TRY(rows, its.partitions->rows(partition, now, columns));
-    question = std::move(now);
+  const auto& [partition, kind] = its.places[place];
+  auto [sql, args] = table().query_for(its.kinds[kind], *plan, operands);
+  if (!again || sql != question) {
+    PTWOP_TRY(rows, its.partitions->rows(partition, sql, columns));
+    question = std::move(sql);
   }
-  return rows->begin(values);
+  return rows->begin(args);
 }
 
 /// Of this partition.
 Result<bool> PartitionCursor::next_row() {
   if (alike == 0) {
     PTWOP_TRY(const bool more, rows->next());
-    if (!more || !plan->counts()) return more;
+    if (!more || !plan->counts) return more;
     alike = static_cast<uint64_t>(std::max<int64_t>(rows->value(0).integer, 0));
     if (alike == 0) return false;
   }
@@ -260,39 +312,25 @@ int PartitionCursor::go_on() {
       going = *more;
       if (going) return SQLITE_OK;
     }
-    if (next_place >= until) return SQLITE_OK;
+    if (places.empty()) return SQLITE_OK;
     if (moment.late()) return SQLITE_INTERRUPT;
-    if (const auto asked = ask(next_place++); !asked) return failed(asked.error());
+    if (const auto asked = ask_next(); !asked) return failed(asked.error());
     going = true;
   }
 }
 
-int PartitionCursor::filter(sqlite3_vtab_cursor* base, int plan, const char*, int count,
+int PartitionCursor::filter(sqlite3_vtab_cursor* base, int plan, const char*, int,
                             sqlite3_value** values) {
   PartitionCursor& self = *static_cast<PartitionCursor*>(base);
   const PartitionTable& table = self.table();
   self.plan = &table.plans[static_cast<size_t>(plan)];
-  self.kept.clear();
-  self.values.clear();
+  self.operands.clear();
   self.ahead.clear();
   self.alike = 0;
   self.going = false;
-  self.next_place = 0;
-  self.until = table.its.places.size();
-  for (int i = 0; i < count; ++i) {
-    self.values.push_back(self.kept.emplace_back(sqlite3_value_dup(values[i])).get());
-    if (!self.values.back()) return SQLITE_NOMEM;
-    const bool of_partition = self.plan->bounds[static_cast<size_t>(i)].column < size_t{kInFront};
-    if (!of_partition || sqlite3_value_type(values[i]) != SQLITE_TEXT) continue;
-    const auto* text = reinterpret_cast<const char*>(sqlite3_value_text(values[i]));
-    if (!text) return SQLITE_NOMEM;
-    const std::string name(text, static_cast<size_t>(sqlite3_value_bytes(values[i])));
-    const auto& places = table.its.places;
-    const auto found = std::ranges::lower_bound(
-        places, name, {}, [](const auto& one) { return std::string_view(one.first); });
-    self.next_place = static_cast<size_t>(found - places.begin());
-    self.until = self.next_place + (found != places.end() && found->first == name ? 1 : 0);
-  }
+  for (const Condition& condition : self.plan->conditions)
+    if (const int code = self.operands.emplace_back().read(condition, *values++)) return code;
+  self.choose_places();
   return self.go_on();
 }
 
@@ -303,24 +341,26 @@ int PartitionCursor::column(sqlite3_vtab_cursor* base, sqlite3_context* to, int 
     sqlite3_result_text64(to, name.data(), name.size(), SQLITE_TRANSIENT, SQLITE_UTF8);
     return SQLITE_OK;
   }
-  if (!self.plan->counts()) self.rows->value(which - kInFront + 1).answer(to);  // behind the row's
+  if (!self.plan->counts) self.rows->value(which - kInFront + 1).answer(to);  // behind the row's
   return SQLITE_OK;
 }
 
+/// SQLite uses this to recognise rows that an earlier branch of an OR found, or that a RIGHT JOIN
+/// matched. Rows without a rowid are identified by their values: rows that are equal in all columns
+/// that the query reads satisfy the same conditions, so they need not be told apart.
 int PartitionCursor::row_number(sqlite3_vtab_cursor* base, sqlite3_int64* out) {
   const PartitionCursor& self = *static_cast<PartitionCursor*>(base);
-  const bool counts = self.plan->counts();
-  const Value row = self.rows->value(0);
-  if (!counts && self.table().its.places.size() == 1 && row.type == SQLITE_INTEGER) {
+  const TableInAll& its = self.table().its;
+  const Value row = self.plan->counts ? Value() : self.rows->value(0);
+  if (its.places.size() == 1 && row.type == SQLITE_INTEGER) {
     *out = row.integer;
     return SQLITE_OK;
   }
-  Bytes whole = self.table().its.places[self.place].first + '\0';
-  if (counts || row.type == SQLITE_INTEGER)
-    whole += std::to_string(counts ? static_cast<int64_t>(self.alike) : row.integer);
-  else
-    whole += row.bytes;
-  *out = static_cast<sqlite3_int64>(read_be64(ipld::sha256(whole)));
+  ipld::CborWriter identity;
+  row.write(identity.unsigned_integer(self.place));
+  if (!self.plan->counts && row.type != SQLITE_INTEGER)
+    for (int i = 1; i <= std::ssize(its.columns); ++i) self.rows->value(i).write(identity);
+  *out = static_cast<sqlite3_int64>(read_be64(ipld::sha256(identity.out())));
   return SQLITE_OK;
 }
 
@@ -339,10 +379,39 @@ const sqlite3_module kPartitionModule = [] {
   return module;
 }();
 
+/// A virtual table cannot declare a column without affinity, which an expression in a view has. So
+/// `name` becomes a view of the table `source` that removes the affinity again. Returns false if
+/// that is not needed, or not possible: a view cannot leave `partition` out of `*`.
+bool add_view(sqlite3* connection, const std::string& name, const std::string& source,
+              const TableInAll& table) {
+  Moment& moment = table.partitions->moment();
+  const bool hides_partition = table.partitions->hidden() && moment.text.has_star;
+  if ((hides_partition && moment.text.names_partition) ||
+      std::ranges::none_of(table.columns, [](const auto& one) { return one.affinity.empty(); }))
+    return false;
+  std::string columns = hides_partition ? "" : "partition";
+  for (const Kind::Column& column : table.columns)
+    columns += fmt::format("{0}{1}{2} AS {2}", columns.empty() ? "" : ", ",
+                           column.affinity.empty() ? "+" : "", declared_name(column));
+  const std::string create =
+      fmt::format("CREATE VIEW {} AS SELECT {} FROM {}", quoted(name), columns, quoted(source));
+  moment.trusted = true;
+  const int code = sqlite3_exec(connection, create.c_str(), nullptr, nullptr, nullptr);
+  moment.trusted = false;
+  return code == SQLITE_OK;
+}
+
 }  // namespace
 
 void add_table(sqlite3* connection, const std::string& name, std::unique_ptr<TableInAll> table) {
-  sqlite3_create_module_v2(connection, name.c_str(), &kPartitionModule, table.release(),
+  // The authorizer reports a column named ROWID like the rowid.
+  const bool has_rowid =
+      (table->places.size() == 1 && table->kinds[0].has_rowid()) ||
+      std::ranges::any_of(table->columns, [](const auto& one) { return one.name == "ROWID"; });
+  if (!has_rowid) table->partitions->moment().without_rowid.insert(name);
+  const std::string source = "sqlite_rows of " + name;  // no channel or table has such a name
+  const std::string& module = add_view(connection, name, source, *table) ? source : name;
+  sqlite3_create_module_v2(connection, module.c_str(), &kPartitionModule, table.release(),
                            [](void* its) { delete static_cast<TableInAll*>(its); });
 }
 

@@ -5,6 +5,7 @@
 #include "base/json.h"
 #include "query/pages.h"
 #include "query/partition_table.h"
+#include "query/view_columns.h"
 #include "sql/statement.h"
 
 namespace ptwop::query {
@@ -75,14 +76,19 @@ Result<void> Partitions::each_kind(const std::string& table, const UseKind& use)
   const Bytes question =
       ipld::CborWriter().array(3).text("table").text(table).boolean(moment_.stale).take();
   std::map<std::string, Elsewhere::Waiting> asked;
+  ViewColumns view(table);
   for (size_t i = 0, next = 0; i < names_.size(); ++i) {
     if (moment_.late()) return sql::said(nullptr, SQLITE_INTERRUPT);
     for (; next < std::min(names_.size(), i + kAskedAtOnce); ++next)
       if (!is_here(names_[next])) asked[names_[next]] = far_.ask(names_[next], question);
     const std::string& name = names_[i];
+    const auto prepare = [&](std::string sql, size_t columns) {
+      return rows(name, std::move(sql), columns);
+    };
     if (is_here(name)) {
       PTWOP_TRY(const auto its, open(name));
-      PTWOP_TRY(const auto kind, kind_of(*its, bounds_, table));
+      PTWOP_TRY(auto kind, kind_of(*its, bounds_, table));
+      if (kind) PTWOP_CHECK(view.complete(*kind, prepare));
       use(name, kind, {});
       continue;
     }
@@ -91,8 +97,10 @@ Result<void> Partitions::each_kind(const std::string& table, const UseKind& use)
     if (!answer) continue;  // what can be seen now will do
     std::set<std::string> found_by;
     ipld::CborReader in(answer->bytes);
-    const auto kind = read_kind(in, found_by);
+    auto kind = read_kind(in, found_by);
     if (!in.ok() || !in.at_end()) return no_sense();
+    if (kind && found_by.empty())
+      PTWOP_CHECK(view.complete(*kind, prepare));  // views have no index
     use(name, kind, found_by);
   }
   return {};

@@ -6,7 +6,9 @@
 
 #include "query/channel_table.h"
 #include "query/partitions.h"
+#include "query/path_columns.h"
 #include "sql/statement.h"
+#include "types/doc.h"
 #include "types/doc_index.h"
 #include "types/sql.h"
 
@@ -14,29 +16,7 @@ namespace ptwop::query {
 namespace {
 
 constexpr std::string_view kOverview = "channels", kOwn = "main.";
-
-/// Reading, and nothing else, whatever SQLite can do by now. `schema`: it was asked for; null where
-/// it may be.
-int authorize(void* schema, int action, const char* table, const char* function, const char*,
-              const char*) {
-  switch (action) {
-    case SQLITE_READ:  // who declares a table reads a ROWID there
-      if (!schema || std::string_view(table ? table : "") != "sqlite_master" ||
-          std::string_view(function ? function : "") == "ROWID")
-        return SQLITE_OK;
-      *static_cast<bool*>(schema) = true;
-      return SQLITE_DENY;
-    case SQLITE_SELECT:
-    case SQLITE_RECURSIVE:
-      return SQLITE_OK;
-    case SQLITE_UPDATE:  // a table says what columns it has; in a question SQLite itself refuses it
-      return std::string_view(table ? table : "") == "sqlite_master" ? SQLITE_OK : SQLITE_DENY;
-    case SQLITE_FUNCTION:
-      return lower(function ? function : "") == "load_extension" ? SQLITE_DENY : SQLITE_OK;
-    default:
-      return SQLITE_DENY;
-  }
-}
+constexpr std::string_view kMissing = "no such table: ";
 
 class Question final : public OpenQuery {
  public:
@@ -68,13 +48,19 @@ class Question final : public OpenQuery {
   /// Adds the table that SQLite does not find, if there is one.
   using Find = std::function<Result<bool>(const std::string& table)>;
   Result<bool> add_named(const std::string& table);
+  Result<sql::Statement> prepare_adding_tables(std::string_view sql, const Find& find);
   Result<sql::Statement> prepare(std::string_view sql, const Find& find);
-  Result<void> start(std::string_view sql, const json::Value* args, bool exact, const Find& find);
+  bool allows(int action, const std::string& first, const std::string& second);
+  bool allows_read(const std::string& table, const std::string& column);
+  Result<void> start(std::string_view sql, const json::Value* args, const Find& find);
   Error explain(Error error) const;
 
   Moment moment_;
   Bounds bounds_;  ///< Of the current call.
-  bool schema_read_ = false;
+  bool of_partitions_ = false;    ///< It is sql.query over all partitions.
+  bool reads_channels_ = false;   ///< It reads a channel that is not of the type `sql`.
+  std::optional<Error> refused_;  ///< Why the authorizer denied a read.
+  PathColumns paths_{moment_};
   /// By their names in lower case: channels that are tables, and those that have some.
   std::map<std::string, engine::ChannelRef> tables_, databases_;
   std::map<std::string, Partitions> partitions_;  ///< Of those that are asked.
@@ -157,6 +143,9 @@ Result<void> Question::list_channels(const std::map<std::string, engine::Channel
 Result<bool> Question::add_named(const std::string& table) {
   if (const auto channel = tables_.find(lower(table)); channel != tables_.end()) {
     add_table(connection_.get(), table, channel->second, moment_);
+    reads_channels_ = true;
+    if (channel->second->type.load() == &types::doc_type())
+      PTWOP_CHECK(paths_.note_table(table, channel->second));
     return true;
   }
   for (size_t dot = table.find('.'); dot != std::string::npos; dot = table.find('.', dot + 1)) {
@@ -174,8 +163,7 @@ Result<bool> Question::add_named(const std::string& table) {
 
 /// SQLite has only the tables that it asked for. There may be many, and databases have to be
 /// opened; also it would take any table "people" for shop.people.
-Result<sql::Statement> Question::prepare(std::string_view sql, const Find& find) {
-  constexpr std::string_view kMissing = "no such table: ";
+Result<sql::Statement> Question::prepare_adding_tables(std::string_view sql, const Find& find) {
   for (std::string added;;) {
     auto made = sql::prepare(connection_.get(), sql);
     const std::string_view said = sqlite3_errmsg(connection_.get());
@@ -192,20 +180,88 @@ Result<sql::Statement> Question::prepare(std::string_view sql, const Find& find)
   }
 }
 
-Result<void> Question::start(std::string_view sql, const json::Value* args, bool exact,
-                             const Find& find) {
-  sqlite3_set_authorizer(connection_.get(), authorize, exact ? &schema_read_ : nullptr);
+Result<sql::Statement> Question::prepare(std::string_view sql, const Find& find) {
+  auto statement = prepare_adding_tables(sql, find);
+  const auto failed_with = [this](std::string_view message) {
+    return std::string_view(sqlite3_errmsg(connection_.get())).starts_with(message);
+  };
+  if (moment_.failed || (!statement && failed_with(kMissing))) return statement;
+  if (paths_.needed()) {
+    statement = sql::Statement();
+    statement = paths_.prepare(connection_.get(), sql);
+  }
+  if (!statement || moment_.text.strict == sql) return statement;
+  const auto strict = sql::prepare(connection_.get(), moment_.text.strict);
+  if (strict) return statement;
+  Error error = strict.error();
+  if (failed_with("no such column: /")) error.message += " Only doc channels have paths.";
+  if (failed_with("no such column: ")) error.message += " Write a string in single quotes.";
+  return error;
+}
+
+/// Reading, and nothing else, whatever SQLite can do by now.
+bool Question::allows(int action, const std::string& first, const std::string& second) {
+  switch (action) {
+    case SQLITE_READ:
+      return allows_read(first, second);
+    case SQLITE_SELECT:
+    case SQLITE_RECURSIVE:
+      return true;
+    case SQLITE_UPDATE:  // a table says what columns it has; in a question SQLite itself refuses it
+      return first == "sqlite_master";
+    case SQLITE_FUNCTION:
+      return lower(second) != "load_extension";
+    default:
+      return false;
+  }
+}
+
+bool Question::allows_read(const std::string& table, const std::string& column) {
+  const bool rowid = column == "ROWID";
+  if (table == "sqlite_master") {
+    if (rowid || !of_partitions_) return true;  // declaring a table reads a ROWID there
+    refused_ =
+        fail(Code::invalid_params, "Each partition has a sqlite_schema: ask one for its own.");
+    return false;
+  }
+  if (rowid && moment_.without_rowid.contains(table)) {
+    refused_ = fail(Code::invalid_params,
+                    fmt::format("\"{}\" has no rowid: only a rowid table that exists in exactly "
+                                "one partition has one here. Use its key instead.",
+                                table));
+    return false;
+  }
+  moment_.reads_rowid |= rowid;
+  paths_.note_read(table, column);
+  return true;
+}
+
+Result<void> Question::start(std::string_view sql, const json::Value* args, const Find& find) {
+  sqlite3_set_authorizer(
+      connection_.get(),
+      [](void* its, int action, const char* first, const char* second, const char*, const char*) {
+        Question& self = *static_cast<Question*>(its);
+        const bool allowed =
+            self.moment_.trusted || self.allows(action, first ? first : "", second ? second : "");
+        return allowed ? SQLITE_OK : SQLITE_DENY;
+      },
+      this);
+  moment_.text = scan_sql(sql);
   auto prepared = prepare(sql, find);
   if (!prepared) return explain(prepared.error());
   statement_ = std::move(*prepared);
-  return sql::bind(statement_.get(), args, exact);
+  PTWOP_CHECK(sql::bind(statement_.get(), args, of_partitions_));
+  // Tables of databases hold bytes as blobs; other channels show them as JSON. A missing named
+  // argument, which this second pass reports last, stays NULL in query.run.
+  if (!of_partitions_ && !reads_channels_ && !partitions_.empty())
+    (void)sql::bind(statement_.get(), args, true);
+  return {};
 }
 
 /// Replaces SQLite's error with its cause, where a table or the authorizer knows that.
 Error Question::explain(Error error) const {
   if (moment_.failed) return *moment_.failed;
-  if (schema_read_)
-    return fail(Code::invalid_params, "Each partition has a sqlite_schema: ask one for its own.");
+  if (refused_) return *refused_;
   if (sqlite3_errcode(connection_.get()) == SQLITE_AUTH)
     return fail(Code::invalid_params, "A question can do nothing but read channels: SELECT.");
   return error;
@@ -226,14 +282,15 @@ Result<void> Question::of_channels(const Channels& channels, std::string_view sq
                                    const json::Value* args) {
   PTWOP_CHECK(open());
   PTWOP_CHECK(add_channels(channels, sql));
-  return start(sql, args, false, [this](const std::string& table) { return add_named(table); });
+  return start(sql, args, [this](const std::string& table) { return add_named(table); });
 }
 
 Result<void> Question::of_partitions(const engine::ChannelRef& channel, std::string_view sql,
                                      const json::Value* args, std::string& out) {
   PTWOP_CHECK(open());
   Partitions& all = partitions_.try_emplace("", channel, false, moment_).first->second;
-  PTWOP_CHECK(start(sql, args, true, [&](const std::string& table) {
+  of_partitions_ = true;
+  PTWOP_CHECK(start(sql, args, [&](const std::string& table) {
     return all.add_table(connection_.get(), table, table);
   }));
   out += '{';

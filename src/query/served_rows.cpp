@@ -133,6 +133,11 @@ Result<Bytes> ServedRows::page(const engine::Call& call, std::unique_ptr<Open> i
   return out.take();
 }
 
+void ServedRows::clear() {
+  const std::scoped_lock lock(mutex_);
+  open_.clear();
+}
+
 /// What is open holds what was written over since.
 void ServedRows::forget_idle() {
   const std::scoped_lock lock(mutex_);

@@ -25,6 +25,8 @@ class ServedRows {
   static std::optional<bool> stale(BytesView question);
   /// On a thread that may take as long as the question.
   Result<Bytes> answer(const engine::Call& call);
+  /// Closes the queries that wait for their next page. Must be called before the store closes.
+  void clear();
 
  private:
   struct Open;

@@ -1,6 +1,7 @@
 #include "query/table_kind.h"
 
 #include <fmt/format.h>
+#include <sqlite3.h>
 
 #include <array>
 
@@ -15,16 +16,31 @@ constexpr std::array<std::string_view, 3> kCollations = {"binary", "nocase", "rt
 
 /// How SQLite treats what is compared with a column (https://sqlite.org/datatype3.html). As a word
 /// that says so again, since a type may have any text.
-std::string affinity(const char* declared) {
+std::string affinity(const char* declared, bool strict) {
   const std::string type = lower(std::string(declared ? declared : ""));
   const auto has = [&](const char* part) { return type.find(part) != std::string::npos; };
   if (has("int")) return "INT";
   if (has("char") || has("clob") || has("text")) return "TEXT";
-  if (type.empty() || has("blob") || type == "any") return "BLOB";
+  if (type.empty() || has("blob") || (strict && type == "any")) return "BLOB";
   return has("real") || has("floa") || has("doub") ? "REAL" : "NUM";
 }
 
+Result<bool> is_strict(sql::Connection& connection, const sql::Bounds& bounds,
+                       const std::string& table) {
+  PTWOP_TRY(const sql::Statement strict,
+            connection.question("SELECT 1 FROM pragma_table_list(?) WHERE strict", bounds));
+  sqlite3_bind_text(strict.get(), 1, table.c_str(), -1, SQLITE_TRANSIENT);
+  const int code = sqlite3_step(strict.get());
+  if (code != SQLITE_ROW && code != SQLITE_DONE) return connection.why(code);
+  return code == SQLITE_ROW;
+}
+
 }  // namespace
+
+bool Kind::Column::is_valid() const {
+  return (affinity.empty() || std::ranges::find(kAffinities, affinity) != kAffinities.end()) &&
+         std::ranges::find(kCollations, collation) != kCollations.end();
+}
 
 Result<std::optional<Kind>> kind_of(sql::Connection& connection, const sql::Bounds& bounds,
                                     const std::string& table) {
@@ -37,13 +53,18 @@ Result<std::optional<Kind>> kind_of(sql::Connection& connection, const sql::Boun
   std::string key;
   for (int i = 0; i < sqlite3_column_count(statement); ++i) {
     const std::string name = sqlite3_column_name(statement, i);
+    const char* const type = sqlite3_column_decltype(statement, i);
+    bool strict = false;
+    if (type && sqlite3_stricmp(type, "any") == 0) {
+      PTWOP_TRY(strict, is_strict(connection, bounds, table));
+    }
     const char* collation = nullptr;
     int in_key = 0;
     sqlite3_table_column_metadata(sqlite3_db_handle(statement), "main", table.c_str(), name.c_str(),
                                   nullptr, &collation, nullptr, &in_key, nullptr);
     const std::string order = lower(std::string(collation ? collation : ""));
-    kind.columns.push_back({name, affinity(sqlite3_column_decltype(statement, i)),
-                            order == "nocase" || order == "rtrim" ? order : "binary"});
+    kind.columns.push_back(
+        {name, affinity(type, strict), order == "nocase" || order == "rtrim" ? order : "binary"});
     if (in_key) key += (key.empty() ? "quote(" : " || ',' || quote(") + sql::quoted(name) + ")";
   }
   for (const char* const name : {"rowid", "_rowid_", "oid"})
@@ -99,10 +120,7 @@ std::optional<Kind> read_kind(ipld::CborReader& in, std::set<std::string>& looke
     column.name = in.text();
     column.affinity = in.text();
     column.collation = in.text();
-    // These two become SQL as they are.
-    if (std::ranges::find(kAffinities, column.affinity) == kAffinities.end() ||
-        std::ranges::find(kCollations, column.collation) == kCollations.end())
-      in.fail();
+    if (!column.is_valid()) in.fail();
   }
   kind.row = in.text();
   for (size_t left = in.array(); in.ok() && left > 0; --left) looked_up.emplace(in.text());

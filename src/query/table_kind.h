@@ -15,21 +15,30 @@ namespace ptwop::query {
 /// A table as some partitions have it.
 struct Kind {
   struct Column {
-    std::string name, affinity, collation;
+    std::string name;
+    std::string affinity;  ///< Empty: none, as for an expression in a view. Never sent to a peer.
+    std::string collation;
+    /// Affinity and collation are known words, and so safe to put into SQL.
+    bool is_valid() const;
     bool operator==(const Column&) const = default;
   };
   std::vector<Column> columns;
-  /// What tells rows apart: without it none can be looked up, since SQLite may find one twice.
+  /// An expression that identifies a row: its rowid or its primary key. Empty if there is none.
   std::string row;
   bool operator==(const Kind&) const = default;
 
-  bool has(const std::string& column) const {
-    return std::ranges::any_of(columns,
-                               [&](const auto& its) { return lower(its.name) == lower(column); });
+  bool has_rowid() const { return row == "rowid" || row == "_rowid_" || row == "oid"; }
+  /// Null if there is no such column.
+  const Column* find(const std::string& column) const {
+    const auto found = std::ranges::find_if(
+        columns, [&](const auto& its) { return lower(its.name) == lower(column); });
+    return found == columns.end() ? nullptr : &*found;
   }
+  bool has(const std::string& column) const { return find(column) != nullptr; }
 };
 
-/// Nothing where the database has no such table. `bounds` outlives the transaction.
+/// Nothing where the database has no such table. For a view, ViewColumns completes the result.
+/// `bounds` outlives the transaction.
 Result<std::optional<Kind>> kind_of(sql::Connection& connection, const sql::Bounds& bounds,
                                     const std::string& table);
 /// Columns by which it finds rows at once.

@@ -16,6 +16,7 @@ struct Value {
 
   static Value of(sqlite3_value* value);
   static Value read(ipld::CborReader& in);
+  bool is_number() const { return type == SQLITE_INTEGER || type == SQLITE_FLOAT; }
   void write(ipld::CborWriter& out) const;
   int bind(sqlite3_stmt* statement, int parameter) const;
   void answer(sqlite3_context* to) const;

@@ -1,5 +1,6 @@
 """Partitions of `sql` channels that are used from a machine on which they are not: three daemons beside three real Kubo nodes."""
 
+import contextlib
 import signal
 import threading
 import time
@@ -8,6 +9,7 @@ import unittest
 import fixtures
 from daemon import RpcError, wait_until
 from fixtures import identity
+from random_queries import World, all_partitions, query_run
 from voters import ThreeCase, states
 
 
@@ -109,6 +111,21 @@ class Elsewhere(ThreeCase):
         differs = self.guest.call("sql.query", channel="shop", partition="*", sql="select a from only_here", timeout_ms=30_000)["differs"]
         self.assertEqual([(one["columns"], one["partitions"]) for one in differs], [(None, ["paris", "rome"])])
         self.assertIn("no such column", str(self.guest.refusal("sql.query", channel="shop", partition="*", sql="select none from stock")))
+        self.assertEqual({one["here"] for one in self.guest.call("sql.partitions", channel="shop")["entries"]}, {False})
+
+    def test_results_equal_those_of_sqlite(self):
+        with self.one.connect() as writer, self.guest.connect(validate=False) as reader, contextlib.closing(World(1, writer, remote=True)) as world:
+            sources = world.add_database("shop", ("a", "A"))
+            wait_until(lambda: len(self.guest.call("sql.partitions", channel="shop")["entries"]) == 3)
+            world.compare(self, sources, 100, all_partitions(reader, "shop"))
+            world.compare(self, sources, 100, query_run(reader))
+            page = reader.call("query.run", sql='SELECT item, note FROM "shop.stock"', limit=100, cursor=True, timeout_ms=30_000)
+            self.write(self.one, "delete from stock")
+            items = [row[0] for row in page["rows"]]
+            while page["more"]:
+                page = reader.call("query.next", cursor=page["cursor"], limit=100, timeout_ms=30_000)
+                items += [row[0] for row in page["rows"]]
+        self.assertEqual(items, list(range(1, 1001)))
         self.assertEqual({one["here"] for one in self.guest.call("sql.partitions", channel="shop")["entries"]}, {False})
 
     def test_who_does_not_answer_holds_up_no_other_question(self):

@@ -81,8 +81,81 @@ class Questions(OfflineCase):
         for path, drop in (("port", False), ("/a~2", False), ("", True), ("/PORT", False), ("/a\0", False)):
             self.refused("invalid_params", "doc.index", {"channel": "services", "path": path, "drop": drop})
         self.assertEqual(self.connection.call("doc.index", channel="services", path="/port", drop=True)["paths"], ["/tags/Zone"])
-        self.refused("invalid_params", "query.run", {"sql": 'SELECT 1 FROM services WHERE services."/port" = 1'})
+        self.assertEqual(self.ask('SELECT count(*) FROM services WHERE services."/port" = 1'), [[11]])
+        self.assertIn("id: all", self.plan('SELECT id FROM services WHERE "/port" = 1'))
         self.assertEqual(self.connection.call("doc.index", channel="services")["paths"], ["/tags/Zone"])
+
+    def documents(self, name, documents):
+        self.create("doc", name)
+        self.connection.call("doc.batch", channel=name, ops=[{"put": {"id": key, "value": value}} for key, value in documents.items()])
+
+    def test_paths_need_no_index(self):
+        self.documents("hosts", {"web": {"port": 8080, "name": "web"}, "db": {"port": 5432, "on": "web"}, "/etc/hosts": {"url": "/api"}})
+        self.documents("rules", {"web": {"port": 1}})
+        address = self.daemon.call("channel.info", channel="hosts")["address"]
+        cases = {
+            'SELECT id FROM hosts WHERE "/port" = 8080': [["web"]],
+            'SELECT id FROM hosts WHERE 6000 < [/port] -- "/x"': [["web"]],
+            f'SELECT max("/port"), count("/none") FROM "{address}"': [[8080, 0]],
+            'SELECT id FROM hosts WHERE id = "/name"': [["web"]],
+            'SELECT a.id FROM hosts a JOIN hosts b ON a."/on" = b.id': [["db"]],
+            'SELECT "/port" FROM (SELECT * FROM hosts) ORDER BY "/port" DESC': [[8080], [5432], [None]],
+            'WITH r AS (SELECT * FROM rules) SELECT (SELECT 1 + "/port" FROM r) FROM hosts WHERE id = \'db\'': [[2]],
+            'SELECT count(*) FROM hosts WHERE EXISTS (SELECT * FROM rules WHERE "/port" = 1)': [[3]],
+            'SELECT count(*) FROM hosts JOIN rules USING ("/port")': [[0]],
+            # No document has these paths, and they stand where a string would.
+            'SELECT id FROM hosts WHERE id = "/etc/hosts" AND id LIKE "/etc/%" AND "/url" IN ("/api", "/API")': [["/etc/hosts"]],
+            'SELECT id || "/" FROM hosts WHERE id = "db"': [["db/"]],
+        }
+        stars = {'SELECT * FROM hosts WHERE "/port" = 8080': 5, 'SELECT * FROM hosts h JOIN rules r ON h."/port" > length(r.id) ORDER BY h.id': 9}
+        without_index = {sql: self.connection.call("query.run", sql=sql) for sql in stars}
+        self.assertEqual({sql: len(result["columns"]) for sql, result in without_index.items()}, stars)
+        self.assertEqual(len(self.ask(f'SELECT * FROM "{address}"')[0]), 4)
+        joined = 'SELECT "/port" FROM hosts JOIN rules USING (id)'
+        self.assertIn("ambiguous", self.refused("invalid_params", "query.run", {"sql": joined})["message"])
+        for indexed in (False, True):
+            for sql, expected in cases.items():
+                self.assertEqual(self.ask(sql), expected, (sql, indexed))
+            self.connection.call("doc.index", channel="hosts", path="/port")
+        self.assertEqual({sql: self.connection.call("query.run", sql=sql) for sql in stars}, without_index)
+        self.assertEqual(self.ask(joined), [[8080]])
+        for sql in ('SELECT "/PORT" FROM hosts', 'SELECT "/a", "/A" FROM hosts'):
+            self.assertIn("differ only in case", self.refused("invalid_params", "query.run", {"sql": sql})["message"])
+
+    def test_unknown_names_are_strings_only_where_that_makes_sense(self):
+        self.create("kv", "quoted")
+        self.connection.call("kv.put", channel="quoted", key="/a", value={"port": 1})
+        for rest in ('"/port" = 1', '1 = "/port"', '"/port" = key', '"kye" = ?1', '"kye" = "a"', '"kye" IN (1, 2)', '"kye" IS NULL', '"kye" NOT LIKE \'a%\'',
+                     '1 ORDER BY "kye"', '1 GROUP BY "kye"', 'length("/port")', '(SELECT sum("vlaue"))'):
+            error = self.refused("invalid_params", "query.run", {"sql": f"SELECT key FROM quoted WHERE {rest}"})
+            self.assertIn("no such column", error["message"], rest)
+        self.assertIn("no such column", self.refused("invalid_params", "query.run", {"sql": 'SELECT key, "/port" FROM quoted'})["message"])
+        for where in ('key = "/a"', '"key" != "/b"', 'key IN ("/a", "/b")', 'key BETWEEN "/" AND "/b"', 'key LIKE "/%"', '"key" = \'/a\'', '"x" != key',
+                      'replace(key, "/a", "b") = "b"', 'value ->> "port" = 1', '"/" || "a" = key', 'value != \'"kye" = 1\''):
+            self.assertEqual(self.ask(f'SELECT "found" FROM quoted WHERE {where}'), [["found"]], where)
+        self.assertEqual(self.ask('SELECT key FROM quoted WHERE ? = "all"', "all"), [["/a"]])
+
+    def test_rowid_is_right_or_refused(self):
+        self.create("sql", "ids")
+        self.execute("ids", "create table t(a)", "insert into t(rowid, a) values (2, 'x'), (7, 'y')", "create view v as select a from t", "create table w(a primary key) without rowid")
+        self.assertEqual(self.ask('SELECT rowid FROM "ids.t"'), [[2], [7]])
+        self.assertEqual(self.ask('SELECT count(*) FROM "ids.t" WHERE oid = 7'), [[1]])
+        self.execute("ids", "create table t(a)", partition="second")
+        for table in ("ids.t", "ids.v", "ids.w", "kv", "log"):
+            self.assertIn("has no rowid", self.refused("invalid_params", "query.run", {"sql": f'SELECT 1 FROM "{table}" ORDER BY rowid'})["message"])
+        self.refused("invalid_params", "sql.query", {"channel": "ids", "partition": "*", "sql": "SELECT rowid FROM t"})
+
+    def test_columns_of_databases(self):
+        self.create("sql", "typed")
+        self.execute("typed", "create table s(a any) strict", "insert into s values ('1')", "create table b(a blob)", "insert into b values (x'00ff')",
+                     "create view v as select 1 + 1 as n", "create table m(a text)", "insert into m values ('2')")
+        self.assertEqual(self.ask('SELECT count(*) FROM "typed.s" WHERE a = 1'), [[0]])
+        self.assertEqual(self.ask('SELECT count(*) FROM "typed.b" WHERE a = ?', {"/": {"bytes": "AP8"}}), [[1]])
+        self.assertEqual(self.ask('SELECT * FROM "typed.v" JOIN "typed.m" ON n = a'), [[2, "2"]])
+        self.assertEqual(self.ask('SELECT partition, * FROM "typed.v"'), [["main", 2]])
+        many = "WITH RECURSIVE i(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM i LIMIT ?) SELECT a FROM \"typed.m\" WHERE a IN (SELECT '' || x FROM i)"
+        for count in (20_000, 20_001):  # the longest list that a partition is given, and one more
+            self.assertEqual(self.ask(many, count, timeout_ms=60_000), [["2"]])
 
     def test_names(self):
         """Of names that differ in case only, and of SQLite's own, the address is the table's name."""

@@ -1,0 +1,28 @@
+// The ranges of a channel's store that hold every row which may satisfy a condition.
+#pragma once
+#include <string_view>
+#include <vector>
+
+#include "query/condition.h"
+#include "types/type.h"
+
+namespace ptwop::query {
+
+struct KeyRange {
+  Bytes from, until;  ///< `until` is excluded; empty: no upper limit.
+};
+using KeyRanges = std::vector<KeyRange>;
+
+/// Appends the ranges of the state for one value of a condition on the key column.
+void add_key_ranges(KeyRanges& ranges, const types::Type& type, const Condition& condition,
+                    sqlite3_value* value);
+/// The whole index of a path.
+KeyRange index_range(std::string_view path);
+/// Appends the ranges of that index for one value of a condition on the path.
+void add_index_ranges(KeyRanges& ranges, std::string_view path, const Condition& condition,
+                      sqlite3_value* value);
+
+/// The keys that are in both. `sorted` and the result are in order and free of overlaps.
+KeyRanges intersection(const KeyRanges& sorted, KeyRanges others);
+
+}  // namespace ptwop::query

@@ -1,0 +1,106 @@
+#include "query/path_columns.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "sql/statement.h"
+#include "types/doc_index.h"
+
+namespace ptwop::query {
+namespace {
+
+/// SQLite's names ignore case.
+bool has_column_name(const std::vector<std::string>& names, const std::string& name) {
+  return std::ranges::any_of(names, [&](const auto& one) { return lower(one) == lower(name); });
+}
+
+}  // namespace
+
+Result<void> PathColumns::note_table(const std::string& name, const engine::ChannelRef& channel) {
+  PTWOP_TRY(auto indexed, types::doc_indexed(engine::StateView(*moment_.store, channel->number)));
+  tables_[name] = {channel, std::move(indexed), {}};
+  return {};
+}
+
+void PathColumns::note_read(const std::string& table, const std::string& column) {
+  if (const auto found = tables_.find(table); found != tables_.end())
+    found->second.read.insert(column);
+}
+
+bool PathColumns::is_indexed(const std::string& path) const {
+  return std::ranges::any_of(
+      tables_, [&](const auto& table) { return has_column_name(table.second.indexed, path); });
+}
+
+void PathColumns::declare(sqlite3* connection, const std::vector<std::string>& paths,
+                          bool all_visible) {
+  for (auto& [name, table] : tables_) {
+    std::vector<UnindexedPath> columns;
+    for (const std::string& path : paths)
+      if (!has_column_name(table.indexed, path))
+        columns.push_back({path, !all_visible && !table.read.contains(path)});
+    add_table(connection, name, table.channel, moment_, std::move(columns));
+    table.read.clear();
+  }
+}
+
+/// Whether any document has a value at the path.
+Result<bool> PathColumns::has_values(sqlite3* connection, const std::string& path) {
+  declare(connection, {path}, true);
+  for (const auto& [name, table] : tables_) {
+    if (moment_.late()) return sql::said(nullptr, SQLITE_INTERRUPT);
+    const std::string search = fmt::format("SELECT 1 FROM {} AS t WHERE t.{} IS NOT NULL",
+                                           sql::quoted(name), sql::quoted(path));
+    PTWOP_TRY(const sql::Statement statement, sql::prepare(connection, search));
+    const int code = sqlite3_step(statement.get());
+    if (code == SQLITE_ROW) return true;
+    if (code != SQLITE_DONE) return sql::said(connection, code);
+  }
+  return false;
+}
+
+/// Leaves out the names that are meant as strings.
+Result<std::vector<std::string>> PathColumns::named_paths(sqlite3* connection) {
+  std::vector<std::string> paths;
+  std::multimap<std::string, std::string> spellings;  // by their lower case
+  for (const auto& [name, table] : tables_)
+    for (const std::string& path : table.indexed) spellings.emplace(lower(path), path);
+  for (const auto& [path, may_be_string] : moment_.text.paths) {
+    if (may_be_string && !is_indexed(path)) {
+      PTWOP_TRY(const bool exists, has_values(connection, path));
+      if (!exists) continue;
+    }
+    for (auto [other, end] = spellings.equal_range(lower(path)); other != end; ++other)
+      if (other->second != path)
+        return fail(Code::invalid_params,
+                    fmt::format("The paths \"{}\" and \"{}\" differ only in case, so SQL cannot "
+                                "tell them apart. Correct the spelling, or use json_extract().",
+                                path, other->second));
+    spellings.emplace(lower(path), path);
+    paths.push_back(path);
+  }
+  return paths;
+}
+
+Result<sql::Statement> PathColumns::prepare(sqlite3* connection, std::string_view sql) {
+  PTWOP_TRY(auto paths, named_paths(connection));
+  const SqlText& text = moment_.text;
+  for (auto& [name, table] : tables_) table.read.clear();
+  declare(connection, paths, text.has_nested_star);
+  auto statement = sql::prepare(connection, sql);
+  if (!statement && !moment_.failed) {
+    // In a join, an unqualified path is not ambiguous if only one of the tables has it indexed.
+    std::erase_if(paths, [this](const std::string& path) { return is_indexed(path); });
+    for (auto& [name, table] : tables_) table.read.clear();
+    declare(connection, paths, text.has_nested_star);
+    if (!sql::prepare(connection, text.strict)) return statement;
+    statement = sql::prepare(connection, sql);
+  }
+  if (!statement || !text.has_star || text.has_nested_star) return statement;
+  statement->reset();
+  declare(connection, paths, false);
+  return sql::prepare(connection, sql);
+}
+
+}  // namespace ptwop::query

@@ -1,0 +1,46 @@
+// Makes each path that a query names, such as "/port", a column of the query's `doc` channels,
+// whether or not this replica has an index for it. `SELECT *` includes the indexed paths of a table
+// and those that the query names for it.
+#pragma once
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "query/channel_table.h"
+#include "sql/handle.h"
+
+namespace ptwop::query {
+
+class PathColumns {
+ public:
+  explicit PathColumns(Moment& moment) : moment_(moment) {}
+
+  /// Records a `doc` channel that the connection has as the table `name`.
+  Result<void> note_table(const std::string& name, const engine::ChannelRef& channel);
+  /// The authorizer calls this for every column that a statement reads.
+  void note_read(const std::string& table, const std::string& column);
+
+  /// Whether the query has both paths and tables for them.
+  bool needed() const { return !tables_.empty() && !moment_.text.paths.empty(); }
+  /// Declares the tables again with the paths as columns, and prepares the query. No statement of
+  /// the connection may be open.
+  Result<sql::Statement> prepare(sqlite3* connection, std::string_view sql);
+
+ private:
+  struct DocTable {
+    engine::ChannelRef channel;
+    std::vector<std::string> indexed;
+    std::set<std::string> read;
+  };
+  bool is_indexed(const std::string& path) const;
+  Result<bool> has_values(sqlite3* connection, const std::string& path);
+  Result<std::vector<std::string>> named_paths(sqlite3* connection);
+  /// A path is left out of `*` unless `all_visible`, or the last statement read it in that table.
+  void declare(sqlite3* connection, const std::vector<std::string>& paths, bool all_visible);
+
+  Moment& moment_;
+  std::map<std::string, DocTable> tables_;
+};
+
+}  // namespace ptwop::query

@@ -1,0 +1,38 @@
+// What a query's text shows before SQLite resolves it: its quoted names, and a few keywords.
+// SQLite reads a double-quoted name that is no column as a string. The position of a name tells
+// whether that can be what the author meant.
+#pragma once
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace ptwop::query {
+
+struct SqlText {
+  /// A quoted name that is a JSON pointer, such as "/port".
+  struct Path {
+    std::string pointer;
+    /// It appears only where a string is as likely, as in `id = "/etc/hosts"`.
+    bool may_be_string = false;
+  };
+  std::vector<Path> paths;  ///< Each once, in order of appearance.
+  /// The query with backticks around every name that makes no sense as a string, such as the left
+  /// side of `"prot" = 80`. SQLite refuses this text if one of those is no column.
+  std::string strict;
+
+  bool has_star = false;         ///< `SELECT *`, `table.*` or NATURAL; not `EXISTS (SELECT *`.
+  bool has_nested_star = false;  ///< One whose columns an outer query can name.
+  bool has_collate = false;
+  bool names_partition = false;
+
+  /// The names on the left of `(a, b) IN (…)`, in lower case.
+  std::set<std::string> row_value_names;
+  bool renames_columns = false;  ///< Those names may stand for other columns.
+  bool may_be_in_row_value(const std::string& column) const;
+};
+
+/// Accepts any text; SQLite reports the syntax errors.
+SqlText scan_sql(std::string_view sql);
+
+}  // namespace ptwop::query
