@@ -134,6 +134,11 @@ Result<Bytes> ServedRows::page(const engine::IncomingRequest& call, std::unique_
   return out.take();
 }
 
+void ServedRows::clear() {
+  const std::scoped_lock lock(mutex_);
+  open_.clear();
+}
+
 /// What is open holds what was written over since.
 void ServedRows::forget_idle() {
   const std::scoped_lock lock(mutex_);
