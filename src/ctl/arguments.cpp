@@ -61,9 +61,8 @@ Result<json::Value> value_of(const Param& param, Given given, ValueAs as) {
   if (as == ValueAs::bytes) return bytes_value(given.text);
   if (!valid_utf8(given.text))
     return wrong(
-        fmt::format("{}: line {} is no valid UTF-8: nothing was sent. Text of an older Windows is "
-                    "made UTF-8 by "
-                    "`iconv -f WINDOWS-1252 -t UTF-8`; with --bytes anything is sent as bytes.",
+        fmt::format("{}: line {} is not valid UTF-8: nothing was sent. Convert it, for example "
+                    "with `iconv -f WINDOWS-1252 -t UTF-8`, or use --bytes to send it unchanged.",
                     given.called(param), broken_line(given.text)));
   if (as == ValueAs::text) return text_value(std::move(given.text));
   json::Value value = json_or_text(given.text);
@@ -71,7 +70,7 @@ Result<json::Value> value_of(const Param& param, Given given, ValueAs as) {
   if (is_text && !given.literal &&
       (given.source.ends_with(".json") || begins_like_json(given.text)))
     if (const auto parsed = json::parse(given.text, kDepthMax); !parsed)
-      return wrong(fmt::format("{}: {} Nothing was sent. If it is text, say so: --text.",
+      return wrong(fmt::format("{}: {} Nothing was sent. To send it as a string, use --text.",
                                given.called(param), parsed.error().message));
   return value;
 }
@@ -94,9 +93,9 @@ Result<json::Value> tokens(const Param& param, const Given& given) {
 Result<json::Value> path(const Param& param, const std::string& text) {
   std::error_code error;
   const auto whole = std::filesystem::absolute(text, error).lexically_normal();
-  if (text.empty() || error) return wrong(fmt::format("{} is no path.", param.name));
+  if (text.empty() || error) return wrong(fmt::format("{} is not a valid path.", param.name));
   if (!valid_utf8(whole.native()))
-    return wrong(fmt::format("{} is no valid UTF-8: \"{}\".", param.name, clean(whole.native())));
+    return wrong(fmt::format("{} is not valid UTF-8: \"{}\".", param.name, clean(whole.native())));
   return text_value(whole.string());
 }
 
@@ -106,7 +105,7 @@ Result<json::Value> typed(const Param& param, Given given, ValueAs as) {
   switch (argument_type(param)) {
     case ParamType::string:
     case ParamType::secret:
-      if (!valid_utf8(text)) return wrong(fmt::format("{} is no valid UTF-8.", param.name));
+      if (!valid_utf8(text)) return wrong(fmt::format("{} is not valid UTF-8.", param.name));
       return text_value(text);
     case ParamType::path:
       return path(param, text);
@@ -129,8 +128,8 @@ Result<json::Value> typed(const Param& param, Given given, ValueAs as) {
   const auto is = [&](json::Kind kind) { return parsed.ok() && parsed->is(kind); };
   const std::string why = parsed ? "." : ": " + parsed.error().message;
   if (param.type == ParamType::integer && !is(json::Kind::integer))
-    return wrong(fmt::format("{} takes an integer of 64 bits, not \"{}\".", param.name,
-                             clean(cut(text, 60))));
+    return wrong(
+        fmt::format("{} takes a 64-bit integer, not \"{}\".", param.name, clean(cut(text, 60))));
   if (param.type == ParamType::boolean && !is(json::Kind::boolean))
     return wrong(
         fmt::format("{} takes true or false, not \"{}\".", param.name, clean(cut(text, 60))));
@@ -203,27 +202,28 @@ Error unknown_noun(std::string_view word) {
   const std::string_view near = nearest(word, nouns);
   return wrong(
       near.empty()
-          ? fmt::format("There is no command \"{}\". ptwopctl help lists them.", clean(word))
-          : fmt::format("There is no command \"{}\". Did you mean {}?", clean(word), near));
+          ? fmt::format("Unknown command \"{}\". ptwopctl help lists the commands.", clean(word))
+          : fmt::format("Unknown command \"{}\". Did you mean {}?", clean(word), near));
 }
 
 }  // namespace
 
 Result<const Method*> find_command(std::span<const Word> words) {
-  if (words.empty()) return wrong("A command is missing. ptwopctl help lists them.");
+  if (words.empty()) return wrong("No command given. ptwopctl help lists the commands.");
   const std::string prefix = words[0].text + '.';
   std::vector<std::string_view> verbs;
   for (const Method& method : rpc::methods())
     if (method.name.starts_with(prefix)) verbs.push_back(method.name.substr(prefix.size()));
   if (verbs.empty()) return unknown_noun(words[0].text);
   if (words.size() < 2)
-    return wrong(fmt::format("{} what? One of: {}.", words[0].text, fmt::join(verbs, ", ")));
+    return wrong(
+        fmt::format("{} needs a subcommand. One of: {}.", words[0].text, fmt::join(verbs, ", ")));
   if (const Method* method = rpc::find_method(prefix + words[1].text)) return method;
   const std::string_view near = nearest_verb(words[1].text, verbs);
-  return wrong(fmt::format("There is no command \"{} {}\". {}", words[0].text, clean(words[1].text),
-                           near.empty()
-                               ? fmt::format("{} has: {}.", words[0].text, fmt::join(verbs, ", "))
-                               : fmt::format("Did you mean {} {}?", words[0].text, near)));
+  return wrong(fmt::format("Unknown command \"{} {}\". {}", words[0].text, clean(words[1].text),
+                           near.empty() ? fmt::format("The subcommands of {} are: {}.",
+                                                      words[0].text, fmt::join(verbs, ", "))
+                                        : fmt::format("Did you mean {} {}?", words[0].text, near)));
 }
 
 Result<Arguments> read_arguments(const Method& method, std::span<const Word> words, ValueAs as,
@@ -254,8 +254,8 @@ Result<Arguments> read_arguments(const Method& method, std::span<const Word> wor
   for (const Word* word : positional) {
     while (at < given.size() && given[at]) ++at;
     if (at == given.size())
-      return wrong(fmt::format("There is no parameter left for \"{}\".\nUsage: {}",
-                               clean(cut(word->text, 60)), usage_of(method)));
+      return wrong(fmt::format("Unexpected argument \"{}\".\nUsage: {}", clean(cut(word->text, 60)),
+                               usage_of(method)));
     auto value = argument(method.params[at], word->text, word->literal, as, input);
     // `expires=5` where there is no such name: that is what is wrong, not what it was taken for.
     if (const auto name = unknown_name(method, *word); !value && !name.empty())

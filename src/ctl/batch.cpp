@@ -65,12 +65,13 @@ std::string local_error(const Error& error) {
 Result<Call> read_object(const json::Value& object) {
   for (const auto& [name, value] : object.members)
     if (name != "method" && name != "params" && name != "id" && name != "jsonrpc")
-      return wrong("A request has method, params and id, and nothing else.");
+      return wrong("A request may have only the members method, params and id.");
   const json::Value* method = object.find("method");
   const json::Value* params = object.find("params");
-  if (!method || !method->is(json::Kind::string)) return wrong("A request has a method, a string.");
+  if (!method || !method->is(json::Kind::string))
+    return wrong("A request's method must be a string.");
   if (params && !params->is(json::Kind::object) && !params->is(json::Kind::array))
-    return wrong("A request's params are an object or a list.");
+    return wrong("A request's params must be an object or an array.");
   return Call{method->text, params ? *params : object_value(), true};
 }
 
@@ -82,9 +83,9 @@ Result<Call> read_command(std::string_view line, Input& input) {
                            options.help || options.version || options.fallback || options.sync ||
                            options.wait_ms || options.timeout_ms || !options.socket.empty();
   if (other_flags)
-    return wrong("Of the flags, a line of a batch can have --text, --bytes and --repair only.");
+    return wrong("A batch line accepts only the flags --text, --bytes and --repair.");
   PTWOP_TRY(Call call, read_call(options, input));
-  if (asks_first(options, call)) return wrong("In a batch channel revert needs --yes.");
+  if (asks_first(options, call)) return wrong("In a batch, channel revert needs --yes.");
   return call;
 }
 
@@ -220,7 +221,7 @@ class Batch {
     const auto left =
         std::chrono::ceil<std::chrono::milliseconds>(*first - std::chrono::steady_clock::now())
             .count();
-    if (left <= 0) return fail(Code::timed_out, "No answer in time.");
+    if (left <= 0) return fail(Code::timed_out, "Timed out waiting for a response.");
     return static_cast<int>(std::min<int64_t>(left, 60'000));
   }
 
@@ -232,7 +233,8 @@ class Batch {
                          answer.id.integer < static_cast<int64_t>(first_ + slots_.size());
       if (!known) return fail(Code::internal, std::string(member_text(answer.body, "message")));
       Slot& slot = slots_[static_cast<size_t>(answer.id.integer) - first_];
-      if (slot.answered) return fail(Code::internal, "The daemon answered a request twice.");
+      if (slot.answered)
+        return fail(Code::internal, "The daemon sent two responses to one request.");
       slot.answered = true;
       --under_way_;
       slot.line = answer_line(slot.id, answer.ok ? "result" : "error", to_json(answer.body));
@@ -260,9 +262,9 @@ class Batch {
 
   int give_up(const Error& error) {
     print();
-    complain(fmt::format(
-        "{} {} requests were answered; whether the {} after them took effect is not known.",
-        error.message, first_ - 1, slots_.size() + (pending_ ? 1 : 0)));
+    complain(
+        fmt::format("{} {} requests got a response. The next {} may or may not have taken effect.",
+                    error.message, first_ - 1, slots_.size() + (pending_ ? 1 : 0)));
     return kUnreachable;
   }
 
@@ -298,7 +300,7 @@ BatchLine read_batch_line(std::string_view line, uint64_t number, Input& input) 
   const json::Value* id = object->find("id");
   const bool usable = id && !id->is(json::Kind::object) && !id->is(json::Kind::array) &&
                       !id->is(json::Kind::boolean);
-  if (id && !usable) return {own, wrong("An id is a string, a number or null.")};
+  if (id && !usable) return {own, wrong("A request's id must be a string, a number or null.")};
   return {id ? to_json(*id) : own, read_object(*object)};
 }
 

@@ -16,14 +16,14 @@ Result<void> BatchLines::finish() {
   return decoder_.finish(text_);
 }
 
-/// Follows the quotes as split_words does. Comments and JSON are one line.
+/// Tracks quoting by the rules of split_words(). Comments and JSON requests never span lines.
 void BatchLines::read(char c) {
   const char before = std::exchange(last_, c);
   if (first_ == 0 && !blank(c)) first_ = c;
   if (first_ == '#' || first_ == '{') return;
   const bool escaped = before == '\\' && quote_ != '\'';
   if (escaped) {
-    if (c == '\\') last_ = 0;  // it is quoted itself, and quotes nothing
+    if (c == '\\') last_ = 0;  // an escaped backslash does not escape the next character
   } else if (c == quote_) {
     quote_ = 0;
   } else if (quote_ == 0 && (c == '\'' || c == '"')) {
@@ -35,9 +35,9 @@ void BatchLines::read(char c) {
 bool BatchLines::ready() {
   for (; at_ < text_.size(); ++at_) {
     // The decoder has replaced CRLF, so a CR outside quotes is a line end of its own.
-    if (text_[at_] != '\n' && (text_[at_] != '\r' || goes_on())) {
+    if (text_[at_] != '\n' && (text_[at_] != '\r' || in_multiline_quote())) {
       read(text_[at_]);
-    } else if (goes_on()) {
+    } else if (in_multiline_quote()) {
       ++lines_;
       last_ = 0;
     } else {
@@ -56,7 +56,7 @@ BatchText BatchLines::take() {
   BatchText out{number_, BatchText::State::whole, text_.substr(0, at_)};
   if (too_long_ || out.text.size() > limits::kRequestBytesMax)
     out = {number_, BatchText::State::too_long, ""};
-  else if (goes_on())
+  else if (in_multiline_quote())
     out.state = BatchText::State::never_closed;
   text_.erase(0, at_ + 1);
   number_ += std::exchange(lines_, 1);

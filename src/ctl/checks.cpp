@@ -31,24 +31,24 @@ Finding daemon_finding(const Facts& facts) {
   const std::string_view version = member_text(facts.overview.info, "version");
   if (!member_true(facts.overview.ready, "ready"))
     return {"daemon", Verdict::problem,
-            fmt::format("ptwopd answers but is not ready: {}",
+            fmt::format("ptwopd is running but not ready: {}",
                         clean(member_text(facts.overview.ready, "reason"))),
-            "Wait a moment. If it stays like that, its log tells why (journalctl -u ptwopd)."};
+            "Wait a moment. If this persists, check its log (journalctl -u ptwopd)."};
   if (version != PTWOP_VERSION)
     return {"daemon", Verdict::note,
             fmt::format("ptwopd is version {}, ptwopctl {}.", clean(version), PTWOP_VERSION),
             "Restart ptwopd after an update."};
   return {"daemon", Verdict::good,
-          fmt::format("version {} answers at {}", clean(version), clean(facts.socket)), ""};
+          fmt::format("version {} is listening on {}", clean(version), clean(facts.socket)), ""};
 }
 
 Finding socket_finding(const Facts& facts) {
   const std::string folder = clean(facts.socket.substr(0, facts.socket.rfind('/')));
   if (facts.folder_mode & 027)
     return {"socket", Verdict::problem,
-            fmt::format("others may enter {} (mode {:04o})", folder, facts.folder_mode),
-            fmt::format("chmod 0700 {} (0750 where a group shall use the socket).", folder)};
-  return {"socket", Verdict::good, fmt::format("{} is closed to others", folder), ""};
+            fmt::format("other users can access {} (mode {:04o})", folder, facts.folder_mode),
+            fmt::format("chmod 0700 {} (0750 if a group needs the socket).", folder)};
+  return {"socket", Verdict::good, fmt::format("{} is closed to other users", folder), ""};
 }
 
 Finding kubo_finding(const Facts& facts) {
@@ -59,39 +59,39 @@ Finding kubo_finding(const Facts& facts) {
             ""};
   const std::string_view why = member_text(member(facts.overview.info, "kubo"), "trouble");
   return {"kubo", Verdict::problem,
-          fmt::format("Kubo is not there{}{}: nothing syncs. What is written is kept ({} nodes "
-                      "wait) and goes out once Kubo is back.",
+          fmt::format("Kubo is unreachable{}{}: replication is paused. Local writes are kept ({} "
+                      "nodes queued) and are sent when Kubo is back.",
                       why.empty() ? "" : ", ", clean(why),
                       member_integer(facts.overview.info, "outbox")),
-          "Start it (ipfs daemon). If it runs: tell ptwopd where with --kubo or PTWOP_KUBO (ipfs "
-          "config Addresses.API shows it), and "
-          "where API.Authorizations is set, give the secret with --kubo-auth-file."};
+          "Start Kubo (ipfs daemon). If it is running, give ptwopd its address with --kubo or "
+          "PTWOP_KUBO (see ipfs config Addresses.API). If API.Authorizations is set, pass the "
+          "secret with --kubo-auth-file."};
 }
 
 Finding pubsub_finding(const Facts& facts) {
   const json::Value& pubsub = member(member(facts.overview.info, "kubo"), "pubsub");
   if (!kubo_connected(facts))
-    return {"pubsub", Verdict::note, "not known while Kubo is not there", ""};
+    return {"pubsub", Verdict::note, "unknown while Kubo is unreachable", ""};
   if (!pubsub.is(json::Kind::boolean))
-    return {"pubsub", Verdict::note, "this ptwopd does not tell whether Kubo's pubsub is on", ""};
+    return {"pubsub", Verdict::note, "this ptwopd does not report whether Kubo's pubsub is on", ""};
   if (pubsub.boolean) return {"pubsub", Verdict::good, "Kubo's pubsub is on", ""};
   const json::Value& kubo = member(facts.overview.info, "kubo");
   if (member_true(kubo, "refuses_messages"))
     return {
         "pubsub", Verdict::problem,
-        fmt::format("Kubo's pubsub takes no messages from this machine: other replicas are {}",
-                    member_true(kubo, "streams") ? "told over p2p streams alone"
-                                                 : "not told of new writes"),
-        fmt::format("Kubo was started while the clock was behind, or the clock has been ahead "
-                    "before. See that it is right (timedatectl) and restart Kubo. If this stays: "
-                    "ipfs pubsub reset --peer {}, here and beside the other replicas.",
+        fmt::format("Kubo's pubsub rejects messages from this machine: other replicas are {}",
+                    member_true(kubo, "streams") ? "notified over p2p streams only"
+                                                 : "not notified of new writes"),
+        fmt::format("Kubo was started while the clock was behind, or the clock was ahead earlier. "
+                    "Correct the clock (timedatectl) and restart Kubo. If this persists, run ipfs "
+                    "pubsub reset --peer {} here and on the other replicas' machines.",
                     clean(member_text(kubo, "peer_id")))};
   if (member_true(kubo, "streams"))
     return {"pubsub", Verdict::note,
-            "Kubo's pubsub is off: other replicas are told over p2p streams alone",
+            "Kubo's pubsub is off: other replicas are notified over p2p streams only",
             "ipfs config --json Pubsub.Enabled true, then restart Kubo."};
   return {"pubsub", Verdict::problem,
-          "Kubo's pubsub is off: other replicas are not told of new writes",
+          "Kubo's pubsub is off: other replicas are not notified of new writes",
           "ipfs config --json Pubsub.Enabled true, then restart Kubo."};
 }
 
@@ -99,17 +99,18 @@ Finding streams_finding(const Facts& facts) {
   const json::Value& kubo = member(facts.overview.info, "kubo");
   const json::Value& streams = member(kubo, "streams");
   if (!kubo_connected(facts) || !streams.is(json::Kind::boolean))
-    return {"streams", Verdict::note, "not known while Kubo is not there", ""};
+    return {"streams", Verdict::note, "unknown while Kubo is unreachable", ""};
   if (streams.boolean)
     return {"streams", Verdict::good,
-            fmt::format("Kubo takes p2p streams; {} to other replicas are open",
+            fmt::format("Kubo's p2p streams are on; {} to other replicas are open",
                         member_integer(member(facts.overview.stats, "streams"), "open")),
             ""};
   // Where pubsub works, that is what the trouble is about.
   const std::string_view trouble = member_text(kubo, "trouble");
   if (member_true(kubo, "pubsub") && !trouble.empty())
     return {"streams", Verdict::note, "no p2p streams", clean(trouble)};
-  return {"streams", Verdict::note, "Kubo takes no p2p streams: all goes by pubsub, more slowly",
+  return {"streams", Verdict::note,
+          "Kubo's p2p streams are off: replication uses pubsub, which is slower",
           "ipfs config --json Experimental.Libp2pStreamMounting true, then restart Kubo."};
 }
 
@@ -135,8 +136,8 @@ std::optional<int64_t> worst_lead(const Facts& facts) {
 Finding clock_finding(const Facts& facts) {
   const auto lead = worst_lead(facts);
   const std::string_view kernel = facts.kernel_synchronised
-                                      ? "the kernel says that this clock is kept in time"
-                                      : "the kernel does not know whether this clock is right";
+                                      ? "the kernel reports that this clock is synchronized"
+                                      : "the kernel does not report this clock as synchronized";
   if (!lead)
     return {"clock", Verdict::note,
             fmt::format("no other replica's clock to compare with; {}", kernel),
@@ -147,8 +148,9 @@ Finding clock_finding(const Facts& facts) {
                         "are held back",
                         duration(std::abs(*lead)), *lead > 0 ? "ahead of" : "behind",
                         duration(limits::kFutureMs)),
-            fmt::format("Set the clocks: timedatectl set-ntp true on both machines (here {}).",
-                        kernel)};
+            fmt::format(
+                "Synchronize the clocks: run timedatectl set-ntp true on both machines (here {}).",
+                kernel)};
   return {"clock", Verdict::good,
           fmt::format("within {} of the other replicas", duration(std::abs(*lead) + 1000)), ""};
 }
@@ -157,15 +159,14 @@ Finding disk_finding(const Facts& facts) {
   const int64_t refused = member_integer(member(facts.overview.stats, "refused"), "disk_full");
   const std::string remedy = "Free some space there, or move the data folder (ptwopd --data).";
   if (refused > 0)
-    return {
-        "disk", Verdict::problem,
-        fmt::format("{} writes were refused since the start because the disk was full", refused),
-        remedy};
+    return {"disk", Verdict::problem,
+            fmt::format("{} writes were refused since startup because the disk was full", refused),
+            remedy};
   if (!facts.disk)
     return {"disk", Verdict::note, "this user cannot see the data folder's file system", ""};
-  const std::string text =
-      fmt::format("{} MiB free at {}{}", facts.disk->free_bytes >> 20, clean(facts.disk->path),
-                  facts.disk->told ? "" : " (where data is by default: this ptwopd does not tell)");
+  const std::string text = fmt::format(
+      "{} MiB free at {}{}", facts.disk->free_bytes >> 20, clean(facts.disk->path),
+      facts.disk->told ? "" : " (the default data folder; this ptwopd does not report its own)");
   if (facts.disk->free_bytes < kDiskLowBytes)
     return {"disk", Verdict::problem, "only " + text, remedy};
   return {"disk", Verdict::good, text, ""};
@@ -173,17 +174,19 @@ Finding disk_finding(const Facts& facts) {
 
 Finding outbox_finding(const Facts& facts) {
   const int64_t before = member_integer(facts.overview.info, "outbox");
-  if (before == 0) return {"outbox", Verdict::good, "everything is in Kubo", ""};
+  if (before == 0) return {"outbox", Verdict::good, "all writes are stored in Kubo", ""};
   if (!kubo_connected(facts))
-    return {"outbox", Verdict::note, fmt::format("{} nodes wait for Kubo", before), ""};
-  if (facts.outbox_later == 0) return {"outbox", Verdict::good, "everything is in Kubo by now", ""};
+    return {"outbox", Verdict::note, fmt::format("{} nodes are queued for Kubo", before), ""};
+  if (facts.outbox_later == 0)
+    return {"outbox", Verdict::good, "all writes are now stored in Kubo", ""};
   if (facts.outbox_later < before)
     return {"outbox", Verdict::good,
-            fmt::format("draining: {} nodes wait for Kubo", facts.outbox_later), ""};
+            fmt::format("draining: {} nodes are queued for Kubo", facts.outbox_later), ""};
   return {"outbox", Verdict::problem,
-          fmt::format("{} nodes wait for Kubo and do not get fewer", facts.outbox_later),
-          "See why Kubo refuses them: ptwopd's log, and on Kubo's side ipfs repo stat (is its disk "
-          "or its StorageMax full?)."};
+          fmt::format("{} nodes are queued for Kubo, and the queue is not shrinking",
+                      facts.outbox_later),
+          "Check ptwopd's log for Kubo's error, and ipfs repo stat for a full disk or an exceeded "
+          "StorageMax."};
 }
 
 /// Why this replica may neither read nor write, and what helps.
@@ -193,8 +196,8 @@ Finding no_role_finding(const Facts& facts, const json::Value& channel, const st
     if (member_text(list, "writer") == me && member_text(list, "cut") == "revoked")
       return {"channel", Verdict::problem,
               fmt::format("the role of this replica in {} was revoked", name),
-              fmt::format("{} What was written here after that is still here: ptwopctl "
-                          "channel export {} FILE list={}",
+              fmt::format("{} Local writes made after the revocation can still be exported: "
+                          "ptwopctl channel export {} FILE list={}",
                           grant, shell_quoted(name), clean(member_text(list, "list")))};
   if (member_true(channel, "revoked"))
     return {"channel", Verdict::problem,
@@ -203,13 +206,13 @@ Finding no_role_finding(const Facts& facts, const json::Value& channel, const st
     return {"channel", Verdict::problem,
             until < facts.now_ms
                 ? fmt::format("the ticket for {} expired at {}", name, local_time(until))
-                : fmt::format("{} waits for an admin to take its ticket", name),
-            "An admin's daemon has to be there. If one is, the ticket was revoked, has expired, or "
-            "was good once and is used: ask for another one, and join with it again. Who was "
-            "revoked needs a new grant: channel grant."};
+                : fmt::format("{} is waiting for an admin to accept its ticket", name),
+            "An admin's daemon must be online. If one is, the ticket is revoked, expired or "
+            "already used: ask for a new ticket and join again. A revoked member needs a new grant "
+            "(channel grant)."};
   return {"channel", Verdict::problem,
-          fmt::format("{} cannot be read yet: no grant has come for this replica", name),
-          grant + " Where it is only to be kept for others, nothing is missing."};
+          fmt::format("{} cannot be read yet: this replica has not received a grant", name),
+          grant + " No grant is needed if this replica only stores the channel for others."};
 }
 
 void add_access(const Facts& facts, const json::Value& channel, const json::Value& members,
@@ -217,7 +220,7 @@ void add_access(const Facts& facts, const json::Value& channel, const json::Valu
   const std::string name = clean(member_text(channel, "name"));
   const std::string_view me = member_text(facts.overview.info, "identity");
   const auto grant = [&](std::string_view role) {
-    return fmt::format("An admin of the channel runs: ptwopctl channel grant {} {} {}",
+    return fmt::format("Ask an admin of the channel to run: ptwopctl channel grant {} {} {}",
                        shell_quoted(name), clean(me), role);
   };
   const bool readable = member_true(channel, "readable");
@@ -247,9 +250,9 @@ void add_peers(const Facts& facts, const json::Value& channel, const json::Value
                std::vector<Finding>& out) {
   const std::string name = clean(member_text(channel, "name"));
   const std::string remedy = fmt::format(
-      "See that another replica runs and has joined {}, that the two Kubos reach each other (ipfs "
-      "swarm peers; ipfs swarm connect "
-      "ADDRESS), and that pubsub (or Libp2pStreamMounting) is on at both.",
+      "Check that another replica is running and has joined {}, that the two Kubo nodes are "
+      "connected (ipfs swarm peers; ipfs swarm connect ADDRESS), and that both have pubsub or "
+      "Libp2pStreamMounting enabled.",
       clean(member_text(channel, "address")));
   int64_t newest = 0;
   for (const json::Value& peer : member(channel, "peers").items)
@@ -257,21 +260,21 @@ void add_peers(const Facts& facts, const json::Value& channel, const json::Value
   if (newest == 0) {
     const bool shared = member(members, "members").items.size() != 1;
     if (!shared)
-      out.push_back(
-          {"peers", Verdict::note, fmt::format("{} is shared with nobody yet", name),
-           fmt::format(
-               "ptwopctl channel grant {} DID ROLE; the other side: ptwopctl channel join {} NAME",
-               shell_quoted(name), clean(member_text(channel, "address")))});
+      out.push_back({"peers", Verdict::note, fmt::format("{} has no other members yet", name),
+                     fmt::format("ptwopctl channel grant {} DID ROLE; then on the other machine: "
+                                 "ptwopctl channel join {} NAME",
+                                 shell_quoted(name), clean(member_text(channel, "address")))});
     else if (kubo_connected(facts))
       out.push_back({"peers", Verdict::problem,
-                     fmt::format("no other replica of {} was heard of", name), remedy});
+                     fmt::format("no other replica of {} has been seen", name), remedy});
     else
-      out.push_back({"peers", Verdict::note,
-                     fmt::format("no other replica of {} was heard of, as Kubo is not there", name),
-                     ""});
+      out.push_back(
+          {"peers", Verdict::note,
+           fmt::format("no other replica of {} has been seen, because Kubo is unreachable", name),
+           ""});
   } else if (const int64_t silent = facts.now_ms - newest; silent > kSilentMs) {
     out.push_back({"peers", Verdict::problem,
-                   fmt::format("no replica of {} was heard of for {}", name, duration(silent)),
+                   fmt::format("no replica of {} has been seen for {}", name, duration(silent)),
                    remedy});
   }
 }
@@ -279,18 +282,18 @@ void add_peers(const Facts& facts, const json::Value& channel, const json::Value
 void add_contents(const json::Value& channel, std::vector<Finding>& out) {
   const std::string name = clean(member_text(channel, "name"));
   if (const int64_t missing = member_integer(channel, "missing"); missing > 0)
-    out.push_back(
-        {"channel", member(channel, "peers").items.empty() ? Verdict::problem : Verdict::note,
-         fmt::format("{} nodes of {} are known of but not here yet", missing, name),
-         "They come from any replica that has them: one of those must be running. Where a "
-         "clock was ahead when they were written, they count once that time has come."});
+    out.push_back({"channel",
+                   member(channel, "peers").items.empty() ? Verdict::problem : Verdict::note,
+                   fmt::format("{} nodes of {} have not been received yet", missing, name),
+                   "A replica that has them must be online. Nodes written by a clock that was "
+                   "ahead are applied once their timestamp is reached."});
   if (const std::string_view damaged = member_text(channel, "damaged"); !damaged.empty())
     out.push_back(
-        {"channel", Verdict::problem, fmt::format("{} is set aside", name), clean(damaged)});
+        {"channel", Verdict::problem, fmt::format("{} is quarantined", name), clean(damaged)});
   if (channel.find("outdated"))
     out.push_back({"channel", Verdict::problem,
-                   fmt::format("this version of ptwopd is too old for what is written in {}", name),
-                   "Update it: what it holds already is kept, and read then."});
+                   fmt::format("this version of ptwopd is too old to read the data in {}", name),
+                   "Update ptwopd. The data already received is kept, and becomes readable then."});
   for (const json::Value& list : member(channel, "lists").items)
     if (const std::string_view cut_off = member_text(list, "cut"); !cut_off.empty())
       out.push_back(
@@ -299,9 +302,8 @@ void add_contents(const json::Value& channel, std::vector<Finding>& out) {
                        clean(member_text(list, "list")), clean(member_text(list, "writer")),
                        clean(cut_off)),
            cut_off == "fork"
-               ? "Its writer wrote from two copies of one data folder, or from a restored one. "
-                 "What was "
-                 "cut off counts where that writer's daemon writes it again; run one copy only."
+               ? "Its writer used two copies of one data folder, or a restored copy. The cut-off "
+                 "writes take effect once that writer's daemon re-appends them. Run only one copy."
                : ""});
 }
 
@@ -309,15 +311,16 @@ void add_older(const json::Value& channel, std::vector<Finding>& out) {
   const bool sums = member_text(channel, "type") == "count";
   const bool lacks = !sums && member_true(channel, "not_for_older");
   for (const json::Value& id : member(channel, "older").items)
-    out.push_back({"peers", Verdict::note,
-                   fmt::format("{}: the daemon of {} is older, and may {}{}",
-                               clean(member_text(channel, "name")), clean(id.text),
-                               sums ? "show sums that lack what was compacted before it came"
-                                    : "keep and show what the channel forgets",
-                               lacks ? ", and lack what was compacted before it came" : ""),
-                   sums ? "Update ptwopd there: it catches up by itself."
-                        : "Update ptwopd there: it catches up by itself. Until then a batch stays "
-                          "whole here while anything in it is needed."});
+    out.push_back(
+        {"peers", Verdict::note,
+         fmt::format("{}: the daemon of {} runs an older version, and may {}{}",
+                     clean(member_text(channel, "name")), clean(id.text),
+                     sums ? "show sums that omit data compacted before it joined"
+                          : "keep and show data that is past the channel's retention",
+                     lacks ? ", and lack data compacted before it joined" : ""),
+         sums ? "Update ptwopd on that machine. It then catches up automatically."
+              : "Update ptwopd on that machine. It then catches up automatically. Until then, this "
+                "replica keeps a whole batch as long as any part of it is needed."});
 }
 
 /// What a channel that forgets is not rid of yet, where that can be helped.
@@ -325,16 +328,13 @@ void add_staying(const json::Value& channel, std::vector<Finding>& out) {
   constexpr struct {
     std::string_view why, until, remedy;
   } kReasons[] = {
-      {"admin_away", "an admin's daemon has been there",
-       "It writes again what is still needed of them. Who is an admin: ptwopctl channel members "
-       "{}"},
-      {"copies_missing", "what is still needed of them has come",
-       "An admin's daemon wrote it again. It comes from any replica of {} that has it: one of "
-       "those "
-       "must be running."},
+      {"admin_away", "an admin's daemon has been online",
+       "That daemon re-appends their live data. To list the admins: ptwopctl channel members {}"},
+      {"copies_missing", "the copies of their live data have arrived",
+       "An admin's daemon re-appended that data. A replica of {} that has it must be online."},
       {"unread", "they can be read here",
-       "Update ptwopd if a newer one writes in {}. Else a key is missing here: another admin's "
-       "daemon, if there is one, does it."}};
+       "Update ptwopd if a newer version writes to {}. Otherwise this replica lacks a key, and "
+       "another admin's daemon, if there is one, will compact them."}};
   const std::string name = clean(member_text(channel, "name"));
   for (const auto& [why, until, remedy] : kReasons) {
     int64_t bytes = 0;
@@ -346,7 +346,7 @@ void add_staying(const json::Value& channel, std::vector<Finding>& out) {
       }
     if (!writers.empty())
       out.push_back({"channel", Verdict::note,
-                     fmt::format("{}: {} of old lists of {} cannot go until {}", name,
+                     fmt::format("{}: {} in old lists of {} cannot be reclaimed until {}", name,
                                  size_text(bytes), fmt::join(writers, ", "), until),
                      fmt::format(fmt::runtime(remedy), shell_quoted(name))});
   }
@@ -365,12 +365,13 @@ Finding cannot_connect_finding(const std::vector<Tried>& tried) {
   text.pop_back();
   if (refused)
     return {"daemon", Verdict::problem, text,
-            "Use it as the user it runs as; for the system service: sudo adduser \"$USER\" ptwop, "
-            "then log in again."};
+            "Run ptwopctl as the same user as ptwopd. For the system service: sudo adduser "
+            "\"$USER\" ptwop, then log in again."};
   return {"daemon", Verdict::problem, text,
-          std::string(stale ? "The socket is there but nobody answers: the daemon ended. " : "") +
-              "Start it: scripts/run, systemctl start ptwopd, or systemctl --user start ptwopd. "
-              "Elsewhere: --socket PATH or PTWOP_SOCKET."};
+          std::string(stale ? "The socket exists but refuses connections: the daemon has exited. "
+                            : "") +
+              "Start it: scripts/run, systemctl start ptwopd, or systemctl --user start ptwopd. If "
+              "its socket is elsewhere, use --socket PATH or PTWOP_SOCKET."};
 }
 
 /// Where a majority has to be there, and is not.
@@ -381,10 +382,11 @@ void add_group(const json::Value& channel, const json::Value& group, std::vector
     if (member_text(voter, "state") != "leader")
       away += fmt::format("{}{}", away.empty() ? "" : ", ", clean(member_text(voter, "id")));
   out.push_back({"channel", Verdict::problem,
-                 fmt::format("{}: nothing can be written: {}", clean(member_text(channel, "name")),
+                 fmt::format("{}: writes are unavailable: {}", clean(member_text(channel, "name")),
                              clean(member_text(group, "why"))),
-                 fmt::format("More than half of those who vote have to run and be reached: {}.",
-                             away.empty() ? "its creator first" : away)});
+                 fmt::format("A quorum (a majority of the voters) must be running and reachable. "
+                             "Check: {}. Until then, stale=true reads the local copy.",
+                             away.empty() ? "the channel's creator" : away)});
 }
 
 std::vector<Finding> examine(const Facts& facts) {
@@ -398,10 +400,10 @@ std::vector<Finding> examine(const Facts& facts) {
     const size_t before = out.size();
     if (member_text(channel, "type").empty())
       out.push_back({"channel", Verdict::problem,
-                     fmt::format("{}: its manifest is not here, so its type is not known",
+                     fmt::format("{}: its manifest has not been received, so its type is unknown",
                                  clean(member_text(channel, "name"))),
-                     "It comes from any replica that has the channel. Check the address and that "
-                     "such a replica and both Kubos run."});
+                     "Any replica of the channel can supply it. Check the address, and that such a "
+                     "replica and both Kubo nodes are running."});
     else
       add_access(facts, channel, members, out);
     add_peers(facts, channel, members, out);
@@ -435,7 +437,7 @@ std::string findings_text(const std::vector<Finding>& findings, size_t columns) 
   }
   const size_t problems = count_problems(findings);
   return out + (problems == 0
-                    ? "All is well.\n"
+                    ? "No problems found.\n"
                     : fmt::format("{} problem{} found.\n", problems, problems == 1 ? "" : "s"));
 }
 

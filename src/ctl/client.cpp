@@ -49,12 +49,13 @@ int connected(const std::string& path) {
 
 Result<Answer> read_answer(std::string_view line) {
   auto parsed = json::parse(line, kDepthMax);
-  if (!parsed) return broken("What answers at the socket does not speak JSON-RPC: is it ptwopd?");
+  if (!parsed)
+    return broken("The server on this socket does not speak JSON-RPC. Check that it is ptwopd.");
   const json::Value* result = parsed->find("result");
   const json::Value* error = parsed->find("error");
   const json::Value* id = parsed->find("id");
   if (!id || !result == !error || (error && !error->is(json::Kind::object)))
-    return broken("What answers at the socket does not speak JSON-RPC: is it ptwopd?");
+    return broken("The server on this socket does not speak JSON-RPC. Check that it is ptwopd.");
   return Answer{*id, result != nullptr, result ? *result : *error};
 }
 
@@ -121,7 +122,7 @@ Result<void> Client::send_some() {
       sent_ = outgoing_.size();
       return {};
     }
-    if (count < 0) return broken(fmt::format("The connection broke: {}.", std::strerror(errno)));
+    if (count < 0) return broken(fmt::format("The connection was lost: {}.", std::strerror(errno)));
     sent_ += static_cast<size_t>(count);
   }
   return {};
@@ -142,9 +143,9 @@ Result<void> Client::read_some() {
   incoming_.resize(before + static_cast<size_t>(std::max<ssize_t>(count, 0)));
   if (count == 0) return broken("The daemon closed the connection.");
   if (count < 0 && error != EAGAIN && error != EWOULDBLOCK)
-    return broken(fmt::format("The connection broke: {}.", std::strerror(error)));
+    return broken(fmt::format("The connection was lost: {}.", std::strerror(error)));
   if (incoming_.size() > kReplyBytesMax && incoming_.find('\n') == std::string::npos)
-    return broken(fmt::format("The answer is longer than {} MiB.", kReplyBytesMax >> 20));
+    return broken(fmt::format("The response is larger than {} MiB.", kReplyBytesMax >> 20));
   return {};
 }
 
@@ -173,13 +174,13 @@ Result<Answer> Client::call(std::string_view method, std::string_view params, Ti
     const auto left =
         std::chrono::ceil<std::chrono::milliseconds>(deadline - std::chrono::steady_clock::now())
             .count();
-    if (left <= 0) return fail(Code::timed_out, "No answer in time.");
+    if (left <= 0) return fail(Code::timed_out, "Timed out waiting for a response.");
     if (stop_ && *stop_) return fail(Code::shutting_down, "Interrupted.");
     pollfd ready{fd_, static_cast<short>(POLLIN | (has_unsent() ? POLLOUT : 0)), 0};
     const int count =
         ::poll(&ready, 1, static_cast<int>(std::min<int64_t>(left, stop_ ? 200 : 60'000)));
     if (count < 0 && errno != EINTR)
-      return broken(fmt::format("The connection broke: {}.", std::strerror(errno)));
+      return broken(fmt::format("The connection was lost: {}.", std::strerror(errno)));
     if (count <= 0) continue;
     if (ready.revents & POLLOUT) PTWOP_CHECK(send_some());
     if (ready.revents & (POLLIN | POLLHUP | POLLERR)) PTWOP_CHECK(read_some());

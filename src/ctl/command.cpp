@@ -19,12 +19,12 @@ Result<Call> read_direct(const Options& options, Input& input) {
   Options others = options;
   others.yes = false;  // `call` never asks, which is what --yes requests
   if (const auto flag = misplaced_flag(others, "call"); !flag.empty())
-    return wrong(fmt::format("{} does not go with call: nothing was sent.", flag));
+    return wrong(fmt::format("{} cannot be used with call: nothing was sent.", flag));
   if (options.value_as == ValueAs::bytes)
-    return wrong("--bytes does not go with call: write {\"/\":{\"bytes\":\"…\"}}.");
+    return wrong("--bytes cannot be used with call: write {\"/\":{\"bytes\":\"…\"}}.");
   if (options.value_as == ValueAs::text)
-    return wrong("--text does not go with call: write the text in quotes, as JSON.");
-  if (options.repair) return wrong("--repair does not go with call: it is a parameter.");
+    return wrong("--text cannot be used with call: write the text in quotes, as JSON.");
+  if (options.repair) return wrong("--repair cannot be used with call: pass it as a parameter.");
   Call call{words[1].text, object_value(), true};
   if (words.size() == 2) return call;
   std::string text = words[2].text;
@@ -34,7 +34,7 @@ Result<Call> read_direct(const Options& options, Input& input) {
   auto params = json::parse(text, kDepthMax);
   if (!params) return wrong("The parameters of call: " + params.error().message);
   if (!params->is(json::Kind::object) && !params->is(json::Kind::array))
-    return wrong("The parameters of call are a JSON object or list.");
+    return wrong("The parameters of call must be a JSON object or array.");
   call.params = std::move(*params);
   return call;
 }
@@ -55,7 +55,7 @@ Result<Call> read_call(const Options& options, Input& input) {
   if (!options.words.empty() && options.words[0].text == "call") return read_direct(options, input);
   PTWOP_TRY(const rpc::Method* method, find_command(options.words));
   if (const auto flag = misplaced_flag(options, method->name); !flag.empty())
-    return wrong(fmt::format("{} does not go with {}.", flag, words_of(*method)));
+    return wrong(fmt::format("{} cannot be used with {}.", flag, words_of(*method)));
   std::vector<Word> words(options.words.begin() + 2, options.words.end());
   if (!options.role.empty()) words.push_back({"role=" + options.role});
   if (options.to) words.push_back({"to=" + *options.to});
@@ -73,7 +73,7 @@ Result<Call> read_call(const Options& options, Input& input) {
                             integer_value(static_cast<int64_t>(*options.expires_ms)), "--expires"));
   if (options.repair) {
     const rpc::Param* repair = find_param(*method, "repair");
-    if (!repair) return wrong("--repair does not go with " + words_of(*method) + ".");
+    if (!repair) return wrong("--repair cannot be used with " + words_of(*method) + ".");
     PTWOP_CHECK(set_by_flag(params, "repair", boolean_value(true), "--repair"));
   }
   return Call{std::string(method->name), std::move(params), false,

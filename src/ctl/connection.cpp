@@ -44,9 +44,9 @@ std::string cannot_connect(const std::vector<Tried>& tried) {
         "\nThis user may not use that socket. For the system service: sudo adduser \"$USER\" "
         "ptwop, then log in again.";
   out +=
-      "\nStart it with scripts/run, systemctl start ptwopd or systemctl --user start ptwopd. Where "
-      "it is still starting, use "
-      "--wait; where its socket is elsewhere, --socket PATH or PTWOP_SOCKET.";
+      "\nStart it with scripts/run, systemctl start ptwopd or systemctl --user start ptwopd. If it "
+      "is still starting, use --wait. If its socket is elsewhere, use --socket PATH or "
+      "PTWOP_SOCKET.";
   return out;
 }
 
@@ -88,11 +88,11 @@ Result<Answer> Connection::call(std::string_view method, const json::Value& para
   if (answer) return answer;
   const bool late = answer.error().code == Code::timed_out;
   std::string message =
-      late ? fmt::format("No answer within {} s.", static_cast<double>(limit) / 1000)
+      late ? fmt::format("No response within {} s.", static_cast<double>(limit) / 1000)
            : answer.error().message;
-  message += " Whether the request took effect is not known";
-  message += late ? ": ask again, or wait longer with --timeout."
-                  : ": see whether ptwopd still runs, then look or ask again.";
+  message += " The request may or may not have taken effect";
+  message += late ? ". Check before you repeat a write. --timeout sets a longer wait."
+                  : ". Check that ptwopd is running, and check the data before you repeat a write.";
   return fail(answer.error().code, message);
 }
 

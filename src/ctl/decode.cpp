@@ -17,7 +17,7 @@ namespace utf = boost::locale::utf;
 using namespace std::string_view_literals;
 
 constexpr std::string_view kMark8 = "\xef\xbb\xbf", kMark16le = "\xff\xfe", kMark16be = "\xfe\xff";
-// What tells UTF-16 and UTF-32 from each other and from UTF-8.
+// The number of bytes needed to distinguish UTF-8, UTF-16 and UTF-32.
 constexpr size_t kDetectBytes = 4;
 
 Error other_encoding(std::string_view name, std::string_view iconv_name) {
@@ -64,7 +64,7 @@ Result<void> Decoder::detect(bool at_end) {
     encoding_ = zero(0) ? Encoding::utf16be : Encoding::utf16le;
     return {};
   }
-  // Two bytes alone are rather data than text of which nothing is there.
+  // A UTF-16 byte-order mark with nothing after it is more likely binary data than empty text.
   const bool marked16 = text.size() > kMark16le.size();
   encoding_ = marked16 && text.starts_with(kMark16le)   ? Encoding::utf16le
               : marked16 && text.starts_with(kMark16be) ? Encoding::utf16be

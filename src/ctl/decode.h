@@ -40,7 +40,7 @@ class Decoder {
 
   Mode mode_ = Mode::lines;
   Encoding encoding_ = Encoding::unknown;
-  std::string rest_;     ///< Came, and was not decoded yet.
+  std::string rest_;     ///< Input that has not been decoded yet.
   bool return_ = false;  ///< The last character was \r, and is held back.
 };
 

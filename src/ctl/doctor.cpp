@@ -94,7 +94,7 @@ Result<std::vector<Finding>> diagnose(const Options& options) {
     return std::vector{Finding{"daemon", Verdict::problem, clean(facts.error().message),
                                facts.error().code == Code::not_permitted
                                    ? std::string(next_step(Code::not_permitted))
-                                   : "Look at its log (journalctl -u ptwopd), then restart it."}};
+                                   : "Check its log (journalctl -u ptwopd), then restart it."}};
   return examine(*facts);
 }
 

@@ -21,114 +21,103 @@ using rpc::Param;
 constexpr size_t kColumns = 100;
 
 constexpr std::array kExtras = {
-    Extra{"status", "status", "One screen: identity, Kubo, channels, peers, what is pending", ""},
-    Extra{"doctor", "doctor",
-          "Look for what keeps replicas from syncing, with a remedy for each finding",
-          "Checks the daemon and its socket, Kubo, pubsub, p2p streams, clocks, disk space, peers, "
-          "and each "
-          "channel.\n"
-          "Exits with 0 where all is well and with 1 where something was found."},
+    Extra{"status", "status", "Show the identity, Kubo connection, channels and pending work", ""},
+    Extra{"doctor", "doctor", "Diagnose replication problems and suggest a remedy for each",
+          "Checks the daemon and its socket, Kubo, pubsub, p2p streams, clocks, disk space, peers\n"
+          "and each channel. Exits with 0 if there is no problem, and with 1 otherwise.\n\n"
+          "See troubleshoot.md in the manual."},
+    Extra{"backup", "backup TO", "Back up the data folder while the daemon runs",
+          "Same as `system backup`. TO is a new folder or a previous backup. A previous backup is\n"
+          "updated incrementally, and stays usable until the update is complete.\n\n"
+          "The backup contains the private key, unless that is stored outside the data folder.\n"
+          "Protect the backup as you protect the key. See recover.md in the manual."},
     Extra{
-        "backup", "backup TO", "Back up the daemon's whole data folder while it runs",
-        "The same as system backup. TO is a new folder, or that of the last backup: then only what "
-        "is new\n"
-        "is copied, and until that is complete the last backup stays usable. The private key is in "
-        "it,\n"
-        "unless it is kept out of the data folder: keep the backup as secret as that."},
-    Extra{
-        "restore", "restore FROM [DIR]", "Make a data folder from a backup",
-        "Runs ptwopd --restore FROM, with --data DIR if DIR is given. The data folder must be "
-        "missing,\n"
-        "empty or without channels (what it has is kept in before-restore/ there), and no daemon "
-        "may\n"
-        "use it. Every file is held against its hash: if one is wrong it "
-        "is\n"
-        "named, and nothing is restored. In every channel the restored daemon goes on with new "
-        "lists "
-        "of\n"
-        "its own, so that nothing it wrote after the backup is contradicted: that comes back from "
-        "the\n"
-        "other replicas. Do not start the original again."},
+        "restore", "restore FROM [DIR]", "Restore a data folder from a backup",
+        "Runs ptwopd --restore FROM, with --data DIR if DIR is given. The data folder must be\n"
+        "missing, empty or without channels, and no daemon may be using it. Existing files are\n"
+        "moved to its subfolder before-restore/.\n\n"
+        "Every file is verified against its hash. If one is corrupt, it is named and nothing is\n"
+        "restored.\n\n"
+        "The restored daemon starts a new log in each channel, so its writes cannot conflict with\n"
+        "those it made after the backup. It fetches those from the other replicas. Do not start\n"
+        "the original daemon again. See recover.md in the manual."},
     Extra{
         "identity passphrase", "identity passphrase set|remove|export FILE [DIR]",
-        "Put the private key, or a copy in a new file, under a passphrase, or it into clear",
-        "Runs ptwopd --set-passphrase or --remove-passphrase, with --data DIR if DIR is given, "
-        "while no\n"
-        "daemon uses the folder. It asks on the terminal; ptwopd itself also reads passphrases "
-        "from file\n"
-        "descriptors. From then on ptwopd asks at its start, or reads the systemd credential\n"
-        "ptwop-passphrase or --passphrase-fd.\n\n"
-        "export runs ptwopd --export-identity, beside a running daemon too: the new file FILE has "
-        "a\n"
-        "passphrase of its own, and the data folder's key stays as it is."},
+        "Set or remove the private key's passphrase, or export an encrypted copy",
+        "set and remove run ptwopd --set-passphrase or --remove-passphrase, with --data DIR if\n"
+        "DIR is given. Stop the daemon first. The passphrase is read from the terminal; to pass\n"
+        "it on a file descriptor, run ptwopd directly. Once a passphrase is set, ptwopd reads it\n"
+        "at startup from --passphrase-fd, the systemd credential ptwop-passphrase or the\n"
+        "terminal.\n\n"
+        "export runs ptwopd --export-identity, and works while the daemon runs. It writes the key\n"
+        "to the new file FILE under a separate passphrase. The key in the data folder is\n"
+        "unchanged. See keys.md in the manual."},
     Extra{"call", "call METHOD [JSON|@file|-]",
-          "Call a method with parameters as JSON (an object or a list)",
-          "The result is printed as JSON, whatever standard output is."},
-    Extra{"batch", "batch", "Run the requests on standard input, one a line, over one connection",
-          "A line is a command without `ptwopctl` (kv put notes a 1), quoted as in a shell, or a "
-          "JSON object\n"
-          "{\"method\":…,\"params\":…}, with an \"id\" if you like. A quoted text may go over "
-          "several lines. Empty\n"
-          "lines and lines that start with # are skipped. Up to 64 requests are under way at once; "
-          "each sees what the lines before it "
-          "did: writes\n"
-          "are pipelined with writes, reads with reads.\n"
-          "Every request is answered by one line of JSON-RPC, in order, with its own \"id\" or "
-          "else the\n"
-          "number of its line. Exits with 1 if any of them failed."},
+          "Call a method with JSON parameters (an object or an array)",
+          "The result is always printed as JSON, even on a terminal."},
     Extra{
-        "watch", "watch CHANNEL [prefix=P] [since=now] [--state FILE] [--exec CMD]",
-        "Print each change of a channel, one a line, as it comes",
-        "First all that is there, unless since=now. FILE keeps how far it came: started again, it "
-        "goes\n"
-        "on from there. CMD runs in a shell after changes, several together: it may run once too "
-        "often,\n"
-        "never too seldom, and where it fails it runs again. {\"anew\":true} says that all there "
-        "is "
-        "follows\n"
-        "once more: forget what you had."},
-    Extra{"keep", "keep CHANNEL ID @FILE [--check CMD] [--every SEC]",
-          "Hold a document as long as this runs, and CMD succeeds: a registry",
-          "The same as doc put with held=true, over a connection that stays open; put again when "
-          "the daemon\n"
-          "was away. CMD runs in a shell, at first and every SEC seconds; where it fails, or takes "
-          "longer, the\n"
-          "document is deleted until it succeeds."},
+        "batch", "batch", "Run requests from standard input, one per line, over one connection",
+        "Each line is a command without `ptwopctl` (kv put notes a 1), quoted as in a shell, or a\n"
+        "JSON object {\"method\":…,\"params\":…} with an optional \"id\". A quoted string may\n"
+        "span several lines. Empty lines and lines that start with # are skipped.\n\n"
+        "Up to 64 requests are in flight at once. Each sees the effects of earlier lines, because\n"
+        "writes are pipelined only with writes, and reads only with reads.\n\n"
+        "Prints one JSON-RPC response per request, in order. Its \"id\" is the request's, or else\n"
+        "the line number. Exits with 1 if any request failed."},
+    Extra{"watch", "watch CHANNEL [prefix=P] [since=now] [--state FILE] [--exec CMD]",
+          "Follow a channel and print each change on one line",
+          "Prints the current contents first, unless since=now is given. The line {\"anew\":true}\n"
+          "is a reset: discard your copy, because the full contents follow again.\n\n"
+          "--state saves the position in FILE, so that a restarted watch resumes there.\n\n"
+          "--exec runs CMD in a shell at least once after each group of changes, and retries it\n"
+          "until it succeeds. See changes.md in the manual."},
+    Extra{
+        "keep", "keep CHANNEL ID @FILE [--check CMD] [--every SEC]",
+        "Maintain an ephemeral document, such as a service registration",
+        "Runs `doc put` with held=true and keeps the connection open. The document exists while\n"
+        "this command runs, and is written again after the daemon restarts.\n\n"
+        "--check runs CMD in a shell at startup and every SEC seconds. If CMD fails or takes\n"
+        "longer than SEC, the document is deleted until CMD succeeds again. See recipes.md in the\n"
+        "manual."},
     Extra{
         "lock", "lock CHANNEL NAME [--hold TIME] -- CMD [ARG …]",
-        "Run CMD while holding a lock: on one machine at a time",
-        "The lock is of a raft channel, and is renewed while CMD runs. If it is lost all the\n"
-        "same, CMD is ended: SIGTERM, and SIGKILL 5 s later. PTWOP_LOCK_TOKEN, in CMD's\n"
-        "environment, rises with every holder: what CMD writes to can refuse a lower one than it\n"
-        "has seen.\n\n"
-        "--wait 30s waits so long for the lock; without it, not at all.\n"
-        "--hold 10m (500ms, 30s, 2h, 1d) keeps the lock for so long from the start, though CMD\n"
-        "ends sooner: a job that cron starts on several machines runs on one of them, also where\n"
-        "their clocks differ, but by less.\n\n"
-        "Exits as CMD does, or with 75 where somebody else has the lock, and with 124 where it\n"
-        "was lost."},
+        "Run CMD while holding a distributed lock",
+        "Acquires the lock NAME in a raft channel and renews it while CMD runs. If the lock is\n"
+        "lost, CMD gets SIGTERM, and SIGKILL 5 s later. CMD's environment has a fencing token in\n"
+        "PTWOP_LOCK_TOKEN. It increases with each holder, so a resource that CMD writes to can\n"
+        "reject a token lower than one it has seen.\n\n"
+        "--wait 30s waits up to that long for the lock. The default is not to wait.\n\n"
+        "--hold 10m (or 500ms, 30s, 2h, 1d) holds the lock for at least that long, even if CMD\n"
+        "exits sooner. A cron job on several machines then runs on only one, provided that their\n"
+        "clocks differ by less than that time.\n\n"
+        "Exits with CMD's exit code, with 75 if another client holds the lock, or with 124 if the\n"
+        "lock was lost. See recipes.md in the manual."},
     Extra{
         "sql", "sql CHANNEL [SQL] [--partition NAME]",
-        "A shell for the databases of a channel, as sqlite3 has one",
-        "With SQL, and where standard input is no terminal, it runs the statements there up to "
-        "the first\n"
-        "mistake, which it names with its line: ptwopctl sql shop < file.sql. What has rows prints "
-        "them, by\n"
-        "--csv, --spreadsheet and --raw too. A line that begins with a dot is a command: .help "
-        "lists them.\n\n"
-        "What stands between BEGIN and COMMIT is written at COMMIT, all of it or nothing. At the "
-        "terminal\n"
-        "each statement is tried before, on what is there then: nobody waits for somebody who "
-        "types.\n\n"
-        "A script is UTF-8 or UTF-16, with LF, CRLF or CR line ends. Bytes inside quotes are kept\n"
-        "exactly. `.import FILE TABLE` loads a CSV file; `.import --help` lists its options.\n\n"
-        "A channel that is called like one of the commands below: ptwopctl sql channel=exec"},
-    Extra{
-        "page", "page", "Open the daemon's page in a browser, signed in",
-        "Prints a link that is good once, for a minute, and opens it where there is a desktop. The "
-        "daemon\n"
-        "needs an HTTP door: ptwopd --http 127.0.0.1:8421."},
-    Extra{"help", "help [NOUN [VERB]]", "Help for all, for a noun, or for one command", ""},
+        "Open a SQL shell, or run a script, on a sql channel",
+        "The shell is modelled on sqlite3. Lines that begin with a dot are commands: .help lists\n"
+        "them, and `.import --help` explains how to load a CSV file.\n\n"
+        "If SQL is given, or standard input is not a terminal, the statements run as a script:\n"
+        "ptwopctl sql shop < file.sql. A script stops at the first error and reports its line.\n"
+        "--csv, --spreadsheet and --raw set the format of rows. A script may be UTF-8 or UTF-16,\n"
+        "with LF, CRLF or CR line ends. Bytes inside quotes are kept exactly.\n\n"
+        "BEGIN, or a SAVEPOINT outside a transaction, starts a transaction. It commits atomically\n"
+        "and may change up to 32 MiB. In a script, its queries print their rows, and commands\n"
+        "such as .tables see its uncommitted changes. If it has to run again after rows were\n"
+        "printed, it commits only if it returns the same rows. At a terminal, each statement is\n"
+        "tried against the current data and COMMIT runs them all again, so no lock is held while\n"
+        "you type.\n\n"
+        "Foreign keys are on by default. PRAGMA foreign_keys=OFF turns them off for the\n"
+        "connection, even inside a transaction. DROP TABLE never cascades.\n\n"
+        "`sqlite3 x.db .dump | ptwopctl sql CHANNEL` loads a dump as one transaction. For a\n"
+        "larger database, or one with a contentless FTS5 table, use `sql import`.\n\n"
+        "If a channel has the same name as a command below, write: ptwopctl sql channel=exec\n\n"
+        "See sql-shell.md, sql.md and sql-import.md in the manual."},
+    Extra{"page", "page", "Open the web console in a browser, signed in",
+          "Prints a single-use link that is valid for one minute, and opens it if a desktop is\n"
+          "available. The daemon's HTTP server must be enabled: ptwopd --http 127.0.0.1:8421. See\n"
+          "console.md in the manual."},
+    Extra{"help", "help [NOUN [VERB]]", "Show help for all commands, a group or one command", ""},
     Extra{"completion", "completion bash|zsh|fish", "Print a completion script for a shell",
           "bash:  source <(ptwopctl completion bash)\n"
           "zsh:   source <(ptwopctl completion zsh)\n"
@@ -136,40 +125,42 @@ constexpr std::array kExtras = {
 };
 
 constexpr std::string_view kDurationRule =
-    "A DURATION (every parameter whose name ends in _ms) is milliseconds, or a whole number with a "
-    "unit: 500ms, 90s, 10m, 12h, 30d. Inside JSON it is always milliseconds.";
+    "A DURATION (every parameter whose name ends in _ms) is a number of milliseconds, or a whole "
+    "number with a unit: 500ms, 90s, 10m, 12h, 30d. Inside JSON it is always milliseconds.";
 
 constexpr std::array<std::string_view, 8> kArgumentRules = {
-    "name=value sets that parameter; all other words fill, in order, those that were not set by "
-    "name. Only the command's own parameters count as names: the key a=b is a key. What is nearly "
-    "such a name is refused.",
+    "name=value sets a parameter by name. Other arguments fill the remaining parameters in order. "
+    "Only the command's own parameter names are recognized, so a=b can be a key. A likely "
+    "misspelling of a parameter name is rejected.",
     "Give the optional parameters of a write by name. A word without a name still fills the next "
     "one, with a warning on standard error: `kv put notes title Chapter 12` sets ttl_ms=12. The "
     "NAME "
     "in `channel join ADDRESS NAME` and `channel import FILE NAME` causes no warning.",
     kDurationRule,
-    "Texts (channels, keys, ids) are taken as they are: the key 123 is the text 123. A value is "
-    "JSON where it would be shown again as it was typed (42, true, {\"a\":1}), else text (1.10, "
-    "007); '\"123\"' and --text 123 are the text 123. JSON with a mistake in it is refused.",
-    "Where a value or JSON is asked for, @FILE stands for a file's content and - for standard "
-    "input, without its last line end. It is text in UTF-8, or in UTF-16 with a byte-order mark, "
-    "and its lines may end as on Windows.",
-    "With --bytes the value is sent as bytes, exactly as given; get it back with --raw.",
-    "After -- every word is data: no flag, no name=, no @FILE, no -. Write `kv put notes key "
-    "--text -- \"$text\"` in scripts.",
-    "A result is a table or fields on a terminal, and one line of JSON in a pipe or with --json.",
+    "Channels, keys and ids are always strings: the key 123 is the string 123. A value is parsed "
+    "as JSON if it would print exactly as typed (42, true, {\"a\":1}), and is a string otherwise "
+    "(1.10, 007). To store the string 123, write '\"123\"' or --text 123. Malformed JSON is "
+    "rejected.",
+    "For a value or a JSON parameter, @FILE reads a file and - reads standard input, without the "
+    "final newline. The input must be UTF-8, or UTF-16 with a byte-order mark. Windows line ends "
+    "are accepted.",
+    "With --bytes the value is sent as binary data, unchanged. Read it back with --raw.",
+    "After --, every argument is literal data: flags, name=, @FILE and - are not interpreted. In "
+    "scripts, write `kv put notes key --text -- \"$text\"`.",
+    "Results are printed as a table or as fields on a terminal, and as one line of JSON in a pipe "
+    "or with --json.",
 };
 
 constexpr std::array<std::string_view, 8> kExitCodes = {
-    "0  done",
-    "1  the daemon answered with an error (doctor: found something; batch: a request failed; "
-    "--csv: rows are missing)",
-    "2  the daemon cannot be reached, or did not answer in time",
-    "3  wrong usage: nothing was sent",
-    "4  there is no such key, entry or document",
-    "5  another version is there than if_version said: nothing was written",
-    "75  lock: somebody else has it, nothing was run",
-    "124  lock: it was lost while the command ran",
+    "0  success",
+    "1  the daemon returned an error (doctor: found a problem; batch: a request failed; --csv: "
+    "rows are missing)",
+    "2  the daemon is unreachable or did not respond in time",
+    "3  usage error: nothing was sent",
+    "4  the key, entry or document was not found",
+    "5  the current version does not match if_version: nothing was written",
+    "75  lock: another client holds the lock, so the command was not run",
+    "124  lock: the lock was lost while the command ran",
 };
 
 std::string_view noun_of(const Method& method) {
@@ -189,16 +180,67 @@ std::string rows_of(const std::vector<std::pair<std::string, std::string>>& rows
   return out;
 }
 
+/// The commands that a new user needs first, with summaries short enough for one line.
+constexpr std::array<std::pair<std::string_view, std::string_view>, 10> kFirstCommands = {{
+    {"status", "Show the state of the daemon and its channels"},
+    {"channel create NAME TYPE", "Create a channel (a replicated data set)"},
+    {"channel list", "List this daemon's channels"},
+    {"kv put CHANNEL KEY VALUE", "Write a key"},
+    {"kv get CHANNEL KEY", "Read a key"},
+    {"kv list CHANNEL", "List keys and values"},
+    {"sql CHANNEL", "Open a SQL shell on a sql channel"},
+    {"channel invite CHANNEL ROLE", "Create a ticket that lets another machine join"},
+    {"channel join TICKET NAME", "Join a channel from another machine"},
+    {"doctor", "Diagnose replication problems"},
+}};
+
+/// A section of the overview. A command is listed under the task that names it in full, or else
+/// under the task that names its first word, or else under the last task.
+struct Task {
+  std::string_view title;
+  std::array<std::string_view, 10> commands;
+};
+
+constexpr std::array kTasks = {
+    Task{"Manage channels", {"channel"}},
+    Task{"Share channels and manage access",
+         {"channel invite", "channel join", "channel grant", "channel revoke", "channel members",
+          "channel rekey", "identity", "token"}},
+    Task{"Read and write eventually consistent data", {"kv", "doc", "log", "count", "keep"}},
+    Task{"Read and write strongly consistent keys and locks", {"raft", "lock"}},
+    Task{"Use SQL", {"sql", "query"}},
+    Task{"Follow changes and replication",
+         {"watch", "channel changes", "channel clock", "channel wait"}},
+    Task{"Manage voters", {"raft status", "raft add", "raft remove"}},
+    Task{"Back up and recover",
+         {"backup", "restore", "system backup", "channel export", "channel import",
+          "channel verify", "channel revert", "raft restore", "raft aside"}},
+    Task{"Operate the daemon", {"status", "doctor", "page", "system"}},
+    Task{"Scripting and help", {}},
+};
+
+const Task& task_of(std::string_view command) {
+  for (const std::string_view name : {command, command.substr(0, command.find(' '))})
+    for (const Task& task : kTasks)
+      if (std::ranges::find(task.commands, name) != task.commands.end()) return task;
+  return kTasks.back();
+}
+
 std::string overview() {
   std::string out =
-      "ptwopctl: talk to ptwopd, a database beside your Kubo (IPFS) node\n\n"
+      "ptwopctl: the command-line client for PtwopDB\n\n"
       "Usage: ptwopctl NOUN VERB [VALUE … | NAME=VALUE …] [FLAG …]\n";
-  std::vector<std::pair<std::string, std::string>> rows;
-  for (const Extra& extra : kExtras) rows.emplace_back(extra.usage, extra.summary);
-  out += "\n" + rows_of(rows);
-  rows.clear();
-  for (const Method& method : rpc::methods()) rows.emplace_back(words_of(method), method.summary);
-  out += "\n" + rows_of(rows);
+  std::vector<std::pair<std::string, std::string>> rows(kFirstCommands.begin(),
+                                                        kFirstCommands.end());
+  out += "\nGetting started:\n" + rows_of(rows);
+  for (const Task& task : kTasks) {
+    rows.clear();
+    for (const Extra& extra : kExtras)
+      if (&task_of(extra.name) == &task) rows.emplace_back(extra.name, extra.summary);
+    for (const Method& method : rpc::methods())
+      if (&task_of(words_of(method)) == &task) rows.emplace_back(words_of(method), method.summary);
+    out += fmt::format("\n{}:\n{}", task.title, rows_of(rows));
+  }
   rows.clear();
   for (const Flag& flag : flags())
     rows.emplace_back(flag.takes == Takes::nothing ? std::string(flag.name)
@@ -211,7 +253,10 @@ std::string overview() {
     out += "  " + wrapped(rule, kColumns, 2) + '\n';
   out += "\nExit codes:\n";
   for (const std::string_view code : kExitCodes) out += fmt::format("  {}\n", code);
-  return out + "\nptwopctl help NOUN VERB tells parameters, defaults, errors, and an example.\n";
+  return out +
+         fmt::format(
+             "\nptwopctl help COMMAND shows a command's parameters, errors and examples.\n{}\n",
+             kManualLocation);
 }
 
 std::string extra_help(const Extra& extra) {
@@ -280,7 +325,7 @@ std::string method_help(const Method& method) {
         fmt::format("{:<10} {:<15} {:<17}", param.name, takes(method, param), presence(param)),
         std::string(param.summary) +
             (param.type == rpc::ParamType::moment
-                 ? ": 10m, 2h or 30d ago, or at \"2026-12-19 14:00\" by the clock here"
+                 ? ": 10m, 2h or 30d ago, or at \"2026-12-19 14:00\" in local time"
                  : ""));
   if (!rows.empty()) out += "\nParameters:\n" + rows_of(rows);
   if (std::ranges::find(method.params, rpc::ParamType::span, argument_type) != method.params.end())

@@ -19,6 +19,9 @@ struct Extra {
 std::span<const Extra> extras();
 const Extra* find_extra(std::string_view name);
 
+inline constexpr std::string_view kManualLocation =
+    "The manual is in /usr/share/doc/ptwopdb/manual (src/manual in the source tree).";
+
 /// How arguments are read, for help and the man page.
 std::span<const std::string_view> argument_rules();
 std::span<const std::string_view> exit_codes();

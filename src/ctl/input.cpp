@@ -26,10 +26,9 @@ Result<std::string> read_all(int fd, std::string_view name) {
     if (got == 0) return out;
     out.append(chunk, static_cast<size_t>(got));
     if (out.size() > limits::kRequestBytesMax)
-      return fail(
-          Code::invalid_params,
-          fmt::format("{} holds more than the {} MiB of a request: nothing was sent. Split it.",
-                      name, limits::kRequestBytesMax >> 20));
+      return fail(Code::invalid_params,
+                  fmt::format("{} exceeds the request limit of {} MiB: nothing was sent. Split it.",
+                              name, limits::kRequestBytesMax >> 20));
   }
 }
 

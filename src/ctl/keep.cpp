@@ -16,7 +16,7 @@
 namespace ptwop::ctl {
 namespace {
 
-constexpr std::chrono::milliseconds kAtOnce{0}, kAgain{1'000}, kEveryDefault{10'000};
+constexpr std::chrono::milliseconds kNoDelay{0}, kRetryDelay{1'000}, kEveryDefault{10'000};
 
 class Keep {
  public:
@@ -29,8 +29,8 @@ class Keep {
   int run() {
     for (;;) {
       if (!options_.check.empty() && Clock::now() >= check_at_) check();
-      if (!well_) connection_.reset();
-      if (well_ && !connection_)
+      if (!healthy_) connection_.reset();
+      if (healthy_ && !connection_)
         if (const int done = put(); done != kDone) return done;
       wait();
     }
@@ -40,16 +40,17 @@ class Keep {
   using Clock = std::chrono::steady_clock;
 
   void check() {
-    const std::string wrong = shell_fails(options_.check, every_);
-    if (wrong != told_ && !wrong.empty())
-      complain(
-          fmt::format("{} {}: {} is not there until it succeeds.", options_.check, wrong, name_));
-    told_ = wrong;
-    well_ = wrong.empty();
+    const std::string failure = shell_fails(options_.check, every_);
+    if (failure != last_failure_ && !failure.empty())
+      complain(fmt::format("{} {}: {} is unregistered until the check succeeds.", options_.check,
+                           failure, name_));
+    last_failure_ = failure;
+    healthy_ = failure.empty();
     check_at_ = Clock::now() + every_;
   }
 
-  /// Leaves no connection where the daemon is away. Else the exit code.
+  /// Connects and writes the document. Returns the exit code after a permanent error, and kDone
+  /// otherwise. After a retryable error `connection_` stays empty, so the caller tries again.
   int put() {
     auto connection = Connection::open(options_);
     if (!connection && connection.error().code == Code::invalid_params) {
@@ -59,27 +60,27 @@ class Keep {
     const auto answer = connection ? connection->call(put_.method, put_.params)
                                    : Result<Answer>(connection.error());
     if (!answer || (!answer->ok && member_true(member(answer->body, "data"), "retryable"))) {
-      if (!std::exchange(away_, true))
+      if (!std::exchange(outage_reported_, true))
         complain(answer ? std::string(member_text(answer->body, "message"))
-                        : answer.error().message + "\nWaiting for it.");
+                        : answer.error().message + "\nWaiting for the daemon.");
       return kDone;
     }
     if (!answer->ok) {
       complain(std::string(member_text(answer->body, "message")));
       return error_row(static_cast<Code>(member_integer(answer->body, "code"))).exit_code;
     }
-    away_ = false;
-    note(fmt::format("{} is there as long as this runs.", name_));
+    outage_reported_ = false;
+    note(fmt::format("{} is registered while this command runs.", name_));
     connection_.emplace(std::move(*connection));
     return kDone;
   }
 
-  /// Until the next check is due, or something is to be done about the daemon. It says nothing
-  /// unasked: what comes is the end.
+  /// Sleeps until the next check or reconnection attempt is due, or the connection closes. The
+  /// daemon sends nothing unsolicited, so a readable socket means that it closed.
   void wait() {
     const auto left = std::chrono::ceil<std::chrono::milliseconds>(check_at_ - Clock::now());
-    auto limit = options_.check.empty() ? std::chrono::milliseconds(-1) : std::max(left, kAtOnce);
-    if (well_ && !connection_) limit = kAgain;
+    auto limit = options_.check.empty() ? std::chrono::milliseconds(-1) : std::max(left, kNoDelay);
+    if (healthy_ && !connection_) limit = kRetryDelay;
     pollfd daemon{connection_ ? connection_->client().fd() : -1, POLLIN, 0};
     if (::poll(&daemon, 1, static_cast<int>(limit.count())) > 0) connection_.reset();
   }
@@ -90,9 +91,9 @@ class Keep {
   const std::chrono::milliseconds every_;
   std::optional<Connection> connection_;
   Clock::time_point check_at_;
-  bool well_ = true;   ///< What was checked is.
-  std::string told_;   ///< What is wrong with it.
-  bool away_ = false;  ///< The daemon is: that was said.
+  bool healthy_ = true;           ///< The last --check succeeded.
+  std::string last_failure_;      ///< Why the last check failed, so that it is reported only once.
+  bool outage_reported_ = false;  ///< The user has been told that the daemon is unavailable.
 };
 
 }  // namespace

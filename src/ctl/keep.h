@@ -1,10 +1,10 @@
-// `ptwopctl keep`: a document that is there as long as a service is.
+// `ptwopctl keep`: maintains an ephemeral document while a service is healthy.
 #pragma once
 #include "ctl/options.h"
 
 namespace ptwop::ctl {
 
-/// Ends only where it cannot go on. Returns the exit code.
+/// Runs until a permanent error occurs, and returns the exit code.
 int run_keep(const Options& options);
 
 }  // namespace ptwop::ctl

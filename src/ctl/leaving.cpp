@@ -14,18 +14,18 @@ namespace ptwop::ctl {
 bool may_leave(Connection& connection, const json::Value& params) {
   if (::isatty(STDIN_FILENO) != 1 || ::isatty(STDERR_FILENO) != 1) return true;
   const auto info = connection.call("channel.info", params);
-  // What cannot be told now the daemon says in answer to leaving.
+  // If channel.info fails, proceed: channel.leave will report the error.
   if (!info || !info->ok || member_integer(info->body, "only_here") == 0) return true;
   const std::string name(member_text(info->body, "name"));
   note(fmt::format(
-      "No other replica is known to have all that is in {0}: leaving loses it for good.\n"
+      "No other replica is known to have all the data in {0}: leaving may lose it permanently.\n"
       "To keep a copy first: ptwopctl channel export {1} FILE\n"
-      "Leave {0} all the same? (yes/no)",
+      "Leave {0} anyway? (yes/no)",
       name, shell_quoted(name)));
   std::string answer;
   std::getline(std::cin, answer);
   if (answer == "yes" || answer == "y") return true;
-  note("Nothing was done.");
+  note("Cancelled. Nothing was changed.");
   return false;
 }
 

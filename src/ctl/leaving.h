@@ -1,11 +1,12 @@
-// Before a channel is left whose data nobody else has.
+// The confirmation prompt of `channel leave`.
 #pragma once
 #include "ctl/connection.h"
 
 namespace ptwop::ctl {
 
-/// Asks on the terminal, where there is one, before data goes that is nowhere else. False: it is to
-/// stay. `params`: of channel.leave.
+/// Asks for confirmation if the channel has data that no other replica is known to have. Returns
+/// false if the user declines. Without a terminal, returns true without asking. `params` are the
+/// parameters of channel.leave.
 bool may_leave(Connection& connection, const json::Value& params);
 
 }  // namespace ptwop::ctl

@@ -27,13 +27,16 @@ namespace {
 
 using Ms = std::chrono::milliseconds;
 
-constexpr Ms kNone{0}, kNever = Ms::max(), kLookAtLeast{1'000};
-constexpr uint64_t kEveryMs = 5'000;  ///< So often it is renewed, and three times as long it lasts.
-constexpr Ms kGrace{5'000};           ///< For CMD after SIGTERM, and for the daemon at the end.
+constexpr Ms kNone{0}, kNever = Ms::max(), kPollMax{1'000};
+/// The default renewal interval. A lease lasts three intervals.
+constexpr uint64_t kRenewEveryMs = 5'000;
+/// How long to wait for CMD after SIGTERM, and for the daemon's response when releasing the lock.
+constexpr Ms kGrace{5'000};
 constexpr Ms kTtlMin{100}, kTimeoutMax{600'000};  // rpc-schema/raft.json
-constexpr int kCannotRun = 126, kNotFound = 127;  // as shells have it
+constexpr int kCannotRun = 126, kNotFound = 127;  // the exit codes that shells use
 
-/// Since the machine's start, its sleep included: steady_clock stands still then, a lock does not.
+/// Time since boot, including suspend. steady_clock stops during suspend, but the lease still
+/// expires.
 Ms now() {
   timespec time{};
   ::clock_gettime(CLOCK_BOOTTIME, &time);
@@ -44,61 +47,63 @@ Ms now() {
 std::string message_of(const Result<Answer>& answer) {
   return answer ? std::string(member_text(answer->body, "message")) : answer.error().message;
 }
-/// The same request, later.
-bool may_succeed(const Result<Answer>& answer) {
+/// Whether the same request may succeed later.
+bool is_retryable(const Result<Answer>& answer) {
   return !answer || member_true(member(answer->body, "data"), "retryable");
 }
 
-/// A child with our terminal and our standard streams.
+/// A child process that shares this process's terminal and standard streams.
 class Command {
  public:
-  /// 0, or errno: it cannot be run.
+  /// Starts the command. Returns 0, or the errno if it cannot be run.
   int start(std::span<const Word> words) {
     sigset_t before, ours;
     sigemptyset(&ours);
     for (const int signal : {SIGCHLD, SIGINT, SIGQUIT, SIGTERM, SIGHUP}) sigaddset(&ours, signal);
-    std::signal(SIGCHLD, SIG_DFL);  // where it was ignored, nobody could ask how a child ended
+    std::signal(SIGCHLD, SIG_DFL);  // if SIGCHLD is ignored, waitpid() gets no exit status
     ::sigprocmask(SIG_BLOCK, &ours, &before);
     signals_ = ::signalfd(-1, &ours, SFD_CLOEXEC | SFD_NONBLOCK);
-    // In a group of its own all that it starts can be ended with it, but a terminal has one group.
+    // Without a terminal, the child gets its own process group, so that signals reach its
+    // descendants too. With a terminal, it must stay in the foreground group.
     const int terminal = ::open("/dev/tty", O_RDONLY | O_CLOEXEC | O_NOCTTY);
     if (terminal >= 0) ::close(terminal);
     std::vector<char*> argv;
     for (const Word& word : words) argv.push_back(const_cast<char*>(word.text.c_str()));
     argv.push_back(nullptr);
-    int told[2];  // errno; nothing once it runs
-    if (::pipe2(told, O_CLOEXEC) != 0) return errno;
+    int error_pipe[2];  // carries errno if exec fails; closed by a successful exec
+    if (::pipe2(error_pipe, O_CLOEXEC) != 0) return errno;
     child_ = ::fork();
     int error = child_ < 0 ? errno : 0;
     if (child_ == 0) {
-      ::prctl(PR_SET_PDEATHSIG, SIGTERM);  // without us nobody would know that the lock is lost
+      // If this process dies, nothing else would stop the child when the lease expires.
+      ::prctl(PR_SET_PDEATHSIG, SIGTERM);
       if (terminal < 0) ::setpgid(0, 0);
       std::signal(SIGPIPE, SIG_DFL);
       ::sigprocmask(SIG_SETMASK, &before, nullptr);
       ::execvp(argv[0], argv.data());
       error = errno;
-      ::_exit(static_cast<int>(::write(told[1], &error, sizeof error)));
+      ::_exit(static_cast<int>(::write(error_pipe[1], &error, sizeof error)));
     }
-    ::close(told[1]);
-    while (::read(told[0], &error, sizeof error) < 0 && errno == EINTR) {
+    ::close(error_pipe[1]);
+    while (::read(error_pipe[0], &error, sizeof error) < 0 && errno == EINTR) {
     }
-    ::close(told[0]);
-    to_ = terminal < 0 ? -child_ : child_;
+    ::close(error_pipe[0]);
+    signal_target_ = terminal < 0 ? -child_ : child_;
     return error;
   }
 
-  /// Readable when a signal came, also that it has ended.
+  /// A file descriptor that is readable when a signal is pending, including SIGCHLD.
   int signals() const { return signals_; }
-  void send(int signal) const { ::kill(to_, signal); }
-  void pass_signals_on() const {
-    signalfd_siginfo came;
-    while (::read(signals_, &came, sizeof came) == sizeof came) {
-      const int signal = static_cast<int>(came.ssi_signo);
-      // Ctrl-C on the terminal reaches it by itself.
-      if (signal != SIGCHLD && (signal == SIGHUP || came.ssi_code != SI_KERNEL)) send(signal);
+  void send(int signal) const { ::kill(signal_target_, signal); }
+  void forward_signals() const {
+    signalfd_siginfo received;
+    while (::read(signals_, &received, sizeof received) == sizeof received) {
+      const int signal = static_cast<int>(received.ssi_signo);
+      // The kernel already delivers terminal signals such as Ctrl-C to the child.
+      if (signal != SIGCHLD && (signal == SIGHUP || received.ssi_code != SI_KERNEL)) send(signal);
     }
   }
-  /// Its exit code, as a shell has it.
+  /// Returns the exit code (128 + N after signal N), or nothing if the child is still running.
   std::optional<int> ended() const {
     int status = 0;
     if (::waitpid(child_, &status, WNOHANG) != child_) return std::nullopt;
@@ -108,37 +113,38 @@ class Command {
  private:
   int signals_ = -1;
   pid_t child_ = -1;
-  pid_t to_ = -1;  ///< It, or its group.
+  pid_t signal_target_ = -1;  ///< The argument for kill(): the child or its process group.
 };
 
-/// Times are those of `now()`. The lock is ours for so long as the daemon said, counted from when
-/// it was asked: a late answer does not make it longer.
+/// Acquires a lock, and renews its lease while a command runs. All times come from now(). A lease
+/// is measured from when its request was sent, so a late response cannot extend it.
 class Lock {
  public:
   explicit Lock(const Options& options)
       : options_(options),
         wait_(options.wait_ms.value_or(0)),
         hold_(options.hold_ms.value_or(0)),
-        ttl_(std::max(3 * Ms(options.every_ms.value_or(kEveryMs)), kTtlMin)) {
-    options_.wait_ms.reset();  // it is for the daemon and the lock together: take() waits
+        ttl_(std::max(3 * Ms(options.every_ms.value_or(kRenewEveryMs)), kTtlMin)) {
+    options_.wait_ms.reset();  // acquire() applies --wait to the daemon and the lock together
     set(params_, "channel", text_value(options.words[1].text));
     set(params_, "name", text_value(options.words[2].text));
   }
 
   int run(std::span<const Word> words) {
-    if (const int code = take(); code != kDone) return code;
+    if (const int code = acquire(); code != kDone) return code;
     hold_until_ = now() + hold_;
-    // Not before: who is ended while it waits must not keep the others out for so long.
+    // Extend the lease to --hold only now. If the first request asked for it, a client killed while
+    // waiting could block others for that long.
     if (hold_ > kNone) renew_at_ = kNone;
     ::setenv("PTWOP_LOCK_TOKEN", to_json(member(params_, "token")).c_str(), 1);
     if (const int error = command_.start(words); error != 0) {
       complain(fmt::format("Cannot run {}: {}", words[0].text, std::strerror(error)));
       hold_until_ = kNone;
-      let_go();
+      release();
       return error == ENOENT ? kNotFound : kCannotRun;
     }
     const int code = watch();
-    return lost_ || !let_go() ? kLockLost : code;
+    return lost_ || !release() ? kLockLost : code;
   }
 
  private:
@@ -148,7 +154,7 @@ class Lock {
     return {};
   }
 
-  Result<Answer> ask(std::string_view method, const json::Value& params, Ms limit) {
+  Result<Answer> call(std::string_view method, const json::Value& params, Ms limit) {
     PTWOP_CHECK(connect());
     auto answer = connection_->client().call(method, to_json(params),
                                              in_ms(static_cast<uint64_t>(limit.count())));
@@ -156,31 +162,34 @@ class Lock {
     return answer;
   }
 
-  /// Else the exit code.
-  int take() {
+  /// Acquires the lock, waiting up to --wait. Returns kDone, or the exit code on failure.
+  int acquire() {
     json::Value params = params_;
     set(params, "ttl_ms", integer_value(ttl_.count()));
     set(params, "request", text_value(random_id()));
     for (const Ms give_up = now() + wait_;;) {
-      asked_at_ = now();
-      // Not all of it at once: who is ended meanwhile may get the lock all the same.
-      const Ms wait = std::clamp(give_up - asked_at_, kNone, ttl_ / 3);
+      sent_at_ = now();
+      // Wait in short steps, because a pending request can still be granted after this process is
+      // killed.
+      const Ms wait = std::clamp(give_up - sent_at_, kNone, ttl_ / 3);
       set(params, "wait_ms", integer_value(wait.count()));
       const auto answer =
-          ask("raft.lock", params, wait + Ms(options_.timeout_ms.value_or(kTimeoutDefaultMs)));
+          call("raft.lock", params, wait + Ms(options_.timeout_ms.value_or(kTimeoutDefaultMs)));
       const bool taken = answer && answer->ok;
-      const bool over = says(answer, Code::not_holder);  // we had it, and heard of it too late
+      // granted, but expired before the response arrived
+      const bool expired = says(answer, Code::not_holder);
       if (taken) {
         set(params_, "token", member(answer->body, "token"));
-        is_ours(answer->body);
-        if (now() < until_) return kDone;
-      } else if (!over && (now() >= give_up || !may_succeed(answer))) {
+        update_lease(answer->body);
+        if (now() < expires_at_) return kDone;
+      } else if (!expired && (now() >= give_up || !is_retryable(answer))) {
         return refused(answer);
       }
-      if (taken || over || says(answer, Code::lock_held))
-        set(params, "request", text_value(random_id()));  // the same would be answered the same
+      if (taken || expired || says(answer, Code::lock_held))
+        // reusing the idempotency key would repeat the response
+        set(params, "request", text_value(random_id()));
       else
-        std::this_thread::sleep_for(again_);
+        std::this_thread::sleep_for(retry_delay_);
     }
   }
 
@@ -191,54 +200,56 @@ class Lock {
     return code == Code::lock_held ? kLockHeld : error_row(code).exit_code;
   }
 
-  void is_ours(const json::Value& answer) {
+  void update_lease(const json::Value& answer) {
     const Ms left(member_integer(answer, "left_ms"));
-    until_ = asked_at_ + left;
-    renew_at_ = asked_at_ + left / 3;
+    expires_at_ = sent_at_ + left;
+    renew_at_ = sent_at_ + left / 3;
   }
 
-  /// Until the command has ended: its exit code.
+  /// Renews the lease until the command exits, and returns its exit code.
   int watch() {
     for (;;) {
-      if (now() >= until_) end_command();
+      if (now() >= expires_at_) end_command();
       if (now() >= renew_at_) renew();
-      const Ms left = std::min(until_, renew_at_) - now();
+      const Ms left = std::min(expires_at_, renew_at_) - now();
       pollfd ready[] = {{command_.signals(), POLLIN, 0},
                         {connection_ ? connection_->client().fd() : -1, POLLIN, 0}};
-      ::poll(ready, 2, static_cast<int>(std::clamp(left, kNone, kLookAtLeast).count()));
+      ::poll(ready, 2, static_cast<int>(std::clamp(left, kNone, kPollMax).count()));
       if (ready[1].revents) read();
-      command_.pass_signals_on();
+      command_.forward_signals();
       if (const auto code = command_.ended()) return *code;
     }
   }
 
-  /// Asks it to end; when it has not, in a while, it has to.
+  /// Stops the command after the lock is lost: SIGTERM on the first call, SIGKILL when called again
+  /// after kGrace.
   void end_command() {
-    if (!lost_) complain("The lock is lost: ending what ran under it. " + why_);
+    if (!lost_) complain("The lock was lost: terminating the command. " + renew_error_);
     command_.send(lost_ ? SIGKILL : SIGTERM);
     lost_ = true;
     connection_.reset();
     renew_at_ = kNever;
-    until_ = now() + kGrace;
+    expires_at_ = now() + kGrace;
   }
 
-  /// The answer is not waited for: the command may end meanwhile, or the lock.
+  /// Sends a renewal without waiting for the response, because the command may exit or the lease
+  /// may expire meanwhile.
   void renew() {
-    asked_at_ = now();
+    sent_at_ = now();
     renew_at_ = kNever;
-    why_ = "ptwopd did not answer.";
+    renew_error_ = "ptwopd did not respond.";
     json::Value params = params_;
-    set(params, "ttl_ms", integer_value(std::max(ttl_, hold_until_ - asked_at_).count()));
+    set(params, "ttl_ms", integer_value(std::max(ttl_, hold_until_ - sent_at_).count()));
     set(params, "timeout_ms",
-        integer_value(std::clamp(until_ - asked_at_, Ms(1), kTimeoutMax).count()));
+        integer_value(std::clamp(expires_at_ - sent_at_, Ms(1), kTimeoutMax).count()));
     if (const auto reached = connect(); !reached) return renew_again(reached.error().message);
     connection_->client().queue(request_line(0, "raft.renew", to_json(params)));
     if (const auto sent = connection_->client().send_some(); !sent) lose_connection(sent.error());
   }
 
   void renew_again(std::string why) {
-    why_ = std::move(why);
-    renew_at_ = now() + again_;
+    renew_error_ = std::move(why);
+    renew_at_ = now() + retry_delay_;
   }
 
   void lose_connection(const Error& error) {
@@ -247,35 +258,36 @@ class Lock {
   }
 
   void read() {
-    const auto came = connection_->client().read_some();
+    const auto received = connection_->client().read_some();
     const auto line = connection_->client().next_line();
-    if (!line) return came ? void() : lose_connection(came.error());
+    if (!line) return received ? void() : lose_connection(received.error());
     const auto answer = read_answer(*line);
     if (!answer) return lose_connection(answer.error());
-    if (answer->ok) return is_ours(answer->body);
+    if (answer->ok) return update_lease(answer->body);
     renew_again(message_of(answer));
-    if (says(answer, Code::not_holder)) until_ = kNone;
+    if (says(answer, Code::not_holder)) expires_at_ = kNone;
   }
 
-  /// At the end, or what is left of the time for which it is to be held. False: it was not ours any
-  /// more.
-  bool let_go() {
-    for (const bool over = now() >= until_;;) {
+  /// Releases the lock, or sets its lease to the remaining --hold time. Returns false if the lock
+  /// had already been lost.
+  bool release() {
+    for (const bool expired = now() >= expires_at_;;) {
       json::Value params = params_;
       const Ms left = hold_until_ - now();
       if (left > kNone) set(params, "ttl_ms", integer_value(std::max(left, kTtlMin).count()));
-      const auto answer = ask(left > kNone ? "raft.renew" : "raft.unlock", params, kGrace);
+      const auto answer = call(left > kNone ? "raft.renew" : "raft.unlock", params, kGrace);
       if (answer && answer->ok) return true;
-      const Ms still = std::max(until_ - now(), kNone);
-      const bool lost = over || says(answer, Code::not_holder);
-      // It ends by itself, but that may be too early.
-      if (!lost && still > kNone && may_succeed(answer) && until_ + again_ < hold_until_) {
-        std::this_thread::sleep_for(again_);
+      const Ms remaining = std::max(expires_at_ - now(), kNone);
+      const bool lost = expired || says(answer, Code::not_holder);
+      // Retry only if the current lease would expire before the --hold time ends.
+      if (!lost && remaining > kNone && is_retryable(answer) &&
+          expires_at_ + retry_delay_ < hold_until_) {
+        std::this_thread::sleep_for(retry_delay_);
         continue;
       }
-      complain(lost ? "The lock was lost before the end. " + message_of(answer)
-                    : fmt::format("The lock is held for {} s more. {}",
-                                  std::chrono::ceil<std::chrono::seconds>(still).count(),
+      complain(lost ? "The lock was lost before the command finished. " + message_of(answer)
+                    : fmt::format("The lock remains held for another {} s. {}",
+                                  std::chrono::ceil<std::chrono::seconds>(remaining).count(),
                                   message_of(answer)));
       return !lost;
     }
@@ -283,13 +295,14 @@ class Lock {
 
   Options options_;
   const Ms wait_, hold_, ttl_;
-  const Ms again_ = ttl_ / 30;           ///< After what may succeed later.
-  json::Value params_ = object_value();  ///< Which lock; once it is ours, with its token.
+  const Ms retry_delay_ = ttl_ / 30;  ///< The pause after a retryable error.
+  /// The lock's channel and name, and its fencing token once acquired.
+  json::Value params_ = object_value();
   std::optional<Connection> connection_;
   Command command_;
-  Ms asked_at_{}, until_{}, renew_at_{}, hold_until_{};
+  Ms sent_at_{}, expires_at_{}, renew_at_{}, hold_until_{};
   bool lost_ = false;
-  std::string why_;  ///< It was not renewed.
+  std::string renew_error_;  ///< Why the last renewal failed.
 };
 
 }  // namespace

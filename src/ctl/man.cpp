@@ -15,10 +15,11 @@ using rpc::Method;
 
 constexpr std::string_view kCtlDescription =
     ".SH DESCRIPTION\n"
-    "PtwopDB is a database that lives beside a Kubo (IPFS) node. \\fBptwopd\\fP(8) keeps the data "
-    "and syncs it;\n"
-    "\\fBptwopctl\\fP sends it one request and prints the answer. Data goes to standard output, "
-    "messages to standard error.\n";
+    "PtwopDB is a replicated, end\\-to\\-end encrypted database that runs beside a Kubo (IPFS) "
+    "node.\n"
+    "\\fBptwopd\\fP(8) stores and replicates the data.\n"
+    "\\fBptwopctl\\fP sends it a request and prints the response.\n"
+    "Data goes to standard output, and messages to standard error.\n";
 
 constexpr std::string_view kCtlExamples =
     ".SH EXAMPLES\n.nf\n"
@@ -42,118 +43,116 @@ constexpr std::string_view kCtlExamples =
     "ptwopctl call kv.put '{\"channel\":\"notes\",\"key\":\"k\",\"value\":null}'\n.fi\n";
 
 constexpr std::string_view kCtlFiles =
-    ".SH ENVIRONMENT\n.TP\n.B PTWOP_SOCKET\nThe daemon's socket, unless \\fB\\-\\-socket\\fP says "
-    "it.\n"
+    ".SH ENVIRONMENT\n.TP\n.B PTWOP_SOCKET\n"
+    "The daemon's socket, unless \\fB\\-\\-socket\\fP is given.\n"
     ".TP\n.B PTWOP_DATA\nThe daemon's data folder; its rpc.sock is tried last.\n"
-    ".SH FILES\nWithout \\fB\\-\\-socket\\fP and \\fBPTWOP_SOCKET\\fP the first socket that "
-    "answers is used:\n"
+    ".SH FILES\n"
+    "Without \\fB\\-\\-socket\\fP and \\fBPTWOP_SOCKET\\fP the first of these sockets that accepts "
+    "a connection is used:\n"
     ".I $XDG_RUNTIME_DIR/ptwop/rpc.sock\n(without that variable, as under cron,\n"
-    ".I /run/user/UID/ptwop/rpc.sock\\fR),\n.I /run/ptwop/rpc.sock\\fR,\n.I "
-    "$XDG_STATE_HOME/ptwop/rpc.sock\n(by default\n"
+    ".I /run/user/UID/ptwop/rpc.sock\\fR),\n.I /run/ptwop/rpc.sock\\fR,\n"
+    ".I $XDG_STATE_HOME/ptwop/rpc.sock\n(by default\n"
     ".I ~/.local/state/ptwop/rpc.sock\\fR),\n.I /var/lib/ptwop/rpc.sock\\fR.\n"
-    ".PP\nWhat is typed in the shell of \\fBptwopctl sql\\fP, but for lines that begin with a "
-    "blank, is kept in\n.I $XDG_STATE_HOME/ptwopctl/sql_history\n(by default\n.I "
-    "~/.local/state/ptwopctl/sql_history\\fR).\n";
+    ".PP\n"
+    "Lines typed in the \\fBptwopctl sql\\fP shell, except those that begin with a space, are "
+    "saved in\n"
+    ".I $XDG_STATE_HOME/ptwopctl/sql_history\n(by default\n"
+    ".I ~/.local/state/ptwopctl/sql_history\\fR).\n";
 
 constexpr std::string_view kDaemon =
-    ".SH SYNOPSIS\n.B ptwopd\n[\\fB\\-\\-data\\fP \\fIDIR\\fP] [\\fB\\-\\-socket\\fP "
-    "\\fIPATH\\fP]\n"
+    ".SH SYNOPSIS\n.B ptwopd\n"
+    "[\\fB\\-\\-data\\fP \\fIDIR\\fP] [\\fB\\-\\-socket\\fP \\fIPATH\\fP]\n"
     "[\\fB\\-\\-kubo\\fP \\fIURL\\fP|\\fIMULTIADDR\\fP|\\fBnone\\fP] "
     "[\\fB\\-\\-kubo\\-auth\\-file\\fP \\fIFILE\\fP]\n"
     "[\\fB\\-\\-clients\\fP \\fIRULES\\fP] [\\fB\\-\\-http\\fP \\fIADDRESS\\fP "
     "[\\fB\\-\\-http\\-host\\fP \\fINAMES\\fP] [\\fB\\-\\-http\\-origin\\fP \\fIORIGINS\\fP] "
-    "[\\fB\\-\\-http\\-behind\\-proxy\\fP]] "
-    "[\\fB\\-\\-topics\\fP \\fIN\\fP] [\\fB\\-\\-config\\fP "
-    "\\fIFILE\\fP] "
-    "[\\fB\\-\\-log\\-level\\fP \\fIL\\fP] "
-    "[\\fB\\-\\-check\\-config\\fP] "
+    "[\\fB\\-\\-http\\-behind\\-proxy\\fP]] [\\fB\\-\\-topics\\fP \\fIN\\fP] [\\fB\\-\\-config\\fP "
+    "\\fIFILE\\fP] [\\fB\\-\\-log\\-level\\fP \\fIL\\fP] [\\fB\\-\\-check\\-config\\fP] "
     "[\\fB\\-\\-restore\\fP \\fIFROM\\fP]\n"
     "[\\fB\\-\\-passphrase\\-fd\\fP \\fIN\\fP] [\\fB\\-\\-set\\-passphrase\\fP "
-    "[\\fB\\-\\-new\\-passphrase\\-fd\\fP \\fIN\\fP]|\\fB\\-\\-remove\\-passphrase\\fP|"
-    "\\fB\\-\\-export\\-identity\\fP \\fIFILE\\fP [\\fB\\-\\-new\\-passphrase\\-fd\\fP "
-    "\\fIN\\fP]]\n"
+    "[\\fB\\-\\-new\\-passphrase\\-fd\\fP "
+    "\\fIN\\fP]|\\fB\\-\\-remove\\-passphrase\\fP|\\fB\\-\\-export\\-identity\\fP \\fIFILE\\fP "
+    "[\\fB\\-\\-new\\-passphrase\\-fd\\fP \\fIN\\fP]]\n"
     ".SH DESCRIPTION\n"
-    "\\fBptwopd\\fP keeps channels (logs, counters, key\\-value maps) on this machine, syncs them "
-    "with the other replicas of a "
-    "channel through Kubo, and serves JSON\\-RPC 2.0 on a unix socket, one document a line. It "
-    "runs in the foreground and logs to "
-    "standard error. Without Kubo it serves all the same and syncs once Kubo is there.\n"
-    ".PP\nA flag with a variable beside it below can also be given in the environment and, but for "
-    "\\fB\\-\\-config\\fP, as a line of the configuration file; a flag counts before the "
-    "environment, the environment before the file.\n"
-    ".SH OPTIONS\n"
-    ".TP\n\\fB\\-\\-data\\fP \\fIDIR\\fP (\\fBPTWOP_DATA\\fP)\n"
-    "The data folder: one identity and one daemon. A fresh one makes its key on the first start. "
-    "Default:\n"
-    ".I $XDG_STATE_HOME/ptwop\\fR,\n.I ~/.local/state/ptwop\\fR,\nor\n.I /var/lib/ptwop\nas a "
-    "system service.\n"
-    ".TP\n\\fB\\-\\-socket\\fP \\fIPATH\\fP (\\fBPTWOP_SOCKET\\fP)\n"
-    "At most 107 bytes. Default:\n.I $XDG_RUNTIME_DIR/ptwop/rpc.sock\\fR,\n.I "
-    "/run/ptwop/rpc.sock\nas a system service, else "
-    "rpc.sock in the data folder.\n"
+    "\\fBptwopd\\fP stores channels (logs, counters, key\\-value maps, documents and SQL "
+    "databases) on this machine, replicates them through Kubo, and serves newline\\-delimited "
+    "JSON\\-RPC 2.0 on a unix socket. It runs in the foreground and logs to standard error. It "
+    "also runs without Kubo, and catches up when Kubo is available. While a quorum is unreachable, "
+    "\\fBraft\\fP and \\fBsql\\fP channels allow only stale reads.\n"
+    ".PP\n"
+    "An option that is listed with a variable can also be set in the environment and, except for "
+    "\\fB\\-\\-config\\fP, in the configuration file. Flags override the environment, which "
+    "overrides the file.\n"
+    ".SH OPTIONS\n.TP\n\\fB\\-\\-data\\fP \\fIDIR\\fP (\\fBPTWOP_DATA\\fP)\n"
+    "The data folder. It holds one identity, which is generated at the first start, and only one "
+    "daemon can use it at a time. Default:\n"
+    ".I $XDG_STATE_HOME/ptwop\\fR,\n.I ~/.local/state/ptwop\\fR,\n"
+    "or\n.I /var/lib/ptwop\nas a system service.\n.TP\n"
+    "\\fB\\-\\-socket\\fP \\fIPATH\\fP (\\fBPTWOP_SOCKET\\fP)\n"
+    "The path of the unix socket, at most 107 bytes. Default:\n"
+    ".I $XDG_RUNTIME_DIR/ptwop/rpc.sock\\fR,\n.I /run/ptwop/rpc.sock\n"
+    "as a system service, else rpc.sock in the data folder.\n"
     ".TP\n\\fB\\-\\-kubo\\fP \\fIADDRESS\\fP (\\fBPTWOP_KUBO\\fP)\n"
-    "Kubo's RPC API as a URL or a multiaddr, or \\fBnone\\fP. Default: what\n.I "
-    "$IPFS_PATH/api\nor\n.I ~/.ipfs/api\nsays; it is "
-    "tried again and again.\n"
+    "Kubo's RPC API as a URL or a multiaddr, or \\fBnone\\fP. Default: the address in\n"
+    ".I $IPFS_PATH/api\nor\n.I ~/.ipfs/api\\fR.\nThe daemon retries until Kubo responds.\n"
     ".TP\n\\fB\\-\\-kubo\\-auth\\-file\\fP \\fIFILE\\fP (\\fBPTWOP_KUBO_AUTH_FILE\\fP)\n"
-    "Holds a secret as Kubo's API.Authorizations has it: bearer:TOKEN, basic:USER:PASSWORD, "
-    "basic:BASE64 or a token alone. Nobody else may read it.\n"
-    ".TP\n\\fB\\-\\-clients\\fP \\fIRULES\\fP (\\fBPTWOP_CLIENTS\\fP)\nWhich other users may "
-    "connect, "
-    "and what for: uid:NUMBER=ROLE or gid:NUMBER=ROLE, ROLE one of read, write and admin, several "
-    "with commas between them; in the "
-    "file a list: clients = [\"uid:1001=read\", \"gid:100=write\"]. The socket's folder has to let "
-    "them in: a group of theirs, mode "
-    "0750. Without rules all members of that group are admins.\n"
+    "A file with the secret for Kubo's API, in the format of API.Authorizations: bearer:TOKEN, "
+    "basic:USER:PASSWORD, basic:BASE64 or a token alone. The file must not be readable by other "
+    "users.\n"
+    ".TP\n\\fB\\-\\-clients\\fP \\fIRULES\\fP (\\fBPTWOP_CLIENTS\\fP)\n"
+    "Access rules for other local users, comma\\-separated: uid:NUMBER=ROLE or gid:NUMBER=ROLE, "
+    "where ROLE is read, write or admin. The configuration file takes an array: clients = "
+    "[\"uid:1001=read\", \"gid:100=write\"]. The socket's folder must belong to one of their "
+    "groups and have mode 0750. Without rules, all members of that group are admins.\n"
     ".TP\n\\fB\\-\\-http\\fP \\fIADDRESS\\fP (\\fBPTWOP_HTTP\\fP)\n"
-    "Serve HTTP too, at 127.0.0.1:PORT, [::1]:PORT or unix:/path/to/socket, for whoever has a "
-    "token "
-    "(\\fBptwopctl token add\\fP).\n"
+    "Also serve HTTP on 127.0.0.1:PORT, [::1]:PORT or unix:/path/to/socket. Clients need an access "
+    "token (\\fBptwopctl token add\\fP).\n"
     ".TP\n\\fB\\-\\-http\\-host\\fP \\fINAMES\\fP (\\fBPTWOP_HTTP_HOST\\fP)\n"
-    "More names under which it is reached, with commas between them.\n"
+    "Additional host names that the HTTP server accepts, comma\\-separated.\n"
     ".TP\n\\fB\\-\\-http\\-origin\\fP \\fIORIGINS\\fP (\\fBPTWOP_HTTP_ORIGIN\\fP)\n"
-    "Other pages that may ask, like https://example.org, with commas between them.\n"
+    "Additional allowed origins (CORS), such as https://example.org, comma\\-separated.\n"
     ".TP\n\\fB\\-\\-http\\-behind\\-proxy\\fP (\\fBPTWOP_HTTP_BEHIND_PROXY\\fP)\n"
-    "A proxy encrypts what goes to other machines: \\fB\\-\\-http\\fP may be any address.\n"
+    "Allow any \\fB\\-\\-http\\fP address, because a proxy provides TLS.\n"
     ".TP\n\\fB\\-\\-topics\\fP \\fIN\\fP (\\fBPTWOP_TOPICS\\fP)\n"
-    "Of more channels than this (300) only so many are listened to at a time: those in use, and "
-    "the others by turns, each once in N/4 seconds of N channels.\n"
-    ".TP\n\\fB\\-\\-log\\-level\\fP \\fIL\\fP (\\fBPTWOP_LOG_LEVEL\\fP)\ndebug, info, warn or "
-    "error.\n"
-    ".TP\n\\fB\\-\\-config\\fP \\fIFILE\\fP (\\fBPTWOP_CONFIG\\fP)\nThe configuration file (TOML). "
-    "Default:\n"
-    ".I $XDG_CONFIG_HOME/ptwop/ptwopd.toml\\fR,\nelse\n.I /etc/ptwop/ptwopd.toml\\fR.\n"
-    ".TP\n\\fB\\-\\-check\\-config\\fP\nSay what would apply, and exit.\n"
-    ".TP\n\\fB\\-\\-restore\\fP \\fIFROM\\fP\nMake the data folder, which must be missing, "
-    "empty or without channels, from the backup in the folder \\fIFROM\\fP "
-    "(ptwopctl backup), and exit.\n"
-    ".TP\n\\fB\\-\\-passphrase\\-fd\\fP \\fIN\\fP\nWhere the private key is under a passphrase: "
-    "read it from this file descriptor (its first line). Else "
-    "it is the systemd credential ptwop\\-passphrase, or asked for on the terminal. A wrong one "
-    "ends with 78, and nothing is changed.\n"
-    ".TP\n\\fB\\-\\-set\\-passphrase\\fP, \\fB\\-\\-remove\\-passphrase\\fP\nPut the data folder's "
-    "private key under a new passphrase, asked for on the terminal or "
-    "read from \\fB\\-\\-new\\-passphrase\\-fd\\fP \\fIN\\fP, or into clear, and exit. No daemon "
-    "may use the folder.\n"
-    ".TP\n\\fB\\-\\-export\\-identity\\fP \\fIFILE\\fP\nWrite that key to the new file "
-    "\\fIFILE\\fP, "
-    "under a new passphrase of its own, and exit. A daemon may use the folder meanwhile.\n"
+    "The maximum number of pubsub subscriptions (default 300). With more channels, active ones "
+    "take priority and the others rotate: with C channels, each is subscribed once every C/4 "
+    "seconds.\n"
+    ".TP\n\\fB\\-\\-log\\-level\\fP \\fIL\\fP (\\fBPTWOP_LOG_LEVEL\\fP)\n"
+    "debug, info, warn or error.\n.TP\n"
+    "\\fB\\-\\-config\\fP \\fIFILE\\fP (\\fBPTWOP_CONFIG\\fP)\n"
+    "The configuration file (TOML). Default:\n.I $XDG_CONFIG_HOME/ptwop/ptwopd.toml\\fR,\n"
+    "else\n.I /etc/ptwop/ptwopd.toml\\fR.\n.TP\n\\fB\\-\\-check\\-config\\fP\n"
+    "Print the effective configuration and exit.\n.TP\n"
+    "\\fB\\-\\-restore\\fP \\fIFROM\\fP\n"
+    "Restore the data folder from the backup in \\fIFROM\\fP (see ptwopctl backup) and exit. The "
+    "data folder must be missing, empty or without channels.\n"
+    ".TP\n\\fB\\-\\-passphrase\\-fd\\fP \\fIN\\fP\n"
+    "Read the private key's passphrase from the first line of this file descriptor. By default it "
+    "is read from the systemd credential ptwop\\-passphrase, or else from the terminal. If it is "
+    "wrong, the daemon changes nothing and exits with 78.\n"
+    ".TP\n\\fB\\-\\-set\\-passphrase\\fP, \\fB\\-\\-remove\\-passphrase\\fP\n"
+    "Encrypt the private key with a new passphrase, or store it unencrypted, and exit. The new "
+    "passphrase is read from the terminal or from \\fB\\-\\-new\\-passphrase\\-fd\\fP \\fIN\\fP. "
+    "Stop the daemon first.\n"
+    ".TP\n\\fB\\-\\-export\\-identity\\fP \\fIFILE\\fP\n"
+    "Write the private key to the new file \\fIFILE\\fP, encrypted with a separate passphrase, and "
+    "exit. This works while the daemon runs.\n"
     ".TP\n\\fB\\-\\-version\\fP, \\fB\\-\\-help\\fP\nPrint the version, or help, and exit.\n"
-    ".SH KUBO\nSyncing needs Kubo's pubsub: ipfs config \\-\\-json Pubsub.Enabled true, then "
-    "restart Kubo. With p2p streams on (ipfs config \\-\\-json "
-    "Experimental.Libp2pStreamMounting true) it is faster, and does without pubsub. Kubo's API "
-    "must "
-    "stay local: it is an administrator's door.\n"
-    ".SH SIGNALS\n.TP\n.B SIGTERM\\fR, \\fBSIGINT\nEnd cleanly, within five seconds.\n"
-    ".TP\n.B SIGHUP\nRead log level, clients and Kubo's secret again, and open the socket to its "
-    "folder's group, or close it, by the folder's mode; a wrong configuration file changes "
-    "nothing.\n"
-    ".SH EXIT STATUS\n.TP\n0\nasked to stop\n.TP\n64\nwrong usage\n.TP\n73\ndata folder or socket "
-    "in use\n.TP\n78\nwrong "
-    "configuration\n.TP\n1\nanything else\n"
-    ".SH PROTOCOL\nParameters by name or by position. A parameter in brackets is optional. "
-    "rpc.discover answers the whole OpenRPC "
-    "document.\n";
+    ".SH KUBO\n"
+    "Replication needs Kubo's p2p streams (ipfs config \\-\\-json "
+    "Experimental.Libp2pStreamMounting true) or its pubsub (ipfs config \\-\\-json Pubsub.Enabled "
+    "true). Streams are faster. Restart Kubo after changing either setting. Do not expose Kubo's "
+    "API to the network: it gives full control of the node.\n"
+    ".SH SIGNALS\n.TP\n.B SIGTERM\\fR, \\fBSIGINT\nShut down cleanly within five seconds.\n"
+    ".TP\n.B SIGHUP\n"
+    "Reload the log level, the client rules and Kubo's secret, and update the socket's group "
+    "access to match its folder's mode. If the configuration file is invalid, nothing changes.\n"
+    ".SH EXIT STATUS\n.TP\n0\nstopped on request\n.TP\n"
+    "64\nusage error\n.TP\n73\ndata folder or socket in use\n"
+    ".TP\n78\ninvalid configuration\n.TP\n1\nany other error\n"
+    ".SH PROTOCOL\n"
+    "Parameters are passed by name or by position. Those in brackets below are optional. "
+    "rpc.discover returns the full OpenRPC document.\n";
 
 std::string header(std::string_view name, int section, std::string_view summary) {
   std::string upper(name);
@@ -221,15 +220,19 @@ std::string method_items() {
 std::string error_items() {
   std::string out = ".SH ERRORS\n";
   for (const ErrorRow& row : ErrorTable())
-    out += fmt::format(
-        ".TP\n{} {}\n{}\n", roff(std::to_string(static_cast<int>(row.code))), roff(row.kind),
-        row.retryable ? "The same call may succeed later." : "The same call fails again.");
+    out += fmt::format(".TP\n{} {}\n{}\n", roff(std::to_string(static_cast<int>(row.code))),
+                       roff(row.kind),
+                       row.retryable ? "Retryable: the same request may succeed later."
+                                     : "Not retryable: the same request will fail again.");
   return out;
 }
 
+std::string see_also(std::string_view page) {
+  return fmt::format(".SH SEE ALSO\n{}\n.PP\n{}\n", page, roff(kManualLocation));
+}
+
 std::string ctl_page() {
-  std::string out =
-      header("ptwopctl", 1, "talk to ptwopd, a database beside your Kubo (IPFS) node");
+  std::string out = header("ptwopctl", 1, "command-line client for PtwopDB");
   out +=
       ".SH SYNOPSIS\n.B ptwopctl\n\\fINOUN VERB\\fP [\\fIVALUE\\fP ... | "
       "\\fINAME\\fP=\\fIVALUE\\fP ...] [\\fIFLAG\\fP ...]\n";
@@ -241,12 +244,13 @@ std::string ctl_page() {
                        roff(code.substr(code.find("  ") + 2)));
   out += kCtlFiles;
   out += kCtlExamples;
-  return out + ".SH SEE ALSO\n\\fBptwopd\\fP(8)\n";
+  return out + see_also("\\fBptwopd\\fP(8)");
 }
 
 std::string daemon_page() {
-  return header("ptwopd", 8, "a database beside your Kubo (IPFS) node") + std::string(kDaemon) +
-         ".SH METHODS\n" + method_items() + error_items() + ".SH SEE ALSO\n\\fBptwopctl\\fP(1)\n";
+  return header("ptwopd", 8, "the PtwopDB daemon, a replicated database on IPFS") +
+         std::string(kDaemon) + ".SH METHODS\n" + method_items() + error_items() +
+         see_also("\\fBptwopctl\\fP(1)");
 }
 
 }  // namespace

@@ -13,7 +13,7 @@ namespace {
 
 constexpr size_t kLongestWord = 64;
 
-// What other programs call it. In each row the verbs of ptwopctl come first.
+// Verbs that other tools use for the same action. In each row, ptwopctl's own verbs come first.
 using Synonyms = std::array<std::string_view, 8>;
 constexpr std::array kSynonyms = {
     Synonyms{"put", "add", "set", "write", "store", "save", "update", "insert"},
@@ -27,7 +27,8 @@ constexpr std::array kSynonyms = {
     Synonyms{"grant", "allow", "share", "permit"},
     Synonyms{"stop", "shutdown", "quit", "halt"}};
 
-/// Steps from one word to the other: a letter more, less or another one, or two of them swapped.
+/// Edit distance. Inserting, deleting or replacing a letter, or swapping two adjacent letters,
+/// costs 1.
 size_t distance(std::string_view a, std::string_view b) {
   std::vector<size_t> before, above(b.size() + 1);
   for (size_t j = 0; j <= b.size(); ++j) above[j] = j;

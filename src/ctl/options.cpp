@@ -14,47 +14,49 @@ namespace ptwop::ctl {
 namespace {
 
 constexpr std::array kFlags = {
-    Flag{"--json", Takes::nothing, "", "The result as one line of JSON (what a pipe gets anyway)"},
-    Flag{"--raw", Takes::nothing, "", "Only the value: text without quotes, bytes as they are"},
-    Flag{"--all", Takes::nothing, "", "Every page of a list, one entry a line"},
+    Flag{"--json", Takes::nothing, "",
+         "Print the result as one line of JSON (the default in a pipe)"},
+    Flag{"--raw", Takes::nothing, "", "Print only the value: strings unquoted, bytes unchanged"},
+    Flag{"--all", Takes::nothing, "", "Fetch every page of a list and print one entry per line"},
     Flag{"--csv", Takes::nothing, "",
          "With query and sql: all rows as exact CSV, or a non-zero exit code. Warns if a cell "
          "looks like a formula"},
     Flag{"--spreadsheet", Takes::nothing, "",
          "Like --csv, for Excel: marked as UTF-8, with an apostrophe before each cell that it "
          "would run, convert or round (=A1, 007, 1/2, integers of over 15 digits)"},
-    Flag{"--bytes", Takes::nothing, "",
-         "Send the value's argument, @file or - as bytes, not as JSON or text"},
+    Flag{"--bytes", Takes::nothing, "", "Send the value (argument, @file or -) as bytes"},
     Flag{"--text", Takes::nothing, "",
-         "Send the value's argument, @file or - as text, also where it looks like JSON"},
+         "Send the value (argument, @file or -) as a string, even if it looks like JSON"},
     Flag{"--default", Takes::required, "V",
-         "Print V, and exit with 0, where there is no such key or entry"},
+         "If the key or entry is not found, print V and exit with 0"},
     Flag{"--sync", Takes::optional, "PEER",
          "After a write, wait until PEER (a did:key), or any peer, has it"},
-    Flag{"--repair", Takes::nothing, "", "With channel verify: mend what can be mended"},
+    Flag{"--repair", Takes::nothing, "", "With channel verify: repair the damage where possible"},
     Flag{"--partition", Takes::required, "NAME",
-         "With sql CHANNEL: which of its databases, not the one called main"},
+         "With sql CHANNEL: the partition to use (default main)"},
     Flag{"--state", Takes::required, "FILE",
-         "With watch: go on where FILE says, and keep it there"},
+         "With watch: save the position in FILE and resume from it"},
     Flag{"--exec", Takes::required, "CMD", "With watch: run CMD after changes"},
-    Flag{"--check", Takes::required, "CMD", "With keep: only while CMD succeeds"},
+    Flag{"--check", Takes::required, "CMD",
+         "With keep: maintain the document only while CMD succeeds"},
     Flag{"--every", Takes::required, "SEC",
-         "With keep: check every SEC (10) seconds; with lock: renew it so often (5)"},
+         "With keep: the check interval (default 10); with lock: the renewal interval (default 5)"},
     Flag{"--hold", Takes::required, "TIME",
-         "With lock: hold it for 10m, 2h or 1d at least, also when CMD has ended"},
+         "With lock: hold the lock for at least TIME (10m, 2h, 1d), even after CMD exits"},
     Flag{"--role", Takes::required, "ROLE", "With token add: read, write or admin"},
-    Flag{"--channel", Takes::required, "C", "With token add: only this channel (once for each)"},
-    Flag{"--expires", Takes::required, "TIME", "With token add: good for 30d, 12h, 45m or 90s"},
+    Flag{"--channel", Takes::required, "C",
+         "With token add: restrict the token to this channel (repeatable)"},
+    Flag{"--expires", Takes::required, "TIME",
+         "With token add: the token's lifetime (30d, 12h, 45m, 90s)"},
     Flag{"--to", Takes::required, "TIME",
-         "With channel revert: what it was 10m or 2h ago, or at \"2026-12-19 14:00\""},
-    Flag{"--yes", Takes::nothing, "", "With channel revert: do it without asking"},
-    Flag{
-        "--wait", Takes::optional, "SEC",
-        "Wait up to SEC (30) seconds for a daemon that is still starting; lock --wait 30s: for the "
-        "lock too"},
-    Flag{"--timeout", Takes::required, "SEC", "Wait at most SEC (30) seconds for an answer"},
+         "With channel revert: the time to revert to (10m or 2h ago, or \"2026-12-19 14:00\")"},
+    Flag{"--yes", Takes::nothing, "", "With channel revert: do not ask for confirmation"},
+    Flag{"--wait", Takes::optional, "SEC",
+         "Wait up to SEC seconds (default 30) for the daemon to start; with lock: also for the "
+         "lock"},
+    Flag{"--timeout", Takes::required, "SEC", "Wait up to SEC seconds (default 30) for a response"},
     Flag{"--socket", Takes::required, "PATH", "The daemon's socket (also PTWOP_SOCKET)"},
-    Flag{"--help", Takes::nothing, "", "Help, also for a noun or a command"},
+    Flag{"--help", Takes::nothing, "", "Show help, also for a group or a command"},
     Flag{"--version", Takes::nothing, "", "Print the version"},
 };
 
@@ -82,7 +84,7 @@ Result<void> apply(Options& options, std::string_view flag,
   if (flag == "--bytes" || flag == "--text") {
     const ValueAs as = flag == "--text" ? ValueAs::text : ValueAs::bytes;
     if (options.value_as != ValueAs::json_or_text && options.value_as != as)
-      return wrong("--text and --bytes exclude each other.");
+      return wrong("--text and --bytes cannot be combined.");
     options.value_as = as;
   }
   if (flag == "--all") options.all = true;
@@ -101,7 +103,7 @@ Result<void> apply(Options& options, std::string_view flag,
   }
   if ((flag == "--partition" || flag == "--state" || flag == "--exec" || flag == "--check") &&
       value->empty())
-    return wrong(fmt::format("{} takes something, not an empty word.", flag));
+    return wrong(fmt::format("{} must not be empty.", flag));
   if (flag == "--to") options.to = value;
   if (flag == "--yes") options.yes = true;
   if (flag == "--role") options.role = *value;
@@ -113,13 +115,12 @@ Result<void> apply(Options& options, std::string_view flag,
     PTWOP_TRY(options.hold_ms, time_span(flag, *value, kHoldDaysMax));
   }
   if (options.every_ms == 0U || options.expires_ms == 0U || options.hold_ms == 0U)
-    return wrong(fmt::format("{} takes more than 0.", flag));
+    return wrong(fmt::format("{} takes a value greater than 0.", flag));
   if (flag == "--sync") options.sync = value.value_or("any");
   if (flag == "--sync" && options.sync->empty())
     return wrong("--sync= takes a did:key; --sync alone means any peer.");
   if (flag == "--socket") options.socket = *value;
-  if (flag == "--socket" && value->empty())
-    return wrong("--socket takes a path, not an empty word.");
+  if (flag == "--socket" && value->empty()) return wrong("--socket must not be empty.");
   if (flag == "--wait") {
     options.wait_ms = kWaitDefaultMs;
     if (value) {
@@ -185,7 +186,7 @@ Result<Options> parse_options(std::span<const std::string> arguments) {
     if (equals != std::string::npos) value = argument.substr(equals + 1);
     const auto flag = std::ranges::find(kFlags, name, &Flag::name);
     if (flag == kFlags.end())
-      return wrong(fmt::format("There is no flag {}. {}", name, instead_of(name)));
+      return wrong(fmt::format("Unknown flag {}. {}", name, instead_of(name)));
     if (flag->takes == Takes::nothing && value)
       return wrong(fmt::format("{} takes no value.", name));
     const bool to_lock = !options.words.empty() && options.words[0].text == "lock";
@@ -197,7 +198,7 @@ Result<Options> parse_options(std::span<const std::string> arguments) {
     PTWOP_CHECK(apply(options, name, value));
   }
   if (options.json + options.raw + options.csv.has_value() > 1)
-    return wrong(fmt::format("--json, --raw and {} exclude each other.", csv_flag(options)));
+    return wrong(fmt::format("--json, --raw and {} cannot be combined.", csv_flag(options)));
   return options;
 }
 

@@ -43,9 +43,10 @@ bool Output::flush() {
 
 int Output::finish(int code) {
   if (flush() || error_ == EPIPE) return code;
-  complain(fmt::format(
-      "The answer could not be written to standard output: {}. What ptwopd did before stays done.",
-      std::strerror(error_)));
+  complain(
+      fmt::format("The response could not be written to standard output: {}. Any change that "
+                  "ptwopd made remains in effect.",
+                  std::strerror(error_)));
   return code == kDone ? kFailed : code;
 }
 
@@ -67,30 +68,35 @@ std::string_view next_step(Code code) {
     case Code::starting:
       return "Try again in a moment, or use --wait.";
     case Code::overloaded:
-      return "Nothing was done. Try again in a moment.";
+      return "The request was not run. Try again in a moment.";
     case Code::not_permitted:
-      return "Run ptwopctl as the user that ptwopd runs as, or as one who has this role there: by "
-             "`clients` in its configuration or, without that, as a member of its group.";
+      return "Run ptwopctl as the same user as ptwopd, or as a user who has the required role. "
+             "Roles are set by `clients` in ptwopd's configuration. Without that setting, members "
+             "of its group have access.";
     case Code::method_not_found:
-      return "This ptwopd does not know the command: is it older than ptwopctl?";
+      return "This ptwopd does not support the command. It may be older than ptwopctl.";
     case Code::no_channel:
-      return "ptwopctl channel list shows the channels here.";
+      return "ptwopctl channel list shows this daemon's channels.";
     case Code::wrong_type:
       return "ptwopctl channel list shows each channel's type.";
     case Code::no_manifest:
-      return "ptwopctl doctor looks for what keeps this replica from syncing.";
+      return "Run ptwopctl doctor to find out why this replica is not syncing.";
     case Code::not_reached:
-      return "What is written stays written. ptwopctl doctor looks for what keeps replicas from "
-             "syncing.";
+      return "Committed writes are not undone. Run ptwopctl doctor to find out why the replicas "
+             "are not syncing.";
     case Code::no_read_key:
     case Code::no_write_role:
-      return "An admin of the channel runs: ptwopctl channel grant CHANNEL ID ROLE, with the ID "
-             "that "
-             "ptwopctl identity show prints here.";
+      return "Ask an admin of the channel to run: ptwopctl channel grant CHANNEL ID ROLE. To get "
+             "the ID, run ptwopctl identity show on this machine.";
+    case Code::no_majority:
+      return "For a stale read of the local copy, add stale=true to ptwopctl sql query, raft get "
+             "or raft list. ptwopctl raft status CHANNEL shows the voters: bring a majority back "
+             "online. Use ptwopctl raft restore only if they are permanently lost, because it can "
+             "discard writes (see recover.md in the manual).";
     case Code::kubo_offline:
-      return "ptwopctl doctor tells more.";
+      return "Run ptwopctl doctor for details.";
     case Code::disk_full:
-      return "Free some space, then write again: reading goes on meanwhile.";
+      return "Free some disk space, then retry the write. Reads still work.";
     default:
       return "";
   }

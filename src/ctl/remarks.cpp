@@ -16,19 +16,18 @@ std::string about_import(const json::Value& result) {
   std::string out;
   if (const int64_t spoiled = member_integer(result, "refused"); spoiled > 0)
     out = fmt::format(
-        "Refused nodes: {}. The file is damaged, or holds what its writers were not allowed to "
-        "write. All that is good was taken; a fresh export brings the rest.",
+        "Refused nodes: {}. The file is damaged, or contains unauthorized writes. All valid nodes "
+        "were imported. If it is damaged, export the channel again to get the rest.",
         spoiled);
   if (const int64_t cut = member_integer(result, "cut_off"); cut > 0)
     out += fmt::format(
-        "{}Cut-off nodes: {}. They lie on a branch of a forked list that does not count, and were "
-        "not taken. They count again once the list's writer imports this file: keep it until "
-        "then.",
+        "{}Cut-off nodes: {}. They are on the losing branch of a forked list, and were not "
+        "imported. Keep this file: they take effect once the list's writer imports it.",
         out.empty() ? "" : "\n", cut);
   return out;
 }
 
-/// Of the channel that this call names; null if the daemon does not say.
+/// Returns channel.info for the channel that `call` names, or null if there is no response.
 json::Value info_of(const Call& call, Connection& connection) {
   json::Value params = object_value();
   set(params, "channel", text_value(std::string(member_text(call.params, "channel"))));
@@ -36,14 +35,15 @@ json::Value info_of(const Call& call, Connection& connection) {
   return info ? std::move(info->body) : json::Value();
 }
 
-/// An older daemon may have no words for it, so whoever lets one in has to say it.
+/// Warns the admin who adds a member, because an old daemon may not notice that it lacks compacted
+/// values.
 std::string about_newcomer(const Call& call, Connection& connection) {
   if (!member_true(info_of(call, connection), "not_for_older")) return "";
-  return "Tell them to update ptwopd first: an older one joins, but lacks values that were "
-         "compacted here, and may not say so.";
+  return "The new member should update ptwopd first. An older version can join, but will lack "
+         "values that were compacted here, possibly without a warning.";
 }
 
-/// A file whose name promises what an export is not.
+/// Warns if the file's extension suggests a text format. An export is always a CAR file.
 std::string about_export(const Call& call, Connection& connection) {
   constexpr std::array<std::string_view, 5> kOther = {".json", ".jsonl", ".ndjson", ".csv", ".txt"};
   const std::filesystem::path file = member_text(call.params, "to");
@@ -52,8 +52,9 @@ std::string about_export(const Call& call, Connection& connection) {
   const json::Value info = info_of(call, connection);
   const std::string_view type = member_text(info, "type");
   return fmt::format(
-      "{} is a CAR file for channel import, whatever its name says. The channel's data as JSON, an "
-      "entry a line:\n  ptwopctl {} list {} --all",
+      "{} is a CAR file for channel import, despite its extension. To get the data as JSON, one "
+      "entry per line:\n"
+      "  ptwopctl {} list {} --all",
       file.filename().native(), type.empty() ? "kv" : type, shell_quoted(channel));
 }
 
@@ -71,7 +72,7 @@ std::string about_partitions(const json::Value& differs) {
     const auto more = count->integer - static_cast<int64_t>(one.find("partitions")->items.size());
     out += fmt::format("{}The table {} {} in {}{}.", out.empty() ? "" : "\n",
                        clean(member_text(one, "table")),
-                       columns.empty() ? "is not there" : "has other columns (" + columns + ")",
+                       columns.empty() ? "is missing" : "has different columns (" + columns + ")",
                        partitions, more > 0 ? fmt::format(" and {} more", more) : "");
   }
   return out;
@@ -95,13 +96,14 @@ std::string remark(const Call& call, const json::Value& result, Connection& conn
   if (call.method == "channel.invite" || call.method == "channel.grant")
     return about_newcomer(call, connection);
   if (call.method == "doc.put" && member_true(call.params, "held"))
-    return "The document goes now, with the connection that held it: ptwopctl keep holds one.";
+    return "The document is ephemeral, and is deleted now that this connection closes. Use "
+           "ptwopctl keep to maintain it.";
   if (const json::Value* differs = result.find("differs"); call.method == "sql.query" && differs)
     return about_partitions(*differs);
   if (const json::Value* ok = result.find("ok"); call.method == "channel.verify" && ok &&
                                                  ok->is(json::Kind::boolean) && !ok->boolean &&
                                                  !call.params.find("repair"))
-    return "Not all of it is as it should be. With --repair, what can be mended is.";
+    return "Verification found problems. Run it again with --repair to repair them where possible.";
   return "";
 }
 

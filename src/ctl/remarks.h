@@ -1,4 +1,4 @@
-// What is said below an answer that needs a word more.
+// Notes that ptwopctl prints after certain results.
 #pragma once
 #include <string>
 
@@ -7,7 +7,8 @@
 
 namespace ptwop::ctl {
 
-/// What whoever made this call should know about its result; "" where that says it all.
+/// Returns a warning or hint about `result`, or "" if none is needed. May send a further request
+/// over `connection`.
 std::string remark(const Call& call, const json::Value& result, Connection& connection);
 
 }  // namespace ptwop::ctl

@@ -121,14 +121,14 @@ class Request {
     out_.flush();  // what is said about it stands below it
     if (member_true(result, "more") && result.find("rows"))
       note(fmt::format(
-          "There are more rows: ask for less, or give a larger limit=.{}",
+          "There are more rows: narrow the query, or set a larger limit=.{}",
           call_.method == "query.run" && !call_.direct ? " --csv writes all rows." : ""));
     // JSON shows `next` itself. A script that got as many entries as it asked for needs no note.
     const bool limit_reached =
         std::ssize(member(result, "entries").items) == member_integer(call_.params, "limit", -1);
     if (const std::string_view next = member_text(result, "next");
         !next.empty() && (table || (options_.raw && !limit_reached)))
-      note(fmt::format("There are more: --all, or after={}", next));
+      note(fmt::format("There are more entries: use --all, or after={}", next));
   }
 
   /// Requests the first `wanted` rows: with a cursor if the daemon has one, else as many as fit
@@ -206,12 +206,12 @@ class Request {
       if (!answer) return lost(answer.error());
       if (!answer->ok) return refused(answer->body);
       const json::Value* entries = answer->body.find("entries");
-      if (!entries) return lost(fail(Code::internal, "The answer holds no entries."));
+      if (!entries) return lost(fail(Code::internal, "The response has no entries field."));
       for (const json::Value& entry : entries->items) show_entry(entry);
       const std::string_view next = member_text(answer->body, "next");
       if (next.empty() || !out_.flush()) return kDone;
       if (next == member_text(params, "after"))
-        return lost(fail(Code::internal, "The daemon answers the same page again and again."));
+        return lost(fail(Code::internal, "The daemon keeps returning the same page."));
       set(params, "after", text_value(std::string(next)));
     }
   }
@@ -237,12 +237,12 @@ class Request {
     const std::string_view whom =
         *options_.sync == "any" ? "any other replica" : std::string_view(*options_.sync);
     complain(fmt::format(
-        "Written and kept here, but not known to be at {} within {} s: {}", whom,
+        "The write is committed locally, but {} did not confirm it within {} s: {}", whom,
         static_cast<double>(limit_ms) / 1000,
         answer ? member_text(answer->body, "message") : std::string_view(answer.error().message)));
     note(
-        "It goes there on its own once both can reach each other. ptwopctl doctor looks for what "
-        "is in the way.");
+        "It will replicate automatically once the replicas are connected. Run ptwopctl doctor to "
+        "check the connection.");
     return answer ? kFailed : kUnreachable;
   }
 
@@ -261,16 +261,16 @@ bool shows_value(std::string_view method) {
 std::string misfit(const Options& options, const Call& call) {
   const Schemas& schemas = Schemas::get();
   if (options.all && !schemas.has_pages(call.method))
-    return fmt::format("--all does not go with {}: it has no pages.", call.method);
+    return fmt::format("--all cannot be used with {}: its result is not paginated.", call.method);
   if (options.all && call.params.is(json::Kind::array)) return "--all needs parameters by name.";
   if (options.sync && !schemas.is_write(call.method))
-    return fmt::format("--sync does not go with {}: it writes nothing.", call.method);
+    return fmt::format("--sync cannot be used with {}: it writes nothing.", call.method);
   if (options.sync && !call.params.find("channel")) return "--sync needs the channel by name.";
   if (options.sync && options.csv)
-    return fmt::format("--sync does not go with {}.", csv_flag(options));
+    return fmt::format("--sync cannot be used with {}.", csv_flag(options));
   if (options.fallback &&
       !(schemas.can_fail_with(call.method, "not_found") && shows_value(call.method)))
-    return fmt::format("--default does not go with {}: it is for reading one key or entry.",
+    return fmt::format("--default cannot be used with {}: it applies to reads of one key or entry.",
                        call.method);
   return "";
 }

@@ -15,7 +15,7 @@ namespace ptwop::ctl {
 namespace {
 
 constexpr size_t kLinesMax = 20;
-constexpr uint64_t kLookMs = 3'600'000;
+constexpr uint64_t kPreviewTimeoutMs = 3'600'000;
 
 std::string table_of_places(const json::Value& places, size_t columns) {
   std::vector<std::vector<std::string>> rows;
@@ -43,12 +43,12 @@ bool asks_first(const Options& options, const Call& call) {
 Result<bool> may_revert(Connection& connection, const json::Value& params, size_t columns) {
   if (::isatty(STDIN_FILENO) != 1 || ::isatty(STDERR_FILENO) != 1)
     return wrong(
-        "Nothing was done, as nobody can be asked here: --yes does it without asking, dry_run=true "
-        "shows what would change.");
-  json::Value look = params;
-  set(look, "dry_run", boolean_value(true));
-  const auto answer = connection.call("channel.revert", look, kLookMs);
-  // What cannot be told now the daemon says in answer to the real one.
+        "Nothing was changed: channel revert needs confirmation, and there is no terminal. Use "
+        "--yes to confirm, or dry_run=true to preview the changes.");
+  json::Value preview = params;
+  set(preview, "dry_run", boolean_value(true));
+  const auto answer = connection.call("channel.revert", preview, kPreviewTimeoutMs);
+  // If the dry run fails, proceed: the real request will report the error.
   if (!answer || !answer->ok) return true;
   const int64_t changed = member_integer(answer->body, "changed");
   if (changed == 0) return true;
@@ -58,13 +58,13 @@ Result<bool> may_revert(Connection& connection, const json::Value& params, size_
   if (changed > static_cast<int64_t>(kLinesMax))
     note(fmt::format("… and {} more: dry_run=true shows the first 200.",
                      changed - static_cast<int64_t>(kLinesMax)));
-  note(fmt::format("Make {} what it was at {}, for everybody: {} change{}? (yes/no)",
+  note(fmt::format("Revert {} to its state at {} on all replicas, with {} change{}? (yes/no)",
                    clean(member_text(params, "channel")), local_time(member_integer(params, "to")),
                    changed, changed == 1 ? "" : "s"));
-  std::string said;
-  std::getline(std::cin, said);
-  if (said == "yes" || said == "y") return true;
-  note("Nothing was done.");
+  std::string reply;
+  std::getline(std::cin, reply);
+  if (reply == "yes" || reply == "y") return true;
+  note("Cancelled. Nothing was changed.");
   return false;
 }
 

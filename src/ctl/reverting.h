@@ -1,4 +1,4 @@
-// Before a channel is made what it was.
+// The confirmation prompt of `channel revert`.
 #pragma once
 #include <cstddef>
 
@@ -7,11 +7,10 @@
 
 namespace ptwop::ctl {
 
-/// Whether this call is one that `may_revert` is to be asked for.
+/// Whether `call` is a revert that must be confirmed with may_revert().
 bool asks_first(const Options& options, const Call& call);
-/// Shows on the terminal what would change, and asks. Without one nobody can be asked: then it is
-/// an error. False: nothing is to be done. `params`: of
-/// channel.revert.
+/// Shows what would change and asks for confirmation. Returns false if the user declines, and fails
+/// if there is no terminal. `params` are the parameters of channel.revert.
 Result<bool> may_revert(Connection& connection, const json::Value& params, size_t columns);
 
 }  // namespace ptwop::ctl

@@ -211,7 +211,7 @@ int run_extra(const Options& options, Output& out) {
           unused_flag(options, name == "status" || name == "doctor" || name == "batch" ||
                                    name == "watch" || name == "sql");
       !flag.empty())
-    return wrong_usage(fmt::format("{} does not go with {}.", flag, name));
+    return wrong_usage(fmt::format("{} cannot be used with {}.", flag, name));
   if (name == "help") return print_help(rest, out);
   if (name == "completion") return print_completion(rest, out);
   if (name == "restore") return run_restore(rest, out);
@@ -233,15 +233,15 @@ int dispatch(const Options& options, Output& out) {
   const auto& words = options.words;
   if (options.help)
     return print_help(std::span(words).first(std::min<size_t>(words.size(), 2)), out);
-  if (words.empty()) return wrong_usage("A command is missing. ptwopctl help lists them.");
+  if (words.empty()) return wrong_usage("No command given. ptwopctl help lists the commands.");
   const auto rest = std::span(words).subspan(1);
   if (words[0].text == "__complete") return print_candidates(rest, out);
   const bool passphrase =
       words[0].text == "identity" && words.size() > 1 && words[1].text == "passphrase";
   if (passphrase || words[0].text == "man") {
     if (const auto flag = unused_flag(options, false); !flag.empty())
-      return wrong_usage(
-          fmt::format("{} does not go with {}.", flag, passphrase ? "identity passphrase" : "man"));
+      return wrong_usage(fmt::format("{} cannot be used with {}.", flag,
+                                     passphrase ? "identity passphrase" : "man"));
     return passphrase ? run_passphrase(rest.subspan(1), out) : print_man(rest, out);
   }
   if (words[0].text == "query" && words.size() > 1 && !rpc::find_method("query." + words[1].text)) {

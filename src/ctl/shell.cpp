@@ -13,7 +13,7 @@
 namespace ptwop::ctl {
 namespace {
 
-constexpr std::chrono::milliseconds kLookEvery{20};
+constexpr std::chrono::milliseconds kPollInterval{20};
 
 }  // namespace
 
@@ -26,17 +26,17 @@ std::string shell_fails(const std::string& command,
   std::string shell = "sh", flag = "-c", text = command;
   char* const arguments[] = {shell.data(), flag.data(), text.data(), nullptr};
   pid_t child = 0;
-  posix_spawnattr_t as_usual;  // we ignore SIGPIPE
-  posix_spawnattr_init(&as_usual);
+  posix_spawnattr_t attributes;  // restores SIGPIPE, which ptwopctl ignores
+  posix_spawnattr_init(&attributes);
   sigset_t signals;
   sigemptyset(&signals);
   sigaddset(&signals, SIGPIPE);
-  posix_spawnattr_setsigdefault(&as_usual, &signals);
-  posix_spawnattr_setpgroup(&as_usual, 0);
+  posix_spawnattr_setsigdefault(&attributes, &signals);
+  posix_spawnattr_setpgroup(&attributes, 0);
   posix_spawnattr_setflags(
-      &as_usual, static_cast<short>(POSIX_SPAWN_SETSIGDEF | (limit ? POSIX_SPAWN_SETPGROUP : 0)));
-  const int error = ::posix_spawn(&child, "/bin/sh", &files, &as_usual, arguments, environ);
-  posix_spawnattr_destroy(&as_usual);
+      &attributes, static_cast<short>(POSIX_SPAWN_SETSIGDEF | (limit ? POSIX_SPAWN_SETPGROUP : 0)));
+  const int error = ::posix_spawn(&child, "/bin/sh", &files, &attributes, arguments, environ);
+  posix_spawnattr_destroy(&attributes);
   posix_spawn_file_actions_destroy(&files);
   if (error != 0) return "cannot be run";
   const auto started = std::chrono::steady_clock::now();
@@ -46,14 +46,14 @@ std::string shell_fails(const std::string& command,
     if (ended == child && late)
       return fmt::format("took longer than {} s", static_cast<double>(limit->count()) / 1000);
     if (ended == child) break;
-    if (ended < 0 && errno != EINTR) return "is gone";
-    if (ended == 0) std::this_thread::sleep_for(kLookEvery);
+    if (ended < 0 && errno != EINTR) return "could not be waited for";
+    if (ended == 0) std::this_thread::sleep_for(kPollInterval);
     late = late || (limit && std::chrono::steady_clock::now() - started >= *limit);
     if (late) ::kill(-child, SIGKILL);
   }
   if (WIFEXITED(status) && WEXITSTATUS(status) == 0) return {};
-  return WIFEXITED(status) ? fmt::format("ended with {}", WEXITSTATUS(status))
-                           : fmt::format("was ended by signal {}", WTERMSIG(status));
+  return WIFEXITED(status) ? fmt::format("exited with {}", WEXITSTATUS(status))
+                           : fmt::format("was killed by signal {}", WTERMSIG(status));
 }
 
 }  // namespace ptwop::ctl

@@ -1,4 +1,4 @@
-// Commands of the user's, run by a shell.
+// Runs user-supplied commands with /bin/sh.
 #pragma once
 #include <chrono>
 #include <optional>
@@ -6,8 +6,9 @@
 
 namespace ptwop::ctl {
 
-/// Waits for its end; with a `limit`, no longer: then it is ended, with all that it started. What
-/// it says goes to standard error. Gives why it failed, for a person; "": it did not.
+/// Runs `command` and waits for it. Returns "" on success, or a phrase that describes the failure,
+/// such as "exited with 1". The command's output goes to standard error. If `limit` elapses, its
+/// whole process group is killed.
 std::string shell_fails(const std::string& command,
                         std::optional<std::chrono::milliseconds> limit = {});
 

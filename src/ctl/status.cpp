@@ -55,7 +55,7 @@ std::string channel_table(const Overview& overview, int64_t now_ms, size_t colum
     const std::string_view type = member_text(channel, "type");
     const json::Value* peers = channel.find("peers");
     const json::Value& space = member(channel, "space");
-    rows.push_back({clean(member_text(channel, "name")), type.empty() ? "unknown yet" : clean(type),
+    rows.push_back({clean(member_text(channel, "name")), type.empty() ? "unknown" : clean(type),
                     std::to_string(member_integer(channel, "nodes")),
                     std::to_string(member_integer(channel, "missing")), access_of(channel),
                     std::to_string(peers ? peers->items.size() : 0), last_heard(channel, now_ms),
@@ -124,7 +124,7 @@ std::string status_text(const Overview& overview, int64_t now_ms, size_t columns
 
   const std::string_view identity = member_text(overview.info, "identity");
   std::string out =
-      fmt::format("Identity  {}\n", identity.empty() ? "not read yet" : clean(identity));
+      fmt::format("Identity  {}\n", identity.empty() ? "not loaded yet" : clean(identity));
   out += fmt::format("Daemon    {}, up {}, {}\n", clean(member_text(overview.info, "version")),
                      duration(member_integer(overview.info, "uptime_s") * 1000),
                      member_true(overview.ready, "ready")
@@ -136,19 +136,20 @@ std::string status_text(const Overview& overview, int64_t now_ms, size_t columns
                          "Kubo      connected, {}, peer {}{}\n",
                          clean(member_text(*kubo, "version")), clean(member_text(*kubo, "peer_id")),
                          member_true(*kubo, "refuses_messages")
-                             ? ", its pubsub takes no messages (doctor)"
+                             ? ", its pubsub rejects messages (run ptwopctl doctor)"
                          : kubo->find("pubsub") && !member_true(*kubo, "pubsub") ? ", pubsub is off"
                                                                                  : "")
-                   : "Kubo      offline: reading and writing go on, syncing waits\n";
+                   : "Kubo      offline: replication is paused, local data is still available\n";
   if (const json::Value* work = overview.info.find("work"); work && work->is(json::Kind::object)) {
     const int64_t all = member_integer(*work, "bytes");
     out += fmt::format("Working   {}, {} MiB{}\n", clean(member_text(*work, "method")),
                        member_integer(*work, "done_bytes") >> 20,
                        all > 0 ? fmt::format(" of {}", all >> 20) : "");
   }
-  out += fmt::format("Pending   {} to go into Kubo, {} missing here, {} waiting for others\n\n",
-                     plural(member_integer(overview.info, "outbox"), "node"), missing,
-                     member_integer(*queues, "waiting_nodes"));
+  out += fmt::format(
+      "Pending   {} queued for Kubo, {} not received yet, {} waiting for dependencies\n\n",
+      plural(member_integer(overview.info, "outbox"), "node"), missing,
+      member_integer(*queues, "waiting_nodes"));
   return out + channel_table(overview, now_ms, columns);
 }
 

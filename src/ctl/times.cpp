@@ -19,7 +19,7 @@ namespace {
 constexpr uint64_t kDayMs = 86'400'000;
 constexpr uint64_t kAgoDaysMax = 20'000, kSpanDaysMax = 1'000'000;
 
-/// Nothing where it is none.
+/// Returns nothing unless all of `text` is an integer.
 std::optional<int64_t> integer_from(std::string_view text) {
   int64_t out = 0;
   const char* const end = text.data() + text.size();
@@ -27,8 +27,9 @@ std::optional<int64_t> integer_from(std::string_view text) {
   return error == std::errc() && rest == end ? std::optional(out) : std::nullopt;
 }
 
-/// Nothing for what is no time, and for a day that there is not.
-std::optional<int64_t> by_the_wall(const std::string& text) {
+/// Parses a local date or time into Unix milliseconds. Returns nothing for an unknown format or a
+/// date that does not exist.
+std::optional<int64_t> parse_local_time(const std::string& text) {
   for (const char* form :
        {"%Y-%m-%d", "%Y-%m-%d %H:%M", "%Y-%m-%d %H:%M:%S", "%Y-%m-%dT%H:%M", "%Y-%m-%dT%H:%M:%S"}) {
     std::tm parts{};
@@ -74,11 +75,10 @@ Result<int64_t> moment_from(std::string_view name, std::string_view text, int64_
   if (const auto ms = integer_from(text)) return *ms;
   if (const auto ago = time_span(name, text, kAgoDaysMax))
     return now_ms - static_cast<int64_t>(*ago);
-  if (const auto then = by_the_wall(std::string(text))) return *then;
-  return wrong(
-      fmt::format("{} takes how long ago (10m, 2h, 30d), or when: \"2026-12-19 14:00\", "
-                  "not \"{}\".",
-                  name, clean(cut(text, 60))));
+  if (const auto then = parse_local_time(std::string(text))) return *then;
+  return wrong(fmt::format(
+      "{} takes a time ago (10m, 2h, 30d) or a local time (\"2026-12-19 14:00\"), not \"{}\".",
+      name, clean(cut(text, 60))));
 }
 
 }  // namespace ptwop::ctl

@@ -34,9 +34,9 @@ std::string_view after_blanks(std::string_view text) {
   return text.substr(std::min(text.find_first_not_of(" \t\r\n"), text.size()));
 }
 
-/// A number or a word, then a comma.
+/// Whether `text` begins with a number or a literal such as `true`, followed by a comma.
 bool begins_list(std::string_view text) {
-  // The last ones are what Python and JavaScript write for what JSON has no word for.
+  // Includes the literals of Python and JavaScript, which are not valid JSON.
   constexpr std::array<std::string_view, 9> kWords = {
       "null", "true", "false", "None", "True", "False", "NaN", "Infinity", "-Infinity"};
   const std::string_view item = text.substr(0, text.find_first_of(", \t\r\n]"));

@@ -1,4 +1,4 @@
-// What a value stands for that somebody typed or saved: JSON, or text.
+// Decides whether a value from the command line or a file is JSON or a plain string.
 #pragma once
 #include <cstdint>
 #include <string>
@@ -11,18 +11,19 @@ namespace ptwop::ctl {
 
 /// How the value's argument is sent.
 enum class ValueAs : uint8_t {
-  json_or_text, /* as json_or_text() says */
-  text,         /* --text: text, whatever it looks like */
-  bytes         /* --bytes: exactly as it is */
+  json_or_text,  ///< Decided by json_or_text().
+  text,          ///< --text: always a string.
+  bytes          ///< --bytes: binary data, unchanged.
 };
 
-/// JSON where the text is JSON that would be shown again as it was typed: a number, true, false or
-/// null to the letter, or any string, list or object. Else text: `1.10`, `007`, twenty digits.
+/// Parses `text` as JSON if it is a JSON string, array or object, or a number, boolean or null that
+/// would print exactly as typed. Anything else becomes a string, such as `1.10`, `007` or a
+/// 20-digit number.
 json::Value json_or_text(std::string text);
 
-/// It cannot be anything but JSON that somebody wrote by hand or with another program: a bracket
-/// and then a quote, a comment, another such bracket or, in a list, a number or a word of JSON and
-/// a comma. `[x] done`, `{name}` and `[12:30] rain` are text.
+/// Whether `text` is clearly meant as JSON, even if it is malformed. That is an opening bracket
+/// followed by a quote, a comment or an empty object in an array, or an array whose first item is a
+/// number or literal followed by a comma. `[x] done`, `{name}` and `[12:30] rain` are plain text.
 bool begins_like_json(std::string_view text);
 
 }  // namespace ptwop::ctl

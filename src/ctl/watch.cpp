@@ -18,7 +18,7 @@ namespace {
 using std::chrono::seconds;
 
 constexpr int64_t kWaitMs = 60'000;
-constexpr seconds kAgainMax{60};
+constexpr seconds kRetryDelayMax{60};
 constexpr size_t kStateBytesMax = 8192;
 
 class Watch {
@@ -35,9 +35,9 @@ class Watch {
         return stop(connection.error());
       const int done = connection ? follow(*connection) : kUnreachable;
       if (done != kUnreachable) return done;
-      if (!std::exchange(away_, true))
-        complain(connection ? "The daemon is gone: waiting for it."
-                            : connection.error().message + "\nWaiting for it.");
+      if (!std::exchange(outage_reported_, true))
+        complain(connection ? "The daemon is unavailable: waiting to reconnect."
+                            : connection.error().message + "\nWaiting for the daemon.");
       std::this_thread::sleep_for(seconds(1));
     }
   }
@@ -50,7 +50,7 @@ class Watch {
 
   Result<void> read_state() {
     auto file = files::Input::open(options_.state);
-    if (!file && file.error().code == Code::not_found) return {};  // it is made
+    if (!file && file.error().code == Code::not_found) return {};  // write_state() creates it
     if (!file) return file.error();
     std::string at(kStateBytesMax, '\0');
     PTWOP_TRY(const size_t size, file->read(at.data(), at.size()));
@@ -67,7 +67,8 @@ class Watch {
     return file.finish();
   }
 
-  /// Until the connection ends (kUnreachable), or watching does.
+  /// Prints changes until an error occurs. Returns kUnreachable if the caller should reconnect, and
+  /// the exit code otherwise.
   int follow(Connection& connection) {
     // The daemon must answer within --timeout, or a quiet channel looks like a lost connection.
     const int64_t wait_ms =
@@ -82,7 +83,7 @@ class Watch {
         complain(std::string(member_text(answer->body, "message")));
         return error_row(static_cast<Code>(member_integer(answer->body, "code"))).exit_code;
       }
-      away_ = false;
+      outage_reported_ = false;
       if (member_true(answer->body, "anew") && params_.find("since")) {
         out_.line(R"({"anew":true})");
         changed_ = true;
@@ -96,26 +97,27 @@ class Watch {
       if (changed_ && !options_.exec.empty()) run_command();
       changed_ = false;
       if (!options_.state.empty())
-        if (const auto kept = write_state(member_text(answer->body, "at")); !kept)
-          return stop(kept.error());
+        if (const auto saved = write_state(member_text(answer->body, "at")); !saved)
+          return stop(saved.error());
     }
   }
 
-  /// As often as it takes: what it is told of must not be missed.
+  /// Runs the --exec command, retrying with backoff until it succeeds, so that no change is missed.
   void run_command() {
-    for (seconds again{1};; again = std::min(2 * again, kAgainMax)) {
-      const std::string wrong = shell_fails(options_.exec);
-      if (wrong.empty()) return;
-      complain(fmt::format("{} {}: again in {} s.", options_.exec, wrong, again.count()));
-      std::this_thread::sleep_for(again);
+    for (seconds delay{1};; delay = std::min(2 * delay, kRetryDelayMax)) {
+      const std::string failure = shell_fails(options_.exec);
+      if (failure.empty()) return;
+      complain(fmt::format("{} {}: retrying in {} s.", options_.exec, failure, delay.count()));
+      std::this_thread::sleep_for(delay);
     }
   }
 
   const Options options_;
   json::Value params_;
   Output& out_;
-  bool away_ = false;     ///< Was said.
-  bool changed_ = false;  ///< What the command has not been run for, also where the daemon went.
+  bool outage_reported_ = false;  ///< The user has been told that the daemon is unavailable.
+  /// There are changes for which --exec has not run yet. Survives a reconnection.
+  bool changed_ = false;
 };
 
 }  // namespace

@@ -1,4 +1,4 @@
-// `ptwopctl watch`: follows a channel, across restarts of either side.
+// `ptwopctl watch`: prints a channel's changes, and resumes after ptwopctl or the daemon restarts.
 #pragma once
 #include <string>
 
@@ -7,7 +7,7 @@
 
 namespace ptwop::ctl {
 
-/// Ends only where it cannot go on. Returns the exit code.
+/// Runs until a permanent error occurs, and returns the exit code.
 int run_watch(const Options& options, Output& out);
 
 }  // namespace ptwop::ctl

@@ -339,7 +339,7 @@ class Outcomes(Live):
         self.ctl("channel", "create", "progress", "kv")
         code, out = on_terminal(self.daemon.socket_path, "channel", "wait", "progress", fixtures.NO_TOKEN, "timeout_ms=900")
         self.assertEqual(code, FAILED)
-        self.assertIn(b"progress: 2 nodes are here; waiting for more", out)
+        self.assertIn(b"progress: 2 nodes received; waiting for more", out)
         quiet = run(self.daemon.socket_path, "channel", "wait", "progress", fixtures.NO_TOKEN, "timeout_ms=900")
         self.assertNotIn(b"waiting for more", quiet.stdout + quiet.stderr)
 
@@ -356,7 +356,7 @@ class Outcomes(Live):
         self.assertEqual(self.json("kv", "list", "notes"), self.json("kv", "list", "notes", "--json"))
         self.ctl("kv", "put", "notes", "a flag", "true")
         code, text = on_terminal(self.daemon.socket_path, "kv", "list", "notes", "limit=1")
-        self.assertRegex(text.decode(), r"^KEY +VALUE\na flag +true\nThere are more: --all")
+        self.assertRegex(text.decode(), r"^KEY +VALUE\na flag +true\nThere are more entries: use --all")
 
     def test_leaving_asks_where_data_is_nowhere_else(self):
         for name in ("empty", "alone", "quiet"):
@@ -365,13 +365,13 @@ class Outcomes(Live):
             self.ctl("kv", "put", name, "k", "v")
         code, text = on_terminal(self.daemon.socket_path, "channel", "leave", "alone", typed=b"no\n")
         self.assertEqual(code, FAILED)
-        self.assertIn(b"loses it for good", text)
+        self.assertIn(b"may lose it permanently", text)
         self.assertEqual(self.raw("kv", "get", "alone", "k"), b"v\n")
         code, text = on_terminal(self.daemon.socket_path, "channel", "leave", "alone", typed=b"yes\n")
         self.assertEqual(code, DONE)
         self.assertRegex(text.decode(), r"only_here +1")
         self.assertEqual(self.json("channel", "leave", "quiet"), {"left": True, "only_here": 1})  # a script is not asked
-        self.assertNotIn(b"for good", on_terminal(self.daemon.socket_path, "channel", "leave", "empty", typed=b"no\n")[1])
+        self.assertNotIn(b"permanently", on_terminal(self.daemon.socket_path, "channel", "leave", "empty", typed=b"no\n")[1])
         self.ctl("kv", "list", "empty", code=FAILED)
 
     def test_reverting_shows_what_changes_and_asks(self):
@@ -388,7 +388,7 @@ class Outcomes(Live):
         self.assertEqual(colour(f"as_of={before}"), b"blue\n")
         code, text = on_terminal(self.daemon.socket_path, *words, typed=b"no\n")
         self.assertEqual(code, FAILED)
-        self.assertRegex(text.decode(), r'KEY +NOW +THEN\ncolour +"red" +"blue"\nMake settings what it was at 20.*1 change\?')
+        self.assertRegex(text.decode(), r'KEY +NOW +THEN\ncolour +"red" +"blue"\nRevert settings to its state at 20.*1 change\?')
         self.assertEqual(colour(), b"red\n")
         self.assertEqual(self.json(*words, "dry_run=true"), {"changed": 1, "places": [{"key": "colour", "now": "red", "then": "blue"}]})
         code, text = on_terminal(self.daemon.socket_path, *words, typed=b"yes\n")
@@ -462,7 +462,7 @@ class Outcomes(Live):
         result = run(self.daemon.socket_path, "kv", "put", "notes", "s", "kept", "--sync", "--timeout", "0.3")
         self.assertEqual(result.returncode, FAILED)
         self.assertIn("at", json.loads(result.stdout))
-        self.assertIn(b"kept here", result.stderr)
+        self.assertIn(b"committed locally", result.stderr)
         self.assertEqual(self.raw("kv", "get", "notes", "s"), b"kept\n")
         self.ctl("kv", "get", "notes", "s", "--sync", code=USAGE)
 
@@ -829,16 +829,16 @@ class Fakes(Folder):
         for answer in (b"HTTP/1.1 400 Bad Request\r\n\r\n", b"{}\n", b'{"id":1}\n', b"\xff\n", b""):
             with self.fake(system__ready=answer):
                 result = self.ctl("system", "ready", code=UNREACHABLE)
-                self.assertIn(b"not known", result.stderr)
+                self.assertIn(b"may or may not have taken effect", result.stderr)
 
     def test_an_endless_answer_is_given_up(self):
         with self.fake(system__ready=lambda _: b"x" * (70 << 20)):
-            self.assertIn(b"longer than", self.ctl("system", "ready", code=UNREACHABLE).stderr)
+            self.assertIn(b"larger than", self.ctl("system", "ready", code=UNREACHABLE).stderr)
 
     def test_timeout(self):
         with self.fake(system__ready=lambda _: time.sleep(5)):
             started = time.monotonic()
-            self.assertIn(b"No answer within 0.2 s", self.ctl("system", "ready", "--timeout", "0.2", code=UNREACHABLE).stderr)
+            self.assertIn(b"No response within 0.2 s", self.ctl("system", "ready", "--timeout", "0.2", code=UNREACHABLE).stderr)
             self.assertLess(time.monotonic() - started, 3)
             self.ctl("batch", "--timeout", "0.2", stdin=b"system ready\n", code=UNREACHABLE)
 
@@ -922,7 +922,7 @@ class Fakes(Folder):
         with self.fake(kv__put={"at": "t"}, system__stop=b""):
             result = self.ctl("batch", stdin=b"kv put n a 1\nkv put n b 2\nsystem stop\nkv put n c 3\n", code=UNREACHABLE)
             self.assertEqual(len(result.stdout.splitlines()), 2)
-            self.assertIn(b"2 requests were answered", result.stderr)
+            self.assertIn(b"2 requests got a response", result.stderr)
 
     HEALTHY = {
         "system.ready": {"ready": True, "reason": ""},

@@ -135,7 +135,7 @@ class Lock(OfflineCase):
         finally:
             self.daemon.process.send_signal(signal.SIGCONT)
         self.assertEqual(code, LOST)
-        self.assertIn("did not answer", said)
+        self.assertIn("did not respond", said)
 
     def test_hold(self):
         self.ctl("--hold", "1h", "--", "true")

@@ -61,7 +61,7 @@ class Forgetting(TrioCase):
         wait_for(self.a, self.name, self.b.call("count.add", channel=self.name)["at"])
         self.assertNotIn("older", self.a.call("channel.info", channel=self.name))
         self.assertEqual(self.a.call("channel.set", channel=self.name, history_ms=0)["older"], [identity(self.b)])
-        self.assertIn(f"the daemon of {identity(self.b)} is older", " ".join(self.a.ctl("doctor").stdout.split()))
+        self.assertIn(f"the daemon of {identity(self.b)} runs an older version", " ".join(self.a.ctl("doctor").stdout.split()))
 
     def test_who_invites_is_told_once_an_older_daemon_would_lack_something(self):
         def invite():
@@ -79,7 +79,7 @@ class Forgetting(TrioCase):
         self.b.call("channel.join", address=invited.stdout.strip())
         wait_for(self.b, self.name, at)
         wait_until(lambda: self.b.call("channel.info", channel=self.name)["missing"] == 300)
-        self.assertIn("sums that lack what was compacted", " ".join(self.a.ctl("doctor").stdout.split()))
+        self.assertIn("sums that omit data compacted", " ".join(self.a.ctl("doctor").stdout.split()))
 
 
 class Clocks(TrioCase):

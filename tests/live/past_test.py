@@ -139,7 +139,7 @@ class Past(FolderCase):
             return two.call("channel.info", channel="c")["space"].get("stays", [])
 
         self.assertEqual([(one["writer"], one["why"]) for one in wait_until(staying)], [(identity(two), "admin_away")])
-        self.assertIn("cannot go until an admin's daemon has been there", " ".join(two.ctl("doctor").stdout.split()))
+        self.assertIn("cannot be reclaimed until an admin's daemon has been online", " ".join(two.ctl("doctor").stdout.split()))
         self.carry(two, self.one)
 
         def gone():

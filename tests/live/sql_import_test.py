@@ -222,7 +222,7 @@ class Files(unittest.TestCase):
         self.assertEqual(done.returncode, FAILED, done.stderr)
         self.assertRegex(done.stderr.decode(), "line 1104: .*UNIQUE.*\n1000 of 1101 rows")
         (self.folder / "in.csv").write_bytes(content(1100))
-        resumed = self.shell(done.stderr.decode().partition("To go on: ")[2])
+        resumed = self.shell(done.stderr.decode().partition("To resume: ")[2])
         self.assertEqual((resumed.returncode, resumed.stderr), (DONE, b""))
         self.assertEqual(self.rows(), [[0, 0.5], *([number, 1000] for number in range(1, 1101))])
 

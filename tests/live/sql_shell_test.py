@@ -98,15 +98,15 @@ class Shell(fixtures.FolderCase):
         said = self.sql(stdin="insert into t values (4);\ninsert into t values (5);\ninsert into t values (4);\ninsert into t values (6);", code=FAILED)
         self.assertIn("line 3: SQLite says: UNIQUE", said)
         self.assertEqual(self.sql("select a from t", "--raw"), "1\n4\n5\n")
-        self.assertIn("line 2: A text", self.sql(stdin="select 1;\nselect 'never closed;", code=USAGE))
-        self.assertIn("line 1: There is no command .tabels. Did you mean .tables?", self.sql(stdin=".tabels", code=USAGE))
+        self.assertIn("line 2: A string", self.sql(stdin="select 1;\nselect 'never closed;", code=USAGE))
+        self.assertIn("line 1: Unknown command .tabels. Did you mean .tables?", self.sql(stdin=".tabels", code=USAGE))
 
     def test_a_transaction_in_a_script_is_whole(self):
         self.sql("create table t(a primary key)")
         out = self.sql(stdin=".mode list\n.headers off\nbegin;\ninsert into t values (1);\nselect a + 1 from t;\ncommit;\nselect 7;")
         self.assertEqual(out, "2\n7\n")
         self.assertIn("line 3:", self.sql(stdin="begin;\ninsert into t values (2);\ninsert into t values (1);\ncommit;", code=FAILED))
-        self.assertIn("no COMMIT: nothing of it was written", self.sql(stdin="begin; insert into t values (2);", code=FAILED))
+        self.assertIn("no COMMIT: nothing in it was written", self.sql(stdin="begin; insert into t values (2);", code=FAILED))
         self.sql("begin; insert into t values (2); rollback")
         self.assertEqual(self.sql("select a from t", "--raw"), "1\n")
         # More statements than one call takes.
@@ -120,7 +120,7 @@ class Shell(fixtures.FolderCase):
         before = int(self.sql("pragma page_count", "--raw"))
         self.sql("delete from t where rowid > 10; vacuum; insert into t values (1);")
         self.assertLess(int(self.sql("pragma page_count", "--raw")), before / 100)
-        self.assertIn("no transaction is open", self.sql("begin; vacuum; commit", code=FAILED))
+        self.assertIn("cannot run inside a transaction", self.sql("begin; vacuum; commit", code=FAILED))
 
     def test_names_that_are_commands(self):
         self.daemon.call("channel.create", name="exec", type="sql")
@@ -215,14 +215,14 @@ class Shell(fixtures.FolderCase):
     def test_a_transaction_that_is_typed(self):
         self.sql("create table t(a integer primary key, b)")
         typed = self.at_terminal()
-        self.assertIn("only tried", typed.type("begin;\n", "shop*> "))
-        self.assertIn("Not written before COMMIT", typed.type("insert into t values (1, 1);\n", "shop*> "))
+        self.assertIn("only a dry run", typed.type("begin;\n", "shop*> "))
+        self.assertIn("Not written until COMMIT", typed.type("insert into t values (1, 1);\n", "shop*> "))
         self.assertIn("1  1", typed.type("select * from t;\n", "shop*> "))
-        self.assertIn("left out", typed.type("insert into t values (1, 2);\n", "shop*> "))
+        self.assertIn("was discarded", typed.type("insert into t values (1, 2);\n", "shop*> "))
         self.sql("insert into t values (2, 2)")  # nobody waits for who types
         self.assertEqual(self.sql("select a from t", "--raw"), "2\n")
         typed.type("update t set b = b + 1;\n", "shop*> ")
-        self.assertIn("Written: 2 statements.", typed.type("commit;\n"))
+        self.assertIn("Committed 2 statements.", typed.type("commit;\n"))
         self.assertEqual(self.sql("select b from t", "--raw"), "2\n3\n")
         typed.type("begin;\n", "shop*> ")
         typed.type("insert into t values (3, 3);\n", "shop*> ")
@@ -231,7 +231,7 @@ class Shell(fixtures.FolderCase):
         os.write(typed.terminal, b"\x04")
         code, said = typed.end()
         self.assertEqual(code, DONE)
-        self.assertIn("nothing of it was written", said)
+        self.assertIn("Nothing in it was written", said)
 
     def test_a_question_can_be_given_up(self):
         typed = self.at_terminal()

@@ -21,21 +21,21 @@ namespace {
 using Words = std::span<const std::string>;
 
 constexpr std::array kSqlCommands = {
-    SqlCommand{".tables", "[LIKE]", "Tables and views"},
-    SqlCommand{".schema", "[TABLE]", "The statements that made them"},
+    SqlCommand{".tables", "[LIKE]", "List tables and views"},
+    SqlCommand{".schema", "[TABLE]", "Show the CREATE statements"},
     SqlCommand{".mode", "MODE",
                "Show rows as list, column, table, box, csv, spreadsheet, json or line"},
-    SqlCommand{".headers", "on|off", "Show the columns' names"},
+    SqlCommand{".headers", "on|off", "Show or hide column names"},
     SqlCommand{".import", "[OPTIONS] FILE TABLE",
                "Load a CSV file; .import --help lists the options"},
-    SqlCommand{".dump", "[TABLE]", "All of it as SQL"},
+    SqlCommand{".dump", "[TABLE]", "Print the database, or one table, as SQL"},
     SqlCommand{".read", "FILE", "Run the statements in a file"},
-    SqlCommand{".partitions", "", "The databases of the channel"},
-    SqlCommand{".help", "", "This"},
-    SqlCommand{".quit", "", "End (as does Ctrl-D)"},
+    SqlCommand{".partitions", "", "List the channel's partitions"},
+    SqlCommand{".help", "", "Show this help"},
+    SqlCommand{".quit", "", "Exit (or press Ctrl-D)"},
 };
 
-constexpr int kDepthOfFilesMax = 16;
+constexpr int kReadDepthMax = 16;
 
 json::Value arguments(std::string text) {
   json::Value out;
@@ -50,7 +50,7 @@ std::span<const SqlCommand> sql_commands() { return kSqlCommands; }
 
 int SqlShell::command(const SqlPiece& piece) {
   const auto split = split_words(piece.text);
-  if (!split) return mistake(piece.line, split.error().message, kUsage);
+  if (!split) return report_error(piece.line, split.error().message, kUsage);
   const std::string name = split->front() == ".exit" ? ".quit" : split->front();
   const Words words = Words(*split).subspan(1);
   const auto found = std::ranges::find(kSqlCommands, name, &SqlCommand::name);
@@ -59,14 +59,15 @@ int SqlShell::command(const SqlPiece& piece) {
     names.reserve(kSqlCommands.size());
     for (const SqlCommand& one : kSqlCommands) names.push_back(one.name);
     const std::string_view near = nearest(name, names);
-    return mistake(
-        piece.line,
-        fmt::format("There is no command {}. {}", clean(name),
-                    near.empty() ? ".help shows them." : fmt::format("Did you mean {}?", near)),
-        kUsage);
+    return report_error(piece.line,
+                        fmt::format("Unknown command {}. {}", clean(name),
+                                    near.empty() ? ".help lists the commands."
+                                                 : fmt::format("Did you mean {}?", near)),
+                        kUsage);
   }
   const auto usage = [&] {
-    return mistake(piece.line, fmt::format("Usage: {} {}", found->name, found->arguments), kUsage);
+    return report_error(piece.line, fmt::format("Usage: {} {}", found->name, found->arguments),
+                        kUsage);
   };
   const size_t most = name == ".import" ? words.size() : found->arguments.empty() ? 0 : 1;
   if (words.size() > most ||
@@ -98,13 +99,13 @@ Result<json::Value> SqlShell::page_of(std::string_view sql, const json::Value* a
     if (code != kDone) return fail(Code::internal, "");
     open_->transaction.add({std::string(sql), args ? std::optional(*args) : std::nullopt, 0});
   }
-  const auto answer = open_ ? open_->transaction.run() : session_.ask(sql, args);
-  if (open_ && source_.talking) open_->transaction.remove_last();
+  const auto answer = open_ ? open_->transaction.run() : session_.query(sql, args);
+  if (open_ && source_.at_prompt) open_->transaction.remove_last();
   code = answer && answer->ok ? kDone : failed(answer, {}, "");
   if (code != kDone) return fail(Code::internal, "");
   const json::Value& page = open_ ? member(answer->body, "results").items.back() : answer->body;
   if (!whole || !member_true(page, "more")) return page;
-  code = mistake(0, "The schema is larger than one response (4 MiB), so it cannot be listed.");
+  code = report_error(0, "The schema is larger than one response (4 MiB), so it cannot be listed.");
   return fail(Code::internal, "");
 }
 
@@ -166,20 +167,21 @@ int SqlShell::show_partitions() {
 int SqlShell::set_mode(Words words, const SqlPiece& piece) {
   const auto mode = sql_mode(words[0]);
   if (!mode)
-    return mistake(piece.line,
-                   "The modes are list, column, table, box, csv, spreadsheet, json and line.",
-                   kUsage);
+    return report_error(piece.line,
+                        "The modes are list, column, table, box, csv, spreadsheet, json and line.",
+                        kUsage);
   mode_ = *mode;
   return kDone;
 }
 
 int SqlShell::read(const std::string& path, const SqlPiece& piece) {
-  if (depth_ == kDepthOfFilesMax)
-    return mistake(piece.line, "Files that read files are too deep: does one read itself?", kUsage);
+  if (depth_ == kReadDepthMax)
+    return report_error(piece.line,
+                        ".read is nested too deeply. Check whether a file reads itself.", kUsage);
   const files::Fd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
   if (!file)
-    return mistake(piece.line, fmt::format("{} cannot be opened: {}.", path, std::strerror(errno)),
-                   kUsage);
+    return report_error(
+        piece.line, fmt::format("{} cannot be opened: {}.", path, std::strerror(errno)), kUsage);
   ++depth_;
   const int code = run_file(file.get(), path);
   --depth_;

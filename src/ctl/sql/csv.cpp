@@ -42,7 +42,8 @@ Result<std::optional<CsvRow>> CsvReader::next() {
   }
   if (!finished_ || !in_row_) return std::optional<CsvRow>();
   if (state_ == State::quoted)
-    return wrong(fmt::format("line {}: a quote is opened there and never closed.", quote_line_));
+    return wrong(
+        fmt::format("line {}: a quote is opened on this line and never closed.", quote_line_));
   return std::optional(end_row());
 }
 
@@ -71,17 +72,18 @@ Result<void> CsvReader::take(char c) {
   } else if (padding) {
     state_ = State::after_padding;
   } else {
-    return wrong(fmt::format(
-        "line {}: there is something between a closing quote{} and the next {}. Inside quotes, "
-        "write a quote as \"\".",
-        quote_line_, line_ == quote_line_ ? "" : fmt::format(" (on line {})", line_),
-        separator_name(format_.separator)));
+    return wrong(
+        fmt::format("line {}: there is text between a closing quote{} and the next {}. Inside "
+                    "quotes, write a quote as \"\".",
+                    quote_line_, line_ == quote_line_ ? "" : fmt::format(" (on line {})", line_),
+                    separator_name(format_.separator)));
   }
   if (row_bytes_ + cell_.size() <= kRowBytesMax) return {};
   if (state_ == State::quoted)
-    return wrong(fmt::format(
-        "line {}: a quote is opened there and not closed within 1 MiB, the size limit of a row.",
-        quote_line_));
+    return wrong(
+        fmt::format("line {}: a quote is opened on this line and not closed within 1 MiB, the size "
+                    "limit of a row.",
+                    quote_line_));
   return wrong(fmt::format("line {}: the row is larger than the limit of 1 MiB.", row_.line));
 }
 

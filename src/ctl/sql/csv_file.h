@@ -40,7 +40,7 @@ class CsvFile {
 Error csv_error(const std::string& path, size_t line, std::string_view what);
 /// A cell in double quotes, shortened and safe to print.
 std::string shown_cell(std::string_view cell);
-/// Without the spaces, tabs, no-break spaces and byte-order marks at either end.
+/// Strips spaces, tabs, no-break spaces and byte-order marks from both ends.
 std::string_view trimmed_cell(std::string_view cell);
 /// The number of cells that contain more than white space.
 size_t filled_cells(const CsvRow& row);

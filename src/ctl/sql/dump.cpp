@@ -1,4 +1,4 @@
-// The shell's .dump: a script that makes the same database again, here or in sqlite3.
+// The shell's .dump: prints a script that recreates the database, in this shell or in sqlite3.
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
@@ -15,8 +15,9 @@
 namespace ptwop::ctl {
 namespace {
 
-/// So much SQL between BEGIN and COMMIT: what it changes fits into one transaction of a channel.
-constexpr size_t kDumpedAtOnce = 128 << 10;
+/// A dump starts a new transaction after this many bytes of SQL, to stay below the transaction size
+/// limit.
+constexpr size_t kDumpTransactionBytes = 128 << 10;
 
 /// Shadow tables are left out: their virtual table creates them. The last column says whether the
 /// rowid is also a declared column (INTEGER PRIMARY KEY).
@@ -48,7 +49,7 @@ struct SqlShell::DumpedTable {
 struct SqlShell::DumpProgress {
   std::string at;  ///< The position that the last query read.
   bool changed = false;
-  size_t bytes = 0;  ///< Since the last BEGIN.
+  size_t bytes = 0;  ///< Bytes of INSERT statements printed since the last BEGIN.
 };
 
 int SqlShell::dump(std::span<const std::string> words, const SqlPiece& piece) {
@@ -68,19 +69,19 @@ int SqlShell::dump(std::span<const std::string> words, const SqlPiece& piece) {
     if (lower(name).starts_with("sqlite_") || (!only.empty() && table != only)) continue;
     const std::string sql = for_script(cells[3].text);
     if (sql.empty() || sql_fts5_content(sql) == "")
-      return mistake(piece.line,
-                     fmt::format("{} cannot be dumped: {}. Copy the database with `ptwopctl sql "
-                                 "export CHANNEL FILE`.",
-                                 sql_quoted_name(name),
-                                 sql.empty() ? "its definition is not UTF-8"
-                                             : "a contentless FTS5 table does not keep its rows"));
+      return report_error(
+          piece.line, fmt::format("{} cannot be dumped: {}. Copy the database with `ptwopctl sql "
+                                  "export CHANNEL FILE`.",
+                                  sql_quoted_name(name),
+                                  sql.empty() ? "its definition is not UTF-8"
+                                              : "a contentless FTS5 table does not keep its rows"));
     if (type == "table")
       tables.push_back({name, sql, cells[4].integer != 0, cells[5].integer != 0, {}});
     else
       (type == "index" ? indexes[table] : last).push_back(sql_terminated(sql));
   }
   if (!only.empty() && tables.empty() && last.empty())
-    return mistake(piece.line, fmt::format("There is no table {}.", words[0]));
+    return report_error(piece.line, fmt::format("There is no table {}.", words[0]));
 
   print_sql("PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;");
   for (DumpedTable& table : tables) {
@@ -92,17 +93,18 @@ int SqlShell::dump(std::span<const std::string> words, const SqlPiece& piece) {
   for (const std::string& sql : last) print_sql(sql);
   print_sql("COMMIT;");
   if (!progress.changed) return kDone;
-  return mistake(piece.line,
-                 "Others wrote meanwhile: what was printed is not all of one moment. Dump it again "
-                 "when it is quiet.");
+  return report_error(piece.line,
+                      "The database changed during the dump, so the output is not a consistent "
+                      "snapshot. Dump it again while there are no writes.");
 }
 
 int SqlShell::dump_table(const DumpedTable& table, DumpProgress& progress) {
   print_sql(sql_terminated(table.sql));
-  // Before the rows: indexing a full table may be too much for one transaction.
+  // Create indexes before the rows, because indexing a full table may exceed the transaction size
+  // limit.
   for (const std::string& sql : table.indexes) print_sql(sql);
   const std::string module = sql_module(table.sql), name = sql_quoted_name(table.name);
-  if (module == "fts5vocab") return kDone;  // it only shows another table
+  if (module == "fts5vocab") return kDone;  // a view of an FTS5 table, with no rows of its own
   int code = kDone;
   if (module == "fts5") {
     const auto settings =
@@ -150,7 +152,7 @@ int SqlShell::dump_rows(const DumpedTable& table, DumpProgress& progress) {
         insert += (i > 1 ? "," : "") + sql_literal(row.items[i]);
       print_sql(insert + ");");
       progress.bytes += insert.size();
-      if (progress.bytes > kDumpedAtOnce) {
+      if (progress.bytes > kDumpTransactionBytes) {
         print_sql("COMMIT;\nBEGIN TRANSACTION;");
         progress.bytes = 0;
       }
@@ -163,7 +165,7 @@ int SqlShell::dump_rows(const DumpedTable& table, DumpProgress& progress) {
   return kDone;
 }
 
-/// So that AUTOINCREMENT does not reuse ids.
+/// Dumps sqlite_sequence, so that AUTOINCREMENT does not reuse ids after a reload.
 int SqlShell::dump_sequences(std::span<const DumpedTable> tables) {
   int code = kDone;
   const auto rows =

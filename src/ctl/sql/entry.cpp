@@ -12,7 +12,8 @@ namespace ptwop::ctl {
 
 bool is_sql_shell(const Options& options) {
   const auto& words = options.words;
-  // With more words than it takes a verb was meant, and find_command says which.
+  // The shell takes at most CHANNEL and SQL. More arguments suggest a misspelled subcommand, which
+  // find_command() reports.
   return words.size() > 1 && words.size() <= 3 && words[0].text == "sql" &&
          !rpc::find_method("sql." + words[1].text);
 }
@@ -25,7 +26,7 @@ int run_sql(const Options& options, Output& out) {
                                   : first.text;
   SqlShell shell(options, channel, options.partition, out);
   if (options.words.size() > 2) return shell.run_all(options.words[2].text, "");
-  if (::isatty(STDIN_FILENO) == 1) return shell.talk();
+  if (::isatty(STDIN_FILENO) == 1) return shell.run_interactive();
   return shell.run_file(STDIN_FILENO, "standard input");
 }
 

@@ -1,14 +1,15 @@
-// `ptwopctl sql CHANNEL`: a shell for the databases of a channel.
+// The entry point of the SQL shell, `ptwopctl sql CHANNEL`.
 #pragma once
 #include "ctl/options.h"
 #include "ctl/output.h"
 
 namespace ptwop::ctl {
 
-/// `sql VERB …` is a method's command, whatever channels there are: `sql channel=exec` means one of
-/// that name.
+/// Whether the command line starts the shell rather than a method such as `sql exec`. Method names
+/// take precedence, so a channel named exec is written `sql channel=exec`.
 bool is_sql_shell(const Options& options);
-/// Returns the exit code.
+/// Runs the SQL argument, a script on standard input or an interactive session. Returns the exit
+/// code.
 int run_sql(const Options& options, Output& out);
 
 }  // namespace ptwop::ctl

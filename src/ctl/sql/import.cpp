@@ -22,7 +22,7 @@ constexpr size_t kRowsAtOnce = 1000, kBytesAtOnce = 256 << 10;
 struct ImportPlan {
   ImportLayout layout;
   ImportValues values;
-  uint64_t rows = 0;  ///< To be written.
+  uint64_t rows = 0;  ///< The number of rows to write.
   std::vector<std::string> notes;
 };
 
@@ -164,11 +164,12 @@ int SqlShell::import(std::span<const std::string> words, const SqlPiece& piece) 
     return kDone;
   }
   const auto options = parse_import_options(words);
-  if (!options) return mistake(piece.line, options.error().message, kUsage);
+  if (!options) return report_error(piece.line, options.error().message, kUsage);
   if (open_)
-    return mistake(piece.line,
-                   "A transaction is open, and .import has its own: COMMIT or ROLLBACK first.",
-                   kUsage);
+    return report_error(
+        piece.line,
+        "A transaction is open, but .import runs its own transactions: COMMIT or ROLLBACK first.",
+        kUsage);
   const std::string& table = options->table;
 
   int code = kDone;
@@ -185,7 +186,8 @@ int SqlShell::import(std::span<const std::string> words, const SqlPiece& piece) 
         {row.items[0].text, import_type(row.items[1].text), row.items[2].integer != 0});
 
   const auto plan = plan_import(*options, columns);
-  if (!plan) return mistake(piece.line, plan.error().message + " Nothing was written.", kUsage);
+  if (!plan)
+    return report_error(piece.line, plan.error().message + " Nothing was written.", kUsage);
   if (columns.empty()) {
     const std::vector<SqlStatement> create = {
         {fmt::format("CREATE TABLE {}({} TEXT)", sql_quoted_name(table),
@@ -202,20 +204,20 @@ int SqlShell::import(std::span<const std::string> words, const SqlPiece& piece) 
   if (!failure || counts.written > 0)
     for (const std::string& warning : plan->notes) warn(warning);
   if (failure) {
-    const std::string rest =
-        counts.uncertain == 0
-            ? ", the others are not. To go on"
-            : fmt::format(
-                  ". The next {} may have been written too, so check the table. If they "
-                  "were not, go on with",
-                  counts.uncertain);
-    return mistake(piece.line,
-                   fmt::format("{}\n{} of {} rows are in {}{}: {}", failure->message,
-                               plan->layout.skip + counts.written, plan->layout.skip + plan->rows,
-                               table, rest, resume_command(*options, *plan, counts.position)),
-                   failure->exit_code);
+    const std::string rest = counts.uncertain == 0
+                                 ? ", the others are not. To resume"
+                                 : fmt::format(
+                                       ". The next {} may have been written too, so check the "
+                                       "table. If they were not, resume with",
+                                       counts.uncertain);
+    return report_error(
+        piece.line,
+        fmt::format("{}\n{} of {} rows are in {}{}: {}", failure->message,
+                    plan->layout.skip + counts.written, plan->layout.skip + plan->rows, table, rest,
+                    resume_command(*options, *plan, counts.position)),
+        failure->exit_code);
   }
-  if (source_.talking || ::isatty(STDERR_FILENO) == 1)
+  if (source_.at_prompt || ::isatty(STDERR_FILENO) == 1)
     note(fmt::format("Imported {} row{} into {}.", counts.written, counts.written == 1 ? "" : "s",
                      table));
   return kDone;

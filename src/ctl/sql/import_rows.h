@@ -32,9 +32,10 @@ class ImportRows {
   const ImportOptions& options_;
   const ImportLayout& layout_;
   uint64_t position_ = 0, empty_rows_ = 0;
-  size_t width_ = 0, width_line_ = 0;  ///< Of the first data row.
+  size_t width_ = 0, width_line_ = 0;  ///< The first data row's number of cells, and its line.
   size_t first_empty_line_ = 0;
-  size_t totals_line_ = 0;  ///< Of the last row returned, if it looks like a row of totals.
+  /// The line of the last row returned if it looks like a row of totals, else 0.
+  size_t totals_line_ = 0;
 };
 
 }  // namespace ptwop::ctl

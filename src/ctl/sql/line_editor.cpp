@@ -27,7 +27,8 @@ namespace {
 
 constexpr size_t kHistoryBytesMax = 1 << 20;
 
-/// One line an entry, appended as it is typed: several shells can run, and a kill loses nothing.
+/// The history file, with one entry per line. Each entry is appended at once, so several shells can
+/// share the file and a killed shell loses nothing.
 class HistoryFile {
  public:
   explicit HistoryFile(std::string path) : path_(std::move(path)) {}
@@ -40,7 +41,7 @@ class HistoryFile {
     std::string text(file->size(), '\0');
     const auto size = file->read(text.data(), text.size());
     text.resize(size ? *size : 0);
-    if (text.size() > kHistoryBytesMax) {  // the newer half
+    if (text.size() > kHistoryBytesMax) {  // keep only the newer half
       text.erase(0, text.find('\n', text.size() - kHistoryBytesMax / 2) + 1);
       if (auto fresh = files::NewFile::make(path_); fresh && fresh->write(text))
         (void)fresh->finish();
@@ -63,7 +64,7 @@ class HistoryFile {
     file_ = files::Fd(
         ::open(path_.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600));
     if (file_ && ::fchmod(file_.get(), 0600) == 0) return;
-    note("What you type is not kept: " + path_ + ": " + std::strerror(errno) + ".");
+    note("The history cannot be saved: " + path_ + ": " + std::strerror(errno) + ".");
     path_.clear();
   }
 
@@ -77,7 +78,7 @@ class HistoryFile {
 
 struct LineEditor::Impl {
   Impl(std::string path, Complete its) : file(std::move(path)), complete(std::move(its)) {
-    // Else what is no ASCII could not be typed.
+    // libedit needs a UTF-8 locale to accept non-ASCII input.
     if (!std::setlocale(LC_CTYPE, "") || std::strcmp(::nl_langinfo(CODESET), "UTF-8") != 0)
       std::setlocale(LC_CTYPE, "C.UTF-8");
     edit = ::el_init("ptwopctl", stdin, ::isatty(STDOUT_FILENO) == 1 ? stdout : stderr, stderr);
@@ -95,9 +96,10 @@ struct LineEditor::Impl {
     ::el_set(edit, EL_ADDFN, "complete-sql", "Complete the word", &Impl::on_tab);
     ::el_set(edit, EL_BIND, "^I", "complete-sql", nullptr);
     ::el_set(edit, EL_BIND, "^R", "em-inc-search-prev", nullptr);
-    // Typed like any key: a signal that comes just before a read begins would not end it.
+    // Handle Ctrl-C as a key, not as SIGINT: a signal that arrives just before read() would not
+    // interrupt it.
     ::el_set(edit, EL_SETTY, "-d", "-intr", "intr=", nullptr);
-    ::el_set(edit, EL_ADDFN, "interrupt", "Drop what was typed", &Impl::on_interrupt);
+    ::el_set(edit, EL_ADDFN, "interrupt", "Discard the input", &Impl::on_interrupt);
     ::el_set(edit, EL_BIND, "^C", "interrupt", nullptr);
     ::el_source(edit, nullptr);  // ~/.editrc, as in other programs
   }
@@ -126,13 +128,13 @@ struct LineEditor::Impl {
     size_t begin = before.size();
     const std::vector<std::string> found = of(edit).complete(before, begin);
     if (found.empty()) return CC_ERROR;
-    // What all have in common. It may be written otherwise than what was typed.
+    // The longest common prefix of the candidates. Its case may differ from the typed text.
     std::string common = found.front();
     for (const std::string& one : found)
       while (!one.starts_with(common)) common.pop_back();
     while (!common.empty() && (static_cast<unsigned char>(common.back()) & 0xc0) == 0x80 &&
            found.size() > 1)
-      common.pop_back();  // no half of a character
+      common.pop_back();  // do not split a UTF-8 character
     if (found.size() == 1 && !common.ends_with('/')) common += ' ';
     const size_t typed = before.size() - begin;
     if (common.size() > typed) {
@@ -164,24 +166,25 @@ struct LineEditor::Impl {
   ::History* history = nullptr;
 };
 
-LineEditor::Came LineEditor::read(const std::string& prompt, std::string& line) {
-  if (!impl_->edit) return Came::end;
+LineEditor::Outcome LineEditor::read(const std::string& prompt, std::string& line) {
+  if (!impl_->edit) return Outcome::end;
   impl_->prompt = prompt;
   int count = 0;
-  // Else it does that after the prompt, and a Ctrl-D that comes in between is lost.
+  // Enter raw mode now. libedit would do so after printing the prompt, and lose a Ctrl-D typed in
+  // between.
   ::el_set(impl_->edit, EL_PREP_TERM, 1);
   impl_->interrupted = false;
   errno = 0;
   const char* const typed = ::el_gets(impl_->edit, &count);
-  if (impl_->interrupted || (!typed && errno == EINTR)) return Came::interrupted;
-  if (!typed || count <= 0) return Came::end;
+  if (impl_->interrupted || (!typed && errno == EINTR)) return Outcome::interrupted;
+  if (!typed || count <= 0) return Outcome::end;
   line.assign(typed, static_cast<size_t>(count));
   while (line.ends_with('\n') || line.ends_with('\r')) line.pop_back();
-  if (line.empty() || line.starts_with(' ')) return Came::line;
+  if (line.empty() || line.starts_with(' ')) return Outcome::line;
   HistEvent event;
   ::history(impl_->history, &event, H_ENTER, line.c_str());
   impl_->file.add(line);
-  return Came::line;
+  return Outcome::line;
 }
 
 #else
@@ -191,15 +194,15 @@ struct LineEditor::Impl {
   HistoryFile file;
 };
 
-/// As the terminal edits it.
-LineEditor::Came LineEditor::read(const std::string& prompt, std::string& line) {
+/// The fallback without libedit: only the terminal's own line editing is available.
+LineEditor::Outcome LineEditor::read(const std::string& prompt, std::string& line) {
   std::fputs(prompt.c_str(), stderr);
   line.clear();
   for (char c = 0;;) {
     const ssize_t got = ::read(STDIN_FILENO, &c, 1);
-    if (got < 0 && errno == EINTR) return Came::interrupted;
-    if (got <= 0) return Came::end;
-    if (c == '\n') return Came::line;
+    if (got < 0 && errno == EINTR) return Outcome::interrupted;
+    if (got <= 0) return Outcome::end;
+    if (c == '\n') return Outcome::line;
     line += c;
   }
 }

@@ -1,4 +1,4 @@
-// Lines that somebody types at a prompt: editing, history and completion, by libedit.
+// Reads lines at a prompt, with editing, history and completion from libedit.
 #pragma once
 #include <cstdint>
 #include <functional>
@@ -11,18 +11,21 @@ namespace ptwop::ctl {
 
 class LineEditor {
  public:
-  /// What can stand for the last word of the line up to the cursor, and where that word begins.
+  /// Returns the completions for the last word of `before`, the text left of the cursor. Sets
+  /// `begin` to that word's offset.
   using Complete = std::function<std::vector<std::string>(std::string_view before, size_t& begin)>;
 
-  /// `history`: a file for its owner alone; "": none is kept. It is made, with its folder.
+  /// `history` is the path of the history file, or "" to save none. The file (mode 0600) and its
+  /// folder are created if needed.
   LineEditor(std::string history, Complete complete);
   ~LineEditor();
   LineEditor(const LineEditor&) = delete;
   LineEditor& operator=(const LineEditor&) = delete;
 
-  enum class Came : uint8_t { line, interrupted, end };
-  /// `line` without its end. What begins with a blank is not kept in the history.
-  Came read(const std::string& prompt, std::string& line);
+  enum class Outcome : uint8_t { line, interrupted, end };
+  /// Reads one line into `line`, without the line end. Lines that begin with a space are not added
+  /// to the history.
+  Outcome read(const std::string& prompt, std::string& line);
 
  private:
   struct Impl;

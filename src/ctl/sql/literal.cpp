@@ -13,7 +13,8 @@
 namespace ptwop::ctl {
 namespace {
 
-/// Each one deepens the expression, and SQLite limits the depth.
+/// Text with more control characters than this is written in hex. Each `||char(N)||` deepens the
+/// expression, and SQLite limits the depth.
 constexpr ptrdiff_t kControlCharactersMax = 100;
 
 /// SQLite rounds some decimal numbers wrongly. Powers of two scale an integer without rounding.

@@ -25,7 +25,7 @@ constexpr std::array<std::pair<std::string_view, SqlMode>, 8> kModes = {
      {"json", SqlMode::json},
      {"line", SqlMode::line}}};
 
-/// What a grid is drawn with.
+/// The characters that draw a table's borders.
 struct Border {
   std::string_view side, flat;
   std::array<std::string_view, 3> top, middle, bottom;  ///< Left, between, right.
@@ -52,7 +52,7 @@ std::vector<size_t> widths_of(const Lines& lines) {
   return widths;
 }
 
-/// `lines`: the first is the headings'.
+/// Formats aligned columns. `lines[0]` holds the column names.
 std::string columns_text(const Lines& lines, bool headings) {
   const std::vector<size_t> widths =
       widths_of(headings ? lines : Lines(lines.begin() + 1, lines.end()));
@@ -131,7 +131,7 @@ std::string objects_text(const json::Value& answer) {
   return out + "]\n";
 }
 
-/// Bytes as SQL writes them.
+/// Formats one cell. NULL is empty, and a blob is a hex literal such as x'00ff'.
 std::string cell_text(const json::Value& value) {
   if (value.is(json::Kind::null)) return "";
   if (value.is(json::Kind::string)) return value.text;
@@ -158,7 +158,8 @@ std::string sql_rows(const json::Value& answer, SqlMode mode, bool headings, boo
     const std::string bytes = raw_text(rows[0].items[0]);
     return terminal ? clean_lines(bytes) : bytes;
   }
-  // A line end would break what stands in columns, also in a file.
+  // Aligned modes escape control characters even in a file, because a newline would break the
+  // layout.
   const bool as_is = !terminal && (mode == SqlMode::list || mode == SqlMode::raw);
   Lines lines(1);
   const auto shown = [&](const std::string& text) { return as_is ? text : clean(text); };

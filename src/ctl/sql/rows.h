@@ -1,4 +1,4 @@
-// Rows as the SQL shell shows them.
+// The SQL shell's output formats.
 #pragma once
 #include <cstdint>
 #include <optional>
@@ -11,27 +11,27 @@
 namespace ptwop::ctl {
 
 enum class SqlMode : uint8_t {
-  answer, /* one line of JSON, as the daemon answered */
-  list,   /* cells with | between them */
+  answer,  ///< The daemon's result as one line of JSON.
+  list,    ///< Cells separated by |.
   column,
   table,
   box,
   csv,
   spreadsheet,
-  json, /* an object a row */
-  line, /* a line a cell */
-  raw,  /* as list, but without headings, and bytes as they are */
+  json,  ///< One JSON object per row.
+  line,  ///< One line per cell.
+  raw,   ///< Like `list`, but without column names. A single blob is printed unchanged.
 };
 
-/// What `.mode` takes; nothing: none is called so.
+/// Parses the argument of `.mode`. Returns nothing for an unknown name.
 std::optional<SqlMode> sql_mode(std::string_view name);
 
-/// What sql.query answered. For a `terminal` nothing in it acts on one. `csv` formats the two CSV
-/// modes; pass the same writer for all results of one output.
+/// Formats a result of sql.query. If `terminal` is set, control characters are escaped. `csv`
+/// formats the two CSV modes; pass the same writer for all results of one output.
 std::string sql_rows(const json::Value& answer, SqlMode mode, bool headings, bool terminal,
                      CsvWriter& csv);
 
-/// Words beside each other, as many as fit.
+/// Lays out `words` like ls(1), in as many columns as fit into a width of `columns` characters.
 std::string in_columns(const std::vector<std::string>& words, size_t columns);
 
 }  // namespace ptwop::ctl

@@ -10,8 +10,8 @@
 namespace ptwop::ctl {
 namespace {
 
-constexpr int64_t kAskedRowsMax = 100'000;  // rpc-schema/sql.json
-constexpr uint64_t kGlanceMs = 1'000, kAwayMs = 10'000;
+constexpr int64_t kQueryRowsMax = 100'000;  // rpc-schema/sql.json
+constexpr uint64_t kStaleQueryTimeoutMs = 1'000, kReconnectWaitMs = 10'000;
 constexpr int kTriesMax = 3;
 
 volatile std::sig_atomic_t interrupted = 0;
@@ -20,7 +20,7 @@ volatile std::sig_atomic_t interrupted = 0;
 
 Interruptible::Interruptible() {
   struct sigaction action {};
-  action.sa_handler = [](int) { interrupted = 1; };  // without SA_RESTART: it ends a read
+  action.sa_handler = [](int) { interrupted = 1; };  // no SA_RESTART, so it interrupts read()
   ::sigaction(SIGINT, &action, nullptr);
 }
 Interruptible::~Interruptible() { std::signal(SIGINT, SIG_DFL); }
@@ -30,7 +30,7 @@ SqlSession::SqlSession(const Options& options, std::string channel, std::string 
     : options_(options),
       channel_(std::move(channel)),
       partition_(std::move(partition)),
-      // The daemon's own answer says more than none.
+      // Let the daemon time out first, because its error is more informative.
       timeout_ms_(options.timeout_ms ? std::max<uint64_t>(1, *options.timeout_ms / 10 * 9)
                                      : kTimeoutDefaultMs) {}
 
@@ -57,32 +57,33 @@ Result<Answer> SqlSession::call(std::string_view method, const json::Value& para
     connection_->client().stop_when(&interrupted);
   }
   auto answer = connection_->call(method, params, timeout_ms_);
-  if (!answer) connection_.reset();  // the daemon gives up what nobody waits for
+  if (!answer) connection_.reset();  // closing the connection cancels the request
   if (!answer && interrupted) return fail(Code::shutting_down, "Interrupted.");
   return answer;
 }
 
-Result<Answer> SqlSession::ask(std::string_view sql, const json::Value* args) {
+Result<Answer> SqlSession::query(std::string_view sql, const json::Value* args) {
   json::Value params = database();
   set(params, "sql", text_value(std::string(sql)));
   if (args) set(params, "args", *args);
-  set(params, "limit", integer_value(kAskedRowsMax));
+  set(params, "limit", integer_value(kQueryRowsMax));
   if (!state_.members.empty() && partition_ != "*") set(params, "session", state_);
   add_timeout(params);
   const bool first = !connection_;
   auto answer = call("sql.query", params);
-  // It changes nothing: where the daemon was started anew, ask that one.
+  // The daemon may have restarted since the last request. A query is safe to retry on a new
+  // connection.
   if (!answer && !first && !interrupted && answer.error().code == Code::internal)
     answer = call("sql.query", params);
   return answer;
 }
 
-Result<Answer> SqlSession::glance(std::string_view sql) {
+Result<Answer> SqlSession::query_stale(std::string_view sql) {
   json::Value params = database();
   set(params, "sql", text_value(std::string(sql)));
   set(params, "stale", boolean_value(true));
-  set(params, "limit", integer_value(kAskedRowsMax));
-  set(params, "timeout_ms", integer_value(kGlanceMs));
+  set(params, "limit", integer_value(kQueryRowsMax));
+  set(params, "timeout_ms", integer_value(kStaleQueryTimeoutMs));
   return call("sql.query", params);
 }
 
@@ -95,7 +96,7 @@ Result<Answer> SqlSession::write(const std::vector<SqlStatement>& statements) {
 Result<Answer> SqlSession::execute(json::Value statements, const json::Value& state) {
   json::Value params = database();
   set(params, "statements", std::move(statements));
-  set(params, "request", text_value(random_id()));  // the same is never carried out twice
+  set(params, "request", text_value(random_id()));  // an idempotency key makes retries safe
   set(params, "session", state);
   add_timeout(params);
   bool sent = connection_.has_value();
@@ -104,11 +105,13 @@ Result<Answer> SqlSession::execute(json::Value statements, const json::Value& st
     if (answer) update_state(answer->body);
     sent = sent || connection_.has_value();
     if (interrupted && !answer)
-      return fail(Code::shutting_down, "Interrupted. Whether it was written is not known: look.");
+      return fail(
+          Code::shutting_down,
+          "Interrupted. The write may or may not have been committed: check before you repeat it.");
     const bool lost = !answer && sent && answer.error().code != Code::invalid_params;
     if ((!lost && !says(answer, Code::outcome_unknown)) || interrupted || i == kTriesMax)
       return answer;
-    options_.wait_ms = std::max(options_.wait_ms.value_or(0), kAwayMs);
+    options_.wait_ms = std::max(options_.wait_ms.value_or(0), kReconnectWaitMs);
   }
 }
 

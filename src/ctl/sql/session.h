@@ -1,4 +1,4 @@
-// What the SQL shell asks of the daemon, one database of a channel at a time.
+// The SQL shell's connection to one partition of a channel.
 #pragma once
 #include <optional>
 #include <string>
@@ -12,20 +12,21 @@ namespace ptwop::ctl {
 struct SqlStatement {
   std::string sql;
   std::optional<json::Value> args;
-  size_t line = 0;  ///< Where it stands.
+  size_t line = 0;  ///< The line on which the statement begins.
 };
 
-/// Connects when it is asked something, and again after the daemon was away. An Answer that is not
-/// `ok` is the daemon's error; a Result's error says what became of the request.
+/// Connects on first use, and reconnects after the connection is lost. An error from the daemon is
+/// an Answer that is not `ok`. A failed Result means that no response arrived; its message says
+/// whether the request may have taken effect.
 class SqlSession {
  public:
   SqlSession(const Options& options, std::string channel, std::string partition);
 
-  Result<Answer> ask(std::string_view sql, const json::Value* args = nullptr);
-  /// For completion: what is here, and at once or not at all.
-  Result<Answer> glance(std::string_view sql);
-  /// One transaction, all or nothing. Where the answer was lost it asks once more what became of
-  /// it.
+  Result<Answer> query(std::string_view sql, const json::Value* args = nullptr);
+  /// A stale read of the local replica with a short timeout, for tab completion.
+  Result<Answer> query_stale(std::string_view sql);
+  /// Commits `statements` as one transaction. If they fit into one request and its outcome is
+  /// unknown, retries with the same idempotency key.
   Result<Answer> write(const std::vector<SqlStatement>& statements);
   Result<Answer> partitions(const std::string& after);
 
@@ -34,7 +35,7 @@ class SqlSession {
 
   /// What SQLite keeps per connection, as the `session` of rpc-schema/sql.json.
   const json::Value& state() const { return state_; }
-  /// Takes it from a result of sql.exec.
+  /// Updates state() from a result of sql.exec.
   void update_state(const json::Value& result);
   void set_foreign_keys(bool on);
 
@@ -54,7 +55,7 @@ class SqlSession {
   json::Value state_{.kind = json::Kind::object};
 };
 
-/// As long as one is there Ctrl-C ends a request, and not the program.
+/// While an instance exists, Ctrl-C cancels the current request instead of terminating the program.
 class Interruptible {
  public:
   Interruptible();
@@ -62,7 +63,7 @@ class Interruptible {
   Interruptible(const Interruptible&) = delete;
   Interruptible& operator=(const Interruptible&) = delete;
 };
-/// It was typed since the last time that this was called.
+/// Whether Ctrl-C was pressed since the last call.
 bool was_interrupted();
 
 }  // namespace ptwop::ctl

@@ -28,16 +28,17 @@ constexpr std::string_view kNamesSql =
     "in ('table', 'view')";
 constexpr std::string_view kNothingWritten = "Nothing was written.";
 constexpr std::string_view kRowsMissing =
-    "There are more rows than one answer holds: the others are missing. Ask for them by WHERE, or "
+    "The result exceeds one response, so the remaining rows are missing. Fetch them with WHERE, or "
     "with LIMIT and OFFSET.";
-constexpr size_t kWaitingMax = 1000, kWaitingBytesMax = 128 << 10;
+constexpr size_t kBatchStatementsMax = 1000, kBatchBytesMax = 128 << 10;
 
 bool has_input(int fd) {
   pollfd ready{fd, POLLIN, 0};
   return ::poll(&ready, 1, 0) > 0;
 }
 
-/// Not in the daemon's folder, which is ~/.local/state/ptwop.
+/// Returns the history file's path, or "" if there is no home folder. It is outside the daemon's
+/// data folder, ~/.local/state/ptwop.
 std::string history_path() {
   const char* const state = std::getenv("XDG_STATE_HOME");
   if (state && *state == '/') return std::string(state) + "/ptwopctl/sql_history";
@@ -51,7 +52,8 @@ SqlMode mode_of(const Options& options, const Output& out) {
   return options.json || !out.terminal() ? SqlMode::answer : SqlMode::column;
 }
 
-/// The line of a statement's mistake, which is so many characters behind its beginning.
+/// Returns the script line of the character at `offset` in the statement. `offset` counts
+/// characters, not bytes.
 size_t line_of(const SqlStatement& statement, int64_t offset) {
   size_t line = statement.line;
   for (const char c : statement.sql) {
@@ -61,7 +63,7 @@ size_t line_of(const SqlStatement& statement, int64_t offset) {
   return line;
 }
 
-/// Without "Statement 3: ", where its line is named.
+/// Strips a prefix such as "Statement 3: ". The shell reports the line number instead.
 std::string without_number(std::string_view message) {
   constexpr std::string_view kStatement = "Statement ";
   const size_t colon = message.find(": ");
@@ -77,17 +79,16 @@ SqlShell::SqlShell(const Options& options, std::string channel, std::string part
       out_(out),
       mode_(mode_of(options, out)) {}
 
-// --- where statements come from
-// -------------------------------------------------------------------
+// --- Input sources ---
 
-int SqlShell::talk() {
-  source_.talking = interactive_ = true;
-  // Better now than after a statement over many lines.
+int SqlShell::run_interactive() {
+  source_.at_prompt = interactive_ = true;
+  // Check the connection and the channel now, before the user types a long statement.
   if (const auto known = session_.partitions(""); !known || !known->ok)
     return failed(known, {}, "");
   const std::string name = clean(session_.channel()) +
                            (session_.partition().empty() ? "" : "/" + clean(session_.partition()));
-  note(fmt::format("{}: statements end with a semicolon; .help shows the commands, .quit ends.",
+  note(fmt::format("{}: end statements with a semicolon. .help lists the commands, .quit exits.",
                    name));
   LineEditor editor(history_path(), [this](std::string_view before, size_t& begin) {
     return complete(before, begin);
@@ -101,20 +102,20 @@ int SqlShell::talk() {
     const std::string prompt =
         text.begun() ? std::string(size - std::min<size_t>(size, 5), ' ') + "...> " : first;
     std::string line;
-    const LineEditor::Came came = editor.read(prompt, line);
-    if (came == LineEditor::Came::end) break;
-    if (came == LineEditor::Came::interrupted) {
+    const LineEditor::Outcome input = editor.read(prompt, line);
+    if (input == LineEditor::Outcome::end) break;
+    if (input == LineEditor::Outcome::interrupted) {
       text.clear();
       note("");
       continue;
     }
     text.add(line + '\n');
     if (run_pieces(text) != kDone) text.clear();
-    if (open_) open_->transaction.release();  // a command may have run it
+    if (open_) open_->transaction.release();  // a dot command may have left it open in the daemon
     if (!out_.flush()) return kFailed;
   }
   if (!quit_) note("");
-  if (open_) note("The transaction had no COMMIT: nothing of it was written.");
+  if (open_) note("The open transaction was rolled back. Nothing in it was written.");
   return kDone;
 }
 
@@ -129,22 +130,23 @@ int SqlShell::run_file(int fd, const std::string& source) {
   const Source before = std::exchange(source_, {source, false});
   SqlText text;
   Decoder decoder(Decoder::Mode::verbatim);
-  std::string chunk(64 << 10, '\0'), came;
+  std::string chunk(64 << 10, '\0'), input;
   int code = kDone;
   while (code == kDone && !quit_) {
     // The producer may be waiting for the rows of its last statement.
-    if (!has_input(fd)) code = open_ && open_->rows_pending ? run_pending() : write_waiting();
+    if (!has_input(fd)) code = open_ && open_->rows_pending ? run_pending() : flush_batch();
     if (code != kDone) break;
     const ssize_t size = ::read(fd, chunk.data(), chunk.size());
     if (size < 0 && errno == EINTR && !was_interrupted()) continue;
     if (size < 0) {
-      code = mistake(0, fmt::format("It cannot be read: {}.", std::strerror(errno)), kUsage);
+      code = report_error(0, fmt::format("The input cannot be read: {}.", std::strerror(errno)),
+                          kUsage);
       break;
     }
-    came.clear();
-    const auto done = size > 0 ? decoder.add({chunk.data(), static_cast<size_t>(size)}, came)
-                               : decoder.finish(came);
-    text.add(came);
+    input.clear();
+    const auto done = size > 0 ? decoder.add({chunk.data(), static_cast<size_t>(size)}, input)
+                               : decoder.finish(input);
+    text.add(input);
     code = run_pieces(text);
     if (!done && code == kDone && !quit_) code = unreadable(text.line(), done.error().message);
     if (size == 0) break;
@@ -166,35 +168,36 @@ int SqlShell::run_pieces(SqlText& text) {
 
 /// Refuses input that cannot be read as SQL, after writing the statements before it.
 int SqlShell::unreadable(size_t line, const std::string& why) {
-  if (const int code = write_waiting(); code != kDone) return code;
-  const bool abandoned = open_ && !source_.talking;
-  return mistake(line, why + (abandoned ? " The open transaction was not committed." : ""), kUsage);
+  if (const int code = flush_batch(); code != kDone) return code;
+  const bool abandoned = open_ && !source_.at_prompt;
+  return report_error(line, why + (abandoned ? " The open transaction was not committed." : ""),
+                      kUsage);
 }
 
-/// What is there is all.
+/// Handles the end of the input: runs the remaining statements, and reports an unclosed quote,
+/// comment or transaction.
 int SqlShell::finish(SqlText& text) {
   text.finish();
   if (const int code = run_pieces(text); code != kDone) return code;
-  if (const int code = write_waiting(); code != kDone) return code;
+  if (const int code = flush_batch(); code != kDone) return code;
   if (!quit_ && text.never_closed())
-    return mistake(text.line(),
-                   "A text or a comment is opened there and never closed: it was not run.", kUsage);
-  // In a file that a person reads in, it is theirs to end.
+    return report_error(
+        text.line(), "A string or comment is never closed, so the statement was not run.", kUsage);
+  // A file run by .read may leave its transaction open for the caller to finish.
   return !open_ || depth_ > 0 ? kDone : abandon();
 }
 
-// --- statements
-// -----------------------------------------------------------------------------------
+// --- Statements ---
 
 int SqlShell::run(const SqlPiece& piece) {
-  const SqlKind kind = piece.command ? SqlKind::ask : sql_kind(piece.text);
+  const SqlKind kind = piece.command ? SqlKind::query : sql_kind(piece.text);
   if (kind == SqlKind::write && !open_ && !source_.name.empty() && sql_can_be_batched(piece.text)) {
-    waiting_.push_back({piece.text, {}, piece.line});
-    waiting_bytes_ += piece.text.size();
-    const bool many = waiting_.size() >= kWaitingMax || waiting_bytes_ >= kWaitingBytesMax;
-    return many ? write_waiting() : kDone;
+    batch_.push_back({piece.text, {}, piece.line});
+    batch_bytes_ += piece.text.size();
+    const bool many = batch_.size() >= kBatchStatementsMax || batch_bytes_ >= kBatchBytesMax;
+    return many ? flush_batch() : kDone;
   }
-  if (const int code = write_waiting(); code != kDone) return code;
+  if (const int code = flush_batch(); code != kDone) return code;
   if (piece.command) {
     const int code = run_pending();
     return code == kDone ? command(piece) : code;
@@ -219,17 +222,17 @@ int SqlShell::run(const SqlPiece& piece) {
       return edit_schema(kind, piece);
     default:
       if (open_) return add(piece);
-      return kind == SqlKind::ask ? ask(piece) : write(piece);
+      return kind == SqlKind::query ? query(piece) : write(piece);
   }
 }
 
-int SqlShell::ask(const SqlPiece& piece) {
-  const auto answer = session_.ask(piece.text);
-  const SqlStatement its{piece.text, {}, piece.line};
-  if (!answer || !answer->ok) return failed(answer, {&its, 1}, "");
+int SqlShell::query(const SqlPiece& piece) {
+  const auto answer = session_.query(piece.text);
+  const SqlStatement statement{piece.text, {}, piece.line};
+  if (!answer || !answer->ok) return failed(answer, {&statement, 1}, "");
   show(answer->body);
   if (!member_true(answer->body, "more")) return kDone;
-  return mistake(piece.line, kRowsMissing);
+  return report_error(piece.line, kRowsMissing);
 }
 
 int SqlShell::write(const SqlPiece& piece) {
@@ -237,30 +240,32 @@ int SqlShell::write(const SqlPiece& piece) {
   const auto answer = session_.write(statements);
   if (!answer || !answer->ok) return failed(answer, statements, kNothingWritten);
   const json::Value& result = member(answer->body, "results").items.back();
-  if (source_.talking && !result.find("columns") && !sql_defines(piece.text))
+  if (source_.at_prompt && !result.find("columns") && !sql_defines(piece.text))
     note(rows_changed(result));
   return show_results(answer->body, piece.line, "The statement was committed.");
 }
 
-int SqlShell::write_waiting() {
-  waiting_bytes_ = 0;
-  const std::vector<SqlStatement> statements = std::exchange(waiting_, {});
+int SqlShell::flush_batch() {
+  batch_bytes_ = 0;
+  const std::vector<SqlStatement> statements = std::exchange(batch_, {});
   return statements.empty() ? kDone : write_all(statements);
 }
 
-/// In one transaction where that goes, and else in several: up to the first mistake all is written.
+/// Commits `statements` in one transaction if possible. If a statement fails, or the batch is too
+/// large or too slow, splits the batch, so that all statements before the first error are
+/// committed.
 int SqlShell::write_all(std::span<const SqlStatement> statements) {
   const auto answer = session_.write({statements.begin(), statements.end()});
   if (answer && answer->ok)
     return show_results(answer->body, statements.back().line,
                         "The statements up to this line were committed.");
   const auto why = static_cast<Code>(answer ? member_integer(answer->body, "code") : 0);
-  const bool its_own =
+  const bool statement_error =
       why == Code::invalid_params || why == Code::too_large || why == Code::timed_out;
   const json::Value* const number =
-      its_own ? member(answer->body, "data").find("statement") : nullptr;
+      statement_error ? member(answer->body, "data").find("statement") : nullptr;
   const size_t good = number ? static_cast<size_t>(number->integer) - 1 : statements.size() / 2;
-  if (!its_own || good == 0 || good >= statements.size())
+  if (!statement_error || good == 0 || good >= statements.size())
     return failed(answer, statements, kNothingWritten);
   const int code = write_all(statements.first(good));
   return code == kDone ? write_all(statements.subspan(good)) : code;
@@ -268,32 +273,32 @@ int SqlShell::write_all(std::span<const SqlStatement> statements) {
 
 int SqlShell::set_foreign_keys(const SqlPiece& piece) {
   const std::optional<bool> on = sql_pragma_flag(piece.text);
-  if (!on) return mistake(piece.line, "PRAGMA foreign_keys takes ON or OFF.");
+  if (!on) return report_error(piece.line, "PRAGMA foreign_keys takes ON or OFF.");
   session_.set_foreign_keys(*on);
   return open_ ? add(piece) : kDone;
 }
 
-/// In steps, as a transaction changes 32 MiB at most; ends when one frees nothing more.
+/// Vacuums in steps, because a transaction may change at most 32 MiB. Stops when a step frees no
+/// pages.
 int SqlShell::vacuum(const SqlPiece& piece) {
-  if (open_) return mistake(piece.line, "VACUUM is for when no transaction is open.");
+  if (open_) return report_error(piece.line, "VACUUM cannot run inside a transaction.");
   const std::vector<SqlStatement> step{{"PRAGMA incremental_vacuum(1000)", {}, piece.line}};
   for (int64_t before = 0;;) {
-    const auto free = session_.ask("PRAGMA freelist_count");
+    const auto free = session_.query("PRAGMA freelist_count");
     if (!free || !free->ok) return failed(free, step, "");
     const int64_t now = member(free->body, "rows").items[0].items[0].integer;
     if (now == before) return kDone;
     before = now;
     const auto answer = session_.write(step);
-    if (!answer || !answer->ok) return failed(answer, step, "Steps before it are done.");
+    if (!answer || !answer->ok) return failed(answer, step, "Earlier VACUUM steps were committed.");
   }
 }
 
-// --- what is said
-// ---------------------------------------------------------------------------------
+// --- Output and errors ---
 
 void SqlShell::show(const json::Value& answer) {
   out_.write(sql_rows(answer, mode_, headings_, out_.terminal(), csv_));
-  out_.flush();  // what is said about it stands below it
+  out_.flush();  // so that messages on stderr appear after the rows
 }
 
 int SqlShell::show_results(const json::Value& answer, size_t line, std::string_view outcome) {
@@ -303,7 +308,8 @@ int SqlShell::show_results(const json::Value& answer, size_t line, std::string_v
     cut_off = cut_off || member_true(result, "more");
   }
   if (!cut_off) return kDone;
-  return mistake(line, fmt::format("{}{}{}", kRowsMissing, outcome.empty() ? "" : " ", outcome));
+  return report_error(line,
+                      fmt::format("{}{}{}", kRowsMissing, outcome.empty() ? "" : " ", outcome));
 }
 
 void SqlShell::print_sql(const std::string& sql) {
@@ -315,22 +321,24 @@ std::string SqlShell::rows_changed(const json::Value& result) {
   return count == 1 ? "1 row changed." : fmt::format("{} rows changed.", count);
 }
 
-int SqlShell::mistake(size_t line, std::string_view what, int code) {
+int SqlShell::report_error(size_t line, std::string_view what, int code) {
   out_.flush();
-  if (source_.talking)
+  if (source_.at_prompt)
     note(what);
   else if (source_.name.empty() || line == 0)
     complain(source_.name.empty() ? std::string(what) : fmt::format("{}: {}", source_.name, what));
   else
-    complain(fmt::format("{}, line {}: {}\nWhat stands before it was run, nothing after it.",
-                         source_.name, line, what));
-  if (open_ && !source_.talking && !interactive_)
-    note("Nothing of the open transaction was written.");
+    complain(
+        fmt::format("{}, line {}: {}\n"
+                    "The script stopped here. Earlier statements were run, later ones were not.",
+                    source_.name, line, what));
+  if (open_ && !source_.at_prompt && !interactive_)
+    note("Nothing in the open transaction was written.");
   return code;
 }
 
 int SqlShell::refused(const json::Value& error, std::span<const SqlStatement> statements,
-                      std::string_view kept, std::string_view advice) {
+                      std::string_view outcome, std::string_view advice) {
   const json::Value& data = member(error, "data");
   const auto code =
       static_cast<Code>(member_integer(error, "code", static_cast<int>(Code::internal)));
@@ -339,23 +347,23 @@ int SqlShell::refused(const json::Value& error, std::span<const SqlStatement> st
   if (number >= 1 && number <= statements.size())
     line = line_of(statements[number - 1], member_integer(data, "offset"));
   std::string what = without_number(member_text(error, "message"));
-  if (!kept.empty() && what.find("othing was ") == what.npos && code != Code::outcome_unknown)
-    what += ' ' + std::string(kept);
+  if (!outcome.empty() && what.find("othing was ") == what.npos && code != Code::outcome_unknown)
+    what += ' ' + std::string(outcome);
   if (code == Code::too_large && number >= 1 && number <= statements.size() &&
       sql_makes_index(statements[number - 1].sql))
-    what += " An index is made before its table has many rows.";
+    what += " Create the index before loading the table's rows.";
   if (!advice.empty()) what += '\n' + std::string(advice);
   if (const std::string_view next = next_step(code); !next.empty())
     what += '\n' + std::string(next);
-  return mistake(line, what, error_row(code).exit_code);
+  return report_error(line, what, error_row(code).exit_code);
 }
 
 int SqlShell::failed(const Result<Answer>& answer, std::span<const SqlStatement> statements,
-                     std::string_view kept, std::string_view advice) {
-  if (answer) return refused(answer->body, statements, kept, advice);
+                     std::string_view outcome, std::string_view advice) {
+  if (answer) return refused(answer->body, statements, outcome, advice);
   const Error& error = answer.error();
-  return mistake(statements.empty() ? 0 : statements.front().line, error.message,
-                 error.code == Code::invalid_params ? kUsage : kUnreachable);
+  return report_error(statements.empty() ? 0 : statements.front().line, error.message,
+                      error.code == Code::invalid_params ? kUsage : kUnreachable);
 }
 
 std::vector<std::string> SqlShell::complete(std::string_view before, size_t& begin) {
@@ -371,9 +379,9 @@ std::vector<std::string> SqlShell::complete(std::string_view before, size_t& beg
   std::vector<std::string> names, commands;
   for (const SqlCommand& command : sql_commands()) commands.emplace_back(command.name);
   if (before.empty() || before[begin < before.size() ? begin : 0] != '.')
-    if (const auto answer = session_.glance(kNamesSql); answer && answer->ok)
+    if (const auto answer = session_.query_stale(kNamesSql); answer && answer->ok)
       for (const json::Value& row : member(answer->body, "rows").items)
-        // What a terminal would act on is not typed for anybody.
+        // Do not offer names that contain control characters.
         if (!row.items.empty() && clean(row.items[0].text) == row.items[0].text)
           names.push_back(row.items[0].text);
   return sql_candidates(before, names, commands);

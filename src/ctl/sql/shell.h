@@ -1,4 +1,5 @@
-// What `ptwopctl sql CHANNEL` does with statements and with commands that begin with a dot.
+// The SQL shell: runs statements and dot commands. Methods that return int return an exit code, and
+// have already reported any error.
 #pragma once
 #include <optional>
 #include <span>
@@ -23,10 +24,10 @@ class SqlShell {
  public:
   SqlShell(const Options& options, std::string channel, std::string partition, Output& out);
 
-  /// Asks at the terminal until it is told to end.
-  int talk();
-  /// All that stands there, up to the first mistake. `source`: its name in messages, "" where it
-  /// was typed as an argument. Returns the exit code.
+  /// Reads and runs statements at a prompt until .quit or the end of the input.
+  int run_interactive();
+  /// Runs `text` as a script, and stops at the first error. `source` names the script in messages;
+  /// it is "" for a command-line argument.
   int run_all(std::string_view text, const std::string& source);
   int run_file(int fd, const std::string& source);
 
@@ -51,16 +52,16 @@ class SqlShell {
   struct DumpProgress;
   struct Source {
     std::string name;
-    bool talking = false;
+    bool at_prompt = false;
   };
 
   int run(const SqlPiece& piece);
   int run_pieces(SqlText& text);
   int unreadable(size_t line, const std::string& why);
   int finish(SqlText& text);
-  int ask(const SqlPiece& piece);
+  int query(const SqlPiece& piece);
   int write(const SqlPiece& piece);
-  int write_waiting();
+  int flush_batch();
   int write_all(std::span<const SqlStatement> statements);
   int set_foreign_keys(const SqlPiece& piece);
   int vacuum(const SqlPiece& piece);
@@ -99,7 +100,8 @@ class SqlShell {
 
   // Queries of the shell itself. They see the open transaction. An error is reported, and `code` is
   // set to the exit code.
-  /// `rows` and `more`. With `whole`, more rows than one response holds are an error.
+  /// Returns one result with its `rows` and `more` fields. If `whole` is set, a truncated result is
+  /// an error.
   Result<json::Value> page_of(std::string_view sql, const json::Value* args, int& code,
                               bool whole = false);
   Result<json::Value> rows_of(std::string_view sql, const json::Value* args, int& code);
@@ -112,12 +114,12 @@ class SqlShell {
   int show_results(const json::Value& answer, size_t line, std::string_view outcome);
   void print_sql(const std::string& sql);
   static std::string rows_changed(const json::Value& result);
-  /// What happened, and where; returns the exit code.
-  int mistake(size_t line, std::string_view what, int code = kFailed);
+  /// Prints the error `what`, with the script's name and `line` if there is one. Returns `code`.
+  int report_error(size_t line, std::string_view what, int code = kFailed);
   int refused(const json::Value& error, std::span<const SqlStatement> statements,
-              std::string_view kept, std::string_view advice);
+              std::string_view outcome, std::string_view advice);
   int failed(const Result<Answer>& answer, std::span<const SqlStatement> statements,
-             std::string_view kept, std::string_view advice = "");
+             std::string_view outcome, std::string_view advice = "");
   std::vector<std::string> complete(std::string_view before, size_t& begin);
 
   SqlSession session_;
@@ -126,12 +128,13 @@ class SqlShell {
   CsvWriter csv_{out_.terminal()};
   bool headings_ = true;
   std::optional<Open> open_;
-  /// Of a file, each to be written by itself: as many as wait go together, which is faster.
-  std::vector<SqlStatement> waiting_;
-  size_t waiting_bytes_ = 0;
+  /// Consecutive autocommit writes of a script. They are committed together for speed.
+  std::vector<SqlStatement> batch_;
+  size_t batch_bytes_ = 0;
   Source source_;
-  int depth_ = 0;             ///< Of files that read files.
-  bool interactive_ = false;  ///< Also while a file is read.
+  int depth_ = 0;  ///< The nesting depth of .read.
+  /// The shell has a prompt. Stays true during .read, unlike `source_.at_prompt`.
+  bool interactive_ = false;
   bool quit_ = false;
 };
 

@@ -12,12 +12,13 @@ namespace ptwop::ctl {
 
 int SqlShell::begin(const SqlPiece& piece) {
   if (open_)
-    return mistake(piece.line, "A transaction has begun already: COMMIT or ROLLBACK ends it.");
+    return report_error(piece.line,
+                        "A transaction is already open. End it with COMMIT or ROLLBACK.");
   open_.emplace(session_, piece.line);
-  if (source_.talking)
+  if (source_.at_prompt)
     note(
-        "Up to COMMIT each statement is only tried. COMMIT runs them all, as one transaction, on "
-        "what others have written by then.");
+        "Until COMMIT, each statement is only a dry run. COMMIT runs them all again as one "
+        "transaction, against the data at that time.");
   return kDone;
 }
 
@@ -50,9 +51,9 @@ int SqlShell::add(const SqlPiece& piece) {
   SqlTransaction& transaction = open_->transaction;
   const SqlKind kind = sql_kind(piece.text);
   transaction.add({piece.text, {}, piece.line});
-  if (!source_.talking) {
+  if (!source_.at_prompt) {
     open_->rows_pending |=
-        kind == SqlKind::ask || lower(piece.text).find("returning") != std::string::npos;
+        kind == SqlKind::query || lower(piece.text).find("returning") != std::string::npos;
     return transaction.has_full_request() ? run_pending() : kDone;
   }
   // A person who is typing must not block other writers.
@@ -60,14 +61,14 @@ int SqlShell::add(const SqlPiece& piece) {
   transaction.release();
   if (!answer || !answer->ok) {
     const int code = failed(answer, transaction.statements(),
-                            "It is left out, and the transaction goes on without it.");
+                            "The statement was discarded. The transaction is still open.");
     transaction.remove_last();
     return code;
   }
-  if (kind == SqlKind::ask) transaction.remove_last();
+  if (kind == SqlKind::query) transaction.remove_last();
   const json::Value& result = member(answer->body, "results").items.back();
   if (kind == SqlKind::write && !result.find("columns") && !sql_defines(piece.text))
-    note(fmt::format("{} (Not written before COMMIT.)", rows_changed(result)));
+    note(fmt::format("{} (Not written until COMMIT.)", rows_changed(result)));
   return show_results(answer->body, piece.line, "");
 }
 
@@ -80,55 +81,57 @@ int SqlShell::run_pending() {
 }
 
 int SqlShell::commit(const SqlPiece& piece) {
-  if (!open_) return mistake(piece.line, "There is no transaction: BEGIN begins one.");
+  if (!open_) return report_error(piece.line, "No transaction is open. BEGIN starts one.");
   if (const int code = restore_virtual_tables(); code != kDone) return code;
   const size_t count = open_->transaction.statements().size();
   if (count == 0) {
     open_.reset();
-    if (source_.talking) note("It was empty: there was nothing to write.");
+    if (source_.at_prompt) note("The transaction was empty. Nothing was written.");
     return kDone;
   }
   const auto answer = open_->transaction.commit();
   if (!answer || !answer->ok) return transaction_failed(answer);
   open_.reset();
-  if (source_.talking) note(fmt::format("Written: {} statement{}.", count, count == 1 ? "" : "s"));
+  if (source_.at_prompt)
+    note(fmt::format("Committed {} statement{}.", count, count == 1 ? "" : "s"));
   return show_results(answer->body, piece.line, "The transaction was committed.");
 }
 
 int SqlShell::rollback(const SqlPiece& piece) {
-  if (!open_) return mistake(piece.line, "There is no transaction: nothing was changed.");
+  if (!open_) return report_error(piece.line, "No transaction is open. Nothing was changed.");
   if (const int code = run_pending(); code != kDone) return code;
   open_.reset();
-  if (source_.talking) note("Nothing of it was written.");
+  if (source_.at_prompt) note("Rolled back. Nothing was written.");
   return kDone;
 }
 
-/// Reports the error. In a script that ends the transaction.
+/// Reports an error in the open transaction. In a script, also discards the transaction.
 int SqlShell::transaction_failed(const Result<Answer>& answer) {
-  if (source_.talking)
+  if (source_.at_prompt)
     return failed(answer, open_->transaction.statements(),
-                  "Nothing of the transaction was written. It is still open: COMMIT tries it "
-                  "again, ROLLBACK drops it.");
+                  "Nothing in the transaction was written. It is still open: COMMIT retries it, "
+                  "ROLLBACK discards it.");
   const std::vector<SqlStatement> statements = open_->transaction.take_statements();
   open_.reset();
   const bool too_much = says(answer, Code::too_large) || says(answer, Code::timed_out) ||
                         says(answer, Code::not_found);
-  return failed(answer, statements, "Nothing of its transaction was written.",
+  return failed(answer, statements, "Nothing in its transaction was written.",
                 too_much ? "If the transaction is too large, load the SQLite file itself with "
                            "`ptwopctl sql import CHANNEL FILE`, or remove BEGIN and COMMIT to "
                            "write the script in steps."
                          : "");
 }
 
-/// The end of a script with a transaction that is still open.
+/// Rolls back a transaction that is still open at the end of a script, and reports it as an error.
 int SqlShell::abandon() {
   if (const int code = run_pending(); code != kDone) return code;
   const size_t line = open_->line;
   const bool by_savepoint = open_->by_savepoint;
   open_.reset();
-  return mistake(line, fmt::format("The transaction that begins there has no {}: nothing of it was "
-                                   "written.",
-                                   by_savepoint ? "RELEASE" : "COMMIT"));
+  return report_error(
+      line,
+      fmt::format("The transaction that begins on this line has no {}: nothing in it was written.",
+                  by_savepoint ? "RELEASE" : "COMMIT"));
 }
 
 }  // namespace ptwop::ctl

@@ -38,12 +38,13 @@ bool in_word(char c) {
          c == '$' || static_cast<unsigned char>(c) >= 0x80;
 }
 
-bool is_keyword(const std::string& small) {
-  return std::ranges::find(kKeywords, small) != kKeywords.end();
+bool is_keyword(const std::string& lowered) {
+  return std::ranges::find(kKeywords, lowered) != kKeywords.end();
 }
 
-/// Behind the first `close` that is not there twice; npos: there is none.
-size_t behind_quote(std::string_view text, size_t at, char close) {
+/// Returns the offset just past the closing quote, or npos if there is none. A doubled quote is an
+/// escape, except for `]`.
+size_t end_of_quote(std::string_view text, size_t at, char close) {
   for (;; at += 2) {
     at = text.find(close, at);
     if (at == text.npos) return at;
@@ -73,19 +74,20 @@ std::string with_lf_line_ends(std::string_view text) {
   return out;
 }
 
-/// Words and signs, one after the other, without what is blank.
+/// Iterates over the tokens of a statement, skipping white space and comments.
 class Tokens {
  public:
   explicit Tokens(std::string_view text) : text_(text) {}
-  /// In small letters; "" at the end. What is in quotes is its first quote.
+  /// Returns the next token in lower case, or "" at the end. For a quoted token, returns only its
+  /// opening quote.
   std::string next() {
     while (at_ < text_.size()) {
       const SqlToken token = sql_token(text_, at_);
-      const std::string_view its = text_.substr(at_, token.end - at_);
+      const std::string_view lexeme = text_.substr(at_, token.end - at_);
       at_ = token.end;
       if (token.kind == TokenKind::blank) continue;
-      return token.kind == TokenKind::word ? lower(std::string(its))
-                                           : std::string(its.substr(0, 1));
+      return token.kind == TokenKind::word ? lower(std::string(lexeme))
+                                           : std::string(lexeme.substr(0, 1));
     }
     return "";
   }
@@ -95,13 +97,13 @@ class Tokens {
   size_t at_ = 0;
 };
 
-/// What a statement is that begins with WITH.
+/// Classifies a statement that begins with WITH by the first verb outside parentheses.
 SqlKind kind_after_with(Tokens& tokens) {
   int depth = 0;
   for (std::string word = tokens.next(); !word.empty(); word = tokens.next()) {
     depth += word == "(" ? 1 : word == ")" ? -1 : 0;
     if (depth > 0) continue;
-    if (word == "select" || word == "values") return SqlKind::ask;
+    if (word == "select" || word == "values") return SqlKind::query;
     if (word == "insert" || word == "replace" || word == "update" || word == "delete") break;
   }
   return SqlKind::write;
@@ -115,7 +117,7 @@ SqlKind kind_of_pragma(Tokens& tokens) {
   if (name == "incremental_vacuum" || name == "optimize") return SqlKind::write;
   const bool writes =
       name == "user_version" || name == "application_id" || name == "defer_foreign_keys";
-  return then == "=" || (writes && then == "(") ? SqlKind::write : SqlKind::ask;
+  return then == "=" || (writes && then == "(") ? SqlKind::write : SqlKind::query;
 }
 
 }  // namespace
@@ -138,8 +140,8 @@ SqlToken sql_token(std::string_view text, size_t at) {
     return closed(TokenKind::blank, end == text.npos ? end : end + 2);
   }
   if (c == '\'' || c == '"' || c == '`')
-    return closed(TokenKind::quoted, behind_quote(text, at + 1, c));
-  if (c == '[') return closed(TokenKind::quoted, behind_quote(text, at + 1, ']'));
+    return closed(TokenKind::quoted, end_of_quote(text, at + 1, c));
+  if (c == '[') return closed(TokenKind::quoted, end_of_quote(text, at + 1, ']'));
   if (!in_word(c)) return {TokenKind::sign, at + 1};
   while (at < text.size() && in_word(text[at])) ++at;
   return {TokenKind::word, at};
@@ -152,23 +154,23 @@ size_t count_line_ends(std::string_view text) {
   return count;
 }
 
-// --- several statements
-// ---------------------------------------------------------------------------
+// --- Splitting a script into statements ---
 
-/// Follows what sqlite3_complete() follows: a trigger ends with `; end;`.
+/// Tracks whether the statement is a CREATE TRIGGER, which ends only at `; END;`. The rules are
+/// those of sqlite3_complete().
 void SqlText::read(const SqlToken& token, std::string_view word) {
-  const std::string small = token.kind == TokenKind::word ? lower(std::string(word)) : "";
-  const bool goes_on = (head_ == Head::explain && (small == "query" || small == "plan")) ||
-                       (head_ == Head::create && (small == "temp" || small == "temporary"));
+  const std::string lowered = token.kind == TokenKind::word ? lower(std::string(word)) : "";
+  const bool same_head = (head_ == Head::explain && (lowered == "query" || lowered == "plan")) ||
+                         (head_ == Head::create && (lowered == "temp" || lowered == "temporary"));
   if (head_ == Head::trigger) {
-    after_end_ = after_semicolon_ && small == "end";
+    after_end_ = after_semicolon_ && lowered == "end";
     after_semicolon_ = word == ";";
-  } else if (head_ == Head::start && small == "explain") {
+  } else if (head_ == Head::start && lowered == "explain") {
     head_ = Head::explain;
-  } else if (head_ != Head::other && head_ != Head::create && small == "create") {
+  } else if (head_ != Head::other && head_ != Head::create && lowered == "create") {
     head_ = Head::create;
-  } else if (!goes_on) {
-    head_ = head_ == Head::create && small == "trigger" ? Head::trigger : Head::other;
+  } else if (!same_head) {
+    head_ = head_ == Head::create && lowered == "trigger" ? Head::trigger : Head::other;
   }
 }
 
@@ -176,47 +178,48 @@ std::optional<SqlPiece> SqlText::next() {
   open_ = false;
   while (at_ < text_.size()) {
     const SqlToken token = script_token(text_, at_);
-    const std::string_view its = std::string_view(text_).substr(at_, token.end - at_);
-    // What is at the end of what came may go on.
-    const bool whole = finished_ || token.end < text_.size() || its == ";" || its.ends_with('\n');
+    const std::string_view lexeme = std::string_view(text_).substr(at_, token.end - at_);
+    // A token at the end of the buffer may continue in the next chunk of input.
+    const bool whole =
+        finished_ || token.end < text_.size() || lexeme == ";" || lexeme.ends_with('\n');
     if (token.kind == TokenKind::open || !whole) {
       open_ = token.kind == TokenKind::open;
       return std::nullopt;
     }
     if (token.kind == TokenKind::blank) {
-      if (!begun_) line_ += count_line_ends(its);
+      if (!begun_) line_ += count_line_ends(lexeme);
       at_ = token.end;
       continue;
     }
     if (!begun_) {
       first_ = at_;
-      if (its == "." || its == "#") {
+      if (lexeme == "." || lexeme == "#") {
         const size_t end = text_.find_first_of("\r\n", at_);
         if (end == text_.npos && !finished_) return std::nullopt;
         SqlPiece line = take(std::min(end, text_.size()), true);
         if (line.text.front() == '#') continue;
         return line;
       }
-      if (its == ";") {
+      if (lexeme == ";") {
         at_ = token.end;
         continue;
       }
       begun_ = true;
     }
-    const bool ends = its == ";" && (head_ != Head::trigger || after_end_);
+    const bool ends = lexeme == ";" && (head_ != Head::trigger || after_end_);
     if (ends) {
       SqlPiece piece = take(at_, false);
       text_.erase(0, 1);
       return piece;
     }
-    read(token, its);
+    read(token, lexeme);
     at_ = token.end;
   }
   if (!finished_ || !begun_) return std::nullopt;
   return take(text_.size(), false);
 }
 
-/// The next one begins at `end`.
+/// Removes the text before `end` from the buffer, and returns it as a statement or command.
 SqlPiece SqlText::take(size_t end, bool command) {
   SqlPiece out{line_, with_lf_line_ends(std::string_view(text_).substr(first_, end - first_)),
                command};
@@ -237,13 +240,12 @@ void SqlText::clear() {
   line_ = line;
 }
 
-// --- one statement
-// --------------------------------------------------------------------------------
+// --- Inspecting one statement ---
 
 SqlKind sql_kind(std::string_view statement) {
   Tokens tokens(statement);
   const std::string word = tokens.next();
-  if (word == "select" || word == "values" || word == "explain") return SqlKind::ask;
+  if (word == "select" || word == "values" || word == "explain") return SqlKind::query;
   if (word == "with") return kind_after_with(tokens);
   if (word == "pragma") return kind_of_pragma(tokens);
   if (word == "begin") return SqlKind::begin;
@@ -271,7 +273,8 @@ bool sql_defines(std::string_view statement) {
 }
 
 bool sql_can_be_batched(std::string_view statement) {
-  // A dropped table's orphans are looked for at the commit, and a PRAGMA may last until then.
+  // Foreign keys to a dropped table are checked at commit, and a PRAGMA may stay in effect until
+  // then.
   const std::string word = Tokens(statement).next();
   return word != "drop" && word != "pragma";
 }
@@ -350,7 +353,7 @@ std::string sql_name(std::string_view name) {
 size_t sql_last_word(std::string_view before) {
   size_t at = before.size();
   while (at > 0 && in_word(before[at - 1])) --at;
-  // A name that began with a quote, and a command at the beginning of its line.
+  // Include a name's opening quote, or the dot of a command at the start of the line.
   if (at > 0 && (before[at - 1] == '"' || (before[at - 1] == '.' && at == 1))) --at;
   return at;
 }
@@ -359,9 +362,9 @@ std::vector<std::string> sql_candidates(std::string_view before,
                                         const std::vector<std::string>& names,
                                         const std::vector<std::string>& commands) {
   const std::string_view word = before.substr(sql_last_word(before));
-  const std::string small = lower(std::string(word));
+  const std::string lowered = lower(std::string(word));
   const auto fits = [&](std::string_view what) {
-    return lower(std::string(what.substr(0, word.size()))) == small;
+    return lower(std::string(what.substr(0, word.size()))) == lowered;
   };
   std::vector<std::string> out;
   const auto add = [&](std::string what) {
@@ -375,7 +378,7 @@ std::vector<std::string> sql_candidates(std::string_view before,
     add(sql_name(name));
     if (word.starts_with('"')) add(sql_quoted_name(name));
   }
-  // As the word has begun: SELECT or select.
+  // Match the case of the first typed letter: SELECT or select.
   const bool capitals = !word.empty() && word[0] >= 'A' && word[0] <= 'Z';
   const auto add_keyword = [&](std::string keyword) {
     if (word.empty() || !fits(keyword)) return;

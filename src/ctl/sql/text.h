@@ -1,4 +1,5 @@
-// SQL as people write it: where a statement ends, what it does, how a name stands in one.
+// A lightweight SQL tokenizer for the shell: splits scripts, classifies statements and quotes
+// names.
 #pragma once
 #include <cstdint>
 #include <optional>
@@ -10,16 +11,16 @@ namespace ptwop::ctl {
 
 struct SqlToken {
   enum class Kind : uint8_t {
-    blank, /* white space, or a comment */
+    blank,  ///< White space or a comment.
     word,
-    quoted, /* a text, or a name in quotes */
+    quoted,  ///< A string literal or a quoted name.
     sign,
-    open, /* a quote or a comment that does not end in this text */
+    open,  ///< An unterminated quote or comment.
   };
   Kind kind = Kind::blank;
-  size_t end = 0;  ///< Behind it.
+  size_t end = 0;  ///< The offset just past the token.
 };
-/// The one that begins at `at`, which is within `text`.
+/// Returns the token that begins at offset `at`. Requires at < text.size().
 SqlToken sql_token(std::string_view text, size_t at);
 
 /// Counts LF, CRLF and CR as one line end each.
@@ -27,26 +28,27 @@ size_t count_line_ends(std::string_view text);
 
 /// A statement without its `;`, or a line that begins with a dot.
 struct SqlPiece {
-  size_t line = 1;  ///< Where it begins, from 1.
+  size_t line = 1;  ///< The line on which it begins, from 1.
   std::string text;
-  bool command = false;  ///< The line with the dot.
+  bool command = false;  ///< True for a dot command.
 };
 
-/// Takes text by pieces, gives statements. A `;` in a text, a comment or a trigger ends none.
-/// Lines may end with LF, CRLF or CR. Statements get LF, but bytes inside quotes stay unchanged.
+/// Splits incrementally supplied text into statements and dot commands. A `;` inside a string,
+/// comment or trigger body does not end a statement. Line ends (LF, CRLF or CR) become LF, except
+/// inside quotes.
 class SqlText {
  public:
   void add(std::string_view text) { text_ += text; }
-  /// There is no more to come: the last statement needs no `;`.
+  /// Marks the end of the input. The last statement needs no `;`.
   void finish() { finished_ = true; }
-  /// The next one that is whole.
+  /// Returns the next complete statement or command, or nothing if there is none yet.
   std::optional<SqlPiece> next();
-  /// A statement, a text or a comment has begun, and waits for its end.
+  /// Whether a statement, string or comment is incomplete and needs more input.
   bool begun() const { return begun_ || open_; }
-  /// It ended within a text or a comment that never did: nothing is run of it.
+  /// Whether the input ended inside a string or comment. next() does not return that statement.
   bool never_closed() const { return finished_ && open_; }
   size_t line() const { return line_; }
-  /// Forgets what has begun.
+  /// Discards all buffered input, but keeps the line number.
   void clear();
 
  private:
@@ -56,16 +58,16 @@ class SqlText {
 
   std::string text_;
   bool finished_ = false;
-  size_t line_ = 1;  ///< Of the piece that has begun, or of what is looked at.
-  // Of that piece:
-  size_t first_ = 0, at_ = 0;  ///< Where it begins in `text_`; looked through up to here.
+  size_t line_ = 1;  ///< The first line of the current statement, or the line being scanned.
+  // Scanner state for the current statement:
+  size_t first_ = 0, at_ = 0;  ///< Offsets in `text_` of its start and of the next token.
   bool begun_ = false, open_ = false;
   Head head_ = Head::start;
   bool after_semicolon_ = false, after_end_ = false;  ///< Within a trigger.
 };
 
 enum class SqlKind : uint8_t {
-  ask,
+  query,
   write,
   begin,
   commit,
@@ -74,20 +76,21 @@ enum class SqlKind : uint8_t {
   savepoint,
   release,
   rollback_to,
-  foreign_keys,    /* PRAGMA foreign_keys=… */
-  writable_schema, /* PRAGMA writable_schema=… */
-  edits_schema,    /* inserts into sqlite_schema, or creates sqlite_sequence */
+  foreign_keys,     ///< PRAGMA foreign_keys=…
+  writable_schema,  ///< PRAGMA writable_schema=…
+  edits_schema,     ///< Inserts into sqlite_schema, or creates sqlite_sequence.
 };
 SqlKind sql_kind(std::string_view statement);
-/// Whether a statement may change what tables and columns there are.
+/// Whether the statement is DDL: CREATE, DROP or ALTER.
 bool sql_defines(std::string_view statement);
 
-/// Whether the result is the same when it shares a transaction with its neighbours.
+/// Whether the statement can share a transaction with adjacent statements without changing its
+/// effect.
 bool sql_can_be_batched(std::string_view statement);
 
-/// All tokens but blanks, as they are written.
+/// Returns the tokens as written, without white space and comments.
 std::vector<std::string_view> sql_tokens(std::string_view statement);
-/// The text or name that a token stands for.
+/// Removes a token's quotes and escapes. An unquoted word is returned unchanged.
 std::string sql_unquoted(std::string_view token);
 /// The value that a PRAGMA sets, if it is ON or OFF in one of SQLite's spellings.
 std::optional<bool> sql_pragma_flag(std::string_view pragma);
@@ -95,23 +98,23 @@ std::optional<bool> sql_pragma_flag(std::string_view pragma);
 std::string sql_module(std::string_view statement);
 /// The `content` option of an FTS5 table: another table's name, or "" for a contentless one.
 std::optional<std::string> sql_fts5_content(std::string_view statement);
-/// With a semicolon that no trailing comment swallows.
+/// Appends a semicolon, first closing any trailing comment that would swallow it.
 std::string sql_terminated(std::string_view statement);
 
-/// CREATE INDEX, which changes as much as the table has rows.
+/// Whether the statement is a CREATE INDEX, whose write size grows with the table.
 bool sql_makes_index(std::string_view statement);
 
-/// A name as it can stand in a statement: in quotes where it needs them.
+/// Returns `name` as a SQL identifier, quoted only if necessary.
 std::string sql_name(std::string_view name);
-/// Always in quotes.
+/// Returns `name` as a double-quoted SQL identifier.
 std::string sql_quoted_name(std::string_view name);
 
-/// What can stand for the last word of `before`, whole: keywords, `names` (tables and columns) and,
-/// at the beginning of a line, commands.
+/// Returns the completions for the last word of `before`: keywords, `names` (tables and columns)
+/// and, at the start of a line, dot commands.
 std::vector<std::string> sql_candidates(std::string_view before,
                                         const std::vector<std::string>& names,
                                         const std::vector<std::string>& commands);
-/// Where the last word begins.
+/// Returns the offset at which the last word of `before` begins.
 size_t sql_last_word(std::string_view before);
 
 }  // namespace ptwop::ctl

@@ -55,7 +55,8 @@ bool SqlTransaction::has_full_request() const { return pending_bytes_ >= kReques
 void SqlTransaction::release() {
   row_hashes_.clear();
   if (tx_.empty()) return;
-  (void)session_.call("sql.rollback", tx_params(std::exchange(tx_, {})));  // it also ends by itself
+  // on failure, the daemon times it out
+  (void)session_.call("sql.rollback", tx_params(std::exchange(tx_, {})));
 }
 
 Result<Answer> SqlTransaction::commit() {

@@ -35,7 +35,8 @@ class SqlTransaction {
   /// If the transaction has to run again and returns other rows than it did here, it is refused.
   Result<Answer> run() { return advance(false); }
   Result<Answer> commit();
-  /// Rolls back in the daemon and keeps the statements. The rows returned so far no longer bind.
+  /// Rolls back in the daemon, but keeps the statements. A later run may return different rows
+  /// without causing a conflict.
   void release();
 
  private:
@@ -51,7 +52,8 @@ class SqlTransaction {
   size_t sent_ = 0;      ///< Statements that ran in `tx_`.
   size_t reported_ = 0;  ///< Statements whose results were returned.
   size_t pending_bytes_ = 0;
-  std::map<size_t, size_t> row_hashes_;  ///< Of the returned rows, by statement.
+  /// Hashes of the rows already returned, by statement index.
+  std::map<size_t, size_t> row_hashes_;
 };
 
 }  // namespace ptwop::ctl

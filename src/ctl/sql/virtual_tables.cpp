@@ -18,7 +18,8 @@
 namespace ptwop::ctl {
 namespace {
 
-/// Hold the shadow tables' content while the virtual table takes over their names.
+/// Temporary tables for the shadow tables' content. Creating the virtual table needs the original
+/// names.
 constexpr std::string_view kRowsCopy = R"("ptwopctl rows")", kIndexCopy = R"("ptwopctl index")";
 
 uint64_t read_big_endian(std::string_view bytes) {
@@ -55,7 +56,8 @@ std::vector<std::string> rtree_cells(std::string_view node, size_t coordinates, 
 
 }  // namespace
 
-/// `PRAGMA writable_schema`, and the statements that a dump needs it for.
+/// Intercepts `PRAGMA writable_schema` and a dump's writes to sqlite_schema, and records the
+/// virtual tables to create.
 int SqlShell::edit_schema(SqlKind kind, const SqlPiece& piece) {
   if (!open_) return write(piece);  // the daemon refuses it
   if (kind == SqlKind::writable_schema) {
@@ -97,7 +99,7 @@ int SqlShell::restore_fts5(const DumpedVirtualTable& table) {
   const std::string name = sql_quoted_name(table.name);
   const std::optional<std::string> content = sql_fts5_content(table.sql);
   if (content && content->empty())
-    return mistake(
+    return report_error(
         table.line,
         fmt::format("{} is a contentless FTS5 table, which cannot be rebuilt from a dump. "
                     "Load the SQLite file itself with `ptwopctl sql import CHANNEL FILE`.",

@@ -244,7 +244,7 @@ TEST_CASE("a command that is not there") {
   CHECK(command_error({{"kv"}, {"rm"}}).find("Did you mean kv del?") != std::string::npos);
   CHECK(command_error({{"channel"}, {"remove"}}).find("Did you mean channel leave?") !=
         std::string::npos);
-  CHECK(command_error({{"kv"}}).find("kv what? One of: ") != std::string::npos);
+  CHECK(command_error({{"kv"}}).find("kv needs a subcommand. One of: ") != std::string::npos);
   CHECK_FALSE(command_error({}).empty());
   CHECK_FALSE(command_error({{"kv"}, {"\x1b[2J"}}).find("\\u001b") == std::string::npos);
 }

@@ -59,7 +59,7 @@ TEST_CASE("all is well") {
   const auto findings = examine(healthy());
   CHECK(count_problems(findings) == 0);
   CHECK(std::ranges::count(findings, Verdict::note, &Finding::verdict) == 0);
-  CHECK(findings_text(findings, 80).ends_with("All is well.\n"));
+  CHECK(findings_text(findings, 80).ends_with("No problems found.\n"));
   CHECK(json::parse(findings_json(findings)));
 }
 
@@ -86,7 +86,7 @@ TEST_CASE("each thing that is wrong is found, with a remedy") {
         R"({"version":")" PTWOP_VERSION
         R"(","outbox":0,"kubo":{"state":"connected","version":"1","peer_id":"12D3","pubsub":false,"streams":true,"refuses_messages":true}})");
     CHECK(problems(facts) == "pubsub");
-    CHECK(findings_text(examine(facts), 500).find("ipfs pubsub reset --peer 12D3,") !=
+    CHECK(findings_text(examine(facts), 500).find("ipfs pubsub reset --peer 12D3 ") !=
           std::string::npos);
   }
   SUBCASE("pubsub off") {
@@ -186,7 +186,8 @@ TEST_CASE("each thing that is wrong is found, with a remedy") {
         R"({"name":"n","type":"kv","readable":false,"writable":false,"peers":[{"id":"y","last_seen_ms":NOW}],
         "ticket_expires_ms":1795259036001})");
     CHECK(problems(facts) == "channel");
-    CHECK(findings_text(examine(facts), 1000).find("n waits for an admin") != std::string::npos);
+    CHECK(findings_text(examine(facts), 1000).find("n is waiting for an admin") !=
+          std::string::npos);
     facts.now_ms += 2;
     CHECK(findings_text(examine(facts), 1000).find("expired at") != std::string::npos);
   }
@@ -245,12 +246,13 @@ TEST_CASE("what should be gone, and waits for somebody, is told once") {
   for (const char* why : {"admin_away", "copies_missing", "unread"}) {
     CAPTURE(why);
     const std::string text = with(why);
-    CHECK(text.find("n: 21 MiB of old lists of did:key:a cannot go until ") != std::string::npos);
+    CHECK(text.find("n: 21 MiB in old lists of did:key:a cannot be reclaimed until ") !=
+          std::string::npos);
     CHECK(problems(facts).empty());
   }
   CHECK(with("admin_away").find("ptwopctl channel members n\n") != std::string::npos);
   for (const char* for_good : {"fork", "revoked", "many_keys"})
-    CHECK(with(for_good).find("cannot go") == std::string::npos);
+    CHECK(with(for_good).find("cannot be reclaimed") == std::string::npos);
 }
 
 TEST_CASE("a member whose daemon may not forget is named") {
@@ -259,7 +261,8 @@ TEST_CASE("a member whose daemon may not forget is named") {
     change(facts, R"({"name":"n","type":")" + std::string(type) +
                       R"(","readable":true,"writable":true,"older":["did:key:a"],
                       "peers":[{"id":"y","last_seen_ms":NOW}]})");
-    const std::string said = "n: the daemon of did:key:a is older, and may " + std::string(may);
+    const std::string said =
+        "n: the daemon of did:key:a runs an older version, and may " + std::string(may);
     CHECK(findings_text(examine(facts), 1000).find(said) != std::string::npos);
     CHECK(problems(facts).empty());
   }
@@ -271,7 +274,7 @@ TEST_CASE("an older daemon is said to lack values only where it may") {
     change(facts, std::string(R"({"name":"n","type":"kv","older":["did:key:a"],)") +
                       (lacks ? R"("not_for_older":true,)" : "") +
                       R"("readable":true,"writable":true,"peers":[]})");
-    CHECK((findings_text(examine(facts), 1000).find("and lack what") != std::string::npos) ==
+    CHECK((findings_text(examine(facts), 1000).find("and lack data") != std::string::npos) ==
           lacks);
   }
 }
@@ -298,7 +301,7 @@ TEST_CASE("what other people chose to write is shown harmlessly") {
 
 TEST_CASE("why it cannot be reached") {
   CHECK(cannot_connect_finding({{"/s", EACCES}}).remedy.find("adduser") != std::string::npos);
-  CHECK(cannot_connect_finding({{"/s", ECONNREFUSED}}).remedy.find("the daemon ended") !=
+  CHECK(cannot_connect_finding({{"/s", ECONNREFUSED}}).remedy.find("the daemon has exited") !=
         std::string::npos);
   CHECK(cannot_connect_finding({{"/s", ENOENT}}).remedy.find("systemctl start") !=
         std::string::npos);

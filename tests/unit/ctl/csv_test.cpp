@@ -40,7 +40,7 @@ TEST_CASE("rows of CSV") {
           CsvRows{"1 a|b", "2 1|", "4 x,\"y\"\r\nz|5\" wide"});
     CHECK(csv("\"\"\n,\n", bytes) == CsvRows{"1 ", "2 |"});
     CHECK(csv("a\n\"b\nc", bytes)[0].starts_with("line 2: a quote"));
-    CHECK(csv("a\n\"b\"c\n", bytes)[0].starts_with("line 2: there is something"));
+    CHECK(csv("a\n\"b\"c\n", bytes)[0].starts_with("line 2: there is text"));
   }
 }
 

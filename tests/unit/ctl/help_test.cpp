@@ -2,9 +2,12 @@
 
 #include <doctest/doctest.h>
 
+#include <algorithm>
+
 #include "ctl/arguments.h"
 #include "ctl/man.h"
 #include "ctl/options.h"
+#include "ctl/output.h"
 #include "ctl/schemas.h"
 
 using namespace ptwop;
@@ -14,6 +17,15 @@ namespace {
 
 bool has(std::string_view text, std::string_view part) {
   return text.find(part) != std::string_view::npos;
+}
+
+/// The lines of the overview between the heading `title` and the next empty line.
+std::string section(const std::string& title) {
+  const std::string all = *help_text({});
+  const size_t at = all.find("\n" + title + ":\n");
+  REQUIRE(at != all.npos);
+  const size_t begin = at + title.size() + 2;
+  return all.substr(begin, all.find("\n\n", begin) - begin);
 }
 
 }  // namespace
@@ -36,6 +48,52 @@ TEST_CASE("every method has help with its parameters, errors and an example") {
     CHECK_FALSE(has(help, "Result: \n"));
   }
   for (const Flag& flag : flags()) CHECK(has(*all, flag.name));
+}
+
+TEST_CASE("the overview starts with ten commands for a new user") {
+  const std::string all = *help_text({}), first = section("Getting started");
+  CHECK(all.find(":\n") + 1 == all.find(first));
+  CHECK(std::ranges::count(first, '\n') == 10);
+  using Words = std::vector<std::string_view>;
+  for (const Words& words :
+       {Words{"status"}, Words{"channel", "create"}, Words{"channel", "list"}, Words{"kv", "put"},
+        Words{"kv", "get"}, Words{"kv", "list"}, Words{"sql"}, Words{"channel", "invite"},
+        Words{"channel", "join"}, Words{"doctor"}}) {
+    std::string row = "\n  ";
+    for (const std::string_view word : words) row += std::string(word) + ' ';
+    CAPTURE(row);
+    CHECK(has(first, row));
+    CHECK(help_text(words));
+  }
+}
+
+TEST_CASE("the overview lists each command under exactly one task") {
+  const std::string all = *help_text({}), first = section("Getting started");
+  const size_t begin = all.find(first) + first.size();
+  const std::string tasks = all.substr(begin, all.find("\nFlags:") - begin);
+  std::vector<std::string> commands;
+  for (const Extra& extra : extras()) commands.emplace_back(extra.name);
+  for (const rpc::Method& method : rpc::methods()) commands.push_back(words_of(method));
+  for (const std::string& command : commands) {
+    CAPTURE(command);
+    const std::string row = "\n  " + command + "  ";
+    CHECK(has(tasks, row));
+    CHECK(tasks.find(row) == tasks.rfind(row));
+  }
+  CHECK(has(section("Manage channels"), "channel create"));
+  CHECK(has(section("Share channels and manage access"), "channel grant"));
+  CHECK(has(section("Back up and recover"), "raft restore"));
+  // The last task takes the commands that no other names, so a new noun would end up there.
+  for (const rpc::Method& method : rpc::methods())
+    CHECK(has(section("Scripting and help"), "\n  " + words_of(method)) ==
+          (method.name == "rpc.discover"));
+}
+
+TEST_CASE("without a quorum, the advice is a stale read first and raft restore last") {
+  const std::string_view advice = next_step(Code::no_majority);
+  REQUIRE(has(advice, "raft restore"));
+  CHECK(advice.find("stale=true") < advice.find("raft status"));
+  CHECK(advice.find("raft status") < advice.find("raft restore"));
 }
 
 TEST_CASE("help for words") {

@@ -95,13 +95,13 @@ TEST_CASE("characters that SQLite would misread") {
 }
 
 TEST_CASE("what a statement does") {
-  CHECK(sql_kind("SELECT 1") == SqlKind::ask);
-  CHECK(sql_kind("/* x */ values (1)") == SqlKind::ask);
-  CHECK(sql_kind("with a(x) as (select 1) select * from a") == SqlKind::ask);
+  CHECK(sql_kind("SELECT 1") == SqlKind::query);
+  CHECK(sql_kind("/* x */ values (1)") == SqlKind::query);
+  CHECK(sql_kind("with a(x) as (select 1) select * from a") == SqlKind::query);
   CHECK(sql_kind("with a as (select 1) insert into t select * from a") == SqlKind::write);
   CHECK(sql_kind("insert into t select 1") == SqlKind::write);
-  CHECK(sql_kind("pragma table_info(t)") == SqlKind::ask);
-  CHECK(sql_kind("pragma user_version") == SqlKind::ask);
+  CHECK(sql_kind("pragma table_info(t)") == SqlKind::query);
+  CHECK(sql_kind("pragma user_version") == SqlKind::query);
   CHECK(sql_kind("pragma user_version = 3") == SqlKind::write);
   CHECK(sql_kind("PRAGMA foreign_keys=OFF") == SqlKind::foreign_keys);
   CHECK(sql_kind("pragma incremental_vacuum") == SqlKind::write);

@@ -12,7 +12,7 @@ TEST_CASE("of many channels those that are on their way come first") {
         *json::parse(R"({"name":"c)" + std::to_string(i) + R"(","type":"kv","nodes":1,"missing":)" +
                      (i == 25 ? "7" : "0") + R"(,"readable":true,"writable":true,"peers":[]})"));
   const std::string text = status_text(overview, 0, 80);
-  CHECK(text.find("7 missing here") != std::string::npos);
+  CHECK(text.find("7 not received yet") != std::string::npos);
   CHECK(text.find("\nc25 ") < text.find("\nc0 "));
   CHECK(text.find("\nc0 ") < text.find("\nc1 "));
   CHECK(text.find("\nc29 ") == std::string::npos);

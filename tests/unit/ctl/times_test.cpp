@@ -54,5 +54,5 @@ TEST_CASE("what is no time") {
     CAPTURE(wrong);
     CHECK(moment(wrong) == 0);
   }
-  CHECK(moment_from("to", "soon", kNowMs).error().message.starts_with("to takes how long ago"));
+  CHECK(moment_from("to", "soon", kNowMs).error().message.starts_with("to takes a time ago"));
 }
