@@ -100,7 +100,7 @@ constexpr std::array kExtras = {
         "If SQL is given, or standard input is not a terminal, the statements run as a script:\n"
         "ptwopctl sql shop < file.sql. A script stops at the first error and reports its line.\n"
         "--csv, --spreadsheet and --raw set the format of rows. A script may be UTF-8 or UTF-16,\n"
-        "with LF, CRLF or CR line ends. Bytes inside quotes are kept exactly.\n\n"
+        "with LF, CRLF or CR line ends. In a CRLF script, a line end in a string becomes LF.\n\n"
         "BEGIN, or a SAVEPOINT outside a transaction, starts a transaction. It commits atomically\n"
         "and may change up to 32 MiB. In a script, its queries print their rows, and commands\n"
         "such as .tables see its uncommitted changes. If it has to run again after rows were\n"

@@ -276,7 +276,7 @@ class Files(unittest.TestCase):
             for done in self.run_script(end.join(lines), encoding):
                 with self.subTest(end=end, encoding=encoding):
                     self.assertEqual(done.returncode, DONE, done.stderr)
-                    self.assertEqual(self.rows(), [["é\r\n\r"], [2]])
+                    self.assertEqual(self.rows(), [["é\r\n\r" if end == "\n" else "é\n\r"], [2]])
 
     def test_concatenated_scripts_with_byte_order_marks(self):
         for done in self.run_script("\ufeffinsert into T values (1);\n\ufeffbegin; insert into T values (2); commit;\n"):

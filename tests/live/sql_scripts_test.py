@@ -290,6 +290,9 @@ class Scripts(unittest.TestCase):
             ;
             create table gaps(rowid, autoincrement_);
             insert into gaps(_rowid_, rowid) values (-3, 1), (1, 2), (2, 3), (7, 4), (9223372036854775807, 5);
+            create table hidden(rowid as (x * 10), x); insert into hidden(_rowid_, x) values (5, 1);
+            create table late_content(a); insert into late_content values ('tea');
+            create virtual table late using fts5(a, content=late_content); insert into late(late) values ('rebuild');
             create table odd(value);
             insert into odd values (cast(x'ff00fe' as text)), (x''), (''), ('r1'), (x'74'), (-9223372036854775808), (9e999), (-9e999), (1.0),
                 (replace(printf('%.3000c', 'x'), 'x', char(13, 10))), (char(0, 39, 13)), (randomblob(900000)), (printf('%.900000c', char(1)));
@@ -299,7 +302,7 @@ class Scripts(unittest.TestCase):
         reals = [5e-324, 1.7976931348623157e308, *(struct.unpack("d", chance.randbytes(8))[0] for _ in range(2000))]
         with self.connect() as db:
             db.executemany("insert into odd values (?)", [[real] for real in reals])
-        queries = VIRTUAL_QUERIES + "select rowid from outside('coffee');"
+        queries = VIRTUAL_QUERIES + "select rowid from outside('coffee'); select a from late('tea');"
         dump, expected = self.shell(".dump"), (self.exported(), self.shell(queries))
         self.next_database()
         self.shell(dump)

@@ -233,6 +233,15 @@ class Shell(fixtures.FolderCase):
         self.assertEqual(code, DONE)
         self.assertIn("Nothing in it was written", said)
 
+    def test_a_file_that_fails_inside_a_typed_transaction(self):
+        (self.folder / "bad.sql").write_text("insert into nope values (1);")
+        typed = self.at_terminal()
+        typed.type("begin;\n", "shop*> ")
+        self.assertRegex(typed.type(f".read {self.folder}/bad.sql\n"), "line 1: .*no such table: nope")
+        self.assertIn("42", typed.type("select 6 * 7;\n"))
+        os.write(typed.terminal, b"\x04")
+        typed.end()
+
     def test_a_question_can_be_given_up(self):
         typed = self.at_terminal()
         os.write(typed.terminal, b"with recursive c(x) as (select 1 union all select x + 1 from c) select count(*) from c;\n")

@@ -19,30 +19,32 @@ namespace {
 /// limit.
 constexpr size_t kDumpTransactionBytes = 128 << 10;
 
-/// Shadow tables are left out: their virtual table creates them. The last column says whether the
-/// rowid is also a declared column (INTEGER PRIMARY KEY).
+/// The last two columns are a name for the rowid that no column hides, and whether the rowid is
+/// also a declared column (INTEGER PRIMARY KEY).
 constexpr std::string_view kDumpedSchemaSql =
-    "select s.type, s.name, s.tbl_name, s.sql, t.wr, iif(t.type = 'table',"
-    " exists (select 1 from pragma_table_info(s.name) where pk)"
-    " and not exists (select 1 from pragma_index_list(s.name) where origin = 'pk'), 0)"
+    "select s.type, s.name, s.tbl_name, s.sql, t.type = 'shadow',"
+    " iif(s.type = 'table' and not t.wr,"
+    "  (select column1 from (values ('rowid'), ('_rowid_'), ('oid'))"
+    "   where column1 not in (select lower(name) from pragma_table_xinfo(s.name))), null),"
+    " iif(s.type = 'table', exists (select 1 from pragma_table_info(s.name) where pk)"
+    "  and not exists (select 1 from pragma_index_list(s.name) where origin = 'pk'), 0)"
     " from sqlite_schema s left join pragma_table_list t on t.name = s.name and t.schema = 'main'"
-    " where s.sql is not null and t.type is not 'shadow' order by s.rowid";
+    " where s.sql is not null order by s.rowid";
 
-/// A name for the rowid that none of the (quoted) columns hides; "" if there is none.
-std::string rowid_name(const std::vector<std::string>& columns) {
-  for (const std::string_view name : {"rowid", "_rowid_", "oid"})
-    if (std::ranges::none_of(columns, [&](const std::string& column) {
-          return lower(column) == sql_quoted_name(name);
-        }))
-      return std::string(name);
-  return "";
+/// Whether an FTS5 table of `schema` reads its rows from `table`. SQLite takes such a table for a
+/// shadow table if it has a shadow table's name.
+bool is_external_content(const json::Value& schema, const std::string& table) {
+  return std::ranges::any_of(member(schema, "rows").items, [&](const json::Value& row) {
+    return lower(sql_fts5_content(row.items[3].text).value_or("")) == table;
+  });
 }
 
 }  // namespace
 
 struct SqlShell::DumpedTable {
   std::string name, sql;
-  bool without_rowid = false, rowid_is_column = false;
+  std::string rowid;  ///< A name for it in queries; "" if there is none.
+  bool rowid_is_column = false;
   std::vector<std::string> indexes;
 };
 
@@ -67,6 +69,8 @@ int SqlShell::dump(std::span<const std::string> words, const SqlPiece& piece) {
     const std::string &type = cells[0].text, &name = cells[1].text, table = lower(cells[2].text);
     has_sequences = has_sequences || name == "sqlite_sequence";
     if (lower(name).starts_with("sqlite_") || (!only.empty() && table != only)) continue;
+    // A virtual table creates its own shadow tables.
+    if (cells[4].integer != 0 && !is_external_content(*schema, table)) continue;
     const std::string sql = for_script(cells[3].text);
     if (sql.empty() || sql_fts5_content(sql) == "")
       return report_error(
@@ -76,7 +80,7 @@ int SqlShell::dump(std::span<const std::string> words, const SqlPiece& piece) {
                                   sql.empty() ? "its definition is not UTF-8"
                                               : "a contentless FTS5 table does not keep its rows"));
     if (type == "table")
-      tables.push_back({name, sql, cells[4].integer != 0, cells[5].integer != 0, {}});
+      tables.push_back({name, sql, cells[5].text, cells[6].integer != 0, {}});
     else
       (type == "index" ? indexes[table] : last).push_back(sql_terminated(sql));
   }
@@ -124,7 +128,7 @@ int SqlShell::dump_rows(const DumpedTable& table, DumpProgress& progress) {
   const auto columns = columns_of(table.name, code);
   if (!columns) return code;
   const std::string name = sql_quoted_name(table.name), module = sql_module(table.sql);
-  const std::string rowid = table.without_rowid ? "" : rowid_name(*columns);
+  const std::string& rowid = table.rowid;
   const bool hidden_rowid =
       !rowid.empty() && !table.rowid_is_column && !module.starts_with("rtree");
   std::string select = "select " + (rowid.empty() ? "0" : rowid);

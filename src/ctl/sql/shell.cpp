@@ -122,6 +122,7 @@ int SqlShell::run_interactive() {
 int SqlShell::run_all(std::string_view all, const std::string& source) {
   source_.name = source;
   SqlText text;
+  text.keep_quoted_crlf();
   text.add(all);
   return finish(text);
 }
@@ -184,7 +185,7 @@ int SqlShell::finish(SqlText& text) {
     return report_error(
         text.line(), "A string or comment is never closed, so the statement was not run.", kUsage);
   // A file run by .read may leave its transaction open for the caller to finish.
-  return !open_ || depth_ > 0 ? kDone : abandon();
+  return !open_ || depth_ > 0 ? run_pending() : abandon();
 }
 
 // --- Statements ---

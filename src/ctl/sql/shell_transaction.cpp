@@ -99,7 +99,8 @@ int SqlShell::commit(const SqlPiece& piece) {
 
 int SqlShell::rollback(const SqlPiece& piece) {
   if (!open_) return report_error(piece.line, "No transaction is open. Nothing was changed.");
-  if (const int code = run_pending(); code != kDone) return code;
+  // A script's queries print their rows even if the transaction is rolled back.
+  if (const int code = source_.at_prompt ? kDone : run_pending(); code != kDone) return code;
   open_.reset();
   if (source_.at_prompt) note("Rolled back. Nothing was written.");
   return kDone;

@@ -58,16 +58,23 @@ SqlToken script_token(std::string_view text, size_t at) {
   return {TokenKind::blank, std::min(text.find_first_of("\r\n", at), text.size())};
 }
 
-/// Replaces CRLF and CR with LF, except inside strings and quoted names.
-std::string with_lf_line_ends(std::string_view text) {
+bool has_bare_lf(std::string_view text) {
+  for (size_t at = text.find('\n'); at != text.npos; at = text.find('\n', at + 1))
+    if (at == 0 || text[at - 1] != '\r') return true;
+  return false;
+}
+
+/// Replaces CRLF and CR with LF. Inside quotes a lone CR stays, and so does CRLF if `crlf_is_data`.
+std::string with_lf_line_ends(std::string_view text, bool crlf_is_data) {
   if (text.find('\r') == text.npos) return std::string(text);
   std::string out;
   for (size_t at = 0; at < text.size();) {
     const SqlToken token = script_token(text, at);
     for (; at < token.end; ++at) {
-      if (text[at] != '\r' || token.kind == TokenKind::quoted)
+      const bool crlf = text.substr(at, 2) == "\r\n";
+      if (text[at] != '\r' || (token.kind == TokenKind::quoted && (crlf_is_data || !crlf)))
         out += text[at];
-      else if (text.substr(at, 2) != "\r\n")
+      else if (!crlf)
         out += '\n';
     }
   }
@@ -188,6 +195,7 @@ std::optional<SqlPiece> SqlText::next() {
     }
     if (token.kind == TokenKind::blank) {
       if (!begun_) line_ += count_line_ends(lexeme);
+      crlf_is_data_ = crlf_is_data_ || has_bare_lf(lexeme);
       at_ = token.end;
       continue;
     }
@@ -221,8 +229,9 @@ std::optional<SqlPiece> SqlText::next() {
 
 /// Removes the text before `end` from the buffer, and returns it as a statement or command.
 SqlPiece SqlText::take(size_t end, bool command) {
-  SqlPiece out{line_, with_lf_line_ends(std::string_view(text_).substr(first_, end - first_)),
-               command};
+  SqlPiece out{
+      line_, with_lf_line_ends(std::string_view(text_).substr(first_, end - first_), crlf_is_data_),
+      command};
   line_ += count_line_ends(out.text);
   out.text.erase(out.text.find_last_not_of(" \t\r\n\f") + 1);
   // A semicolon typed out of habit is not part of the last argument: `.import a.csv t;`.
@@ -262,9 +271,9 @@ SqlKind sql_kind(std::string_view statement) {
     return edits ? SqlKind::edits_schema : SqlKind::write;
   }
   if (word != "rollback") return SqlKind::write;
-  std::string then = tokens.next();
-  if (then == "transaction") then = tokens.next();
-  return then == "to" ? SqlKind::rollback_to : SqlKind::rollback;
+  for (std::string then = tokens.next(); !then.empty(); then = tokens.next())
+    if (then == "to") return SqlKind::rollback_to;
+  return SqlKind::rollback;
 }
 
 bool sql_defines(std::string_view statement) {

@@ -34,10 +34,12 @@ struct SqlPiece {
 };
 
 /// Splits incrementally supplied text into statements and dot commands. A `;` inside a string,
-/// comment or trigger body does not end a statement. Line ends (LF, CRLF or CR) become LF, except
-/// inside quotes.
+/// comment or trigger body does not end a statement. Line ends (LF, CRLF or CR) become LF. Inside
+/// quotes a lone CR is data. So is CRLF, once the script has shown that its lines end with LF.
 class SqlText {
  public:
+  /// For text that no editor has saved: keeps CRLF inside quotes from the start.
+  void keep_quoted_crlf() { crlf_is_data_ = true; }
   void add(std::string_view text) { text_ += text; }
   /// Marks the end of the input. The last statement needs no `;`.
   void finish() { finished_ = true; }
@@ -57,7 +59,7 @@ class SqlText {
   SqlPiece take(size_t end, bool command);
 
   std::string text_;
-  bool finished_ = false;
+  bool finished_ = false, crlf_is_data_ = false;
   size_t line_ = 1;  ///< The first line of the current statement, or the line being scanned.
   // Scanner state for the current statement:
   size_t first_ = 0, at_ = 0;  ///< Offsets in `text_` of its start and of the next token.

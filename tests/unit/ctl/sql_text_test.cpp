@@ -66,11 +66,12 @@ TEST_CASE("a line with a dot is a command") {
   CHECK(pieces("select\n.5;") == Strings{"1 select\n.5"});
 }
 
-TEST_CASE("CR and CRLF end lines, but stay unchanged inside quotes") {
+TEST_CASE("CR and CRLF end lines; inside quotes CRLF is data only in a script with LF line ends") {
   CHECK(pieces("-- a\rselect 1; -- b\r.mode csv\r# c\rselect -- d\r2;\r") ==
         Strings{"2 select 1", "3!.mode csv", "5 select -- d\n2"});
   CHECK(pieces("-- a\r\n\r\nselect /*\r\n*/ 'x\r\ny\rz',\r\n\"q\r\n\";\r\n.quit\r\n") ==
-        Strings{"3 select /*\n*/ 'x\r\ny\rz',\n\"q\r\n\"", "9!.quit"});
+        Strings{"3 select /*\n*/ 'x\ny\rz',\n\"q\n\"", "9!.quit"});
+  CHECK(pieces("begin;\nselect 'x\r\ny';") == Strings{"1 begin", "2 select 'x\r\ny'"});
 }
 
 TEST_CASE("a byte-order mark between statements and a semicolon after a command are dropped") {
@@ -107,6 +108,7 @@ TEST_CASE("what a statement does") {
   CHECK(sql_kind("pragma incremental_vacuum") == SqlKind::write);
   CHECK(sql_kind("begin immediate") == SqlKind::begin);
   CHECK(sql_kind("end transaction") == SqlKind::commit);
+  CHECK(sql_kind("rollback transaction name to a") == SqlKind::rollback_to);
   CHECK(sql_kind("rollback") == SqlKind::rollback);
   CHECK(sql_kind("rollback transaction to a") == SqlKind::rollback_to);
   CHECK(sql_kind("INSERT INTO sqlite_schema(type) VALUES('table')") == SqlKind::edits_schema);
