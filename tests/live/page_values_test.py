@@ -58,14 +58,14 @@ class Values(PageCase):
         self.daemon.call("kv.put", channel="my kv", key="unlisted", value="ada")
         self.choose("kv")
         self.page.type("#search", "other")
-        self.has("Nothing begins so")
+        self.has("No entries match this prefix")
         self.page.type("#fresh", "unlisted")
         self.page.click("Add")
         self.page.wait("document.querySelector('dialog textarea').value === 'ada'")
         self.daemon.call("kv.put", channel="my kv", key="unlisted", value="eve")
         self.page.type("dialog textarea", "bob")
         self.page.click("Save")
-        self.has("Somebody changed it meanwhile")
+        self.has("The key has changed since you opened it")
         self.assertEqual(self.daemon.call("kv.get", channel="my kv", key="unlisted")["value"], "eve")
 
     def test_what_a_patch_cannot_do_is_refused(self):
@@ -127,8 +127,8 @@ class Values(PageCase):
         self.edit("entry", "ada", "bob")
         self.has("A body is too large")
         self.page.click("Save")
-        self.has("it may have been written")
-        self.page.click("Ask again")
+        self.has("the write may have taken effect")
+        self.page.click("Retry")
         self.closed()
         self.assertEqual([one["put"] for one in self.daemon.call("kv.history", channel="my kv", key="entry")["entries"]], ["bob", "ada"])
 

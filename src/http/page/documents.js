@@ -5,7 +5,10 @@ import {isRecord, same, stringify} from "./json.js";
 import {find} from "./raft.js";
 import {fromJson} from "./value.js";
 
-/** The patch that leads from one object to the other. Throws if no patch can, because null in a patch deletes a field. */
+/**
+ * Returns the merge patch that turns `from` into `to`. Throws if a field would have to become null,
+ * because null in a patch deletes the field.
+ */
 function difference(from, to) {
   const before = new Map(Object.entries(from));
   const patch = Object.keys(from).filter((name) => !Object.hasOwn(to, name)).map((name) => [name, null]);
@@ -54,7 +57,7 @@ export async function editDocument(channel, id, _, writable) {
   text.value = stringify(base, "  ");
   const edits = () => {
     const value = fromJson(text.value);
-    if (!isRecord(value)) throw new Error("A document is a JSON object.");
+    if (!isRecord(value)) throw new Error("A document must be a JSON object.");
     return difference(base, value);
   };
   const show = async () => {
@@ -62,8 +65,8 @@ export async function editDocument(channel, id, _, writable) {
     let outcome;
     try {
       const patch = edits(), now = (await current())?.value ?? {};
-      const others = same(now, base) ? "" : "Others changed it meanwhile: theirs stays.\n\n";
-      outcome = `${others}Sent: ${stringify(patch)}\nThen: ${stringify(patched(now, patch), "  ")}`;
+      const others = same(now, base) ? "" : "The document has changed since you opened it. Changes to other fields are kept.\n\n";
+      outcome = `${others}Patch: ${stringify(patch)}\nResult: ${stringify(patched(now, patch), "  ")}`;
     } catch (error) {
       outcome = error.message;
     }
@@ -72,7 +75,7 @@ export async function editDocument(channel, id, _, writable) {
   const save = async () => {
     const patch = edits();
     if (!entry || !same(patch, {})) {
-      // A patch to a document that is gone would bring back the edited fields alone, without the expiry.
+      // Patching a deleted document would recreate it with only the edited fields and no expiry.
       const now = await current();
       if (entry && !now) throw new Error("Nothing was written: the document has been deleted or has expired.");
       await call("doc.patch", {channel, id, patch, if_version: now?.version ?? 0});
@@ -83,6 +86,6 @@ export async function editDocument(channel, id, _, writable) {
   const box = dialog(id,
     entry && h("p", {class: "dim small"}, `Last changed by ${who(entry.writer)}, ${when(entry.time_ms)}${entry.expires_ms ? `. Expires ${when(entry.expires_ms)}` : ""}`), text,
     writable && h("div", {class: "row"}, action("Save", save, {class: "main"}), action("Delete", async () => { await call("doc.del", {channel, id}); box.close(); })),
-    h("h3", {}, "What becomes of it"), preview, h("h3", {}, "History"), history(channel, id));
+    h("h3", {}, "Preview"), preview, h("h3", {}, "History"), history(channel, id));
   show();
 }

@@ -1,4 +1,4 @@
-// Elements, made of text that stays text: nothing here reads markup.
+// DOM helpers. Strings always become text nodes and are never parsed as markup.
 import {isNumber, stringify} from "./json.js";
 
 function fill(element, parts) {
@@ -6,7 +6,7 @@ function fill(element, parts) {
   return element;
 }
 
-/** h("p", {class: "dim", onclick: …}, "text", h("b", {}, "more")) */
+/** Creates an element: h("p", {class: "dim", onclick: …}, "text", h("b", {}, "more")). */
 export function h(name, options = {}, ...parts) {
   const element = document.createElement(name);
   for (const [key, value] of Object.entries(options)) {
@@ -24,7 +24,7 @@ export function svg(name, options = {}, ...parts) {
 }
 
 export const shown = (value) => (typeof value === "string" || isNumber(value) ? String(value) : stringify(value));
-/** Indented. A string is in quotes only if it could be mistaken for JSON. */
+/** Formats a value as indented JSON. A string is quoted only if it could be mistaken for JSON. */
 export function asText(value) {
   try {
     if (typeof value === "string") JSON.parse(value);
@@ -44,19 +44,19 @@ export function table(columns, rows) {
       h("td", {class: isNumber(cell) ? "number" : null}, cell instanceof Node ? cell : cell === null ? "" : shown(cell))))))));
 }
 
-/** A line that goes through the values, on a scale of its own. */
+/** A line chart of `values`, scaled to their maximum. */
 export function plot(title, values, unit = "") {
   const most = Math.max(1, ...values), last = values.at(-1) ?? 0;
   const points = values.map((value, i) => `${i ? "L" : "M"}${(i * 100) / Math.max(1, values.length - 1)} ${38 - (value * 36) / most}`);
   return h("figure", {}, h("figcaption", {class: "small"}, `${title}: ${Math.round(last).toLocaleString()}${unit} `,
-    h("span", {class: "dim"}, `(at most ${Math.round(most).toLocaleString()})`)),
+    h("span", {class: "dim"}, `(peak ${Math.round(most).toLocaleString()})`)),
   svg("svg", {class: "plot", viewBox: "0 0 100 40", preserveAspectRatio: "none", "aria-hidden": "true"}, svg("path", {d: points.join(" ") || "M0 38"})));
 }
 
-/** Of rows whose last column is a number. */
+/** A bar chart of `rows`. The first column is the label and the last is the number. */
 export function bars(rows) {
   const most = Math.max(...rows.map((row) => Math.abs(row.at(-1))), 1);
-  return svg("svg", {class: "bars", viewBox: `0 0 600 ${rows.length * 22}`, role: "img", "aria-label": "The last column as bars"},
+  return svg("svg", {class: "bars", viewBox: `0 0 600 ${rows.length * 22}`, role: "img", "aria-label": "Bar chart of the last column"},
     rows.flatMap((row, i) => [
       svg("text", {x: 0, y: i * 22 + 15}, shown(row[0]).slice(0, 28)),
       svg("rect", {x: 200, y: i * 22 + 4, width: (Math.abs(row.at(-1)) * 330) / most, height: 14}),
@@ -64,7 +64,7 @@ export function bars(rows) {
     ]));
 }
 
-/** A dialog that is gone once it is closed. */
+/** Opens a modal dialog, which is removed from the DOM when it closes. */
 export function dialog(title, ...parts) {
   const close = () => box.close();
   const box = h("dialog", {"aria-label": title, onclose: () => box.remove()},
@@ -74,7 +74,7 @@ export function dialog(title, ...parts) {
   return box;
 }
 
-/** What is done by a button, and what went wrong with it. */
+/** A button that calls `run`. It is disabled while `run` is pending, and shows any error next to itself. */
 export function action(text, run, options = {}) {
   const button = h("button", {type: "button", ...options, onclick: async () => {
     button.disabled = true;
@@ -85,7 +85,7 @@ export function action(text, run, options = {}) {
       button.after(h("span", {class: "wrong bad small", role: "alert"}, error.message));
     }
     button.disabled = false;
-    if (document.activeElement === document.body) button.focus();  // it lost the keyboard while it was disabled
+    if (document.activeElement === document.body) button.focus();  // Disabling the button removed its focus.
   }}, text);
   return button;
 }

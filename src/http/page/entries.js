@@ -1,4 +1,4 @@
-// What a channel has: browsed, followed and changed.
+// The Entries tab: lists a channel's entries, updates them live, and opens their editors.
 import {call, follow} from "./daemon.js";
 import {editDocument} from "./documents.js";
 import {action, asText, dialog, h, shown, when, who} from "./dom.js";
@@ -26,7 +26,7 @@ function showEntry(channel, id, entry, writable) {
 
 const OPEN = {kv: keyEditor("kv"), doc: editDocument, count: editCount, log: showEntry, raft: keyEditor("raft")};
 
-/** `signal` ends it. */
+/** Builds the tab. It follows the channel's changes until `signal` aborts. */
 export function entries(channel, signal) {
   const {name, type, writable} = channel, place = PLACE[type];
   const known = new Map();
@@ -38,8 +38,8 @@ export function entries(channel, signal) {
     const before = known.get(entry[place]);
     const element = before?.element ?? h("li", {}, h("button", {onclick: () => OPEN[type](name, entry[place], known.get(entry[place]) ?? entry, writable)}));
     const flash = fresh ? " new" : "";
-    element.firstChild.replaceChildren(  // the row itself stays, and the keyboard on it
-      h("span", {class: `key${flash}`}, type === "log" ? when(entry.time_ms) : entry[place], entry.conflict && h("span", {class: "dim small"}, " (others wrote too)")),
+    element.firstChild.replaceChildren(  // Reuse the row, so that it keeps the keyboard focus.
+      h("span", {class: `key${flash}`}, type === "log" ? when(entry.time_ms) : entry[place], entry.conflict && h("span", {class: "dim small"}, " (conflict)")),
       h("span", {class: `value dim${flash}`}, shown(entry.value).slice(0, 300)));
     if (fresh && !before) {
       const next = type === "log" ? list.firstChild
@@ -57,10 +57,10 @@ export function entries(channel, signal) {
     }
     const params = {channel: name, ...option, ...(after && {after}), ...(search.value && type !== "log" && {prefix: search.value})};
     const page = await call(`${type}.list`, params);
-    if (mine !== asked) return;  // something else is looked for by now
+    if (mine !== asked) return;  // A newer request has superseded this one.
     page.entries.forEach((entry) => put(entry, false));
     more.replaceChildren(page.next ? action("More", () => load(page.next)) : "");
-    if (!known.size) more.replaceChildren(h("p", {class: "dim"}, search.value ? "Nothing begins so." : "Nothing is here yet."));
+    if (!known.size) more.replaceChildren(h("p", {class: "dim"}, search.value ? "No entries match this prefix." : "No entries yet."));
   };
   search.addEventListener("input", () => load());
   follow(name, signal, ({changes, anew}) => {
@@ -88,7 +88,7 @@ export function entries(channel, signal) {
   load().catch((error) => more.replaceChildren(h("p", {class: "bad"}, error.message)));
   return h("div", {}, type === "raft" && trouble(name, signal),
     h("div", {class: "row"},
-      type !== "log" && h("div", {class: "wide"}, h("label", {for: "search"}, `Find a ${place} that begins with`), search),
+      type !== "log" && h("div", {class: "wide"}, h("label", {for: "search"}, `Filter by ${place} prefix`), search),
       writable && h("form", {class: "row wide", onsubmit: (event) => { event.preventDefault(); add().catch((error) => { refusal.textContent = error.message; }); }},
         h("div", {class: "wide"}, h("label", {for: "fresh"}, type === "log" ? "New entry" : `New ${place}`), fresh), h("button", {class: "main"}, "Add"))),
     refusal, list, more);

@@ -2,7 +2,7 @@
 
 const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|[[\]{}]|[^\s,:"[\]{}]+/g;
 
-/** A number whose text a JavaScript number would change. */
+/** A number kept as text, because converting it to a JavaScript number would change it. */
 export class Numeral {
   constructor(text) { this.text = text; }
   valueOf() { return Number(this.text); }
@@ -16,7 +16,7 @@ export const isRecord = (value) => isObject(value) && !Object.hasOwn(value, "/")
 
 /** Throws a SyntaxError for invalid JSON, and for a name that appears twice in an object. */
 export function parse(text) {
-  JSON.parse(text);  // What follows relies on valid syntax.
+  JSON.parse(text);  // Validates the syntax, which the code below relies on.
   const tokens = text.matchAll(TOKEN), next = () => tokens.next().value[0];
   const read = (first) => {
     if (first === "[") {
@@ -39,7 +39,7 @@ export function parse(text) {
   return read(next());
 }
 
-/** As JSON.stringify(value, null, indent). */
+/** Like JSON.stringify(value, null, indent), but writes a Numeral as its original text. */
 export function stringify(value, indent = "", margin = "\n") {
   if (value instanceof Numeral) return value.text;
   if (value === null || typeof value !== "object") return JSON.stringify(value);

@@ -1,4 +1,4 @@
-// What the page shows, and where: #channels, #channel=NAME, #query, #daemon.
+// The page's views, selected by the URL fragment: #channels, #channel=NAME, #query, #daemon.
 import {call, on, signIn, signInByLink, signOut, token} from "./daemon.js";
 import {action, dialog, h, plot, svg, table, when, who} from "./dom.js";
 import {entries} from "./entries.js";
@@ -12,32 +12,32 @@ let leaving = new AbortController();
 
 function code(text) {
   const grid = qr(text);
-  if (!grid) return h("p", {class: "dim"}, "It is too long for a code.");
+  if (!grid) return h("p", {class: "dim"}, "The ticket is too long for a QR code.");
   const path = grid.flatMap((row, y) => row.map((dark, x) => (dark ? `M${x + 4} ${y + 4}h1v1h-1z` : ""))).join("");
-  return svg("svg", {class: "code", viewBox: `0 0 ${grid.length + 8} ${grid.length + 8}`, role: "img", "aria-label": "The ticket as a code to scan"},
+  return svg("svg", {class: "code", viewBox: `0 0 ${grid.length + 8} ${grid.length + 8}`, role: "img", "aria-label": "The ticket as a QR code"},
     svg("path", {d: path}));
 }
 
 async function invite(channel, info) {
   const role = h("select", {id: "role"}, ["read", "write", "admin"].map((name) => h("option", {}, name)));
   const out = h("div", {});
-  dialog(`Invite to ${channel}`, h("label", {for: "role"}, "Role"), h("div", {class: "row"}, role, action("Make a ticket", async () => {
+  dialog(`Invite to ${channel}`, h("label", {for: "role"}, "Role"), h("div", {class: "row"}, role, action("Create a ticket", async () => {
     const {ticket} = await call("channel.invite", {channel, role: role.value});
     out.replaceChildren(code(ticket), h("pre", {}, `ptwopctl channel join ${ticket}`));
-    if (info.not_for_older) out.append(h("p", {class: "bad"}, "Tell them to update ptwopd first: an older one lacks values that were compacted here."));
+    if (info.not_for_older) out.append(h("p", {class: "bad"}, "The new member must update ptwopd first: an older version would miss values that have been compacted."));
   }, {class: "main"})), out);
 }
 
 function people(channel, info, members) {
   const seen = Object.fromEntries(info.peers.map((peer) => [peer.id, peer]));
-  return h("div", {}, table(["Member", "Role", "Last heard"], members.map(({id, role}) =>
+  return h("div", {}, table(["Member", "Role", "Last seen"], members.map(({id, role}) =>
     [h("span", {title: id}, who(id)), role, seen[id] ? when(seen[id].last_seen_ms) : ""])),
-  h("p", {}, h("button", {onclick: () => invite(channel, info)}, "Invite somebody")));
+  h("p", {}, h("button", {onclick: () => invite(channel, info)}, "Invite a member")));
 }
 
 function about(info) {
-  return table(["", ""], [["Address", info.address], ["Nodes here", info.nodes], ["Still missing", info.missing],
-    ["Only here", info.only_here], ["Readable", info.readable ? "yes" : "no"], ["Writable", info.writable ? "yes" : "no"]]);
+  return table(["", ""], [["Address", info.address], ["Nodes stored", info.nodes], ["Nodes missing", info.missing],
+    ["Nodes not yet replicated", info.only_here], ["Readable", info.readable ? "yes" : "no"], ["Writable", info.writable ? "yes" : "no"]]);
 }
 
 async function showChannel(name) {
@@ -47,8 +47,8 @@ async function showChannel(name) {
   let closing = new AbortController();
   leaving.signal.addEventListener("abort", () => closing.abort());
   const [title, look] = info.type === "sql" ? ["Tables", databases] : ["Entries", entries];
-  const tabs = {[title]: () => (info.readable ? look(info, closing.signal) : h("p", {}, "The key to read it is not here: an admin of the channel grants it.")),
-    ...(["raft", "sql"].includes(info.type) ? {Voters: () => voters(name, closing.signal)} : {}), People: () => people(name, info, members), About: () => about(info)};
+  const tabs = {[title]: () => (info.readable ? look(info, closing.signal) : h("p", {}, "This daemon does not have the channel's read key. Ask a channel admin to grant access.")),
+    ...(["raft", "sql"].includes(info.type) ? {Voters: () => voters(name, closing.signal)} : {}), Members: () => people(name, info, members), About: () => about(info)};
   const buttons = Object.entries(tabs).map(([title, make]) => h("button", {role: "tab", class: "plain", "aria-selected": "false", onclick: (event) => {
     buttons.forEach((button) => button.setAttribute("aria-selected", button === event.currentTarget));
     closing.abort();
@@ -56,7 +56,7 @@ async function showChannel(name) {
     pane.replaceChildren(make());
   }}, title));
   queueMicrotask(() => buttons[0].click());
-  return h("section", {}, h("h2", {}, name, h("span", {class: "dim small"}, ` ${info.type ?? "not known yet"}${info.missing ? `, ${info.missing} nodes behind` : ""}`)),
+  return h("section", {}, h("h2", {}, name, h("span", {class: "dim small"}, ` ${info.type ?? "type not known yet"}${info.missing ? `, ${info.missing} nodes behind` : ""}`)),
     h("div", {role: "tablist"}, buttons), pane);
 }
 
@@ -69,7 +69,7 @@ async function channels(chosen) {
   const make = h("details", {}, h("summary", {}, "New channel"), h("label", {for: "name"}, "Name"), h("div", {class: "row"}, h("div", {class: "wide"}, name), type,
     action("Create", async () => { await call("channel.create", {name: name.value, type: type.value}); go(`channel=${encodeURIComponent(name.value)}`); }, {class: "main"})));
   return h("div", {class: "columns"}, h("aside", {}, h("h2", {}, "Channels"), list, make),
-    chosen ? await showChannel(chosen) : h("section", {}, h("p", {class: "dim"}, all.length ? "Choose a channel." : "There is none yet: make one.")));
+    chosen ? await showChannel(chosen) : h("section", {}, h("p", {class: "dim"}, all.length ? "Choose a channel." : "No channels yet. Create one.")));
 }
 
 function query() {
@@ -78,36 +78,36 @@ function query() {
     sessionStorage.setItem("ptwop-sql", sql);
     return call("query.run", {sql});
   });
-  return h("section", {}, h("h2", {}, "Ask all channels"), parts, out);
+  return h("section", {}, h("h2", {}, "Query across channels"), parts, out);
 }
 
-/** What keeps data from arriving, in words. */
+/** Returns a message for each problem that prevents replication or reading. */
 async function findings(info) {
   const out = [];
-  if (info.kubo.state !== "connected") out.push("Kubo does not answer: what is written here stays here until it does.");
+  if (info.kubo.state !== "connected") out.push("Kubo is not reachable. Local writes are not replicated until it is.");
   if (info.kubo.trouble) out.push(info.kubo.trouble);
   const {channels: all} = await call("channel.list");
   for (const one of all) {
     const its = await call("channel.info", {channel: one.name});
     if (its.damaged) out.push(`${one.name}: ${its.damaged}`);
-    if (its.outdated) out.push(`${one.name}: this version is too old for some of it: update ptwopd.`);
-    if (!one.readable) out.push(`${one.name}: cannot be read here: an admin of the channel grants the key.`);
-    if (its.missing) out.push(`${one.name}: ${its.missing} nodes are still to come.`);
+    if (its.outdated) out.push(`${one.name}: some of its data needs a newer version. Update ptwopd.`);
+    if (!one.readable) out.push(`${one.name}: this daemon does not have the read key. Ask a channel admin to grant access.`);
+    if (its.missing) out.push(`${one.name}: ${its.missing} nodes have not arrived yet.`);
   }
   return out;
 }
 
 async function daemon() {
   const info = await call("system.info");
-  const amiss = await findings(info), plots = h("div", {class: "plots"});
-  const lines = {"Writes a second": [], "Requests a second": [], "Traffic": [], "Waiting for Kubo": []};
+  const problems = await findings(info), plots = h("div", {class: "plots"});
+  const lines = {"Writes per second": [], "Requests per second": [], "Traffic": [], "Waiting for Kubo": []};
   let before = null;
   const look = async () => {
     const now = {at: performance.now(), ...await call("system.stats")};
     if (before) {
       const rate = (value) => value * 1000 / (now.at - before.at);
-      lines["Writes a second"].push(rate(now.writes.operations - before.writes.operations));
-      lines["Requests a second"].push(rate(now.requests.total - before.requests.total));
+      lines["Writes per second"].push(rate(now.writes.operations - before.writes.operations));
+      lines["Requests per second"].push(rate(now.requests.total - before.requests.total));
       lines.Traffic.push(rate(now.bytes.sent + now.bytes.received - before.bytes.sent - before.bytes.received) / 1024);
       lines["Waiting for Kubo"].push(now.queues.outbox);
     }
@@ -117,17 +117,17 @@ async function daemon() {
   const again = setInterval(() => look().catch(() => {}), 2000);
   leaving.signal.addEventListener("abort", () => clearInterval(again));
   look().catch(() => {});
-  return h("section", {}, h("h2", {}, "What is amiss"),
-    amiss.length ? h("ul", {}, amiss.map((one) => h("li", {class: "bad"}, one))) : h("p", {class: "good"}, "Nothing."),
-    h("h2", {}, "Now"), plots,
+  return h("section", {}, h("h2", {}, "Problems"),
+    problems.length ? h("ul", {}, problems.map((one) => h("li", {class: "bad"}, one))) : h("p", {class: "good"}, "None."),
+    h("h2", {}, "Activity"), plots,
     h("h2", {}, "This daemon"), table(["", ""], [["Version", info.version], ["Identity", info.identity], ["Up since", when(Date.now() - info.uptime_s * 1000)],
-      ["Kubo", info.kubo.version ?? "not there"], ["You may", info.role]]),
+      ["Kubo", info.kubo.version ?? "not connected"], ["Your role", info.role]]),
     h("p", {}, h("button", {onclick: signOut}, "Sign out")));
 }
 
 function signInForm(why = "") {
   const given = h("input", {id: "token", type: "password", autocomplete: "off", required: true});
-  return h("section", {}, h("h2", {}, "Sign in"), h("p", {}, "With a token from ", h("code", {}, "ptwopctl token add NAME --role read"), ", or by ", h("code", {}, "ptwopctl page"), "."),
+  return h("section", {}, h("h2", {}, "Sign in"), h("p", {}, "Enter a token from ", h("code", {}, "ptwopctl token add NAME --role read"), ", or run ", h("code", {}, "ptwopctl page"), "."),
     why && h("p", {class: "bad", role: "alert"}, why),
     h("form", {class: "row", onsubmit: (event) => { event.preventDefault(); signIn(given.value); show(); }},
       h("div", {class: "wide"}, h("label", {for: "token"}, "Token"), given), h("button", {class: "main"}, "Sign in")));

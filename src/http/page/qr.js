@@ -1,6 +1,7 @@
-// QR codes (ISO/IEC 18004) of bytes, at the lowest level of correction: for a text that is scanned from a screen.
+// A QR code encoder (ISO/IEC 18004). Uses byte mode and error correction level L, which is enough
+// for scanning from a screen.
 
-// By version: bytes of correction a block, and how many blocks.
+// Indexed by QR version: error correction bytes per block, and the number of blocks.
 const EACH = [0, 7, 10, 15, 20, 26, 18, 20, 24, 30, 18, 20, 24, 26, 30, 22, 24, 28, 30, 28, 28, 28, 28, 30, 30, 26];
 const BLOCKS = [0, 1, 1, 1, 1, 1, 2, 2, 2, 2, 4, 4, 4, 4, 4, 6, 6, 6, 6, 7, 8, 8, 9, 9, 10, 12];
 
@@ -12,7 +13,7 @@ for (let i = 0, x = 1; i < 255; ++i) {
 }
 const times = (a, b) => (a && b ? EXP[LOG[a] + LOG[b]] : 0);
 
-/** Centres of the small squares, along one side. */
+/** Returns the centre coordinates of the alignment patterns along one axis. */
 function centres(version) {
   if (version === 1) return [];
   const count = Math.floor(version / 7) + 2, last = version * 4 + 10;
@@ -20,7 +21,7 @@ function centres(version) {
   return [6, ...Array.from({length: count - 1}, (_, i) => last - (count - 2 - i) * step)];
 }
 
-/** Modules that hold data, with the rest that fills no byte. */
+/** Returns the number of modules available for codewords, including the remainder bits. */
 function room(version) {
   const size = version * 4 + 17, small = centres(version).length;
   let taken = 3 * 64 + 2 * 15 + 1 + 2 * (size - 16);
@@ -58,7 +59,10 @@ function codewords(bytes, version, total) {
     i < first ? parseInt(bits.slice(i * 8, i * 8 + 8).join(""), 2) : (i - first) % 2 ? 0x11 : 0xec);
 }
 
-/** Blocks side by side, their shorter ones first; then what corrects them. */
+/**
+ * Splits the data into blocks, shorter ones first. Returns their interleaved bytes, followed by
+ * their interleaved error correction bytes.
+ */
 function interleaved(data, version, all) {
   const blocks = BLOCKS[version], short = Math.floor(all / blocks) - EACH[version], long = all % blocks;
   const parts = [];
@@ -77,7 +81,10 @@ const MASKS = [(x, y) => (x + y) % 2, (x, y) => y % 2, (x) => x % 3, (x, y) => (
   (x, y) => (Math.floor(x / 3) + Math.floor(y / 2)) % 2, (x, y) => ((x * y) % 2) + ((x * y) % 3),
   (x, y) => (((x * y) % 2) + ((x * y) % 3)) % 2, (x, y) => (((x + y) % 2) + ((x * y) % 3)) % 2];
 
-/** How hard it is to read: long runs, squares, what looks like a corner, and too much of one colour. */
+/**
+ * Scores a masked grid; lower is easier to scan. Penalizes long runs, 2×2 blocks, finder-like
+ * patterns and an imbalance of dark and light.
+ */
 function penalty(grid) {
   const size = grid.length;
   let sum = 0, dark = 0;
@@ -105,7 +112,7 @@ function remainder(value, divisor, bits) {
   return rest;
 }
 
-/** Rows of 0 and 1; null where the text is too long. */
+/** Returns the QR code as rows of 0 and 1, or null if the text is too long. */
 export function qr(text) {
   const bytes = [...new TextEncoder().encode(text)];
   let version = 1, all = 0, total = 0;
@@ -143,7 +150,7 @@ export function qr(text) {
     }
   }
   const format = (mask) => {
-    const data = 8 | mask;  // the lowest level is 01
+    const data = 8 | mask;  // Error correction level L is encoded as 01.
     const bits = ((data << 10) | remainder(data, 0x537, 10)) ^ 0x5412;
     const bit = (i) => (bits >> i) & 1;
     for (let i = 0; i <= 5; ++i) set(8, i, bit(i));

@@ -26,10 +26,13 @@ function lineEndOf(text) {
   return /[\r\n]/.test(text.replaceAll("\r\n", "")) ? null : "\r\n";
 }
 
-/** `text` and `format` are elements. `set(undefined)` starts a new value. `get` throws if the text does not fit the format. */
+/**
+ * Builds the value editor. `text` and `format` are its elements. `set(undefined)` starts a new
+ * value. `get` throws if the text is invalid for the chosen format.
+ */
 export function valueField() {
   const text = h("textarea", {"aria-label": "The value", spellcheck: "false"});
-  const format = h("select", {"aria-label": "Save as"}, h("option", {value: "either"}, "JSON, or else text"),
+  const format = h("select", {"aria-label": "Save as"}, h("option", {value: "either"}, "JSON if valid, otherwise text"),
     h("option", {value: "text"}, "Text"), h("option", {value: "json"}, "JSON"));
   let original, lineEnd;
   const set = (value) => {
