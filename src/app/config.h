@@ -8,7 +8,7 @@
 #include "base/error.h"
 #include "base/limits.h"
 #include "base/log.h"
-#include "http/door.h"
+#include "http/server.h"
 
 namespace ptwop::app {
 

@@ -87,7 +87,7 @@ class Daemon {
   asio::steady_timer watchdog_{loop_};
   rpc::Backend backend_;
   rpc::Server server_{loop_, backend_, files_.clients()};
-  std::unique_ptr<http::Door> door_;  ///< None unless it was asked for.
+  std::unique_ptr<http::Server> http_server_;  ///< Null unless --http is set.
   kubo::Client kubo_;
   kubo::Adapter adapter_{loop_, kubo_};
   std::optional<access::Identity> identity_;  ///< Until the engine takes it.
@@ -316,8 +316,9 @@ bool Daemon::listen(std::optional<int> passed) {
   std::string where = config_.socket;
   if (listening && !config_.http.address.empty()) {
     where = config_.http.address;
-    door_ = std::make_unique<http::Door>(loop_, server_, backend_, config_.http, files_.http());
-    listening = door_->open();
+    http_server_ =
+        std::make_unique<http::Server>(loop_, server_, backend_, config_.http, files_.http());
+    listening = http_server_->open();
   }
   if (listening) return true;
   log::error("app", listening.error().message, {{"address", where}});
@@ -460,7 +461,7 @@ void Daemon::stop() {
   backend_.phase = rpc::Phase::stopping;
   backend_.reason = "stopping";
   server_.stop_listening();
-  if (door_) door_->stop_listening();
+  if (http_server_) http_server_->stop_listening();
   watchdog_.cancel();
   signals_.cancel();
   // What was taken is finished and answered; what comes from now on is refused.
@@ -475,7 +476,7 @@ void Daemon::stop() {
   backend_.directory = nullptr;
   engine_.reset();
   asio::post(loop_, [this] {
-    door_.reset();
+    http_server_.reset();
     server_.close();
     kubo_.stop();
     store_.reset();

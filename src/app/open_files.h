@@ -5,7 +5,7 @@
 #include <cstddef>
 
 #include "base/limits.h"
-#include "http/door.h"
+#include "http/server.h"
 #include "rpc/server.h"
 
 namespace ptwop::app {

@@ -1,4 +1,4 @@
-// The routes that methods have (`x-http` in their schemas).
+// Handles the REST routes of methods (`x-http` in their schemas).
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -22,41 +22,43 @@ class Call final : public Caller {
   void start() override {
     const Message& message = peer_.message();
     if (!message.reads())
-      if (auto refusal = unsupported_conditions(message)) return peer_.answer(std::move(*refusal));
-    if (auto refusal = unsupported_body(method_, message)) return peer_.answer(std::move(*refusal));
+      if (auto refusal = unsupported_conditions(message)) return peer_.respond(std::move(*refusal));
+    if (auto refusal = unsupported_body(method_, message))
+      return peer_.respond(std::move(*refusal));
     auto params = read_params(method_, target_, message);
-    if (!params) return peer_.answer(problem(params.error()));
-    if (!params->wait) return ask(params->call);
-    wait(*params->wait, [this, later = std::move(params->call)] { ask(later); });
+    if (!params) return peer_.respond(problem(params.error()));
+    if (!params->wait) return call_method(params->call);
+    wait(*params->wait, [this, later = std::move(params->call)] { call_method(later); });
   }
 
  private:
-  void ask(const json::Value& params) {
+  void call_method(const json::Value& params) {
     channel_ = peer_.message().reads() ? find_channel(target_) : nullptr;
     call(method_, params, [this](const Outcome& outcome) {
-      peer_.answer(outcome.error.empty() ? answer_from(outcome.result)
-                                         : problem_from(outcome.error));
+      peer_.respond(outcome.error.empty() ? response_from(outcome.result)
+                                          : problem_from(outcome.error));
     });
   }
 
-  Answer answer_from(std::string_view result) const {
-    if (!peer_.message().reads()) return write_answer(result);
-    if (method_.http.value) return value_answer(result);
-    Answer answer{.type = kJson, .body = std::string(result), .tag = tag_of(result, {})};
+  Response response_from(std::string_view result) const {
+    if (!peer_.message().reads()) return write_response(result);
+    if (method_.http.value) return value_response(result);
+    Response response{.type = kJson, .body = std::string(result), .tag = tag_of(result, {})};
     if (takes(method_, "after"))
       if (const std::string_view next = json::member_text(result, "next"); next.starts_with('"'))
-        answer.headers += next_link(next.substr(1, next.size() - 2));
-    return answer;
+        response.headers += next_link(next.substr(1, next.size() - 2));
+    return response;
   }
 
-  /// The version, or else a hash of the result, followed by the channel.
+  /// Builds the ETag: the version, or a hash of the result if there is none, plus the channel
+  /// suffix.
   std::string tag_of(std::string_view result, std::string_view version) const {
     std::string tag =
         version.empty() ? hex(BytesView(ipld::sha256(result)).substr(0, 8)) : std::string(version);
     return channel_ ? tag += channel_suffix(channel_->cid) : tag;
   }
 
-  /// The next page is the same question with another `after`.
+  /// Builds the Link header for the next page: the same request with a new `after` parameter.
   std::string next_link(std::string_view next) const {
     std::string target(peer_.message().target());
     const size_t mark = target.find('?');
@@ -73,8 +75,9 @@ class Call final : public Caller {
     return fmt::format("Link: <{}?{}after={}>; rel=\"next\"\r\n", target, query, next);
   }
 
-  /// The value as what it is: text, bytes, or JSON.
-  Answer value_answer(std::string_view result) const {
+  /// Builds a response whose body is the bare value: text, bytes or JSON, depending on the value's
+  /// type and the Accept header.
+  Response value_response(std::string_view result) const {
     const std::string_view value = json::member_text(result, "value");
     const std::string_view own_type = value.starts_with('"')                    ? kText
                                       : value.starts_with(R"({"/":{"bytes":")") ? kBytes
@@ -82,25 +85,25 @@ class Call final : public Caller {
     const std::string accept = peer_.message().list(Field::accept);
     const bool as_json =
         prefers(accept, kJson, own_type) || preference(accept, own_type).excluded();
-    Answer answer{.type = as_json ? kJson : own_type,
-                  .tag = tag_of(result, json::member_text(result, "version"))};
+    Response response{.type = as_json ? kJson : own_type,
+                      .tag = tag_of(result, json::member_text(result, "version"))};
     if (const std::string* part = target_.find("path"))
-      answer.tag += '-' + hex(BytesView(ipld::sha256(*part)).substr(0, 4));
-    if (as_json) answer.tag += "-j";
-    if (answer.type == kText) {
-      answer.body = json::characters(value);
-    } else if (answer.type == kBytes) {
+      response.tag += '-' + hex(BytesView(ipld::sha256(*part)).substr(0, 4));
+    if (as_json) response.tag += "-j";
+    if (response.type == kText) {
+      response.body = json::characters(value);
+    } else if (response.type == kBytes) {
       const std::string_view text = json::member_text(json::member_text(value, "/"), "bytes");
-      answer.body = from_base64(text.substr(1, text.size() - 2)).value_or("");
+      response.body = from_base64(text.substr(1, text.size() - 2)).value_or("");
     } else {
-      answer.body = value;
+      response.body = value;
     }
-    return answer;
+    return response;
   }
 
   const rpc::Method& method_;
   const Target target_;
-  engine::ChannelRef channel_;  ///< The one that is read.
+  engine::ChannelRef channel_;  ///< The channel being read, for the ETag. Null for a write.
 };
 
 }  // namespace

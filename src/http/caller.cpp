@@ -7,24 +7,24 @@ namespace ptwop::http {
 namespace {
 
 constexpr std::string_view kId = "0";
-constexpr size_t kAnswerBytesUsual = 512;
+constexpr size_t kResponseBytesUsual = 512;
 
 }  // namespace
 
 void Caller::call(const rpc::Method& method, const json::Value& params, Then then) {
   then_ = std::move(then);
-  std::string answer;
-  answer.reserve(kAnswerBytesUsual);
+  std::string response;
+  response.reserve(kResponseBytesUsual);
   const std::shared_ptr<rpc::Caller> self(peer_.connection().shared_from_this(), this);
-  if (services_.rpc.dispatcher.start(method, params, kId, self, answer) ==
+  if (services_.rpc.dispatcher.start(method, params, kId, self, response) ==
       rpc::Dispatcher::Outcome::answered)
-    on_answer(0, rpc::AnswerSize::small, std::move(answer));
+    on_answer(0, rpc::AnswerSize::small, std::move(response));
 }
 
 void Caller::wait(const json::Value& params, std::function<void()> then) {
   call(*rpc::find_method("channel.wait"), params,
        [this, then = std::move(then)](const Outcome& reached) {
-         if (!reached.error.empty()) return peer_.answer(problem_from(reached.error));
+         if (!reached.error.empty()) return peer_.respond(problem_from(reached.error));
          then();
        });
 }
@@ -41,12 +41,12 @@ void Caller::on_answer(uint64_t, rpc::AnswerSize, std::string text) {
   std::exchange(then_, nullptr)({result, error});
 }
 
-Answer write_answer(std::string_view result) {
-  Answer answer{.type = kJson, .body = std::string(result)};
+Response write_response(std::string_view result) {
+  Response response{.type = kJson, .body = std::string(result)};
   if (const auto at = json::parse(json::member_text(result, "at"));
       at && at->is(json::Kind::string))
-    answer.headers += "Ptwop-At: " + at->text + "\r\n";
-  return answer;
+    response.headers += "Ptwop-At: " + at->text + "\r\n";
+  return response;
 }
 
 }  // namespace ptwop::http

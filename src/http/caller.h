@@ -1,4 +1,4 @@
-// Methods called one after the other, each with its answer's text.
+// Base class for HTTP handlers that call RPC methods one at a time and read their JSON results.
 #pragma once
 #include <functional>
 
@@ -7,7 +7,7 @@
 
 namespace ptwop::http {
 
-/// An exchange that stands on the answers of methods.
+/// An exchange that builds its response from RPC method calls, made with the request's token.
 class Caller : public Exchange, protected rpc::Caller {
  public:
   Caller(Peer& peer, const Services& services, Token token) : peer_(peer), services_(services) {
@@ -15,16 +15,19 @@ class Caller : public Exchange, protected rpc::Caller {
   }
 
  protected:
-  /// The result, or the error's text: exactly one of them has something.
+  /// The JSON text of a call's result or of its error. Exactly one of the two is non-empty.
   struct Outcome {
     std::string_view result, error;
   };
   using Then = std::function<void(const Outcome& outcome)>;
-  /// `then` may be called before this returns.
+  /// Calls `method` and passes its outcome to `then`, possibly before returning. Only one call may
+  /// be in progress at a time.
   void call(const rpc::Method& method, const json::Value& params, Then then);
-  /// Calls channel.wait with these parameters, and `then` once it succeeds. Answers its errors.
+  /// Calls channel.wait with `params`, then `then` if it succeeds. On failure, responds with the
+  /// error.
   void wait(const json::Value& params, std::function<void()> then);
-  /// The channel that the target names. Null if it does not exist or the token may not see it.
+  /// Returns the channel that the target names, or null if it does not exist or the token has no
+  /// access to it.
   engine::ChannelRef find_channel(const Target& target) const;
 
   Peer& peer_;
@@ -39,7 +42,7 @@ class Caller : public Exchange, protected rpc::Caller {
   Then then_;
 };
 
-/// The response to a write: its result as JSON, and its position token in Ptwop-At.
-Answer write_answer(std::string_view result);
+/// Builds the response to a write: the result as JSON, and its position token in Ptwop-At.
+Response write_response(std::string_view result);
 
 }  // namespace ptwop::http

@@ -29,19 +29,20 @@ class ConditionalWrite final : public Caller {
   void start() override {
     const Message& message = peer_.message();
     if (message.count(Field::if_match) && target_.noun != "raft")
-      return peer_.answer(problem(
+      return peer_.respond(problem(
           fail(Code::invalid_request,
-               "If-Match cannot protect a write in a channel whose replicas merge, so nothing was "
+               "If-Match cannot protect a write to an eventually consistent channel. Nothing was "
                "written. Use a raft channel, or ?if_version=, which checks this replica only."),
           412));
-    if (auto refusal = unsupported_body(method_, message)) return peer_.answer(std::move(*refusal));
-    if (const auto read = read_request(); !read) return peer_.answer(problem(read.error()));
+    if (auto refusal = unsupported_body(method_, message))
+      return peer_.respond(std::move(*refusal));
+    if (const auto read = read_request(); !read) return peer_.respond(problem(read.error()));
     if (const auto version = conditions_.only_version()) return write(*version);
     // A retry would carry another `if_version`, and raft refuses a reused key on another request.
     if (target_.noun == "raft" && params_.find("request"))
-      return peer_.answer(problem(fail(Code::invalid_params,
-                                       "An idempotency key needs If-Match with one ETag, or "
-                                       "If-None-Match: *. Nothing was written.")));
+      return peer_.respond(problem(fail(Code::invalid_params,
+                                        "An idempotency key needs If-Match with one ETag, or "
+                                        "If-None-Match: *. Nothing was written.")));
     read_version();
   }
 
@@ -50,7 +51,7 @@ class ConditionalWrite final : public Caller {
     PTWOP_TRY(Params params, read_params(method_, target_, peer_.message()));
     params_ = std::move(params.call);
     const engine::ChannelRef channel = find_channel(target_);
-    // The name could stand for another channel by the time of the write.
+    // Use the address, because the name could refer to another channel by the time of the write.
     if (channel) json::set(params_, "channel", json::text_value(channel->address));
     const json::Value* version = params_.find("if_version");
     PTWOP_TRY(conditions_,
@@ -59,11 +60,11 @@ class ConditionalWrite final : public Caller {
     return {};
   }
 
-  /// Another method of the same channel type.
+  /// Returns the method with this verb for the same channel type.
   const rpc::Method& sibling(std::string_view verb) const {
     return *rpc::find_method(fmt::format("{}.{}", target_.noun, verb));
   }
-  /// Those of the write's parameters that have these names.
+  /// Returns the subset of the write's parameters with these names.
   json::Value only(std::initializer_list<std::string_view> names) const {
     json::Value out = json::object_value();
     for (const std::string_view name : names)
@@ -75,12 +76,13 @@ class ConditionalWrite final : public Caller {
     call(sibling("get"), only({"channel", key_param(method_), "timeout_ms"}),
          [this](const Outcome& read) {
            if (!read.error.empty() && code_of(read.error) != Code::not_found)
-             return peer_.answer(problem_from(read.error));
+             return peer_.respond(problem_from(read.error));
            write(read.error.empty() ? version_in(read.result) : 0);
          });
   }
 
-  /// A write that must fail is sent too: it may be the retry of one that succeeded.
+  /// Sends the write even if the conditions fail, with an impossible version: it may be the
+  /// idempotent retry of a write that succeeded.
   void write(int64_t version) {
     json::set(params_, "if_version",
               json::integer_value(may_write(version) ? version : WriteConditions::kImpossible));
@@ -96,19 +98,19 @@ class ConditionalWrite final : public Caller {
     call(sibling("batch"), batch, then);
   }
 
-  /// A batch would delete a missing key without an error.
+  /// Also refuses to delete a missing key through a batch, which would not report the error.
   bool may_write(int64_t version) const {
     return conditions_.hold_for(version) &&
            (version != 0 || !deletes_once(method_, peer_.message()));
   }
 
   void on_written(const Outcome& outcome) {
-    if (outcome.error.empty()) return peer_.answer(write_answer(outcome.result));
+    if (outcome.error.empty()) return peer_.respond(write_response(outcome.result));
     if (code_of(outcome.error) != Code::other_version)
-      return peer_.answer(problem_from(outcome.error));
+      return peer_.respond(problem_from(outcome.error));
     const int64_t version = version_in(json::member_text(outcome.error, "data"));
     if (may_write(version) && ++attempts_ < kAttemptsMax) return write(version);
-    peer_.answer(problem(why_not_written(version)));
+    peer_.respond(problem(why_not_written(version)));
   }
 
   Error why_not_written(int64_t version) const {

@@ -12,7 +12,7 @@ namespace {
 
 constexpr std::string_view kChannelMark = "-ch";
 
-/// The versions that these tags name in this channel.
+/// Returns the versions in the tags that belong to this channel or name no channel.
 std::vector<int64_t> versions_in(const TagList& list, const ipld::Cid& channel, bool weak_too) {
   const std::string suffix = channel_suffix(channel);
   std::vector<int64_t> versions;

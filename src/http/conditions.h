@@ -23,10 +23,11 @@ struct TagList {
     std::string text;  ///< Without quotes.
     bool weak = false;
   };
-  bool any = false;  ///< It is `*`.
+  bool any = false;  ///< The header's value is `*`.
   std::vector<Tag> tags;
 };
-/// Nothing if the request does not have the header. Errors: invalid_params.
+/// Parses If-Match or If-None-Match. Returns nullopt if the header is absent. Errors:
+/// invalid_params.
 Result<std::optional<TagList>> tag_list(const Message& message, Field field);
 
 /// The conditions of a write, as a test on the version of its key. Version 0 is a missing key.
@@ -45,7 +46,8 @@ class WriteConditions {
   static constexpr int64_t kImpossible = INT64_MAX;
 
  private:
-  std::optional<std::vector<int64_t>> allowed_;  ///< Nothing: all versions but the forbidden ones.
+  /// The versions for which the conditions hold; nullopt allows all that are not in `forbidden_`.
+  std::optional<std::vector<int64_t>> allowed_;
   std::vector<int64_t> forbidden_;
 };
 

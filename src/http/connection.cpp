@@ -18,12 +18,15 @@ namespace {
 namespace beast_http = boost::beast::http;
 
 constexpr uint32_t kHeadBytesMax = 32 << 10;
-constexpr size_t kUnsentMax = 1 << 20;       ///< Beyond this no further request is begun.
-constexpr size_t kTogetherBytes = 16 << 10;  ///< More than this is sent at once.
-constexpr uint64_t kTurnMs = 2;              ///< Then others have theirs.
-/// How long a request may take to arrive, a response to be read and a connection to stay idle, and
-/// how long a waiting client that has stopped sending goes without a probe.
-constexpr uint64_t kComingMs = 30'000, kTakingMs = 60'000, kIdleMs = 120'000, kLeftMs = 1'000;
+/// No new request starts while more output than this is unsent.
+constexpr size_t kUnsentMax = 1 << 20;
+/// Output larger than this is flushed at once, not batched.
+constexpr size_t kBatchedBytesMax = 16 << 10;
+constexpr uint64_t kTimeSliceMs = 2;  ///< Time slice after which a connection yields to the others.
+/// Timeouts for receiving a request, for the client to read a response, and for an idle connection.
+/// The last is the delay before probing a waiting client that has half-closed.
+constexpr uint64_t kRequestTimeoutMs = 30'000, kSendTimeoutMs = 60'000, kIdleTimeoutMs = 120'000,
+                   kProbeDelayMs = 1'000;
 constexpr std::string_view kContinue = "HTTP/1.1 100 Continue\r\n\r\n";
 
 }  // namespace
@@ -31,118 +34,123 @@ constexpr std::string_view kContinue = "HTTP/1.1 100 Continue\r\n\r\n";
 void Connection::on_end() {
   ended_ = true;
   since_ms_ = 0;
-  go_on();
+  advance();
 }
 
 void Connection::on_closed() {
-  count();
-  // What is under way may hold this for a while; its request may still be read from in this turn.
+  update_memory_use();
+  // Pending calls may keep this object alive for a while, so free its buffers. Defer that, because
+  // the request may still be in use during this loop iteration.
   boost::asio::post(loop_, [self = shared_from_this(), this] {
-    packing_.reset();
+    gzip_.reset();
     if (parser_) std::string().swap(parser_->message.body);
   });
-  if (on_gone) std::exchange(on_gone, nullptr)();
+  if (on_close) std::exchange(on_close, nullptr)();
 }
 
 void Connection::on_room() {
-  if (state_ == State::under_way && exchange_) exchange_->on_room();
-  go_on();
+  if (state_ == State::handling && exchange_) exchange_->on_room();
+  advance();
 }
 
-void Connection::go_on() {
-  if (std::exchange(going_on_, true)) return;
-  const Clock& clock = *house_->services.backend.clock;
+void Connection::advance() {
+  if (std::exchange(advancing_, true)) return;
+  const Clock& clock = *server_->services.backend.clock;
   uint64_t until_ms = 0;
   bool later = false;
   while (open()) {
-    if (state_ == State::answered) {
+    if (state_ == State::responded) {
       last_ = std::move(exchange_);
       parser_.reset();
-      state_ = State::coming;
+      state_ = State::reading;
       chunked_ = false;
       filler_ = {};
-      if (!keep_) finish();
+      if (!keep_alive_) finish();
       continue;
     }
-    if (state_ == State::under_way && !packing_) break;
+    if (state_ == State::handling && !gzip_) break;
     if (unsent() > kUnsentMax) flush();
     if (unsent() > kUnsentMax) break;
-    if (!packing_ && !parser_ && input().empty()) break;
+    if (!gzip_ && !parser_ && input().empty()) break;
     const uint64_t now_ms = clock.mono_ms();
-    if (until_ms == 0) until_ms = now_ms + kTurnMs;
+    if (until_ms == 0) until_ms = now_ms + kTimeSliceMs;
     later = now_ms > until_ms;
     if (later) break;
-    if (packing_) {
-      pack();
+    if (gzip_) {
+      compress_next();
       continue;
     }
     if (!read_request()) break;
-    if (state_ != State::coming) continue;  // refused
-    state_ = State::under_way;
+    if (state_ != State::reading) continue;  // The request already has its response.
+    state_ = State::handling;
     if (auto refusal = unsupported_headers(parser_->message))
-      answer(std::move(*refusal));
+      respond(std::move(*refusal));
     else
       exchange_->start();
   }
-  going_on_ = false;
+  advancing_ = false;
   if (later && !std::exchange(posted_, true))
     boost::asio::post(loop_, [self = shared_from_this(), this] {
       posted_ = false;
-      go_on();
+      advance();
     });
-  if (open() && ended_ && !later && state_ == State::coming && unsent() <= kUnsentMax) finish();
+  if (open() && ended_ && !later && state_ == State::reading && unsent() <= kUnsentMax) finish();
   flush();
 }
 
-/// What many connections are answered in one turn of the loop goes out at its end: who has them is
-/// woken once for all, and not for each, which took a sixth of the time for a request.
+/// Small responses of all connections are sent together at the end of the loop iteration. A client
+/// with many connections is then woken once; waking it for each response cost a sixth of a
+/// request's time.
 void Connection::flush() {
-  if (going_on_) return UnixStream::flush();
-  if (house_->connections < 2 || unsent() == 0 || unsent() > kTogetherBytes) {
+  if (advancing_) return UnixStream::flush();
+  if (server_->connections < 2 || unsent() == 0 || unsent() > kBatchedBytesMax) {
     UnixStream::flush();
-    return read_on();
+    return update_reading();
   }
-  if (std::exchange(to_send_, true)) return;
+  if (std::exchange(flush_queued_, true)) return;
   pause_reading(true);
-  if (house_->to_send.empty()) boost::asio::post(loop_, [house = house_] { send_all(*house); });
-  house_->to_send.push_back(std::static_pointer_cast<Connection>(shared_from_this()));
+  if (server_->flush_queue.empty())
+    boost::asio::post(loop_, [server = server_] { flush_all(*server); });
+  server_->flush_queue.push_back(std::static_pointer_cast<Connection>(shared_from_this()));
 }
 
-void Connection::send_all(House& house) {
-  const auto all = std::exchange(house.to_send, {});
+void Connection::flush_all(ServerState& server) {
+  const auto all = std::exchange(server.flush_queue, {});
   for (const auto& connection : all) connection->UnixStream::flush();
   for (const auto& connection : all) {
-    connection->to_send_ = false;
-    connection->read_on();
+    connection->flush_queued_ = false;
+    connection->update_reading();
   }
 }
 
-void Connection::read_on() {
+void Connection::update_reading() {
   pause_reading(open() && (unsent() > kUnsentMax || input().size() > kHeadBytesMax));
-  count();
+  update_memory_use();
 }
 
-void Connection::pack() {
-  stream(packing_->next());
-  if (!packing_->done()) return;
-  packing_.reset();
+void Connection::compress_next() {
+  stream(gzip_->next());
+  if (!gzip_->done()) return;
+  gzip_.reset();
   end_stream();
 }
 
-/// Tells how much memory this one takes: all share what there is.
-void Connection::count() {
+/// Updates this connection's share of the server's memory use, and reports if the total exceeds the
+/// limit.
+void Connection::update_memory_use() {
   size_t bytes = 0;
   if (!closed()) {
     bytes = input().size() + unsent();
     if (parser_) bytes += parser_->message.body.size();
     if (exchange_) bytes += exchange_->held_bytes();
-    if (packing_) bytes += packing_->held_bytes();
+    if (gzip_) bytes += gzip_->held_bytes();
   }
-  house_->held_bytes += bytes - std::exchange(held_bytes_, bytes);
-  if (bytes > 0 && house_->held_bytes > limits::kUnreadTotalBytesMax) house_->on_crowded();
+  server_->held_bytes += bytes - std::exchange(held_bytes_, bytes);
+  if (bytes > 0 && server_->held_bytes > limits::kUnreadTotalBytesMax)
+    server_->on_memory_exceeded();
 }
 
-/// True: it is there whole, or was refused.
+/// Parses buffered input. Returns true once the request is complete or has received a response.
 bool Connection::read_request() {
   if (!parser_) {
     parser_.emplace();
@@ -153,40 +161,45 @@ bool Connection::read_request() {
   while (!parser_->is_done()) {
     const bool had_head = parser_->is_header_done();
     boost::beast::error_code error;
-    const std::string_view there = input();
-    const size_t taken = there.empty() && had_head
-                             ? 0
-                             : parser_->put(boost::asio::buffer(there.data(), there.size()), error);
+    const std::string_view buffered = input();
+    const size_t taken =
+        buffered.empty() && had_head
+            ? 0
+            : parser_->put(boost::asio::buffer(buffered.data(), buffered.size()), error);
     consume(taken);
     if (error == beast_http::error::need_more || (taken == 0 && !error)) {
-      if (input().size() > kHeadBytesMax) return refuse(400, "A chunk has no end."), true;
+      if (input().size() > kHeadBytesMax)
+        return refuse(400, "A chunk header or trailer is too long."), true;
       return false;
     }
     if (error == beast_http::error::body_limit)
-      return refuse(413, fmt::format("A body has at most {} bytes.", limits::kRequestBytesMax)),
+      return refuse(413,
+                    fmt::format("The request body exceeds {} bytes.", limits::kRequestBytesMax)),
              true;
     if (error == beast_http::error::header_limit)
       return refuse(431, "The headers are too long."), true;
-    if (error) return refuse(400, "This is no HTTP request: " + error.message() + "."), true;
-    if (!had_head && parser_->is_header_done() && !on_head()) return state_ != State::coming;
+    if (error) return refuse(400, "Malformed HTTP request: " + error.message() + "."), true;
+    if (!had_head && parser_->is_header_done() && !on_head()) return state_ != State::reading;
   }
   return true;
 }
 
-/// Before anything of the body is looked at. False: that is not to come.
+/// Validates and routes the request once its headers are parsed. Returns false if parsing must stop
+/// because the request was rejected or its body is not needed.
 bool Connection::on_head() {
   const Message& message = parser_->message;
-  keep_ = message.keep_alive;
+  keep_alive_ = message.keep_alive;
   if (message.version >= 11 && message.count(Field::host) != 1)
-    return refuse(400, "A request names its Host, once."), false;
-  // Where others read a message to its end, we do.
+    return refuse(400, "The request must have exactly one Host header."), false;
+  // Any other encoding could make a proxy and this server disagree on where the request ends.
   if (message.count(Field::transfer_encoding) > 0 &&
-      !same_letters(message.list(Field::transfer_encoding), "chunked"))
-    return refuse(501, "The only Transfer-Encoding is chunked."), false;
-  auto begun = begin(*this, *house_);
-  if (auto* refused = std::get_if<Answer>(&begun)) {
-    keep_ = keep_ && parser_->is_done();  // else what follows is not known to be the next request
-    answer(std::move(*refused));
+      !equals_ignore_case(message.list(Field::transfer_encoding), "chunked"))
+    return refuse(501, "Only Transfer-Encoding: chunked is supported."), false;
+  auto begun = begin(*this, *server_);
+  if (auto* refused = std::get_if<Response>(&begun)) {
+    keep_alive_ = keep_alive_ &&
+                  parser_->is_done();  // An unread body could be mistaken for the next request.
+    respond(std::move(*refused));
     return parser_->is_done();
   }
   exchange_ = std::move(std::get<std::unique_ptr<Exchange>>(begun));
@@ -197,35 +210,35 @@ bool Connection::on_head() {
 }
 
 void Connection::refuse(int status, std::string_view why) {
-  keep_ = false;
+  keep_alive_ = false;
   parser_->message.keep_alive = false;
-  answer(problem(fail(Code::invalid_request, std::string(why)), status));
+  respond(problem(fail(Code::invalid_request, std::string(why)), status));
 }
 
-void Connection::answer(Answer answer) {
-  if (!open() || state_ == State::answered) return;
+void Connection::respond(Response response) {
+  if (!open() || state_ == State::responded) return;
   Message& message = parser_->message;
-  if (!keep_) message.keep_alive = false;
-  fit(answer, message);
-  answer.headers += house_->guard.headers(message);
-  append(out(), answer, message);
-  if (!answer.to_pack()) return done();
-  state_ = State::under_way;
+  if (!keep_alive_) message.keep_alive = false;
+  negotiate(response, message);
+  response.headers += server_->guard.headers(message);
+  append(out(), response, message);
+  if (!response.needs_compression()) return done();
+  state_ = State::handling;
   chunked_ = true;
-  packing_ = std::make_unique<Gzip>(std::move(answer.body));
+  gzip_ = std::make_unique<Gzip>(std::move(response.body));
 }
 
 void Connection::begin_stream(std::string_view type, std::string_view filler) {
   const Message& message = parser_->message;
   filler_ = filler;
   chunked_ = message.version >= 11;
-  keep_ = keep_ && chunked_;
+  keep_alive_ = keep_alive_ && chunked_;
   append_head(out(), 200);
-  out() += "X-Accel-Buffering: no\r\n";  // nginx would hold back the parts otherwise
+  out() += "X-Accel-Buffering: no\r\n";  // Stops nginx from buffering the stream.
   out() +=
       fmt::format("Content-Type: {}\r\nCache-Control: no-store\r\n{}{}{}\r\n", type,
-                  house_->guard.headers(message), chunked_ ? "Transfer-Encoding: chunked\r\n" : "",
-                  keep_ ? "" : "Connection: close\r\n");
+                  server_->guard.headers(message), chunked_ ? "Transfer-Encoding: chunked\r\n" : "",
+                  keep_alive_ ? "" : "Connection: close\r\n");
 }
 
 void Connection::stream(std::string_view part) {
@@ -241,23 +254,27 @@ void Connection::end_stream() {
 }
 
 void Connection::done() {
-  state_ = State::answered;
+  state_ = State::responded;
   since_ms_ = 0;
 }
 
-void Connection::look(uint64_t now_ms) {
-  const bool waits = state_ == State::under_way && unsent() == 0;  // for us
+void Connection::check_timeouts(uint64_t now_ms) {
+  // The client is waiting for the server.
+  const bool waits = state_ == State::handling && unsent() == 0;
   const bool ended = ended_ || (waits && input().size() > kHeadBytesMax && other_side_ended());
   const bool moved = unsent() != std::exchange(seen_unsent_, unsent());
   if (since_ms_ == 0 || moved || (waits && !ended)) since_ms_ = now_ms;
-  const uint64_t most = waits ? kLeftMs : unsent() > 0 ? kTakingMs : parser_ ? kComingMs : kIdleMs;
-  if (now_ms - since_ms_ > most) waits ? probe() : close();
+  const uint64_t timeout_ms = waits          ? kProbeDelayMs
+                              : unsent() > 0 ? kSendTimeoutMs
+                              : parser_      ? kRequestTimeoutMs
+                                             : kIdleTimeoutMs;
+  if (now_ms - since_ms_ > timeout_ms) waits ? probe() : close();
 }
 
-/// Over TCP a client that closed its socket looks like one that only shut down its sending side,
-/// until data is sent to it. This sends data that the second kind ignores (RFC 9110, 15.2).
+/// Detects whether the client has disconnected. Over TCP, a closed socket looks like a half-closed
+/// one until data is sent to it, so this sends data that a live client ignores (RFC 9110, 15.2).
 void Connection::probe() {
-  if (packing_) return;  // the response is being sent
+  if (gzip_) return;  // the response is being sent
   if (!filler_.empty())
     stream(filler_);
   else if (parser_->message.version >= 11)

@@ -1,4 +1,5 @@
-// One connection: requests one after the other, each answered before the next one begins.
+// One HTTP connection. Requests are handled in order, and each gets its response before the next
+// one starts. Use on the event loop thread only.
 #pragma once
 #include <functional>
 
@@ -11,18 +12,19 @@ namespace ptwop::http {
 
 class Connection final : public net::UnixStream, Peer {
  public:
-  Connection(boost::asio::io_context& loop, int fd, std::shared_ptr<House> house)
-      : UnixStream(loop, fd), loop_(loop), house_(std::move(house)) {}
+  Connection(boost::asio::io_context& loop, int fd, std::shared_ptr<ServerState> server)
+      : UnixStream(loop, fd), loop_(loop), server_(std::move(server)) {}
 
   void flush() override;
-  /// Now and then: whoever is too slow is let go.
-  void look(uint64_t now_ms);
-  std::function<void()> on_gone;  ///< Once, when it is closed.
-  /// How much memory its requests and answers take.
+  /// Call periodically. Closes the connection if the client is too slow or has been idle too long,
+  /// and probes a client that may have disconnected while it waits for a response.
+  void check_timeouts(uint64_t now_ms);
+  std::function<void()> on_close;  ///< Called once, when the connection closes.
+  /// The memory used by its buffered requests and responses.
   size_t held_bytes() const { return held_bytes_; }
 
  private:
-  void on_input() override { go_on(); }
+  void on_input() override { advance(); }
   void on_end() override;
   void on_room() override;
   void on_closed() override;
@@ -30,41 +32,43 @@ class Connection final : public net::UnixStream, Peer {
 
   net::Connection& connection() override { return *this; }
   const Message& message() const override { return parser_->message; }
-  void answer(Answer answer) override;
+  void respond(Response response) override;
   void begin_stream(std::string_view type, std::string_view filler) override;
   void stream(std::string_view part) override;
   void end_stream() override;
-  void resume() override { go_on(); }
+  void resume() override { advance(); }
 
-  void go_on();
-  static void send_all(House& house);
-  void read_on();
+  void advance();
+  static void flush_all(ServerState& server);
+  void update_reading();
   bool read_request();
   bool on_head();
   void refuse(int status, std::string_view why);
-  void pack();
+  void compress_next();
   void done();
-  void count();
+  void update_memory_use();
   void probe();
 
-  /// Of the request that is read or answered.
-  enum class State : uint8_t { coming, under_way, answered };
+  /// The progress of the current request.
+  enum class State : uint8_t { reading, handling, responded };
 
   boost::asio::io_context& loop_;
-  const std::shared_ptr<House> house_;
+  const std::shared_ptr<ServerState> server_;
   std::optional<Parser> parser_;
-  std::unique_ptr<Exchange> exchange_, last_;  ///< The last one may still be in a call of its own.
-  State state_ = State::coming;
-  std::unique_ptr<Gzip> packing_;  ///< The answer, where it is compressed as it goes.
-  bool to_send_ = false;           ///< At the end of this turn of the loop.
-  bool posted_ = false;            ///< It goes on in another turn of the loop.
+  /// `last_` keeps the previous exchange alive, because one of its methods may still be running.
+  std::unique_ptr<Exchange> exchange_, last_;
+  State state_ = State::reading;
+  std::unique_ptr<Gzip> gzip_;  ///< Set while the response body is being compressed.
+  bool flush_queued_ = false;   ///< Queued to be flushed at the end of this loop iteration.
+  bool posted_ = false;         ///< A call of advance() has been posted to the event loop.
   size_t held_bytes_ = 0;
-  bool keep_ = true;  ///< Another request may follow.
+  bool keep_alive_ = true;  ///< Another request may follow the current one.
   bool chunked_ = false;
-  std::string_view filler_;  ///< Of the stream that is being sent; empty if there is none.
-  bool ended_ = false;  ///< Nothing more will come.
-  bool going_on_ = false;
-  uint64_t since_ms_ = 0;  ///< When this state of things was first seen (mono); 0: not yet.
+  std::string_view filler_;  ///< Keep-alive text for the streamed response; empty if none.
+  bool ended_ = false;       ///< The client has shut down its sending side.
+  bool advancing_ = false;
+  /// Monotonic time at which the current timeout started; 0 if it has not started.
+  uint64_t since_ms_ = 0;
   size_t seen_unsent_ = 0;
 };
 

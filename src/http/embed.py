@@ -1,4 +1,4 @@
-"""Makes the page's files, and the OpenAPI document, a part of the program."""
+"""Generates a C++ file that embeds the web page's files and the OpenAPI document."""
 import argparse
 import gzip
 import hashlib
@@ -9,7 +9,7 @@ TYPES = {".json": "application/json", ".html": "text/html; charset=utf-8", ".js"
 
 
 def codes(name: str, content: bytes) -> str:
-    """Characters one by one: a compiler need not take a string literal beyond 65,536 of them."""
+    """Returns a C++ byte array. A string literal would not do: compilers may limit it to 65,536 characters."""
     numbers = [str(byte if byte < 128 else byte - 256) for byte in content]
     lines = ",\n".join(",".join(numbers[at:at + 40]) for at in range(0, len(numbers), 40))
     return f"constexpr signed char {name}[] = {{\n{lines}}};\n"

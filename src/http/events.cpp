@@ -1,5 +1,6 @@
-// Server-sent events (https://html.spec.whatwg.org/multipage/server-sent-events.html): one for each
-// page of changes, whose id is where the next one goes on.
+// Streams a channel's changes as server-sent events
+// (https://html.spec.whatwg.org/multipage/server-sent-events.html). Each page of changes is one
+// event, whose id is the position token to resume from.
 #include "base/json_text.h"
 #include "http/caller.h"
 #include "http/params.h"
@@ -8,8 +9,10 @@
 namespace ptwop::http {
 namespace {
 
-constexpr int64_t kWaitMs = 15'000;         ///< After this a comment keeps the connection alive.
-constexpr size_t kBehindBytes = 256 << 10;  ///< So much may wait for a client that reads slowly.
+/// After this long without a change, a keep-alive comment is sent.
+constexpr int64_t kWaitMs = 15'000;
+/// Polling pauses while more output than this is unsent.
+constexpr size_t kBacklogMax = 256 << 10;
 
 class Events final : public Caller {
  public:
@@ -17,52 +20,53 @@ class Events final : public Caller {
          Target target)
       : Caller(peer, services, std::move(token)), method_(method), target_(std::move(target)) {}
 
-  /// The first answer comes at once: it says whether there is anything to follow.
+  /// The first poll does not wait, so that errors such as an unknown channel are reported at once.
   void start() override {
     const Message& message = peer_.message();
-    // A stream has no ETag, so an If-None-Match that lists tags holds.
+    // A stream has no ETag, so an If-None-Match with a list of tags is always satisfied.
     if (message.count(Field::if_match) || message[Field::if_none_match] == "*")
-      if (auto refusal = unsupported_conditions(message)) return peer_.answer(std::move(*refusal));
+      if (auto refusal = unsupported_conditions(message)) return peer_.respond(std::move(*refusal));
     auto params = read_params(method_, target_, message);
-    if (!params) return peer_.answer(problem(params.error()));
+    if (!params) return peer_.respond(problem(params.error()));
     params_ = std::move(params->call);
     if (const std::string_view last = message["Last-Event-ID"]; !last.empty())
       json::set(params_, "since", json::text_value(std::string(last)));
-    if (!params->wait) return ask(0);
-    wait(*params->wait, [this] { ask(0); });
+    if (!params->wait) return poll(0);
+    wait(*params->wait, [this] { poll(0); });
   }
 
   void on_room() override {
-    if (!full_ || peer_.connection().unsent() > kBehindBytes) return;
+    if (!full_ || peer_.connection().unsent() > kBacklogMax) return;
     full_ = false;
-    ask(kWaitMs);
+    poll(kWaitMs);
   }
 
  private:
-  void ask(int64_t wait_ms) {
+  void poll(int64_t wait_ms) {
     json::set(params_, "wait_ms", json::integer_value(wait_ms));
-    call(method_, params_, [this](const Outcome& outcome) { tell(outcome); });
+    call(method_, params_, [this](const Outcome& outcome) { send_event(outcome); });
   }
 
-  void tell(const Outcome& outcome) {
+  void send_event(const Outcome& outcome) {
     if (!outcome.error.empty())
-      return begun_ ? peer_.end_stream() : peer_.answer(problem_from(outcome.error));
+      return begun_ ? peer_.end_stream() : peer_.respond(problem_from(outcome.error));
     if (!std::exchange(begun_, true)) peer_.begin_stream(kEvents, ":\n\n");
     std::string_view at = json::member_text(outcome.result, "at");
     at = at.substr(1, at.size() - 2);
-    const bool news = json::member_text(outcome.result, "changes") != "[]" ||
-                      json::member_text(outcome.result, "anew") == "true";
+    const bool has_changes = json::member_text(outcome.result, "changes") != "[]" ||
+                             json::member_text(outcome.result, "anew") == "true";
     std::string event;
-    // Also without news: who reconnects before the first one has missed nothing either.
+    // Send the id even without changes, so that a client that reconnects before the first change
+    // misses nothing.
     if (at != at_) event.append("id: ").append(at) += '\n';
-    event.append(news ? "data: " : ":").append(news ? outcome.result : "") += "\n\n";
+    event.append(has_changes ? "data: " : ":").append(has_changes ? outcome.result : "") += "\n\n";
     at_ = at;
     json::set(params_, "since", json::text_value(at_));
     peer_.stream(event);
     peer_.connection().flush();
-    full_ = peer_.connection().unsent() > kBehindBytes;
+    full_ = peer_.connection().unsent() > kBacklogMax;
     if (!full_ && peer_.connection().open())
-      ask(json::member_text(outcome.result, "more") == "true" ? 0 : kWaitMs);
+      poll(json::member_text(outcome.result, "more") == "true" ? 0 : kWaitMs);
   }
 
   const rpc::Method& method_;
@@ -70,7 +74,7 @@ class Events final : public Caller {
   json::Value params_;
   std::string at_;
   bool begun_ = false;
-  bool full_ = false;  ///< It goes on when there is room.
+  bool full_ = false;  ///< Polling is paused until the client has read more output.
 };
 
 }  // namespace

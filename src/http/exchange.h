@@ -1,4 +1,4 @@
-// One request under way, as its connection sees it.
+// The interface between an HTTP connection and the handler (exchange) of one request.
 #pragma once
 #include <memory>
 #include <string>
@@ -12,44 +12,47 @@
 
 namespace ptwop::http {
 
-/// What an exchange needs of its connection.
+/// The connection, as seen by an exchange. An exchange either calls respond() once, or streams its
+/// response with begin_stream(), stream() and end_stream().
 class Peer {
  public:
   virtual ~Peer() = default;
   virtual net::Connection& connection() = 0;
   virtual const Message& message() const = 0;
-  /// The whole answer; or, of one that is made bit by bit, its headers, some of it, and the end.
-  virtual void answer(Answer answer) = 0;
-  /// `filler`: text without meaning that may be sent between any two parts.
+  /// Queues a complete response.
+  virtual void respond(Response response) = 0;
+  /// Queues the headers of a streamed 200 response. `filler` is text that the client ignores; it
+  /// may be sent between any two parts to detect a disconnect.
   virtual void begin_stream(std::string_view type, std::string_view filler) = 0;
   virtual void stream(std::string_view part) = 0;
   virtual void end_stream() = 0;
-  /// Something was answered outside of a call from the connection: it goes on.
+  /// Makes the connection send its output and continue with the next request. Call it after
+  /// responding asynchronously.
   virtual void resume() = 0;
 };
 
-/// Lives until its answer is given and nothing of it is under way any more.
+/// Handles one request. Lives until its response is complete and its calls have returned.
 class Exchange {
  public:
   virtual ~Exchange() = default;
   virtual void start() = 0;
-  virtual void on_room() {}  ///< More may be sent than before.
-  /// Bytes of answers that are made, and not handed on yet.
+  virtual void on_room() {}  ///< Called when the connection can take more output.
+  /// Bytes of response data that are buffered here and not yet passed to the connection.
   virtual size_t held_bytes() const { return 0; }
 };
 
-/// What all requests to a door share.
+/// The daemon's services that all HTTP requests use.
 struct Services {
   rpc::SessionPart rpc;
   rpc::Backend& backend;
 };
 
-/// Who asks, as the dispatcher knows it: a part of the connection, which lives as long.
+/// The access token that authenticated the request.
 using Token = std::shared_ptr<const rpc::AccessToken>;
 
-/// POST /rpc
+/// Handles POST /rpc.
 std::unique_ptr<Exchange> rpc_exchange(Peer& peer, const Services& services, Token token);
-/// One of the routes that methods have.
+/// Handles the REST route of a method (`x-http` in its schema).
 std::unique_ptr<Exchange> call_exchange(Peer& peer, const Services& services, Token token,
                                         const rpc::Method& method, Target target);
 /// Whether the request needs `conditional_write_exchange` instead.
@@ -57,10 +60,10 @@ bool is_conditional_write(const rpc::Method& method, const Message& message);
 std::unique_ptr<Exchange> conditional_write_exchange(Peer& peer, const Services& services,
                                                      Token token, const rpc::Method& method,
                                                      Target target);
-/// GET /changes/CHANNEL as server-sent events.
+/// Handles GET /changes/CHANNEL as server-sent events.
 std::unique_ptr<Exchange> events_exchange(Peer& peer, const Services& services, Token token,
                                           const rpc::Method& method, Target target);
-/// GET /metrics
+/// Handles GET /metrics.
 std::unique_ptr<Exchange> metrics_exchange(Peer& peer, const Services& services, Token token);
 
 }  // namespace ptwop::http

@@ -13,15 +13,15 @@ std::string_view trimmed(std::string_view text) {
   return text.substr(0, text.find_last_not_of(" \t") + 1);
 }
 
-/// How closely a range such as "text/*" covers `name`.
+/// How specifically a media range such as "text/*" matches a name.
 enum class Coverage : uint8_t { none, everything, type, exact };
 
 Coverage coverage(std::string_view range, std::string_view name) {
-  if (same_letters(range, name)) return Coverage::exact;
+  if (equals_ignore_case(range, name)) return Coverage::exact;
   if (range == "*" || range == "*/*") return Coverage::everything;
   if (!range.ends_with("/*")) return Coverage::none;
   range.remove_suffix(1);
-  return same_letters(range, name.substr(0, range.size())) ? Coverage::type : Coverage::none;
+  return equals_ignore_case(range, name.substr(0, range.size())) ? Coverage::type : Coverage::none;
 }
 
 /// A missing or unreadable q-value is 1.
@@ -34,7 +34,7 @@ double q_value(std::string_view element) {
 
 }  // namespace
 
-bool same_letters(std::string_view a, std::string_view b) {
+bool equals_ignore_case(std::string_view a, std::string_view b) {
   return std::ranges::equal(
       a, b, {}, [](char c) { return lower(c); }, [](char c) { return lower(c); });
 }
@@ -60,7 +60,7 @@ std::optional<std::string_view> parameter(std::string_view element, std::string_
   element.remove_prefix(std::min(element.find(';'), element.size()));
   for (const std::string_view part : split(element, ';')) {
     const size_t equals = part.find('=');
-    if (equals == part.npos || !same_letters(trimmed(part.substr(0, equals)), name)) continue;
+    if (equals == part.npos || !equals_ignore_case(trimmed(part.substr(0, equals)), name)) continue;
     const std::string_view value = trimmed(part.substr(equals + 1));
     const bool quoted = value.size() >= 2 && value.front() == '"' && value.back() == '"';
     return quoted ? value.substr(1, value.size() - 2) : value;

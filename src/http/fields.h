@@ -6,11 +6,11 @@
 
 namespace ptwop::http {
 
-/// Equal except for the case of ASCII letters.
-bool same_letters(std::string_view a, std::string_view b);
+/// Compares two strings, ignoring the case of ASCII letters.
+bool equals_ignore_case(std::string_view a, std::string_view b);
 
-/// The non-empty parts between separators, without the spaces around them. A separator inside
-/// double quotes does not count.
+/// Returns the non-empty parts between separators, trimmed of whitespace. Separators inside double
+/// quotes are ignored.
 std::vector<std::string_view> split(std::string_view text, char separator);
 
 /// An element without its parameters: "text/plain" for "text/plain; charset=utf-8".
@@ -20,12 +20,12 @@ std::optional<std::string_view> parameter(std::string_view element, std::string_
 
 /// What Accept or Accept-Encoding says about one media type or content coding.
 struct Preference {
-  std::optional<double> q;  ///< Of the most specific element that covers it, if there is one.
-  bool named = false;       ///< That element has no wildcard.
+  std::optional<double> q;  ///< The q-value of the most specific matching element, if any.
+  bool named = false;       ///< That element is an exact match, not a wildcard.
 
   bool excluded() const { return q == 0.0; }
   bool requested() const { return q > 0.0; }
-  /// For comparing: what is not mentioned ranks below what is requested and above what is excluded.
+  /// A sort key: an unmentioned type ranks below a requested one and above an excluded one.
   double rank() const { return excluded() ? -1 : q.value_or(0); }
 };
 Preference preference(std::string_view list, std::string_view name);

@@ -14,36 +14,36 @@ std::string host_name(std::string_view host) {
   return lower(std::string(host.substr(0, host.find(':', std::min(from, host.size())))));
 }
 
-bool Guard::is_other(std::string_view origin) const {
+bool Guard::is_allowed_origin(std::string_view origin) const {
   return std::ranges::find(origins, origin) != origins.end();
 }
 
-std::optional<Answer> Guard::refuses(const Message& message) const {
+std::optional<Response> Guard::refuses(const Message& message) const {
   const std::string_view host = message[Field::host], origin = message[Field::origin];
   if (!hosts.empty() && std::ranges::find(hosts, host_name(host)) == hosts.end())
     return problem(
         fail(Code::invalid_request,
-             "This daemon does not go by that name: ptwopd --http-host NAME says it does."),
+             "This host name is not allowed. To allow it, start ptwopd with --http-host NAME."),
         421);
-  if (origin.empty() || is_other(origin)) return std::nullopt;
+  if (origin.empty() || is_allowed_origin(origin)) return std::nullopt;
   const bool own = origin == fmt::format("http://{}", host) ||
-                   origin == fmt::format("https://{}", host);  // by way of a proxy
+                   origin == fmt::format("https://{}", host);  // Behind a TLS proxy.
   if (own) return std::nullopt;
   return problem(fail(Code::not_permitted,
-                      "Pages from there may not ask this daemon: ptwopd --http-origin ORIGIN lets "
-                      "them."));
+                      "Requests from this origin are not allowed. To allow them, start ptwopd with "
+                      "--http-origin ORIGIN."));
 }
 
 std::string Guard::headers(const Message& message) const {
   const std::string_view origin = message[Field::origin];
-  if (!is_other(origin)) return {};
+  if (!is_allowed_origin(origin)) return {};
   return fmt::format(
       "Access-Control-Allow-Origin: {}\r\nAccess-Control-Expose-Headers: ETag, Link, Ptwop-At, "
       "Retry-After\r\n",
       origin);
 }
 
-Answer Guard::preflight() const {
+Response Guard::preflight() const {
   return {.status = 204,
           .headers =
               "Access-Control-Allow-Methods: GET, PUT, POST, PATCH, DELETE\r\n"

@@ -1,6 +1,6 @@
-// Which requests are looked at at all. A web page of anybody's can make its visitors' browsers ask
-// here: by its own address (Origin), or by a name of its own that leads here (Host, "DNS
-// rebinding").
+// Checks the Origin and Host headers. Any website can make a visitor's browser send requests to
+// this server, either cross-origin or through its own host name that resolves to this address (DNS
+// rebinding).
 #pragma once
 #include <string>
 #include <vector>
@@ -10,21 +10,21 @@
 namespace ptwop::http {
 
 struct Guard {
-  std::vector<std::string> hosts;    ///< Names and addresses that lead here; none: any.
-  std::vector<std::string> origins;  ///< Of other pages that may ask, like https://example.org.
+  std::vector<std::string> hosts;    ///< Accepted host names and addresses. Empty accepts any.
+  std::vector<std::string> origins;  ///< Allowed cross-origin sites, like https://example.org.
 
-  /// Why it is refused; nothing: it is not.
-  std::optional<Answer> refuses(const Message& message) const;
-  /// The headers that let a page of one of `origins` read the answer.
+  /// Returns the error response if the request's Host or Origin is not allowed.
+  std::optional<Response> refuses(const Message& message) const;
+  /// Returns the CORS response headers if the request comes from one of `origins`, otherwise "".
   std::string headers(const Message& message) const;
-  /// Such a page's browser asks first whether it may.
-  Answer preflight() const;
+  /// Returns the response to a CORS preflight (OPTIONS) request.
+  Response preflight() const;
 
  private:
-  bool is_other(std::string_view origin) const;
+  bool is_allowed_origin(std::string_view origin) const;
 };
 
-/// Without a port, in small letters: "[::1]:80" is "[::1]".
+/// Returns the host in lower case and without its port: "[::1]" for "[::1]:80".
 std::string host_name(std::string_view host);
 
 }  // namespace ptwop::http

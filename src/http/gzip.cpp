@@ -9,7 +9,7 @@ namespace ptwop::http {
 namespace {
 
 constexpr size_t kPieceBytes = 64 << 10;
-constexpr int kLevel = 1, kFormat = MAX_WBITS + 16;  ///< The window, as gzip.
+constexpr int kLevel = 1, kFormat = MAX_WBITS + 16;  ///< Adding 16 selects the gzip format.
 
 void end(z_stream* stream) {
   deflateEnd(stream);

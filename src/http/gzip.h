@@ -1,4 +1,4 @@
-// A text compressed piece by piece, so that nobody waits for a large one.
+// Incremental gzip compression, so that a large response does not block the event loop.
 #pragma once
 #include <cstddef>
 #include <memory>
@@ -12,13 +12,13 @@ namespace ptwop::http {
 class Gzip {
  public:
   explicit Gzip(std::string text);
-  /// What comes next, after a millisecond at most. May be empty.
+  /// Compresses the next 64 KiB of input and returns the output, which may be empty.
   std::string next();
   bool done() const { return done_; }
   size_t held_bytes() const { return text_.size() + kStateBytes; }
 
  private:
-  static constexpr size_t kStateBytes = 256 << 10;  ///< What zlib needs meanwhile.
+  static constexpr size_t kStateBytes = 256 << 10;  ///< Estimated size of zlib's working memory.
   std::string text_;
   size_t at_ = 0;
   bool done_ = false;

@@ -40,7 +40,7 @@ std::optional<std::string> decoded(std::string_view text, bool form) {
   return out;
 }
 
-/// What every answer has; made once a second.
+/// Returns the headers common to all responses. They are cached and rebuilt once a second.
 const std::string& common_lines() {
   thread_local std::string text;
   thread_local std::time_t made = 0;
@@ -74,7 +74,7 @@ std::string_view Message::operator[](Field name) const {
 
 std::string_view Message::operator[](std::string_view name) const {
   const auto line = std::ranges::find_if(
-      lines_, [&](const Line& one) { return same_letters(part(one.name, one.value), name); });
+      lines_, [&](const Line& one) { return equals_ignore_case(part(one.name, one.value), name); });
   return line == lines_.end() ? std::string_view() : part(line->value, line->end);
 }
 
@@ -83,8 +83,9 @@ size_t Message::count(Field name) const {
 }
 
 size_t Message::count(std::string_view name) const {
-  return static_cast<size_t>(std::ranges::count_if(
-      lines_, [&](const Line& one) { return same_letters(part(one.name, one.value), name); }));
+  return static_cast<size_t>(std::ranges::count_if(lines_, [&](const Line& one) {
+    return equals_ignore_case(part(one.name, one.value), name);
+  }));
 }
 
 std::string Message::list(Field name) const {
@@ -117,8 +118,8 @@ std::optional<Target> read_target(std::string_view text) {
     if (!target.channel) return std::nullopt;
   }
   if (segments > 1) {
-    target.place = decoded(path, false);
-    if (!target.place) return std::nullopt;
+    target.key = decoded(path, false);
+    if (!target.key) return std::nullopt;
   }
   while (!query.empty()) {
     std::string_view pair = next(query, '&');
@@ -129,25 +130,26 @@ std::optional<Target> read_target(std::string_view text) {
   return target;
 }
 
-Answer problem(const Error& error, int status) {
+Response problem(const Error& error, int status) {
   const ErrorRow& row = error_row(error.code);
-  Answer answer{.status = status ? status : row.http_status, .type = "application/problem+json"};
-  json::Writer w(answer.body);
+  Response response{.status = status ? status : row.http_status,
+                    .type = "application/problem+json"};
+  json::Writer w(response.body);
   w.object()
       .key("status")
-      .number(int64_t{answer.status})
+      .number(int64_t{response.status})
       .key("title")
       .string(boost::beast::http::obsolete_reason(
-          static_cast<boost::beast::http::status>(answer.status)));
+          static_cast<boost::beast::http::status>(response.status)));
   w.key("detail").string(error.message).key("code").number(static_cast<int64_t>(row.code));
   w.key("kind").string(row.kind).key("retryable").boolean(row.retryable).end_object();
-  if (answer.status == 503) answer.headers += "Retry-After: 1\r\n";
-  return answer;
+  if (response.status == 503) response.headers += "Retry-After: 1\r\n";
+  return response;
 }
 
-Answer problem_from(std::string_view text) {
+Response problem_from(std::string_view text) {
   const auto error = json::parse(text);
-  if (!error) return problem(fail(Code::internal, "The answer cannot be read."));
+  if (!error) return problem(fail(Code::internal, "The method's response could not be parsed."));
   return problem(fail(static_cast<Code>(json::member_integer(*error, "code")),
                       std::string(json::member_text(*error, "message"))));
 }
@@ -159,25 +161,26 @@ void append_head(std::string& out, int status) {
   out.append(reason.data(), reason.size()).append("\r\n").append(common_lines());
 }
 
-void append(std::string& out, const Answer& answer, const Message& to) {
-  const std::string& body = answer.packs ? answer.packed : answer.body;
+void append(std::string& out, const Response& response, const Message& to) {
+  const std::string& body = response.use_gzip ? response.gzipped : response.body;
   const auto add = [&out](std::string_view name, std::string_view value) {
     out.append(name).append(value).append("\r\n");
   };
-  append_head(out, answer.status);
-  out += answer.headers;
-  if (!answer.tag.empty()) add("ETag: ", answer.tag);
-  out += answer.tag.empty() ? kNoStore : kNoCache;
-  if (answer.packs) out += "Content-Encoding: gzip\r\n";
-  if (!answer.type.empty()) add("Content-Type: ", answer.type);
-  if (answer.to_pack())
+  append_head(out, response.status);
+  out += response.headers;
+  if (!response.tag.empty()) add("ETag: ", response.tag);
+  out += response.tag.empty() ? kNoStore : kNoCache;
+  if (response.use_gzip) out += "Content-Encoding: gzip\r\n";
+  if (!response.type.empty()) add("Content-Type: ", response.type);
+  if (response.needs_compression())
     out += "Transfer-Encoding: chunked\r\n";
-  else if (answer.status != 304 && answer.status != 204)
-    add("Content-Length: ", std::to_string(answer.type.empty() ? 0 : body.size()));
+  else if (response.status != 304 && response.status != 204)
+    add("Content-Length: ", std::to_string(response.type.empty() ? 0 : body.size()));
   if (!to.keep_alive) out += "Connection: close\r\n";
   if (to.keep_alive && to.version < 11) out += "Connection: keep-alive\r\n";
   out += "\r\n";
-  if (!answer.type.empty() && !answer.to_pack() && to.method != Verb::head) out += body;
+  if (!response.type.empty() && !response.needs_compression() && to.method != Verb::head)
+    out += body;
 }
 
 }  // namespace ptwop::http

@@ -1,5 +1,5 @@
-// For Prometheus (https://prometheus.io/docs/instrumenting/exposition_formats/), from what
-// system.stats and system.info say.
+// Serves the results of system.stats and system.info as Prometheus metrics
+// (https://prometheus.io/docs/instrumenting/exposition_formats/).
 #include <fmt/format.h>
 
 #include <array>
@@ -11,30 +11,34 @@ namespace ptwop::http {
 namespace {
 
 struct Metric {
-  std::string_view group, member;  ///< In the answer of system.stats.
-  std::string_view name, help;     ///< A name that ends in _total is a counter's.
+  std::string_view group, member;  ///< The value's path in the result of system.stats.
+  std::string_view name, help;     ///< Names ending in _total are counters, the others gauges.
 };
 
 constexpr std::array kMetrics = {
-    Metric{"requests", "total", "requests_total", "Requests at the socket and over HTTP"},
-    Metric{"writes", "operations", "writes_total", "Operations written here"},
-    Metric{"writes", "nodes", "written_nodes_total", "Signed nodes written here"},
-    Metric{"writes", "turns", "turns_total", "Turns of the engine"},
-    Metric{"messages", "sent", "messages_sent_total", "Messages to other replicas"},
-    Metric{"messages", "received", "messages_received_total", "Messages of other replicas"},
-    Metric{"messages", "dropped", "messages_dropped_total", "Came faster than could be taken"},
-    Metric{"messages", "nodes", "nodes_received_total", "Nodes of others that came"},
-    Metric{"bytes", "sent", "sent_bytes_total", "In messages to other replicas"},
-    Metric{"bytes", "received", "received_bytes_total", "In messages of other replicas"},
-    Metric{"blocks", "put", "blocks_put_total", "Blocks put into Kubo"},
-    Metric{"blocks", "fetched", "blocks_fetched_total", "Blocks fetched by Kubo"},
+    Metric{"requests", "total", "requests_total", "Requests over the unix socket and HTTP"},
+    Metric{"writes", "operations", "writes_total", "Operations written by this daemon"},
+    Metric{"writes", "nodes", "written_nodes_total",
+           "Nodes (signed batches) written by this daemon"},
+    Metric{"writes", "turns", "turns_total", "Engine turns (group commits)"},
+    Metric{"messages", "sent", "messages_sent_total", "Messages sent to other replicas"},
+    Metric{"messages", "received", "messages_received_total",
+           "Messages received from other replicas"},
+    Metric{"messages", "dropped", "messages_dropped_total",
+           "Incoming messages dropped under overload"},
+    Metric{"messages", "nodes", "nodes_received_total", "Nodes received from other replicas"},
+    Metric{"bytes", "sent", "sent_bytes_total", "Message bytes sent to other replicas"},
+    Metric{"bytes", "received", "received_bytes_total",
+           "Message bytes received from other replicas"},
+    Metric{"blocks", "put", "blocks_put_total", "Blocks stored in Kubo"},
+    Metric{"blocks", "fetched", "blocks_fetched_total", "Blocks fetched through Kubo"},
     Metric{"streams", "open", "streams", "Open streams to other replicas"},
     Metric{"queues", "connections", "connections", "Connections to the unix socket"},
-    Metric{"queues", "in_flight", "requests_in_flight", "Requests that wait for their answers"},
-    Metric{"queues", "waiting_nodes", "waiting_nodes", "Nodes that wait for what is before them"},
-    Metric{"queues", "outbox", "outbox_nodes", "Nodes that are not in Kubo yet"},
-    Metric{"queues", "outgoing", "outgoing_messages", "Messages that wait to be sent"},
-    Metric{"queues", "waiters", "waiters", "Calls that wait for something to arrive"},
+    Metric{"queues", "in_flight", "requests_in_flight", "Requests in progress"},
+    Metric{"queues", "waiting_nodes", "waiting_nodes", "Nodes waiting for their dependencies"},
+    Metric{"queues", "outbox", "outbox_nodes", "Nodes not yet stored in Kubo"},
+    Metric{"queues", "outgoing", "outgoing_messages", "Messages waiting to be sent"},
+    Metric{"queues", "waiters", "waiters", "Calls waiting for data to arrive"},
 };
 
 void append(std::string& out, std::string_view name, std::string_view help,
@@ -50,7 +54,7 @@ class Metrics final : public Caller {
 
   void start() override {
     call(*rpc::find_method("system.stats"), json::object_value(), [this](const Outcome& stats) {
-      if (!stats.error.empty()) return peer_.answer(problem_from(stats.error));
+      if (!stats.error.empty()) return peer_.respond(problem_from(stats.error));
       for (const Metric& metric : kMetrics)
         append(text_, metric.name, metric.help,
                json::member_text(json::member_text(stats.result, metric.group), metric.member));
@@ -63,7 +67,7 @@ class Metrics final : public Caller {
  private:
   void append_refused(std::string_view refused) {
     text_ +=
-        "# HELP ptwop_refused_total What others sent and was refused, by kind.\n"
+        "# HELP ptwop_refused_total Rejected input from other replicas, by kind.\n"
         "# TYPE ptwop_refused_total counter\n";
     if (const auto kinds = json::parse(refused))
       for (const auto& [kind, times] : kinds->members)
@@ -71,18 +75,20 @@ class Metrics final : public Caller {
   }
 
   void end(const Outcome& info) {
-    if (!info.error.empty()) return peer_.answer(problem_from(info.error));
-    append(text_, "uptime_seconds", "Since the daemon's start",
+    if (!info.error.empty()) return peer_.respond(problem_from(info.error));
+    append(text_, "uptime_seconds", "Seconds since the daemon started",
            json::member_text(info.result, "uptime_s"));
-    append(text_, "channels", "Channels that are here", json::member_text(info.result, "channels"));
+    append(text_, "channels", "Channels on this daemon",
+           json::member_text(info.result, "channels"));
     const std::string_view state =
         json::member_text(json::member_text(info.result, "kubo"), "state");
-    append(text_, "kubo_connected", "Whether Kubo answers", state == R"("connected")" ? "1" : "0");
+    append(text_, "kubo_connected", "Whether Kubo is reachable",
+           state == R"("connected")" ? "1" : "0");
     text_ += fmt::format(
-        "# HELP ptwop_build_info Which version runs.\n# TYPE ptwop_build_info gauge\n"
+        "# HELP ptwop_build_info The running version.\n# TYPE ptwop_build_info gauge\n"
         "ptwop_build_info{{version={}}} 1\n",
         json::member_text(info.result, "version"));
-    peer_.answer({.type = "text/plain; version=0.0.4; charset=utf-8", .body = std::move(text_)});
+    peer_.respond({.type = "text/plain; version=0.0.4; charset=utf-8", .body = std::move(text_)});
   }
 
   std::string text_;

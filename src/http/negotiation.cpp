@@ -10,7 +10,7 @@
 namespace ptwop::http {
 namespace {
 
-constexpr size_t kPackedFrom = 1024;
+constexpr size_t kGzipBytesMin = 1024;
 constexpr std::string_view kGzipSuffix = "-z";
 
 /// Whether the list has this tag, with or without compression.
@@ -22,12 +22,12 @@ bool has_tag(const TagList& list, const std::string& tag, bool weak_too) {
          });
 }
 
-/// The error that replaces a successful read, if there is one.
-std::optional<Answer> read_refusal(const Answer& answer, const Message& to, bool encodable) {
-  if (preference(to.list(Field::accept), answer.type).excluded())
+/// Returns the 406, 412 or 400 response that must replace a successful read, if any.
+std::optional<Response> read_refusal(const Response& response, const Message& to, bool encodable) {
+  if (preference(to.list(Field::accept), response.type).excluded())
     return problem(fail(Code::invalid_request,
                         fmt::format("The response is {}, which the Accept header excludes.",
-                                    bare(answer.type))),
+                                    bare(response.type))),
                    406);
   if (!encodable)
     return problem(
@@ -35,42 +35,44 @@ std::optional<Answer> read_refusal(const Answer& answer, const Message& to, bool
         406);
   const auto match = tag_list(to, Field::if_match);
   if (!match) return problem(match.error());
-  if (*match && !has_tag(**match, answer.tag, false))
+  if (*match && !has_tag(**match, response.tag, false))
     return problem(fail(Code::other_version, "If-Match does not name the current ETag."));
   return std::nullopt;
 }
 
-/// A malformed If-None-Match names no tag, so the client gets the full response.
-bool client_has(const Answer& answer, const Message& to) {
+/// Whether If-None-Match matches the response. A malformed header matches nothing, so the client
+/// gets the full response.
+bool client_has(const Response& response, const Message& to) {
   const auto known = tag_list(to, Field::if_none_match);
-  return known && *known && has_tag(**known, answer.tag, true);
+  return known && *known && has_tag(**known, response.tag, true);
 }
 
 }  // namespace
 
-void fit(Answer& answer, const Message& to) {
+void negotiate(Response& response, const Message& to) {
   const std::string codings = to.list(Field::accept_encoding);
   const bool plain = !preference(codings, "identity").excluded();
   const Preference gzip = preference(codings, "gzip");
   // A lone `*` allows gzip, but does not ask for it.
-  const bool may_pack =
+  const bool may_gzip =
       to.version >= 11 && prefers(codings, "gzip", "identity") && (gzip.named || !plain);
-  const bool read = answer.status == 200 && to.reads();
+  const bool read = response.status == 200 && to.reads();
   if (read)
-    if (auto refusal = read_refusal(answer, to, plain || may_pack)) {
-      answer = std::move(*refusal);
+    if (auto refusal = read_refusal(response, to, plain || may_gzip)) {
+      response = std::move(*refusal);
       return;
     }
-  const bool worth =
-      !answer.packed.empty() || (answer.body.size() >= kPackedFrom && answer.type != kBytes);
-  answer.packs = may_pack && (worth || !plain) && !answer.type.empty() && to.method != Verb::head;
-  const bool unchanged = read && client_has(answer, to);
-  if (!answer.tag.empty())
-    answer.tag = fmt::format("\"{}{}\"", answer.tag, answer.packs ? kGzipSuffix : "");
+  const bool worth = !response.gzipped.empty() ||
+                     (response.body.size() >= kGzipBytesMin && response.type != kBytes);
+  response.use_gzip =
+      may_gzip && (worth || !plain) && !response.type.empty() && to.method != Verb::head;
+  const bool unchanged = read && client_has(response, to);
+  if (!response.tag.empty())
+    response.tag = fmt::format("\"{}{}\"", response.tag, response.use_gzip ? kGzipSuffix : "");
   if (!unchanged) return;
-  answer.status = 304;
-  answer.type = {};
-  answer.packs = false;
+  response.status = 304;
+  response.type = {};
+  response.use_gzip = false;
 }
 
 }  // namespace ptwop::http

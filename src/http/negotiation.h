@@ -4,8 +4,9 @@
 
 namespace ptwop::http {
 
-/// Decides on compression and completes the ETag. A successful read becomes 406, 412 or 304 where
-/// the request calls for that. The response to a write keeps its status: the write has happened.
-void fit(Answer& answer, const Message& to);
+/// Decides on compression and completes the ETag. Turns a successful read into 406, 412 or 304 if
+/// the request's headers require it. The response to a write keeps its status, because the write
+/// has already happened.
+void negotiate(Response& response, const Message& to);
 
 }  // namespace ptwop::http

@@ -23,7 +23,7 @@ Error given_twice(std::string_view name) {
   return bad(fmt::format("\"{}\" is given twice.", name));
 }
 
-/// One, or several with commas between them.
+/// Parses one position token, or a comma-separated list of them.
 json::Value tokens_from(std::string_view text) {
   if (text.find(',') == text.npos) return json::text_value(std::string(text));
   json::Value out;
@@ -36,7 +36,7 @@ json::Value tokens_from(std::string_view text) {
   return out;
 }
 
-/// A parameter that stands in the path or behind the `?`.
+/// Converts a query parameter's text to the type that the method declares.
 Result<json::Value> param_from(const rpc::Param& param, const std::string& text) {
   if (param.type == ParamType::integer || param.type == ParamType::moment ||
       param.type == ParamType::span) {
@@ -45,31 +45,32 @@ Result<json::Value> param_from(const rpc::Param& param, const std::string& text)
     const auto read = std::from_chars(text.data(), end, number);
     if (read.ptr == end && read.ec == std::errc() && !text.empty())
       return json::integer_value(number);
-    return bad(fmt::format("\"{}\" is an integer.", param.name));
+    return bad(fmt::format("\"{}\" must be an integer.", param.name));
   }
   if (param.type == ParamType::boolean) {
     if (text == "true" || text == "1" || text.empty()) return json::boolean_value(true);
     if (text == "false" || text == "0") return json::boolean_value(false);
-    return bad(fmt::format("\"{}\" is true or false.", param.name));
+    return bad(fmt::format("\"{}\" must be true or false.", param.name));
   }
   if (param.type == ParamType::string || param.type == ParamType::secret)
     return json::text_value(text);
   if (param.type == ParamType::tokens) return tokens_from(text);
-  return bad(fmt::format("\"{}\" is given by POST /rpc only.", param.name));
+  return bad(fmt::format("\"{}\" can only be passed with POST /rpc.", param.name));
 }
 
 Result<json::Value> json_from(const std::string& body) {
   auto value = json::parse(body);
-  if (!value) return bad("The body: " + value.error().message);
+  if (!value) return bad("Invalid request body: " + value.error().message);
   return value;
 }
 
-/// The body as a value: text, JSON or bytes.
+/// Converts the body to a text, JSON or bytes value, according to its Content-Type.
 Result<json::Value> value_from(const Message& message) {
   const std::string_view type = bare(message[Field::content_type]);
-  if (same_letters(type, kJson)) return json_from(message.body);
-  if (same_letters(type, bare(kText))) {
-    if (!valid_utf8(message.body)) return bad("The body is no UTF-8: send it as bytes.");
+  if (equals_ignore_case(type, kJson)) return json_from(message.body);
+  if (equals_ignore_case(type, bare(kText))) {
+    if (!valid_utf8(message.body))
+      return bad("The body is not valid UTF-8. Send it as application/octet-stream.");
     return json::text_value(message.body);
   }
   json::Value bytes = json::object_value();
@@ -83,7 +84,7 @@ Result<json::Value> params_in_body(const rpc::Method& method, const Message& mes
   const std::string_view body = method.http.body;
   if (body == "*") {
     PTWOP_TRY(json::Value params, json_from(message.body));
-    if (!params.is(json::Kind::object)) return bad("The body is a JSON object.");
+    if (!params.is(json::Kind::object)) return bad("The body must be a JSON object.");
     return params;
   }
   json::Value params = json::object_value();
@@ -134,7 +135,7 @@ std::string_view key_param(const rpc::Method& method) {
   return path.substr(from, path.size() - from - 1);
 }
 
-std::optional<Answer> unsupported_body(const rpc::Method& method, const Message& message) {
+std::optional<Response> unsupported_body(const rpc::Method& method, const Message& message) {
   const std::string_view body = method.http.body;
   if (body.empty()) return std::nullopt;
   if (body == "*") return unsupported_body(message, {kJson});
@@ -148,12 +149,12 @@ Result<Params> read_params(const rpc::Method& method, const Target& target,
   PTWOP_TRY(out.call, params_in_body(method, message));
   json::Value& params = out.call;
   if (target.channel) PTWOP_CHECK(set_text(params, "channel", *target.channel));
-  if (target.place) PTWOP_CHECK(set_text(params, key_param(method), *target.place));
+  if (target.key) PTWOP_CHECK(set_text(params, key_param(method), *target.key));
   for (const auto& [name, text] : target.query) {
     const auto param = std::ranges::find(method.params, name, &rpc::Param::name);
     if (param == method.params.end()) {
       if (message.reads() && (name == "at" || name == "wait_ms")) continue;
-      return bad(fmt::format("There is no \"{}\" here: see /openapi.json.", rpc::shown(name)));
+      return bad(fmt::format("Unknown parameter \"{}\". See /openapi.json.", rpc::shown(name)));
     }
     if (params.find(name)) return given_twice(name);
     PTWOP_TRY(json::Value value, param_from(*param, text));

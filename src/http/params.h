@@ -11,17 +11,19 @@
 namespace ptwop::http {
 
 bool takes(const rpc::Method& method, std::string_view param);
-/// The parameter that the last part of the route stands for: "key" in /kv/{channel}/{key}.
+/// Returns the name of the route's last path parameter: "key" for /kv/{channel}/{key}.
 std::string_view key_param(const rpc::Method& method);
 
-/// 415 if the method cannot take this body.
-std::optional<Answer> unsupported_body(const rpc::Method& method, const Message& message);
+/// Returns a 415 response if the method does not accept the body's media type or charset.
+std::optional<Response> unsupported_body(const rpc::Method& method, const Message& message);
 
 struct Params {
-  json::Value call;                 ///< For the method.
-  std::optional<json::Value> wait;  ///< For channel.wait, which a read with `?at=` calls first.
+  json::Value call;  ///< The method's parameters.
+  /// Parameters for channel.wait, which a read with `?at=` calls first.
+  std::optional<json::Value> wait;
 };
-/// Errors: invalid_params, also for a parameter that is unknown or given twice.
+/// Collects the parameters from the request. Errors: invalid_params, also for an unknown or
+/// repeated parameter.
 Result<Params> read_params(const rpc::Method& method, const Target& target, const Message& message);
 
 }  // namespace ptwop::http

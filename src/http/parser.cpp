@@ -13,7 +13,7 @@ void Parser::on_field_impl(Field field, View name, View value, Error&) {
 }
 
 void Parser::on_body_init_impl(const boost::optional<uint64_t>& length, Error&) {
-  if (length) message.body.reserve(*length);  // body_limit was looked at before
+  if (length) message.body.reserve(*length);  // The parser has already enforced body_limit.
 }
 
 size_t Parser::on_body_impl(View part, Error&) {

@@ -1,5 +1,5 @@
-// Requests are read by Beast's parser into a Message of our own: Beast's keeps each field in memory
-// of its own and finds it by its text, which was a tenth of the work for a request.
+// Adapts Beast's parser to fill our own Message type. Beast's message type allocates each header
+// separately and looks it up by name, which cost a tenth of a request's CPU time.
 #pragma once
 #include <boost/beast/http/basic_parser.hpp>
 
@@ -7,7 +7,7 @@
 
 namespace ptwop::http {
 
-/// For one request.
+/// Parses a single request.
 class Parser final : public boost::beast::http::basic_parser<true> {
  public:
   Message message;
@@ -26,7 +26,7 @@ class Parser final : public boost::beast::http::basic_parser<true> {
   }
   void on_chunk_header_impl(uint64_t, View, Error&) override {}
   void on_finish_impl(Error&) override {}
-  void on_response_impl(int, View, int, Error&) override {}  // we read requests alone
+  void on_response_impl(int, View, int, Error&) override {}  // Only requests are parsed.
 };
 
 }  // namespace ptwop::http

@@ -14,28 +14,28 @@
 namespace ptwop::http {
 namespace {
 
-using Begun = std::variant<std::unique_ptr<Exchange>, Answer>;
+using Begun = std::variant<std::unique_ptr<Exchange>, Response>;
 
-/// Nothing that is stored can become a part of the page that does something.
+/// Security headers for the web page. They keep stored data from running as script.
 constexpr std::string_view kPageHeaders =
     "Content-Security-Policy: default-src 'none'; script-src 'self'; style-src 'self'; "
     "connect-src 'self'; img-src 'self' data:; base-uri 'none'; form-action 'none'; "
     "frame-ancestors 'none'\r\nReferrer-Policy: no-referrer\r\n"
     "Cross-Origin-Opener-Policy: same-origin\r\nCross-Origin-Resource-Policy: same-origin\r\n";
 
-Answer no_route() {
-  return problem(fail(Code::method_not_found, "There is nothing here: see /openapi.json."));
+Response no_route() {
+  return problem(fail(Code::method_not_found, "No such route. See /openapi.json."));
 }
 
-Answer wrong_verb(std::string_view allowed) {
-  Answer answer = problem(
-      fail(Code::invalid_request, fmt::format("Only {} can be asked for here.", allowed)), 405);
-  answer.headers += fmt::format("Allow: {}\r\n", allowed);
-  return answer;
+Response wrong_verb(std::string_view allowed) {
+  Response response = problem(
+      fail(Code::invalid_request, fmt::format("This route only supports {}.", allowed)), 405);
+  response.headers += fmt::format("Allow: {}\r\n", allowed);
+  return response;
 }
 
-/// For whoever watches the daemon: one word, which tells nothing.
-Answer health(const rpc::Backend& backend) {
+/// The response to /healthz. It needs no token, so it reveals only the daemon's phase.
+Response health(const rpc::Backend& backend) {
   if (backend.phase == rpc::Phase::ready) return {.type = kText, .body = "ready\n"};
   const bool starts = backend.phase == rpc::Phase::starting;
   return {.status = 503,
@@ -47,44 +47,47 @@ Answer health(const rpc::Backend& backend) {
 std::string_view secret_of(const Message& message) {
   constexpr std::string_view kScheme = "bearer ";
   const std::string_view given = message[Field::authorization];
-  const bool bears = same_letters(given.substr(0, kScheme.size()), kScheme);
-  return bears ? given.substr(kScheme.size()) : "";
+  const bool is_bearer = equals_ignore_case(given.substr(0, kScheme.size()), kScheme);
+  return is_bearer ? given.substr(kScheme.size()) : "";
 }
 
 Token token_of(const Message& message, const rpc::Backend& backend) {
   return backend.tokens.find(secret_of(message), backend.clock->wall_ms());
 }
 
-Answer who_are_you() {
-  Answer answer = problem(
+Response unauthorized() {
+  Response response = problem(
       fail(Code::not_permitted,
-           "A token is needed: Authorization: Bearer …, from ptwopctl token add NAME --role read."),
+           "A valid access token is required. Send it as Authorization: Bearer TOKEN. To create "
+           "one, run ptwopctl token add NAME --role read."),
       401);
-  answer.headers += "WWW-Authenticate: Bearer\r\n";
-  return answer;
+  response.headers += "WWW-Authenticate: Bearer\r\n";
+  return response;
 }
 
-Answer file(const Asset& asset) {
+Response file(const Asset& asset) {
   return {.type = asset.type,
           .body = std::string(asset.content),
-          .packed = std::string(asset.packed),
+          .gzipped = std::string(asset.gzipped),
           .tag = std::string(asset.tag),
           .headers = std::string(kPageHeaders)};
 }
 
-/// For a link of `ptwopctl page`: a token that the page can go on with.
-Answer session(const Message& message, const House& house) {
-  rpc::Backend& backend = house.services.backend;
+/// Handles POST /session: exchanges the one-time code in a `ptwopctl page` link for a session
+/// token.
+Response session(const Message& message, const ServerState& server) {
+  rpc::Backend& backend = server.services.backend;
   if (message.method != Verb::post) return wrong_verb("POST");
   if (auto refusal = unsupported_conditions(message)) return std::move(*refusal);
   const auto token = backend.tokens.exchange(secret_of(message), backend.clock->wall_ms());
-  if (!token) return who_are_you();
-  Answer answer{.type = kJson};
-  json::Writer(answer.body).object().key("token").string(*token).end_object();
-  return answer;
+  if (!token) return unauthorized();
+  Response response{.type = kJson};
+  json::Writer(response.body).object().key("token").string(*token).end_object();
+  return response;
 }
 
-/// The methods that have a route, by the first part of its path and how many follow.
+/// The methods that have a route, keyed by the first path segment and the number of path
+/// parameters.
 using Routes = std::multimap<std::pair<std::string_view, ptrdiff_t>, const rpc::Method*>;
 const Routes& routes() {
   static const Routes all = [] {
@@ -98,27 +101,27 @@ const Routes& routes() {
   return all;
 }
 
-/// A stream never ends, so a wildcard does not ask for one.
+/// Whether Accept asks for an event stream. A wildcard is not enough, because a stream never ends.
 bool wants_events(const Message& message) {
   const std::string accept = message.list(Field::accept);
   return preference(accept, kEvents).named && prefers(accept, kEvents, kJson);
 }
 
-Begun by_method(Peer& peer, const House& house, Token token, Target target) {
+Begun by_method(Peer& peer, const ServerState& server, Token token, Target target) {
   const Message& message = peer.message();
-  const std::string_view asked = message.method == Verb::head ? "GET" : message.method_text();
+  const std::string_view verb = message.method == Verb::head ? "GET" : message.method_text();
   std::string allowed;
-  const ptrdiff_t parts = (target.channel ? 1 : 0) + (target.place ? 1 : 0);
+  const ptrdiff_t parts = (target.channel ? 1 : 0) + (target.key ? 1 : 0);
   const auto [from, end] = routes().equal_range({target.noun, parts});
-  for (const auto& [place, known] : std::ranges::subrange(from, end)) {
+  for (const auto& [key, known] : std::ranges::subrange(from, end)) {
     const rpc::Method& method = *known;
-    if (method.http.verb == asked) {
+    if (method.http.verb == verb) {
       const bool follows =
           method.name == "channel.changes" && message.method == Verb::get && wants_events(message);
       const auto exchange = follows                                 ? events_exchange
                             : is_conditional_write(method, message) ? conditional_write_exchange
                                                                     : call_exchange;
-      return exchange(peer, house.services, std::move(token), method, std::move(target));
+      return exchange(peer, server.services, std::move(token), method, std::move(target));
     }
     allowed += (allowed.empty() ? "" : ", ") + std::string(method.http.verb);
   }
@@ -127,21 +130,23 @@ Begun by_method(Peer& peer, const House& house, Token token, Target target) {
 
 }  // namespace
 
-Begun begin(Peer& peer, const House& house) {
+Begun begin(Peer& peer, const ServerState& server) {
   const Message& message = peer.message();
-  if (auto refused = house.guard.refuses(message)) return std::move(*refused);
-  if (message.method == Verb::options) return house.guard.preflight();
+  if (auto refused = server.guard.refuses(message)) return std::move(*refused);
+  if (message.method == Verb::options) return server.guard.preflight();
   auto target = read_target(message.target());
-  if (!target) return problem(fail(Code::invalid_params, "The path is none: write % as %25."));
+  if (!target)
+    return problem(fail(Code::invalid_params, "Malformed request path. Write a literal % as %25."));
   const auto files = assets();
   const auto asset =
       target->channel ? files.end() : std::ranges::find(files, target->noun, &Asset::name);
-  const bool contract = target->noun == "openapi.json";
-  if (asset != files.end() && !contract) return message.reads() ? file(*asset) : wrong_verb("GET");
-  if (!target->channel && target->noun == "healthz") return health(house.services.backend);
-  if (!target->channel && target->noun == "session") return session(message, house);
-  Token token = token_of(message, house.services.backend);
-  if (!token) return who_are_you();
+  const bool is_openapi = target->noun == "openapi.json";
+  if (asset != files.end() && !is_openapi)
+    return message.reads() ? file(*asset) : wrong_verb("GET");
+  if (!target->channel && target->noun == "healthz") return health(server.services.backend);
+  if (!target->channel && target->noun == "session") return session(message, server);
+  Token token = token_of(message, server.services.backend);
+  if (!token) return unauthorized();
   if (asset != files.end()) return message.reads() ? file(*asset) : wrong_verb("GET");
   if (!target->channel && !target->query.empty() &&
       (target->noun == "metrics" || target->noun == "rpc"))
@@ -150,13 +155,13 @@ Begun begin(Peer& peer, const House& house) {
              fmt::format("/{} takes no query parameters, so the request was not carried out.",
                          target->noun)));
   if (!target->channel && target->noun == "metrics")
-    return message.reads() ? Begun(metrics_exchange(peer, house.services, std::move(token)))
+    return message.reads() ? Begun(metrics_exchange(peer, server.services, std::move(token)))
                            : wrong_verb("GET");
   if (!target->channel && target->noun == "rpc")
     return message.method == Verb::post
-               ? Begun(rpc_exchange(peer, house.services, std::move(token)))
+               ? Begun(rpc_exchange(peer, server.services, std::move(token)))
                : wrong_verb("POST");
-  return by_method(peer, house, std::move(token), std::move(*target));
+  return by_method(peer, server, std::move(token), std::move(*target));
 }
 
 }  // namespace ptwop::http

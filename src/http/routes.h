@@ -1,4 +1,4 @@
-// From a request's line and headers to what it begins.
+// Routing and authentication: chooses the handler for a request from its target and headers.
 #pragma once
 #include <functional>
 #include <span>
@@ -10,27 +10,30 @@
 
 namespace ptwop::http {
 
-/// A file of the page at `/`, made part of the program at build time.
+/// A static file of the web page, embedded in the binary at build time.
 struct Asset {
   std::string_view name, type, tag;
-  std::string_view content, packed;  ///< As it is, and by gzip.
+  std::string_view content, gzipped;  ///< Uncompressed and compressed.
 };
-/// With the OpenAPI document (https://spec.openapis.org/oas/v3.1.0), made from the schemas.
+/// Returns the page's files and the OpenAPI document (https://spec.openapis.org/oas/v3.1.0), which
+/// is generated from the schemas.
 std::span<const Asset> assets();
 
 class Connection;
 
-/// What all connections of a door share.
-struct House {
+/// State shared by all connections of one HTTP server.
+struct ServerState {
   Services services;
   Guard guard;
   size_t connections = 0;
-  std::vector<std::shared_ptr<Connection>> to_send;  ///< At the end of this turn of the loop.
-  size_t held_bytes = 0;                             ///< Of requests and answers in memory.
-  std::function<void()> on_crowded;                  ///< They are too many.
+  /// Connections to flush at the end of this event loop iteration.
+  std::vector<std::shared_ptr<Connection>> flush_queue;
+  size_t held_bytes = 0;  ///< Memory used by all buffered requests and responses.
+  std::function<void()> on_memory_exceeded;  ///< Called when `held_bytes` exceeds its limit.
 };
 
-/// Or the answer, where nothing has to be done for it. The body may be still to come.
-std::variant<std::unique_ptr<Exchange>, Answer> begin(Peer& peer, const House& house);
+/// Routes a request once its headers have arrived; the body may still be incomplete. Returns the
+/// exchange that handles it, or an immediate response such as an error or a static file.
+std::variant<std::unique_ptr<Exchange>, Response> begin(Peer& peer, const ServerState& server);
 
 }  // namespace ptwop::http

@@ -1,12 +1,12 @@
-// JSON-RPC as on the unix socket, with the body as the line.
+// POST /rpc: JSON-RPC as on the unix socket. The request body takes the place of one input line.
 #include "http/exchange.h"
 #include "http/unsupported.h"
 
 namespace ptwop::http {
 namespace {
 
-/// So much is one piece; what is more goes out while the rest is made.
-constexpr size_t kWhole = 64 << 10;
+/// A response below this size is sent whole. A larger one is streamed while it is being produced.
+constexpr size_t kBufferedBytesMax = 64 << 10;
 
 class Rpc final : public Exchange {
  public:
@@ -14,29 +14,29 @@ class Rpc final : public Exchange {
       : peer_(peer), body_(std::make_shared<Body>(*this, services.rpc)) {
     body_->session.set_token(std::move(token));
   }
-  ~Rpc() override { body_->let_go(); }
+  ~Rpc() override { body_->detach(); }
 
   void start() override {
     if (auto refusal = unsupported_conditions(peer_.message()))
-      return peer_.answer(std::move(*refusal));
+      return peer_.respond(std::move(*refusal));
     if (auto refusal = unsupported_body(peer_.message(), {kJson}))
-      return peer_.answer(std::move(*refusal));
+      return peer_.respond(std::move(*refusal));
     body_->session.start(peer_.message().body);
-    go_on();
+    advance();
   }
-  void on_room() override { go_on(); }
+  void on_room() override { advance(); }
   size_t held_bytes() const override { return body_->session.unread(); }
 
  private:
-  /// What the session takes for its connection. Answers under way keep it.
+  /// The connection that the RPC session writes to. Pending calls keep it alive.
   class Body final : public net::Connection {
    public:
     Body(Rpc& owner, const rpc::SessionPart& rpc) : session(*this, rpc), owner_(&owner) {}
-    void let_go() {
+    void detach() {
       open_ = false;
       owner_ = nullptr;
     }
-    // Answers that come later keep this, and not the connection.
+    // Pending calls keep only this object alive, so hold the HTTP connection while using it.
     void flush() override {
       if (!owner_) return;
       const auto held = owner_->peer_.connection().shared_from_this();
@@ -47,7 +47,7 @@ class Rpc final : public Exchange {
       if (!owner_) return;
       Peer& peer = owner_->peer_;
       const auto held = peer.connection().shared_from_this();
-      owner_->go_on();
+      owner_->advance();
       peer.resume();
     }
     rpc::Session session;
@@ -56,8 +56,9 @@ class Rpc final : public Exchange {
     Rpc* owner_;
   };
 
-  /// Starts what may be started of a batch, and ends where all is answered.
-  void go_on() {
+  /// Starts as many of a batch's calls as the session allows, and completes the response once all
+  /// have returned.
+  void advance() {
     if (done_) return;
     if (!peer_.connection().open()) return void(done_ = true);
     body_->session.ready();
@@ -69,21 +70,21 @@ class Rpc final : public Exchange {
       peer_.stream(std::exchange(out, {}));
       peer_.end_stream();
     } else if (out.empty()) {
-      peer_.answer({.status = 204});  // notifications alone
+      peer_.respond({.status = 204});  // The request contained only notifications.
     } else {
-      peer_.answer({.type = kJson, .body = std::exchange(out, {})});
+      peer_.respond({.type = kJson, .body = std::exchange(out, {})});
     }
   }
 
   void flush() {
     std::string& out = body_->out();
-    if (peer_.connection().unsent() > kWhole) peer_.connection().flush();
-    if (done_ || out.empty() || peer_.connection().unsent() > kWhole ||
-        (!begun_ && out.size() < kWhole))
+    if (peer_.connection().unsent() > kBufferedBytesMax) peer_.connection().flush();
+    if (done_ || out.empty() || peer_.connection().unsent() > kBufferedBytesMax ||
+        (!begun_ && out.size() < kBufferedBytesMax))
       return;
     if (!std::exchange(begun_, true)) peer_.begin_stream(kJson, " ");
     peer_.stream(std::exchange(out, {}));
-    peer_.connection().flush();  // what stays unsent is what there was no room for
+    peer_.connection().flush();  // Afterwards, unsent() is only what the socket could not take.
   }
 
   Peer& peer_;

@@ -11,26 +11,26 @@
 namespace ptwop::http {
 namespace {
 
-Answer not_carried_out(int status, std::string_view why, std::string_view remedy) {
+Response reject(int status, std::string_view why, std::string_view remedy) {
   return problem(fail(Code::invalid_request,
                       fmt::format("{}, so the request was not carried out. {}.", why, remedy)),
                  status);
 }
 
-std::optional<Answer> repeated_header(const Message& message) {
+std::optional<Response> repeated_header(const Message& message) {
   for (const std::string_view name :
        {"Authorization", "Content-Range", "Content-Type", "Idempotency-Key", "Last-Event-ID"})
     if (message.count(name) > 1)
-      return not_carried_out(400, fmt::format("{} is given more than once", name), "Send it once");
+      return reject(400, fmt::format("{} is given more than once", name), "Send it once");
   return std::nullopt;
 }
 
 /// RFC 9110, 13.1: If-Match overrides If-Unmodified-Since, and a full response to If-Modified-Since
 /// is always correct.
-std::optional<Answer> unknown_condition(const Message& message) {
+std::optional<Response> unknown_condition(const Message& message) {
   const auto refusal = [](Field field) {
-    return not_carried_out(400, fmt::format("{} is not supported", name_of(field)),
-                           "Use the if_version parameter, If-Match or If-None-Match");
+    return reject(400, fmt::format("{} is not supported", name_of(field)),
+                  "Use the if_version parameter, If-Match or If-None-Match");
   };
   if (message.count(Field::if_unmodified_since) && !message.count(Field::if_match))
     return refusal(Field::if_unmodified_since);
@@ -40,21 +40,22 @@ std::optional<Answer> unknown_condition(const Message& message) {
   return std::nullopt;
 }
 
-std::optional<Answer> partial_or_encoded(const Message& message) {
+std::optional<Response> partial_or_encoded(const Message& message) {
   const size_t size = message.body.size();
   if (message.count(Field::range) ||
       (message.count(Field::content_range) &&
-       !same_letters(message[Field::content_range], fmt::format("bytes 0-{}/{}", size - 1, size))))
-    return not_carried_out(400, "Partial writes (Content-Range, Range) are not supported",
-                           "Send the whole value");
+       !equals_ignore_case(message[Field::content_range],
+                           fmt::format("bytes 0-{}/{}", size - 1, size))))
+    return reject(400, "Partial writes (Content-Range, Range) are not supported",
+                  "Send the whole value");
   const std::string codings = message.list(Field::content_encoding);
   if (std::ranges::all_of(split(codings, ','),
-                          [](std::string_view one) { return same_letters(one, "identity"); }))
+                          [](std::string_view one) { return equals_ignore_case(one, "identity"); }))
     return std::nullopt;
-  Answer answer = not_carried_out(415, "Content-Encoding is not supported in requests",
-                                  "Send the body uncompressed");
-  answer.headers += "Accept-Encoding: identity\r\n";
-  return answer;
+  Response response =
+      reject(415, "Content-Encoding is not supported in requests", "Send the body uncompressed");
+  response.headers += "Accept-Encoding: identity\r\n";
+  return response;
 }
 
 /// Whether text in this charset has the same bytes in UTF-8. Some HTTP libraries label all text as
@@ -70,41 +71,41 @@ bool same_in_utf8(const std::string& charset, std::string_view text) {
 
 }  // namespace
 
-std::optional<Answer> unsupported_headers(const Message& message) {
+std::optional<Response> unsupported_headers(const Message& message) {
   if (auto refusal = repeated_header(message)) return refusal;
   if (auto refusal = unknown_condition(message)) return refusal;
   const std::string& body = message.body;
   // Some libraries send an empty JSON body with every request.
   if ((message.reads() || message.method == Verb::delete_) && !body.empty() && body != "{}" &&
       body != "null")
-    return not_carried_out(400, fmt::format("{} takes no body", message.method_text()),
-                           "Put the parameters into the query string");
+    return reject(400, fmt::format("{} takes no body", message.method_text()),
+                  "Put the parameters into the query string");
   return message.reads() ? std::nullopt : partial_or_encoded(message);
 }
 
-std::optional<Answer> unsupported_conditions(const Message& message) {
+std::optional<Response> unsupported_conditions(const Message& message) {
   for (const Field field : {Field::if_match, Field::if_none_match})
     if (message.count(field))
-      return not_carried_out(field == Field::if_match ? 412 : 400,
-                             fmt::format("This route cannot evaluate {}", name_of(field)),
-                             "Leave the header out");
+      return reject(field == Field::if_match ? 412 : 400,
+                    fmt::format("This route cannot evaluate {}", name_of(field)),
+                    "Leave the header out");
   return std::nullopt;
 }
 
-std::optional<Answer> unsupported_body(const Message& message,
-                                       std::initializer_list<std::string_view> types) {
+std::optional<Response> unsupported_body(const Message& message,
+                                         std::initializer_list<std::string_view> types) {
   const std::string_view given = message[Field::content_type];
   const std::string_view type = given.empty() ? kBytes : bare(given);
-  if (std::ranges::none_of(types, [type](std::string_view one) { return same_letters(one, type); }))
-    return not_carried_out(
-        415, fmt::format("The body's Content-Type must be {}", fmt::join(types, " or ")),
-        "With curl, add -H 'Content-Type: …'");
+  if (std::ranges::none_of(types,
+                           [type](std::string_view one) { return equals_ignore_case(one, type); }))
+    return reject(415, fmt::format("The body's Content-Type must be {}", fmt::join(types, " or ")),
+                  "With curl, add -H 'Content-Type: …'");
   const auto charset = parameter(given, "charset");
-  if (!charset || same_letters(type, kBytes) ||
+  if (!charset || equals_ignore_case(type, kBytes) ||
       same_in_utf8(lower(std::string(*charset)), message.body))
     return std::nullopt;
-  return not_carried_out(415, "The body's charset is not UTF-8",
-                         "Convert the text to UTF-8 and send it with charset=utf-8");
+  return reject(415, "The body's charset is not UTF-8",
+                "Convert the text to UTF-8 and send it with charset=utf-8");
 }
 
 }  // namespace ptwop::http

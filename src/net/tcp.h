@@ -1,4 +1,4 @@
-// TCP: what Kubo's p2p streams come out of and go into (on 127.0.0.1), and the HTTP door.
+// TCP: what Kubo's p2p streams come out of and go into (on 127.0.0.1), and the HTTP server.
 // Descriptors for net::UnixStream.
 #pragma once
 #include <cstdint>

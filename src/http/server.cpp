@@ -1,4 +1,4 @@
-#include "http/door.h"
+#include "http/server.h"
 
 #include <fmt/format.h>
 
@@ -18,13 +18,13 @@
 namespace ptwop::http {
 namespace {
 
-constexpr auto kLookTime = std::chrono::seconds(1);
+constexpr auto kTimeoutCheckInterval = std::chrono::seconds(1);
 constexpr std::string_view kUnix = "unix:";
 constexpr std::string_view kHostLetters =
     "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._:[]";
 
 struct Address {
-  std::string ip;  ///< Empty: `path` is a socket.
+  std::string ip;  ///< Empty if `path` names a unix socket.
   uint16_t port = 0;
   std::string path;
 };
@@ -42,7 +42,7 @@ Result<Address> address_from(const std::string& text) {
                                        : std::from_chars(text.data() + colon + 1, end, out.port);
   if (error || port.ec != std::errc() || port.ptr != end)
     return fail(Code::invalid_params,
-                "--http: an address is 127.0.0.1:PORT, [::1]:PORT or unix:/path/to/socket");
+                "--http: the address must be 127.0.0.1:PORT, [::1]:PORT or unix:/path/to/socket");
   return out;
 }
 
@@ -54,71 +54,72 @@ Result<void> check(const Settings& settings) {
   for (const std::string& origin : settings.origins)
     if (!origin.starts_with("http://") && !origin.starts_with("https://"))
       return fail(Code::invalid_params,
-                  fmt::format("--http-origin: {} is no origin: those look like "
+                  fmt::format("--http-origin: {} is not an origin. Use the form "
                               "https://example.org, without a path",
                               origin));
   for (const std::string& host : settings.hosts)
     if (host.find_first_not_of(kHostLetters) != host.npos)
-      return fail(Code::invalid_params,
-                  fmt::format("--http-host: {} is no name: those look like db.example.org", host));
+      return fail(
+          Code::invalid_params,
+          fmt::format("--http-host: {} is not a host name. Use the form db.example.org", host));
   if (address.ip.empty() || settings.behind_proxy ||
       boost::asio::ip::make_address(address.ip).is_loopback())
     return {};
   return fail(Code::invalid_params,
-              fmt::format("--http: {} is reached from other machines, and this door does not "
-                          "encrypt: tokens and data would go over the network in clear. Let a "
-                          "proxy with TLS stand before 127.0.0.1; if one stands before {}, say "
-                          "--http-behind-proxy.",
+              fmt::format("--http: {} is reachable from other machines, and the HTTP server does "
+                          "not support TLS, so tokens and data would be sent unencrypted. Listen "
+                          "on 127.0.0.1 behind a TLS proxy, or pass --http-behind-proxy if such a "
+                          "proxy already protects {}.",
                           address.ip, address.ip));
 }
 
-struct Door::Impl : std::enable_shared_from_this<Impl> {
-  Impl(boost::asio::io_context& io, rpc::Server& rpc, rpc::Backend& its_backend, Settings its,
-       size_t most)
+struct Server::Impl : std::enable_shared_from_this<Impl> {
+  Impl(boost::asio::io_context& io, rpc::Server& rpc, rpc::Backend& rpc_backend,
+       Settings server_settings, size_t limit)
       : loop(io),
-        settings(std::move(its)),
-        connections_max(most),
-        backend(its_backend),
-        house(std::make_shared<House>(House{.services = {rpc.part(), its_backend}})),
+        settings(std::move(server_settings)),
+        connections_max(limit),
+        backend(rpc_backend),
+        state(std::make_shared<ServerState>(ServerState{.services = {rpc.part(), rpc_backend}})),
         timer(io),
         tcp(io, [this](int fd) { accept(fd); }),
         socket(io, [this](int fd, const net::Peer&) { accept(fd); }) {}
 
   void accept(int fd) {
     if (connections.size() >= connections_max) return net::close_fd(fd);
-    auto connection = std::make_shared<Connection>(loop, fd, house);
+    auto connection = std::make_shared<Connection>(loop, fd, state);
     Connection* key = connection.get();
     connections.insert(connection);
-    house->connections = connections.size();
-    // Weak: a connection may outlive the door while what it asked for is under way.
-    connection->on_gone = [weak = weak_from_this(), key] {
+    state->connections = connections.size();
+    // A weak pointer, because a connection with a pending call may outlive the server.
+    connection->on_close = [weak = weak_from_this(), key] {
       const auto self = weak.lock();
       if (!self) return;
       std::erase_if(self->connections, [key](const auto& held) { return held.get() == key; });
-      self->house->connections = self->connections.size();
+      self->state->connections = self->connections.size();
     };
     connection->start();
-    if (connections.size() == 1) look_later();
+    if (connections.size() == 1) schedule_timeout_check();
   }
 
-  /// Whoever takes up most goes, until there is room again: who reads what he asked for takes up
-  /// little.
-  void make_room() {
-    while (house->held_bytes > limits::kUnreadTotalBytesMax && !connections.empty()) {
+  /// Closes the connections that use the most memory until the total is within the limit. Clients
+  /// that read their responses promptly use little, so they are closed last.
+  void shed_connections() {
+    while (state->held_bytes > limits::kUnreadTotalBytesMax && !connections.empty()) {
       const auto largest = *std::ranges::max_element(
           connections, {}, [](const auto& connection) { return connection->held_bytes(); });
       largest->close();
     }
   }
 
-  void look_later() {
-    timer.expires_after(kLookTime);
+  void schedule_timeout_check() {
+    timer.expires_after(kTimeoutCheckInterval);
     timer.async_wait([weak = weak_from_this()](boost::system::error_code cancelled) {
       const auto self = weak.lock();
       if (cancelled || !self || self->connections.empty()) return;
       const uint64_t now = self->backend.clock->mono_ms();
-      for (const auto& connection : self->all()) connection->look(now);
-      self->look_later();
+      for (const auto& connection : self->all()) connection->check_timeouts(now);
+      self->schedule_timeout_check();
     });
   }
 
@@ -131,7 +132,7 @@ struct Door::Impl : std::enable_shared_from_this<Impl> {
     for (const auto& connection : all()) connection->close();
   }
 
-  /// A copy: connections leave the set as they close.
+  /// Returns a copy, because connections remove themselves from the set when they close.
   std::vector<std::shared_ptr<Connection>> all() const {
     return {connections.begin(), connections.end()};
   }
@@ -140,25 +141,25 @@ struct Door::Impl : std::enable_shared_from_this<Impl> {
   const Settings settings;
   const size_t connections_max;
   rpc::Backend& backend;
-  const std::shared_ptr<House> house;
+  const std::shared_ptr<ServerState> state;
   boost::asio::steady_timer timer;
   std::unordered_set<std::shared_ptr<Connection>> connections;
   net::TcpListener tcp;
   net::UnixServer socket;
 };
 
-Door::Door(boost::asio::io_context& loop, rpc::Server& rpc, rpc::Backend& backend,
-           Settings settings, size_t connections_max)
+Server::Server(boost::asio::io_context& loop, rpc::Server& rpc, rpc::Backend& backend,
+               Settings settings, size_t connections_max)
     : impl_(std::make_shared<Impl>(loop, rpc, backend, std::move(settings), connections_max)) {}
-Door::~Door() { impl_->close(); }
+Server::~Server() { impl_->close(); }
 
-Result<void> Door::open() {
+Result<void> Server::open() {
   const Settings& settings = impl_->settings;
   PTWOP_TRY(const Address address, address_from(settings.address));
-  impl_->house->on_crowded = [weak = impl_->weak_from_this()] {
-    if (const auto impl = weak.lock()) impl->make_room();
+  impl_->state->on_memory_exceeded = [weak = impl_->weak_from_this()] {
+    if (const auto impl = weak.lock()) impl->shed_connections();
   };
-  Guard& guard = impl_->house->guard;
+  Guard& guard = impl_->state->guard;
   guard.origins = settings.origins;
   for (const std::string& host : settings.hosts) guard.hosts.push_back(host_name(host));
   if (address.ip.empty()) {
@@ -169,16 +170,16 @@ Result<void> Door::open() {
                        {"localhost", "127.0.0.1", "[::1]", host_name(settings.address)});
   }
   const size_t port = settings.address.rfind(':') + 1;
-  const std::string there =
+  const std::string bound =
       address.ip.empty() ? settings.address
                          : settings.address.substr(0, port) + std::to_string(impl_->tcp.port());
   if (!address.ip.empty())
     impl_->backend.http =
-        settings.hosts.empty() ? "http://" + there : "https://" + settings.hosts.front();
-  log::info("http", "listening", {{"address", there}});
+        settings.hosts.empty() ? "http://" + bound : "https://" + settings.hosts.front();
+  log::info("http", "listening", {{"address", bound}});
   return {};
 }
 
-void Door::stop_listening() { impl_->stop_listening(); }
+void Server::stop_listening() { impl_->stop_listening(); }
 
 }  // namespace ptwop::http
