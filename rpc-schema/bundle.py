@@ -39,7 +39,7 @@ def wrong_members(where: str, node: dict[str, Any], needed: set[str], *others: s
     for name in sorted(needed - set(node)):
         yield f"{where} has no `{name}`"
     for name in sorted(set(node) - needed - set(others)):
-        yield f"{where} has `{name}`, which means nothing there"
+        yield f"{where} has an unknown member `{name}`"
 
 
 def references(node: Any) -> Iterator[str]:
@@ -58,13 +58,13 @@ def faults(method: dict[str, Any], errors: dict[str, Any]) -> Iterator[str]:
         yield from wrong_members("`x-http`", http, {"route"}, "body", "answer")
         params = {param["name"] for param in method["params"]}
         named = re.findall(r"\{(\w+)\}", http["route"]) + [http[name] for name in ("body",) if http.get(name, "*") != "*"]
-        yield from (f"`x-http` names {name}, which is no parameter" for name in named if name not in params)
+        yield from (f"`x-http` names {name}, which is not a parameter" for name in named if name not in params)
     for param in method["params"]:
         yield from wrong_members("a parameter", param, PARAM, "x-secret")
     for example in method["examples"]:
         yield from wrong_members("an example", example, EXAMPLE, "x-volatile", "x-uses", "x-not-run")
     if method["x-role"] not in ROLES:
-        yield f"`x-role` is one of {', '.join(ROLES)}"
+        yield f"`x-role` must be one of {', '.join(ROLES)}"
     for kind in method["errors"]:
         if kind not in errors:
             yield f"errors.json has no {kind}"
@@ -113,7 +113,7 @@ def bundle(version: str, types: list[str], folder: pathlib.Path = FOLDER) -> dic
     for path in sorted(folder.glob("*.json")):
         described = read(path)
         if path.name not in SHARED and not isinstance(described, list):
-            sys.exit(f"{path}: it is no list of methods")
+            sys.exit(f"{path}: expected a list of methods")
         for reference in references(described):
             if reference.removeprefix("common.json#/$defs/") not in common["$defs"]:
                 sys.exit(f"{path}: there is no {reference}")

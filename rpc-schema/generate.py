@@ -1,6 +1,7 @@
-"""Makes the C++ that follows from the schemas: the method table, the table of the methods' functions, and the OpenRPC document.
+"""Generates C++ from the schemas: the method table, the handler table and the embedded OpenRPC
+document.
 
-The function of `kv.put` is `Result<void> kv_put(Request& request)`, in one of the given sources.
+The handler of `kv.put` is `Result<void> kv_put(Request& request)`, in one of the given sources.
 """
 import argparse
 import json
@@ -14,7 +15,7 @@ from bundle import FOLDER, bundle
 FUNCTION = re.compile(r"^Result<void> (\w+)\(Request& request\) \{", re.MULTILINE)
 COMPONENT = "#/components/schemas/"
 TYPES = ("string", "integer", "boolean", "object", "array")
-NAMED_TYPES = ("value", "tokens", "path", "moment", "span")  # ptwopctl reads these in ways of their own
+NAMED_TYPES = ("value", "tokens", "path", "moment", "span")  # ptwopctl has special parsing for these types.
 
 
 def text(value: str) -> str:
@@ -22,7 +23,7 @@ def text(value: str) -> str:
 
 
 def schema_of(name: str) -> pathlib.Path:
-    """Of `kv.put` or `kv_put`."""
+    """Returns the schema file for a name such as `kv.put` or `kv_put`."""
     return FOLDER / f"{re.split('[._]', name)[0]}.json"
 
 
@@ -31,7 +32,7 @@ def function(method: dict[str, Any]) -> str:
 
 
 def param_type(param: dict[str, Any], schemas: dict[str, Any]) -> str | None:
-    """Its `rpc::ParamType`."""
+    """Returns the name of the parameter's `rpc::ParamType`, or None if its type is not supported."""
     schema = param["schema"]
     while "type" not in schema:
         name = schema.get("$ref", "").removeprefix(COMPONENT)
@@ -48,7 +49,7 @@ def param_type(param: dict[str, Any], schemas: dict[str, Any]) -> str | None:
 def param_row(method: dict[str, Any], param: dict[str, Any], schemas: dict[str, Any]) -> str:
     kind = param_type(param, schemas)
     if not kind:
-        sys.exit(f"{schema_of(method['name'])}: {method['name']}: {param['name']} is of no type that a parameter can have "
+        sys.exit(f"{schema_of(method['name'])}: {method['name']}: {param['name']} does not have a supported parameter type "
                  f"({', '.join(TYPES)}, or common.json's {', '.join(NAMED_TYPES)})")
     fallback = json.dumps(param["schema"]["default"]) if "default" in param["schema"] else ""
     return (f"    {{{text(param['name'])}, ParamType::{kind}, {json.dumps(param['required'])}, {text(fallback)}, "
@@ -94,7 +95,7 @@ def handlers(document: dict[str, Any]) -> str:
 
 
 def openrpc(document: dict[str, Any]) -> str:
-    # Characters one by one: a compiler need not take a string literal beyond 65,536 of them.
+    # A byte array, because compilers may limit a string literal to 65,536 characters.
     codes = [str(byte) for byte in json.dumps(document, separators=(",", ":")).encode("ascii")]
     lines = ",\n".join(",".join(codes[at:at + 40]) for at in range(0, len(codes), 40))
     return ('#include "rpc/schema.h"\n\n'
@@ -116,19 +117,19 @@ def check_functions(document: dict[str, Any], sources: list[pathlib.Path]) -> No
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--version", required=True)
-    parser.add_argument("--types", nargs="+", required=True, help="the types of data")
+    parser.add_argument("--types", nargs="+", required=True, help="the channel types")
     parser.add_argument("--depfile", type=pathlib.Path, required=True)
-    parser.add_argument("--folder", type=pathlib.Path, required=True, help="where the C++ goes")
-    parser.add_argument("--sources", type=pathlib.Path, nargs="+", required=True, help="with the methods' functions")
+    parser.add_argument("--folder", type=pathlib.Path, required=True, help="the output folder")
+    parser.add_argument("--sources", type=pathlib.Path, nargs="+", required=True, help="the source files that define the handlers")
     options = parser.parse_args()
     document = bundle(options.version, options.types)
     check_functions(document, options.sources)
     for name, made in {"openrpc.cpp": openrpc(document), "method_table.cpp": method_table(document),
                        "handlers.cpp": handlers(document)}.items():
         path = options.folder / name
-        if not path.exists() or path.read_text(encoding="utf-8") != made:  # what is the same is not compiled again
+        if not path.exists() or path.read_text(encoding="utf-8") != made:  # Unchanged files are not recompiled.
             path.write_text(made, encoding="utf-8")
-    # The folder itself too, so that a file that is new or gone counts.
+    # Depend on the folder too, so that adding or removing a file triggers a rebuild.
     inputs = " ".join(str(path).replace(" ", "\\ ") for path in (FOLDER, *sorted(FOLDER.glob("*.*"))))
     options.depfile.write_text(f"{options.folder / 'openrpc.cpp'}: {inputs}\n", encoding="utf-8")
 

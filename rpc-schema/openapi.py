@@ -1,4 +1,4 @@
-"""Makes the OpenAPI document of the HTTP door from the methods' routes (`x-http`)."""
+"""Generates the HTTP server's OpenAPI document from the methods' routes (`x-http`)."""
 import argparse
 import json
 import pathlib
@@ -33,7 +33,7 @@ def http_parameters(method: dict[str, Any], params: dict[str, Any]) -> list[dict
     """The query parameters and headers that a route takes in addition to its method's parameters."""
     text = {"type": "string"}
     if method["x-http"]["route"].startswith("GET "):
-        out = [optional("at", "query", "Wait until the writes with these tokens (Ptwop-At, separated by commas) are here", text),
+        out = [optional("at", "query", "Wait until this replica has the writes with these position tokens (Ptwop-At, separated by commas)", text),
                optional("If-Match", "header", "Respond with 412 unless the response has one of these ETags", text),
                optional("If-None-Match", "header", "Respond with 304 if the response has one of these ETags", text)]
         if "wait_ms" not in params:
@@ -62,7 +62,7 @@ def operation(method: dict[str, Any], in_path: list[str]) -> dict[str, Any]:
                       + http_parameters(method, params),
         "responses": {"200": {"description": "The value itself" if answers else "The result",
                               "content": content({} if answers else result, *(TYPES if answers else TYPES[1:2]))},
-                      "default": {"description": "What went wrong", "content": content({"$ref": "#/components/schemas/problem"},
+                      "default": {"description": "An error", "content": content({"$ref": "#/components/schemas/problem"},
                                                                                        "application/problem+json")}},
     }
     if body:
@@ -74,10 +74,10 @@ def openapi(document: dict[str, Any]) -> dict[str, Any]:
     paths: dict[str, Any] = {
         "/rpc": {"post": {"operationId": "rpc", "summary": "JSON-RPC 2.0: any method, and batches",
                           "requestBody": {"required": True, "content": content({"type": ["object", "array"]}, "application/json")},
-                          "responses": {"200": {"description": "The answer", "content": content({}, "application/json")}}}},
-        "/metrics": {"get": {"operationId": "metrics", "summary": "For Prometheus", "responses": {"200": {"description": "Text"}}}},
-        "/healthz": {"get": {"operationId": "healthz", "summary": "Whether the daemon serves", "security": [],
-                             "responses": {"200": {"description": "It does"}, "503": {"description": "Not now"}}}},
+                          "responses": {"200": {"description": "The JSON-RPC response", "content": content({}, "application/json")}}}},
+        "/metrics": {"get": {"operationId": "metrics", "summary": "Prometheus metrics", "responses": {"200": {"description": "Metrics in the Prometheus text format"}}}},
+        "/healthz": {"get": {"operationId": "healthz", "summary": "Whether the daemon is ready", "security": [],
+                             "responses": {"200": {"description": "Ready"}, "503": {"description": "Starting or stopping"}}}},
     }
     for method in document["methods"]:
         if "x-http" in method:
@@ -85,20 +85,20 @@ def openapi(document: dict[str, Any]) -> dict[str, Any]:
             paths.setdefault(path, {})[verb.lower()] = operation(method, re.findall(r"\{(\w+)\}", path))
     problem = {"type": "object", "properties": {
         "status": {"type": "integer"}, "title": {"type": "string"}, "detail": {"type": "string"},
-        "code": {"type": "integer", "description": "The error's on the unix socket"}, "kind": {"type": "string"},
+        "code": {"type": "integer", "description": "The JSON-RPC error code"}, "kind": {"type": "string"},
         "retryable": {"type": "boolean"}}}
     return {
         "openapi": "3.1.0", "info": document["info"], "paths": paths, "security": [{"token": []}],
         "components": {"schemas": {**document["components"]["schemas"], "problem": problem},
                        "securitySchemes": {"token": {"type": "http", "scheme": "bearer",
-                                                     "description": "From `ptwopctl token add NAME --role read`"}}},
+                                                     "description": "An access token from `ptwopctl token add NAME --role read`"}}},
     }
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--version", required=True)
-    parser.add_argument("--types", nargs="+", required=True, help="the types of data")
+    parser.add_argument("--types", nargs="+", required=True, help="the channel types")
     parser.add_argument("--output", type=pathlib.Path, required=True)
     options = parser.parse_args()
     document = openapi(bundle(options.version, options.types))

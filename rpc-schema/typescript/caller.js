@@ -26,7 +26,10 @@ export const isUnavailable = (error) => error instanceof Disconnected || error.c
 
 const mayHaveRun = (error) => (error instanceof Disconnected ? error.sent : error.code === SHUTTING_DOWN);
 
-/** The daemon raises these before it looks up the idempotency key, so they say nothing about an earlier attempt. */
+/**
+ * The daemon raises these errors before it checks the idempotency key, so they reveal nothing about
+ * an earlier attempt.
+ */
 const isInconclusive = (error) => error.code === NOT_PERMITTED || (error.retryable && error.code !== LOCK_HELD && error.code !== OUTCOME_UNKNOWN);
 
 function encode(method, params) {
@@ -40,7 +43,7 @@ function encode(method, params) {
 
 function checkSize(body) {
   if (body.length * 3 > REQUEST_BYTES_MAX && new TextEncoder().encode(body).length > REQUEST_BYTES_MAX)
-    throw invalidRequest(`A request has at most ${REQUEST_BYTES_MAX} bytes: nothing was sent. Split it.`);
+    throw invalidRequest(`The request exceeds ${REQUEST_BYTES_MAX} bytes: nothing was sent. Split it.`);
 }
 
 function refuseLongInteger(digits) {
@@ -68,15 +71,16 @@ export class Caller {
     this.#bigint = bigint;
   }
 
-  /** `signal` makes the call fail at once. */
+  /** Calls `method` and returns its result. Aborting `signal` makes the call fail at once. */
   async call(method, params, signal) {
     const { reads = false, once = false } = METHODS[method] ?? {};
     const given = encode(method, params);
     const { transport, crypto } = await (this.#loaded ??= this.#load());  // Every call waits here, so calls stay in order.
-    // A statement inside a transaction has no idempotency key, and a held document ends with its connection.
+    // A statement inside a transaction has no idempotency key, and an ephemeral (`held`) document
+    // is deleted with its connection.
     const idempotent = once && (given.tx ?? null) === null && !given.held;
     if (idempotent) given.request ??= Array.from(crypto.getRandomValues(new Uint32Array(4)), (part) => part.toString(36)).join("-");
-    const harmless = reads || method === "sql.begin";  // A transaction that nobody uses ends by itself.
+    const harmless = reads || method === "sql.begin";  // An unused transaction expires.
     const limitMs = this.#timeoutMs + Math.max(Number(given.wait_ms) || 0, Number(given.timeout_ms) || 0);
     const until = performance.now() + limitMs;
     for (let unresolved = false; ; await pause(RETRY_PAUSE_MS, signal)) {

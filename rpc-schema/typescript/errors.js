@@ -24,5 +24,5 @@ export class Disconnected extends Error {
   }
 }
 
-/** For a request that does not get as far as the daemon's dispatcher. */
+/** Builds the error for a request that was rejected before it reached the daemon's dispatcher. */
 export const invalidRequest = (message) => new PtwopError({ code: INVALID_REQUEST, message, data: { kind: "invalid_request", retryable: false } });

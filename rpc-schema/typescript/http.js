@@ -32,7 +32,8 @@ export class Http {
     if (response.ok && content?.jsonrpc === "2.0") return content;
     if (Number.isInteger(content?.code) && typeof content.kind === "string")
       return { error: { code: content.code, message: content.detail, data: { kind: content.kind, retryable: content.retryable } } };
-    // The response is not the daemon's. After a proxy's 4xx the request went no further; after anything else it may have.
+    // The response did not come from the daemon. A proxy's 4xx means that the request was not
+    // forwarded; after any other status it may have been.
     const what = `${this.url} returned HTTP ${response.status} without a response from ptwopd`;
     if (response.status >= 400 && response.status < 500) throw invalidRequest(`${what}. Check the URL and the proxy's limits.`);
     throw new Disconnected(what, true);

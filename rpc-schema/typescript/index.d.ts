@@ -2,7 +2,7 @@ import type { Change, Methods, SqlExecResultResults } from "./methods.js";
 
 export * from "./methods.js";
 
-/** To a block, by its CID. */
+/** A link to an IPFS block, by its CID. */
 export class Link {
   constructor(cid: string);
   readonly cid: string;
@@ -25,19 +25,29 @@ export class Disconnected extends Error {
 }
 
 export interface Transaction {
-  /** One statement; `args` is a list for ?, or an object for :name. */
+  /** Runs one statement. `args` is an array for ? placeholders, or an object for :name placeholders. */
   exec(sql: string, args?: Value[] | { [name: string]: Value }): Promise<SqlExecResultResults>;
 }
 
 export interface Client extends Methods {}
 export class Client {
-  /** The socket's path, or `http://…`; nothing: the daemon of this machine. With `bigint`, reads return integers beyond 2^53 as BigInt; without it they fail. */
+  /**
+   * `where` is a socket path or an `http://…` URL; the default is the local daemon. With `bigint`,
+   * reads return integers beyond 2^53 as BigInt; without it they fail.
+   */
   constructor(where?: string, options?: { token?: string; timeoutMs?: number; bigint?: boolean });
-  /** Any method, also one that is newer than this client. */
+  /** Calls any method, including one that is newer than this client. */
   call(method: string, params?: { [name: string]: Value | undefined }): Promise<unknown>;
-  /** `anew` names no change: forget what you had, all there is follows. `at` is good for `since`, once you are done with it. `signal` ends the loop. */
+  /**
+   * Yields the channel's content, then each change. An item with `anew` is a reset: discard your
+   * copy, because the full content follows. After processing an item, you can resume by passing its
+   * `at` as `since`. `signal` ends the loop.
+   */
   changes(channel: string, options?: { prefix?: string; since?: string; wait?: boolean; signal?: AbortSignal }): AsyncGenerator<(Change & { anew?: undefined; at?: string }) | { anew: true; at: string }>;
-  /** What `work` does counts as a whole, or, where it throws, not at all. Where others wrote first it runs again, `tries` (10) times in all. */
+  /**
+   * Runs `work` in a transaction, which commits when `work` returns and rolls back if it throws.
+   * After a write conflict `work` runs again, up to `tries` times in total (default 10).
+   */
   transaction<T>(channel: string, work: (tx: Transaction) => Promise<T>, options?: { partition?: string; tries?: number }): Promise<T>;
   /** Ends every `changes()` loop and closes the connection. */
   close(): Promise<void>;

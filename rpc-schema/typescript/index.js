@@ -6,10 +6,10 @@ import { METHODS } from "./methods.js";
 export { Disconnected, PtwopError } from "./errors.js";
 export { fromJson, Link, toJson } from "./values.js";
 
-const WAIT_MS = 50_000;  // For the next change.
+const WAIT_MS = 50_000;  // How long one poll waits for a change.
 const FOLLOW_PAUSE_MS = 1000;
 
-/** The required parameters come by position, the others in one object. */
+/** Builds a call's parameters from its arguments: required ones by position, then one object with the optional ones. */
 function paramsOf(method, values) {
   const { given } = METHODS[method], [options, ...extra] = values.slice(given.length);
   const named = options ?? {};
@@ -33,10 +33,13 @@ export class Client {
     }
   }
 
-  /** Any method, also one that is newer than this client. */
+  /** Calls any method, including one that is newer than this client. */
   call(method, params = {}) { return this.#caller.call(method, params); }
 
-  /** Each change as it comes, after all that is there (`since: "now"`: without that). Its `at` is good for `since`, once you are done with it. */
+  /**
+   * Yields the channel's content, then each change; with `since: "now"`, only new changes. After
+   * processing an item, you can resume by passing its `at` as `since`.
+   */
   async * changes(channel, { prefix, since, wait = true, signal } = {}) {
     const caller = this.#newCaller();  // The daemon limits how many calls may wait on one connection.
     const follower = new AbortController(), stop = () => follower.abort();
@@ -67,20 +70,23 @@ export class Client {
     }
   }
 
-  /** What `work` does with `tx.exec(sql, args)` counts as a whole, or not at all. Where others wrote first it runs again, `tries` times in all. */
+  /**
+   * Runs `work` in a transaction, which commits when `work` returns and rolls back if it throws.
+   * After a write conflict `work` runs again, up to `tries` times in total.
+   */
   async transaction(channel, work, { partition, tries = 10 } = {}) {
     for (let left = tries; ; left--) {
       const { tx } = await this.sql.begin(channel, { partition });
       const exec = async (sql, args) => {
         const [its] = (await this.sql.exec(channel, [{ sql, args }], { tx })).results;
-        if (its.more) throw new RangeError("There are more rows than an answer holds (100,000, 4 MiB): ask for less.");
+        if (its.more) throw new RangeError("The result exceeds the response limit (100,000 rows, 4 MiB). Select fewer rows.");
         return its;
       };
       let result;
       try {
         result = await work({ exec });
       } catch (error) {
-        await this.sql.rollback(tx).catch(() => {});  // it ends by itself
+        await this.sql.rollback(tx).catch(() => {});  // The daemon expires it anyway.
         throw error;
       }
       try {

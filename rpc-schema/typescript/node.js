@@ -1,4 +1,5 @@
-// What only Node has: the transport over the unix socket. Bundles for browsers leave this file out ("browser" in package.json).
+// Node-only code: the unix socket transport. Browser bundles omit this file (see "browser" in
+// package.json).
 import { webcrypto } from "node:crypto";
 import { createConnection } from "node:net";
 import process from "node:process";

@@ -19,7 +19,10 @@ export class Link {
 // These checks avoid `instanceof`, which fails for values from another realm (an iframe, or a test runner's sandbox).
 const tagOf = (value) => Object.prototype.toString.call(value).slice(8, -1);
 
-/** A plain object, or a class instance with public fields. An instance without any keeps its data where it cannot be read. */
+/**
+ * Whether `value` is a plain object or a class instance with public fields. An instance without any
+ * may have private state, which cannot be stored.
+ */
 function isRecord(value) {
   if (tagOf(value) !== "Object") return false;
   if (Object.keys(value).length > 0) return true;
@@ -103,7 +106,7 @@ export function parse(text) {
   return JSON.parse(!/\d{16}/.test(text) ? text : text.replace(STRING_OR_NUMBER, (token) => (isLong(token) ? `{"/":{"integer":"${token}"}}` : token)));
 }
 
-/** The value for the result of `parse`. `longInteger(digits)` gives the value of an integer beyond 2^53. */
+/** Converts the result of `parse` to JavaScript values. `longInteger(digits)` converts an integer beyond 2^53. */
 export function fromJson(json, longInteger = BigInt) {
   if (Array.isArray(json)) return json.map((item) => fromJson(item, longInteger));
   if (json === null || typeof json !== "object") return json;

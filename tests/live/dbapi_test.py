@@ -195,7 +195,7 @@ class DbApi(fixtures.FolderCase):
         made = db.execute("insert into t(b) values ('known')")
         self.assertEqual(made.lastrowid, 3)
         self.write("insert into t(b) values ('theirs')")
-        with self.assertRaisesRegex(dbapi.OperationalError, "open for too long.*Nothing of it was written"):
+        with self.assertRaisesRegex(dbapi.OperationalError, "open for too long.*Nothing was written"):
             db.commit()
         with self.assertRaisesRegex(dbapi.OperationalError, "rollback"):
             db.execute("insert into t(b) values ('half')")
@@ -312,20 +312,20 @@ class DbApi(fixtures.FolderCase):
             db.commit()
         rows = db.execute("select a, b from t order by b, a desc -- all").fetchall()
         self.assertEqual([a for a, _ in rows], list(range(9600, 0, -1)))
-        pages = db._ask
+        pages = db._query
 
         def others_write(page):
             answer = pages(page)
             if "OFFSET 0" in page["sql"] and self.connect().execute("select count(*) from t").fetchone() == (9600,):
                 self.write("insert into t(a) values (0)")
             return answer
-        with unittest.mock.patch.object(db, "_ask", others_write):
+        with unittest.mock.patch.object(db, "_query", others_write):
             self.assertEqual([a for a, _ in db.execute("select a, b from t order by a")], list(range(9601)))
         self.write("delete from t where a = 0")
         db.execute("begin")
         self.assertEqual(len(db.execute("select * from t").fetchall()), 9600)
         db.rollback()
-        with self.assertRaisesRegex(dbapi.DataError, "pages"):
+        with self.assertRaisesRegex(dbapi.DataError, "cannot be paginated"):
             db.execute("select * from t order by random()")
 
     def test_sqlalchemy(self):

@@ -16,16 +16,18 @@ from ptwop.session import PAUSE_S, Session
 from ptwop.values import Value
 from ptwop.wire import Disconnected
 
-WAIT_S = 50  # For the next change.
+WAIT_S = 50  # How long one poll waits for a change.
 OUTAGES = (Disconnected, errors.Starting, errors.ShuttingDown, errors.Overloaded, errors.TimedOut)
 
 
 @dataclasses.dataclass(frozen=True)
 class Change:
-    """The current state of a key, entry or document. `anew` names none: discard what you have,
-    because the whole content follows.
+    """The current state of a changed key, entry or document, which `place` names.
 
-    In `sql` channels `place` is the partition, and `table` and `key` name a row. If there is
+    If `anew` is true, this is a reset marker instead: discard your copy, because the full content
+    follows.
+
+    In `sql` channels, `place` is the partition, and `table` and `key` identify a row. If there is
     neither a value nor `deleted`, query the table.
     """
 
@@ -47,16 +49,16 @@ def change_from(entry: dict[str, Any]) -> Change:
 
 def digest(entry: dict[str, Any]) -> str:
     if "partition" in entry and "key" not in entry:
-        return uuid.uuid4().hex  # It names no row, so an equal entry may stand for a newer change.
+        return uuid.uuid4().hex  # It identifies no row, so an identical entry may be a newer change.
     return hashlib.sha256(json.dumps(entry, default=repr).encode()).hexdigest()[:32]
 
 
 class Position:
-    """How far a follower is, optionally kept in a file.
+    """A follower's position in the change feed, optionally saved in a file.
 
-    The daemon gives one token for each page. The file's first line is that token. Each further
-    line is the digest of a change of the next page that was handed to the program. All but the
-    last of those are finished, because the program asked for another.
+    The daemon returns one position token per page. The file's first line is that token. Each
+    further line is the digest of a change from the next page that was delivered to the program. All
+    but the last of these are fully processed, because the program asked for another.
     """
 
     def __init__(self, since: str | None, file: str | os.PathLike[str] | None) -> None:
@@ -68,13 +70,14 @@ class Position:
         self.at = self._saved or since
 
     def unfinished(self, page: dict[str, Any]) -> Iterator[Change]:
-        """The changes of a page, without those that an earlier run has finished."""
+        """Yields the changes of a page, skipping those that an earlier run has processed."""
         entries, earlier = page["changes"], self._handed
 
         def continues() -> bool:
             return earlier == [digest(entry) for entry in entries[:len(earlier)]]
 
-        # A listing reports no deletions, so a listing that differs from the interrupted one is a reset.
+        # A full listing reports no deletions, so one that differs from the interrupted listing
+        # needs a reset marker.
         if page["anew"] and (self.at not in (None, "now") or not continues()):
             entries = [{"anew": True}, *entries]
             earlier = earlier if continues() else []
@@ -114,7 +117,7 @@ class Position:
 
 
 class Follower:
-    """Fetches pages of changes on a connection of its own."""
+    """Fetches pages of changes over a dedicated connection."""
 
     def __init__(self, session: Session, timeout_s: float, channel: str, prefix: str | None, position: Position, wait: bool) -> None:
         self._session = Session(session.wire, session.runtime)
@@ -139,12 +142,13 @@ class Follower:
 
     async def _fetch(self, wait_s: int) -> dict[str, Any]:
         params = {"channel": self._channel, "prefix": self._prefix, "since": self._position.at, "wait_ms": wait_s * 1000}
-        # The wait gives each attempt more time, but does not delay the report of an outage.
+        # Backdating the start extends each attempt by the wait, without delaying the report of an
+        # outage.
         page: dict[str, Any] = await self._session.call(Request("channel.changes", params), self._timeout_s, time.monotonic() - wait_s)
         return page
 
     async def _poll(self) -> dict[str, Any]:
-        """Waits for a change, through an outage of any length."""
+        """Waits for a change, retrying through an outage of any length."""
         failures = 0
         while True:
             try:

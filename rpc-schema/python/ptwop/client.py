@@ -16,7 +16,8 @@ from ptwop.runtime import Asyncio, Blocking, finish
 from ptwop.session import Session
 from ptwop.wire import Socket, Wire
 
-# Calls that one client runs at a time; further ones queue. The daemon takes 512 connections.
+# The maximum number of concurrent calls per client and lane; further calls queue. The daemon
+# accepts 512 connections.
 CONCURRENT = {Lane.ORDINARY: 8, Lane.WAITING: 64, Lane.TRANSACTION: 8, Lane.HELD: 1}
 
 
@@ -45,18 +46,19 @@ class Client(Methods):
 
     def changes(self, channel: str, *, prefix: str | None = None, since: str | None = None,
                 state: str | os.PathLike[str] | None = None, wait: bool = True) -> Iterator[Change]:
-        """Yields the channel's content, then each change. With `since="now"` it yields only what
-        changes after the iteration starts. With `wait=False` it ends once it has caught up.
+        """Yields the channel's content, then each change. With `since="now"` it yields only changes
+        made after the iteration starts. With `wait=False` it ends once it has caught up.
 
-        After its first answer, a waiting follower outlasts any outage of the daemon. The file
-        `state` keeps the position between runs: a change is finished when you ask for the next one.
+        After the first response, a waiting follower survives any outage of the daemon. The file
+        `state` saves the position between runs: a change is marked as processed when you ask for
+        the next one.
         """
         with contextlib.closing(Follower(self._session, self._timeout_s, channel, prefix, Position(since, state), wait)) as follower:
             while page := finish(follower.next_page()):
                 yield from page
 
     def close(self) -> None:
-        """Closes the connections, which deletes held documents. A later call reconnects."""
+        """Closes the connections, which deletes ephemeral (`held`) documents. A later call reconnects."""
         self._session.close()
 
     def __enter__(self) -> Self:
@@ -66,8 +68,9 @@ class Client(Methods):
         self.close()
 
     def _slot(self, request: Request) -> threading.Lock:
-        """Plain locks, because KeyboardInterrupt can make a Semaphore lose a slot. Each process has
-        its own, because a lock that was held during a fork stays held in the child."""
+        """Returns a lock that limits concurrency in the request's lane. Uses plain locks, because
+        KeyboardInterrupt can make a Semaphore lose a slot. Each process has its own, because a lock
+        held during a fork stays held in the child."""
         key, count = (os.getpid(), request.lane), CONCURRENT[request.lane]
         locks = self._locks.get(key) or self._locks.setdefault(key, [threading.Lock() for _ in range(count)])
         first = request.id % count  # Concurrent calls start their search at different slots.
@@ -109,7 +112,7 @@ class AsyncClient(AsyncMethods):
         await self.close()
 
     def _slots(self, lane: Lane) -> asyncio.Semaphore:
-        """A semaphore belongs to one event loop, and a client may be used by several."""
+        """Returns the lane's semaphore for the running event loop. A semaphore cannot be shared between loops."""
         loop = asyncio.get_running_loop()
         if getattr(self._thread, "loop", None) is not loop:
             self._thread.loop = loop

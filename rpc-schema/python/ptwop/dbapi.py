@@ -1,6 +1,6 @@
-"""`sql` channels for programs that were written for Python's sqlite3 (PEP 249): `ptwop.dbapi.connect("shop")`.
+"""A sqlite3-compatible DB-API (PEP 249) for `sql` channels: `ptwop.dbapi.connect("shop")`.
 
-Errors and rows are sqlite3's own, so what catches and reads them goes on as it is.
+It uses sqlite3's own exception and row classes, so code that handles them needs no change.
 """
 import contextlib
 import dataclasses
@@ -48,56 +48,59 @@ __all__ = ["Binary", "Connection", "Cursor", "DataError", "DatabaseError", "Date
            "Warning", "apilevel", "connect", "paramstyle", "register_adapter", "sqlite_version", "sqlite_version_info", "threadsafety"]
 
 apilevel, paramstyle, threadsafety = "2.0", "qmark", 2
-sqlite_version_info = (3, 38, 0)  # the oldest that a daemon may have
+sqlite_version_info = (3, 38, 0)  # The oldest SQLite version that a daemon may use.
 sqlite_version = "3.38.0"
 
-ROWS_MAX = 100_000  # in an answer
-WAIT_MS, STATEMENT_MS = 200, 5000  # at least: for others' transactions, and for a statement of one's own
+ROWS_MAX = 100_000  # Per response.
+WAIT_MS, STATEMENT_MS = 200, 5000  # Minimum timeouts: for waiting on other transactions, and for running a statement.
 VACUUM_PAGES = 100
-TOGETHER_MAX, TOGETHER_CHARACTERS = 1000, 1 << 18  # statements in a request
-# What programs set on their connections to SQLite, and what it is here. It cannot be changed, nor need it be.
+BATCH_MAX, BATCH_CHARACTERS = 1000, 1 << 18  # Limits of one executemany() request.
+# PRAGMAs that programs commonly set, with their fixed values here. Setting one has no effect.
 SETTINGS: dict[str, int | str] = {"busy_timeout": 0, "cache_size": -2000, "journal_mode": "delete", "mmap_size": 0, "read_uncommitted": 0, "synchronous": 2, "temp_store": 0}
 KINDS: dict[type[Exception], type[Error]] = {errors.TooLarge: DataError, errors.Corrupt: DatabaseError, errors.Internal: InternalError,
                                              errors.MethodNotFound: NotSupportedError}
 CONSTRAINTS = {"unique": "UNIQUE", "not_null": "NOTNULL", "check": "CHECK", "foreign_key": "FOREIGNKEY", "trigger": "TRIGGER"}
 
-Answer = SqlExecResultResults
-NOTHING: Answer = {"changed": 0, "last_id": None}
+Result = SqlExecResultResults
+EMPTY_RESULT: Result = {"changed": 0, "last_id": None}
 
 
 def as_sqlite3(error: errors.Error | Disconnected) -> Error:
-    """The daemon's own is its __cause__."""
+    """Converts a client error to the matching sqlite3 exception."""
     if not isinstance(error, errors.Error):
         return OperationalError(str(error))
-    said = re.fullmatch(r"(?:Statement \d+: )?(?:SQLite says|At character \d+): (.*)\.", str(error), re.DOTALL)
-    message = said[1] if said else str(error)
+    match = re.fullmatch(r"(?:Statement \d+: )?(?:SQLite says|At character \d+): (.*)\.", str(error), re.DOTALL)
+    message = match[1] if match else str(error)
     if constraint := error.data.get("constraint"):
-        refused = IntegrityError(message)
-        refused.sqlite_errorname = "_".join(filter(None, ("SQLITE_CONSTRAINT", CONSTRAINTS.get(constraint))))
-        refused.sqlite_errorcode = getattr(sqlite3, refused.sqlite_errorname)
-        return refused
+        violation = IntegrityError(message)
+        violation.sqlite_errorname = "_".join(filter(None, ("SQLITE_CONSTRAINT", CONSTRAINTS.get(constraint))))
+        violation.sqlite_errorcode = getattr(sqlite3, violation.sqlite_errorname)
+        return violation
     return IntegrityError(message) if message == "datatype mismatch" else KINDS.get(type(error), OperationalError)(message)
 
 
 @dataclasses.dataclass
 class Step:
-    """Statements of an open transaction, and what the program was told of them."""
+    """Statements run in the open transaction, with a digest of their results to check a replay against."""
 
     statements: list[SqlExecStatements]
-    answers: list[Answer] = dataclasses.field(default_factory=list)
-    told: bytes = b""
-    looked: bool = False
-    """The program knows `last_id`."""
+    results: list[Result] = dataclasses.field(default_factory=list)
+    digest: bytes = b""
+    last_id_read: bool = False
+    """Whether the program has read `last_id`, in which case a replay must reproduce it."""
 
-    def same(self, told: bytes, answers: list[Answer]) -> bool:
-        return self.told == told and (not self.looked or self.answers[-1]["last_id"] == answers[-1]["last_id"])
+    def matches(self, digest: bytes, results: list[Result]) -> bool:
+        return self.digest == digest and (not self.last_id_read or self.results[-1]["last_id"] == results[-1]["last_id"])
 
 
 class Connection:
-    """A transaction begins before the first INSERT, UPDATE, DELETE or REPLACE, unless `isolation_level` is None.
+    """A connection to a `sql` channel. A transaction begins before the first INSERT, UPDATE, DELETE
+    or REPLACE, unless `isolation_level` is None.
 
-    Where others wait the daemon ends one that is open for 5 s, or for 1 s without a statement, and it lets none count that others came before. Then its statements
-    run again, and it goes on if they answer all that the program was told; else there is an OperationalError, and nothing was written.
+    While other clients are waiting, the daemon aborts a transaction that has been open for 5 s or
+    idle for 1 s. It also rejects a commit if another write came first. In both cases the connection
+    replays the transaction's statements, and continues if they return the same results. Otherwise
+    it raises OperationalError, and nothing was written.
     """
 
     Warning, Error, InterfaceError, DatabaseError, DataError = Warning, Error, InterfaceError, DatabaseError, DataError
@@ -113,11 +116,11 @@ class Connection:
         self._closed = False
         self._tx = ""
         self._steps: list[Step] = []
-        self._savepoints: list[str] = []  # outermost first; empty unless a SAVEPOINT began the transaction
-        self._session: Session = {}  # what SQLite keeps per connection
+        self._savepoints: list[str] = []  # Outermost first. Empty unless a SAVEPOINT began the transaction.
+        self._session: Session = {}  # SQLite's per-connection state, which is sent with requests.
         self._session_at_begin: Session = {}
-        self._unsent_session: Session = {}  # for the first statement of the daemon's transaction
-        self._lost = ""  # why the transaction is, until the program rolls it back
+        self._unsent_session: Session = {}  # Sent with the first statement of the daemon's transaction.
+        self._failure = ""  # Why the transaction failed. Set until the program calls rollback().
         self._level: str | None = None
         self.isolation_level = isolation_level
 
@@ -135,14 +138,14 @@ class Connection:
 
     @property
     def in_transaction(self) -> bool:
-        return bool(self._tx or self._lost)
+        return bool(self._tx or self._failure)
 
     @property
     def total_changes(self) -> int:
         return self._session.get("total_changes", 0)
 
     def cursor(self, factory: "type[Cursor] | None" = None) -> "Cursor":
-        with self._used():
+        with self._guard():
             return (factory or Cursor)(self)
 
     def execute(self, sql: str, parameters: Any = (), /) -> "Cursor":
@@ -155,29 +158,29 @@ class Connection:
         return self.cursor().executescript(script)
 
     def commit(self) -> None:
-        with self._used():
-            if self._lost:
-                raise OperationalError(self._lost)
+        with self._guard():
+            if self._failure:
+                raise OperationalError(self._failure)
             until = time.monotonic() + self._timeout_ms / 1000
             while self._tx:
                 try:
                     self._client.sql.commit(self._tx, timeout_ms=self._timeout_ms)
                 except (errors.NotFound, errors.OtherVersion) as error:
-                    self._again(error, until)
+                    self._replay(error, until)
                 except (errors.OutcomeUnknown, errors.TimedOut, errors.ShuttingDown, Disconnected) as error:
                     if isinstance(error, Disconnected) and not error.sent:
                         raise
-                    self._lose("Whether the transaction was written is not known: look before you do it again")
-                    raise OperationalError(self._lost) from error
+                    self._fail_transaction("It is not known whether the transaction was committed. Check before you repeat it")
+                    raise OperationalError(self._failure) from error
                 else:
                     self._end()
 
     def rollback(self) -> None:
-        with self._used():
-            tx, self._lost = self._tx, ""
+        with self._guard():
+            tx, self._failure = self._tx, ""
             self._end()
             if tx:
-                with contextlib.suppress(errors.Error, Disconnected):  # it ends by itself
+                with contextlib.suppress(errors.Error, Disconnected):  # The daemon expires it anyway.
                     self._client.sql.rollback(tx)
 
     def close(self) -> None:
@@ -202,13 +205,13 @@ class Connection:
             self._client.close()
 
     @contextlib.contextmanager
-    def _used(self) -> Iterator[None]:
+    def _guard(self) -> Iterator[None]:
         if self._closed:
             raise ProgrammingError("Cannot operate on a closed database.")
         if self._pid != os.getpid():
             self._lock, self._pid = threading.RLock(), os.getpid()
             if self._tx:
-                self._lose("The open transaction belongs to the process that this one was forked from")
+                self._fail_transaction("The open transaction belongs to the parent process")
         with self._lock:
             try:
                 yield
@@ -218,80 +221,82 @@ class Connection:
     # --- transactions
 
     def _begin(self) -> None:
-        if not self._steps:  # else the transaction runs again
+        if not self._steps:  # A replay starts from the same session state as the first attempt.
             self._session_at_begin = self._session
         self._unsent_session = self._session_at_begin
         try:
             self._tx = self._client.sql.begin(self._channel, partition=self._partition, wait_ms=self._wait_ms)["tx"]
         except errors.TimedOut as error:
-            raise OperationalError("database is locked") from error  # programs look for these words
+            raise OperationalError("database is locked") from error  # Programs match this exact text.
 
     def _end(self) -> None:
         self._tx, self._steps, self._savepoints = "", [], []
 
-    def _lose(self, why: str) -> None:
+    def _fail_transaction(self, why: str) -> None:
         self._end()
-        self._lost = why + ". Go on after rollback()."
+        self._failure = why + ". Call rollback() to continue."
 
-    def _try(self, statements: list[SqlExecStatements]) -> tuple[bytes, list[Answer] | errors.Error]:
-        """What a program is told, in short, and at length. A mistake leaves the transaction open."""
+    def _attempt(self, statements: list[SqlExecStatements]) -> tuple[bytes, list[Result] | errors.Error]:
+        """Runs statements in the open transaction. Returns a fingerprint of the outcome, and the
+        results or the SQL error. An SQL error normally leaves the transaction open."""
         try:
-            result = self._client.sql.exec(self._channel, statements, tx=self._tx, timeout_ms=self._timeout_ms, session=self._unsent_session)
+            response = self._client.sql.exec(self._channel, statements, tx=self._tx, timeout_ms=self._timeout_ms, session=self._unsent_session)
         except errors.InvalidParams as error:
             return repr((error.data, str(error))).encode(), error
         except (errors.Error, Disconnected):
             raise
-        except BaseException:  # such as KeyboardInterrupt: the statements may have run, but could not be replayed
+        except BaseException:  # Such as KeyboardInterrupt: the statements may have run, but are not recorded for replay.
             self.rollback()
-            self._lose("A statement was interrupted. Nothing of the transaction was written")
+            self._fail_transaction("A statement was interrupted. The transaction was rolled back, and nothing was written")
             raise
-        self._session, self._unsent_session, answers = result["session"], {}, result["results"]
-        told = [(answer["changed"], answer.get("rows"), answer.get("more")) for answer in answers]
-        return hashlib.sha256(repr(told).encode(errors="surrogatepass")).digest(), answers
+        self._session, self._unsent_session, results = response["session"], {}, response["results"]
+        summary = [(result["changed"], result.get("rows"), result.get("more")) for result in results]
+        return hashlib.sha256(repr(summary).encode(errors="surrogatepass")).digest(), results
 
-    def _within(self, statements: list[SqlExecStatements]) -> Step:
+    def _run_in_transaction(self, statements: list[SqlExecStatements]) -> Step:
         until = time.monotonic() + self._timeout_ms / 1000
         while True:
             try:
-                told, answers = self._try(statements)
+                digest, results = self._attempt(statements)
                 break
             except (errors.NotFound, Disconnected) as error:
-                self._again(error, until)
-        step = Step(statements, [] if isinstance(answers, errors.Error) else answers, told)
+                self._replay(error, until)
+        step = Step(statements, [] if isinstance(results, errors.Error) else results, digest)
         self._steps.append(step)
-        if isinstance(answers, errors.Error):
-            self._look_after_mistake(statements[0]["sql"])
-            raise answers
+        if isinstance(results, errors.Error):
+            self._check_after_error(statements[0]["sql"])
+            raise results
         return step
 
-    def _look_after_mistake(self, sql: str) -> None:
-        """It leaves the transaction open, unless it says ROLLBACK."""
+    def _check_after_error(self, sql: str) -> None:
+        """Detects whether a failed statement rolled back the transaction, as ON CONFLICT ROLLBACK does."""
         if re.match(r"\s*\w+\s+or\s+rollback\b", sql, re.IGNORECASE):
             return self._end()
         try:
-            self._try([{"sql": "SELECT 1"}])
-        except errors.NotFound:  # a table or a trigger said so, or the time is over just now
-            self._lose("The transaction ended with a statement that failed. Nothing of it was written")
+            self._attempt([{"sql": "SELECT 1"}])
+        except errors.NotFound:  # A constraint or trigger rolled it back, or it has just expired.
+            self._fail_transaction("A failed statement ended the transaction. Nothing was written")
         except (errors.Error, Disconnected):
-            pass  # the next statement will tell
+            pass  # The next statement will detect it.
 
-    def _again(self, why: errors.Error | Disconnected, until: float) -> None:
-        """Begins anew, and comes as far as before if all that the program was told is still so."""
-        reason = ("Others wrote first" if isinstance(why, errors.OtherVersion) else "The connection to the daemon broke" if isinstance(why, Disconnected)
-                  else "The transaction was open for too long while others waited")
+    def _replay(self, why: errors.Error | Disconnected, until: float) -> None:
+        """Begins a new transaction and replays the recorded steps. Raises OperationalError if a
+        result differs or the deadline `until` passes."""
+        reason = ("Another client wrote first" if isinstance(why, errors.OtherVersion) else "The connection to the daemon was lost" if isinstance(why, Disconnected)
+                  else "The transaction was open for too long while other clients were waiting")
         while True:
             if time.monotonic() > until:
-                self._lose(f"{reason}, and it could not be done again in time. Nothing of it was written")
-                raise OperationalError(self._lost) from why
+                self._fail_transaction(f"{reason}, and the transaction could not be replayed in time. Nothing was written")
+                raise OperationalError(self._failure) from why
             try:
                 self._begin()
                 for step in self._steps:
-                    told, answers = self._try(step.statements)
-                    if isinstance(answers, list):
-                        if not step.same(told, answers):
+                    digest, results = self._attempt(step.statements)
+                    if isinstance(results, list):
+                        if not step.matches(digest, results):
                             break
-                        step.answers = answers
-                    elif told != step.told:
+                        step.results = results
+                    elif digest != step.digest:
                         break
                 else:
                     return
@@ -299,41 +304,42 @@ class Connection:
                 continue
             with contextlib.suppress(errors.Error, Disconnected):
                 self._client.sql.rollback(self._tx)
-            self._lose(f"{reason}, and its statements would now answer otherwise than they did. Nothing of it was written")
-            raise OperationalError(self._lost) from why
+            self._fail_transaction(f"{reason}, and replaying the transaction gave different results. Nothing was written")
+            raise OperationalError(self._failure) from why
 
     # --- statements
 
     def _run(self, statement: Statement, parameters: Any) -> Step:
         verb, words = statement.verb, statement.words
         ends = verb == "rollback" and "to" not in words
-        if self._lost and not ends:
-            raise OperationalError(self._lost)
+        if self._failure and not ends:
+            raise OperationalError(self._failure)
         if verb in ("begin", "commit", "end") or ends:
             if (verb == "begin") == self.in_transaction:
                 raise OperationalError("cannot start a transaction within a transaction" if self._tx else f"cannot {verb} - no transaction is active")
             {"begin": self._begin, "rollback": self.rollback}.get(verb, self.commit)()
-            return Step([], [NOTHING])
+            return Step([], [EMPTY_RESULT])
         if verb == "pragma" and (name := next((word for word in words[1:] if word != "main"), "")) in SETTINGS:
-            return Step([], [{**NOTHING, "columns": [name], "rows": [[SETTINGS[name]]]}])
+            return Step([], [{**EMPTY_RESULT, "columns": [name], "rows": [[SETTINGS[name]]]}])
         if verb == "pragma" and name == "foreign_keys" and not self._tx and (on := statement.flag) is not None:
             self._session = {**self._session, "foreign_keys": on}
-            return Step([], [NOTHING])
+            return Step([], [EMPTY_RESULT])
         if verb == "vacuum" and not self._tx:
             return self._vacuum()
-        filled = cast(SqlExecStatements, statement.filled(parameters))
+        bound = cast(SqlExecStatements, statement.bind(parameters))
         outermost = verb == "savepoint" and not self._tx
         if outermost or (not self._tx and statement.changes and self._level is not None):
             self._begin()
-        step = self._within([filled]) if self._tx else Step([], [self._ask(filled) if statement.asks else self._exec([filled])[0]])
-        if step.answers[0].get("more"):
-            step = Step([], [{**step.answers[0], "rows": self._pages(statement, filled)}])
+        step = self._run_in_transaction([bound]) if self._tx else Step([], [self._query(bound) if statement.read_only else self._exec([bound])[0]])
+        if step.results[0].get("more"):
+            step = Step([], [{**step.results[0], "rows": self._pages(statement, bound)}])
         if outermost or (self._savepoints and verb in ("savepoint", "release", "rollback")):
-            self._follow_savepoint(verb, statement.last)
+            self._track_savepoint(verb, statement.last)
         return step
 
-    def _follow_savepoint(self, verb: str, name: str) -> None:
-        """Releasing the savepoint that began the transaction commits it. A name means the latest savepoint that has it."""
+    def _track_savepoint(self, verb: str, name: str) -> None:
+        """Tracks the savepoint stack. Releasing the savepoint that began the transaction commits
+        it. A name refers to the latest savepoint with that name."""
         if verb == "savepoint":
             self._savepoints.append(name)
             return
@@ -344,13 +350,13 @@ class Connection:
             del self._savepoints[latest + (verb == "rollback"):]
 
     def _vacuum(self) -> Step:
-        """In steps, as a transaction changes 32 MiB at most; ends when one frees nothing more."""
+        """Vacuums in steps, because a transaction may change at most 32 MiB. Stops when a step frees no pages."""
         free: Any = [[0]]
-        while free != (free := self._ask({"sql": "PRAGMA freelist_count"})["rows"]):
+        while free != (free := self._query({"sql": "PRAGMA freelist_count"})["rows"]):
             self._exec([{"sql": f"PRAGMA incremental_vacuum({VACUUM_PAGES})"}])
-        return Step([], [NOTHING])
+        return Step([], [EMPTY_RESULT])
 
-    def _exec(self, statements: list[SqlExecStatements]) -> list[Answer]:
+    def _exec(self, statements: list[SqlExecStatements]) -> list[Result]:
         request = uuid.uuid4().hex
         for last in (False, True):
             try:
@@ -358,39 +364,41 @@ class Connection:
                                                session=self._session)
                 self._session = result.get("session", self._session)  # an older daemon that holds the partition returns none
                 return result["results"]
-            except errors.OutcomeUnknown:  # the same request tells
+            except errors.OutcomeUnknown:  # A retry with the same idempotency key returns the outcome.
                 if last:
                     raise
         raise AssertionError
 
-    def _ask(self, filled: SqlExecStatements) -> Answer:
-        answer = self._client.sql.query(self._channel, filled["sql"], args=filled.get("args"), partition=self._partition, limit=ROWS_MAX,
+    def _query(self, bound: SqlExecStatements) -> Result:
+        result = self._client.sql.query(self._channel, bound["sql"], args=bound.get("args"), partition=self._partition, limit=ROWS_MAX,
                                         timeout_ms=self._timeout_ms, session=None if self._partition == "*" else self._session)
-        return cast(Answer, {**NOTHING, **answer})
+        return cast(Result, {**EMPTY_RESULT, **result})
 
-    def _pages(self, statement: Statement, filled: SqlExecStatements) -> list[Any]:
-        """All rows of an answer that does not fit into one; never those of different times."""
+    def _pages(self, statement: Statement, bound: SqlExecStatements) -> list[Any]:
+        """Fetches a result that exceeds one response, page by page. Starts over if a write
+        intervenes, so all rows come from one snapshot."""
         if statement.changes:
-            raise DataError("The statement was carried out, but returns more than an answer holds (4 MiB)")
+            raise DataError("The statement was executed, but its result exceeds the response limit (4 MiB)")
         if statement.verb not in ("select", "values") or re.search(r"\brandom(blob)?\b", statement.text, re.IGNORECASE):
-            raise DataError("It answers more than fits at once (4 MiB, 100,000 rows), and cannot be asked in pages")
+            raise DataError("The result exceeds the response limit (4 MiB, 100,000 rows), and this statement cannot be paginated")
         until = time.monotonic() + self._timeout_ms / 1000
         while True:
             rows: list[Any] = []
             first_at = None
             while True:
-                page = filled.copy()
-                page["sql"] = f"SELECT * FROM (\n{filled['sql']}\n) LIMIT -1 OFFSET {len(rows)}"
-                answer = self._within([page]).answers[0] if self._tx else self._ask(page)
-                at = cast(dict[str, Any], answer).get("at")
+                page = bound.copy()
+                page["sql"] = f"SELECT * FROM (\n{bound['sql']}\n) LIMIT -1 OFFSET {len(rows)}"
+                result = self._run_in_transaction([page]).results[0] if self._tx else self._query(page)
+                at = cast(dict[str, Any], result).get("at")
                 first_at = first_at or at
                 if at != first_at:
                     break
-                rows += answer["rows"]
-                if not answer["more"]:
+                rows += result["rows"]
+                if not result["more"]:
                     return rows
             if time.monotonic() > until:
-                raise OperationalError("It answers more than fits at once (4 MiB, 100,000 rows), and others write all the time: ask for less, or after BEGIN")
+                raise OperationalError("The result exceeds the response limit (4 MiB, 100,000 rows), and concurrent writes keep changing it. "
+                                       "Select fewer rows, or run the query after BEGIN")
 
 
 class Cursor:
@@ -408,50 +416,52 @@ class Cursor:
     def lastrowid(self) -> int | None:
         if not self._inserted:
             return None
-        self._inserted.looked = True
-        return self._inserted.answers[-1]["last_id"]
+        self._inserted.last_id_read = True
+        return self._inserted.results[-1]["last_id"]
 
     def execute(self, sql: str, parameters: Any = (), /) -> Self:
-        with self._used():
+        with self._guard():
             statement = parsed(sql)
-            step = self.connection._run(statement, parameters) if statement else Step([], [NOTHING])
-            answer = step.answers[0]
-            if columns := answer.get("columns"):
+            step = self.connection._run(statement, parameters) if statement else Step([], [EMPTY_RESULT])
+            result = step.results[0]
+            if columns := result.get("columns"):
                 self.description = tuple((name, None, None, None, None, None, None) for name in columns)
-                self._rows = iter(answer.get("rows", []))
+                self._rows = iter(result.get("rows", []))
             if statement and statement.changes:
-                self.rowcount = answer["changed"]
-                if answer["last_id"] is not None:
+                self.rowcount = result["changed"]
+                if result["last_id"] is not None:
                     self._inserted = step
         return self
 
     def executemany(self, sql: str, parameters: Iterable[Any], /) -> Self:
-        """Many at a time; without a transaction each time is one of its own."""
-        with self._used():
+        """Runs the statement for each parameter set, in batches. Outside a transaction, each batch
+        commits separately."""
+        with self._guard():
             statement = parsed(sql)
             if not statement or not statement.changes:
                 raise ProgrammingError("executemany() can only execute DML statements.")
-            its = self.connection
-            if its._lost:
-                raise OperationalError(its._lost)
-            if not its._tx and its._level is not None:
-                its._begin()
+            connection = self.connection
+            if connection._failure:
+                raise OperationalError(connection._failure)
+            if not connection._tx and connection._level is not None:
+                connection._begin()
             self.rowcount = 0
-            for statements in together(statement, parameters):
-                answers = its._within(statements).answers if its._tx else its._exec(statements)
-                self.rowcount += sum(answer["changed"] for answer in answers)
+            for statements in batches(statement, parameters):
+                results = connection._run_in_transaction(statements).results if connection._tx else connection._exec(statements)
+                self.rowcount += sum(result["changed"] for result in results)
         return self
 
     def executescript(self, script: str, /) -> Self:
-        """Commits what is open; each statement then counts by itself, unless the script says BEGIN."""
-        its = self.connection
-        its.commit()
-        level, its._level = its._level, None
+        """Commits any open transaction, then runs the script. Each statement commits separately
+        unless the script uses BEGIN."""
+        connection = self.connection
+        connection.commit()
+        level, connection._level = connection._level, None
         try:
             for sql in split(script):
                 self.execute(sql)
         finally:
-            its._level = level
+            connection._level = level
         self.description, self._rows = None, iter(())
         return self
 
@@ -475,15 +485,15 @@ class Cursor:
         factory: Any = self.row_factory
         if factory is None:
             return row
-        if isinstance(factory, type) and issubclass(factory, Row):  # it takes no cursor but sqlite3's
-            return factory(named(tuple(name for name, *_ in self.description or ())), row)
+        if isinstance(factory, type) and issubclass(factory, Row):  # sqlite3.Row accepts only a real sqlite3 cursor.
+            return factory(cursor_with_columns(tuple(name for name, *_ in self.description or ())), row)
         return factory(self, row)
 
     def setinputsizes(self, sizes: Any, /) -> None:
-        """Not needed."""
+        """Does nothing. Required by PEP 249."""
 
     def setoutputsize(self, size: int, column: int | None = None, /) -> None:
-        """Not needed."""
+        """Does nothing. Required by PEP 249."""
 
     def close(self) -> None:
         self._closed = True
@@ -496,24 +506,24 @@ class Cursor:
             raise ProgrammingError("Cannot operate on a closed database.")
 
     @contextlib.contextmanager
-    def _used(self) -> Iterator[None]:
+    def _guard(self) -> Iterator[None]:
         self._check()
         self.description, self.rowcount, self._rows = None, -1, iter(())
-        with self.connection._used():
+        with self.connection._guard():
             yield
 
 
-def together(statement: Statement, parameters: Iterable[Any]) -> Iterator[list[SqlExecStatements]]:
-    """What fits into a request."""
+def batches(statement: Statement, parameters: Iterable[Any]) -> Iterator[list[SqlExecStatements]]:
+    """Binds each parameter set, and yields the statements in batches that fit into one request."""
     statements: list[SqlExecStatements] = []
     characters = 0
     for one in parameters:
-        filled = cast(SqlExecStatements, statement.filled(one))
-        size = len(filled["sql"]) + sum(len(value) for value in filled["args"] or () if isinstance(value, str))
-        if statements and (len(statements) == TOGETHER_MAX or characters + size > TOGETHER_CHARACTERS):
+        bound = cast(SqlExecStatements, statement.bind(one))
+        size = len(bound["sql"]) + sum(len(value) for value in bound["args"] or () if isinstance(value, str))
+        if statements and (len(statements) == BATCH_MAX or characters + size > BATCH_CHARACTERS):
             yield statements
             statements, characters = [], 0
-        statements.append(filled)
+        statements.append(bound)
         characters += size
     if statements:
         yield statements
@@ -524,8 +534,8 @@ def as_text(value: Any, convert: Callable[[Any], Any]) -> Any:
 
 
 @functools.lru_cache(maxsize=128)
-def named(columns: tuple[str, ...]) -> sqlite3.Cursor:
-    """One of sqlite3's whose columns have these names."""
+def cursor_with_columns(columns: tuple[str, ...]) -> sqlite3.Cursor:
+    """Returns a sqlite3 cursor with these column names, for constructing sqlite3.Row objects."""
     quoted = ", ".join('NULL AS "' + name.replace('"', '""') + '"' for name in columns)
     return sqlite3.connect(":memory:", check_same_thread=False).execute(f"SELECT {quoted}")
 
@@ -533,11 +543,15 @@ def named(columns: tuple[str, ...]) -> sqlite3.Cursor:
 def connect(database: str, timeout: float = 5.0, detect_types: int = 0, isolation_level: str | None = "", check_same_thread: bool = False,
             factory: type[Connection] = Connection, cached_statements: int = 128, uri: bool = False, *, partition: str | None = None,
             socket: str = "", url: str = "", token: str = "") -> Connection:
-    """To a channel of the type `sql`, by its name; what sqlite3 has besides may stay in the call.
+    """Connects to the `sql` channel named `database`.
 
-    `partition` is which of its databases, `socket` the daemon's socket where it is not found by itself, `url` and `token` are for HTTP.
-    `timeout` is how many seconds a statement may take, and wait for others.
+    `partition` selects one of the channel's databases. `socket` overrides the daemon's socket path;
+    `url` and `token` connect over HTTP instead. `timeout` is how many seconds a statement may run
+    or wait for other transactions.
+
+    `check_same_thread`, `cached_statements` and `uri` are accepted for compatibility with sqlite3
+    and ignored. `detect_types` is not supported.
     """
     if detect_types:
-        raise NotSupportedError("detect_types: columns come without their types")
+        raise NotSupportedError("detect_types is not supported: results do not include column types")
     return factory(Client(url or socket, token=token), database, partition, timeout, isolation_level)

@@ -15,7 +15,7 @@ from ptwop.stream import Broken, Stream, TlsStream
 from ptwop.wire import Disconnected, parse_json, send_request
 
 HEADERS_MAX = 200
-# The daemon's error that comes closest to a proxy's refusal. Any other is InvalidRequest.
+# Maps a proxy's HTTP status to the closest daemon error. Any other status becomes InvalidRequest.
 PROXY_ERRORS = {401: errors.NotPermitted, 403: errors.NotPermitted, 413: errors.TooLarge, 429: errors.Overloaded}
 CODES = {kind: code for code, kind in errors.BY_CODE.items()}
 
@@ -96,7 +96,7 @@ class Http:
         if not parts.hostname or "@" in parts.netloc:
             raise ValueError("The URL needs a host, and takes no user or password: pass token=… instead.")
         if not re.fullmatch("[ -~]*", token):
-            raise ValueError("The token contains a line end or another character that no token has.")
+            raise ValueError("The token contains a line break or another invalid character.")
         self._host = parts.hostname
         self._port = parts.port or (443 if parts.scheme == "https" else 80)
         # The context that `http.client` uses, which programs may replace (PEP 476).

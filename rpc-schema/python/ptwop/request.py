@@ -1,4 +1,4 @@
-"""One call, encoded: what is sent, how long it may take, and whether it may be sent twice."""
+"""An encoded call: its bytes, how long it may take, and whether it is safe to retry."""
 import enum
 import itertools
 import json
@@ -18,16 +18,17 @@ SURROGATE = re.compile(r"[\ud800-\udfff]")
 
 
 class Lane(enum.Enum):
-    """Calls queue only behind calls of the same lane."""
+    """A class of calls with its own concurrency limit. Calls queue only behind calls of the same lane."""
 
     ORDINARY = enum.auto()
     WAITING = enum.auto()  # Long polls and lock requests.
-    TRANSACTION = enum.auto()  # Others may be waiting for this transaction to end.
-    HELD = enum.auto()  # Held documents last as long as their connection, so it serves nothing else.
+    TRANSACTION = enum.auto()  # Other clients may be waiting for this transaction to end.
+    HELD = enum.auto()  # Ephemeral documents last as long as their connection, so they get a dedicated one.
 
 
 def fault(value: Any) -> str:
-    """The first part that JSON would change or cannot express, as its path and the reason; else ""."""
+    """Returns the path and reason for the first part of `value` that JSON cannot represent exactly,
+    or "" if there is none."""
     if isinstance(value, str):
         if not value.isascii() and SURROGATE.search(value):
             return " contains a surrogate, which UTF-8 cannot encode: pass bytes instead"
@@ -51,7 +52,8 @@ def fault(value: Any) -> str:
 
 
 def encode(document: dict[str, Any]) -> bytes:
-    """Writes infinity as 9e999. JSON has no word for it; the daemon decides where it is allowed."""
+    """Serializes to JSON, writing infinity as 9e999 because JSON has no literal for it. The daemon
+    decides where it is allowed."""
     text = ENCODER.encode(document)
     if "Infinity" in text:
         text = STRING_OR_INFINITY.sub(lambda found: found[1] or "9e999", text)
@@ -73,8 +75,8 @@ class Request:
             self.lane = Lane.WAITING
         else:
             self.lane = Lane.ORDINARY
-        # The daemon does not deduplicate statements within a transaction. A deduplicated held put
-        # would succeed although the document went with the first connection.
+        # The daemon does not deduplicate statements within a transaction. A deduplicated `held` put
+        # would report success although the document was deleted with the first connection.
         once = method in ONCE and self.lane not in (Lane.TRANSACTION, Lane.HELD)
         self.key: str | None = given.setdefault("request", uuid.uuid4().hex) if once else None
         self.repeatable = once or method in READS or method == "sql.begin"  # An unused transaction expires.

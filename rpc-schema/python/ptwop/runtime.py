@@ -58,8 +58,8 @@ class Asyncio:
         sock.getpeername()  # sock_connect reports success when a unix socket's backlog is full.
 
     async def send(self, sock: socket.socket, data: bytes, timeout_s: float) -> None:
-        # If every answer is there at once, nothing else suspends, and a loop of calls would
-        # starve other tasks and never see its cancellation.
+        # Yield to the loop. If every response arrives at once, nothing else suspends, so a loop of
+        # calls would starve other tasks and never see its cancellation.
         await asyncio.sleep(0)
         async with asyncio.timeout(timeout_s):
             await asyncio.get_running_loop().sock_sendall(sock, data)

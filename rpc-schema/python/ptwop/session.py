@@ -1,4 +1,4 @@
-"""Sends requests over pooled connections, and repeats them where that is safe."""
+"""Sends requests over pooled connections, and retries them when that is safe."""
 import contextlib
 import time
 import weakref
@@ -16,8 +16,8 @@ PAUSE_S = 0.1
 
 
 class Pool:
-    """Idle connections. A call takes one out and returns it only after reading its own answer, so
-    no exception can leave an answer for the next call. There is no lock for a fork to inherit."""
+    """Idle connections. A call takes one and returns it only after reading its own response, so an
+    exception cannot leave a response behind for the next call. It uses no lock, so it is fork-safe."""
 
     def __init__(self) -> None:
         self._idle: list[Stream] = []
@@ -77,7 +77,7 @@ class Session:
                 if "error" not in response:
                     return from_json(response["result"])
                 failure = errors.BY_CODE.get(response["error"]["code"], errors.Error)(response["error"])
-                transient = isinstance(failure, (errors.Starting, errors.ShuttingDown)) or self._no_room(failure, response)
+                transient = isinstance(failure, (errors.Starting, errors.ShuttingDown)) or self._connection_refused(failure, response)
                 if in_doubt and request.key and failure.retryable and not isinstance(failure, (errors.LockHeld, errors.OutcomeUnknown)):
                     # "Nothing was written" holds only for this attempt, not for the earlier one.
                     cause, failure = failure, Disconnected(f"The first attempt got no result, and a retry failed ({failure})", sent=True)
@@ -105,13 +105,14 @@ class Session:
                 case {"id": request.id, "result": _} | {"id": request.id, "error": {"code": int(), "message": str()}}:
                     self._answered.add(stream)
                 case _:
-                    raise Broken("The response is not the daemon's answer to this call")
+                    raise Broken("The response is not the daemon's response to this call")
         except BaseException:
             stream.close()
             raise
         pool.put(stream)
         return response
 
-    def _no_room(self, failure: errors.Error, response: dict[str, Any]) -> bool:
-        """Whether the daemon refused a further connection, so the call can wait for one of ours."""
+    def _connection_refused(self, failure: errors.Error, response: dict[str, Any]) -> bool:
+        """Whether the daemon refused a new connection while this session has others, so the call
+        can wait for one of those."""
         return isinstance(failure, errors.Overloaded) and response["id"] is None and len(self._answered) > 0

@@ -1,4 +1,7 @@
-"""SQLAlchemy on `sql` channels: `create_engine("sqlite+ptwop:///shop")`; what `connect` takes by name may follow, as `?partition=north`."""
+"""The SQLAlchemy dialect for `sql` channels: `create_engine("sqlite+ptwop:///shop")`.
+
+Keyword arguments of `dbapi.connect` go in the query string, such as `?partition=north`.
+"""
 from typing import Any
 
 from sqlalchemy.dialects.sqlite.pysqlite import SQLiteDialect_pysqlite  # type: ignore[import-not-found,unused-ignore]
@@ -15,7 +18,7 @@ class Dialect(SQLiteDialect_pysqlite):  # type: ignore[misc,unused-ignore]
         return dbapi
 
     def on_connect(self) -> Any:
-        """The usual one brings functions, which would have to run in the daemon."""
+        """Skips the base class's hook. It registers Python functions, which cannot run in the daemon."""
         return None
 
     def create_connect_args(self, url: Any) -> Any:

@@ -1,4 +1,4 @@
-"""SQL as text: where a statement ends, what it does, and where its values go."""
+"""A minimal SQL tokenizer: splits scripts, classifies statements and binds their parameters."""
 import dataclasses
 import functools
 import math
@@ -14,32 +14,32 @@ TOKEN = re.compile(r"""(?P<nothing> \s+ | --[^\n]* | /\*.*?(?:\*/|\Z) )
                      | (?P<sign> . )""", re.VERBOSE | re.DOTALL)
 CHANGES = ("insert", "update", "delete", "replace")
 FLAGS = dict.fromkeys(("1", "on", "true", "yes"), True) | dict.fromkeys(("0", "off", "false", "no"), False)
-PLACES_MAX = 32766  # SQLite's
+PLACES_MAX = 32766  # SQLite's default limit on parameters.
 
 
 @dataclasses.dataclass(frozen=True)
 class Statement:
     text: str
     words: tuple[str, ...]
-    """The first ones, in small letters."""
+    """The first eight words, in lower case."""
     verb: str
-    """Its first word, or what follows WITH … AS (…)."""
+    """The first word, or the main verb after WITH … AS (…)."""
     sets: bool
-    """There is a `=`, as in PRAGMA user_version = 1."""
+    """Whether it contains `=`, as in PRAGMA user_version = 1."""
     parts: tuple[str, ...]
-    """What is between the places for values."""
+    """The text before, between and after the placeholders."""
     places: tuple[int, ...]
-    """Which value stands in each, from 1."""
+    """The parameter number of each placeholder, starting at 1."""
     names: tuple[str, ...]
-    """Of the values, with their first sign; only that where one has no name."""
+    """The name of each parameter with its prefix, such as ":id"; "?" for an unnamed one."""
 
     @property
     def changes(self) -> bool:
         return self.verb in CHANGES
 
     @property
-    def asks(self) -> bool:
-        """`sql.query` may answer it."""
+    def read_only(self) -> bool:
+        """Whether the statement is read-only, so that `sql.query` can run it."""
         return self.verb in ("select", "values", "explain") or (self.verb == "pragma" and not self.sets and "incremental_vacuum" not in self.words)
 
     @property
@@ -53,8 +53,8 @@ class Statement:
         """The value of a PRAGMA, if it is ON or OFF in one of SQLite's spellings."""
         return FLAGS.get(self.last)
 
-    def filled(self, given: Any) -> dict[str, Any]:
-        """As `sql.exec` takes it."""
+    def bind(self, given: Any) -> dict[str, Any]:
+        """Binds the parameters and returns the statement in the form that `sql.exec` takes."""
         values = self._values(given)
         literals = [literal(value) for value in values]
         if not any(literals):
@@ -83,7 +83,7 @@ class Statement:
 
 
 def literal(value: Any) -> str:
-    """SQL for a value that JSON cannot carry as it is; "" for any other."""
+    """Returns an SQL literal for a value that JSON cannot carry (bytes, infinity), otherwise ""."""
     if isinstance(value, bytes):
         return f"x'{value.hex()}'"
     if isinstance(value, float) and math.isinf(value):
@@ -92,13 +92,13 @@ def literal(value: Any) -> str:
 
 
 def adapted(value: Any, number: int) -> Any:
-    """What SQLite stores for it; sqlite3's adapters count here, too."""
+    """Converts a parameter to a type that SQLite stores, applying sqlite3's registered adapters."""
     if type(value) not in (int, float, str, bytes, type(None)):
         value = sqlite3.adapt(value, sqlite3.PrepareProtocol, value)
     if isinstance(value, (bytearray, memoryview)):
         return bytes(value)
     if isinstance(value, str):
-        value.encode()  # half a character is refused here
+        value.encode()  # Raises UnicodeEncodeError for a lone surrogate.
     if isinstance(value, float) and math.isnan(value):
         return None
     if isinstance(value, int) and not -(1 << 63) <= value < 1 << 63:
@@ -109,7 +109,7 @@ def adapted(value: Any, number: int) -> Any:
 
 
 def split(script: str) -> list[str]:
-    """Into statements: a trigger has semicolons of its own."""
+    """Splits a script into statements. Semicolons inside a trigger body do not end a statement."""
     found, begun = [], 0
     for token in TOKEN.finditer(script):
         if token[0] == ";" and sqlite3.complete_statement(script[begun:token.end()]):
@@ -120,7 +120,7 @@ def split(script: str) -> list[str]:
 
 @functools.lru_cache(maxsize=128)
 def parsed(sql: str) -> Statement | None:
-    """None: there is nothing but comments."""
+    """Parses a single statement. Returns None if `sql` has only comments and whitespace."""
     texts = split(sql)
     if not texts:
         return None

@@ -13,7 +13,7 @@ T = TypeVar("T")
 
 
 class Broken(Exception):
-    """The connection failed, or the peer sent something that is not an answer."""
+    """The connection failed, or the peer sent an invalid response."""
 
 
 class Stream:
@@ -95,7 +95,7 @@ class Stream:
             return await operation
         except TimeoutError as error:
             if error.errno is None and time.monotonic() - started < 0.9 * self.timeout_s:
-                raise  # Too early for our timeout: the program's own, from a signal handler.
+                raise  # Too early to be our timeout, so the program's signal handler raised it.
             raise Broken("No answer in time") from error
         except OSError as error:
             raise Broken(error.strerror or str(error)) from error
@@ -154,7 +154,8 @@ STREAMS: weakref.WeakSet[Stream] = weakref.WeakSet()
 
 
 def close_inherited() -> None:
-    """Otherwise a child would keep its parent's connections open, and with them held documents."""
+    """Closes all connections in a forked child, which would otherwise keep its parent's connections
+    and ephemeral documents alive."""
     for stream in list(STREAMS):
         stream.close()
 

@@ -1,4 +1,4 @@
-"""Values as Python has them: bytes, links, and JSON."""
+"""Converts between Python values (including bytes and links) and DAG-JSON."""
 import base64
 import dataclasses
 from typing import Any, Union
@@ -6,7 +6,7 @@ from typing import Any, Union
 
 @dataclasses.dataclass(frozen=True)
 class Link:
-    """To a block, by its CID."""
+    """A link to an IPFS block, by its CID."""
 
     cid: str
 
@@ -15,7 +15,7 @@ Value = Union[None, bool, int, float, str, bytes, Link, list["Value"], dict[str,
 
 
 def to_json(value: Any) -> Any:
-    """As DAG-JSON has it (https://ipld.io/specs/codecs/dag-json/spec/)."""
+    """Converts a value to DAG-JSON (https://ipld.io/specs/codecs/dag-json/spec/)."""
     if isinstance(value, (bytes, bytearray, memoryview)):
         return {"/": {"bytes": base64.b64encode(value).decode().rstrip("=")}}
     if isinstance(value, Link):

@@ -35,7 +35,7 @@ class Wire(Protocol):
 
 
 def socket_paths() -> list[str]:
-    """Where the daemon's socket may be, as ptwopctl looks for it."""
+    """Returns the candidate paths of the daemon's socket, in the order that ptwopctl tries them."""
     if given := os.environ.get("PTWOP_SOCKET"):
         return [given]
     run = os.environ.get("XDG_RUNTIME_DIR") or f"/run/user/{os.getuid()}"
@@ -44,8 +44,9 @@ def socket_paths() -> list[str]:
 
 
 async def send_request(stream: Stream, data: bytes) -> None:
-    """A peer that refuses a request may close before it has read all of it. Its answer says why,
-    so the caller reads on after a failed send. If there is no answer, that read fails."""
+    """Sends `data`, ignoring a connection error. A peer that rejects a request may close before it
+    has read all of it, and its response gives the reason. If there is no response, the caller's
+    next read fails."""
     try:
         await stream.send(data)
     except Broken as error:
@@ -54,7 +55,7 @@ async def send_request(stream: Stream, data: bytes) -> None:
 
 
 def parse_json(data: bytes) -> Any:
-    """None if it is not JSON."""
+    """Returns the parsed value, or None if `data` is not valid JSON."""
     try:
         return json.loads(data.decode())
     except (ValueError, RecursionError):
@@ -77,7 +78,8 @@ class Socket:
                     raise
                 tried += f"\n  {path}: {error}"
             else:
-                # While this daemon restarts, another one on the list must not take its place.
+                # Stick to this path, so that the client does not switch to another daemon while
+                # this one restarts.
                 self._paths = [path]
                 return stream
         raise Broken(f"No ptwopd answers. Tried:{tried}\n")

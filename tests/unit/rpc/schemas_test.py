@@ -87,10 +87,10 @@ class WhatTheBuildSays(unittest.TestCase):
                 ('"x-role": "write",', "", "kv.batch: it has no `x-role`"),
                 ('"x-role": "write"', '"x-role": "writer"', "read, write, admin"),
                 ('"summary"', '"sumary"', "has no `summary`"),
-                ('"required"', '"default": 1, "required"', "`default`, which means nothing there"),
+                ('"required"', '"default": 1, "required"', "has an unknown member `default`"),
                 ('"no_channel"', '"no_chanel"', "no_chanel"),
                 ("$defs/ttl_ms", "$defs/ttl", "there is no common.json#/$defs/ttl"),
-                ('"$ref": "common.json#/$defs/ttl_ms"', '"type": "number"', "ttl_ms is of no type"),
+                ('"$ref": "common.json#/$defs/ttl_ms"', '"type": "number"', "ttl_ms does not have a supported parameter type"),
                 ('"kv.put"', '"vk.put"', "vk.put: its name does not begin with `kv.`")):
             with self.subTest(new):
                 self.assertIn(old, good)
