@@ -10,7 +10,7 @@ namespace ptwop::engine {
 namespace {
 
 constexpr uint64_t kWaitingTickMs = 250;
-constexpr uint64_t kRetryMs = 250;
+constexpr uint64_t kChannelRetryMs = 250;
 
 }  // namespace
 
@@ -57,7 +57,7 @@ void CrdtChannel::apply() {
       compactor_.look_again();
     }
     if (changed || core_.world.now_ms() >= retry_at_ms_) {
-      retry_at_ms_ = core_.world.now_ms() + kRetryMs;
+      retry_at_ms_ = core_.world.now_ms() + kChannelRetryMs;
       const bool waited = core_.lists.waiting() > 0;
       if (!PTWOP_MUTANT(no_retry)) core_.lists.retry(*core_.membership);
       if (waited) apply_all();

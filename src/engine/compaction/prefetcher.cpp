@@ -7,7 +7,7 @@
 namespace ptwop::engine {
 namespace {
 
-constexpr size_t kBatchBytes = 64 << 10;
+constexpr size_t kPrefetchBytes = 64 << 10;
 
 /// What every replica reads in the same way, and what only this one's engine may judge: nothing.
 Applier::Opened open_plain(const list::Node& node, const types::CrdtType& type,
@@ -44,7 +44,7 @@ std::shared_ptr<Prefetcher::Batch> Prefetcher::read(const list::ListId& list, ui
     size_t bytes = 0;
     (void)now->scan(Table::nodes, from, until, back, [&](BytesView, BytesView block) {
       bytes += blocks.emplace_back(block).size();
-      return bytes < kBatchBytes;
+      return bytes < kPrefetchBytes;
     });
     uint64_t next = out.first;
     for (const Bytes& block : blocks) {
