@@ -110,9 +110,11 @@ export class Socket {
     const failures = [];
     for (const path of this.#path ? [this.#path] : defaultPaths()) {
       try {
-        return await new Promise((resolve, reject) => {
+        const connection = await new Promise((resolve, reject) => {
           const socket = createConnection({ path }, () => resolve(new Connection(socket, onEnd))).on("error", reject);
         });
+        this.#path = path;  // While this daemon restarts, another one on the search path must not take its place.
+        return connection;
       } catch (error) {
         failures.push(`${path} (${error.code})`);
       }

@@ -208,6 +208,15 @@ class Scripts(unittest.TestCase):
             seen.append([(db.execute(sql).fetchall(), db.in_transaction) for sql in dbapi.split(script)])
         self.assertEqual(seen[1], seen[0])
 
+    def test_failed_statements_leave_the_connection_as_in_sqlite3(self):
+        seen = []
+        for db in (sqlite3.connect(":memory:", isolation_level=None), self.connect(isolation_level=None)):
+            db.executescript("create table t(a unique); insert into t values (1), (2)")
+            for wrong in ("savepoint a-1", "insert into t values (1)"):
+                self.assertRaises(sqlite3.Error, db.execute, wrong)
+                seen.append((db.in_transaction, db.execute("select changes()").fetchone()))
+        self.assertEqual(seen[2:], seen[:2])
+
     def test_queries_and_commands_see_the_open_transaction(self):
         self.assert_as_sqlite3("begin; create table t(a); insert into t values (1) returning a;\n.tables\nselect a + 1 from t; rollback; select 3;")
         self.assertIn("no such table", self.shell("begin; select * from t; rollback;", code=1))

@@ -216,6 +216,8 @@ class Connection:
             try:
                 yield
             except (errors.Error, Disconnected) as error:
+                if isinstance(error, errors.Error) and "constraint" in error.data:  # An error carries no session.
+                    self._session = {**self._session, "changes": 0}
                 raise as_sqlite3(error) from error
 
     # --- transactions
@@ -330,7 +332,12 @@ class Connection:
         outermost = verb == "savepoint" and not self._tx
         if outermost or (not self._tx and statement.changes and self._level is not None):
             self._begin()
-        step = self._run_in_transaction([bound]) if self._tx else Step([], [self._query(bound) if statement.read_only else self._exec([bound])[0]])
+        try:
+            step = self._run_in_transaction([bound]) if self._tx else Step([], [self._query(bound) if statement.read_only else self._exec([bound])[0]])
+        except errors.Error:
+            if outermost:  # A SAVEPOINT that fails begins no transaction.
+                self.rollback()
+            raise
         if step.results[0].get("more"):
             step = Step([], [{**step.results[0], "rows": self._pages(statement, bound)}])
         if outermost or (self._savepoints and verb in ("savepoint", "release", "rollback")):

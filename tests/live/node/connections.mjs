@@ -67,6 +67,16 @@ await run({
     await assert.rejects(new Client(gone, { timeoutMs: 1 }).count.add("count"), { name: "Disconnected", sent: false });
   },
 
+  async a_client_stays_with_the_daemon_that_it_found() {
+    const answering = (value) => fakeSocket(({ id }, connection) => connection.write(resultLine(id, { value })));
+    process.env.PTWOP_SOCKET = await answering("first");
+    const db = new Client();
+    await db.kv.get("kv", "k");
+    await db.close();
+    process.env.PTWOP_SOCKET = await answering("second");
+    assert.equal((await db.kv.get("kv", "k")).value, "first");
+  },
+
   async proxy_errors() {
     const html = (status) => (response) => response.writeHead(status).end("<html>proxy</html>");
     let failures = [];
