@@ -1,7 +1,7 @@
 """What scripts/bench measures; run that, which builds and finds everything first.
 
-Each figure stands beside a yardstick that was measured in the same run, in rounds that alternate between the two; what
-is shown is the median of the rounds, and a ratio is the median of the rounds' ratios.
+Each figure is compared with a peer that is measured in the same run, in rounds that alternate between the two. A figure
+is the median of its rounds, and a ratio is the quotient of the two medians in its row.
 """
 
 import argparse
@@ -132,7 +132,7 @@ class Table:
 
 
 def ratio_of(ours, theirs):
-    return statistics.median(a / b for a, b in zip(ours, theirs))
+    return statistics.median(ours) / statistics.median(theirs)
 
 
 def us(value):
