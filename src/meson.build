@@ -1,6 +1,6 @@
 src_inc = include_directories('.')
 # Bottom up: a room can only name dependencies that stand above it here.
-foreach room : ['base', 'ipld', 'list', 'access', 'types', 'sync', 'raft', 'lane', 'engine', 'store', 'net', 'kubo', 'sql', 'query', 'rpc', 'http', 'ctl', 'app']
+foreach room : ['base', 'ipld', 'list', 'access', 'types', 'sync', 'raft', 'lane', 'engine', 'store', 'net', 'kubo', 'sql', 'sqldb', 'query', 'rpc', 'http', 'ctl', 'app']
   if fs.exists(room / 'meson.build')
     subdir(room)
   endif

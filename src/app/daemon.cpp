@@ -388,8 +388,9 @@ void Daemon::on_ready(Result<void> opened) {
   backend_.directory = &engine_->directory();
   backend_.store = store_.get();
   std::error_code ignored;
-  std::filesystem::remove_all(config_.data + '/' + query::kImportFolder, ignored);  // by a crash
+  std::filesystem::remove_all(config_.data + '/' + sqldb::kImportFolder, ignored);  // by a crash
   backend_.databases = sql_.open(clock_, entropy_, *store_, backend_.submit);
+  backend_.cursors = sql_.cursors();
   backend_.phase = rpc::Phase::ready;
   backend_.reason.clear();
   if (passed_ && !listen(passed_)) return stop();

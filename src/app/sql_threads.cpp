@@ -38,7 +38,7 @@ bool SqlThreads::ask(std::function<void()> question, bool guests) {
   return true;
 }
 
-query::Databases* SqlThreads::open(
+sqldb::Databases* SqlThreads::open(
     const Clock& clock, Entropy& entropy, const engine::StateStore& store,
     std::function<void(std::function<void(engine::Engine&)>)> submit) {
   const auto run = [this](std::function<void()> job) {
@@ -54,8 +54,9 @@ query::Databases* SqlThreads::open(
       timer->async_wait([timer, job](const boost::system::error_code&) { job(); });
     });
   };
-  databases_ = std::make_unique<query::Databases>(
-      query::Databases::Ports{clock, entropy, store, std::move(submit), run, serve, wait, after});
+  databases_ = std::make_unique<sqldb::Databases>(
+      sqldb::Databases::Ports{clock, entropy, store, std::move(submit), run, serve, wait, after});
+  cursors_ = std::make_unique<query::Cursors>(databases_->ports());
   return databases_.get();
 }
 
@@ -64,6 +65,7 @@ void SqlThreads::join() {
   queries_.join();
   served_.join();
   transactions_.join();
+  if (cursors_) cursors_->clear();
   if (databases_) databases_->close_queries();
 }
 

@@ -8,7 +8,8 @@
 #include <memory>
 #include <semaphore>
 
-#include "query/databases.h"
+#include "query/cursors.h"
+#include "sqldb/databases.h"
 
 namespace ptwop::app {
 
@@ -23,8 +24,10 @@ class SqlThreads {
   bool ask(std::function<void()> question, bool guests);
   /// Creates the transaction manager for `store`. The arguments must stay alive until join()
   /// returns.
-  query::Databases* open(const Clock& clock, Entropy& entropy, const engine::StateStore& store,
+  sqldb::Databases* open(const Clock& clock, Entropy& entropy, const engine::StateStore& store,
                          std::function<void(std::function<void(engine::Engine&)>)> submit);
+  /// The open query cursors; null before open().
+  query::Cursors* cursors() const { return cursors_.get(); }
   /// Drops queued jobs and waits for running ones, which are expected to abort by themselves.
   void join();
 
@@ -38,7 +41,8 @@ class SqlThreads {
   std::counting_semaphore<> running_{2};
   boost::asio::strand<boost::asio::thread_pool::executor_type> guests_{queries_.get_executor()};
   std::atomic<size_t> guests_waiting_ = 0;
-  std::unique_ptr<query::Databases> databases_;
+  std::unique_ptr<sqldb::Databases> databases_;
+  std::unique_ptr<query::Cursors> cursors_;  ///< Its queries refer to `databases_`.
 };
 
 }  // namespace ptwop::app

@@ -13,16 +13,22 @@
 #include "engine/directory.h"
 #include "query/sql_text.h"
 
-namespace ptwop::query {
-
+namespace ptwop::sqldb {
 class Elsewhere;
+}
+
+namespace ptwop::sqldb {
+class Elsewhere;
+}
+
+namespace ptwop::query {
 
 /// What the tables of one question share.
 struct Moment {
   std::shared_ptr<const engine::StoreReader> store;
   const Clock& clock;
   uint64_t wall_ms = 0;
-  const Elsewhere* elsewhere = nullptr;  ///< For what is not here; null: that is left out.
+  const sqldb::Elsewhere* elsewhere = nullptr;  ///< For what is not here; null: that is left out.
   bool stale = true;                     ///< Of that what is applied where it is will do.
   uint64_t until_ms = 0;                 ///< mono
   std::function<bool()> late;            ///< It is to give up.

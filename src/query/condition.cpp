@@ -1,6 +1,6 @@
 #include "query/condition.h"
 
-#include "query/value.h"
+#include "sqldb/value.h"
 
 namespace ptwop::query {
 namespace {
@@ -66,7 +66,7 @@ int Condition::each_value(sqlite3_value* operand,
 }
 
 bool Condition::may_match_numeric_text(sqlite3_value* value) const {
-  const Value given = Value::of(value);
+  const sqldb::Value given = sqldb::Value::of(value);
   if (given.is_number()) return true;
   // As a number it is less than any text. Text literals and parameters have no numeric affinity.
   return given.type == SQLITE_TEXT && comparison.starts_with('<') && !is_literal &&

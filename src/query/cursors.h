@@ -6,7 +6,7 @@
 #include <string>
 
 #include "query/question.h"
-#include "query/task.h"
+#include "sqldb/task.h"
 
 namespace ptwop::query {
 
@@ -14,7 +14,7 @@ namespace ptwop::query {
 /// `owner` is the name of the client's access token, or empty for a client of the unix socket.
 class Cursors {
  public:
-  explicit Cursors(const SqlPorts& ports) : ports_(ports) {}
+  explicit Cursors(const sqldb::SqlPorts& ports) : ports_(ports) {}
 
   /// Keeps `query` for a minute and returns a new, random cursor for it. At the limit, closes the
   /// oldest cursor. Clients with a token never displace the cursors of the unix socket.
@@ -34,7 +34,7 @@ class Cursors {
   };
   void close_expired();
 
-  const SqlPorts& ports_;
+  const sqldb::SqlPorts& ports_;
   std::mutex mutex_;
   std::map<std::string, Entry> open_;
   uint64_t added_ = 0;

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "query/value.h"
+#include "sqldb/value.h"
 #include "types/doc_index.h"
 #include "types/keys.h"
 
@@ -23,7 +23,7 @@ KeyRange range_for(const Condition& condition, KeyRange equal, const KeyRange& a
 
 void add_key_ranges(KeyRanges& ranges, const types::Type& type, const Condition& condition,
                     sqlite3_value* value) {
-  const Value given = Value::of(value);
+  const sqldb::Value given = sqldb::Value::of(value);
   // A number may equal several texts.
   if (given.type != SQLITE_TEXT) return ranges.push_back({});
   if (const auto row = type.row_named(given.bytes))
@@ -40,7 +40,7 @@ KeyRange index_range(std::string_view path) {
 
 void add_index_ranges(KeyRanges& ranges, std::string_view path, const Condition& condition,
                       sqlite3_value* value) {
-  const Value given = Value::of(value);
+  const sqldb::Value given = sqldb::Value::of(value);
   if (given.type == SQLITE_BLOB) return ranges.push_back(index_range(path));
   types::Cell cell = std::string(given.bytes);
   if (given.type == SQLITE_INTEGER) cell = given.integer;

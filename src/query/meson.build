@@ -1,2 +1,6 @@
-query_lib = static_library('query', 'channel_table.cpp', 'condition.cpp', 'cursors.cpp', 'databases.cpp', 'elsewhere.cpp', 'key_ranges.cpp', 'migrations.cpp', 'pages.cpp', 'partition_table.cpp', 'partitions.cpp', 'path_columns.cpp', 'question.cpp', 'readers.cpp', 'rows.cpp', 'rows_now.cpp', 'served_rows.cpp', 'sql_text.cpp', 'table_kind.cpp', 'value.cpp', 'view_columns.cpp', 'writer.cpp', dependencies: [engine_dep, sql_dep, sqlite_dep])
-query_dep = declare_dependency(link_with: query_lib, dependencies: [engine_dep, sql_dep])
+query_lib = static_library('query',
+  'channel_table.cpp', 'condition.cpp', 'cursors.cpp', 'key_ranges.cpp', 'partition_table.cpp',
+  'partitions.cpp', 'path_columns.cpp', 'question.cpp', 'rows.cpp', 'sql_text.cpp',
+  'view_columns.cpp',
+  dependencies: [sqldb_dep, sqlite_dep])
+query_dep = declare_dependency(link_with: query_lib, dependencies: [sqldb_dep])

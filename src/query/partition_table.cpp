@@ -42,7 +42,7 @@ struct Operand {
   int read(const Condition& condition, sqlite3_value* argument) {
     size_t bytes = 0;
     const int code = condition.each_value(argument, [&](sqlite3_value* value) {
-      const Value given = Value::of(value);
+      const sqldb::Value given = sqldb::Value::of(value);
       bytes += given.bytes.size();
       too_large |= condition.is_list && (values.size() == kListValuesMax || bytes > kListBytesMax);
       has_number |= given.is_number();
@@ -62,8 +62,8 @@ struct PartitionQuery {
 };
 
 /// A WHERE term that holds for every row that may satisfy the condition; it appends its arguments.
-std::string term_for(const Kind::Column& column, const Condition& condition, const Operand& operand,
-                     std::vector<sqlite3_value*>& args) {
+std::string term_for(const sqldb::Kind::Column& column, const Condition& condition,
+                     const Operand& operand, std::vector<sqlite3_value*>& args) {
   const bool keeps_text = column.affinity == "TEXT" || column.affinity == "BLOB";
   if (operand.too_large || column.affinity.empty() ||
       (column.affinity == "TEXT" && operand.has_number))
@@ -83,7 +83,7 @@ std::string term_for(const Kind::Column& column, const Condition& condition, con
 }
 
 /// "partition" is taken by the column in front.
-std::string declared_name(const Kind::Column& column) {
+std::string declared_name(const sqldb::Kind::Column& column) {
   return quoted(lower(column.name) == "partition" ? column.name + ":1" : column.name);
 }
 
@@ -93,10 +93,10 @@ struct PartitionTable : sqlite3_vtab {
   const TableInAll& its;
   std::deque<Plan> plans;
 
-  const Kind::Column& column(int number) const {
+  const sqldb::Kind::Column& column(int number) const {
     return its.columns[static_cast<size_t>(number - kInFront)];
   }
-  PartitionQuery query_for(const Kind& kind, const Plan& plan,
+  PartitionQuery query_for(const sqldb::Kind& kind, const Plan& plan,
                            const std::vector<Operand>& operands) const;
 
   static int connect(sqlite3* connection, void* aux, int, const char* const*, sqlite3_vtab** out,
@@ -150,7 +150,7 @@ int PartitionTable::connect(sqlite3* connection, void* aux, int, const char* con
                             sqlite3_vtab** out, char**) {
   const TableInAll& its = *static_cast<const TableInAll*>(aux);
   std::string columns = its.partitions->hidden() ? "partition TEXT HIDDEN" : "partition TEXT";
-  for (const Kind::Column& column : its.columns)
+  for (const sqldb::Kind::Column& column : its.columns)
     columns +=
         fmt::format(", {} {} COLLATE {}", declared_name(column), column.affinity, column.collation);
   const int code =
@@ -210,7 +210,7 @@ int PartitionTable::best_index(sqlite3_vtab* vtab, sqlite3_index_info* info) {
 
 /// It may find more rows than the conditions allow (condition.h). Column names are qualified, so
 /// that one which was dropped meanwhile is an error and not a string.
-PartitionQuery PartitionTable::query_for(const Kind& kind, const Plan& plan,
+PartitionQuery PartitionTable::query_for(const sqldb::Kind& kind, const Plan& plan,
                                          const std::vector<Operand>& operands) const {
   PartitionQuery out;
   out.sql = plan.counts ? "SELECT count(*)" : "SELECT " + (kind.row.empty() ? "NULL" : kind.row);
@@ -223,8 +223,8 @@ PartitionQuery PartitionTable::query_for(const Kind& kind, const Plan& plan,
   for (size_t i = 0; i < operands.size(); ++i) {
     const Condition& condition = plan.conditions[i];
     if (condition.column < kInFront) continue;
-    const Kind::Column& declared = column(condition.column);
-    const Kind::Column* const own = kind.find(declared.name);
+    const sqldb::Kind::Column& declared = column(condition.column);
+    const sqldb::Kind::Column* const own = kind.find(declared.name);
     if (!own)
       out.sql += " AND 0";
     else if (own->affinity == declared.affinity)
@@ -246,7 +246,7 @@ void PartitionCursor::choose_places() {
     if (plan->conditions[i].column >= kInFront || operand.has_number) continue;
     named.emplace();
     for (const auto& value : operand.values) {
-      const std::string_view name = Value::of(value.get()).bytes;
+      const std::string_view name = sqldb::Value::of(value.get()).bytes;
       const auto found = std::ranges::lower_bound(
           all, name, {}, [](const auto& one) { return std::string_view(one.first); });
       if (found != all.end() && found->first == name)
@@ -351,7 +351,7 @@ int PartitionCursor::column(sqlite3_vtab_cursor* base, sqlite3_context* to, int 
 int PartitionCursor::row_number(sqlite3_vtab_cursor* base, sqlite3_int64* out) {
   const PartitionCursor& self = *static_cast<PartitionCursor*>(base);
   const TableInAll& its = self.table().its;
-  const Value row = self.plan->counts ? Value() : self.rows->value(0);
+  const sqldb::Value row = self.plan->counts ? sqldb::Value() : self.rows->value(0);
   if (its.places.size() == 1 && row.type == SQLITE_INTEGER) {
     *out = row.integer;
     return SQLITE_OK;
@@ -390,7 +390,7 @@ bool add_view(sqlite3* connection, const std::string& name, const std::string& s
       std::ranges::none_of(table.columns, [](const auto& one) { return one.affinity.empty(); }))
     return false;
   std::string columns = hides_partition ? "" : "partition";
-  for (const Kind::Column& column : table.columns)
+  for (const sqldb::Kind::Column& column : table.columns)
     columns += fmt::format("{0}{1}{2} AS {2}", columns.empty() ? "" : ", ",
                            column.affinity.empty() ? "+" : "", declared_name(column));
   const std::string create =

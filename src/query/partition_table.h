@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "query/table_kind.h"
+#include "sqldb/table_kind.h"
 
 namespace ptwop::query {
 
@@ -17,9 +17,9 @@ class Partitions;
 struct TableInAll {
   Partitions* partitions;
   std::string table;
-  std::vector<Kind> kinds;
+  std::vector<sqldb::Kind> kinds;
   std::vector<std::pair<std::string, size_t>> places;  ///< Partitions that have it, and its kind.
-  std::vector<Kind::Column> columns;                   ///< Of all kinds.
+  std::vector<sqldb::Kind::Column> columns;            ///< Of all kinds.
   std::set<std::string> looked_up;                     ///< Those that have an index.
 };
 

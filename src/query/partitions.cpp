@@ -3,10 +3,10 @@
 #include <algorithm>
 
 #include "base/json.h"
-#include "query/pages.h"
 #include "query/partition_table.h"
 #include "query/view_columns.h"
 #include "sql/statement.h"
+#include "sqldb/pages.h"
 
 namespace ptwop::query {
 namespace {
@@ -17,14 +17,14 @@ constexpr size_t kPartitionsNamed = 10, kKindsNamed = 20;
 constexpr size_t kAskedAtOnce = 16;
 
 /// `columns`: null where there is no such table.
-void append_difference(std::string& out, const std::string& table, const Kind* kind,
+void append_difference(std::string& out, const std::string& table, const sqldb::Kind* kind,
                        const std::vector<std::string>& partitions) {
   if (!out.empty()) out += ',';
   json::Writer w(out);
   w.object().key("table").string(table).key("columns");
   if (kind) {
     w.array();
-    for (const Kind::Column& column : kind->columns) w.string(column.name);
+    for (const sqldb::Kind::Column& column : kind->columns) w.string(column.name);
     w.end_array();
   } else {
     w.null();
@@ -41,7 +41,7 @@ Result<std::shared_ptr<sql::Connection>> Partitions::open(const std::string& par
   std::erase_if(open_, [](const auto& item) { return item.second.expired(); });
   std::weak_ptr<sql::Connection>& its = open_[partition];
   if (auto there = its.lock()) return there;
-  PTWOP_TRY(auto pages, stored_pages(moment_.store, channel_->number, partition));
+  PTWOP_TRY(auto pages, sqldb::stored_pages(moment_.store, channel_->number, partition));
   auto made = std::make_shared<sql::Connection>(moment_.clock, false, true);
   PTWOP_CHECK(made->begin(std::move(pages), false));
   its = made;
@@ -61,10 +61,10 @@ Result<std::unique_ptr<Rows>> Partitions::rows(const std::string& partition, std
 
 Result<void> Partitions::find_all() {
   if (!names_.empty()) return {};
-  PTWOP_TRY(names_, partitions_in(*moment_.store, channel_->number));
+  PTWOP_TRY(names_, sqldb::partitions_in(*moment_.store, channel_->number));
   if (!moment_.elsewhere) return {};
   PTWOP_TRY(const std::vector<std::string> others,
-            partitions_elsewhere(*moment_.store, channel_->number));
+            sqldb::partitions_elsewhere(*moment_.store, channel_->number));
   elsewhere_.insert(others.begin(), others.end());
   names_.insert(names_.end(), others.begin(), others.end());
   std::ranges::sort(names_);
@@ -75,7 +75,7 @@ Result<void> Partitions::each_kind(const std::string& table, const UseKind& use)
   PTWOP_CHECK(find_all());
   const Bytes question =
       ipld::CborWriter().array(3).text("table").text(table).boolean(moment_.stale).take();
-  std::map<std::string, Elsewhere::Waiting> asked;
+  std::map<std::string, sqldb::Elsewhere::Waiting> asked;
   ViewColumns view(table);
   for (size_t i = 0, next = 0; i < names_.size(); ++i) {
     if (moment_.late()) return sql::said(nullptr, SQLITE_INTERRUPT);
@@ -87,7 +87,7 @@ Result<void> Partitions::each_kind(const std::string& table, const UseKind& use)
     };
     if (is_here(name)) {
       PTWOP_TRY(const auto its, open(name));
-      PTWOP_TRY(auto kind, kind_of(*its, bounds_, table));
+      PTWOP_TRY(auto kind, sqldb::kind_of(*its, bounds_, table));
       if (kind) PTWOP_CHECK(view.complete(*kind, prepare));
       use(name, kind, {});
       continue;
@@ -97,8 +97,8 @@ Result<void> Partitions::each_kind(const std::string& table, const UseKind& use)
     if (!answer) continue;  // what can be seen now will do
     std::set<std::string> found_by;
     ipld::CborReader in(answer->bytes);
-    auto kind = read_kind(in, found_by);
-    if (!in.ok() || !in.at_end()) return no_sense();
+    auto kind = sqldb::read_kind(in, found_by);
+    if (!in.ok() || !in.at_end()) return sqldb::no_sense();
     if (kind && found_by.empty())
       PTWOP_CHECK(view.complete(*kind, prepare));  // views have no index
     use(name, kind, found_by);
@@ -114,29 +114,30 @@ Result<bool> Partitions::add_table(sqlite3* connection, const std::string& name,
   std::vector<std::vector<std::string>> of_kind;
   std::vector<std::set<std::string>> found_by;
   std::vector<std::string> without;
-  PTWOP_CHECK(each_kind(table, [&](const std::string& partition, const std::optional<Kind>& kind,
-                                   const std::set<std::string>& columns) {
-    if (!kind) return without.push_back(partition);
-    const auto known = std::ranges::find(aux->kinds, *kind);
-    const size_t number = static_cast<size_t>(known - aux->kinds.begin());
-    if (known == aux->kinds.end()) {
-      aux->kinds.push_back(*kind);
-      of_kind.emplace_back();
-      found_by.emplace_back();
-    }
-    of_kind[number].push_back(partition);
-    found_by[number].insert(columns.begin(), columns.end());
-    aux->places.emplace_back(partition, number);
-  }));
+  PTWOP_CHECK(
+      each_kind(table, [&](const std::string& partition, const std::optional<sqldb::Kind>& kind,
+                           const std::set<std::string>& columns) {
+        if (!kind) return without.push_back(partition);
+        const auto known = std::ranges::find(aux->kinds, *kind);
+        const size_t number = static_cast<size_t>(known - aux->kinds.begin());
+        if (known == aux->kinds.end()) {
+          aux->kinds.push_back(*kind);
+          of_kind.emplace_back();
+          found_by.emplace_back();
+        }
+        of_kind[number].push_back(partition);
+        found_by[number].insert(columns.begin(), columns.end());
+        aux->places.emplace_back(partition, number);
+      }));
   if (aux->kinds.empty()) return false;
 
   const auto most = std::ranges::max_element(of_kind, {}, &std::vector<std::string>::size);
   const size_t usual = static_cast<size_t>(most - of_kind.begin());
   aux->columns = aux->kinds[usual].columns;
-  Kind whole = aux->kinds[usual];
+  sqldb::Kind whole = aux->kinds[usual];
   for (size_t i = 0; i < aux->kinds.size(); ++i) {
     if (i == usual) continue;
-    for (const Kind::Column& column : aux->kinds[i].columns)
+    for (const sqldb::Kind::Column& column : aux->kinds[i].columns)
       if (!whole.has(column.name)) whole.columns.push_back(column);
     if (i < kKindsNamed) append_difference(differences_, table, &aux->kinds[i], of_kind[i]);
   }
@@ -148,7 +149,7 @@ Result<bool> Partitions::add_table(sqlite3* connection, const std::string& name,
     aux->looked_up = std::move(found_by[usual]);
   } else {
     PTWOP_TRY(const auto its, open(*first));
-    PTWOP_TRY(aux->looked_up, looked_up(*its, bounds_, table));
+    PTWOP_TRY(aux->looked_up, sqldb::looked_up(*its, bounds_, table));
   }
   query::add_table(connection, name, std::move(aux));
   return true;

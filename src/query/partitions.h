@@ -12,7 +12,7 @@
 
 #include "query/channel_table.h"
 #include "query/rows.h"
-#include "query/table_kind.h"
+#include "sqldb/table_kind.h"
 
 namespace ptwop::query {
 
@@ -43,8 +43,9 @@ class Partitions {
 
  private:
   /// `looked_up`: columns by which it finds rows at once, where it is elsewhere.
-  using UseKind = std::function<void(const std::string& partition, const std::optional<Kind>& kind,
-                                     const std::set<std::string>& looked_up)>;
+  using UseKind =
+      std::function<void(const std::string& partition, const std::optional<sqldb::Kind>& kind,
+                         const std::set<std::string>& looked_up)>;
   Result<void> each_kind(const std::string& table, const UseKind& use);
   Result<void> find_all();
   /// For as long as somebody asks it, it is open once.
@@ -54,7 +55,7 @@ class Partitions {
   const bool hidden_;
   Moment& moment_;
   const sql::Bounds bounds_{0, 0, UINT64_MAX, moment_.late};
-  Far far_{moment_.elsewhere, channel_, moment_.stale, moment_.until_ms, moment_.late};
+  sqldb::Far far_{moment_.elsewhere, channel_, moment_.stale, moment_.until_ms, moment_.late};
   std::vector<std::string> names_;   ///< Of all, in order; empty: not looked for yet.
   std::set<std::string> elsewhere_;  ///< Of these.
   std::map<std::string, std::weak_ptr<sql::Connection>> open_;

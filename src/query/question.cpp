@@ -20,8 +20,8 @@ constexpr std::string_view kMissing = "no such table: ";
 
 class Question final : public OpenQuery {
  public:
-  Question(std::shared_ptr<const engine::StoreReader> store, const Elsewhere* elsewhere, bool stale,
-           const Bounds& bounds, const Clock& clock)
+  Question(std::shared_ptr<const engine::StoreReader> store, const sqldb::Elsewhere* elsewhere,
+           bool stale, const Bounds& bounds, const Clock& clock)
       : moment_{.store = std::move(store),
                 .clock = clock,
                 .wall_ms = clock.wall_ms(),
@@ -311,7 +311,7 @@ Result<std::unique_ptr<OpenQuery>> open_query(const Channels& channels, std::str
 }
 
 Result<void> ask_partitions(std::shared_ptr<const engine::StoreReader> store,
-                            const Elsewhere* elsewhere, bool stale,
+                            const sqldb::Elsewhere* elsewhere, bool stale,
                             const engine::ChannelRef& channel, std::string_view sql,
                             const json::Value* args, const Bounds& bounds, const Clock& clock,
                             std::string& out) {

@@ -11,16 +11,18 @@
 #include "engine/directory.h"
 #include "sql/bounds.h"
 
-namespace ptwop::query {
-
+namespace ptwop::sqldb {
 class Elsewhere;
+}
+
+namespace ptwop::query {
 
 /// What is asked: tables by their names.
 struct Channels {
   std::shared_ptr<const engine::StoreReader> store;
   std::map<std::string, engine::ChannelRef> by_name;  ///< Those that can be read.
   /// Who is asked for partitions that are not here; null: they are left out.
-  const Elsewhere* elsewhere = nullptr;
+  const sqldb::Elsewhere* elsewhere = nullptr;
 };
 
 using sql::Bounds;
@@ -45,7 +47,7 @@ Result<std::unique_ptr<OpenQuery>> open_query(const Channels& channels, std::str
 /// alike, the object has `differs` also.
 /// `stale`: of partitions that are elsewhere what is applied there will do.
 Result<void> ask_partitions(std::shared_ptr<const engine::StoreReader> store,
-                            const Elsewhere* elsewhere, bool stale,
+                            const sqldb::Elsewhere* elsewhere, bool stale,
                             const engine::ChannelRef& channel, std::string_view sql,
                             const json::Value* args, const Bounds& bounds, const Clock& clock,
                             std::string& out);

@@ -32,7 +32,7 @@ Result<bool> RowsHere::next() {
 Result<void> RowsElsewhere::begin(const std::vector<sqlite3_value*>& args) {
   ipld::CborWriter question;
   question.array(4).text("rows").text(sql_).array(args.size());
-  for (sqlite3_value* const arg : args) Value::of(arg).write(question);
+  for (sqlite3_value* const arg : args) sqldb::Value::of(arg).write(question);
   question.boolean(far_.stale);
   waiting_ = far_.ask(partition_, question.take());
   next_ = left_ = 0;
@@ -50,8 +50,8 @@ Result<bool> RowsElsewhere::next() {
   }
   --left_;
   rest_->array(values_.size());
-  for (Value& value : values_) value = Value::read(*rest_);
-  return rest_->ok() ? Result<bool>(true) : no_sense();
+  for (sqldb::Value& value : values_) value = sqldb::Value::read(*rest_);
+  return rest_->ok() ? Result<bool>(true) : sqldb::no_sense();
 }
 
 Result<void> RowsElsewhere::take_page() {
@@ -63,7 +63,7 @@ Result<void> RowsElsewhere::take_page() {
   rest_->array(2);
   next_ = rest_->unsigned_integer();
   left_ = rest_->array();
-  return rest_->ok() ? Result<void>() : no_sense();
+  return rest_->ok() ? Result<void>() : sqldb::no_sense();
 }
 
 }  // namespace ptwop::query

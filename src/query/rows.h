@@ -6,9 +6,9 @@
 #include <string>
 #include <vector>
 
-#include "query/elsewhere.h"
-#include "query/value.h"
 #include "sql/connection.h"
+#include "sqldb/forwarding.h"
+#include "sqldb/value.h"
 
 namespace ptwop::query {
 
@@ -23,7 +23,7 @@ class Rows {
   /// To the next one. False: there is none.
   virtual Result<bool> next() = 0;
   /// Of that row, until the next one.
-  virtual Value value(int column) const = 0;
+  virtual sqldb::Value value(int column) const = 0;
 };
 
 class RowsHere final : public Rows {
@@ -32,8 +32,8 @@ class RowsHere final : public Rows {
       : connection_(std::move(connection)), statement_(std::move(statement)) {}
   Result<void> begin(const std::vector<sqlite3_value*>& args) override;
   Result<bool> next() override;
-  Value value(int column) const override {
-    return Value::of(sqlite3_column_value(statement_.get(), column));
+  sqldb::Value value(int column) const override {
+    return sqldb::Value::of(sqlite3_column_value(statement_.get(), column));
   }
 
  private:
@@ -45,24 +45,24 @@ class RowsHere final : public Rows {
 class RowsElsewhere final : public Rows {
  public:
   /// `columns`: so many values has each row.
-  RowsElsewhere(const Far& far, std::string partition, std::string sql, size_t columns)
+  RowsElsewhere(const sqldb::Far& far, std::string partition, std::string sql, size_t columns)
       : far_(far), partition_(std::move(partition)), sql_(std::move(sql)), values_(columns) {}
   Result<void> begin(const std::vector<sqlite3_value*>& args) override;
   Result<bool> next() override;
-  Value value(int column) const override { return values_[static_cast<size_t>(column)]; }
+  sqldb::Value value(int column) const override { return values_[static_cast<size_t>(column)]; }
 
  private:
   Result<void> take_page();
 
-  const Far& far_;
+  const sqldb::Far& far_;
   const std::string partition_, sql_;
-  Elsewhere::Waiting waiting_;  ///< For a page.
+  sqldb::Elsewhere::Waiting waiting_;  ///< For a page.
   uint64_t next_ = 0;           ///< The one after that; 0: there is none.
   list::PublicKey from_;
   Bytes page_;
   std::optional<ipld::CborReader> rest_;  ///< Of the page.
   size_t left_ = 0;                       ///< Its rows.
-  std::vector<Value> values_;
+  std::vector<sqldb::Value> values_;
 };
 
 }  // namespace ptwop::query

@@ -8,7 +8,7 @@
 #include <string>
 
 #include "query/rows.h"
-#include "query/table_kind.h"
+#include "sqldb/table_kind.h"
 
 namespace ptwop::query {
 
@@ -21,14 +21,14 @@ class ViewColumns {
   explicit ViewColumns(std::string name) : name_(std::move(name)) {}
 
   /// Completes `kind` if the name is a view in that partition.
-  Result<void> complete(Kind& kind, const Prepare& prepare);
+  Result<void> complete(sqldb::Kind& kind, const Prepare& prepare);
 
  private:
   Result<Bytes> schema_if_view(const Prepare& prepare) const;
-  Result<void> probe(Kind& kind, size_t first, const Prepare& prepare) const;
+  Result<void> probe(sqldb::Kind& kind, size_t first, const Prepare& prepare) const;
 
   const std::string name_;
-  std::map<Bytes, Kind> by_schema_;  ///< Partitions with the same schema are probed once.
+  std::map<Bytes, sqldb::Kind> by_schema_;  ///< Partitions with the same schema are probed once.
 };
 
 }  // namespace ptwop::query

@@ -11,7 +11,7 @@ test('sim group mutants', group_sim, args: ['--from', '900', '--count', '1000', 
 
 sql_sim = executable('sql_sim', 'sql.cpp', 'sql_clients.cpp', 'sql_history.cpp', 'sql_replicas.cpp', 'disk.cpp', 'pool.cpp', 'random.cpp',
   'signatures.cpp', '../support/replicas.cpp',
-  dependencies: [query_dep, sqlite_dep, cli11_dep, sodium_dep, threads_dep, cpp.find_library('dl', required: false)])
+  dependencies: [sqldb_dep, sqlite_dep, cli11_dep, sodium_dep, threads_dep, cpp.find_library('dl', required: false)])
 if not get_option('mutants')
   test('sim sql', sql_sim, suite: 'sim', timeout: 600)
 endif

@@ -84,8 +84,8 @@ size_t SqlClients::add(const std::string& database, std::vector<std::string> sta
   return number;
 }
 
-query::SqlTask SqlClients::task_of(size_t number) const {
-  query::SqlTask task;
+sqldb::SqlTask SqlClients::task_of(size_t number) const {
+  sqldb::SqlTask task;
   task.partition = history_.all[number].database;
   for (const std::string& statement : history_.all[number].statements) {
     task.statements += task.statements.empty() ? R"([{"sql":)" : R"(,{"sql":)";
@@ -116,7 +116,7 @@ void SqlClients::check(const Error& error) {
 
 /// Asked until it is known what became of it, anywhere.
 void SqlClients::once(size_t at, size_t number, bool unsure) {
-  query::SqlTask task = task_of(number);
+  sqldb::SqlTask task = task_of(number);
   task.request = std::to_string(number);
   replicas_.say(fmt::format("{} is asked of {}", number, at));
   replicas_.ask(at, 0, std::move(task), [=, this](const Result<std::string>& answer) {
@@ -140,16 +140,16 @@ void SqlClients::over_calls(size_t at, size_t number) {
   replicas_.catch_up(
       at, history_.all[number].database, [=, this](const Result<std::string>& there) {
         if (!there) return not_done(there.error());
-        query::SqlTask task = task_of(number);
-        task.kind = query::SqlTask::Kind::begin;
+        sqldb::SqlTask task = task_of(number);
+        task.kind = sqldb::SqlTask::Kind::begin;
         replicas_.ask(at, 0, task, [=, this](const Result<std::string>& begun) mutable {
           if (!begun) return not_done(begun.error());
-          task.kind = query::SqlTask::Kind::exec;
+          task.kind = sqldb::SqlTask::Kind::exec;
           task.tx = json::parse(*begun)->find("tx")->text;
           replicas_.ask(at, random_.below(500), task, [=, this](const Result<std::string>& answer) {
             const bool commits = answer && random_.below(8);
             if (commits) return commit(at, number, task.tx, *answer);
-            query::SqlTask back{.kind = query::SqlTask::Kind::rollback, .tx = task.tx};
+            sqldb::SqlTask back{.kind = sqldb::SqlTask::Kind::rollback, .tx = task.tx};
             replicas_.ask(at, 0, back, [](const auto&) {});
             not_done(answer ? fail(Code::not_found, "rolled back") : answer.error());
           });
@@ -158,7 +158,7 @@ void SqlClients::over_calls(size_t at, size_t number) {
 }
 
 void SqlClients::commit(size_t at, size_t number, const std::string& tx, const std::string& seen) {
-  replicas_.ask(at, random_.below(500), {.kind = query::SqlTask::Kind::commit, .tx = tx},
+  replicas_.ask(at, random_.below(500), {.kind = sqldb::SqlTask::Kind::commit, .tx = tx},
                 [=, this](const Result<std::string>& answer) {
                   if (answer) return end(number, Fate::done, seen);
                   check(answer.error());

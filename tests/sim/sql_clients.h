@@ -24,7 +24,7 @@ class SqlClients {
   std::string statement(const std::string& database);
   std::string large_statement();
   size_t add(const std::string& database, std::vector<std::string> statements);
-  query::SqlTask task_of(size_t number) const;
+  sqldb::SqlTask task_of(size_t number) const;
   void end(size_t number, Fate fate, const std::string& answer);
   void check(const Error& error);
   void once(size_t at, size_t number, bool unsure);

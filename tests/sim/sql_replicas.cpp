@@ -57,8 +57,8 @@ void SqlReplicas::open(size_t i) {
   const auto later = [this, i](uint64_t ms, std::function<void()> job) {
     net_.later(i, ms, [job = std::move(job)](engine::Engine&) { job(); });
   };
-  its_[i]->databases = std::make_unique<query::Databases>(
-      query::SqlPorts{.clock = net_[i].clock(),
+  its_[i]->databases = std::make_unique<sqldb::Databases>(
+      sqldb::SqlPorts{.clock = net_[i].clock(),
                       .entropy = net_[i].entropy(),
                       .store = its_[i]->disk,
                       .submit = [this, i](auto job) { net_.later(i, 1, std::move(job)); },
@@ -166,7 +166,7 @@ SqlReplicas::Then SqlReplicas::expect(size_t at, Then then) {
   };
 }
 
-void SqlReplicas::ask(size_t at, uint64_t in_ms, query::SqlTask task, Then then) {
+void SqlReplicas::ask(size_t at, uint64_t in_ms, sqldb::SqlTask task, Then then) {
   task.channel = net_[at]->directory().find("c");
   task.until_ms = now_ms() + random_.pick<uint64_t>({2'000, 10'000, 30'000});
   task.left = [] { return false; };
@@ -175,7 +175,7 @@ void SqlReplicas::ask(size_t at, uint64_t in_ms, query::SqlTask task, Then then)
 }
 
 void SqlReplicas::catch_up(size_t at, const std::string& database, Then then) {
-  const auto of = query::order_of(net_[at]->directory().find("c"), database);
+  const auto of = sqldb::order_of(net_[at]->directory().find("c"), database);
   net_.later(at, 1, [of, done = expect(at, std::move(then))](engine::Engine& e) {
     e.read_barrier(of, kReadMs, done);
   });
@@ -187,7 +187,7 @@ uint32_t SqlReplicas::channel(size_t at) const { return net_[at]->directory().fi
 
 std::string SqlReplicas::pages(size_t at, const std::string& database) const {
   std::string out;
-  const auto all = query::stored_pages(its_[at]->disk.as_now(), channel(at), database);
+  const auto all = sqldb::stored_pages(its_[at]->disk.as_now(), channel(at), database);
   for (uint32_t page = 1; all && page <= (*all)->count(); ++page) out += *(*all)->page(page);
   return out;
 }
@@ -196,7 +196,7 @@ std::string SqlReplicas::rows(size_t at, const std::string& database) const {
   std::string out;
   const Disk& disk = its_[at]->disk;
   const Bytes prefix =
-      engine::channel_prefix(query::number_of(disk, channel(at), database).value());
+      engine::channel_prefix(sqldb::number_of(disk, channel(at), database).value());
   for (const engine::Table table : {engine::Table::state, engine::Table::index})
     (void)disk.scan(table, prefix, engine::after_prefix(prefix), false,
                     [&](BytesView key, BytesView value) {

@@ -11,8 +11,8 @@
 
 #include "../support/replicas.h"
 #include "moments.h"
-#include "query/databases.h"
 #include "random.h"
+#include "sqldb/databases.h"
 
 namespace ptwop::sim {
 
@@ -43,7 +43,7 @@ class SqlReplicas {
   uint64_t now_ms() const { return net_.now_ms; }
 
   /// A client's; the answer comes to `then`. shutting_down: the process fell.
-  void ask(size_t at, uint64_t in_ms, query::SqlTask task, Then then);
+  void ask(size_t at, uint64_t in_ms, sqldb::SqlTask task, Then then);
   /// Once all is here that was written before.
   void catch_up(size_t at, const std::string& database, Then then);
 
@@ -61,7 +61,7 @@ class SqlReplicas {
   struct Its {
     explicit Its(uint64_t seed) : disk(seed) {}
     Moments disk;
-    std::unique_ptr<query::Databases> databases;
+    std::unique_ptr<sqldb::Databases> databases;
     uint64_t back_at_ms = 0, room_at_ms = 0;  ///< In the network, on the disk.
   };
   struct Asked {

@@ -7,10 +7,10 @@
 #include "base/limits.h"
 #include "engine/change_feed.h"
 #include "ipld/dag_json.h"
-#include "query/rows_now.h"
 #include "rpc/cursor.h"
 #include "rpc/methods/channels.h"
 #include "rpc/reply.h"
+#include "sqldb/rows_now.h"
 #include "types/sql.h"
 
 namespace ptwop::rpc {
@@ -266,7 +266,7 @@ void Call::respond_or_wait(const engine::WatchView& now) {
   if (!at)
     if (const auto begun = init_cursor(now); !begun) return later.fail(begun.error());
   const uint64_t wall_ms = backend.clock->wall_ms(), mono_ms = backend.clock->mono_ms();
-  std::optional<query::RowsNow> rows;
+  std::optional<sqldb::RowsNow> rows;
   if (has_rows()) rows.emplace(now.history->store(), channel->number, *backend.clock);
   engine::ChangeFeed changes(*channel, now, rows ? &*rows : nullptr, prefix, limit, wall_ms);
   // One change can wake many waiting calls. If the client is not reading its responses, send an

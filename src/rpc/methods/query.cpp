@@ -1,9 +1,10 @@
 #include <fmt/format.h>
 
 #include "base/json_value.h"
-#include "query/databases.h"
+#include "query/cursors.h"
 #include "query/question.h"
 #include "rpc/methods/channels.h"
+#include "sqldb/databases.h"
 
 namespace ptwop::rpc {
 namespace {
@@ -45,8 +46,7 @@ Result<void> respond_with_page(Request& request, size_t limit_param, bool keep, 
     std::string out = "{";
     PTWOP_TRY(const bool more, query->append_page(bounds, out));
     if (more && keep)
-      out += fmt::format(R"(,"cursor":"{}")",
-                         backend.databases->cursors().add(owner, std::move(query)));
+      out += fmt::format(R"(,"cursor":"{}")", backend.cursors->add(owner, std::move(query)));
     return out += '}';
   };
   if (!backend.ask([later, page] { later.answer(page()); }, !request.on_socket()))
@@ -77,7 +77,7 @@ Result<void> query_next(Request& request) {
   const auto take = [&backend = request.backend, owner = request.token().name,
                      cursor = std::string(request.text(0))](
                         const query::Bounds&) -> Result<std::unique_ptr<query::OpenQuery>> {
-    if (auto query = backend.databases->cursors().take(owner, cursor)) return query;
+    if (auto query = backend.cursors->take(owner, cursor)) return query;
     return fail(Code::not_found,
                 "This cursor is not open. A cursor works once, and closes after 60 s without use, "
                 "when 32 newer ones are open, or when the daemon stops. Run the query again.");
@@ -86,8 +86,8 @@ Result<void> query_next(Request& request) {
 }
 
 Result<void> query_close(Request& request) {
-  const bool closed = request.backend.databases->cursors().take(
-                          request.token().name, std::string(request.text(0))) != nullptr;
+  const bool closed =
+      request.backend.cursors->take(request.token().name, std::string(request.text(0))) != nullptr;
   json::Writer(request.result()).object().key("closed").boolean(closed).end_object();
   return {};
 }

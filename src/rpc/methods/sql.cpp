@@ -7,19 +7,19 @@
 #include <mutex>
 
 #include "base/json_value.h"
-#include "query/databases.h"
-#include "query/migrations.h"
 #include "query/question.h"
 #include "rpc/methods/batch.h"
 #include "rpc/methods/channels.h"
 #include "rpc/methods/partition.h"
 #include "sql/connection.h"
+#include "sqldb/databases.h"
+#include "sqldb/migrations.h"
 #include "types/raft.h"
 
 namespace ptwop::rpc {
 namespace {
 
-using query::SqlTask;
+using sqldb::SqlTask;
 
 constexpr uint64_t kRollbackMs = 5'000;
 constexpr int64_t kSqlRowsMax = 100'000;
@@ -149,7 +149,7 @@ void migrate_held_partitions(Backend& backend, const engine::ChannelRef& channel
     size_t pending = 1;
     json::Value failed{.kind = json::Kind::array};
   };
-  const auto found = query::partitions_in(*backend.store, channel->number);
+  const auto found = sqldb::partitions_in(*backend.store, channel->number);
   if (!found) return later.fail(found.error());
   const auto progress = std::make_shared<Progress>();
   progress->pending += found->size();
@@ -225,7 +225,7 @@ Result<void> sql_begin(Request& request) {
   task.channel = channel;
   task.partition = partition;
   backend.submit([&backend, wait_ms, task = std::move(task)](engine::Engine& engine) {
-    engine.read_barrier(query::order_of(task.channel, task.partition), wait_ms,
+    engine.read_barrier(sqldb::order_of(task.channel, task.partition), wait_ms,
                         [&backend, task](const Result<std::string>& there) {
                           there ? backend.databases->run(task) : task.done(there.error());
                         });
@@ -259,8 +259,8 @@ Result<void> sql_migrate(Request& request) {
                  until_ms = backend.clock->mono_ms() + wait_of(request, 3);
   backend.databases->run(
       {.channel = channel,
-       .partition = std::string(query::kMigrations),
-       .statements = query::add_migration(version, statements),
+       .partition = std::string(sqldb::kMigrations),
+       .statements = sqldb::add_migration(version, statements),
        .until_ms = until_ms,
        .left = [&backend, later] { return backend.ending() || later.cancelled(); },
        .done =

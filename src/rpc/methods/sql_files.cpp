@@ -7,14 +7,14 @@
 #include "base/files.h"
 #include "base/json.h"
 #include "engine/engine.h"
-#include "query/databases.h"
-#include "query/migrations.h"
 #include "rpc/methods/channels.h"
 #include "rpc/methods/partition.h"
 #include "rpc/methods/work.h"
 #include "sql/connection.h"
 #include "sql/overlay.h"
 #include "sql/plain.h"
+#include "sqldb/databases.h"
+#include "sqldb/migrations.h"
 #include "types/sql.h"
 
 namespace ptwop::rpc {
@@ -36,7 +36,7 @@ struct Database {
 };
 
 engine::GroupRef order_of(const Database& database) {
-  return query::order_of(database.channel, database.partition);
+  return sqldb::order_of(database.channel, database.partition);
 }
 
 /// All that anybody was told of is here then: a token of that.
@@ -67,7 +67,7 @@ Result<std::string> export_database(Backend& backend, const Database& database,
   PTWOP_TRY(const std::string at, catch_up(backend, database));
   const auto store = backend.store->as_now();
   PTWOP_TRY(const uint32_t rows,
-            query::number_of(*store, database.channel->number, database.partition));
+            sqldb::number_of(*store, database.channel->number, database.partition));
   const engine::StateView state(*store, rows);
   PTWOP_TRY(const types::SqlHead head, types::sql_head(state, database.partition));
   if (head.count == 0)
@@ -131,7 +131,7 @@ class DatabaseImport {
       return path_error(file.error());
     Shown shown(backend_, "sql.import");
     PTWOP_CHECK(look());
-    const std::string folder = backend_.data + '/' + query::kImportFolder, copy = folder + "/copy";
+    const std::string folder = backend_.data + '/' + sqldb::kImportFolder, copy = folder + "/copy";
     Passing place(folder);
     PTWOP_CHECK(place.make());
     PTWOP_CHECK(sql::copy_plain(from_, copy, [&](uint64_t copied) {
@@ -161,17 +161,17 @@ class DatabaseImport {
     PTWOP_CHECK(catch_up(backend_, database_));
     const auto store = backend_.store->as_now();
     PTWOP_TRY(const uint32_t rows,
-              query::number_of(*store, database_.channel->number, database_.partition));
+              sqldb::number_of(*store, database_.channel->number, database_.partition));
     PTWOP_TRY(const types::SqlHead head,
               types::sql_head(engine::StateView(*store, rows), database_.partition));
     PTWOP_TRY(const auto migrations,
-              query::read_migrations(store, database_.channel->number, *backend_.clock));
+              sqldb::read_migrations(store, database_.channel->number, *backend_.clock));
     if (schema_ > (migrations.empty() ? 0 : migrations.rbegin()->first))
       return fail(
           Code::invalid_params,
           fmt::format("The channel's schema has no version {} yet: sql.migrate adds it.", schema_));
     PTWOP_TRY(const auto pages,
-              query::stored_pages(store, database_.channel->number, database_.partition));
+              sqldb::stored_pages(store, database_.channel->number, database_.partition));
     PTWOP_TRY(const bool full, has_tables(pages));
     if (full || head.count > kEmptyPagesMax) return taken();
     last_ = head;

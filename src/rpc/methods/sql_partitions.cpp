@@ -5,11 +5,11 @@
 #include <thread>
 
 #include "engine/engine.h"
-#include "query/databases.h"
-#include "query/pages.h"
 #include "rpc/methods/channels.h"
 #include "rpc/methods/partition.h"
 #include "rpc/methods/work.h"
+#include "sqldb/databases.h"
+#include "sqldb/pages.h"
 #include "types/sql.h"
 
 namespace ptwop::rpc {
@@ -23,7 +23,7 @@ constexpr uint64_t kLookAgainMs = 100;
 /// On the reader's thread.
 Result<void> append_partition(std::string& out, Backend& backend, const engine::ChannelRef& channel,
                               const PartitionStatus& one) {
-  PTWOP_TRY(const uint32_t rows, query::number_of(*backend.store, channel->number, one.name));
+  PTWOP_TRY(const uint32_t rows, sqldb::number_of(*backend.store, channel->number, one.name));
   PTWOP_TRY(const types::SqlHead head,
             types::sql_head(engine::StateView(*backend.store, rows), one.name));
   if (one.name == kMain && head.id.empty()) return {};  // there is none before it is written to
@@ -168,7 +168,7 @@ Result<void> sql_place(Request& request) {
     if (!at) return later.fail(at.error());
     later.result(fmt::format(R"({{"at":"{}"}})", *at));
   };
-  const engine::GroupRef of = query::order_of(channel, partition);
+  const engine::GroupRef of = sqldb::order_of(channel, partition);
   if (request.boolean(3)) {
     if (!voters.empty())
       return fail(Code::invalid_params, "With \"drop\" there are no \"voters\".");

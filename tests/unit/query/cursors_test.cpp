@@ -34,7 +34,7 @@ TEST_CASE("an idle cursor releases its query, and one that is used stays open") 
   CountingEntropy entropy;
   const test::MemoryStore store;
   std::function<void()> timer;
-  const SqlPorts ports{
+  const sqldb::SqlPorts ports{
       .clock = clock,
       .entropy = entropy,
       .store = store,

@@ -1,14 +1,14 @@
-#include "query/rows_now.h"
+#include "sqldb/rows_now.h"
 
 #include <sqlite3.h>
 
 #include <set>
 
 #include "ipld/dag_json.h"
-#include "query/pages.h"
 #include "sql/statement.h"
+#include "sqldb/pages.h"
 
-namespace ptwop::query {
+namespace ptwop::sqldb {
 namespace {
 
 /// Others ask on the same threads. A row that takes longer than the second is not waited for: what
@@ -105,4 +105,4 @@ Result<void> RowsNow::append_row(std::string& out, const std::string& table, Byt
   return sql::append_object(out, row);
 }
 
-}  // namespace ptwop::query
+}  // namespace ptwop::sqldb

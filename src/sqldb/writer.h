@@ -10,11 +10,11 @@
 #include <string>
 #include <vector>
 
-#include "query/elsewhere.h"
-#include "query/pages.h"
 #include "sql/connection.h"
+#include "sqldb/forwarding.h"
+#include "sqldb/pages.h"
 
-namespace ptwop::query {
+namespace ptwop::sqldb {
 
 /// There is no such open transaction.
 Error no_tx();
@@ -103,4 +103,4 @@ class Writer : public std::enable_shared_from_this<Writer> {
   std::string why_behind_;
 };
 
-}  // namespace ptwop::query
+}  // namespace ptwop::sqldb

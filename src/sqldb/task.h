@@ -11,7 +11,7 @@ namespace ptwop::engine {
 class Engine;
 }
 
-namespace ptwop::query {
+namespace ptwop::sqldb {
 
 /// What a client asks of a database.
 struct SqlTask {
@@ -55,4 +55,4 @@ struct SqlPorts {
   std::function<void(uint64_t ms, std::function<void()>)> after;
 };
 
-}  // namespace ptwop::query
+}  // namespace ptwop::sqldb

@@ -1,12 +1,12 @@
-#include "query/served_rows.h"
+#include "sqldb/served_rows.h"
 
 #include <algorithm>
 
-#include "query/pages.h"
-#include "query/table_kind.h"
-#include "query/value.h"
+#include "sqldb/pages.h"
+#include "sqldb/table_kind.h"
+#include "sqldb/value.h"
 
-namespace ptwop::query {
+namespace ptwop::sqldb {
 namespace {
 
 using ipld::CborReader;
@@ -149,4 +149,4 @@ void ServedRows::forget_idle() {
   if (watched_) ports_.after(kIdleRowsMs, [this] { forget_idle(); });
 }
 
-}  // namespace ptwop::query
+}  // namespace ptwop::sqldb

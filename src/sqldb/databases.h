@@ -6,11 +6,10 @@
 #include <mutex>
 #include <string>
 
-#include "query/cursors.h"
-#include "query/readers.h"
-#include "query/writer.h"
+#include "sqldb/readers.h"
+#include "sqldb/writer.h"
 
-namespace ptwop::query {
+namespace ptwop::sqldb {
 
 /// In the data folder, while a file is imported: a copy of it.
 inline constexpr const char* kImportFolder = "import";
@@ -24,12 +23,9 @@ class Databases {
   /// What another daemon asks of this one. On the engine's thread.
   void serve(const engine::IncomingRequest& call) { elsewhere_.serve(call); }
   const Elsewhere& elsewhere() const { return elsewhere_; }
-  Cursors& cursors() { return cursors_; }
+  const Ports& ports() const { return ports_; }
   /// Releases the snapshots that open queries hold. Must be called before the store closes.
-  void close_queries() {
-    cursors_.clear();
-    elsewhere_.served_rows().clear();
-  }
+  void close_queries() { elsewhere_.served_rows().clear(); }
   /// For a transaction.
   Bytes new_id() const;
   /// Why a database did not get the channel's next schema, as far as it is known here; empty: it is
@@ -43,7 +39,6 @@ class Databases {
   const Ports ports_;
   Elsewhere elsewhere_{ports_, [this](SqlTask task) { run(std::move(task)); }};
   Readers readers_;
-  Cursors cursors_{ports_};
   std::mutex mutex_;
   std::map<std::pair<uint32_t, std::string>, std::shared_ptr<Writer>> writers_;
   /// Where each transaction was begun that stays open between calls, by `tx`; and the last of them.
@@ -51,4 +46,4 @@ class Databases {
   std::deque<std::string> last_begun_;
 };
 
-}  // namespace ptwop::query
+}  // namespace ptwop::sqldb

@@ -6,7 +6,7 @@
 
 #include "ipld/dag_cbor.h"
 
-namespace ptwop::query {
+namespace ptwop::sqldb {
 
 struct Value {
   int type = SQLITE_NULL;
@@ -22,4 +22,4 @@ struct Value {
   void answer(sqlite3_context* to) const;
 };
 
-}  // namespace ptwop::query
+}  // namespace ptwop::sqldb

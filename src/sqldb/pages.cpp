@@ -1,10 +1,10 @@
-#include "query/pages.h"
+#include "sqldb/pages.h"
 
 #include <algorithm>
 
 #include "types/placement.h"
 
-namespace ptwop::query {
+namespace ptwop::sqldb {
 namespace {
 
 constexpr std::string_view kMain = "main";
@@ -57,4 +57,4 @@ Result<std::shared_ptr<const Stored>> stored_pages(std::shared_ptr<const engine:
   return std::shared_ptr<const Stored>(std::move(pages));
 }
 
-}  // namespace ptwop::query
+}  // namespace ptwop::sqldb

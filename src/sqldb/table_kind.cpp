@@ -1,4 +1,4 @@
-#include "query/table_kind.h"
+#include "sqldb/table_kind.h"
 
 #include <fmt/format.h>
 #include <sqlite3.h>
@@ -7,7 +7,7 @@
 
 #include "sql/statement.h"
 
-namespace ptwop::query {
+namespace ptwop::sqldb {
 namespace {
 
 constexpr size_t kColumnsRead = 2000;  ///< As many as SQLite has at most.
@@ -127,4 +127,4 @@ std::optional<Kind> read_kind(ipld::CborReader& in, std::set<std::string>& looke
   return kind;
 }
 
-}  // namespace ptwop::query
+}  // namespace ptwop::sqldb

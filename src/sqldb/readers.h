@@ -7,11 +7,11 @@
 #include <optional>
 #include <string>
 
-#include "query/pages.h"
-#include "query/task.h"
 #include "sql/connection.h"
+#include "sqldb/pages.h"
+#include "sqldb/task.h"
 
-namespace ptwop::query {
+namespace ptwop::sqldb {
 
 /// Safe from any thread.
 class Readers {
@@ -41,4 +41,4 @@ class Readers {
   std::list<Reader> idle_;  ///< The last that asked first.
 };
 
-}  // namespace ptwop::query
+}  // namespace ptwop::sqldb

@@ -1,12 +1,12 @@
-#include "query/migrations.h"
+#include "sqldb/migrations.h"
 
 #include <fmt/format.h>
 
 #include "base/json.h"
-#include "query/databases.h"
 #include "sql/connection.h"
+#include "sqldb/databases.h"
 
-namespace ptwop::query {
+namespace ptwop::sqldb {
 
 Result<Migrations> read_migrations(std::shared_ptr<const engine::StoreReader> store,
                                    uint32_t channel, const Clock& clock) {
@@ -35,4 +35,4 @@ std::string add_migration(uint64_t version, const std::string& statements) {
       version, text);
 }
 
-}  // namespace ptwop::query
+}  // namespace ptwop::sqldb

@@ -1,4 +1,4 @@
-#include "query/elsewhere.h"
+#include "sqldb/forwarding.h"
 
 #include <algorithm>
 #include <array>
@@ -8,7 +8,7 @@
 #include "engine/engine.h"
 #include "ipld/dag_cbor.h"
 
-namespace ptwop::query {
+namespace ptwop::sqldb {
 namespace {
 
 using ipld::CborReader;
@@ -201,4 +201,4 @@ Error no_sense() {
   return fail(Code::internal, "What the daemon that has this partition answered makes no sense.");
 }
 
-}  // namespace ptwop::query
+}  // namespace ptwop::sqldb

@@ -12,11 +12,11 @@
 #include "base/mutant.h"
 #include "engine/consensus_results.h"
 #include "engine/directory.h"
-#include "query/migrations.h"
 #include "sql/pages.h"
+#include "sqldb/migrations.h"
 #include "types/sql.h"
 
-namespace ptwop::query {
+namespace ptwop::sqldb {
 
 /// In whose order a database is.
 engine::GroupRef order_of(const engine::ChannelRef& channel, const std::string& partition);
@@ -138,4 +138,4 @@ class Ahead final : public sql::Pages {
   uint64_t schema_ = 0;
 };
 
-}  // namespace ptwop::query
+}  // namespace ptwop::sqldb

@@ -8,7 +8,7 @@
 #include "base/clock.h"
 #include "engine/directory.h"
 
-namespace ptwop::query {
+namespace ptwop::sqldb {
 
 inline constexpr std::string_view kMigrations = "sqlite_migrations";
 
@@ -21,4 +21,4 @@ Result<Migrations> read_migrations(std::shared_ptr<const engine::StoreReader> st
 /// last one of them gives a row [whether the same stands there] if it has that version.
 std::string add_migration(uint64_t version, const std::string& statements);
 
-}  // namespace ptwop::query
+}  // namespace ptwop::sqldb

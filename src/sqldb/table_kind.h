@@ -10,7 +10,7 @@
 #include "ipld/dag_cbor.h"
 #include "sql/connection.h"
 
-namespace ptwop::query {
+namespace ptwop::sqldb {
 
 /// A table as some partitions have it.
 struct Kind {
@@ -50,4 +50,4 @@ void write_kind(ipld::CborWriter& out, const std::optional<Kind>& kind,
                 const std::set<std::string>& looked_up);
 std::optional<Kind> read_kind(ipld::CborReader& in, std::set<std::string>& looked_up);
 
-}  // namespace ptwop::query
+}  // namespace ptwop::sqldb

@@ -1,10 +1,10 @@
-#include "query/readers.h"
+#include "sqldb/readers.h"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 
-namespace ptwop::query {
+namespace ptwop::sqldb {
 namespace {
 
 constexpr size_t kReadersKept = 4;  ///< Of all databases together; each holds up to 2 MiB.
@@ -63,4 +63,4 @@ Result<std::string> Readers::ask(Reader reader, std::shared_ptr<const Stored> pa
   return out;
 }
 
-}  // namespace ptwop::query
+}  // namespace ptwop::sqldb

@@ -11,10 +11,10 @@
 #include <mutex>
 
 #include "engine/forwarding.h"
-#include "query/task.h"
 #include "sql/bounds.h"
+#include "sqldb/task.h"
 
-namespace ptwop::query {
+namespace ptwop::sqldb {
 
 class ServedRows {
  public:
@@ -45,4 +45,4 @@ class ServedRows {
   bool watched_ = false;
 };
 
-}  // namespace ptwop::query
+}  // namespace ptwop::sqldb

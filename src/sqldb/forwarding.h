@@ -6,10 +6,10 @@
 #pragma once
 #include "base/answers.h"
 #include "engine/forwarding.h"
-#include "query/served_rows.h"
-#include "query/task.h"
+#include "sqldb/served_rows.h"
+#include "sqldb/task.h"
 
-namespace ptwop::query {
+namespace ptwop::sqldb {
 
 class Elsewhere {
  public:
@@ -56,4 +56,4 @@ struct Far {
 /// A daemon answers what is no answer.
 Error no_sense();
 
-}  // namespace ptwop::query
+}  // namespace ptwop::sqldb

@@ -1,4 +1,4 @@
-#include "query/writer.h"
+#include "sqldb/writer.h"
 
 #include <fmt/format.h>
 
@@ -11,7 +11,7 @@
 #include "engine/engine.h"
 #include "ipld/cid.h"
 
-namespace ptwop::query {
+namespace ptwop::sqldb {
 namespace {
 
 constexpr size_t kRowsMax = 100'000, kAnswerBytesMax = 4 << 20;
@@ -450,4 +450,4 @@ void Writer::on_ordered(Sent sent, const Result<engine::ProposalResult>& ordered
   done(fmt::format(R"({}"at":"{}"}})", repeated ? its->answer : *sent.answer, ordered->at));
 }
 
-}  // namespace ptwop::query
+}  // namespace ptwop::sqldb

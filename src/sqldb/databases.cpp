@@ -1,10 +1,10 @@
-#include "query/databases.h"
+#include "sqldb/databases.h"
 
 #include <algorithm>
 
 #include "engine/engine.h"
 
-namespace ptwop::query {
+namespace ptwop::sqldb {
 namespace {
 
 /// Connections that are kept for who comes again.
@@ -95,4 +95,4 @@ std::string Databases::why_behind(uint32_t channel, const std::string& partition
   return writer == writers_.end() ? "" : writer->second->why_behind();
 }
 
-}  // namespace ptwop::query
+}  // namespace ptwop::sqldb

@@ -1,11 +1,11 @@
-#include "query/value.h"
+#include "sqldb/value.h"
 
 #include <cmath>
 #include <limits>
 
 #include "base/bytes.h"
 
-namespace ptwop::query {
+namespace ptwop::sqldb {
 
 Value Value::of(sqlite3_value* value) {
   Value out;
@@ -109,4 +109,4 @@ void Value::answer(sqlite3_context* to) const {
   }
 }
 
-}  // namespace ptwop::query
+}  // namespace ptwop::sqldb

@@ -9,7 +9,7 @@
 #include "engine/change_feed.h"
 #include "sql/connection.h"
 
-namespace ptwop::query {
+namespace ptwop::sqldb {
 
 /// For one page of changes.
 class RowsNow final : public engine::PartReader {
@@ -37,4 +37,4 @@ class RowsNow final : public engine::PartReader {
   std::map<std::string, sql::Statement> questions_;
 };
 
-}  // namespace ptwop::query
+}  // namespace ptwop::sqldb
