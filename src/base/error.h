@@ -7,7 +7,7 @@
 namespace ptwop {
 
 /// Every way in which a call can fail. The number is the JSON-RPC error code
-/// (rpc-schema/README.md): negative ones are the protocol's, positive ones the domain's; none is
+/// (manual/errors.md): negative ones are the protocol's, positive ones the domain's; none is
 /// ever reused.
 enum class Code : int {
   parse_error = -32700,

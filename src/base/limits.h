@@ -5,7 +5,7 @@
 
 namespace ptwop::limits {
 
-// The socket (rpc-schema/README.md)
+// The socket (manual/limits.md)
 inline constexpr size_t kRequestBytesMax = 4 << 20;
 inline constexpr size_t kRequestDepthMax = 64;
 inline constexpr size_t kBatchRequestsMax = 100;

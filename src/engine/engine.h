@@ -197,7 +197,7 @@ class Engine {
   const access::Identity& identity() const;
   Directory& directory();  ///< Safe from any thread.
 
-  // --- use cases; errors in the order of rpc-schema/README.md
+  // --- use cases; errors in the order of manual/protocol.md
   // ---------------------------------------------------------
   void create(std::string name, std::string type, bool is_public, Done<ChannelRef> done,
               const Keeping& kept = {});

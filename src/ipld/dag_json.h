@@ -1,4 +1,4 @@
-// Values as rpc-schema/README.md shows them: DAG-JSON outside, strict DAG-CBOR inside.
+// Values as manual/protocol.md shows them: DAG-JSON outside, strict DAG-CBOR inside.
 #pragma once
 #include "base/bytes.h"
 #include "base/json.h"

@@ -1,5 +1,5 @@
 // The listening end of a unix socket: where it may stand, and who may
-// connect (rpc-schema/README.md, "Where the socket is").
+// connect (manual/protocol.md, "Finding the socket").
 #pragma once
 #include <cstdint>
 #include <functional>

@@ -1,5 +1,5 @@
 // One connection's requests: JSON documents in, answers out, within the bounds of
-// rpc-schema/README.md. What carries them, and how it cuts them, is the connection's matter.
+// manual/protocol.md. What carries them, and how it cuts them, is the connection's matter.
 #pragma once
 #include <atomic>
 #include <functional>

@@ -92,6 +92,10 @@ class Package(fixtures.FolderCase):
         self.machine.run(f"systemd-run --unit=contained --uid=ptwop {started} {' '.join(command)}")
         self.machine.run("until ptwopctl status; do sleep 0.1; done", user="ptwop")
 
+    def test_the_manual_is_included(self):
+        listed = subprocess.run(["dpkg-deb", "--contents", self.packages["deb"]], check=True, capture_output=True, text=True).stdout
+        self.assertEqual(set(re.findall(r"/usr/share/doc/ptwopdb/manual/(\S+)", listed)), {page.name for page in (REPO / "src/manual").iterdir()})
+
     def test_lintian(self):
         if not shutil.which("lintian"):
             self.skipTest("no lintian here")

@@ -1,4 +1,4 @@
-"""The systemd units: what systemd itself says about them, and the commands of scripts/README.md on a machine that runs one."""
+"""The systemd units: what systemd itself says about them, and the commands of the manual on a machine that runs one."""
 
 import contextlib
 import os
@@ -90,9 +90,9 @@ class Units(unittest.TestCase):
 
 
 class Booted(fixtures.FolderCase):
-    """Each test has a machine that was just installed. What is typed there stands in scripts/README.md, word for word."""
+    """Each test has a machine that was just installed. What is typed there stands in the manual, word for word."""
 
-    README = " ".join((REPO / "scripts/README.md").read_text().split())
+    MANUAL = " ".join(word for page in ("install", "keys", "recover") for word in (REPO / f"src/manual/{page}.md").read_text().split())
     INSTALL = "systemd-sysusers && systemd-tmpfiles --create && systemctl enable --now ptwopd"
 
     @classmethod
@@ -107,18 +107,18 @@ class Booted(fixtures.FolderCase):
         self.machine = booted.Machine(self.folder, self.programs)
         self.stack.callback(self.machine.stop)
 
-    def readme(self, text):
-        """It stands there."""
-        self.assertIn(text, self.README)
+    def documented(self, text):
+        """Returns the text, after checking that the manual contains it."""
+        self.assertIn(text, self.MANUAL)
         return text
 
     def typed(self, command, **more):
-        return self.machine.run(self.readme(command), **more)
+        return self.machine.run(self.documented(command), **more)
 
     def install(self):
         self.typed(self.INSTALL)
         self.machine.run("adduser --disabled-password --gecos '' alice")
-        self.machine.run(self.readme("adduser NAME ptwop").replace("NAME", "alice"))
+        self.machine.run(self.documented("adduser NAME ptwop").replace("NAME", "alice"))
 
     def call(self, method, **params):
         """By a client that does not ask twice."""
@@ -155,7 +155,7 @@ class Booted(fixtures.FolderCase):
         as_if_logged_in = "export XDG_RUNTIME_DIR=/run/user/$(id -u) && "
         wait_until(lambda: not self.machine.run(as_if_logged_in + "systemctl --user is-system-running --wait", "alice",
                                                 check=False).returncode, interval_s=0.5)
-        self.machine.run(as_if_logged_in + self.readme("systemctl --user enable --now ptwopd"), "alice")
+        self.machine.run(as_if_logged_in + self.documented("systemctl --user enable --now ptwopd"), "alice")
         self.machine.run(as_if_logged_in + "ptwopctl channel create notes kv", "alice")
 
     def test_the_socket_alone(self):
@@ -187,7 +187,7 @@ class Booted(fixtures.FolderCase):
         self.assertNotEqual(self.call("system.info")["kubo"]["state"], "connected")
         secret.chmod(0o600)
         lines = ["LoadCredential=kubo-auth:/etc/ptwop/kubo-auth", "Environment=PTWOP_KUBO_AUTH_FILE=%d/kubo-auth"]
-        self.edit(*map(self.readme, lines))
+        self.edit(*map(self.documented, lines))
         self.machine.run("chown root:root /etc/ptwop/kubo-auth && systemctl restart ptwopd")
         listed = "IPFS_PATH=/var/lib/ipfs ipfs --api-auth bearer:selenium p2p ls"
         wait_until(lambda: "/x/ptwop/1/" in self.machine.run(listed).stdout, interval_s=0.5)
@@ -197,13 +197,13 @@ class Booted(fixtures.FolderCase):
     def test_the_private_key_under_a_passphrase(self):
         self.install()
         identity = self.call("identity.show")["id"]
-        self.on_terminal(self.readme("systemctl stop ptwopd && sudo -u ptwop ptwopctl identity passphrase set /var/lib/ptwop"),
+        self.on_terminal(self.documented("systemctl stop ptwopd && sudo -u ptwop ptwopctl identity passphrase set /var/lib/ptwop"),
                          "tellurium", "tellurium")
         self.assertNotEqual(self.machine.run("systemctl start ptwopd", check=False).returncode, 0)
         self.assertIn("ptwop-passphrase", self.journal())
-        self.on_terminal(self.readme("mkdir -p /etc/ptwop && systemd-ask-password -n | systemd-creds encrypt "
+        self.on_terminal(self.documented("mkdir -p /etc/ptwop && systemd-ask-password -n | systemd-creds encrypt "
                                      "--name=ptwop-passphrase - /etc/ptwop/passphrase.cred"), "tellurium")
-        self.edit(self.readme("LoadCredentialEncrypted=ptwop-passphrase:/etc/ptwop/passphrase.cred"))
+        self.edit(self.documented("LoadCredentialEncrypted=ptwop-passphrase:/etc/ptwop/passphrase.cred"))
         self.typed("systemctl start ptwopd")
         self.assertEqual(self.call("identity.show")["id"], identity)
 
@@ -211,7 +211,7 @@ class Booted(fixtures.FolderCase):
         restore = "sudo -u ptwop ptwopctl restore /srv/backup/ptwop /var/lib/ptwop"
         self.install()
         self.typed("install -d -o ptwop -m 700 /srv/backup")
-        self.edit(self.readme("ReadWritePaths=/srv/backup"))
+        self.edit(self.documented("ReadWritePaths=/srv/backup"))
         self.machine.run("systemctl restart ptwopd")
         self.machine.run("ptwopctl channel create notes kv && ptwopctl kv put notes greeting hello && "
                          "ptwopctl backup /srv/backup/ptwop", "alice")

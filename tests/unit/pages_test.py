@@ -3,6 +3,7 @@
 import pathlib
 import re
 import subprocess
+import sys
 import unittest
 
 REPO = pathlib.Path(__file__).resolve().parents[2]
@@ -43,6 +44,14 @@ class Pages(unittest.TestCase):
                     self.assertTrue(target.exists())
                     if anchor:
                         self.assertIn(anchor, anchors(target))
+
+    def test_generated_pages_are_current(self):
+        subprocess.run([sys.executable, "-B", REPO / "rpc-schema/reference.py", "--check"], check=True)
+
+    def test_the_manual_lists_all_its_pages(self):
+        manual = REPO / "src/manual"
+        listed = set(LINK.findall((manual / "README.md").read_text()))
+        self.assertEqual({page.name for page in manual.glob("*.md")} - listed, {"README.md"})
 
     def test_files_that_pages_name_are_there(self):
         ours = {path.name for folder in (REPO, REPO / "src") for path in folder.iterdir() if path.is_dir()}
