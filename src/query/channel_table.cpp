@@ -17,16 +17,17 @@
 namespace ptwop::query {
 namespace {
 
-constexpr size_t kRowsAhead = 256;  ///< Are read at a time.
-constexpr size_t kBytesAhead = 256 << 10;
-constexpr size_t kRowBytes = 128;          ///< What a row takes beside its data.
-constexpr size_t kTogetherMax = 64 << 20;  ///< Bytes of rows that have to be put in order.
-/// The last ones, from kIndexed on, are paths: first those that are indexed.
-enum Column { kPlace, kValue, kWriter, kTime, kIndexed };
+constexpr size_t kBatchRows = 256;  ///< Rows read from the store in one batch.
+constexpr size_t kBatchBytes = 256 << 10;
+constexpr size_t kRowBytes = 128;  ///< Estimated memory overhead of a buffered row.
+/// Limit on the bytes of rows that must be sorted together.
+constexpr size_t kSortBytesMax = 64 << 20;
+/// Column numbers. The columns from kIndexed on are document paths, the indexed ones first.
+enum Column { kKey, kValue, kWriter, kTime, kIndexed };
 
 /// How a query finds rows: by conditions on the key or on one indexed path.
 struct Lookup {
-  int column = kPlace;
+  int column = kKey;
   std::vector<Condition> conditions;  ///< One equality, or any number of bounds.
   bool ordered = false;               ///< Rows must come in the order of the column.
   bool backwards = false;
@@ -37,19 +38,19 @@ struct Lookup {
 struct Table : sqlite3_vtab {
   engine::ChannelRef channel;
   const types::Type* type = nullptr;
-  Moment* moment = nullptr;
+  QueryContext* context = nullptr;
   std::vector<std::string> paths;
-  int indexed = 0;  ///< So many of the paths, from the first.
+  int indexed = 0;  ///< The number of leading `paths` that have an index.
   std::deque<Lookup> lookups;
   const std::string& path(int column) const {
     return paths[static_cast<size_t>(column - kIndexed)];
   }
-  /// Of the key, or of a path.
+  /// Returns the name of the key column or of a path column.
   std::string name(int column) const {
-    return std::string(column == kPlace ? type->place_word() : path(column));
+    return std::string(column == kKey ? type->place_word() : path(column));
   }
   bool has_index(int column) const { return column >= kIndexed && column < kIndexed + indexed; }
-  /// Rows are in the order of the names that clients know.
+  /// Whether the store orders the rows by the keys that clients see.
   bool in_order() const { return type->place_name("x") == "x"; }
 };
 
@@ -58,27 +59,27 @@ struct Cursor : sqlite3_vtab_cursor {
     std::string place;
     types::VisibleValue shown;
   };
-  /// Rows of the store, one range after the other.
+  /// A key range of the store that is still to be scanned.
   struct Range {
-    types::Space space = types::Space::state;  ///< Or the index of a path.
+    types::Space space = types::Space::state;  ///< Space::index for a scan of a path's index.
     Bytes from, until;
-    bool lacking = false;  ///< Only documents that have nothing at the path.
+    bool without_value = false;  ///< Return only the documents that have no value at `path`.
   };
   std::deque<Range> ranges;
-  std::string path;      ///< That is indexed, where rows are looked for by one.
-  bool ordered = false;  ///< By what is there.
+  std::string path;      ///< The indexed path, if the scan uses one.
+  bool ordered = false;  ///< Rows must be sorted by the scanned column.
   bool backwards = false;
   std::vector<Row> rows;
   size_t at = 0;
 
   const Table& table() const { return *static_cast<const Table*>(pVtab); }
-  Result<void> read_some(const engine::StateView& state);
+  Result<void> read_batch(const engine::StateView& state);
   Result<void> sort(size_t from);
-  int go_on();
+  int fill();
 };
 
-/// Some of the next rows, as far as clients see them.
-Result<void> Cursor::read_some(const engine::StateView& state) {
+/// Reads the next batch of the first range, and appends the rows that are visible to clients.
+Result<void> Cursor::read_batch(const engine::StateView& state) {
   const Table& its = table();
   Range& range = ranges.front();
   const bool indexed = range.space == types::Space::index;
@@ -89,11 +90,12 @@ Result<void> Cursor::read_some(const engine::StateView& state) {
   size_t bytes = 0;
   bool all = true, too_many = false;
   const auto visit = [&](BytesView key, BytesView value) {
-    // Those that a row cannot tell apart have to be put in order together.
+    // An index key may hold a rounded value. Entries with the same rounded value must be read in
+    // one batch, so that they can be sorted by their exact values.
     const bool together = indexed && ordered && !stored.empty() && types::doc_index_rounds(key) &&
                           value_of(key) == value_of(stored.back().first);
-    all = together || (stored.size() < kRowsAhead && bytes < kBytesAhead);
-    too_many = together && bytes > kTogetherMax;
+    all = together || (stored.size() < kBatchRows && bytes < kBatchBytes);
+    too_many = together && bytes > kSortBytesMax;
     if (!all || too_many) return false;
     bytes += key.size() + value.size() + kRowBytes;
     stored.push_back({Bytes(key), Bytes(value)});
@@ -102,17 +104,18 @@ Result<void> Cursor::read_some(const engine::StateView& state) {
   if (range.until.empty() || range.from < range.until)
     PTWOP_CHECK(state.scan(range.space, range.from, range.until, backwards, visit));
   const Error larger =
-      fail(Code::too_large, "Documents that have nearly the same at " + path +
-                                " need more than 64 MiB: ask without their order.");
+      fail(Code::too_large, "Sorting the documents with nearly equal values at " + path +
+                                " needs more than 64 MiB. Remove the ORDER BY.");
   if (too_many) return larger;
   bytes = 0;
-  std::optional<size_t> run;  // of rows to be put in order
+  std::optional<size_t> run;  // start of the rows that still need sorting
   for (size_t i = 0; i < stored.size(); ++i) {
     auto& [key, value] = stored[i];
     const bool rounds = indexed && ordered && types::doc_index_rounds(key);
-    const bool goes_on = rounds && i > 0 && value_of(key) == value_of(stored[i - 1].first);
-    if (!goes_on && run) PTWOP_CHECK(sort(*std::exchange(run, {})));
-    if (!goes_on && bytes >= kBytesAhead) {  // what a document has is not all in its row
+    const bool continues = rounds && i > 0 && value_of(key) == value_of(stored[i - 1].first);
+    if (!continues && run) PTWOP_CHECK(sort(*std::exchange(run, {})));
+    // Documents can be far larger than their index entries.
+    if (!continues && bytes >= kBatchBytes) {
       all = false;
       break;
     }
@@ -126,11 +129,11 @@ Result<void> Cursor::read_some(const engine::StateView& state) {
       if (!document) return types::corrupt_state("doc");
       value = std::move(*document);
     }
-    PTWOP_TRY(auto shown, its.type->show(state, row, value, its.moment->wall_ms));
+    PTWOP_TRY(auto shown, its.type->show(state, row, value, its.context->wall_ms));
     if (!shown) continue;
     bytes += shown->value.size() + kRowBytes;
-    if (bytes > kTogetherMax) return larger;
-    if (range.lacking) {
+    if (bytes > kSortBytesMax) return larger;
+    if (range.without_value) {
       PTWOP_TRY(const types::Cell cell, types::doc_cell(shown->value, path));
       if (cell != types::Cell()) continue;
     }
@@ -141,7 +144,7 @@ Result<void> Cursor::read_some(const engine::StateView& state) {
   return {};
 }
 
-/// The rows from this one on.
+/// Sorts the buffered rows from index `from` on by their value at `path`.
 Result<void> Cursor::sort(size_t from) {
   std::vector<std::pair<types::Cell, Row>> run;
   for (size_t i = from; i < rows.size(); ++i) {
@@ -155,19 +158,19 @@ Result<void> Cursor::sort(size_t from) {
   return {};
 }
 
-/// To the next row that clients see, if there is one.
-int Cursor::go_on() {
+/// Refills the buffer if the cursor has passed its end. It stays empty at the end of the scan.
+int Cursor::fill() {
   if (at < rows.size()) return SQLITE_OK;
   rows.clear();
   at = 0;
-  Moment& moment = *table().moment;
+  QueryContext& context = *table().context;
   const engine::ChannelView& channel = *table().channel;
-  const engine::StateView state(*moment.store, channel.number, engine::ReadMode::any,
-                                engine::first_shown(channel, moment.wall_ms));
+  const engine::StateView state(*context.store, channel.number, engine::ReadMode::any,
+                                engine::first_shown(channel, context.wall_ms));
   while (rows.empty() && !ranges.empty()) {
-    if (moment.late()) return SQLITE_INTERRUPT;
-    if (const auto read = read_some(state); !read) {
-      moment.failed = read.error();
+    if (context.late()) return SQLITE_INTERRUPT;
+    if (const auto read = read_batch(state); !read) {
+      context.failed = read.error();
       return SQLITE_ERROR;
     }
   }
@@ -176,7 +179,7 @@ int Cursor::go_on() {
 
 struct Aux {
   engine::ChannelRef channel;
-  Moment* moment;
+  QueryContext* context;
   std::vector<UnindexedPath> paths;
 };
 
@@ -185,10 +188,10 @@ int connect(sqlite3* connection, void* aux, int, const char* const*, sqlite3_vta
   auto table = std::make_unique<Table>();
   table->channel = its.channel;
   table->type = its.channel->type.load();
-  table->moment = its.moment;
-  auto indexed = types::doc_indexed(engine::StateView(*its.moment->store, its.channel->number));
+  table->context = its.context;
+  auto indexed = types::doc_indexed(engine::StateView(*its.context->store, its.channel->number));
   if (!indexed) {
-    its.moment->failed = indexed.error();
+    its.context->failed = indexed.error();
     return SQLITE_ERROR;
   }
   table->paths = std::move(*indexed);
@@ -215,18 +218,18 @@ Lookup lookup_by(const Table& table, int column, sqlite3_index_info* info) {
   Lookup lookup{.column = column};
   for (int i = 0; i < info->nConstraint; ++i) {
     if (info->aConstraint[i].iColumn != column) continue;
-    auto condition = Condition::offered(info, i, table.name(column), table.moment->text);
+    auto condition = Condition::offered(info, i, table.name(column), table.context->text);
     if (!condition || condition->collation != "binary") continue;
     if (condition->is_equality()) return {.column = column, .conditions = {std::move(*condition)}};
-    if (column != kPlace || table.in_order()) lookup.conditions.push_back(std::move(*condition));
+    if (column != kKey || table.in_order()) lookup.conditions.push_back(std::move(*condition));
   }
   return lookup;
 }
 
 int best_index(sqlite3_vtab* vtab, sqlite3_index_info* info) {
   Table& table = *static_cast<Table*>(vtab);
-  // The first column that is to equal something, else the first that has any bound.
-  Lookup lookup = lookup_by(table, kPlace, info);
+  // Use the first column with an equality condition, or else the first with any bound.
+  Lookup lookup = lookup_by(table, kKey, info);
   for (int column = kIndexed; table.has_index(column) && !lookup.by_equality(); ++column)
     if (Lookup other = lookup_by(table, column, info);
         lookup.conditions.empty() || other.by_equality())
@@ -235,12 +238,12 @@ int best_index(sqlite3_vtab* vtab, sqlite3_index_info* info) {
   for (const Condition& condition : lookup.conditions) condition.request(info, ++argument);
   const bool bounded = argument > 0, equal = lookup.by_equality();
   const int order = info->nOrderBy == 1 ? info->aOrderBy[0].iColumn : -1;
-  if (!bounded) lookup.column = table.has_index(order) ? order : +kPlace;
-  const bool by_key = lookup.column == kPlace;
+  if (!bounded) lookup.column = table.has_index(order) ? order : +kKey;
+  const bool by_key = lookup.column == kKey;
   lookup.ordered = order == lookup.column && (!by_key || table.in_order());
   lookup.backwards = lookup.ordered && info->aOrderBy[0].desc;
   info->orderByConsumed = lookup.ordered;
-  const int each = by_key ? 1 : 20;  // documents that have one value there
+  const int each = by_key ? 1 : 20;  // estimated documents per indexed value
   const int values = equal && lookup.conditions[0].is_list ? 25 : 1;  // as SQLite guesses
   info->estimatedRows = equal ? each * values : bounded ? 10'000 : 1'000'000;
   info->estimatedCost = static_cast<double>(info->estimatedRows);
@@ -268,7 +271,7 @@ int filter(sqlite3_vtab_cursor* base, int number, const char*, int, sqlite3_valu
   Cursor& cursor = *static_cast<Cursor*>(base);
   const Table& table = cursor.table();
   const Lookup& lookup = table.lookups[static_cast<size_t>(number)];
-  const bool by_key = lookup.column == kPlace;
+  const bool by_key = lookup.column == kKey;
   cursor.ranges.clear();
   cursor.rows.clear();
   cursor.at = 0;
@@ -286,18 +289,18 @@ int filter(sqlite3_vtab_cursor* base, int number, const char*, int, sqlite3_valu
     ranges = intersection(ranges, std::move(matching));
   }
   // Documents without a value at the path are not in its index, and sort first.
-  if (!by_key && lookup.conditions.empty()) cursor.ranges.push_back({.lacking = true});
+  if (!by_key && lookup.conditions.empty()) cursor.ranges.push_back({.without_value = true});
   for (auto& [from, until] : ranges)
     cursor.ranges.push_back(
         {by_key ? types::Space::state : types::Space::index, std::move(from), std::move(until)});
   if (cursor.backwards) std::ranges::reverse(cursor.ranges);
-  return cursor.go_on();
+  return cursor.fill();
 }
 
 int next(sqlite3_vtab_cursor* base) {
   Cursor& cursor = *static_cast<Cursor*>(base);
   ++cursor.at;
-  return cursor.go_on();
+  return cursor.fill();
 }
 
 int eof(sqlite3_vtab_cursor* base) {
@@ -305,23 +308,23 @@ int eof(sqlite3_vtab_cursor* base) {
   return cursor.at >= cursor.rows.size();
 }
 
-void give(sqlite3_context* to, std::string_view text) {
+void set_text_result(sqlite3_context* to, std::string_view text) {
   sqlite3_result_text64(to, text.data(), text.size(), SQLITE_TRANSIENT, SQLITE_UTF8);
 }
 
 int column(sqlite3_vtab_cursor* base, sqlite3_context* to, int which) {
   const Cursor& cursor = *static_cast<Cursor*>(base);
   const auto& [place, shown] = cursor.rows[cursor.at];
-  if (which == kPlace) {
-    give(to, place);
+  if (which == kKey) {
+    set_text_result(to, place);
   } else if (which == kValue && cursor.table().type->is_sum()) {
     sqlite3_result_int64(to, ipld::CborReader(shown.value).integer());
   } else if (which == kValue) {
     std::string json;
     if (!ipld::append_json_from_cbor(json, shown.value)) return SQLITE_ERROR;
-    give(to, json);
+    set_text_result(to, json);
   } else if (which == kWriter && shown.writer) {
-    give(to, access::did_from(*shown.writer));
+    set_text_result(to, access::did_from(*shown.writer));
   } else if (which == kTime && shown.writer) {
     sqlite3_result_int64(to, static_cast<sqlite3_int64>(shown.time_ms));
   } else if (which >= kIndexed) {
@@ -329,19 +332,21 @@ int column(sqlite3_vtab_cursor* base, sqlite3_context* to, int which) {
     if (!cell) return SQLITE_ERROR;
     if (const auto* whole = std::get_if<int64_t>(&*cell)) sqlite3_result_int64(to, *whole);
     if (const auto* real = std::get_if<double>(&*cell)) sqlite3_result_double(to, *real);
-    if (const auto* text = std::get_if<std::string>(&*cell)) give(to, *text);
+    if (const auto* text = std::get_if<std::string>(&*cell)) set_text_result(to, *text);
   }
   return SQLITE_OK;
 }
 
-/// Where a question has an OR, SQLite tells rows that it found twice by this.
+/// Returns a hash of the key as the rowid. SQLite uses it to drop rows that several branches of an
+/// OR find.
 int row_number(sqlite3_vtab_cursor* base, sqlite3_int64* out) {
   const Cursor& cursor = *static_cast<Cursor*>(base);
   *out = static_cast<sqlite3_int64>(read_be64(ipld::sha256(cursor.rows[cursor.at].place)));
   return SQLITE_OK;
 }
 
-/// Without xCreate: the table is there, and no other of its kind can be made.
+/// There is no xCreate, so the table exists under the module's name, and CREATE VIRTUAL TABLE
+/// cannot use the module.
 const sqlite3_module kModule = [] {
   sqlite3_module module{};
   module.xConnect = connect;
@@ -367,10 +372,10 @@ std::string columns_of(const types::Type& type, const std::vector<std::string>& 
 }
 
 void add_table(sqlite3* connection, const std::string& name, const engine::ChannelRef& channel,
-               Moment& moment, std::vector<UnindexedPath> paths) {
-  moment.without_rowid.insert(name);
+               QueryContext& context, std::vector<UnindexedPath> paths) {
+  context.without_rowid.insert(name);
   sqlite3_create_module_v2(connection, name.c_str(), &kModule,
-                           new Aux{channel, &moment, std::move(paths)},
+                           new Aux{channel, &context, std::move(paths)},
                            [](void* aux) { delete static_cast<Aux*>(aux); });
 }
 

@@ -1,5 +1,5 @@
-// A channel as a table of SQLite's (https://sqlite.org/vtab.html). Internal to this room, like all
-// of SQLite.
+// Exposes a channel as a SQLite virtual table (https://sqlite.org/vtab.html). Internal to this
+// module.
 #pragma once
 #include <sqlite3.h>
 
@@ -14,29 +14,32 @@
 #include "query/sql_text.h"
 
 namespace ptwop::sqldb {
-class Elsewhere;
+class Forwarding;
 }
 
 namespace ptwop::sqldb {
-class Elsewhere;
+class Forwarding;
 }
 
 namespace ptwop::query {
 
-/// What the tables of one question share.
-struct Moment {
+/// The state that all virtual tables of one query share.
+struct QueryContext {
   std::shared_ptr<const engine::StoreReader> store;
   const Clock& clock;
   uint64_t wall_ms = 0;
-  const sqldb::Elsewhere* elsewhere = nullptr;  ///< For what is not here; null: that is left out.
-  bool stale = true;                     ///< Of that what is applied where it is will do.
-  uint64_t until_ms = 0;                 ///< mono
-  std::function<bool()> late;            ///< It is to give up.
-  std::optional<Error> failed;           ///< What a table could not read.
+  /// Reaches remote partitions. If null, they are left out.
+  const sqldb::Forwarding* forwarding = nullptr;
+  bool stale = true;           ///< Read remote partitions without a read barrier.
+  uint64_t until_ms = 0;       ///< Deadline on the monotonic clock.
+  std::function<bool()> late;  ///< Returns true if the query must abort.
+  /// The error behind a failure that SQLite knows only as a result code.
+  std::optional<Error> failed;
   SqlText text;
   std::set<std::string> without_rowid;  ///< Tables whose rowid the query must not read.
   bool reads_rowid = false;
-  bool trusted = false;  ///< The statement that runs is our own: the authorizer allows it.
+  /// Set while an internal statement runs, which the authorizer must allow.
+  bool trusted = false;
 };
 
 /// A column of a `doc` channel that is computed from each document.
@@ -45,12 +48,13 @@ struct UnindexedPath {
   bool hidden = false;  ///< Left out of `*`.
 };
 
-/// The columns of a channel's table, as in CREATE TABLE. `indexed`: types::doc_indexed.
+/// Returns the columns of a channel's table, as in CREATE TABLE. `indexed` holds the indexed paths
+/// (types::doc_indexed).
 std::string columns_of(const types::Type& type, const std::vector<std::string>& indexed);
 
-/// From now on the connection has the channel as a table of that name, in place of an earlier one.
-/// `moment` outlives it.
+/// Registers the channel as the virtual table `name`, replacing any earlier one of that name.
+/// `context` must outlive the connection.
 void add_table(sqlite3* connection, const std::string& name, const engine::ChannelRef& channel,
-               Moment& moment, std::vector<UnindexedPath> paths = {});
+               QueryContext& context, std::vector<UnindexedPath> paths = {});
 
 }  // namespace ptwop::query

@@ -19,14 +19,15 @@ namespace ptwop::query {
 inline constexpr std::string_view kAfterNumericText = ":";
 
 struct Condition {
-  int index = 0;  ///< In sqlite3_index_info::aConstraint.
+  int index = 0;  ///< Index into sqlite3_index_info::aConstraint.
   int column = 0;
   std::string_view comparison;  ///< =, <, <=, > or >=
   std::string collation;        ///< In lower case.
   bool is_list = false;         ///< IN: the operand holds all values.
   bool is_literal = false;
 
-  /// In xBestIndex: nothing if the constraint cannot be used. `column`: the name of its column.
+  /// For xBestIndex: converts constraint `index`, or returns nullopt if it cannot be used. `column`
+  /// is the name of the constrained column.
   static std::optional<Condition> offered(sqlite3_index_info* info, int index,
                                           const std::string& column, const SqlText& query);
   /// In xBestIndex: requests the operand as xFilter's argument number `argument`, from 1.

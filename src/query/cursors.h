@@ -5,7 +5,7 @@
 #include <mutex>
 #include <string>
 
-#include "query/question.h"
+#include "query/query.h"
 #include "sqldb/task.h"
 
 namespace ptwop::query {
@@ -29,7 +29,7 @@ class Cursors {
   struct Entry {
     std::string owner;
     std::unique_ptr<OpenQuery> query;
-    uint64_t expires_ms = 0;  ///< mono
+    uint64_t expires_ms = 0;  ///< On the monotonic clock.
     uint64_t sequence = 0;
   };
   void close_expired();

@@ -9,10 +9,11 @@
 namespace ptwop::query {
 namespace {
 
-/// Orders upper limits.
+/// Compares two upper limits, of which an empty one is the largest.
 bool ends_before(const Bytes& a, const Bytes& b) { return !a.empty() && (b.empty() || a < b); }
 
-/// `equal`: the keys that equal the condition's value.
+/// Returns the part of `all` that may satisfy the condition. `equal` holds the keys that equal the
+/// condition's value.
 KeyRange range_for(const Condition& condition, KeyRange equal, const KeyRange& all) {
   if (condition.is_equality()) return equal;
   return condition.is_lower_bound() ? KeyRange{equal.from, all.until}

@@ -16,13 +16,14 @@ using KeyRanges = std::vector<KeyRange>;
 /// Appends the ranges of the state for one value of a condition on the key column.
 void add_key_ranges(KeyRanges& ranges, const types::Type& type, const Condition& condition,
                     sqlite3_value* value);
-/// The whole index of a path.
+/// Returns the range that covers the whole index of a path.
 KeyRange index_range(std::string_view path);
 /// Appends the ranges of that index for one value of a condition on the path.
 void add_index_ranges(KeyRanges& ranges, std::string_view path, const Condition& condition,
                       sqlite3_value* value);
 
-/// The keys that are in both. `sorted` and the result are in order and free of overlaps.
+/// Returns the keys that are in both sets of ranges. `sorted` must be sorted and free of overlaps,
+/// and so is the result.
 KeyRanges intersection(const KeyRanges& sorted, KeyRanges others);
 
 }  // namespace ptwop::query

@@ -1,5 +1,5 @@
-// A table of a `sql` channel's databases (its partitions) as one of SQLite's, which asks each of
-// them for the rows that it wants. Internal to this room.
+// A SQLite virtual table that combines one table from all partitions of a `sql` channel. It passes
+// the query's conditions on to each partition. Internal to this module.
 #pragma once
 #include <sqlite3.h>
 
@@ -14,16 +14,19 @@ namespace ptwop::query {
 
 class Partitions;
 
-struct TableInAll {
+struct PartitionedTable {
   Partitions* partitions;
   std::string table;
-  std::vector<sqldb::Kind> kinds;
-  std::vector<std::pair<std::string, size_t>> places;  ///< Partitions that have it, and its kind.
-  std::vector<sqldb::Kind::Column> columns;            ///< Of all kinds.
-  std::set<std::string> looked_up;                     ///< Those that have an index.
+  std::vector<sqldb::TableKind> kinds;
+  /// The partitions that have the table, sorted, each with its index into `kinds`.
+  std::vector<std::pair<std::string, size_t>> sources;
+  std::vector<sqldb::TableKind::Column> columns;  ///< The union of the columns of all `kinds`.
+  std::set<std::string>
+      indexed_columns;  ///< The columns that come first in an index, in lower case.
 };
 
-/// From now on the connection has it, under this name.
-void add_table(sqlite3* connection, const std::string& name, std::unique_ptr<TableInAll> table);
+/// Registers `table` with the connection as the virtual table `name`.
+void add_table(sqlite3* connection, const std::string& name,
+               std::unique_ptr<PartitionedTable> table);
 
 }  // namespace ptwop::query

@@ -1,6 +1,5 @@
-// The databases of a `sql` channel (its partitions) as the tables of one question see them: each
-// over a connection of its own, or by the daemon that has one which is not here. Internal to this
-// room.
+// One query's access to the partitions of a `sql` channel. A local partition is read through its
+// own SQLite connection, and a remote one through a daemon that holds it. Internal to this module.
 #pragma once
 #include <functional>
 #include <map>
@@ -18,46 +17,49 @@ namespace ptwop::query {
 
 class Partitions {
  public:
-  /// Their tables have a column `partition` more, in front. `hidden`: `*` is without it.
-  Partitions(engine::ChannelRef channel, bool hidden, Moment& moment)
-      : channel_(std::move(channel)), hidden_(hidden), moment_(moment) {}
+  /// Each table gets an extra first column, `partition`. If `hidden`, `SELECT *` leaves it out.
+  Partitions(engine::ChannelRef channel, bool hidden, QueryContext& context)
+      : channel_(std::move(channel)), hidden_(hidden), context_(context) {}
   Partitions(const Partitions&) = delete;
   Partitions& operator=(const Partitions&) = delete;
 
-  /// From now on the connection has this table, under `name`. False: there is none. This outlives
-  /// the connection.
+  /// Registers `table` of all partitions as the virtual table `name`. Returns false if no partition
+  /// has the table. This object must outlive the connection.
   Result<bool> add_table(sqlite3* connection, const std::string& name, const std::string& table);
 
-  /// Where a table is not what it is in most partitions:
-  /// `{"table":…,"columns":[…]|null,"partitions":[…],"count":n}`, with commas between.
+  /// Lists the partitions in which a table differs from its most common definition, as
+  /// comma-separated `{"table":…,"columns":[…]|null,"partitions":[…],"count":n}` objects.
   const std::string& differences() const { return differences_; }
 
-  /// Passes the moment's current deadline on to requests to other daemons.
-  void renew_deadline() { far_.until_ms = moment_.until_ms; }
+  /// Applies the context's current deadline to later requests to other daemons.
+  void renew_deadline() { remote_.until_ms = context_.until_ms; }
 
   bool hidden() const { return hidden_; }
-  Moment& moment() const { return moment_; }
-  bool is_here(const std::string& partition) const { return !elsewhere_.contains(partition); }
-  /// Which this gives there, each of so many columns.
+  QueryContext& context() const { return context_; }
+  bool is_local(const std::string& partition) const { return !remote_names_.contains(partition); }
+  /// Prepares `sql` on one partition. `columns` is the number of its result columns.
   Result<std::unique_ptr<Rows>> rows(const std::string& partition, std::string sql, size_t columns);
 
  private:
-  /// `looked_up`: columns by which it finds rows at once, where it is elsewhere.
+  /// Receives a table's definition in one partition. `indexed_columns` is filled for remote
+  /// partitions only.
   using UseKind =
-      std::function<void(const std::string& partition, const std::optional<sqldb::Kind>& kind,
-                         const std::set<std::string>& looked_up)>;
+      std::function<void(const std::string& partition, const std::optional<sqldb::TableKind>& kind,
+                         const std::set<std::string>& indexed_columns)>;
   Result<void> each_kind(const std::string& table, const UseKind& use);
   Result<void> find_all();
-  /// For as long as somebody asks it, it is open once.
+  /// Returns a connection to a local partition. Concurrent users share it, and the last one closes
+  /// it.
   Result<std::shared_ptr<sql::Connection>> open(const std::string& partition);
 
   const engine::ChannelRef channel_;
   const bool hidden_;
-  Moment& moment_;
-  const sql::Bounds bounds_{0, 0, UINT64_MAX, moment_.late};
-  sqldb::Far far_{moment_.elsewhere, channel_, moment_.stale, moment_.until_ms, moment_.late};
-  std::vector<std::string> names_;   ///< Of all, in order; empty: not looked for yet.
-  std::set<std::string> elsewhere_;  ///< Of these.
+  QueryContext& context_;
+  const sql::Bounds bounds_{0, 0, UINT64_MAX, context_.late};
+  sqldb::RemotePartitions remote_{context_.forwarding, channel_, context_.stale, context_.until_ms,
+                                  context_.late};
+  std::vector<std::string> names_;      ///< All partitions, sorted; empty until find_all().
+  std::set<std::string> remote_names_;  ///< The remote ones among `names_`.
   std::map<std::string, std::weak_ptr<sql::Connection>> open_;
   std::string differences_;
 };

@@ -18,7 +18,7 @@ bool has_column_name(const std::vector<std::string>& names, const std::string& n
 }  // namespace
 
 Result<void> PathColumns::note_table(const std::string& name, const engine::ChannelRef& channel) {
-  PTWOP_TRY(auto indexed, types::doc_indexed(engine::StateView(*moment_.store, channel->number)));
+  PTWOP_TRY(auto indexed, types::doc_indexed(engine::StateView(*context_.store, channel->number)));
   tables_[name] = {channel, std::move(indexed), {}};
   return {};
 }
@@ -40,7 +40,7 @@ void PathColumns::declare(sqlite3* connection, const std::vector<std::string>& p
     for (const std::string& path : paths)
       if (!has_column_name(table.indexed, path))
         columns.push_back({path, !all_visible && !table.read.contains(path)});
-    add_table(connection, name, table.channel, moment_, std::move(columns));
+    add_table(connection, name, table.channel, context_, std::move(columns));
     table.read.clear();
   }
 }
@@ -49,24 +49,24 @@ void PathColumns::declare(sqlite3* connection, const std::vector<std::string>& p
 Result<bool> PathColumns::has_values(sqlite3* connection, const std::string& path) {
   declare(connection, {path}, true);
   for (const auto& [name, table] : tables_) {
-    if (moment_.late()) return sql::said(nullptr, SQLITE_INTERRUPT);
+    if (context_.late()) return sql::sqlite_error(nullptr, SQLITE_INTERRUPT);
     const std::string search = fmt::format("SELECT 1 FROM {} AS t WHERE t.{} IS NOT NULL",
                                            sql::quoted(name), sql::quoted(path));
     PTWOP_TRY(const sql::Statement statement, sql::prepare(connection, search));
     const int code = sqlite3_step(statement.get());
     if (code == SQLITE_ROW) return true;
-    if (code != SQLITE_DONE) return sql::said(connection, code);
+    if (code != SQLITE_DONE) return sql::sqlite_error(connection, code);
   }
   return false;
 }
 
-/// Leaves out the names that are meant as strings.
+/// Returns the paths that the query names, without the quoted names that are meant as strings.
 Result<std::vector<std::string>> PathColumns::named_paths(sqlite3* connection) {
   std::vector<std::string> paths;
   std::multimap<std::string, std::string> spellings;  // by their lower case
   for (const auto& [name, table] : tables_)
     for (const std::string& path : table.indexed) spellings.emplace(lower(path), path);
-  for (const auto& [path, may_be_string] : moment_.text.paths) {
+  for (const auto& [path, may_be_string] : context_.text.paths) {
     if (may_be_string && !is_indexed(path)) {
       PTWOP_TRY(const bool exists, has_values(connection, path));
       if (!exists) continue;
@@ -85,11 +85,11 @@ Result<std::vector<std::string>> PathColumns::named_paths(sqlite3* connection) {
 
 Result<sql::Statement> PathColumns::prepare(sqlite3* connection, std::string_view sql) {
   PTWOP_TRY(auto paths, named_paths(connection));
-  const SqlText& text = moment_.text;
+  const SqlText& text = context_.text;
   for (auto& [name, table] : tables_) table.read.clear();
   declare(connection, paths, text.has_nested_star);
   auto statement = sql::prepare(connection, sql);
-  if (!statement && !moment_.failed) {
+  if (!statement && !context_.failed) {
     // In a join, an unqualified path is not ambiguous if only one of the tables has it indexed.
     std::erase_if(paths, [this](const std::string& path) { return is_indexed(path); });
     for (auto& [name, table] : tables_) table.read.clear();

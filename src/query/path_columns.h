@@ -14,7 +14,7 @@ namespace ptwop::query {
 
 class PathColumns {
  public:
-  explicit PathColumns(Moment& moment) : moment_(moment) {}
+  explicit PathColumns(QueryContext& context) : context_(context) {}
 
   /// Records a `doc` channel that the connection has as the table `name`.
   Result<void> note_table(const std::string& name, const engine::ChannelRef& channel);
@@ -22,7 +22,7 @@ class PathColumns {
   void note_read(const std::string& table, const std::string& column);
 
   /// Whether the query has both paths and tables for them.
-  bool needed() const { return !tables_.empty() && !moment_.text.paths.empty(); }
+  bool needed() const { return !tables_.empty() && !context_.text.paths.empty(); }
   /// Declares the tables again with the paths as columns, and prepares the query. No statement of
   /// the connection may be open.
   Result<sql::Statement> prepare(sqlite3* connection, std::string_view sql);
@@ -39,7 +39,7 @@ class PathColumns {
   /// A path is left out of `*` unless `all_visible`, or the last statement read it in that table.
   void declare(sqlite3* connection, const std::vector<std::string>& paths, bool all_visible);
 
-  Moment& moment_;
+  QueryContext& context_;
   std::map<std::string, DocTable> tables_;
 };
 

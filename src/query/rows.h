@@ -1,5 +1,5 @@
-// The rows of a question to one partition: of one that is here, or from the daemon that has it
-// (served_rows.h). Internal to this room.
+// Iterates over the result of a query on one partition, which is local or served by another daemon
+// (sqldb/served_rows.h). Internal to this module.
 #pragma once
 #include <memory>
 #include <optional>
@@ -12,23 +12,23 @@
 
 namespace ptwop::query {
 
-/// Of those who can be reached.
-Error nobody_has(const std::string& partition);
+/// The no_majority error for a partition none of whose holders is reachable.
+Error partition_unreachable(const std::string& partition);
 
 class Rows {
  public:
   virtual ~Rows() = default;
-  /// Asks, or asks again.
+  /// Starts or restarts the query with these arguments.
   virtual Result<void> begin(const std::vector<sqlite3_value*>& args) = 0;
-  /// To the next one. False: there is none.
+  /// Advances to the next row. Returns false at the end.
   virtual Result<bool> next() = 0;
-  /// Of that row, until the next one.
+  /// Returns a column of the current row. The value is valid until the next call of next().
   virtual sqldb::Value value(int column) const = 0;
 };
 
-class RowsHere final : public Rows {
+class LocalRows final : public Rows {
  public:
-  RowsHere(std::shared_ptr<sql::Connection> connection, sql::Statement statement)
+  LocalRows(std::shared_ptr<sql::Connection> connection, sql::Statement statement)
       : connection_(std::move(connection)), statement_(std::move(statement)) {}
   Result<void> begin(const std::vector<sqlite3_value*>& args) override;
   Result<bool> next() override;
@@ -38,15 +38,16 @@ class RowsHere final : public Rows {
 
  private:
   const std::shared_ptr<sql::Connection> connection_;
-  const sql::Statement statement_;  ///< Ends before the connection.
+  const sql::Statement statement_;  ///< Must be destroyed before `connection_`.
 };
 
-/// On a thread that may wait for them.
-class RowsElsewhere final : public Rows {
+/// Rows of a remote partition. next() blocks while it waits for a page.
+class RemoteRows final : public Rows {
  public:
-  /// `columns`: so many values has each row.
-  RowsElsewhere(const sqldb::Far& far, std::string partition, std::string sql, size_t columns)
-      : far_(far), partition_(std::move(partition)), sql_(std::move(sql)), values_(columns) {}
+  /// `columns` is the number of values in each row.
+  RemoteRows(const sqldb::RemotePartitions& remote, std::string partition, std::string sql,
+             size_t columns)
+      : remote_(remote), partition_(std::move(partition)), sql_(std::move(sql)), values_(columns) {}
   Result<void> begin(const std::vector<sqlite3_value*>& args) override;
   Result<bool> next() override;
   sqldb::Value value(int column) const override { return values_[static_cast<size_t>(column)]; }
@@ -54,14 +55,14 @@ class RowsElsewhere final : public Rows {
  private:
   Result<void> take_page();
 
-  const sqldb::Far& far_;
+  const sqldb::RemotePartitions& remote_;
   const std::string partition_, sql_;
-  sqldb::Elsewhere::Waiting waiting_;  ///< For a page.
-  uint64_t next_ = 0;           ///< The one after that; 0: there is none.
+  sqldb::Forwarding::PendingResponse pending_;  ///< The page request in flight, if any.
+  uint64_t next_ = 0;  ///< The cursor for the next page; 0 after the last page.
   list::PublicKey from_;
   Bytes page_;
-  std::optional<ipld::CborReader> rest_;  ///< Of the page.
-  size_t left_ = 0;                       ///< Its rows.
+  std::optional<ipld::CborReader> rest_;  ///< The unread part of `page_`.
+  size_t left_ = 0;                       ///< Rows remaining in `page_`.
   std::vector<sqldb::Value> values_;
 };
 

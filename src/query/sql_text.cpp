@@ -30,7 +30,7 @@ struct SqlToken {
   bool precedes_condition() const {
     return is({"where", "and", "or", "not", "on", "having", "when", "("});
   }
-  /// Of a name or a string.
+  /// The content of a name or a string.
   std::string unquoted() const {
     std::string out;
     for (size_t i = 1; i + 1 < source.size(); ++i) {
@@ -119,7 +119,8 @@ class TokenAt {
   ptrdiff_t index_;
 };
 
-/// `name = 80`, `name IN (80, 443)`, `name IS NULL`: as a string, the same for every row.
+/// Whether the name is compared with constants, as in `name = 80`, `name IN (80, 443)` or `name IS
+/// NULL`. As a string, it would give the same result for every row.
 bool is_compared_with_constant(const TokenAt& name) {
   if (!name[-1].precedes_condition()) return false;
   TokenAt at = name.moved(name[1].is({"not"}) ? 2 : 1);
@@ -133,7 +134,7 @@ bool is_compared_with_constant(const TokenAt& name) {
 
 enum class NameUse : uint8_t { column, string, either };
 
-/// Of a name on the right of `comparison`.
+/// Decides how a name on the right of `comparison` is most likely meant.
 NameUse use_of_operand(const TokenAt& comparison, bool path) {
   const TokenAt left = comparison.moved(comparison[-1].is({"not"}) ? -2 : -1);
   const bool constant = left[0].is_literal() || (path && left[0].type == SqlToken::Type::parameter);
@@ -164,7 +165,8 @@ NameUse use_of_name(const TokenAt& name, std::string_view text) {
   return path && !operand ? NameUse::column : NameUse::either;
 }
 
-/// Not a table, such as a channel's address, and not an alias.
+/// Whether the name is in a column's position: it is not a table, such as a channel's address, and
+/// not an alias.
 bool may_be_path(const TokenAt& name, const std::string& text) {
   const bool table = (name[-1].is({"from"}) && !name[-2].is({"distinct"})) ||
                      name[-1].is({"join"}) || name[1].is({"."}) || text.starts_with("/ptwop/baf");
@@ -181,7 +183,7 @@ void note_keywords(const TokenAt& at, SqlText& out) {
 }
 
 void note_row_values(const std::vector<SqlToken>& tokens, SqlText& out) {
-  std::set<uint32_t> row_values;  // groups
+  std::set<uint32_t> row_values;  // by their `group`
   std::set<uint32_t> lists;       // groups that have a comma
   std::set<std::string> aliases;
   const auto name_of = [](const SqlToken& token) {

@@ -13,7 +13,7 @@ struct SqlText {
   /// A quoted name that is a JSON pointer, such as "/port".
   struct Path {
     std::string pointer;
-    /// It appears only where a string is as likely, as in `id = "/etc/hosts"`.
+    /// The name appears only where a string is equally plausible, as in `id = "/etc/hosts"`.
     bool may_be_string = false;
   };
   std::vector<Path> paths;  ///< Each once, in order of appearance.
@@ -22,13 +22,13 @@ struct SqlText {
   std::string strict;
 
   bool has_star = false;         ///< `SELECT *`, `table.*` or NATURAL; not `EXISTS (SELECT *`.
-  bool has_nested_star = false;  ///< One whose columns an outer query can name.
+  bool has_nested_star = false;  ///< There is a `*` whose columns an outer query can name.
   bool has_collate = false;
   bool names_partition = false;
 
   /// The names on the left of `(a, b) IN (…)`, in lower case.
   std::set<std::string> row_value_names;
-  bool renames_columns = false;  ///< Those names may stand for other columns.
+  bool renames_columns = false;  ///< `row_value_names` may be aliases of other columns.
   bool may_be_in_row_value(const std::string& column) const;
 };
 

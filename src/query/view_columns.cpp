@@ -25,7 +25,8 @@ constexpr std::string_view kColumnProbe =
 
 }  // namespace
 
-/// A hash of the partition's tables and views; empty if the name is no view.
+/// Returns a hash of the partition's table and view definitions, or nothing if `name_` is not a
+/// view.
 Result<Bytes> ViewColumns::schema_if_view(const Prepare& prepare) const {
   PTWOP_TRY(const auto rows,
             prepare(fmt::format("SELECT sql FROM sqlite_schema WHERE type IN ('table', 'view') AND "
@@ -41,7 +42,8 @@ Result<Bytes> ViewColumns::schema_if_view(const Prepare& prepare) const {
   }
 }
 
-Result<void> ViewColumns::probe(sqldb::Kind& kind, size_t first, const Prepare& prepare) const {
+Result<void> ViewColumns::probe(sqldb::TableKind& kind, size_t first,
+                                const Prepare& prepare) const {
   const size_t count = std::min(kColumnsProbedAtOnce, kind.columns.size() - first);
   std::string query;
   for (size_t i = 0; i < count; ++i) {
@@ -53,19 +55,19 @@ Result<void> ViewColumns::probe(sqldb::Kind& kind, size_t first, const Prepare& 
   PTWOP_TRY(const auto rows, prepare(std::move(query), 2 * count));
   PTWOP_CHECK(rows->begin({}));
   PTWOP_TRY(const bool found, rows->next());
-  if (!found) return sqldb::no_sense();
+  if (!found) return sqldb::malformed_response();
   for (size_t i = 0; i < count; ++i) {
-    sqldb::Kind::Column& column = kind.columns[first + i];
+    sqldb::TableKind::Column& column = kind.columns[first + i];
     const std::string_view affinity = rows->value(static_cast<int>(2 * i)).bytes;
     if (affinity != "NUM" || column.affinity != "INT")
-      column.affinity = affinity;  // they are alike
+      column.affinity = affinity;  // INT and NUM compare alike
     column.collation = rows->value(static_cast<int>(2 * i + 1)).bytes;
-    if (!column.is_valid()) return sqldb::no_sense();
+    if (!column.is_valid()) return sqldb::malformed_response();
   }
   return {};
 }
 
-Result<void> ViewColumns::complete(sqldb::Kind& kind, const Prepare& prepare) {
+Result<void> ViewColumns::complete(sqldb::TableKind& kind, const Prepare& prepare) {
   PTWOP_TRY(const Bytes schema, schema_if_view(prepare));
   if (schema.empty()) return {};
   if (const auto known = by_schema_.find(schema); known != by_schema_.end()) {

@@ -12,23 +12,24 @@
 
 namespace ptwop::query {
 
-/// For one name in all partitions of a channel.
+/// Handles one table or view name across all partitions of a channel.
 class ViewColumns {
  public:
-  /// Prepares a query with so many result columns in one partition.
+  /// Prepares a query on one partition; `columns` is the number of its result columns.
   using Prepare = std::function<Result<std::unique_ptr<Rows>>(std::string sql, size_t columns)>;
 
   explicit ViewColumns(std::string name) : name_(std::move(name)) {}
 
   /// Completes `kind` if the name is a view in that partition.
-  Result<void> complete(sqldb::Kind& kind, const Prepare& prepare);
+  Result<void> complete(sqldb::TableKind& kind, const Prepare& prepare);
 
  private:
   Result<Bytes> schema_if_view(const Prepare& prepare) const;
-  Result<void> probe(sqldb::Kind& kind, size_t first, const Prepare& prepare) const;
+  Result<void> probe(sqldb::TableKind& kind, size_t first, const Prepare& prepare) const;
 
   const std::string name_;
-  std::map<Bytes, sqldb::Kind> by_schema_;  ///< Partitions with the same schema are probed once.
+  std::map<Bytes, sqldb::TableKind>
+      by_schema_;  ///< Partitions with the same schema are probed once.
 };
 
 }  // namespace ptwop::query

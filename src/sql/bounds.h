@@ -1,4 +1,4 @@
-// What a statement may take.
+// Resource limits for one statement.
 #pragma once
 #include <cstddef>
 #include <cstdint>
@@ -8,8 +8,8 @@ namespace ptwop::sql {
 
 struct Bounds {
   size_t rows = 0, bytes = 0;
-  uint64_t until_ms = 0;         ///< mono
-  std::function<bool()> ending;  ///< It is to give up at once.
+  uint64_t until_ms = 0;         ///< Deadline on the monotonic clock.
+  std::function<bool()> ending;  ///< Returns true if the statement must abort now.
 };
 
 }  // namespace ptwop::sql

@@ -10,17 +10,19 @@
 namespace ptwop::sql {
 namespace {
 
-/// Beyond it tables are named, and beyond twice as much nothing. Every replica keeps it.
+/// Above these limits only table names are recorded, and above twice the limits nothing is. The
+/// list must be small because every replica stores it.
 constexpr size_t kRowsMax = 1000, kRowsBytesMax = 16 << 10;
 
-/// It stands for a column of which nothing is known, and SQLite refuses it.
+/// An invalid column number. Reading it fails, so the whole table is recorded as changed.
 constexpr int kNoColumn = -1;
-/// Of a table, in their order. Behind a generated column SQLite 3.40 tells values of others.
+/// Selects a table's primary-key columns in key order. A column after a generated one becomes
+/// kNoColumn, because SQLite 3.40 passes the wrong value for it to the hook.
 constexpr const char* kKeyColumns =
     "SELECT iif(cid > (SELECT min(cid) FROM pragma_table_xinfo(?1) WHERE hidden > 1), -1, cid)"
     " FROM pragma_table_xinfo(?1) WHERE pk > 0 ORDER BY pk";
 
-/// False: DAG-CBOR has no such value, or it is too large.
+/// Appends `value`. Returns false if DAG-CBOR cannot represent it, or if `out` grows too large.
 bool append_item(ipld::CborWriter& out, sqlite3_value* value) {
   const auto bytes = [&](const void* data) {
     return BytesView(static_cast<const char*>(data),
@@ -51,7 +53,8 @@ bool append_item(ipld::CborWriter& out, sqlite3_value* value) {
 
 }  // namespace
 
-ChangedRows::Noting::Noting(ChangedRows& rows, sqlite3* connection) : connection_(connection) {
+ChangedRows::Recording::Recording(ChangedRows& rows, sqlite3* connection)
+    : connection_(connection) {
   sqlite3_preupdate_hook(
       connection,
       [](void* self, sqlite3* its, int action, const char*, const char* table, sqlite3_int64 before,
@@ -61,9 +64,9 @@ ChangedRows::Noting::Noting(ChangedRows& rows, sqlite3* connection) : connection
       &rows);
 }
 
-ChangedRows::Noting::~Noting() { sqlite3_preupdate_hook(connection_, nullptr, nullptr); }
+ChangedRows::Recording::~Recording() { sqlite3_preupdate_hook(connection_, nullptr, nullptr); }
 
-void ChangedRows::learn(sqlite3* connection, const std::set<std::string>& tables) {
+void ChangedRows::load_keys(sqlite3* connection, const std::set<std::string>& tables) {
   for (const std::string& table : tables) {
     const auto [at, added] = keys_.try_emplace(table);
     if (!added) continue;
@@ -83,7 +86,8 @@ void ChangedRows::note(sqlite3* connection, int action, const std::string& table
   ++seen_;
   if (known_.contains({table, {}})) return;
   const auto key = keys_.find(table);
-  // No statement names it, so it is where a virtual one, "notes", keeps what it has: "notes_data".
+  // No statement names this table, so it is a shadow table such as "notes_data". Record its virtual
+  // table, "notes".
   if (key == keys_.end()) return add_table(table.substr(0, table.rfind('_')));
   const auto add_row = [&](int64_t rowid, auto value_of) {
     ipld::CborWriter out;
@@ -123,18 +127,18 @@ void ChangedRows::savepoint(const std::string& name) {
   savepoints_.emplace_back(lower(name), rows_.size());
 }
 
-/// The latest of this name; SQLite has found that there is one.
-size_t ChangedRows::begun(const std::string& name) const {
+/// Returns the index of the latest savepoint with this name. SQLite has checked that one exists.
+size_t ChangedRows::find_savepoint(const std::string& name) const {
   size_t at = savepoints_.size();
   while (at > 0 && savepoints_[--at].first != lower(name)) {
   }
   return at;
 }
 
-void ChangedRows::release(const std::string& name) { savepoints_.resize(begun(name)); }
+void ChangedRows::release(const std::string& name) { savepoints_.resize(find_savepoint(name)); }
 
-void ChangedRows::back_to(const std::string& name) {
-  savepoints_.resize(begun(name) + 1);
+void ChangedRows::rollback_to(const std::string& name) {
+  savepoints_.resize(find_savepoint(name) + 1);
   cut(savepoints_.back().second);
 }
 

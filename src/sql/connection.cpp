@@ -12,38 +12,41 @@
 namespace ptwop::sql {
 namespace {
 
-// FAST: what is deleted is wiped where its page is written anyway, and new pages hold nothing of
-// this process's memory.
+// secure_delete=FAST wipes deleted content on pages that are written anyway, and keeps this
+// process's memory out of new pages.
 constexpr const char* kSettings =
     "PRAGMA cell_size_check=ON;"
     "PRAGMA secure_delete=FAST;"
     "PRAGMA synchronous=OFF;"
     "PRAGMA cache_size=-2000;"
     "PRAGMA locking_mode=NORMAL;"
-    "PRAGMA temp_store=FILE;"  // both in our memory, where their room is counted
+    "PRAGMA temp_store=FILE;"  // these files are in memory (files.h), with a size limit
     "PRAGMA journal_mode=DELETE";
 
-/// Who only reads need not look whether what is in memory still holds: begin() is told.
-constexpr const char* kKept = "PRAGMA locking_mode=EXCLUSIVE";
+/// Keeps a read-only connection from revalidating its cache for each transaction. The caller of
+/// begin() reports whether the pages have changed.
+constexpr const char* kKeepCache = "PRAGMA locking_mode=EXCLUSIVE";
 
-/// Nothing moves by itself, but who deletes much can have the database shrink in steps.
+/// Incremental vacuum moves no pages by itself, but lets a client shrink the database in steps.
 constexpr const char* kNewDatabase = "PRAGMA page_size=4096; PRAGMA auto_vacuum=INCREMENTAL";
 
-/// SQLite would adapt to other pages, and to a WAL, of which there is none.
+/// Rejects a header with another page size or with WAL mode. SQLite would accept both, but the
+/// overlay supports neither.
 Result<void> check_header(const Overlay& pages) {
   if (pages.count() == 0) return {};
   PTWOP_TRY(const Bytes first, pages.page(1));
   using namespace std::literals;
   if (!first.starts_with("SQLite format 3\0"sv) || first.substr(16, 4) != "\x10\x00\x01\x01"sv)
     return fail(Code::corrupt,
-                "The database is damaged: its first page is none of SQLite's with 4096 bytes.");
+                "The database is damaged: its first page is not a SQLite header with 4096-byte "
+                "pages and no WAL.");
   return {};
 }
 
 }  // namespace
 
-Connection::Connection(const Clock& clock, bool writes, bool one_of_many)
-    : clock_(clock), writes_(writes), one_of_many_(one_of_many), files_(overlay_) {
+Connection::Connection(const Clock& clock, bool writes, bool low_memory)
+    : clock_(clock), writes_(writes), low_memory_(low_memory), files_(overlay_) {
   overlay_.late = [this] {
     return bounds_ &&
            (clock_.mono_ms() >= bounds_->until_ms || (bounds_->ending && bounds_->ending()));
@@ -54,19 +57,19 @@ Result<void> Connection::open() {
   PTWOP_CHECK(check_header(overlay_));
   handle_ = files_.open(writes_);
   sqlite3* const made = handle_.get();
-  if (!made) return said(nullptr, SQLITE_NOMEM);
-  PTWOP_CHECK(restrain(made));
+  if (!made) return sqlite_error(nullptr, SQLITE_NOMEM);
+  PTWOP_CHECK(apply_limits(made));
   sqlite3_db_config(made, SQLITE_DBCONFIG_DEFENSIVE, 1, nullptr);
   distrust_schema(made);
   for (const char* const settings :
-       {kSettings, writes_ ? "" : kKept,
-        one_of_many_ ? "PRAGMA temp_store=MEMORY; PRAGMA cache_size=-400" : "",
+       {kSettings, writes_ ? "" : kKeepCache,
+        low_memory_ ? "PRAGMA temp_store=MEMORY; PRAGMA cache_size=-400" : "",
         writes_ && overlay_.count() == 0 ? kNewDatabase : ""})
     if (const int code = sqlite3_exec(made, settings, nullptr, nullptr, nullptr))
-      return said(made, code);
+      return sqlite_error(made, code);
   rights_.attach(made);
   changed_.forget_tables();
-  // SQLite's own would tell of earlier transactions.
+  // The built-in changes() and total_changes() would reveal other clients' transactions.
   constexpr int kKind = SQLITE_UTF8 | SQLITE_INNOCUOUS;
   sqlite3_create_function(
       made, "changes", 0, kKind, this,
@@ -81,10 +84,10 @@ Result<void> Connection::open() {
       },
       nullptr, nullptr);
   sqlite3_progress_handler(
-      made, kStepsBetweenLooks,
+      made, kProgressInterval,
       [](void* its) {
         Connection& self = *static_cast<Connection*>(its);
-        const auto left = self.writes_ ? Result<void>() : memory_left();
+        const auto left = self.writes_ ? Result<void>() : check_query_memory();
         if (!left) self.overlay_.failed = left.error();
         return static_cast<int>(self.overlay_.failed || self.overlay_.late());
       },
@@ -93,19 +96,19 @@ Result<void> Connection::open() {
 }
 
 void Connection::close() {
-  asked_.reset();
+  cached_query_.reset();
   handle_.reset();
 }
 
 Result<void> Connection::begin(std::shared_ptr<const Pages> pages, bool same) {
   rollback();
-  if (!same) close();  // its schema, too, may be another one under the same number
+  if (!same) close();  // the schema may differ even if its version number is the same
   overlay_.begin(std::move(pages));
   Result<void> begun = handle_ ? Result<void>() : open();
   if (begun) {
     const int code = sqlite3_exec(handle_.get(), writes_ ? "BEGIN IMMEDIATE" : "BEGIN", nullptr,
                                   nullptr, nullptr);
-    if (code != SQLITE_OK) begun = said(handle_.get(), code);
+    if (code != SQLITE_OK) begun = sqlite_error(handle_.get(), code);
   }
   if (!begun) {
     const Error error = overlay_.failed ? *overlay_.failed : begun.error();
@@ -118,7 +121,7 @@ Result<void> Connection::begin(std::shared_ptr<const Pages> pages, bool same) {
   set_foreign_keys(true);
   orphans_ = {};
   changed_.begin();
-  going_ = true;
+  in_transaction_ = true;
   return {};
 }
 
@@ -161,15 +164,16 @@ std::string Connection::session() const {
 
 Result<void> Connection::guarded(const Bounds& bounds, std::string& out,
                                  const std::function<Result<void>(std::string&)>& statement) {
-  if (!going_)
-    return fail(Code::invalid_params, "The transaction has ended, and nothing of it was kept.");
+  if (!in_transaction_)
+    return fail(Code::invalid_params,
+                "The transaction has ended, and its changes were rolled back.");
   bounds_ = &bounds;
-  rights_.clients();
+  rights_.distrust();
   std::string its;
   const Result<void> done = statement(its);
-  rights_.own();
+  rights_.trust();
   bounds_ = nullptr;
-  if (done && !overlay_.failed) {  // a check of the whole tells of a page that fails, and succeeds
+  if (done && !overlay_.failed) {  // integrity_check succeeds even if a page read fails
     out += its;
     return {};
   }
@@ -182,38 +186,39 @@ Result<void> Connection::guarded(const Bounds& bounds, std::string& out,
   return error;
 }
 
-/// Runs it, and notes which rows it changes.
+/// Runs the statement to its end and records the rows that it changes.
 Result<void> Connection::step(sqlite3_stmt* statement, const Bounds& bounds, std::string& out) {
   sqlite3* const made = handle_.get();
   const std::set<std::string> written = rights_.written();
   const auto [change, savepoint] = rights_.savepoint();
   const bool defines = rights_.defines();
-  rights_.own();
-  changed_.learn(made, written);
-  rights_.clients();
+  rights_.trust();
+  changed_.load_keys(made, written);
+  rights_.distrust();
   const uint64_t seen = changed_.seen();
   const int64_t before = sqlite3_total_changes64(made);
   Result<void> done;
   {
-    const ChangedRows::Noting noting(changed_, made);
+    const ChangedRows::Recording recording(changed_, made);
     done = append_rows(out, statement, bounds);
   }
-  // SQLite emptied a table at once.
+  // SQLite's truncate optimization deleted rows without calling the hook.
   if (changed_.seen() == seen && sqlite3_total_changes64(made) != before)
     for (const std::string& table : written) changed_.add_table(table);
   if (defines || change == "ROLLBACK") changed_.forget_tables();
   if (!done) return done;
   if (change == "BEGIN") changed_.savepoint(savepoint);
   if (change == "RELEASE") changed_.release(savepoint);
-  if (change == "ROLLBACK") changed_.back_to(savepoint);
+  if (change == "ROLLBACK") changed_.rollback_to(savepoint);
   return {};
 }
 
 Result<void> Connection::drop_table(sqlite3_stmt* statement, const std::string& table,
                                     const Bounds& bounds) {
-  rights_.own();
+  rights_.trust();
   PTWOP_TRY(const bool referred_to, orphans_.before_drop(handle_.get(), table));
-  // For other tables SQLite's own way is needed: it forgets their deferred violations.
+  // An unreferenced table is dropped with foreign keys on, so that SQLite clears the table's own
+  // deferred violations.
   set_foreign_keys(!referred_to);
   std::string no_rows;
   Result<void> done = step(statement, bounds, no_rows);
@@ -234,7 +239,8 @@ Result<void> Connection::run(std::string_view sql, const json::Value* args, cons
     PTWOP_CHECK(bind(statement.get(), args, true));
     const int64_t before = sqlite3_total_changes64(made);
     std::string rows;
-    const bool has_rows = sqlite3_column_count(statement.get()) > 0;  // EXPLAIN DROP TABLE has
+    // True for EXPLAIN DROP TABLE.
+    const bool has_rows = sqlite3_column_count(statement.get()) > 0;
     const auto done = dropped && !has_rows && foreign_keys()
                           ? drop_table(statement.get(), *dropped, bounds)
                           : step(statement.get(), bounds, rows);
@@ -251,48 +257,50 @@ Result<void> Connection::run(std::string_view sql, const json::Value* args, cons
   });
 }
 
-Result<void> Connection::ask(std::string_view sql, const json::Value* args, const Bounds& bounds,
-                             std::string& out) {
+Result<void> Connection::run_query(std::string_view sql, const json::Value* args,
+                                   const Bounds& bounds, std::string& out) {
   return guarded(bounds, out, [&](std::string& its) -> Result<void> {
-    Statement statement = std::exchange(asked_, {});
+    Statement statement = std::exchange(cached_query_, {});
     if (!statement || sqlite3_sql(statement.get()) != sql) {
       PTWOP_TRY(statement, prepare(handle_.get(), sql));
     }
-    // Not by the rights: modules prepare what writes as soon as they are read.
+    // The authorizer cannot enforce this: virtual tables prepare writes even when they are only
+    // read.
     if (!sqlite3_stmt_readonly(statement.get()) || sqlite3_column_count(statement.get()) == 0)
-      return fail(Code::invalid_params, "A question can do nothing but read: SELECT.");
+      return fail(Code::invalid_params, "A query must be read-only. Use SELECT.");
     PTWOP_CHECK(bind(statement.get(), args, true));
     its += '{';
     PTWOP_CHECK(append_rows(its, statement.get(), bounds));
     its += '}';
     sqlite3_reset(statement.get());
     sqlite3_clear_bindings(statement.get());
-    asked_ = std::move(statement);
+    cached_query_ = std::move(statement);
     return {};
   });
 }
 
-Result<Statement> Connection::question(std::string_view sql, const Bounds& bounds) {
+Result<Statement> Connection::prepare_query(std::string_view sql, const Bounds& bounds) {
   bounds_ = &bounds;
-  rights_.clients();  // until the end: what it reads is of other people
+  rights_.distrust();  // stays on while the caller steps, because the schema is untrusted
   auto made = prepare(handle_.get(), sql);
   if (made) return made;
   if (overlay_.failed) return *overlay_.failed;
   return rights_.refused().empty() ? made.error() : fail(Code::invalid_params, rights_.refused());
 }
 
-Error Connection::why(int code) const {
-  return overlay_.failed ? *overlay_.failed : said(handle_.get(), code);
+Error Connection::step_error(int code) const {
+  return overlay_.failed ? *overlay_.failed : sqlite_error(handle_.get(), code);
 }
 
 Result<Changes> Connection::commit(const Bounds& bounds) {
-  if (!going_)
-    return fail(Code::invalid_params, "The transaction has ended, and nothing of it was kept.");
+  if (!in_transaction_)
+    return fail(Code::invalid_params,
+                "The transaction has ended, and its changes were rolled back.");
   sqlite3* const made = handle_.get();
   if (orphans_.needed()) {
     std::string nothing;
     const auto verified = guarded(bounds, nothing, [&](std::string&) -> Result<void> {
-      rights_.own();
+      rights_.trust();
       Connection before(clock_, false);
       PTWOP_CHECK(before.begin(overlay_.base(), false));
       before.bounds_ = &bounds;
@@ -305,28 +313,29 @@ Result<Changes> Connection::commit(const Bounds& bounds) {
     }
   }
   const auto end = [&] {
-    const ChangedRows::Noting noting(changed_, made);  // modules write what they had kept back
+    // Virtual tables flush buffered writes at commit.
+    const ChangedRows::Recording recording(changed_, made);
     return sqlite3_exec(made, "COMMIT", nullptr, nullptr, nullptr);
   };
   if (const int code = end()) {
-    const Error error = overlay_.failed ? *overlay_.failed : said(made, code);
+    const Error error = overlay_.failed ? *overlay_.failed : sqlite_error(made, code);
     rollback();
     return error;
   }
-  going_ = false;
-  const auto other_schema = overlay_.has_other_schema();
+  in_transaction_ = false;
+  const auto other_schema = overlay_.schema_changed();
   auto changes = other_schema ? overlay_.take_changes() : other_schema.error();
   if (changes && !*other_schema) changes->rows = changed_.take();
-  if (!changes) close();  // it takes them for kept
+  if (!changes) close();  // SQLite's cache holds changes that will not be stored
   overlay_.begin(nullptr);
   return changes;
 }
 
 void Connection::rollback() {
-  if (!going_) return;
-  going_ = false;
+  if (!in_transaction_) return;
+  in_transaction_ = false;
   changed_.forget_tables();
-  rights_.own();
+  rights_.trust();
   bounds_ = nullptr;
   sqlite3* const made = handle_.get();
   if (overlay_.failed || (!sqlite3_get_autocommit(made) &&
@@ -335,11 +344,12 @@ void Connection::rollback() {
   overlay_.begin(nullptr);
 }
 
-Result<void> ask(std::shared_ptr<const Pages> pages, std::string_view sql, const json::Value* args,
-                 const Bounds& bounds, const Clock& clock, std::string& out) {
+Result<void> run_query(std::shared_ptr<const Pages> pages, std::string_view sql,
+                       const json::Value* args, const Bounds& bounds, const Clock& clock,
+                       std::string& out) {
   Connection connection(clock, false);
   PTWOP_CHECK(connection.begin(std::move(pages), false));
-  return connection.ask(sql, args, bounds, out);
+  return connection.run_query(sql, args, bounds, out);
 }
 
 }  // namespace ptwop::sql

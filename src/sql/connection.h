@@ -1,5 +1,5 @@
-// Clients' statements on a database whose pages somebody else keeps. Statements and pages come from
-// other people: neither is trusted, and both are bounded.
+// Runs clients' SQL statements on a database whose pages the caller supplies. Both statements and
+// pages are untrusted, so their use of time and memory is limited.
 #pragma once
 #include <memory>
 #include <string>
@@ -14,46 +14,48 @@
 
 namespace ptwop::sql {
 
-/// One transaction after another, by one thread at a time. SQLite opens at the first. One that is
-/// kept holds up to 2 MiB of the 64 that all connections have together.
+/// Runs one transaction at a time. Not thread-safe. The SQLite connection opens with the first
+/// transaction. While idle, it holds up to 2 MiB of the 64 MiB heap that all connections share.
 class Connection {
  public:
-  /// `one_of_many`: it takes less memory, and all of that which connections have together.
-  Connection(const Clock& clock, bool writes, bool one_of_many = false);
+  /// `low_memory` is for queries that open many connections. It shrinks the page cache, and keeps
+  /// temporary data on SQLite's shared heap instead of giving each connection its own allowance.
+  Connection(const Clock& clock, bool writes, bool low_memory = false);
   Connection(const Connection&) = delete;
   Connection& operator=(const Connection&) = delete;
 
-  /// Begins a transaction that sees `pages`. `same`: they are those of the last one, with the
-  /// changes that its commit gave, so what is in memory still holds. Ends one that is still going.
+  /// Begins a transaction on `pages`, rolling back any open one. Pass `same` if `pages` equal those
+  /// of the previous transaction plus its committed changes; SQLite's cache is then kept.
   Result<void> begin(std::shared_ptr<const Pages> pages, bool same);
-  /// False once an error has ended the transaction: nothing of it is kept then.
-  bool going() const { return going_; }
+  /// Whether a transaction is open. An error can roll it back, which discards all its changes.
+  bool in_transaction() const { return in_transaction_; }
 
   /// A transaction starts like a new SQLite connection with foreign keys on. This continues a
   /// client's connection instead, from the `session` object of rpc-schema/sql.json. Members that
   /// are missing keep their values.
   void resume(const json::Value& session);
-  /// That object as it stands now, in JSON.
+  /// Returns the current `session` object as JSON.
   std::string session() const;
 
-  /// Appends `{"changed":n,"last_id":id|null}`, and of what has rows also `"columns":[…],
-  /// "rows":[[…],…],"more":…`. A mistake (invalid_params, where a constraint was violated with its
-  /// kind in `constraint`) leaves the transaction as it was before the statement, save where its
-  /// SQL says ROLLBACK; after most other errors it has ended.
+  /// Runs one statement and appends `{"changed":n,"last_id":id|null}`. If the statement returns
+  /// rows, the object also has `"columns":[…],"rows":[[…],…],"more":…`.
+  /// An SQL error is invalid_params, with the kind of a violated constraint in `constraint`. It
+  /// undoes only the statement, unless the SQL specifies ROLLBACK. Most other errors roll back the
+  /// transaction.
   Result<void> run(std::string_view sql, const json::Value* args, const Bounds& bounds,
                    std::string& out);
-  /// The same for a question: `{"columns":[…],"rows":[[…],…],"more":…}`.
-  Result<void> ask(std::string_view sql, const json::Value* args, const Bounds& bounds,
-                   std::string& out);
+  /// Like run(), for a read-only statement. Appends `{"columns":[…],"rows":[[…],…],"more":…}`.
+  Result<void> run_query(std::string_view sql, const json::Value* args, const Bounds& bounds,
+                         std::string& out);
 
-  /// A question for who steps through its rows: it ends before the transaction, and `bounds` after
-  /// it.
-  Result<Statement> question(std::string_view sql, const Bounds& bounds);
-  /// Why a step of it failed.
-  Error why(int code) const;
+  /// Prepares a query that the caller steps through. The statement must be destroyed before the
+  /// transaction ends, and `bounds` must outlive the transaction.
+  Result<Statement> prepare_query(std::string_view sql, const Bounds& bounds);
+  /// Returns the error behind a failed sqlite3_step() on such a statement.
+  Error step_error(int code) const;
 
-  /// Ends the transaction. Some constraints are checked only here: on an error nothing is kept.
-  /// `bounds` limit the search for orphans after a DROP TABLE.
+  /// Commits and returns the changed bytes. Deferred constraints are checked here; on any error the
+  /// transaction is rolled back. `bounds` limit the search for orphans after a DROP TABLE.
   Result<Changes> commit(const Bounds& bounds = {.until_ms = UINT64_MAX, .ending = {}});
   void rollback();
 
@@ -70,25 +72,27 @@ class Connection {
                        const std::function<Result<void>(std::string&)>& statement);
 
   const Clock& clock_;
-  const bool writes_, one_of_many_;
+  const bool writes_, low_memory_;
   Overlay overlay_;
   Files files_;
   Rights rights_;
   ChangedRows changed_;
-  const Bounds* bounds_ = nullptr;  ///< Of the statement that runs.
+  const Bounds* bounds_ = nullptr;  ///< The limits of the running statement, or null.
   OrphanCheck orphans_;
   /// SQLite's counters cannot be set, and cover all clients. These are the client's values from
   /// when SQLite's total was `mark`.
   struct Counters {
     int64_t changes = 0, total_changes = 0, mark = 0;
   } counters_;
-  bool going_ = false;
-  Handle handle_;    ///< Closes while those above are still there.
-  Statement asked_;  ///< The last question, for when it is asked again.
+  bool in_transaction_ = false;
+  /// Declared after the members that SQLite's callbacks use, so it closes first.
+  Handle handle_;
+  Statement cached_query_;  ///< The last query's statement, reused if the same SQL comes again.
 };
 
-/// One question, on pages of its own.
-Result<void> ask(std::shared_ptr<const Pages> pages, std::string_view sql, const json::Value* args,
-                 const Bounds& bounds, const Clock& clock, std::string& out);
+/// Runs one query on a temporary connection; see Connection::run_query().
+Result<void> run_query(std::shared_ptr<const Pages> pages, std::string_view sql,
+                       const json::Value* args, const Bounds& bounds, const Clock& clock,
+                       std::string& out);
 
 }  // namespace ptwop::sql

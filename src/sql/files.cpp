@@ -11,28 +11,29 @@
 namespace ptwop::sql {
 namespace {
 
-constexpr size_t kBesideMax = 64 << 20, kChunkBytes = 16 << 10;
+constexpr size_t kTempBytesMax = 64 << 20, kChunkBytes = 16 << 10;
 
-int told(Overlay& overlay, const Error& error, int code) {
+int record_failure(Overlay& overlay, const Error& error, int code) {
   if (!overlay.failed) overlay.failed = error;
   return code;
 }
 
-/// A file that is no database; unwritten parts are zeros.
-struct Beside {
+/// An in-memory journal or temporary file. Unwritten parts read as zeros.
+struct TempFile {
   std::vector<Bytes> chunks;
   uint64_t size = 0;
 };
 
 struct File : sqlite3_file {
   Overlay* overlay;
-  size_t* used;    ///< By all files beside the overlay.
-  Beside* beside;  ///< Or null: it is the overlay.
+  size_t* used;    ///< Bytes in all temporary files of the connection.
+  TempFile* temp;  ///< Null for the database file.
 };
 
 File& of(sqlite3_file* file) { return *static_cast<File*>(file); }
 
-/// Calls `part(chunk's number, offset in it, offset in the whole, size)`.
+/// Splits a byte range at multiples of `chunk`, and calls `part(chunk number, offset in the chunk,
+/// offset in the range, size)` for each piece. Stops at the first error.
 template <class Part>
 int in_parts(size_t chunk, sqlite3_int64 from, int size, const Part& part) {
   const auto start = static_cast<uint64_t>(from);
@@ -48,7 +49,7 @@ int in_parts(size_t chunk, sqlite3_int64 from, int size, const Part& part) {
 int read_pages(sqlite3_file* file, void* to, int size, sqlite3_int64 from) {
   Overlay& overlay = *of(file).overlay;
   if (overlay.late && overlay.late())
-    return told(overlay, said(nullptr, SQLITE_INTERRUPT), SQLITE_IOERR_READ);
+    return record_failure(overlay, sqlite_error(nullptr, SQLITE_INTERRUPT), SQLITE_IOERR_READ);
   auto* const out = static_cast<char*>(to);
   return in_parts(kPageBytes, from, size,
                   [&](uint64_t before, size_t offset, size_t done, size_t bytes) -> int {
@@ -57,7 +58,7 @@ int read_pages(sqlite3_file* file, void* to, int size, sqlite3_int64 from) {
                       return SQLITE_IOERR_SHORT_READ;
                     }
                     const auto page = overlay.page(static_cast<uint32_t>(before + 1));
-                    if (!page) return told(overlay, page.error(), SQLITE_IOERR_READ);
+                    if (!page) return record_failure(overlay, page.error(), SQLITE_IOERR_READ);
                     std::memcpy(out + done, page->data() + offset, bytes);
                     return SQLITE_OK;
                   });
@@ -67,11 +68,12 @@ int write_page(sqlite3_file* file, const void* from, int size, sqlite3_int64 at)
   Overlay& overlay = *of(file).overlay;
   const uint64_t number = static_cast<uint64_t>(at) / kPageBytes + 1;
   if (size != kPageBytes || at % kPageBytes != 0 || number > UINT32_MAX)
-    return told(overlay, fail(Code::corrupt, "The database has other pages than of 4096 bytes."),
-                SQLITE_IOERR_WRITE);
+    return record_failure(overlay,
+                          fail(Code::corrupt, "The database's page size is not 4096 bytes."),
+                          SQLITE_IOERR_WRITE);
   const auto written =
       overlay.write(static_cast<uint32_t>(number), {static_cast<const char*>(from), kPageBytes});
-  return written ? SQLITE_OK : told(overlay, written.error(), SQLITE_FULL);
+  return written ? SQLITE_OK : record_failure(overlay, written.error(), SQLITE_FULL);
 }
 
 int truncate_pages(sqlite3_file* file, sqlite3_int64 size) {
@@ -79,63 +81,64 @@ int truncate_pages(sqlite3_file* file, sqlite3_int64 size) {
   return SQLITE_OK;
 }
 
-int read_beside(sqlite3_file* file, void* to, int size, sqlite3_int64 from) {
-  const Beside& beside = *of(file).beside;
+int read_temp(sqlite3_file* file, void* to, int size, sqlite3_int64 from) {
+  const TempFile& temp = *of(file).temp;
   auto* const out = static_cast<char*>(to);
   std::memset(out, 0, static_cast<size_t>(size));
   in_parts(kChunkBytes, from, size,
            [&](uint64_t number, size_t offset, size_t done, size_t bytes) -> int {
-             if (number < beside.chunks.size() && !beside.chunks[number].empty())
-               std::memcpy(out + done, beside.chunks[number].data() + offset, bytes);
+             if (number < temp.chunks.size() && !temp.chunks[number].empty())
+               std::memcpy(out + done, temp.chunks[number].data() + offset, bytes);
              return SQLITE_OK;
            });
-  const bool whole = static_cast<uint64_t>(from + size) <= beside.size;
+  const bool whole = static_cast<uint64_t>(from + size) <= temp.size;
   return whole ? SQLITE_OK : SQLITE_IOERR_SHORT_READ;
 }
 
-int truncate_beside(sqlite3_file* file, sqlite3_int64 size) {
-  Beside& beside = *of(file).beside;
-  beside.size = std::min(beside.size, static_cast<uint64_t>(size));
-  const size_t kept = (beside.size + kChunkBytes - 1) / kChunkBytes;
-  for (; beside.chunks.size() > kept; beside.chunks.pop_back())
-    *of(file).used -= beside.chunks.back().size();
-  if (const size_t end = beside.size % kChunkBytes;
-      end > 0 && beside.chunks.size() == kept && !beside.chunks.back().empty())
-    beside.chunks.back().replace(end, kChunkBytes - end, kChunkBytes - end, '\0');
+int truncate_temp(sqlite3_file* file, sqlite3_int64 size) {
+  TempFile& temp = *of(file).temp;
+  temp.size = std::min(temp.size, static_cast<uint64_t>(size));
+  const size_t kept = (temp.size + kChunkBytes - 1) / kChunkBytes;
+  for (; temp.chunks.size() > kept; temp.chunks.pop_back())
+    *of(file).used -= temp.chunks.back().size();
+  if (const size_t end = temp.size % kChunkBytes;
+      end > 0 && temp.chunks.size() == kept && !temp.chunks.back().empty())
+    temp.chunks.back().replace(end, kChunkBytes - end, kChunkBytes - end, '\0');
   return SQLITE_OK;
 }
 
-int write_beside(sqlite3_file* file, const void* from, int size, sqlite3_int64 at) {
+int write_temp(sqlite3_file* file, const void* from, int size, sqlite3_int64 at) {
   File& its = of(file);
-  Beside& beside = *its.beside;
+  TempFile& temp = *its.temp;
   const auto* const in = static_cast<const char*>(from);
   const int code = in_parts(
       kChunkBytes, at, size, [&](uint64_t number, size_t offset, size_t done, size_t bytes) -> int {
-        if (number >= kBesideMax / kChunkBytes || *its.used > kBesideMax - kChunkBytes)
-          return told(*its.overlay,
-                      fail(Code::too_large,
-                           "The transaction needs more than 64 MiB beside the database, to sort or "
-                           "to go back: ask for less, or do it in steps."),
-                      SQLITE_FULL);
-        if (number >= beside.chunks.size()) beside.chunks.resize(number + 1);
-        Bytes& chunk = beside.chunks[number];
+        if (number >= kTempBytesMax / kChunkBytes || *its.used > kTempBytesMax - kChunkBytes)
+          return record_failure(
+              *its.overlay,
+              fail(Code::too_large,
+                   "The transaction needs more than 64 MiB of temporary space for sorting or "
+                   "rollback. Select fewer rows, or split it into smaller transactions."),
+              SQLITE_FULL);
+        if (number >= temp.chunks.size()) temp.chunks.resize(number + 1);
+        Bytes& chunk = temp.chunks[number];
         if (chunk.empty()) chunk.resize(kChunkBytes), *its.used += kChunkBytes;
         std::memcpy(chunk.data() + offset, in + done, bytes);
         return SQLITE_OK;
       });
-  if (code == SQLITE_OK) beside.size = std::max(beside.size, static_cast<uint64_t>(at + size));
+  if (code == SQLITE_OK) temp.size = std::max(temp.size, static_cast<uint64_t>(at + size));
   return code;
 }
 
-int close_beside(sqlite3_file* file) {
-  truncate_beside(file, 0);
-  delete of(file).beside;
+int close_temp(sqlite3_file* file) {
+  truncate_temp(file, 0);
+  delete of(file).temp;
   return SQLITE_OK;
 }
 
 constexpr sqlite3_io_methods common() {
   sqlite3_io_methods methods{};
-  methods.iVersion = 1;  // without shared memory, so without a WAL
+  methods.iVersion = 1;  // version 1 has no shared memory, which rules out WAL mode
   methods.xSync = [](sqlite3_file*, int) { return SQLITE_OK; };
   methods.xLock = methods.xUnlock = [](sqlite3_file*, int) { return SQLITE_OK; };
   methods.xCheckReservedLock = [](sqlite3_file*, int* out) { return *out = 0, SQLITE_OK; };
@@ -158,14 +161,14 @@ constexpr sqlite3_io_methods kOverlayMethods = [] {
   return methods;
 }();
 
-constexpr sqlite3_io_methods kBesideMethods = [] {
+constexpr sqlite3_io_methods kTempMethods = [] {
   sqlite3_io_methods methods = common();
-  methods.xClose = close_beside;
-  methods.xRead = read_beside;
-  methods.xWrite = write_beside;
-  methods.xTruncate = truncate_beside;
+  methods.xClose = close_temp;
+  methods.xRead = read_temp;
+  methods.xWrite = write_temp;
+  methods.xTruncate = truncate_temp;
   methods.xFileSize = [](sqlite3_file* file, sqlite3_int64* size) {
-    *size = static_cast<sqlite3_int64>(of(file).beside->size);
+    *size = static_cast<sqlite3_int64>(of(file).temp->size);
     return SQLITE_OK;
   };
   return methods;
@@ -178,8 +181,8 @@ int full_name(sqlite3_vfs*, const char* name, int size, char* out) {
 
 }  // namespace
 
-/// One for each connection, so that its files know whose they are. SQLite finds it only while
-/// `open` runs: no name that a client gives leads to it.
+/// Each connection has its own VFS, which links its files to its overlay. The VFS is registered
+/// only during Files::open(), so a client cannot reach it by name.
 struct Files::Vfs : sqlite3_vfs {
   explicit Vfs(Overlay& its)
       : sqlite3_vfs{}, overlay(its), name(fmt::format("{}", fmt::ptr(this))) {
@@ -202,17 +205,17 @@ struct Files::Vfs : sqlite3_vfs {
   }
 
   static int open(sqlite3_vfs* vfs, const char*, sqlite3_file* file, int flags, int* out_flags) {
-    constexpr int kBeside = SQLITE_OPEN_MAIN_JOURNAL | SQLITE_OPEN_SUBJOURNAL |
-                            SQLITE_OPEN_TEMP_DB | SQLITE_OPEN_TRANSIENT_DB |
-                            SQLITE_OPEN_TEMP_JOURNAL;
+    constexpr int kTempFlags = SQLITE_OPEN_MAIN_JOURNAL | SQLITE_OPEN_SUBJOURNAL |
+                               SQLITE_OPEN_TEMP_DB | SQLITE_OPEN_TRANSIENT_DB |
+                               SQLITE_OPEN_TEMP_JOURNAL;
     Vfs& its = *static_cast<Vfs*>(vfs);
     const bool main = flags & SQLITE_OPEN_MAIN_DB && its.opening;
     file->pMethods = nullptr;
-    if (!main && !(flags & kBeside)) return SQLITE_CANTOPEN;
+    if (!main && !(flags & kTempFlags)) return SQLITE_CANTOPEN;
     of(file).overlay = &its.overlay;
     of(file).used = &its.used;
-    of(file).beside = main ? nullptr : new Beside;
-    file->pMethods = main ? &kOverlayMethods : &kBesideMethods;
+    of(file).temp = main ? nullptr : new TempFile;
+    file->pMethods = main ? &kOverlayMethods : &kTempMethods;
     if (out_flags) *out_flags = flags;
     return SQLITE_OK;
   }

@@ -1,5 +1,5 @@
-// All the files that one connection has (https://sqlite.org/vfs.html): its overlay for the
-// database, and beside it, in memory as well, journals and what is sorted. Nothing on any disk.
+// A SQLite VFS (https://sqlite.org/vfs.html) for one connection. The database file is an Overlay,
+// and journals and sort files are in memory. Nothing is written to disk.
 #pragma once
 #include "sql/handle.h"
 #include "sql/overlay.h"
@@ -13,7 +13,8 @@ class Files {
   Files(const Files&) = delete;
   Files& operator=(const Files&) = delete;
 
-  /// A connection to the overlay; both outlive it. Nothing when SQLite could not.
+  /// Opens a connection to the overlay; returns null if SQLite fails. This object and the overlay
+  /// must outlive the connection.
   Handle open(bool writes);
 
  private:

@@ -1,4 +1,4 @@
-// SQLite's own objects, for headers that do not name more of it.
+// Owning pointers to SQLite objects, for headers that do not include sqlite3.h.
 #pragma once
 #include <memory>
 

@@ -23,7 +23,8 @@ std::string text_column(sqlite3_stmt* row, int column) {
 /// Steps a query. Returns false at its end.
 Result<bool> next_row(const Statement& query) {
   const int code = sqlite3_step(query.get());
-  if (code != SQLITE_ROW && code != SQLITE_DONE) return said(sqlite3_db_handle(query.get()), code);
+  if (code != SQLITE_ROW && code != SQLITE_DONE)
+    return sqlite_error(sqlite3_db_handle(query.get()), code);
   return code == SQLITE_ROW;
 }
 
@@ -103,8 +104,9 @@ Result<bool> OrphanCheck::before_drop(sqlite3* connection, const std::string& ta
   return referred_to;
 }
 
-// Not only the dropped table's children: refilling it also lowers SQLite's count of deferred
-// violations, which can hide one in any table that the transaction changed.
+// Checking the dropped table's children is not enough. Refilling that table also lowers SQLite's
+// count of deferred violations, which can hide a violation in any table that the transaction
+// changed.
 Result<void> OrphanCheck::verify(sqlite3* now, sqlite3* before) const {
   PTWOP_TRY(const Parents tables, read_parents(now));
   PTWOP_TRY(const Parents old_tables, read_parents(before));

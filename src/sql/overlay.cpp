@@ -8,7 +8,8 @@ namespace ptwop::sql {
 namespace {
 
 constexpr size_t kWrittenMax = (32 << 20) / kPageBytes;
-/// Equal bytes that cost less than what names another range.
+/// Ranges at most this far apart are merged, because the gap costs less than another range's
+/// header.
 constexpr size_t kGapMax = 12;
 
 }  // namespace
@@ -35,8 +36,8 @@ Result<void> Overlay::write(uint32_t number, BytesView page) {
   if (added && written_.size() > kWrittenMax) {
     written_.erase(at);
     return fail(Code::too_large,
-                "A transaction changes 32 MiB of the database at most, and nothing of this one was "
-                "kept: do it in steps.");
+                "A transaction may change at most 32 MiB of the database, so this one was rolled "
+                "back. Split it into smaller transactions.");
   }
   at->second = page;
   count_ = std::max(count_, number);
@@ -49,7 +50,7 @@ void Overlay::truncate(uint32_t count) {
   kept_ = std::min(kept_, count);
 }
 
-Result<bool> Overlay::has_other_schema() const {
+Result<bool> Overlay::schema_changed() const {
   constexpr size_t kCookieAt = 40, kCookieBytes = 4;  // https://sqlite.org/fileformat.html#dbhdr
   const auto written = written_.find(1);
   if (written == written_.end()) return false;
@@ -61,20 +62,21 @@ Result<bool> Overlay::has_other_schema() const {
 Result<Changes> Overlay::take_changes() {
   Changes out{count_, {}, {}};
   const uint32_t before = pages_ ? pages_->count() : 0;
-  // A damaged page may name others far beyond the end, and SQLite writes there.
+  // A corrupt page can point far beyond the end of the file, and SQLite then writes there.
   if (count_ > uint64_t{before} + 2 * kWrittenMax)
     return fail(Code::corrupt,
-                "The database is damaged: it would grow by pages that nobody wrote.");
-  // Who cut the file and let it grow again has zeros there, and others still the old pages.
+                "The database is damaged: it would grow by pages that were never written.");
+  // Pages that were truncated and then regrown are zeros here, but other replicas still have the
+  // old content. So they must be part of the changes.
   for (uint32_t page = kept_; page++ < std::min(before, count_);)
     written_.try_emplace(page, kPageBytes, '\0');
-  while (!written_.empty()) {  // each is let go at once: both together may be much
+  while (!written_.empty()) {  // free each page as it is converted, to limit peak memory
     auto node = written_.extract(written_.begin());
     Bytes old;
     if (node.key() <= before) {
       PTWOP_TRY(old, pages_->page(node.key()));
     }
-    old.resize(kPageBytes);  // new ones begin as zeros
+    old.resize(kPageBytes);  // new pages start as zeros
     append_ranges(out.ranges, node.key(), old, std::move(node.mapped()));
   }
   return out;

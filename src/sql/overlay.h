@@ -1,5 +1,5 @@
-// Pages of one moment, and over them what a transaction has written. SQLite takes it for its file
-// (files.h).
+// A snapshot of pages, overlaid with the writes of one transaction. SQLite uses it as its database
+// file (files.h).
 #pragma once
 #include <functional>
 #include <map>
@@ -12,33 +12,37 @@ namespace ptwop::sql {
 
 class Overlay {
  public:
-  /// Without `pages`: nothing can be read until the next ones.
+  /// Discards all writes and switches to `pages`. Null releases the snapshot and leaves the overlay
+  /// empty.
   void begin(std::shared_ptr<const Pages> pages);
 
   /// The pages as the transaction found them.
   const std::shared_ptr<const Pages>& base() const { return pages_; }
   uint32_t count() const { return count_; }
-  /// Those beyond the end are zeros.
+  /// Pages beyond the end read as zeros.
   Result<Bytes> page(uint32_t number) const;
   Result<void> write(uint32_t number, BytesView page);
   void truncate(uint32_t count);
 
-  /// Whether tables, or what belongs to them, are others than in the beginning.
-  Result<bool> has_other_schema() const;
-  /// What differs from the pages of the beginning. Forgets what was written.
+  /// Whether the transaction has changed the schema.
+  Result<bool> schema_changed() const;
+  /// Returns the differences from base(), and discards the written pages.
   Result<Changes> take_changes();
 
-  /// What SQLite could not be told, since it only knows numbers: the transaction's end.
+  /// The error behind a failure that SQLite knows only as a result code. It ends the transaction.
   std::optional<Error> failed;
-  std::function<bool()> late;  ///< Asked at each read: some of SQLite's loops ask nothing else.
+  /// Returns true if the statement must abort. Checked at each read, because some of SQLite's loops
+  /// never call the progress handler.
+  std::function<bool()> late;
 
  private:
   std::shared_ptr<const Pages> pages_;
   std::map<uint32_t, Bytes> written_;
-  uint32_t count_ = 0, kept_ = 0;  ///< Pages up to kept_ are still those of the beginning.
+  /// Pages above `kept_` were truncated or are new, so they are not read from base().
+  uint32_t count_ = 0, kept_ = 0;
 };
 
-/// Appends the ranges in which `now` differs from `before`, near ones as one.
+/// Appends the byte ranges in which `now` differs from `before`. Nearby ranges are merged.
 void append_ranges(std::vector<Range>& out, uint32_t page, BytesView before, Bytes now);
 
 }  // namespace ptwop::sql

@@ -1,4 +1,5 @@
-// A database as pages that somebody else keeps, and what a transaction makes of them.
+// The interface through which the caller supplies a database's pages, and the changes that a
+// transaction makes to them.
 #pragma once
 #include <optional>
 #include <vector>
@@ -10,26 +11,27 @@ namespace ptwop::sql {
 
 inline constexpr size_t kPageBytes = 4096;
 
-/// A database's pages as of one moment. Asked on the thread that runs the statement.
+/// A snapshot of a database's pages. Its methods are called on the thread that runs the statement.
 class Pages {
  public:
   virtual ~Pages() = default;
-  virtual uint32_t count() const = 0;                     ///< 0: an empty database.
-  virtual Result<Bytes> page(uint32_t number) const = 0;  ///< From 1; kPageBytes bytes.
+  virtual uint32_t count() const = 0;  ///< 0 for an empty database.
+  /// Returns kPageBytes bytes. Page numbers start at 1.
+  virtual Result<Bytes> page(uint32_t number) const = 0;
 };
 
-/// Bytes that replace those of a page.
+/// New content for part of a page.
 struct Range {
   uint32_t page = 0, offset = 0;
   Bytes bytes;
 };
 
-/// What a transaction made of the pages that it began with. To apply it: forget the pages beyond
-/// `count`; those that are new begin as zeros; then put in the ranges.
+/// The difference between the pages before and after a transaction. To apply it, drop the pages
+/// beyond `count`, fill new pages with zeros, and then write the ranges.
 struct Changes {
   uint32_t count = 0;
-  std::vector<Range> ranges;  ///< By page and offset.
-  /// For who follows the rows (changed_rows.h); nothing: any may have changed.
+  std::vector<Range> ranges;  ///< Sorted by page and offset.
+  /// The changed rows, for the change feed (changed_rows.h). If nullopt, any row may have changed.
   std::optional<std::vector<Bytes>> rows;
 };
 

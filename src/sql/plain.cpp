@@ -16,15 +16,15 @@ namespace {
 
 constexpr int kBusyMs = 5'000;
 constexpr int kPagesAtOnce = 1000;
-/// Questions that find a row which is too large for statements here, of up to 100 columns each.
-constexpr const char* kAskForLarge =
+/// Generates queries that find a row above the size limit, one for every 100 columns of a table.
+constexpr const char* kLargeRowQueries =
     "select t.name, 'select 1 from \"' || replace(t.name, '\"', '\"\"') || '\" where ' ||"
     " group_concat('coalesce(length(\"' || replace(c.name, '\"', '\"\"') || '\"), 0)', '+') ||"
     " ' > ' || ?1 || ' limit 1'"
     " from sqlite_schema t, pragma_table_info(t.name) c where t.type = 'table' and t.rootpage > 0"
     " group by t.name, c.cid / 100";
 
-/// EXCLUSIVE: nobody changes it while it is read.
+/// The exclusive locking mode keeps other programs from changing the file while it is read.
 constexpr const char* kPlainSettings =
     "PRAGMA cell_size_check=ON;"
     "PRAGMA mmap_size=0;"
@@ -38,115 +38,120 @@ uint64_t size_of(const std::string& path) {
   return ::stat(path.c_str(), &its) == 0 ? static_cast<uint64_t>(its.st_size) : 0;
 }
 
-/// Whether it is one with a WAL; error: it is no database.
+/// Returns whether the database is in WAL mode. Fails if the file is not a SQLite database.
 Result<bool> has_wal(const std::string& path) {
   PTWOP_TRY(auto file, files::Input::open(path));
   Bytes header(100, '\0');
   PTWOP_TRY(const size_t size, file.read(header.data(), header.size()));
   using namespace std::literals;
   if (size < header.size() || !header.starts_with("SQLite format 3\0"sv))
-    return fail(Code::corrupt, fmt::format("{} is no SQLite database: nothing was changed.", path));
+    return fail(Code::corrupt,
+                fmt::format("{} is not a SQLite database. Nothing was changed.", path));
   return header[18] == 2 || header[19] == 2;
 }
 
-/// For SQLite's URIs.
-std::string uri_of(const std::string& path, bool unchanging) {
+/// Returns `path` as a percent-encoded SQLite URI.
+std::string uri_of(const std::string& path, bool immutable) {
   std::string out = "file:";
   for (const char c : path) {
     const bool plain = c == '/' || c == '.' || c == '-' || c == '_' || (c >= '0' && c <= '9') ||
                        (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
     out += plain ? std::string(1, c) : fmt::format("%{:02X}", static_cast<unsigned char>(c));
   }
-  return out + (unchanging ? "?immutable=1" : "");
+  return out + (immutable ? "?immutable=1" : "");
 }
 
-class Copying {
+class FileCopier {
  public:
-  Copying(const std::string& from, const std::string& to,
-          const std::function<bool(uint64_t)>& go_on)
-      : from_(from), to_(to), taken_(to + "-taken"), go_on_(go_on) {}
+  FileCopier(const std::string& from, const std::string& to,
+             const std::function<bool(uint64_t)>& on_progress)
+      : from_(from), to_(to), raw_copy_(to + "-taken"), on_progress_(on_progress) {}
 
   Result<void> run() {
     PTWOP_TRY(const bool wal, has_wal(from_));
-    // To read a WAL means to write beside it, and what we wrote there its owner might not open.
+    // Reading a WAL creates files next to it, which the database's owner might be unable to open.
     if (wal && size_of(from_ + "-wal") > 0)
       return fail(
           Code::invalid_params,
-          fmt::format("{} is in use, or was not closed, so part of it is in its WAL: import "
-                      "a copy that `sqlite3 FILE \"vacuum into 'COPY'\"` makes.",
+          fmt::format("{} is in use or was not closed, so part of its data is in its WAL. Make a "
+                      "copy with `sqlite3 FILE \"vacuum into 'COPY'\"` and import that.",
                       from_));
-    PTWOP_CHECK(take(uri_of(from_, wal)));
+    PTWOP_CHECK(copy_raw(uri_of(from_, wal)));
     sqlite3* made = nullptr;
-    const int opened = sqlite3_open_v2(taken_.c_str(), &made,
+    const int opened = sqlite3_open_v2(raw_copy_.c_str(), &made,
                                        SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, nullptr);
     handle_.reset(made);
-    if (opened != SQLITE_OK) return its(opened);
-    PTWOP_CHECK(restrain(made));
+    if (opened != SQLITE_OK) return import_error(opened);
+    PTWOP_CHECK(apply_limits(made));
     for (const auto& [setting, on] :
          {std::pair{SQLITE_DBCONFIG_DEFENSIVE, 1}, {SQLITE_DBCONFIG_ENABLE_TRIGGER, 0}})
       sqlite3_db_config(made, setting, on, nullptr);
     distrust_schema(made);
     sqlite3_progress_handler(
-        made, kStepsBetweenLooks,
-        [](void* self) { return static_cast<int>(!static_cast<Copying*>(self)->goes_on()); }, this);
+        made, kProgressInterval,
+        [](void* self) {
+          return static_cast<int>(!static_cast<FileCopier*>(self)->report_progress());
+        },
+        this);
     PTWOP_CHECK(execute(kPlainSettings));
     PTWOP_CHECK(check());
     PTWOP_CHECK(check_rows());
-    // All is made anew, by our own SQLite: no page of the file itself gets further than this.
+    // VACUUM INTO rebuilds every page, so no page of the untrusted file is imported as it is.
     sqlite3_limit(made, SQLITE_LIMIT_ATTACHED, 1);
     PTWOP_CHECK(execute("PRAGMA page_size=4096; PRAGMA auto_vacuum=INCREMENTAL"));
     sqlite3_stmt* vacuum = nullptr;
     const int prepared = sqlite3_prepare_v2(made, "VACUUM INTO ?", -1, &vacuum, nullptr);
     const Statement statement(vacuum);
-    if (prepared != SQLITE_OK) return its(prepared);
+    if (prepared != SQLITE_OK) return import_error(prepared);
     sqlite3_bind_text(vacuum, 1, to_.c_str(), -1, SQLITE_STATIC);
-    if (const int done = sqlite3_step(vacuum); done != SQLITE_DONE) return its(done);
-    ::unlink(taken_.c_str());  // its room is for what comes of the other one
+    if (const int done = sqlite3_step(vacuum); done != SQLITE_DONE) return import_error(done);
+    ::unlink(raw_copy_.c_str());  // frees disk space for the imported pages
     return {};
   }
 
  private:
-  bool goes_on() {
-    return !gave_up_ && !(gave_up_ = !go_on_(size_of(taken_) / 2 + size_of(to_) / 2));
+  bool report_progress() {
+    return !aborted_ && !(aborted_ = !on_progress_(size_of(raw_copy_) / 2 + size_of(to_) / 2));
   }
 
-  /// All pages as they are. The file is only read: SQLite knows no CHECK of a database that it may
-  /// not write, and cannot copy some of those with generated columns.
-  Result<void> take(const std::string& uri) {
+  /// Copies the pages unchanged to `raw_copy_`. The source is opened read-only, and in that mode
+  /// SQLite ignores CHECK constraints and cannot vacuum some databases with generated columns. So
+  /// the checks run on this writable copy.
+  Result<void> copy_raw(const std::string& uri) {
     sqlite3 *source = nullptr, *target = nullptr;
     int code =
         sqlite3_open_v2(uri.c_str(), &source,
                         SQLITE_OPEN_READONLY | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_URI, nullptr);
     const Handle from(source);
     if (code == SQLITE_OK)
-      code = sqlite3_open_v2(taken_.c_str(), &target,
+      code = sqlite3_open_v2(raw_copy_.c_str(), &target,
                              SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX,
                              nullptr);
     const Handle to(target);
-    if (code != SQLITE_OK) return its(code);
+    if (code != SQLITE_OK) return import_error(code);
     sqlite3_busy_timeout(source, kBusyMs);
     for (sqlite3* const one : {source, target}) {
       code = sqlite3_exec(one, kPlainSettings, nullptr, nullptr, nullptr);
-      if (code != SQLITE_OK) return its(code);
+      if (code != SQLITE_OK) return import_error(code);
     }
     sqlite3_backup* const backup = sqlite3_backup_init(target, "main", source, "main");
-    if (!backup) return its(sqlite3_errcode(target));
-    while ((code = sqlite3_backup_step(backup, kPagesAtOnce)) == SQLITE_OK && goes_on()) {
+    if (!backup) return import_error(sqlite3_errcode(target));
+    while ((code = sqlite3_backup_step(backup, kPagesAtOnce)) == SQLITE_OK && report_progress()) {
     }
     sqlite3_backup_finish(backup);
-    return code == SQLITE_DONE ? Result<void>() : its(code);
+    return code == SQLITE_DONE ? Result<void>() : import_error(code);
   }
 
   Result<void> execute(const char* sql) {
     const int code = sqlite3_exec(handle_.get(), sql, nullptr, nullptr, nullptr);
-    return code == SQLITE_OK ? Result<void>() : its(code);
+    return code == SQLITE_OK ? Result<void>() : import_error(code);
   }
 
   Result<void> check() {
     const auto statement = prepare(handle_.get(), "PRAGMA integrity_check(1)");
-    if (!statement) return about(statement.error());
+    if (!statement) return with_file_name(statement.error());
     const int code = sqlite3_step(statement->get());
-    if (code != SQLITE_ROW) return its(code);
+    if (code != SQLITE_ROW) return import_error(code);
     const auto* const text =
         reinterpret_cast<const char*>(sqlite3_column_text(statement->get(), 0));
     const std::string found = text ? text : "";
@@ -157,7 +162,7 @@ class Copying {
   }
 
   Result<void> check_rows() {
-    PTWOP_TRY(const Statement tables, prepare(handle_.get(), kAskForLarge));
+    PTWOP_TRY(const Statement tables, prepare(handle_.get(), kLargeRowQueries));
     sqlite3_bind_int(tables.get(), 1, kTextBytesMax);
     int code = SQLITE_ROW;
     while ((code = sqlite3_step(tables.get())) == SQLITE_ROW) {
@@ -166,45 +171,46 @@ class Copying {
                            static_cast<size_t>(sqlite3_column_bytes(tables.get(), column)));
       };
       const auto rows = prepare(handle_.get(), text(1));
-      if (!rows) return about(rows.error());
+      if (!rows) return with_file_name(rows.error());
       const int found = sqlite3_step(rows->get());
       if (found == SQLITE_ROW || (found & 0xff) == SQLITE_TOOBIG)
-        return fail(Code::too_large,
-                    fmt::format("{} was not imported: its table {} has a row of more than 1 MiB, "
-                                "which is the most that one can have here.",
-                                from_, text(0).substr(0, 100)));
-      if (found != SQLITE_DONE) return its(found);
+        return fail(
+            Code::too_large,
+            fmt::format("{} was not imported: its table {} has a row above the limit of 1 MiB.",
+                        from_, text(0).substr(0, 100)));
+      if (found != SQLITE_DONE) return import_error(found);
     }
-    return code == SQLITE_DONE ? Result<void>() : its(code);
+    return code == SQLITE_DONE ? Result<void>() : import_error(code);
   }
 
-  /// What SQLite said, of this file.
-  Error its(int code) {
-    if (gave_up_) return ending();
+  /// Converts a SQLite result code into an error about the imported file.
+  Error import_error(int code) {
+    if (aborted_) return ending();
     if ((code & 0xff) == SQLITE_FULL)
-      return fail(
-          Code::disk_full,
-          "There is no room for two copies of the file in the data folder: nothing was changed.");
+      return fail(Code::disk_full,
+                  "The data folder has no space for two copies of the file. Nothing was changed.");
     if ((code & 0xff) == SQLITE_BUSY)
-      return fail(Code::invalid_params,
-                  fmt::format("A program writes {}: nothing was changed; close it first.", from_));
-    if ((code & 0xff) == SQLITE_READONLY)
       return fail(
           Code::invalid_params,
-          fmt::format("{} is as a program left it that did not end its transaction: open it "
-                      "once with sqlite3, which takes that back, then import it.",
-                      from_));
-    return about(said(handle_.get(), code));
+          fmt::format(
+              "Another program is writing {}. Nothing was changed. Close that program first.",
+              from_));
+    if ((code & 0xff) == SQLITE_READONLY)
+      return fail(Code::invalid_params,
+                  fmt::format("{} has an unfinished transaction. Open it once with sqlite3 to roll "
+                              "that back, then import it.",
+                              from_));
+    return with_file_name(sqlite_error(handle_.get(), code));
   }
-  Error about(Error error) const {
+  Error with_file_name(Error error) const {
     error.message = fmt::format("{} was not imported. {}", from_, error.message);
     return error;
   }
 
   const std::string &from_, &to_;
-  const std::string taken_;
-  const std::function<bool(uint64_t)>& go_on_;
-  bool gave_up_ = false;
+  const std::string raw_copy_;
+  const std::function<bool(uint64_t)>& on_progress_;
+  bool aborted_ = false;
   Handle handle_;
 };
 
@@ -230,8 +236,8 @@ class PlainPages final : public Pages {
 }  // namespace
 
 Result<void> copy_plain(const std::string& from, const std::string& to,
-                        const std::function<bool(uint64_t)>& go_on) {
-  return Copying(from, to, go_on).run();
+                        const std::function<bool(uint64_t)>& on_progress) {
+  return FileCopier(from, to, on_progress).run();
 }
 
 Result<std::shared_ptr<const Pages>> plain_pages(const std::string& path) {

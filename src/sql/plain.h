@@ -1,5 +1,5 @@
-// Somebody's SQLite file, as a database whose pages others can keep. It is not trusted: nothing in
-// it runs, and it is read whole before anything of it is kept.
+// Converts an ordinary SQLite file into pages for import. The file is untrusted: its triggers never
+// run, and all of it is checked before any of it is stored.
 #pragma once
 #include <functional>
 #include <memory>
@@ -9,15 +9,15 @@
 
 namespace ptwop::sql {
 
-/// Checks `from`, and copies it to `to`, which is not there yet, as pages of kPageBytes, without a
-/// WAL, and so that it can shrink in steps. Where it fails another one may stay beside `to`.
-/// `go_on` is asked all the time, and told how large the copy is; false: it is to give up
-/// (shutting_down). Errors: invalid_params where it cannot be read now, or not here; corrupt;
-/// disk_full; too_large.
+/// Checks the database `from` and copies it to the new file `to`, with pages of kPageBytes, no WAL
+/// and incremental vacuum. On failure, a temporary file may remain next to `to`.
+/// `on_progress` is called regularly with the bytes copied so far; if it returns false, the copy
+/// fails with shutting_down. Other errors are invalid_params (the file is in use or not supported),
+/// corrupt, disk_full and too_large.
 Result<void> copy_plain(const std::string& from, const std::string& to,
-                        const std::function<bool(uint64_t)>& go_on);
+                        const std::function<bool(uint64_t)>& on_progress);
 
-/// The pages of such a copy.
+/// Opens the pages of a file that copy_plain() wrote.
 Result<std::shared_ptr<const Pages>> plain_pages(const std::string& path);
 
 }  // namespace ptwop::sql

@@ -11,22 +11,23 @@
 namespace ptwop::sql {
 namespace {
 
-/// They say something of the database; some are asked by SQLite's own modules.
+/// Pragmas that are allowed without an argument. SQLite's own virtual tables use some of them.
 constexpr std::string_view kReadPragmas[] = {
     "collation_list", "data_version",    "encoding",      "foreign_key_check", "foreign_key_list",
     "foreign_keys",   "freelist_count",  "function_list", "index_info",        "index_list",
     "index_xinfo",    "integrity_check", "page_count",    "page_size",         "quick_check",
     "schema_version", "table_info",      "table_list",    "table_xinfo"};
-/// Those of them whose argument is a name or a number, and changes nothing.
-constexpr std::string_view kAskingPragmas[] = {
+/// Read-only pragmas that are also allowed with an argument.
+constexpr std::string_view kReadPragmasWithArgument[] = {
     "foreign_key_check", "foreign_key_list", "index_info", "index_list", "index_xinfo",
     "integrity_check",   "quick_check",      "table_info", "table_list", "table_xinfo"};
-/// They tell or change what is in the database, or hold until the transaction's end.
+/// Pragmas that may be read and set: their effect is stored in the database, or ends with the
+/// transaction.
 constexpr std::string_view kWritePragmas[] = {"application_id", "defer_foreign_keys",
                                               "incremental_vacuum", "optimize", "user_version"};
 constexpr std::string_view kOn[] = {"1", "on", "true", "yes"}, kOff[] = {"0", "off", "false", "no"};
 constexpr std::string_view kModules[] = {"fts5", "fts5vocab", "rtree", "rtree_i32"};
-/// Some programs add the first three to SQLite.
+/// The first three are not built in, but some programs add them to SQLite.
 constexpr std::string_view kForbiddenFunctions[] = {"edit", "readfile", "writefile",
                                                     "fts3_tokenizer", "load_extension"};
 
@@ -44,8 +45,8 @@ void Rights::attach(sqlite3* connection) {
       [](void* self, int action, const char* first, const char* second, const char*,
          const char* trigger) {
         const bool allowed = static_cast<Rights*>(self)->allows(action, first, second, trigger);
-        // IGNORE: as any other, but a trigger that empties a table does it row by row, so that each
-        // is told (changed_rows.h).
+        // SQLITE_IGNORE allows the DELETE but disables the truncate optimization, so that every row
+        // that a trigger deletes is recorded (changed_rows.h).
         if (allowed && action == SQLITE_DELETE && trigger) return SQLITE_IGNORE;
         return allowed ? SQLITE_OK : SQLITE_DENY;
       },
@@ -53,7 +54,7 @@ void Rights::attach(sqlite3* connection) {
 }
 
 bool Rights::allows(int action, const char* first, const char* second, bool inner) {
-  if (own_) return true;
+  if (trusted_) return true;
   const auto refuse = [this](std::string why) {
     if (refused_.empty()) refused_ = std::move(why);
     return false;
@@ -77,7 +78,7 @@ bool Rights::allows(int action, const char* first, const char* second, bool inne
         return *foreign_keys_ || among(kOff, named(second)) ||
                refuse("PRAGMA foreign_keys takes ON or OFF.");
       }
-      if (second ? among(kAskingPragmas, name) : among(kReadPragmas, name)) return true;
+      if (second ? among(kReadPragmasWithArgument, name) : among(kReadPragmas, name)) return true;
       return refuse(fmt::format("PRAGMA {} is not available{}.", name.substr(0, 64),
                                 second && among(kReadPragmas, name) ? " with a value" : ""));
     }
@@ -98,7 +99,7 @@ bool Rights::allows(int action, const char* first, const char* second, bool inne
       return true;
     case SQLITE_CREATE_VTABLE:
       if (!among(kModules, named(second)))
-        return refuse(fmt::format("Virtual tables are made by fts5 and rtree, not by {}.",
+        return refuse(fmt::format("Virtual tables must use fts5 or rtree, not {}.",
                                   named(second).substr(0, 64)));
       [[fallthrough]];
     case SQLITE_ANALYZE:
@@ -115,18 +116,20 @@ bool Rights::allows(int action, const char* first, const char* second, bool inne
       return true;
     case SQLITE_TRANSACTION:
       return refuse(
-          "The transaction begins and ends without BEGIN, COMMIT and ROLLBACK; within it there are "
-          "SAVEPOINT, RELEASE and ROLLBACK TO.");
+          "BEGIN, COMMIT and ROLLBACK are not available, because the statements already run in a "
+          "transaction. Use SAVEPOINT, RELEASE and ROLLBACK TO.");
     case SQLITE_ATTACH:
     case SQLITE_DETACH:
-      return refuse("There is no other database: ATTACH and DETACH are not available.");
+      return refuse("ATTACH and DETACH are not available.");
     case SQLITE_CREATE_TEMP_INDEX:
     case SQLITE_CREATE_TEMP_TABLE:
     case SQLITE_CREATE_TEMP_TRIGGER:
     case SQLITE_CREATE_TEMP_VIEW:
-      return refuse("There is nothing temporary: WITH names a question within a statement.");
+      return refuse(
+          "Temporary tables, views, indexes and triggers are not available. Use WITH to name a "
+          "subquery.");
     default:
-      return refuse("That is not available here.");
+      return refuse("This kind of statement is not available.");
   }
 }
 

@@ -1,4 +1,4 @@
-// What a client's statement may do: change the database it is for, and touch nothing else.
+// Restricts a client's statement to reading and changing its own database.
 #pragma once
 #include <optional>
 #include <set>
@@ -8,28 +8,30 @@
 
 namespace ptwop::sql {
 
-/// Asked by SQLite about each thing that a statement does.
+/// A SQLite authorizer. It also records what the statement being prepared will do.
 class Rights {
  public:
   void attach(sqlite3* connection);
 
-  /// The next statements are a client's, until own().
-  void clients() {
+  /// Clears the record and treats the following statements as untrusted, until trust().
+  void distrust() {
     refused_.clear();
     written_.clear();
     savepoint_ = {};
     dropped_.reset();
     foreign_keys_.reset();
-    data_ = definitions_ = inserts_ = own_ = false;
+    data_ = definitions_ = inserts_ = trusted_ = false;
   }
-  void own() { own_ = true; }
-  const std::string& refused() const { return refused_; }  ///< Why, when something was.
+  void trust() { trusted_ = true; }
+  /// The reason for the first denial, or empty.
+  const std::string& refused() const { return refused_; }
   bool changes_rows() const { return data_ && !definitions_; }
   bool inserts_rows() const { return changes_rows() && inserts_; }
   bool defines() const { return definitions_; }
   /// The tables that the statement may write, alter or drop.
   const std::set<std::string>& written() const { return written_; }
-  /// BEGIN, RELEASE or ROLLBACK, and its name; empty: it is about none.
+  /// The savepoint operation (BEGIN, RELEASE or ROLLBACK) and the savepoint's name; both empty for
+  /// other statements.
   const std::pair<std::string, std::string>& savepoint() const { return savepoint_; }
   /// The table that a DROP TABLE names.
   const std::optional<std::string>& dropped() const { return dropped_; }
@@ -44,7 +46,7 @@ class Rights {
   std::pair<std::string, std::string> savepoint_;
   std::optional<std::string> dropped_;
   std::optional<bool> foreign_keys_;
-  bool data_ = false, definitions_ = false, inserts_ = false, own_ = true;
+  bool data_ = false, definitions_ = false, inserts_ = false, trusted_ = true;
 };
 
 }  // namespace ptwop::sql

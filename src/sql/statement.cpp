@@ -13,16 +13,17 @@
 namespace ptwop::sql {
 namespace {
 
-/// Of all connections together; questions leave the rest to transactions.
-constexpr sqlite3_int64 kMemoryMax = 64 << 20, kQuestionsMemoryMax = 48 << 20;
+/// Limits on SQLite's heap, over all connections. Queries abort at the lower one, which reserves
+/// the rest for transactions.
+constexpr sqlite3_int64 kMemoryMax = 64 << 20, kQueryMemoryMax = 48 << 20;
 
 /// JSON has no infinity. As in SQLite's own JSON, it is written as a number too large for a double.
 constexpr std::string_view kInfinity = "9e999", kMinusInfinity = "-9e999";
 
 Error no_memory() {
   return fail(Code::too_large,
-              "The statement needs more memory than all of SQL together may have (64 MiB): ask for "
-              "less, or sort by a key.");
+              "The statement needs more memory than is left of the 64 MiB that all SQL statements "
+              "share. Select fewer rows, or sort by an indexed column.");
 }
 
 Result<void> bind(sqlite3_stmt* to, int index, const json::Value& value, bool exact) {
@@ -55,7 +56,7 @@ Result<void> bind(sqlite3_stmt* to, int index, const json::Value& value, bool ex
       code = sqlite3_bind_double(to, index, value.text == kInfinity ? kReal : -kReal);
       break;
     }
-    default: {  // as `value` shows it
+    default: {  // an array or object, bound as the JSON text that a `value` column shows
       PTWOP_TRY(const Bytes cbor, ipld::cbor_from_json(value));
       if (ipld::CborReader in(cbor); exact && in.peek() == ipld::CborKind::bytes) {
         const BytesView blob = in.bytes();
@@ -67,7 +68,7 @@ Result<void> bind(sqlite3_stmt* to, int index, const json::Value& value, bool ex
       code = text(json);
     }
   }
-  return code == SQLITE_OK ? Result<void>() : said(sqlite3_db_handle(to), code);
+  return code == SQLITE_OK ? Result<void>() : sqlite_error(sqlite3_db_handle(to), code);
 }
 
 Result<void> append_value(std::string& out, sqlite3_stmt* row, int column) {
@@ -103,7 +104,7 @@ Result<void> append_value(std::string& out, sqlite3_stmt* row, int column) {
   return {};
 }
 
-/// Programs tell a key that is taken from a mistake by this.
+/// Names the violated constraint, so that a client can tell a duplicate key from other errors.
 std::string_view constraint_of(int extended_code) {
   switch (extended_code) {
     case SQLITE_CONSTRAINT_UNIQUE:
@@ -128,9 +129,9 @@ std::string_view constraint_of(int extended_code) {
 void Closing::operator()(sqlite3* connection) const { sqlite3_close_v2(connection); }
 void Closing::operator()(sqlite3_stmt* statement) const { sqlite3_finalize(statement); }
 
-Result<void> restrain(sqlite3* connection) {
+Result<void> apply_limits(sqlite3* connection) {
   static const bool bounded = sqlite3_hard_heap_limit64(kMemoryMax) >= 0;
-  if (!bounded) return said(connection, SQLITE_ERROR);
+  if (!bounded) return sqlite_error(connection, SQLITE_ERROR);
   sqlite3_limit(connection, SQLITE_LIMIT_ATTACHED, 0);
   sqlite3_limit(connection, SQLITE_LIMIT_WORKER_THREADS, 0);
   sqlite3_limit(connection, SQLITE_LIMIT_LENGTH, kTextBytesMax);
@@ -146,8 +147,8 @@ void distrust_schema(sqlite3* connection) {
     bool found = false;
     sqlite3_exec(
         made, "SELECT 1 FROM pragma_function_list WHERE name = 'json' AND NOT flags & 0x200000",
-        [](void* said, int, char**, char**) {
-          *static_cast<bool*>(said) = true;
+        [](void* flag, int, char**, char**) {
+          *static_cast<bool*>(flag) = true;
           return 0;
         },
         &found, nullptr);
@@ -156,20 +157,20 @@ void distrust_schema(sqlite3* connection) {
   sqlite3_db_config(connection, SQLITE_DBCONFIG_TRUSTED_SCHEMA, json_unsafe ? 1 : 0, nullptr);
 }
 
-Result<void> memory_left() {
-  return sqlite3_memory_used() < kQuestionsMemoryMax ? Result<void>() : no_memory();
+Result<void> check_query_memory() {
+  return sqlite3_memory_used() < kQueryMemoryMax ? Result<void>() : no_memory();
 }
 
-Error said(sqlite3* connection, int code, std::string_view sql) {
+Error sqlite_error(sqlite3* connection, int code, std::string_view sql) {
   const char* const reason = connection ? sqlite3_errmsg(connection) : sqlite3_errstr(code);
   switch (code & 0xff) {
     case SQLITE_INTERRUPT:
       return fail(Code::timed_out,
-                  "The statement took too long: ask for less, or give it more \"timeout_ms\".");
+                  "The statement took too long. Narrow it, or increase \"timeout_ms\".");
     case SQLITE_NOMEM:
       return no_memory();
     case SQLITE_TOOBIG:
-      return fail(Code::too_large, "A text in SQL, and a row of a table, has 1 MiB at most.");
+      return fail(Code::too_large, "A SQL value or table row must not exceed 1 MiB.");
     case SQLITE_CORRUPT:
     case SQLITE_NOTADB:
       return fail(Code::corrupt, fmt::format("The database is damaged. SQLite says: {}.", reason));
@@ -183,7 +184,8 @@ Error said(sqlite3* connection, int code, std::string_view sql) {
   const int bytes = sql.empty() ? -1 : sqlite3_error_offset(connection);
   if (bytes >= 0 && static_cast<size_t>(bytes) <= sql.size()) {
     const auto before = std::count_if(sql.begin(), sql.begin() + bytes,
-                                      [](char c) { return (c & 0xc0) != 0x80; });  // UTF-8
+                                      // Counts UTF-8 characters.
+                                      [](char c) { return (c & 0xc0) != 0x80; });
     error.message = fmt::format("At character {}: {}.", before + 1, reason);
     error.data = fmt::format(R"("offset":{})", before);
   }
@@ -202,10 +204,10 @@ Result<Statement> prepare(sqlite3* connection, std::string_view sql) {
   const int code =
       sqlite3_prepare_v2(connection, sql.data(), static_cast<int>(sql.size()), &made, &rest);
   Statement statement(made);
-  if (code != SQLITE_OK) return said(connection, code, sql);
+  if (code != SQLITE_OK) return sqlite_error(connection, code, sql);
   const char* const end = sql.data() + sql.size();
   bool one = made != nullptr;
-  while (one && rest < end) {  // what else there is may be empty, or a comment
+  while (one && rest < end) {  // only empty statements and comments may follow
     sqlite3_stmt* second = nullptr;
     const char* const from = rest;
     one = sqlite3_prepare_v2(connection, from, static_cast<int>(end - from), &second, &rest) ==
@@ -213,7 +215,7 @@ Result<Statement> prepare(sqlite3* connection, std::string_view sql) {
           !second && rest > from;
     sqlite3_finalize(second);
   }
-  if (!one) return fail(Code::invalid_params, "\"sql\" is one statement, not none or several.");
+  if (!one) return fail(Code::invalid_params, "\"sql\" must contain exactly one statement.");
   return statement;
 }
 
@@ -233,7 +235,7 @@ Result<void> bind(sqlite3_stmt* statement, const json::Value* args, bool exact) 
     const int index = sqlite3_bind_parameter_index(statement, (":" + name).c_str());
     if (index == 0)
       return fail(Code::invalid_params,
-                  fmt::format("The statement has no :{}.", name.substr(0, 64)));
+                  fmt::format("The statement has no parameter :{}.", name.substr(0, 64)));
     PTWOP_CHECK(bind(statement, index, value, exact));
   }
   for (int i = 1; exact && i <= wanted; ++i) {
@@ -283,7 +285,8 @@ Result<void> append_rows(std::string& out, sqlite3_stmt* row, const Bounds& boun
     out += ']';
     if (out.size() - begun > 2 * bounds.bytes) {
       if (rows == 0 && !writes)
-        return fail(Code::too_large, "One row is larger than an answer: ask for fewer columns.");
+        return fail(Code::too_large,
+                    "A single row exceeds the response size limit. Select fewer columns.");
       out.resize(whole);
       more = true;
       if (!writes) break;
@@ -291,7 +294,7 @@ Result<void> append_rows(std::string& out, sqlite3_stmt* row, const Bounds& boun
     }
     ++rows;
   }
-  if (code != SQLITE_ROW && code != SQLITE_DONE) return said(sqlite3_db_handle(row), code);
+  if (code != SQLITE_ROW && code != SQLITE_DONE) return sqlite_error(sqlite3_db_handle(row), code);
   out += more ? R"(],"more":true)" : R"(],"more":false)";
   return {};
 }

@@ -1,5 +1,5 @@
-// One statement in SQLite, whoever asks it: its text, its arguments, its rows as JSON, and what
-// SQLite says of a mistake.
+// Helpers for running a SQLite statement: limits, preparing, binding arguments, encoding rows as
+// JSON and converting errors.
 #pragma once
 #include <string>
 
@@ -9,42 +9,45 @@
 
 namespace ptwop::sql {
 
-/// Within a step nothing looks at the time, and some functions take the square of a text's length.
+/// These lengths are limited because a SQL function cannot be interrupted, and some functions take
+/// quadratic time.
 inline constexpr int kTextBytesMax = 1 << 20, kPatternBytesMax = 1000;
-inline constexpr int kStepsBetweenLooks = 10'000;
+inline constexpr int kProgressInterval = 10'000;
 
-/// What holds for each connection that runs other people's statements; also what all of them
-/// together may have of memory.
-Result<void> restrain(sqlite3* connection);
+/// Sets the limits for a connection that runs untrusted statements. The first call also sets the
+/// process-wide limit on SQLite's heap.
+Result<void> apply_limits(sqlite3* connection);
 
-/// What a schema calls is SQLite's own. (3.40 takes its JSON functions for unsafe in one; those
-/// that are it never lets in there, trusted or not.)
+/// Lets a schema call only harmless built-in functions. SQLite 3.40 wrongly marks its JSON
+/// functions as unsafe, so there the schema stays trusted; SQLite still bars the dangerous
+/// functions from it.
 void distrust_schema(sqlite3* connection);
 
-/// Questions are to give up when it is an error: all of SQL together has so much memory that
-/// transactions might soon find none. (Nothing tells who has it.)
-Result<void> memory_left();
+/// Fails with too_large if SQLite's heap is so full that transactions may soon run out of memory. A
+/// query must then abort, because SQLite does not report which connection uses the memory.
+Result<void> check_query_memory();
 
-/// SQLite's last error as ours: invalid_params (a mistake, and where it is), timed_out, too_large,
-/// corrupt. `sql`: what was being prepared.
-Error said(sqlite3* connection, int code, std::string_view sql = {});
+/// Converts SQLite's last error to invalid_params (an SQL error), timed_out, too_large or corrupt.
+/// If `sql`, the text being prepared, is given, the error includes the offset in it.
+Error sqlite_error(sqlite3* connection, int code, std::string_view sql = {});
 
-/// A name as SQL has it.
+/// Quotes `name` as a SQL identifier.
 std::string quoted(std::string_view name);
 
-/// Refuses none and several.
+/// Prepares `sql`. Fails unless it contains exactly one statement.
 Result<Statement> prepare(sqlite3* connection, std::string_view sql);
 
-/// `args`: a list, or an object for :name, or null. `exact`: each parameter is to be given, and
-/// bytes are a blob; else (query.run) what is missing is null, and bytes are the JSON that shows
-/// them.
+/// Binds `args`: an array, an object for :name parameters, or null. If `exact`, every parameter
+/// needs a value, and bytes are bound as a blob. Otherwise, as in query.run, a missing named
+/// parameter is NULL, and bytes are bound as their JSON text.
 Result<void> bind(sqlite3_stmt* statement, const json::Value* args, bool exact);
 
-/// Appends the row at which it is, as an object by column.
+/// Appends the current row as a JSON object keyed by column name.
 Result<void> append_object(std::string& out, sqlite3_stmt* row);
 
-/// Appends `"columns":[…],"rows":[[…],…],"more":…`. What writes is run to its end.
-/// `resume`: starts with the current row, which an earlier call left out when it reported `more`.
+/// Steps the statement and appends `"columns":[…],"rows":[[…],…],"more":…`. A statement that writes
+/// runs to its end even if rows are left out. With `resume`, output starts at the current row,
+/// which an earlier call left out when it reported `more`.
 Result<void> append_rows(std::string& out, sqlite3_stmt* statement, const Bounds& bounds,
                          bool resume = false);
 

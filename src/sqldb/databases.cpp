@@ -7,15 +7,15 @@
 namespace ptwop::sqldb {
 namespace {
 
-/// Connections that are kept for who comes again.
+/// Idle writers stay cached, with their SQLite connections, until there are this many writers.
 constexpr size_t kWritersKept = 8;
 constexpr size_t kTxBytes = 16;
-/// Transactions of which can be asked what became of them: the last so many that were begun.
+/// The outcome of a commit can be looked up for this many recent interactive transactions.
 constexpr size_t kBegunKept = 10'000;
 
-void ask_beside(const SqlTask& task, std::function<void()> job) {
-  if (!task.thread(std::move(job)))
-    task.done(fail(Code::overloaded, "Too many questions wait already: ask again soon."));
+void dispatch_query(const SqlTask& task, std::function<void()> job) {
+  if (!task.dispatch(std::move(job)))
+    task.done(fail(Code::overloaded, "Too many queries are waiting. Retry later."));
 }
 
 /// Within an open transaction, a request need not name the channel or the partition.
@@ -27,30 +27,30 @@ bool names_other_database(const SqlTask& task, const engine::ChannelView& channe
 
 }  // namespace
 
-void Databases::ask(SqlTask task) {
-  if (!task.stale) return ask_engine(std::move(task));
-  ask_beside(task, [this, task] {
-    const auto answer = readers_.answer_again(task);
-    answer ? task.done(*answer) : ask_engine(task);
+void Databases::query(SqlTask task) {
+  if (!task.stale) return query_via_engine(std::move(task));
+  dispatch_query(task, [this, task] {
+    const auto response = readers_.query_cached(task);
+    response ? task.done(*response) : query_via_engine(task);
   });
 }
 
-void Databases::ask_engine(SqlTask task) {
+void Databases::query_via_engine(SqlTask task) {
   ports_.submit([this, task = std::move(task)](engine::Engine& engine) {
-    const engine::GroupRef of = order_of(task.channel, task.partition);
-    if (!task.here && !engine.has_group(of)) return elsewhere_.run(task);
-    const auto go_on = [this, task](const Result<std::string>& at) {
+    const engine::GroupRef of = group_of(task.channel, task.partition);
+    if (!task.local && !engine.has_group(of)) return forwarding_.run(task);
+    const auto on_ready = [this, task](const Result<std::string>& at) {
       if (!at) return task.done(at.error());
-      ask_beside(task, [this, task, at = *at] { task.done(readers_.answer(task, at)); });
+      dispatch_query(task, [this, task, at = *at] { task.done(readers_.query(task, at)); });
     };
     const uint64_t now = ports_.clock.mono_ms();
-    task.stale ? engine.applied(of, go_on)
-               : engine.read_barrier(of, task.until_ms - std::min(now, task.until_ms), go_on);
+    task.stale ? engine.applied(of, on_ready)
+               : engine.read_barrier(of, task.until_ms - std::min(now, task.until_ms), on_ready);
   });
 }
 
 void Databases::run(SqlTask task) {
-  if (task.kind == SqlTask::Kind::ask) return ask(std::move(task));
+  if (task.kind == SqlTask::Kind::query) return query(std::move(task));
   std::shared_ptr<Writer> writer;
   {
     std::unique_lock lock(mutex_);
@@ -66,12 +66,13 @@ void Databases::run(SqlTask task) {
       task.partition = begun->second.second;
     }
     if (task.tx.empty() || begun != begun_.end()) {
-      if (writers_.size() >= kWritersKept)  // those that nobody else holds are idle
+      // A writer with work in progress has other references.
+      if (writers_.size() >= kWritersKept)
         std::erase_if(writers_, [](const auto& item) {
           return item.second.use_count() == 1 && item.second->idle();
         });
       auto& its = writers_[{task.channel->number, task.partition}];
-      if (!its) its = std::make_shared<Writer>(ports_, elsewhere_);
+      if (!its) its = std::make_shared<Writer>(ports_, forwarding_);
       writer = its;
     }
     if (task.kind == SqlTask::Kind::begin) {
@@ -89,10 +90,10 @@ void Databases::run(SqlTask task) {
 
 Bytes Databases::new_id() const { return ports_.entropy.bytes(types::kSqlIdBytes); }
 
-std::string Databases::why_behind(uint32_t channel, const std::string& partition) {
+std::string Databases::migration_error(uint32_t channel, const std::string& partition) {
   const std::scoped_lock lock(mutex_);
   const auto writer = writers_.find({channel, partition});
-  return writer == writers_.end() ? "" : writer->second->why_behind();
+  return writer == writers_.end() ? "" : writer->second->migration_error();
 }
 
 }  // namespace ptwop::sqldb

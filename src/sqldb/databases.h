@@ -1,4 +1,5 @@
-// The databases of `sql` channels, each with who writes it (writer.h).
+// The entry point of this module: routes each request on a `sql` channel to the partition's Writer,
+// to Readers or to another daemon.
 #pragma once
 #include <deque>
 #include <map>
@@ -11,7 +12,7 @@
 
 namespace ptwop::sqldb {
 
-/// In the data folder, while a file is imported: a copy of it.
+/// The subfolder of the data folder in which sql.import keeps its temporary copy of a file.
 inline constexpr const char* kImportFolder = "import";
 
 class Databases {
@@ -20,28 +21,29 @@ class Databases {
   explicit Databases(Ports ports) : ports_(std::move(ports)), readers_(ports_) {}
 
   void run(SqlTask task);
-  /// What another daemon asks of this one. On the engine's thread.
-  void serve(const engine::IncomingRequest& call) { elsewhere_.serve(call); }
-  const Elsewhere& elsewhere() const { return elsewhere_; }
+  /// Handles a request forwarded by another daemon. Call on the engine thread.
+  void serve(const engine::IncomingRequest& call) { forwarding_.serve(call); }
+  const Forwarding& forwarding() const { return forwarding_; }
   const Ports& ports() const { return ports_; }
   /// Releases the snapshots that open queries hold. Must be called before the store closes.
-  void close_queries() { elsewhere_.served_rows().clear(); }
-  /// For a transaction.
+  void close_queries() { forwarding_.served_rows().clear(); }
+  /// Returns a new random transaction ID.
   Bytes new_id() const;
-  /// Why a database did not get the channel's next schema, as far as it is known here; empty: it is
-  /// not.
-  std::string why_behind(uint32_t channel, const std::string& partition);
+  /// Returns why the partition's last schema migration failed on this daemon; empty if no failure
+  /// is known.
+  std::string migration_error(uint32_t channel, const std::string& partition);
 
  private:
-  void ask(SqlTask task);
-  void ask_engine(SqlTask task);
+  void query(SqlTask task);
+  void query_via_engine(SqlTask task);
 
   const Ports ports_;
-  Elsewhere elsewhere_{ports_, [this](SqlTask task) { run(std::move(task)); }};
+  Forwarding forwarding_{ports_, [this](SqlTask task) { run(std::move(task)); }};
   Readers readers_;
   std::mutex mutex_;
   std::map<std::pair<uint32_t, std::string>, std::shared_ptr<Writer>> writers_;
-  /// Where each transaction was begun that stays open between calls, by `tx`; and the last of them.
+  /// The channel and partition of recent interactive transactions, by `tx`. `last_begun_` lists the
+  /// same IDs oldest first, for eviction.
   std::map<std::string, std::pair<engine::ChannelRef, std::string>> begun_;
   std::deque<std::string> last_begun_;
 };

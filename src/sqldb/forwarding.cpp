@@ -14,27 +14,27 @@ namespace {
 using ipld::CborReader;
 using ipld::CborWriter;
 
-constexpr std::string_view kAsk = "ask", kExec = "exec";
+constexpr std::string_view kQuery = "ask", kExec = "exec";
 constexpr uint64_t kRowsServedMax = 100'000;
 constexpr size_t kStatementsServedMax = 1000;
-/// Another daemon may know better.
-constexpr std::array kNotHere = {Code::shutting_down, Code::no_read_key, Code::disk_full,
-                                 Code::corrupt};
+/// Errors that concern only this daemon. The request is declined, so that its sender tries another.
+constexpr std::array kLocalErrors = {Code::shutting_down, Code::no_read_key, Code::disk_full,
+                                     Code::corrupt};
 
-Bytes question_of(const SqlTask& task) {
+Bytes encode_request(const SqlTask& task) {
   CborWriter out;
-  if (task.kind == SqlTask::Kind::ask)
-    out.array(4).text(kAsk).text(task.statements).unsigned_integer(task.rows).boolean(task.stale);
+  if (task.kind == SqlTask::Kind::query)
+    out.array(4).text(kQuery).text(task.statements).unsigned_integer(task.rows).boolean(task.stale);
   else
     out.array(3).text(kExec).text(task.statements).text(task.request);
   return out.take();
 }
 
-/// `item`: as it stands in the answer. Nothing: another daemon is to be asked.
-std::optional<Bytes> answer_of(const Result<Bytes>& item) {
+/// Encodes a response from its CBOR `item` or an error. Returns nullopt to decline the request.
+std::optional<Bytes> encode_response(const Result<Bytes>& item) {
   if (item) return CborWriter().array(1).raw(*item).take();
   const Error& error = item.error();
-  if (std::ranges::find(kNotHere, error.code) != kNotHere.end()) return std::nullopt;
+  if (std::ranges::find(kLocalErrors, error.code) != kLocalErrors.end()) return std::nullopt;
   return CborWriter()
       .array(3)
       .integer(static_cast<int>(error.code))
@@ -43,7 +43,8 @@ std::optional<Bytes> answer_of(const Result<Bytes>& item) {
       .take();
 }
 
-/// It goes to a client as it is: one document without line ends.
+/// Whether `text` is one JSON object without control characters. A response is passed to the client
+/// unchanged, so a line break in it would break the framing.
 bool is_object(std::string_view text) {
   return text.starts_with('{') && json::valid(text) &&
          std::ranges::none_of(text, [](char c) { return static_cast<unsigned char>(c) < ' '; });
@@ -56,7 +57,7 @@ Error error_from(CborReader& in) {
   const auto* const row = std::ranges::find_if(
       known, [&](const ErrorRow& one) { return static_cast<int>(one.code) == code; });
   if (!in.ok() || !in.at_end() || row == known.end() || !is_object('{' + error.data + '}'))
-    return no_sense();
+    return malformed_response();
   error.code = row->code;
   return error;
 }
@@ -65,7 +66,7 @@ Result<std::string> text_from(BytesView bytes) {
   CborReader in(bytes);
   if (in.array() != 1) return error_from(in);
   const std::string_view text = in.text();
-  if (!in.ok() || !in.at_end() || !is_object(text)) return no_sense();
+  if (!in.ok() || !in.at_end() || !is_object(text)) return malformed_response();
   return std::string(text);
 }
 
@@ -79,52 +80,52 @@ Result<void> check_statements(std::string_view text) {
   };
   const auto& all = statements.items;
   if (all.empty() || all.size() > kStatementsServedMax || !std::ranges::all_of(all, good))
-    return fail(Code::invalid_params, "These are no statements.");
+    return fail(Code::invalid_params, "The forwarded request has an invalid list of statements.");
   return {};
 }
 
 }  // namespace
 
-void Elsewhere::run(SqlTask task) const {
+void Forwarding::run(SqlTask task) const {
   const uint64_t now = ports_.clock.mono_ms();
   const bool writes = task.kind == SqlTask::Kind::exec;
-  engine::ForwardRequest question{.partition = task.partition,
-                                  .bytes = question_of(task),
-                                  .timeout_ms = task.until_ms - std::min(now, task.until_ms),
-                                  .writes = writes,
-                                  .again = !writes || !task.request.empty()};
-  ports_.submit([this, question = std::move(question),
+  engine::ForwardRequest request{.partition = task.partition,
+                                 .bytes = encode_request(task),
+                                 .timeout_ms = task.until_ms - std::min(now, task.until_ms),
+                                 .writes = writes,
+                                 .again = !writes || !task.request.empty()};
+  ports_.submit([this, request = std::move(request),
                  task = std::move(task)](engine::Engine& engine) {
-    engine.forward(task.channel->address, question,
+    engine.forward(task.channel->address, request,
                    [this, task](const Result<std::optional<engine::ForwardResponse>>& answer) {
                      if (!answer) return task.done(answer.error());
                      if (!*answer) {
                        SqlTask its = task;
-                       its.here = true;
-                       return here_(std::move(its));
+                       its.local = true;
+                       return run_locally_(std::move(its));
                      }
                      ports_.run([task, bytes = (*answer)->bytes] { task.done(text_from(bytes)); });
                    });
   });
 }
 
-void Elsewhere::serve(const engine::IncomingRequest& call) {
+void Forwarding::serve(const engine::IncomingRequest& call) {
   const Done done = [this, call](const std::optional<Bytes>& answer) {
     ports_.submit([call, answer](engine::Engine& engine) { engine.answer(call, answer); });
   };
   if (const auto stale = ServedRows::stale(call.question)) return serve_rows(call, *stale, done);
   auto task = task_of(call);
-  if (!task) return done(answer_of(task.error()));
+  if (!task) return done(encode_response(task.error()));
   task->done = [done](const Result<std::string>& text) {
-    done(answer_of(text ? Result<Bytes>(CborWriter().text(*text).take()) : text.error()));
+    done(encode_response(text ? Result<Bytes>(CborWriter().text(*text).take()) : text.error()));
   };
-  here_(std::move(*task));
+  run_locally_(std::move(*task));
 }
 
-void Elsewhere::serve_rows(const engine::IncomingRequest& call, bool stale, const Done& done) {
+void Forwarding::serve_rows(const engine::IncomingRequest& call, bool stale, const Done& done) {
   const auto answer = [this, call, done](const Result<std::string>& at) {
-    if (!at) return done(answer_of(at.error()));
-    ports_.serve([this, call, done] { done(answer_of(rows_.answer(call))); });
+    if (!at) return done(encode_response(at.error()));
+    ports_.serve([this, call, done] { done(encode_response(rows_.answer(call))); });
   };
   ports_.submit([call, stale, answer](engine::Engine& engine) {
     const engine::GroupRef of(call.channel->address, call.partition);
@@ -132,73 +133,75 @@ void Elsewhere::serve_rows(const engine::IncomingRequest& call, bool stale, cons
   });
 }
 
-Result<SqlTask> Elsewhere::task_of(const engine::IncomingRequest& call) const {
+Result<SqlTask> Forwarding::task_of(const engine::IncomingRequest& call) const {
   CborReader in(call.question);
   const size_t items = in.array();
   const std::string_view kind = in.text();
-  SqlTask task{.kind = kind == kAsk ? SqlTask::Kind::ask : SqlTask::Kind::exec,
+  SqlTask task{.kind = kind == kQuery ? SqlTask::Kind::query : SqlTask::Kind::exec,
                .channel = call.channel,
                .partition = call.partition,
                .statements = std::string(in.text()),
                .until_ms = ports_.clock.mono_ms() + call.timeout_ms,
-               .here = true,
-               .left = [left = call.left] { return left->load(); },
-               .thread =
+               .local = true,
+               .abandoned = [left = call.left] { return left->load(); },
+               .dispatch =
                    [this](std::function<void()> job) {
                      ports_.serve(std::move(job));
                      return true;
                    }};
-  if (task.kind == SqlTask::Kind::ask) {
+  if (task.kind == SqlTask::Kind::query) {
     task.rows = std::min(in.unsigned_integer(), kRowsServedMax);
     task.stale = in.boolean();
   } else {
     task.request = in.text();
   }
-  const bool known = (kind == kAsk && items == 4) || (kind == kExec && items == 3);
+  const bool known = (kind == kQuery && items == 4) || (kind == kExec && items == 3);
   if (!known || task.request.size() > limits::kRequestIdBytesMax) in.fail();
   PTWOP_CHECK(in.finish("question"));
   if (task.kind == SqlTask::Kind::exec && !call.may_write)
-    return fail(Code::no_write_role, "The daemon that asked may not write in this channel.");
+    return fail(Code::no_write_role,
+                "The daemon that forwarded the request has no write access to this channel.");
   PTWOP_CHECK(check_statements(task.statements));
   return task;
 }
 
-Elsewhere::Waiting Elsewhere::ask(const engine::ChannelRef& channel,
-                                  engine::ForwardRequest question) const {
+Forwarding::PendingResponse Forwarding::send(const engine::ChannelRef& channel,
+                                             engine::ForwardRequest request) const {
   auto waiting = std::make_shared<Answers<std::optional<engine::ForwardResponse>>>(1);
-  ports_.submit([channel, question = std::move(question), waiting](engine::Engine& engine) {
-    engine.forward(channel->address, question,
+  ports_.submit([channel, request = std::move(request), waiting](engine::Engine& engine) {
+    engine.forward(channel->address, request,
                    [waiting](auto answer) { waiting->bring(0, std::move(answer)); });
   });
   return waiting;
 }
 
-Elsewhere::Waiting Far::ask(const std::string& partition, Bytes question,
-                            std::optional<list::PublicKey> only) const {
-  const uint64_t now = elsewhere->ports().clock.mono_ms();
-  return elsewhere->ask(channel, {.partition = partition,
-                                  .bytes = std::move(question),
-                                  .timeout_ms = until_ms - std::min(now, until_ms),
-                                  .only = only});
+Forwarding::PendingResponse RemotePartitions::send(const std::string& partition, Bytes request,
+                                                   std::optional<list::PublicKey> only) const {
+  const uint64_t now = forwarding->ports().clock.mono_ms();
+  return forwarding->send(channel, {.partition = partition,
+                                    .bytes = std::move(request),
+                                    .timeout_ms = until_ms - std::min(now, until_ms),
+                                    .only = only});
 }
 
-Result<std::optional<engine::ForwardResponse>> Far::wait(const Elsewhere::Waiting& waiting) const {
-  elsewhere->ports().wait(true);
+Result<std::optional<engine::ForwardResponse>> RemotePartitions::wait(
+    const Forwarding::PendingResponse& waiting) const {
+  forwarding->ports().wait(true);
   auto all = waiting->wait(late);
-  elsewhere->ports().wait(false);
+  forwarding->ports().wait(false);
   if (!all)
-    return fail(Code::timed_out, "Who has a partition that is not here did not answer in time.");
+    return fail(Code::timed_out, "A daemon that holds a remote partition did not respond in time.");
   PTWOP_TRY(auto answer, std::move(*(*all)[0]));
   if (!answer) return std::optional<engine::ForwardResponse>();
   CborReader in(answer->bytes);
   if (in.array() != 1) return error_from(in);
   answer->bytes = Bytes(in.item());
-  if (!in.ok() || !in.at_end()) return no_sense();
+  if (!in.ok() || !in.at_end()) return malformed_response();
   return std::optional(std::move(answer));
 }
 
-Error no_sense() {
-  return fail(Code::internal, "What the daemon that has this partition answered makes no sense.");
+Error malformed_response() {
+  return fail(Code::internal, "The daemon that holds this partition sent a malformed response.");
 }
 
 }  // namespace ptwop::sqldb

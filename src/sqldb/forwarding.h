@@ -1,8 +1,8 @@
-// What is asked of a database that is not on this machine runs where it is: at a member's daemon
-// that holds it (engine/consensus/forwarder.h). Strict DAG-CBOR:
-//   question  ["ask", statements, rows, stale] or ["exec", statements, request], or one for rows
-//             (served_rows.h)
-//   answer    [text], or [what the rows' question gives]; or what was wrong: [code, message, data]
+// Forwards requests for a remote partition to a daemon that holds it
+// (engine/consensus/forwarder.h), and serves such requests. Messages are strict DAG-CBOR:
+//   request   ["ask", statements, rows, stale], ["exec", statements, idempotency key],
+//             or a request for rows (served_rows.h)
+//   response  [JSON text], [result of a request for rows], or an error: [code, message, data]
 #pragma once
 #include "base/answers.h"
 #include "engine/forwarding.h"
@@ -11,19 +11,20 @@
 
 namespace ptwop::sqldb {
 
-class Elsewhere {
+class Forwarding {
  public:
-  /// `here`: runs a task on this replica.
-  Elsewhere(const SqlPorts& ports, std::function<void(SqlTask)> here)
-      : ports_(ports), here_(std::move(here)) {}
+  /// `run_locally` runs a task on this replica.
+  Forwarding(const SqlPorts& ports, std::function<void(SqlTask)> run_locally)
+      : ports_(ports), run_locally_(std::move(run_locally)) {}
 
-  /// `ask` and `exec`. From any thread. Where nobody can be asked it runs here, on a fetched copy.
+  /// Forwards a `query` or `exec` task. If no holder of the partition is reachable, the task runs
+  /// locally on a fetched copy. Thread-safe.
   void run(SqlTask task) const;
-  /// What another daemon asks of this one. On the engine's thread.
+  /// Handles a request forwarded by another daemon. Call on the engine thread.
   void serve(const engine::IncomingRequest& call);
 
-  using Waiting = std::shared_ptr<Answers<std::optional<engine::ForwardResponse>>>;
-  Waiting ask(const engine::ChannelRef& channel, engine::ForwardRequest question) const;
+  using PendingResponse = std::shared_ptr<Answers<std::optional<engine::ForwardResponse>>>;
+  PendingResponse send(const engine::ChannelRef& channel, engine::ForwardRequest request) const;
   ServedRows& served_rows() { return rows_; }
   const SqlPorts& ports() const { return ports_; }
 
@@ -33,27 +34,28 @@ class Elsewhere {
   void serve_rows(const engine::IncomingRequest& call, bool stale, const Done& done);
 
   const SqlPorts& ports_;
-  const std::function<void(SqlTask)> here_;
+  const std::function<void(SqlTask)> run_locally_;
   ServedRows rows_{ports_};
 };
 
-/// A channel's partitions that are elsewhere, as one question sees them. Its thread waits for the
-/// answers: none of SqlPorts::serve may.
-struct Far {
-  const Elsewhere* elsewhere = nullptr;  ///< Null: nobody is asked.
+/// One query's access to the remote partitions of a channel. wait() blocks, so this must not be
+/// used on a thread of SqlPorts::serve.
+struct RemotePartitions {
+  const Forwarding* forwarding = nullptr;  ///< Null if remote partitions are not queried.
   engine::ChannelRef channel;
   bool stale = false;
-  uint64_t until_ms = 0;       ///< mono
-  std::function<bool()> late;  ///< It is to give up.
+  uint64_t until_ms = 0;       ///< Deadline on the monotonic clock.
+  std::function<bool()> late;  ///< Returns true if the query must abort.
 
-  /// `only`: of this daemon.
-  Elsewhere::Waiting ask(const std::string& partition, Bytes question,
-                         std::optional<list::PublicKey> only = {}) const;
-  /// What it gave. Nothing: nobody can be asked.
-  Result<std::optional<engine::ForwardResponse>> wait(const Elsewhere::Waiting& waiting) const;
+  /// Sends a request without waiting. If `only` is set, no other daemon may receive it.
+  Forwarding::PendingResponse send(const std::string& partition, Bytes request,
+                                   std::optional<list::PublicKey> only = {}) const;
+  /// Blocks until the response arrives. Returns nullopt if no holder of the partition is reachable.
+  Result<std::optional<engine::ForwardResponse>> wait(
+      const Forwarding::PendingResponse& waiting) const;
 };
 
-/// A daemon answers what is no answer.
-Error no_sense();
+/// The error for a response from another daemon that cannot be decoded.
+Error malformed_response();
 
 }  // namespace ptwop::sqldb

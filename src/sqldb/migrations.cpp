@@ -15,9 +15,9 @@ Result<Migrations> read_migrations(std::shared_ptr<const engine::StoreReader> st
   PTWOP_TRY(const auto pages, stored_pages(std::move(store), channel, std::string(kMigrations)));
   if (pages->count() == 0) return out;
   std::string answer;
-  PTWOP_CHECK(sql::ask(pages, "select version, statements from migration", nullptr,
-                       {100'000, 64 << 20, clock.mono_ms() + kReadMs, [] { return false; }}, clock,
-                       answer));
+  PTWOP_CHECK(sql::run_query(pages, "select version, statements from migration", nullptr,
+                             {100'000, 64 << 20, clock.mono_ms() + kReadMs, [] { return false; }},
+                             clock, answer));
   PTWOP_TRY(const json::Value read, json::parse(answer));
   for (const json::Value& row : read.find("rows")->items)
     if (row.items.size() == 2 && row.items[0].integer > 0)

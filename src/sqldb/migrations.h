@@ -1,5 +1,5 @@
-// The schema that all databases of a `sql` channel have in common, version by version. It is kept
-// in a database of the channel, and each other one is brought along before its next write.
+// The versioned schema that all partitions of a `sql` channel share. The versions are stored in a
+// reserved partition, and every other partition is migrated before its next write.
 #pragma once
 #include <map>
 #include <memory>
@@ -12,13 +12,14 @@ namespace ptwop::sqldb {
 
 inline constexpr std::string_view kMigrations = "sqlite_migrations";
 
-/// Statements (JSON: [{"sql": …, "args": …}…]) by version, from 1 on.
+/// The statements of each schema version, starting at 1, as JSON: [{"sql": …, "args": …}…].
 using Migrations = std::map<uint64_t, std::string>;
 Result<Migrations> read_migrations(std::shared_ptr<const engine::StoreReader> store,
                                    uint32_t channel, const Clock& clock);
 
-/// Statements for that database which add the next version, or find that it is there already. The
-/// last one of them gives a row [whether the same stands there] if it has that version.
+/// Returns a transaction for the partition kMigrations that adds `version` if it is the next one.
+/// If the version then exists, the last statement returns one row: 1 if the stored statements equal
+/// `statements`, else 0.
 std::string add_migration(uint64_t version, const std::string& statements);
 
 }  // namespace ptwop::sqldb

@@ -9,37 +9,39 @@ namespace {
 
 constexpr std::string_view kMain = "main";
 
-/// It lies with the channel's order, as what the daemon itself keeps there does.
+/// Whether the partition belongs to the channel's own Raft group, as "main" and the daemon's
+/// reserved partitions do.
 bool is_main(const std::string& partition) {
   return partition == kMain || partition.starts_with(types::kSqlReserved);
 }
 
 }  // namespace
 
-engine::GroupRef order_of(const engine::ChannelRef& channel, const std::string& partition) {
+engine::GroupRef group_of(const engine::ChannelRef& channel, const std::string& partition) {
   return {channel->address, is_main(partition) ? std::string() : partition};
 }
 
-Result<uint32_t> number_of(const engine::StoreReader& store, uint32_t channel,
-                           const std::string& partition) {
+Result<uint32_t> state_number_of(const engine::StoreReader& store, uint32_t channel,
+                                 const std::string& partition) {
   const bool main = is_main(partition);
   PTWOP_TRY(const auto number, engine::partition_number(store, channel, main ? "" : partition));
   return number.value_or(main ? channel : 0);
 }
 
-Result<std::vector<std::string>> partitions_in(const engine::StoreReader& store, uint32_t channel) {
+Result<std::vector<std::string>> local_partitions(const engine::StoreReader& store,
+                                                  uint32_t channel) {
   PTWOP_TRY(std::vector<std::string> out, engine::partitions_held(store, channel));
-  PTWOP_TRY(const uint32_t rows, number_of(store, channel, std::string(kMain)));
+  PTWOP_TRY(const uint32_t rows, state_number_of(store, channel, std::string(kMain)));
   PTWOP_TRY(const types::SqlHead main, types::sql_head(engine::StateView(store, rows), kMain));
   if (!main.id.empty()) out.emplace_back(kMain);
   std::ranges::sort(out);
   return out;
 }
 
-Result<std::vector<std::string>> partitions_elsewhere(const engine::StoreReader& store,
-                                                      uint32_t channel) {
+Result<std::vector<std::string>> remote_partitions(const engine::StoreReader& store,
+                                                   uint32_t channel) {
   PTWOP_TRY(const std::vector<std::string> held, engine::partitions_held(store, channel));
-  PTWOP_TRY(const uint32_t rows, number_of(store, channel, std::string(kMain)));
+  PTWOP_TRY(const uint32_t rows, state_number_of(store, channel, std::string(kMain)));
   std::vector<std::string> out;
   PTWOP_CHECK(types::each_placement(engine::StateView(store, rows), "",
                                     [&](std::string_view name, const types::Placement&) {
@@ -50,11 +52,11 @@ Result<std::vector<std::string>> partitions_elsewhere(const engine::StoreReader&
   return out;
 }
 
-Result<std::shared_ptr<const Stored>> stored_pages(std::shared_ptr<const engine::StoreReader> store,
-                                                   uint32_t channel, std::string partition) {
-  auto pages = std::make_shared<Stored>(std::move(store), channel, std::move(partition));
+Result<std::shared_ptr<const StoredPages>> stored_pages(
+    std::shared_ptr<const engine::StoreReader> store, uint32_t channel, std::string partition) {
+  auto pages = std::make_shared<StoredPages>(std::move(store), channel, std::move(partition));
   PTWOP_CHECK(pages->open());
-  return std::shared_ptr<const Stored>(std::move(pages));
+  return std::shared_ptr<const StoredPages>(std::move(pages));
 }
 
 }  // namespace ptwop::sqldb

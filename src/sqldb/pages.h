@@ -1,5 +1,5 @@
-// Databases of `sql` channels as pages (types/sql.h): as they are in the store, and as they are
-// about to be.
+// The pages of a partition (types/sql.h): as committed in the store, and with this daemon's pending
+// changes on top.
 #pragma once
 #include <algorithm>
 #include <deque>
@@ -18,33 +18,37 @@
 
 namespace ptwop::sqldb {
 
-/// In whose order a database is.
-engine::GroupRef order_of(const engine::ChannelRef& channel, const std::string& partition);
-/// The number under which its rows lie; 0: it is not here.
-Result<uint32_t> number_of(const engine::StoreReader& store, uint32_t channel,
-                           const std::string& partition);
-/// Those that are here.
-Result<std::vector<std::string>> partitions_in(const engine::StoreReader& store, uint32_t channel);
-/// Those that others have.
-Result<std::vector<std::string>> partitions_elsewhere(const engine::StoreReader& store,
-                                                      uint32_t channel);
+/// Returns the Raft group that replicates the partition.
+engine::GroupRef group_of(const engine::ChannelRef& channel, const std::string& partition);
+/// Returns the number under which the store keeps the partition's state, or 0 if this daemon does
+/// not hold the partition.
+Result<uint32_t> state_number_of(const engine::StoreReader& store, uint32_t channel,
+                                 const std::string& partition);
+/// Returns the sorted names of the partitions that this daemon holds. "main" is included once it
+/// has been written.
+Result<std::vector<std::string>> local_partitions(const engine::StoreReader& store,
+                                                  uint32_t channel);
+/// Returns the names of the partitions that only other daemons hold.
+Result<std::vector<std::string>> remote_partitions(const engine::StoreReader& store,
+                                                   uint32_t channel);
 
-class Stored : public sql::Pages {
+class StoredPages : public sql::Pages {
  public:
-  Stored(std::shared_ptr<const engine::StoreReader> store, uint32_t channel, std::string partition)
+  StoredPages(std::shared_ptr<const engine::StoreReader> store, uint32_t channel,
+              std::string partition)
       : store_(std::move(store)), channel_(channel), partition_(std::move(partition)) {}
   Result<void> open() {
-    PTWOP_TRY(const uint32_t number, number_of(*store_, channel_, partition_));
-    here_ = number > 0;
+    PTWOP_TRY(const uint32_t number, state_number_of(*store_, channel_, partition_));
+    local_ = number > 0;
     state_.emplace(*store_, number);
     PTWOP_TRY(head_, types::sql_head(*state_, partition_));
     return {};
   }
-  bool here() const { return here_; }
+  bool is_local() const { return local_; }
   const types::SqlHead& head() const { return head_; }
   const std::shared_ptr<const engine::StoreReader>& store() const { return store_; }
   Result<Bytes> last_migration() const {
-    PTWOP_TRY(const uint32_t rows, number_of(*store_, channel_, std::string(kMigrations)));
+    PTWOP_TRY(const uint32_t rows, state_number_of(*store_, channel_, std::string(kMigrations)));
     PTWOP_TRY(types::SqlHead head, types::sql_head(engine::StateView(*store_, rows), kMigrations));
     return std::move(head.id);
   }
@@ -58,17 +62,17 @@ class Stored : public sql::Pages {
   const uint32_t channel_;
   const std::string partition_;
   std::optional<engine::StateView> state_;
-  bool here_ = false;
+  bool local_ = false;
   types::SqlHead head_;
 };
 
-/// A database as it is in `store`. Error: the store's.
-Result<std::shared_ptr<const Stored>> stored_pages(std::shared_ptr<const engine::StoreReader> store,
-                                                   uint32_t channel, std::string partition);
+/// Opens a partition's pages in the snapshot `store`. Fails only if the store does.
+Result<std::shared_ptr<const StoredPages>> stored_pages(
+    std::shared_ptr<const engine::StoreReader> store, uint32_t channel, std::string partition);
 
-/// This replica's pages, and over them what our transactions changed that are on their way into
-/// the order. They are numbered.
-class Ahead final : public sql::Pages {
+/// The stored pages, overlaid with the changes of this daemon's transactions that are proposed but
+/// not yet applied. The Writer numbers those transactions in ascending order.
+class PendingPages final : public sql::Pages {
  public:
   uint32_t count() const override { return count_; }
   uint64_t schema() const { return schema_; }
@@ -78,37 +82,39 @@ class Ahead final : public sql::Pages {
   }
 
   enum class Since { nothing, others_wrote, ours_lost };
-  /// Sees the present; all up to number `applied` is in there.
-  Result<Since> begin(std::unique_ptr<Stored> stored, uint64_t applied) {
+  /// Switches to the snapshot `stored`, which includes our transactions up to number `applied`.
+  /// Returns what other daemons did since the last call; `ours_lost` means that they committed
+  /// first, so our pending transactions cannot commit.
+  Result<Since> begin(std::unique_ptr<StoredPages> stored, uint64_t applied) {
     PTWOP_CHECK(stored->open());
     stored_ = std::move(stored);
-    for (; !on_way_.empty() && on_way_.front().first <= applied; on_way_.pop_front())
-      base_ = on_way_.front().second;
+    for (; !in_flight_.empty() && in_flight_.front().first <= applied; in_flight_.pop_front())
+      base_ = in_flight_.front().second;
     std::erase_if(pages_, [&](const auto& item) { return item.second.by <= applied; });
     const Bytes& there = stored_->head().id;
-    const bool ours = there == base_ || std::ranges::any_of(on_way_, [&](const auto& item) {
+    const bool ours = there == base_ || std::ranges::any_of(in_flight_, [&](const auto& item) {
                         return item.second == there;
                       });
     if (ours) return Since::nothing;
-    if (!on_way_.empty()) return Since::ours_lost;
+    if (!in_flight_.empty()) return Since::ours_lost;
     base_ = there;
     count_ = stored_->head().count;
     schema_ = stored_->head().schema;
     return Since::others_wrote;
   }
-  /// What is on its way will not count.
-  void forget() {
-    on_way_.clear();
+  /// Discards the pending changes, after a conflict or a failed proposal.
+  void discard() {
+    in_flight_.clear();
     if (!PTWOP_MUTANT(lost_pages_stay)) pages_.clear();
     base_.clear();
     count_ = 0;
     schema_ = 0;
   }
-  const Stored& stored() const { return *stored_; }
-  /// The store is not held any longer than a transaction takes.
+  const StoredPages& stored() const { return *stored_; }
+  /// Releases the snapshot, so that it is not held between transactions.
   void end() { stored_.reset(); }
 
-  const Bytes& last() const { return on_way_.empty() ? base_ : on_way_.back().second; }
+  const Bytes& last() const { return in_flight_.empty() ? base_ : in_flight_.back().second; }
 
   Result<void> add(uint64_t number, Bytes id, uint64_t schema, const sql::Changes& changes) {
     schema_ = schema;
@@ -121,7 +127,7 @@ class Ahead final : public sql::Pages {
       pages_[range.page] = {number, std::move(now)};
     }
     count_ = changes.count;
-    on_way_.emplace_back(number, std::move(id));
+    in_flight_.emplace_back(number, std::move(id));
     return {};
   }
 
@@ -130,10 +136,10 @@ class Ahead final : public sql::Pages {
     uint64_t by = 0;
     Bytes page;
   };
-  std::unique_ptr<Stored> stored_;
+  std::unique_ptr<StoredPages> stored_;
   std::map<uint32_t, Page> pages_;
-  std::deque<std::pair<uint64_t, Bytes>> on_way_;
-  Bytes base_;  ///< The last that is in the store, as far as we know.
+  std::deque<std::pair<uint64_t, Bytes>> in_flight_;
+  Bytes base_;  ///< ID of the last transaction known to be in the store.
   uint32_t count_ = 0;
   uint64_t schema_ = 0;
 };

@@ -7,9 +7,10 @@
 namespace ptwop::sqldb {
 namespace {
 
-constexpr size_t kReadersKept = 4;  ///< Of all databases together; each holds up to 2 MiB.
+/// Idle connections over all partitions; each holds up to 2 MiB.
+constexpr size_t kReadersKept = 4;
 constexpr uint64_t kWithoutEngineMs = 60'000;
-constexpr size_t kAnswerMax = 4 << 20;
+constexpr size_t kResponseBytesMax = 4 << 20;
 
 }  // namespace
 
@@ -27,33 +28,33 @@ Readers::Reader Readers::take(const SqlTask& task) {
   return reader;
 }
 
-Result<std::string> Readers::answer(const SqlTask& task, const std::string& at) {
+Result<std::string> Readers::query(const SqlTask& task, const std::string& at) {
   PTWOP_TRY(auto pages, stored_pages(ports_.store.as_now(), task.channel->number, task.partition));
   Reader reader = take(task);
   reader.at = at;
   reader.until_ms = ports_.clock.mono_ms() + kWithoutEngineMs;
-  return ask(std::move(reader), std::move(pages), task);
+  return run_on(std::move(reader), std::move(pages), task);
 }
 
-std::optional<Result<std::string>> Readers::answer_again(const SqlTask& task) {
+std::optional<Result<std::string>> Readers::query_cached(const SqlTask& task) {
   Reader reader = take(task);
   if (reader.seen.empty() || ports_.clock.mono_ms() >= reader.until_ms) return std::nullopt;
   const auto pages = stored_pages(ports_.store.as_now(), task.channel->number, task.partition);
   if (!pages || (*pages)->head().id != reader.seen) return std::nullopt;
-  return ask(std::move(reader), *pages, task);
+  return run_on(std::move(reader), *pages, task);
 }
 
-Result<std::string> Readers::ask(Reader reader, std::shared_ptr<const Stored> pages,
-                                 const SqlTask& task) {
+Result<std::string> Readers::run_on(Reader reader, std::shared_ptr<const StoredPages> pages,
+                                    const SqlTask& task) {
   PTWOP_TRY(const json::Value statements, json::parse(task.statements));
   const json::Value& one = statements.items.front();
-  const sql::Bounds bounds{task.rows, kAnswerMax, task.until_ms, task.left};
+  const sql::Bounds bounds{task.rows, kResponseBytesMax, task.until_ms, task.abandoned};
   const Bytes last = pages->head().id;
   PTWOP_CHECK(reader.connection->begin(std::move(pages), !last.empty() && last == reader.seen));
   if (const json::Value* const session = one.find("session")) reader.connection->resume(*session);
   std::string out;
-  PTWOP_CHECK(reader.connection->ask(one.find("sql")->text, one.find("args"), bounds, out));
-  reader.connection->rollback();  // the store is not held any longer
+  PTWOP_CHECK(reader.connection->run_query(one.find("sql")->text, one.find("args"), bounds, out));
+  reader.connection->rollback();  // releases the store's snapshot
   reader.seen = last;
   out.back() = ',';
   out += fmt::format(R"("at":"{}"}})", reader.at);

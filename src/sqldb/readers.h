@@ -1,5 +1,5 @@
-// Answers questions about one database from what this replica has. A connection that asked stays
-// open: where nobody wrote since, the schema and pages that it read are still in memory.
+// Runs read-only queries on one local partition at a time. Connections stay open after a query, so
+// that their cached schema and pages can be reused if the partition has not changed.
 #pragma once
 #include <list>
 #include <memory>
@@ -13,32 +13,35 @@
 
 namespace ptwop::sqldb {
 
-/// Safe from any thread.
+/// Thread-safe.
 class Readers {
  public:
   explicit Readers(const SqlPorts& ports) : ports_(ports) {}
 
-  /// `at`: what the engine has applied, which is in the store.
-  Result<std::string> answer(const SqlTask& task, const std::string& at);
-  /// The same for a `stale` one, without the engine. Nothing: it is to be asked, as somebody wrote,
-  /// or it has not heard for a while that the database is in use.
-  std::optional<Result<std::string>> answer_again(const SqlTask& task);
+  /// Runs the query on the store's current state. `at` is the position token for the response; the
+  /// store must already include that position.
+  Result<std::string> query(const SqlTask& task, const std::string& at);
+  /// Runs a `stale` query on a cached connection, without a call to the engine. Returns nullopt if
+  /// the caller must go through the engine: there is no such connection, the partition has changed,
+  /// or the engine has not been notified for a minute that the partition is in use.
+  std::optional<Result<std::string>> query_cached(const SqlTask& task);
 
  private:
   struct Reader {
     uint32_t channel = 0;
     std::string partition;
     std::unique_ptr<sql::Connection> connection;
-    Bytes seen;             ///< The last transaction in what it read.
-    std::string at;         ///< What the engine said of that,
-    uint64_t until_ms = 0;  ///< which will do until then (mono).
+    Bytes seen;             ///< ID of the last transaction in the snapshot that it read.
+    std::string at;         ///< The engine's position token for that snapshot.
+    uint64_t until_ms = 0;  ///< `at` may be reused until this time on the monotonic clock.
   };
   Reader take(const SqlTask& task);
-  Result<std::string> ask(Reader reader, std::shared_ptr<const Stored> pages, const SqlTask& task);
+  Result<std::string> run_on(Reader reader, std::shared_ptr<const StoredPages> pages,
+                             const SqlTask& task);
 
   const SqlPorts& ports_;
   std::mutex mutex_;
-  std::list<Reader> idle_;  ///< The last that asked first.
+  std::list<Reader> idle_;  ///< Most recently used first.
 };
 
 }  // namespace ptwop::sqldb

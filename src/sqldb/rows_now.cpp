@@ -11,8 +11,8 @@
 namespace ptwop::sqldb {
 namespace {
 
-/// Others ask on the same threads. A row that takes longer than the second is not waited for: what
-/// its columns are may be any expression.
+/// A page of changes ends after kPageMs, because queries share these threads. Reading a row is
+/// aborted kRowMs after the page began, because a generated column can be any expression.
 constexpr uint64_t kPageMs = 50, kRowMs = 500;
 
 }  // namespace
@@ -33,7 +33,7 @@ std::string RowsNow::read(const std::string& partition, BytesView row) {
   const size_t items = in.array();
   const std::string table(in.text());
   const BytesView key = items > 1 ? in.item() : BytesView();
-  if (!in.ok()) return {};  // of a later version: anything may have changed
+  if (!in.ok()) return {};  // a newer format: report that anything may have changed
   std::string out = R"(,"table":)", value;
   json::append_string(out, table);
   if (key.empty()) return out;
@@ -44,24 +44,24 @@ std::string RowsNow::read(const std::string& partition, BytesView row) {
   auto done = partition == partition_ ? Result<void>() : open(partition);
   if (done) done = append_row(value, table, key);
   if (done) return out + value;
-  partition_.clear();  // it may have ended
+  partition_.clear();  // the error may have ended the transaction
   return out;
 }
 
 Result<void> RowsNow::open(const std::string& partition) {
-  questions_.clear();
+  lookups_.clear();
   PTWOP_TRY(auto pages, stored_pages(store_, channel_, partition));
   PTWOP_CHECK(connection_.begin(std::move(pages), false));
   partition_ = partition;
   return {};
 }
 
-Result<sqlite3_stmt*> RowsNow::question(const std::string& table, bool by_rowid) {
-  const auto [at, added] = questions_.try_emplace(table);
+Result<sqlite3_stmt*> RowsNow::lookup_for(const std::string& table, bool by_rowid) {
+  const auto [at, added] = lookups_.try_emplace(table);
   if (!added) return at->second.get();
   PTWOP_TRY(
       const sql::Statement columns,
-      connection_.question("SELECT name, pk FROM pragma_table_xinfo(?) ORDER BY pk", bounds_));
+      connection_.prepare_query("SELECT name, pk FROM pragma_table_xinfo(?) ORDER BY pk", bounds_));
   sqlite3_bind_text(columns.get(), 1, table.data(), static_cast<int>(table.size()), SQLITE_STATIC);
   std::set<std::string> names;
   std::string keys;
@@ -73,20 +73,20 @@ Result<sqlite3_stmt*> RowsNow::question(const std::string& table, bool by_rowid)
     if (sqlite3_column_int(columns.get(), 1) > 0)
       keys += (keys.empty() ? "" : " AND ") + sql::quoted(name) + " IS ?";
   }
-  if (code != SQLITE_DONE) return connection_.why(code);
+  if (code != SQLITE_DONE) return connection_.step_error(code);
   if (names.empty()) return nullptr;
   if (by_rowid) {
     for (const char* const name : {"rowid", "_rowid_", "oid"})
       if (!names.contains(name)) keys = std::string(name) + " IS ?";
   }
-  PTWOP_TRY(at->second, connection_.question(
+  PTWOP_TRY(at->second, connection_.prepare_query(
                             "SELECT * FROM " + sql::quoted(table) + " WHERE " + keys, bounds_));
   return at->second.get();
 }
 
 Result<void> RowsNow::append_row(std::string& out, const std::string& table, BytesView key) {
   const bool by_rowid = ipld::CborReader(key).peek() != ipld::CborKind::array;
-  PTWOP_TRY(sqlite3_stmt* const row, question(table, by_rowid));
+  PTWOP_TRY(sqlite3_stmt* const row, lookup_for(table, by_rowid));
   int code = SQLITE_DONE;
   if (row) {
     std::string args;
@@ -100,7 +100,7 @@ Result<void> RowsNow::append_row(std::string& out, const std::string& table, Byt
     out = R"(,"deleted":true)";
     return {};
   }
-  if (code != SQLITE_ROW) return connection_.why(code);
+  if (code != SQLITE_ROW) return connection_.step_error(code);
   out = R"(,"value":)";
   return sql::append_object(out, row);
 }

@@ -13,7 +13,8 @@ using ipld::CborReader;
 using ipld::CborWriter;
 
 constexpr std::string_view kTable = "table", kRows = "rows", kNext = "next";
-/// Who wants only a few rows gets few; and each page has four times as much as the one before.
+/// The first page is small, because a query may need only a few rows. Each later page is four times
+/// as large, up to the maximum.
 constexpr size_t kFirstPageBytes = 8 << 10, kPageBytesMax = 512 << 10;
 constexpr uint64_t kIdleRowsMs = 20'000;
 constexpr size_t kOpenRowsMax = 64;
@@ -25,7 +26,7 @@ struct ServedRows::Open {
 
   sql::Bounds bounds;
   sql::Connection connection;
-  sql::Statement rows;  ///< Ends before the connection.
+  sql::Statement rows;  ///< Must be destroyed before `connection`.
   size_t page_bytes = kFirstPageBytes;
   uint64_t used_ms = 0;
 };
@@ -33,8 +34,8 @@ struct ServedRows::Open {
 ServedRows::ServedRows(const SqlPorts& ports) : ports_(ports) {}
 ServedRows::~ServedRows() = default;
 
-std::optional<bool> ServedRows::stale(BytesView question) {
-  CborReader in(question);
+std::optional<bool> ServedRows::stale(BytesView request) {
+  CborReader in(request);
   in.array();
   const std::string_view what = in.text();
   if (what == kNext) return true;
@@ -73,7 +74,9 @@ Result<Bytes> ServedRows::answer(const engine::IncomingRequest& call) {
     const uint64_t number = in.unsigned_integer();
     PTWOP_CHECK(in.finish("question"));
     auto its = take({call.from, number});
-    if (!its) return fail(Code::timed_out, "These rows were not asked for in time: ask again.");
+    if (!its)
+      return fail(Code::timed_out,
+                  "The cursor on a remote partition has expired. Run the query again.");
     its->bounds = bounds_of(call);
     return page(call, std::move(its));
   }
@@ -85,15 +88,15 @@ Result<Bytes> ServedRows::answer(const engine::IncomingRequest& call) {
     PTWOP_TRY(const auto kind, kind_of(its->connection, its->bounds, text));
     std::set<std::string> names;
     if (kind) {
-      PTWOP_TRY(names, looked_up(its->connection, its->bounds, text));
+      PTWOP_TRY(names, indexed_columns(its->connection, its->bounds, text));
     }
     CborWriter out;
     write_kind(out, kind, names);
     return out.take();
   }
-  PTWOP_TRY(its->rows, its->connection.question(text, its->bounds));
+  PTWOP_TRY(its->rows, its->connection.prepare_query(text, its->bounds));
   if (!sqlite3_stmt_readonly(its->rows.get()) || sqlite3_column_count(its->rows.get()) == 0)
-    return fail(Code::invalid_params, "A question can do nothing but read: SELECT.");
+    return fail(Code::invalid_params, "A query must be read-only. Use SELECT.");
   const size_t given = in.array();
   for (size_t i = 1; in.ok() && i <= given; ++i)
     Value::read(in).bind(its->rows.get(), static_cast<int>(i));
@@ -116,7 +119,7 @@ Result<Bytes> ServedRows::page(const engine::IncomingRequest& call, std::unique_
     bytes += row.out().size();
     page.push_back(row.take());
   }
-  if (code != SQLITE_ROW && code != SQLITE_DONE) return its->connection.why(code);
+  if (code != SQLITE_ROW && code != SQLITE_DONE) return its->connection.step_error(code);
   const std::scoped_lock lock(mutex_);
   const uint64_t number = code == SQLITE_ROW ? ++last_ : 0;
   CborWriter out;
@@ -129,7 +132,7 @@ Result<Bytes> ServedRows::page(const engine::IncomingRequest& call, std::unique_
       open_.erase(std::ranges::min_element(open_, {},
                                            [](const auto& item) { return item.second->used_ms; }));
     open_[{call.from, number}] = std::move(its);
-    if (!std::exchange(watched_, true)) ports_.after(kIdleRowsMs, [this] { forget_idle(); });
+    if (!std::exchange(timer_set_, true)) ports_.after(kIdleRowsMs, [this] { close_idle(); });
   }
   return out.take();
 }
@@ -139,14 +142,14 @@ void ServedRows::clear() {
   open_.clear();
 }
 
-/// What is open holds what was written over since.
-void ServedRows::forget_idle() {
+/// Closes idle queries, whose snapshots keep the store from freeing overwritten data.
+void ServedRows::close_idle() {
   const std::scoped_lock lock(mutex_);
   const uint64_t now = ports_.clock.mono_ms();
   std::erase_if(open_,
                 [now](const auto& item) { return now >= item.second->used_ms + kIdleRowsMs; });
-  watched_ = !open_.empty();
-  if (watched_) ports_.after(kIdleRowsMs, [this] { forget_idle(); });
+  timer_set_ = !open_.empty();
+  if (timer_set_) ports_.after(kIdleRowsMs, [this] { close_idle(); });
 }
 
 }  // namespace ptwop::sqldb

@@ -1,10 +1,9 @@
-// Tables and rows of this replica's databases, as other daemons ask for them who see all partitions
-// of a channel as one (rows.h). What gives many rows stays open from page to page, and sees one
-// moment. Strict DAG-CBOR:
-//   ["table", name, stale]          what it is like (table_kind.h)
-//   ["rows", sql, [value…], stale]  [next, [row's values…]…], a page: `next` is 0 after the last
-//   one
-//   ["next", next]                  the page after that
+// Serves the tables and rows of local partitions to daemons that query all partitions of a channel
+// (query/rows.h). A query stays open between pages and reads one snapshot. Requests and responses
+// are strict DAG-CBOR:
+//   ["table", name, stale]          the table's description (table_kind.h)
+//   ["rows", sql, [value…], stale]  the first page: [cursor, [[value…]…]]
+//   ["next", cursor]                the next page; the cursor of the last page is 0
 #pragma once
 #include <map>
 #include <memory>
@@ -21,9 +20,10 @@ class ServedRows {
   explicit ServedRows(const SqlPorts& ports);
   ~ServedRows();
 
-  /// Whether what is applied here will do; nothing: it is none of these questions.
-  static std::optional<bool> stale(BytesView question);
-  /// On a thread that may take as long as the question.
+  /// Returns whether the request may skip the read barrier, or nullopt if it is not one of the
+  /// requests above.
+  static std::optional<bool> stale(BytesView request);
+  /// Runs the request and returns its result. Blocks while the query runs. Thread-safe.
   Result<Bytes> answer(const engine::IncomingRequest& call);
   /// Closes the queries that wait for their next page. Must be called before the store closes.
   void clear();
@@ -36,13 +36,14 @@ class ServedRows {
   sql::Bounds bounds_of(const engine::IncomingRequest& call) const;
   Result<std::unique_ptr<Open>> open(const engine::IncomingRequest& call) const;
   Result<Bytes> page(const engine::IncomingRequest& call, std::unique_ptr<Open> its);
-  void forget_idle();
+  void close_idle();
 
   const SqlPorts& ports_;
   std::mutex mutex_;
-  std::map<Key, std::unique_ptr<Open>> open_;  ///< By who asks, between two pages.
+  /// Queries between two pages, by requesting daemon and cursor.
+  std::map<Key, std::unique_ptr<Open>> open_;
   uint64_t last_ = 0;
-  bool watched_ = false;
+  bool timer_set_ = false;
 };
 
 }  // namespace ptwop::sqldb

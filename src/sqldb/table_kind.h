@@ -1,5 +1,4 @@
-// What a table of one database is like, as far as it matters to who asks several of them as one.
-// Internal to this room.
+// Describes a table of one partition, in enough detail to query several partitions as one table.
 #pragma once
 #include <algorithm>
 #include <optional>
@@ -12,8 +11,8 @@
 
 namespace ptwop::sqldb {
 
-/// A table as some partitions have it.
-struct Kind {
+/// A table's definition. Partitions may differ in it, for example during a migration.
+struct TableKind {
   struct Column {
     std::string name;
     std::string affinity;  ///< Empty: none, as for an expression in a view. Never sent to a peer.
@@ -25,7 +24,7 @@ struct Kind {
   std::vector<Column> columns;
   /// An expression that identifies a row: its rowid or its primary key. Empty if there is none.
   std::string row;
-  bool operator==(const Kind&) const = default;
+  bool operator==(const TableKind&) const = default;
 
   bool has_rowid() const { return row == "rowid" || row == "_rowid_" || row == "oid"; }
   /// Null if there is no such column.
@@ -37,17 +36,17 @@ struct Kind {
   bool has(const std::string& column) const { return find(column) != nullptr; }
 };
 
-/// Nothing where the database has no such table. For a view, ViewColumns completes the result.
-/// `bounds` outlives the transaction.
-Result<std::optional<Kind>> kind_of(sql::Connection& connection, const sql::Bounds& bounds,
-                                    const std::string& table);
-/// Columns by which it finds rows at once.
-Result<std::set<std::string>> looked_up(sql::Connection& connection, const sql::Bounds& bounds,
-                                        const std::string& table);
+/// Describes `table`; returns nullopt if the partition has no such table. For a view,
+/// query::ViewColumns completes the result. `bounds` must outlive the transaction.
+Result<std::optional<TableKind>> kind_of(sql::Connection& connection, const sql::Bounds& bounds,
+                                         const std::string& table);
+/// Returns the lower-case names of the columns that come first in the primary key or an index.
+Result<std::set<std::string>> indexed_columns(sql::Connection& connection,
+                                              const sql::Bounds& bounds, const std::string& table);
 
-/// [[[name, affinity, collation]…], row, [looked up…]]; of a table that there is not: null.
-void write_kind(ipld::CborWriter& out, const std::optional<Kind>& kind,
-                const std::set<std::string>& looked_up);
-std::optional<Kind> read_kind(ipld::CborReader& in, std::set<std::string>& looked_up);
+/// Encodes [[[name, affinity, collation]…], row, [indexed column…]], or null for a missing table.
+void write_kind(ipld::CborWriter& out, const std::optional<TableKind>& kind,
+                const std::set<std::string>& indexed_columns);
+std::optional<TableKind> read_kind(ipld::CborReader& in, std::set<std::string>& indexed_columns);
 
 }  // namespace ptwop::sqldb

@@ -1,4 +1,4 @@
-// What is asked of the databases of `sql` channels, and what they stand on.
+// A request to a partition of a `sql` channel, and the services that this module needs to run it.
 #pragma once
 #include <functional>
 #include <string>
@@ -13,45 +13,52 @@ class Engine;
 
 namespace ptwop::sqldb {
 
-/// What a client asks of a database.
+/// One client request to one partition.
 struct SqlTask {
-  /// `ask`: one statement that reads. `exec`: a transaction of its own, or statements of the open
-  /// one. `migrate`: it is to have the channel's schema now. The others are of one that stays open
-  /// between calls; `recall`: what became of its commit?
-  enum class Kind : uint8_t { ask, exec, migrate, begin, commit, rollback, recall };
+  /// - `query`: runs one read-only statement.
+  /// - `exec`: runs statements, in the transaction `tx` or else in one of their own.
+  /// - `migrate`: brings the partition to the channel's latest schema version.
+  /// - `begin`, `commit`, `rollback`: control an interactive transaction, which spans calls.
+  /// - `recall`: looks up the outcome of an earlier commit of `tx`.
+  enum class Kind : uint8_t { query, exec, migrate, begin, commit, rollback, recall };
   Kind kind = Kind::exec;
-  std::string tx;              ///< The open one; empty: none. `begin` makes it.
-  engine::ChannelRef channel;  ///< Not needed where `tx` is.
+  std::string tx;  ///< The interactive transaction's ID, or empty. `begin` generates it.
+  engine::ChannelRef channel;  ///< May be null if `tx` is set.
   std::string partition;
-  /// JSON: [{"sql": …, "args": …}…]. The first may also have the client's "session" (see
-  /// sql::Connection::resume), which is how that reaches another daemon.
+  /// JSON: [{"sql": …, "args": …}…]. The first element may also carry the client's "session" (see
+  /// sql::Connection::resume), so that the session is forwarded with the statements.
   std::string statements;
-  std::string request;         ///< Exactly-once id, or empty.
-  uint64_t until_ms = 0;       ///< mono
-  bool here = false;           ///< On this replica, which fetches the database if need be.
-  std::function<bool()> left;  ///< Nobody awaits the answer any more.
-  /// `{"results":[…],"at":…}`, `{"tx":…}`, `{"at":…}` or `{"ended":true}`; from any thread.
+  std::string request;    ///< Idempotency key, or empty.
+  uint64_t until_ms = 0;  ///< Deadline on the monotonic clock.
+  /// Never forward: run on this replica, fetching the partition if necessary.
+  bool local = false;
+  /// Returns true once the client no longer waits for the response.
+  std::function<bool()> abandoned;
+  /// Receives the response: `{"results":[…],"at":…}`, `{"tx":…}`, `{"at":…}` or `{"ended":true}`.
+  /// May be called on any thread.
   std::function<void(const Result<std::string>&)> done;
 
-  // Of a question.
+  // For Kind::query only.
   size_t rows = 0;
-  bool stale = false;  ///< What is applied where it runs will do.
-  /// Runs it. False: too many wait already.
-  std::function<bool(std::function<void()>)> thread;
+  bool stale = false;  ///< Skip the read barrier and read the replica's current state.
+  /// Runs a job on a query thread. Returns false, without running it, if the queue is full.
+  std::function<bool(std::function<void()>)> dispatch;
 };
 
 struct SqlPorts {
   const Clock& clock;
-  Entropy& entropy;  ///< Safe from any thread.
+  Entropy& entropy;  ///< Must be thread-safe.
   const engine::StateStore& store;
   std::function<void(std::function<void(engine::Engine&)>)> submit;  ///< See rpc::Backend.
-  std::function<void(std::function<void()>)> run;  ///< On one of a few threads, at once.
-  /// The same for what other daemons ask: these threads wait for nobody else's answer.
+  /// Runs a job on the thread pool for transactions.
+  std::function<void(std::function<void()>)> run;
+  /// Runs a job on the thread pool for requests from other daemons. Such a job must never wait for
+  /// another daemon, or two daemons could deadlock.
   std::function<void(std::function<void()>)> serve;
-  /// The thread of a question begins to wait for other daemons (others run meanwhile), or ends
-  /// that.
+  /// A query thread calls this with true before it waits for another daemon, and with false
+  /// afterwards. In between, another query may use its slot.
   std::function<void(bool waits)> wait;
-  /// After so many ms, on any thread.
+  /// Runs a job after `ms` milliseconds, on an unspecified thread.
   std::function<void(uint64_t ms, std::function<void()>)> after;
 };
 

@@ -93,7 +93,7 @@ int Value::bind(sqlite3_stmt* statement, int parameter) const {
   }
 }
 
-void Value::answer(sqlite3_context* to) const {
+void Value::set_result(sqlite3_context* to) const {
   const char* const data = bytes.empty() ? "" : bytes.data();
   switch (type) {
     case SQLITE_INTEGER:

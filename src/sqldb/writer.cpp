@@ -15,64 +15,68 @@ namespace ptwop::sqldb {
 namespace {
 
 constexpr size_t kRowsMax = 100'000, kAnswerBytesMax = 4 << 20;
-/// How long a transaction may stay open; and where others wait, and without a statement.
-constexpr uint64_t kOpenMsMax = 60'000, kOpenMs = 5'000, kIdleMs = 1'000, kLookMs = 50;
+/// An interactive transaction is rolled back after kOpenMsMax. If other tasks are waiting, it is
+/// rolled back after kOpenMs, or after kIdleMs without a statement. kPollMs is the check interval.
+constexpr uint64_t kOpenMsMax = 60'000, kOpenMs = 5'000, kIdleMs = 1'000, kPollMs = 50;
 constexpr uint64_t kMigrateMs = 60'000;
-/// How long it is remembered that nobody knows whether a request counts.
+/// How long a request with an unknown outcome is remembered.
 constexpr uint64_t kUnknownMs = 600'000;
-constexpr size_t kRangeBytes = 16;  ///< That each range costs itself.
-/// Of one database on its way into the order: more than one large transaction waits.
-constexpr size_t kOnWayBytesMax = 32 << 20;
-/// Of one database, until others have their turn.
-constexpr int kAtOnce = 16;
+constexpr size_t kRangeBytes = 16;  ///< Encoding overhead of one changed range.
+/// No new transaction starts while more than this many bytes are in flight for the partition.
+constexpr size_t kInFlightBytesMax = 32 << 20;
+/// A writer yields its thread to other partitions after this many tasks.
+constexpr int kTasksPerRun = 16;
 
 sql::Bounds bounds_of(const SqlTask& task) {
-  return {kRowsMax, kAnswerBytesMax, task.until_ms, task.left};
+  return {kRowsMax, kAnswerBytesMax, task.until_ms, task.abandoned};
 }
 
-/// What the order has of a transaction's outcome: its id, and what it answered.
-struct Told {
+/// What the state machine stores under an idempotency key: the transaction's ID and its response.
+struct StoredResponse {
   BytesView id;
   std::string_view answer;
 };
-std::optional<Told> told(const types::CommandResult& outcome) {
+std::optional<StoredResponse> stored_response(const types::CommandResult& outcome) {
   if (outcome.results.empty() || outcome.results[0].value.empty()) return std::nullopt;
   ipld::CborReader in(outcome.results[0].value);
   in.array(2);
   const BytesView id = in.bytes();
-  const Told out{id, in.text()};
+  const StoredResponse out{id, in.text()};
   return in.ok() ? std::optional(out) : std::nullopt;
 }
 
 }  // namespace
 
 Error no_tx() {
-  return fail(
-      Code::not_found,
-      "There is no such transaction open: one may be for a minute, and where others wait for "
-      "5 s, and 1 s without a statement. What was not committed is not written.");
+  return fail(Code::not_found,
+              "This transaction is not open. Its uncommitted changes are discarded. A transaction "
+              "expires after 60 s or, if other writers are waiting, after 5 s in total or 1 s "
+              "without a statement.");
 }
 
-/// Locked. Of a transaction that is not open any more: what became of its commit?
-void Writer::wait(SqlTask task) {
+/// Queues a task that is not part of the open transaction. A commit of a transaction that is no
+/// longer open becomes a lookup of its outcome. The caller must hold `mutex_`.
+void Writer::enqueue(SqlTask task) {
   if (task.kind == SqlTask::Kind::commit) task.kind = SqlTask::Kind::recall;
   if (!task.tx.empty() && task.kind != SqlTask::Kind::begin && task.kind != SqlTask::Kind::recall)
     return task.done(no_tx());
   waiting_.push_back(std::move(task));
 }
 
-/// Locked. What is on its way has to come back first: it will not count, or the next one shows or
-/// tells what has to be true at once.
-bool Writer::waits() const {
-  if (on_way_ == 0 || lost_ || on_way_bytes_ > kOnWayBytesMax) return on_way_ > 0;
+/// Whether the proposals in flight must return before the next task starts. They must if they
+/// cannot commit, if they are too large, or if the next task (`begin`, `recall`) may see only
+/// committed state. The caller must hold `mutex_`.
+bool Writer::must_drain() const {
+  if (in_flight_ == 0 || conflicted_ || in_flight_bytes_ > kInFlightBytesMax) return in_flight_ > 0;
   return !waiting_.empty() && (waiting_.front().kind == SqlTask::Kind::begin ||
                                waiting_.front().kind == SqlTask::Kind::recall);
 }
 
-/// Locked.
+/// Schedules run() if a task can start and run() is not active. The caller must hold `mutex_`.
 void Writer::start() {
-  watch();
-  const bool idle = !tx_.empty() ? within_.empty() : waits() || (!lost_ && waiting_.empty());
+  arm_timer();
+  const bool idle =
+      !tx_.empty() ? tx_tasks_.empty() : must_drain() || (!conflicted_ && waiting_.empty());
   if (running_ || idle) return;
   running_ = true;
   ports_.run([self = shared_from_this()] { self->run(); });
@@ -81,21 +85,21 @@ void Writer::start() {
 void Writer::run() {
   for (int count = 0;; ++count) {
     std::unique_lock lock(mutex_);
-    if (!tx_.empty() && !within_.empty()) {
-      SqlTask next = std::move(within_.front());
-      within_.pop_front();
+    if (!tx_.empty() && !tx_tasks_.empty()) {
+      SqlTask next = std::move(tx_tasks_.front());
+      tx_tasks_.pop_front();
       lock.unlock();
-      within(std::move(next));
+      run_in_tx(std::move(next));
       continue;
     }
-    if (tx_.empty() && lost_ && on_way_ == 0) {
-      lost_ = same_ = false;
+    if (tx_.empty() && conflicted_ && in_flight_ == 0) {
+      conflicted_ = cache_valid_ = false;
       migration_.clear();
-      pages_->forget();
-      std::ranges::move(again_ | std::views::reverse, std::front_inserter(waiting_));
-      again_.clear();
+      pages_->discard();
+      std::ranges::move(retries_ | std::views::reverse, std::front_inserter(waiting_));
+      retries_.clear();
     }
-    if (!tx_.empty() || waits() || waiting_.empty() || count >= kAtOnce) {
+    if (!tx_.empty() || must_drain() || waiting_.empty() || count >= kTasksPerRun) {
       running_ = false;
       start();
       return;
@@ -115,32 +119,33 @@ void Writer::run() {
   }
 }
 
-/// Sees the present. False: the task was answered, or waits again.
+/// Takes a new snapshot for `task` and applies pending migrations. Returns false if the task must
+/// not run now because it was abandoned, failed, queued again or forwarded.
 bool Writer::begin(SqlTask& task, uint64_t applied) {
-  if (task.left()) return false;
+  if (task.abandoned()) return false;
   if (ports_.clock.mono_ms() >= task.until_ms) {
     const std::scoped_lock lock(mutex_);
-    task.done(too_late(task));
+    task.done(timeout_error(task));
     return false;
   }
   const auto since = pages_->begin(
-      std::make_unique<Stored>(ports_.store.as_now(), task.channel->number, task.partition),
+      std::make_unique<StoredPages>(ports_.store.as_now(), task.channel->number, task.partition),
       applied);
   if (!since) {
     task.done(since.error());
     return false;
   }
-  if (*since == Ahead::Since::ours_lost) {
+  if (*since == PendingPages::Since::ours_lost) {
     const std::scoped_lock lock(mutex_);
-    lost_ = true;
+    conflicted_ = true;
     waiting_.push_front(std::move(task));
     return false;
   }
-  if (task.kind == SqlTask::Kind::exec && !task.here && !pages_->stored().here()) {
-    elsewhere_.run(std::move(task));
+  if (task.kind == SqlTask::Kind::exec && !task.local && !pages_->stored().is_local()) {
+    forwarding_.run(std::move(task));
     return false;
   }
-  same_ &= *since == Ahead::Since::nothing;
+  cache_valid_ &= *since == PendingPages::Since::nothing;
   if (const auto migrated = migrate(task); !migrated) {
     task.done(migrated.error());
     return false;
@@ -148,8 +153,8 @@ bool Writer::begin(SqlTask& task, uint64_t applied) {
   return true;
 }
 
-/// Brings the database to the channel's schema, if there is a new one. One that fails leaves it at
-/// the version before.
+/// Applies the channel's new schema versions to the partition. If one fails, the partition stays at
+/// the previous version, and `migration_error_` records the reason.
 Result<void> Writer::migrate(const SqlTask& task) {
   PTWOP_TRY(const Bytes last, pages_->stored().last_migration());
   if (last == migration_ || task.partition.starts_with(types::kSqlReserved)) return {};
@@ -157,8 +162,8 @@ Result<void> Writer::migrate(const SqlTask& task) {
             read_migrations(pages_->stored().store(), task.channel->number, ports_.clock));
   std::string why;
   for (auto next = all.upper_bound(pages_->schema()); next != all.end() && why.empty(); ++next) {
-    if (failed_ == std::pair(last, next->first)) {  // it may have taken a minute
-      why = why_behind_;
+    if (failed_ == std::pair(last, next->first)) {  // do not retry: a failure can take a minute
+      why = migration_error_;
       break;
     }
     SqlTask own{.kind = SqlTask::Kind::migrate,
@@ -166,27 +171,28 @@ Result<void> Writer::migrate(const SqlTask& task) {
                 .partition = task.partition,
                 .statements = next->second,
                 .until_ms = ports_.clock.mono_ms() + kMigrateMs,
-                .left = [] { return false; },
+                .abandoned = [] { return false; },
                 .done = [](const Result<std::string>&) {}};
     sql::Changes changes;
     const auto done = run_statements(own, changes);
     if (done)
-      send({std::move(own), sent_ + 1, ports_.entropy.bytes(types::kSqlIdBytes), std::string()},
-           changes, next->first);
+      propose({std::move(own), last_number_ + 1, ports_.entropy.bytes(types::kSqlIdBytes),
+               std::string()},
+              changes, next->first);
     else
       why = fmt::format("version {}: {}", next->first, done.error().message);
     if (!done) failed_ = {last, next->first};
   }
   migration_ = last;
   const std::scoped_lock lock(mutex_);
-  why_behind_ = why;
+  migration_error_ = why;
   return {};
 }
 
-// --- one that stays open -------------------------------------------------------------------------
+// --- interactive transactions --------------------------------------------------------------------
 
 void Writer::open(SqlTask task) {
-  const auto begun = connection_.begin(pages_, std::exchange(same_, true));
+  const auto begun = connection_.begin(pages_, std::exchange(cache_valid_, true));
   if (!begun) {
     pages_->end();
     return task.done(begun.error());
@@ -198,63 +204,68 @@ void Writer::open(SqlTask task) {
     tx_since_ms_ = now;
     tx_idle_ms_ = now + kIdleMs;
     open_task_ = task;
-    watch();
+    arm_timer();
   }
   task.done(fmt::format(R"({{"tx":"{}"}})", task.tx));
 }
 
-/// Locked.
-void Writer::watch() {
-  if (watched_ || (tx_.empty() && waiting_.empty() && again_.empty())) return;
-  watched_ = true;
-  ports_.after(kLookMs, [self = shared_from_this()] { self->look_after(); });
+/// Starts the timer for check_timeouts() if anything can expire. The caller must hold `mutex_`.
+void Writer::arm_timer() {
+  if (timer_set_ || (tx_.empty() && waiting_.empty() && retries_.empty())) return;
+  timer_set_ = true;
+  ports_.after(kPollMs, [self = shared_from_this()] { self->check_timeouts(); });
 }
 
-/// Whoever waits is answered in time, and whoever began a transaction may be gone.
-void Writer::look_after() {
+/// Fails the queued tasks whose deadline has passed, and rolls back an expired interactive
+/// transaction, whose client may have gone.
+void Writer::check_timeouts() {
   const std::scoped_lock lock(mutex_);
-  watched_ = false;
+  timer_set_ = false;
   const uint64_t now = ports_.clock.mono_ms();
   const auto late = [&](const SqlTask& task) {
-    if (now >= task.until_ms) task.done(too_late(task));
+    if (now >= task.until_ms) task.done(timeout_error(task));
     return now >= task.until_ms;
   };
   std::erase_if(waiting_, late);
-  std::erase_if(again_, late);
-  if (!tx_.empty() && !running_ && tx_over()) {
+  std::erase_if(retries_, late);
+  if (!tx_.empty() && !running_ && tx_expired()) {
     SqlTask end = open_task_;
     end.kind = SqlTask::Kind::rollback;
     end.done = [](const Result<std::string>&) {};
-    within_.push_front(std::move(end));
+    tx_tasks_.push_front(std::move(end));
   }
   start();
 }
 
-/// Locked. What is wrong now says nothing of what was asked for before.
-Error Writer::refusal(const SqlTask& task, const Error& error) const {
-  const bool unsure = task.kind == SqlTask::Kind::recall || unknown_.contains(task.request);
-  if (!unsure || PTWOP_MUTANT(unsure_is_no)) return error;
-  return fail(Code::outcome_unknown, "It may still be written: ask again to know.");
+/// Returns `error`, or outcome_unknown if an earlier attempt at the same request may still commit:
+/// the failure of this attempt does not prove that nothing was written. The caller must hold
+/// `mutex_`.
+Error Writer::error_for(const SqlTask& task, const Error& error) const {
+  const bool may_commit = task.kind == SqlTask::Kind::recall || unknown_.contains(task.request);
+  if (!may_commit || PTWOP_MUTANT(unsure_is_no)) return error;
+  return fail(Code::outcome_unknown,
+              "The outcome is unknown: the transaction may still commit. Repeat the same request "
+              "to find out.");
 }
 
-/// Locked.
-Error Writer::too_late(const SqlTask& task) const {
-  return refusal(task,
-                 fail(Code::timed_out,
-                      "It took too long, or others wrote all the time: nothing was written."));
+/// The caller must hold `mutex_`.
+Error Writer::timeout_error(const SqlTask& task) const {
+  return error_for(task, fail(Code::timed_out,
+                              "The transaction timed out, possibly because of conflicting writes. "
+                              "Nothing was written."));
 }
 
-void Writer::within(SqlTask task) {
+void Writer::run_in_tx(SqlTask task) {
   if (task.kind == SqlTask::Kind::exec) {
     std::string out;
-    task.left = [this, left = std::move(task.left)] {
+    task.abandoned = [this, left = std::move(task.abandoned)] {
       const std::scoped_lock lock(mutex_);
-      return tx_over() || left();
+      return tx_expired() || left();
     };
     const auto done = run_all(task, out);
     const std::scoped_lock lock(mutex_);
     tx_idle_ms_ = ports_.clock.mono_ms() + kIdleMs;
-    if (!connection_.going()) close();
+    if (!connection_.in_transaction()) close();
     return task.done(done ? Result<std::string>(out + '}') : done.error());
   }
   Result<sql::Changes> changes = sql::Changes{};
@@ -271,43 +282,47 @@ void Writer::within(SqlTask task) {
   if (!changes || task.kind == SqlTask::Kind::rollback)
     task.done(changes ? Result<std::string>(R"({"ended":true})") : changes.error());
   else
-    send({std::move(task), sent_ + 1, ports_.entropy.bytes(types::kSqlIdBytes), std::string("{ ")},
-         *changes);
+    propose({std::move(task), last_number_ + 1, ports_.entropy.bytes(types::kSqlIdBytes),
+             std::string("{ ")},
+            *changes);
   pages_->end();
 }
 
-/// Locked.
-bool Writer::tx_over() const {
+/// Whether the interactive transaction has exceeded a time limit. The caller must hold `mutex_`.
+bool Writer::tx_expired() const {
   const uint64_t now = ports_.clock.mono_ms(), open_ms = now - tx_since_ms_;
   const bool idle = !running_ && now >= tx_idle_ms_;
   return open_ms >= kOpenMsMax || (!waiting_.empty() && (open_ms >= kOpenMs || idle));
 }
 
-/// Locked.
+/// Ends the interactive transaction, and passes its remaining tasks to enqueue(). The caller must
+/// hold `mutex_`.
 void Writer::close() {
   tx_.clear();
-  for (SqlTask& late : std::exchange(within_, {})) wait(std::move(late));
+  for (SqlTask& late : std::exchange(tx_tasks_, {})) enqueue(std::move(late));
 }
 
-// --- one by one ----------------------------------------------------------------------------------
+// --- single-call transactions --------------------------------------------------------------------
 
 void Writer::execute(SqlTask task) {
-  // What is asked for was done before: it is answered once that has its place, or has none.
+  // `migrate` and `recall` have no statements to run. They propose an empty transaction, whose
+  // outcome shows whether the earlier work has committed.
   if (task.kind != SqlTask::Kind::exec)
-    return send({std::move(task), 0, ports_.entropy.bytes(types::kSqlIdBytes), std::string("{")},
-                {.count = pages_->count(), .ranges = {}, .rows = {}});
-  Sent sent{std::move(task), sent_ + 1, ports_.entropy.bytes(types::kSqlIdBytes), std::string()};
+    return propose({std::move(task), 0, ports_.entropy.bytes(types::kSqlIdBytes), std::string("{")},
+                   {.count = pages_->count(), .ranges = {}, .rows = {}});
+  Proposal proposal{std::move(task), last_number_ + 1, ports_.entropy.bytes(types::kSqlIdBytes),
+                    std::string()};
   sql::Changes changes{.count = pages_->count(), .ranges = {}, .rows = {}};
-  sent.answer = run_statements(sent.task, changes);
-  if (!sent.answer && sent.answer.error().code != Code::invalid_params) {
-    same_ = false;
-    return sent.task.done(sent.answer.error());
+  proposal.answer = run_statements(proposal.task, changes);
+  if (!proposal.answer && proposal.answer.error().code != Code::invalid_params) {
+    cache_valid_ = false;
+    return proposal.task.done(proposal.answer.error());
   }
-  send(std::move(sent), changes);
+  propose(std::move(proposal), changes);
 }
 
 Result<std::string> Writer::run_statements(const SqlTask& task, sql::Changes& changes) {
-  PTWOP_CHECK(connection_.begin(pages_, std::exchange(same_, true)));
+  PTWOP_CHECK(connection_.begin(pages_, std::exchange(cache_valid_, true)));
   std::string out;
   if (const auto done = run_all(task, out); !done) {
     connection_.rollback();
@@ -323,7 +338,7 @@ Result<void> Writer::run_all(const SqlTask& task, std::string& out) {
   PTWOP_TRY(const json::Value statements, json::parse(task.statements));
   const json::Value* const session =
       statements.items.empty() ? nullptr : statements.items.front().find("session");
-  if (session && connection_.going()) connection_.resume(*session);
+  if (session && connection_.in_transaction()) connection_.resume(*session);
   out = R"({"results":[)";
   for (size_t i = 0; i < statements.items.size(); ++i) {
     const json::Value& statement = statements.items[i];
@@ -343,13 +358,13 @@ Result<void> Writer::run_all(const SqlTask& task, std::string& out) {
   return {};
 }
 
-void Writer::send(Sent sent, const sql::Changes& changes, uint64_t schema) {
+void Writer::propose(Proposal proposal, const sql::Changes& changes, uint64_t schema) {
   const bool changed =
       !changes.ranges.empty() || changes.count != pages_->count() || schema != pages_->schema();
   types::SqlWrite write{.request = {},
-                        .partition = sent.task.partition,
+                        .partition = proposal.task.partition,
                         .base = pages_->last(),
-                        .id = sent.id,
+                        .id = proposal.id,
                         .schema = schema,
                         .count = changes.count,
                         .ranges = {},
@@ -371,83 +386,89 @@ void Writer::send(Sent sent, const sql::Changes& changes, uint64_t schema) {
   }
   write.more = false;
   if (changed) write.rows = changes.rows;
-  if (!sent.task.tx.empty()) {
-    write.request = sent.task.tx;
-    if (sent.task.kind == SqlTask::Kind::commit) write.answer = *sent.answer;
-  } else if (!sent.task.request.empty()) {
-    write.request = sent.task.request;
-    write.what = ipld::sha256(sent.task.partition + '\0' + sent.task.statements);
-    write.answer = sent.answer ? *sent.answer : "";
-    if (write.answer.size() > types::kSqlAnswerBytesMax) write.answer.resize(1);  // told() knows
+  if (!proposal.task.tx.empty()) {
+    write.request = proposal.task.tx;
+    if (proposal.task.kind == SqlTask::Kind::commit) write.answer = *proposal.answer;
+  } else if (!proposal.task.request.empty()) {
+    write.request = proposal.task.request;
+    write.what = ipld::sha256(proposal.task.partition + '\0' + proposal.task.statements);
+    write.answer = proposal.answer ? *proposal.answer : "";
+    // Too large to store; on_outcome() detects the one-byte marker.
+    if (write.answer.size() > types::kSqlAnswerBytesMax) write.answer.resize(1);
   }
   ops.push_back(types::sql_pages_op(write));
-  for (const Bytes& op : ops) sent.bytes += op.size();
+  for (const Bytes& op : ops) proposal.bytes += op.size();
   if (changed) {
-    ++sent_;
-    if (const auto added = pages_->add(sent.number, sent.id, schema, changes); !added) {
+    ++last_number_;
+    if (const auto added = pages_->add(proposal.number, proposal.id, schema, changes); !added) {
       const std::scoped_lock lock(mutex_);
-      lost_ = true;  // half of it may be there
-      return sent.task.done(added.error());
+      conflicted_ = true;  // the changes may be partly applied to `pages_`
+      return proposal.task.done(added.error());
     }
   } else {
-    sent.number = 0;
+    proposal.number = 0;
   }
   {
     const std::scoped_lock lock(mutex_);
-    ++on_way_;
-    on_way_bytes_ += sent.bytes;
+    ++in_flight_;
+    in_flight_bytes_ += proposal.bytes;
   }
-  ports_.submit([self = shared_from_this(), ops = std::move(ops),
-                 sent = std::make_shared<Sent>(std::move(sent))](engine::Engine& engine) {
-    const uint64_t now = self->ports_.clock.mono_ms(), until = sent->task.until_ms;
-    for (const Bytes& op : ops) {
-      const bool last = &op == &ops.back();  // which counts if all before it are there
-      engine.propose(order_of(sent->task.channel, sent->task.partition), &types::sql_type(), op,
-                     until - std::min(now, until),
-                     [self, sent, last](const Result<engine::ProposalResult>& ordered) {
-                       if (last) self->on_ordered(std::move(*sent), ordered);
-                     });
-    }
-  });
+  ports_.submit(
+      [self = shared_from_this(), ops = std::move(ops),
+       proposal = std::make_shared<Proposal>(std::move(proposal))](engine::Engine& engine) {
+        const uint64_t now = self->ports_.clock.mono_ms(), until = proposal->task.until_ms;
+        for (const Bytes& op : ops) {
+          // The last part commits the transaction, if all earlier parts arrived.
+          const bool last = &op == &ops.back();
+          engine.propose(group_of(proposal->task.channel, proposal->task.partition),
+                         &types::sql_type(), op, until - std::min(now, until),
+                         [self, proposal, last](const Result<engine::ProposalResult>& result) {
+                           if (last) self->on_outcome(std::move(*proposal), result);
+                         });
+        }
+      });
 }
 
-void Writer::on_ordered(Sent sent, const Result<engine::ProposalResult>& ordered) {
-  const bool held = ordered && ordered->outcome.held;
-  const auto its = held ? told(ordered->outcome) : std::nullopt;
-  const bool repeated = held && (!its || its->id != sent.id);  // the request was carried out before
-  bool again = false;
+void Writer::on_outcome(Proposal proposal, const Result<engine::ProposalResult>& result) {
+  const bool held = result && result->outcome.held;
+  const auto its = held ? stored_response(result->outcome) : std::nullopt;
+  const bool repeated = held && (!its || its->id != proposal.id);  // an earlier attempt committed
+  bool conflict = false;
   Error error;
   {
     const std::scoped_lock lock(mutex_);
-    if (!ordered) error = refusal(sent.task, ordered.error());
-    --on_way_;
-    on_way_bytes_ -= sent.bytes;
+    if (!result) error = error_for(proposal.task, result.error());
+    --in_flight_;
+    in_flight_bytes_ -= proposal.bytes;
     if (held && !repeated) {
-      applied_ = std::max(applied_, sent.number);
+      applied_ = std::max(applied_, proposal.number);
     } else {
-      lost_ = true;
-      again = ordered && !held;
+      conflicted_ = true;
+      conflict = result && !held;
     }
-    if (ordered)
-      unknown_.erase(sent.task.request);
-    else if (!sent.task.request.empty() && ordered.error().code == Code::outcome_unknown)
-      unknown_[sent.task.request] = ports_.clock.mono_ms() + kUnknownMs;
-    // What ran in several calls cannot run again.
-    if (again && sent.task.kind == SqlTask::Kind::exec) again_.push_back(std::move(sent.task));
+    if (result)
+      unknown_.erase(proposal.task.request);
+    else if (!proposal.task.request.empty() && result.error().code == Code::outcome_unknown)
+      unknown_[proposal.task.request] = ports_.clock.mono_ms() + kUnknownMs;
+    // An interactive transaction cannot be rerun: its client has acted on the results.
+    if (conflict && proposal.task.kind == SqlTask::Kind::exec)
+      retries_.push_back(std::move(proposal.task));
     start();
   }
-  if (again && sent.task.kind == SqlTask::Kind::exec) return;
-  if (again)
-    return sent.task.done(fail(Code::other_version,
-                               "Somebody else wrote meanwhile: nothing was written; begin again."));
-  const auto& done = sent.task.done;
-  if (!ordered) return done(error);
-  if (!repeated && sent.task.kind == SqlTask::Kind::recall) return done(no_tx());
-  if (!repeated && !sent.answer) return done(sent.answer.error());
+  if (conflict && proposal.task.kind == SqlTask::Kind::exec) return;
+  if (conflict)
+    return proposal.task.done(fail(Code::other_version,
+                                   "Another transaction committed first, so nothing was written. "
+                                   "Begin the transaction again."));
+  const auto& done = proposal.task.done;
+  if (!result) return done(error);
+  if (!repeated && proposal.task.kind == SqlTask::Kind::recall) return done(no_tx());
+  if (!repeated && !proposal.answer) return done(proposal.answer.error());
   if (repeated && (!its || its->answer.size() < 2))
-    return done(fail(Code::too_large,
-                     "This was carried out before, and what it answered was too much to be kept."));
-  done(fmt::format(R"({}"at":"{}"}})", repeated ? its->answer : *sent.answer, ordered->at));
+    return done(
+        fail(Code::too_large,
+             "This request has already committed, but its response was too large to store."));
+  done(fmt::format(R"({}"at":"{}"}})", repeated ? its->answer : *proposal.answer, result->at));
 }
 
 }  // namespace ptwop::sqldb

@@ -1,6 +1,7 @@
-// One database of a `sql` channel as this daemon's clients write it: a transaction runs here, on
-// the pages of this replica, and counts if nobody else's came first in the order. Else it runs
-// again. What follows it does not wait for that, but runs on top of what it changed.
+// Runs and proposes this daemon's transactions on one partition, with optimistic concurrency
+// control. A transaction runs on this replica's pages. It commits unless a transaction from another
+// daemon precedes it in the Raft log; in that case it runs again. Later transactions do not wait
+// for the outcome, but run on top of the pending changes.
 #pragma once
 #include <deque>
 #include <functional>
@@ -16,91 +17,96 @@
 
 namespace ptwop::sqldb {
 
-/// There is no such open transaction.
+/// The not_found error for a `tx` that is unknown, has ended or has expired.
 Error no_tx();
 
-/// Of one database.
+/// Thread-safe. Runs one task at a time, on the threads of SqlPorts::run.
 class Writer : public std::enable_shared_from_this<Writer> {
  public:
-  Writer(const SqlPorts& ports, Elsewhere& elsewhere) : ports_(ports), elsewhere_(elsewhere) {}
+  Writer(const SqlPorts& ports, Forwarding& forwarding) : ports_(ports), forwarding_(forwarding) {}
 
-  /// Nothing would be lost with it.
+  /// Whether no recent request has an unknown outcome. A writer must stay cached while one has.
   bool idle() {
     const std::scoped_lock lock(mutex_);
     std::erase_if(unknown_,
                   [now = ports_.clock.mono_ms()](const auto& item) { return now >= item.second; });
     return unknown_.empty();
   }
-  std::string why_behind() {
+  std::string migration_error() {
     const std::scoped_lock lock(mutex_);
-    return why_behind_;
+    return migration_error_;
   }
 
   void add(SqlTask task) {
     const std::scoped_lock lock(mutex_);
     if (!task.tx.empty() && task.tx == tx_)
-      within_.push_back(std::move(task));
+      tx_tasks_.push_back(std::move(task));
     else
-      wait(std::move(task));
+      enqueue(std::move(task));
     start();
   }
 
  private:
-  /// A transaction that is on its way into the order.
-  struct Sent {
+  /// A transaction that was proposed to the Raft group and awaits its outcome.
+  struct Proposal {
     SqlTask task;
     uint64_t number = 0;
     Bytes id;
-    Result<std::string> answer;  ///< Or what was wrong with it, if nobody else wrote meanwhile.
-    size_t bytes = 0;            ///< In the order.
+    /// The response or SQL error. It is valid only if no other write came first.
+    Result<std::string> answer;
+    size_t bytes = 0;  ///< Total size of the proposed operations.
   };
 
-  void wait(SqlTask task);
-  bool waits() const;
+  void enqueue(SqlTask task);
+  bool must_drain() const;
   void start();
   void run();
   bool begin(SqlTask& task, uint64_t applied);
   Result<void> migrate(const SqlTask& task);
   void execute(SqlTask task);
   void open(SqlTask task);
-  void within(SqlTask task);
-  bool tx_over() const;
+  void run_in_tx(SqlTask task);
+  bool tx_expired() const;
   void close();
-  void watch();
-  void look_after();
-  Error refusal(const SqlTask& task, const Error& error) const;
-  Error too_late(const SqlTask& task) const;
+  void arm_timer();
+  void check_timeouts();
+  Error error_for(const SqlTask& task, const Error& error) const;
+  Error timeout_error(const SqlTask& task) const;
   Result<std::string> run_statements(const SqlTask& task, sql::Changes& changes);
   Result<void> run_all(const SqlTask& task, std::string& out);
-  void send(Sent sent, const sql::Changes& changes) {
-    send(std::move(sent), changes, pages_->schema());
+  void propose(Proposal proposal, const sql::Changes& changes) {
+    propose(std::move(proposal), changes, pages_->schema());
   }
-  void send(Sent sent, const sql::Changes& changes, uint64_t schema);
-  void on_ordered(Sent sent, const Result<engine::ProposalResult>& ordered);
+  void propose(Proposal proposal, const sql::Changes& changes, uint64_t schema);
+  void on_outcome(Proposal proposal, const Result<engine::ProposalResult>& result);
 
   const SqlPorts& ports_;
-  Elsewhere& elsewhere_;
+  Forwarding& forwarding_;
   std::mutex mutex_;
   std::deque<SqlTask> waiting_;
-  std::string tx_;                           ///< The one that stays open; empty: none.
-  std::deque<SqlTask> within_;               ///< Of that.
-  SqlTask open_task_;                        ///< That began it.
-  std::map<std::string, uint64_t> unknown_;  ///< Requests that may still come: until when.
+  std::string tx_;                ///< The open interactive transaction, or empty.
+  std::deque<SqlTask> tx_tasks_;  ///< Queued tasks that belong to `tx_`.
+  SqlTask open_task_;             ///< The task that began `tx_`.
+  /// Idempotency keys of requests that may still commit, each with the time to forget it.
+  std::map<std::string, uint64_t> unknown_;
   uint64_t tx_since_ms_ = 0, tx_idle_ms_ = 0;
-  std::vector<SqlTask> again_;  ///< Others came first; in their order.
-  bool running_ = false, watched_ = false;
-  bool lost_ = false;  ///< What is on its way will not count: first all of it has to come back.
-  size_t on_way_ = 0, on_way_bytes_ = 0;
+  /// Tasks that lost a conflict and must run again, in their original order.
+  std::vector<SqlTask> retries_;
+  bool running_ = false, timer_set_ = false;
+  /// The proposals in flight cannot commit. No task starts until all of them have returned.
+  bool conflicted_ = false;
+  size_t in_flight_ = 0, in_flight_bytes_ = 0;
   uint64_t applied_ = 0;
 
-  // Of the thread that runs.
+  // The members below belong to the thread that executes run().
   sql::Connection connection_{ports_.clock, true};
-  const std::shared_ptr<Ahead> pages_ = std::make_shared<Ahead>();
-  bool same_ = false;  ///< The connection knows all that is in pages_.
-  uint64_t sent_ = 0;
-  Bytes migration_;                    ///< The last one that was looked at.
-  std::pair<Bytes, uint64_t> failed_;  ///< The last one when this version did not go well.
-  std::string why_behind_;
+  const std::shared_ptr<PendingPages> pages_ = std::make_shared<PendingPages>();
+  bool cache_valid_ = false;  ///< The connection's cache is consistent with `pages_`.
+  uint64_t last_number_ = 0;
+  Bytes migration_;  ///< ID of the last transaction on kMigrations that migrate() has handled.
+  /// The last failed migration: the transaction ID of kMigrations then, and the version.
+  std::pair<Bytes, uint64_t> failed_;
+  std::string migration_error_;
 };
 
 }  // namespace ptwop::sqldb

@@ -248,7 +248,7 @@ class Page(PageCase):
         self.page.wait("document.querySelectorAll('tbody tr').length === 1")
         self.page.type("#sql", "DELETE FROM people WHERE id > 1 RETURNING id")
         self.page.click("Run")
-        self.has("A question can do nothing but read")
+        self.has("A query must be read-only")
         self.page.click("Write")
         self.has("Written: 4 rows changed")
         self.keep("written")

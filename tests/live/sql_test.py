@@ -361,7 +361,7 @@ class Files(fixtures.FolderCase):
         short.write_bytes(pathlib.Path(good).read_bytes()[:500_000])
         with contextlib.closing(sqlite3.connect(row)) as made:
             made.executescript("create table t(a); insert into t values (zeroblob(2000000))")
-        for file, code, word in ((text, 502, "no SQLite database"), (short, 502, "damaged"), (row, 105, "1 MiB"), (self.folder / "none", -32602, "none"), (self.folder, -32602, "regular")):
+        for file, code, word in ((text, 502, "not a SQLite database"), (short, 502, "damaged"), (row, 105, "1 MiB"), (self.folder / "none", -32602, "none"), (self.folder, -32602, "regular")):
             with self.subTest(file=file):
                 refused = refusal(file)
                 self.assertEqual(refused.code, code, refused)

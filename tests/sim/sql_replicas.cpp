@@ -169,13 +169,13 @@ SqlReplicas::Then SqlReplicas::expect(size_t at, Then then) {
 void SqlReplicas::ask(size_t at, uint64_t in_ms, sqldb::SqlTask task, Then then) {
   task.channel = net_[at]->directory().find("c");
   task.until_ms = now_ms() + random_.pick<uint64_t>({2'000, 10'000, 30'000});
-  task.left = [] { return false; };
+  task.abandoned = [] { return false; };
   task.done = expect(at, std::move(then));
   net_.later(at, 1 + in_ms, [this, at, task](engine::Engine&) { its_[at]->databases->run(task); });
 }
 
 void SqlReplicas::catch_up(size_t at, const std::string& database, Then then) {
-  const auto of = sqldb::order_of(net_[at]->directory().find("c"), database);
+  const auto of = sqldb::group_of(net_[at]->directory().find("c"), database);
   net_.later(at, 1, [of, done = expect(at, std::move(then))](engine::Engine& e) {
     e.read_barrier(of, kReadMs, done);
   });
@@ -196,7 +196,7 @@ std::string SqlReplicas::rows(size_t at, const std::string& database) const {
   std::string out;
   const Disk& disk = its_[at]->disk;
   const Bytes prefix =
-      engine::channel_prefix(sqldb::number_of(disk, channel(at), database).value());
+      engine::channel_prefix(sqldb::state_number_of(disk, channel(at), database).value());
   for (const engine::Table table : {engine::Table::state, engine::Table::index})
     (void)disk.scan(table, prefix, engine::after_prefix(prefix), false,
                     [&](BytesView key, BytesView value) {

@@ -2,7 +2,7 @@
 
 #include "base/json_value.h"
 #include "query/cursors.h"
-#include "query/question.h"
+#include "query/query.h"
 #include "rpc/methods/channels.h"
 #include "sqldb/databases.h"
 
@@ -13,7 +13,7 @@ constexpr int64_t kRowsMax = 100'000, kTimeMsMax = 600'000;
 constexpr size_t kAnswerBytesMax = 4 << 20;
 
 query::Channels readable(const Backend& backend, const AccessToken& token) {
-  query::Channels out{backend.store->as_now(), {}, &backend.databases->elsewhere()};
+  query::Channels out{backend.store->as_now(), {}, &backend.databases->forwarding()};
   for (const auto& [name, channel] : backend.directory->all())
     if (const types::Type* type = channel->type.load(); type && types::find_type(type->name()) &&
                                                         channel->readable &&
@@ -27,14 +27,15 @@ query::Channels readable(const Backend& backend, const AccessToken& token) {
 using QueryToRead = std::function<Result<std::unique_ptr<query::OpenQuery>>(const query::Bounds&)>;
 
 /// Responds with the next page of the query that `open` returns, on one of the query threads.
-/// `limit_param`: the index of "limit", which "timeout_ms" follows. `keep`: return a cursor if
-/// rows remain.
+/// `limit_param` is the index of "limit", which "timeout_ms" follows. If `keep` is set and rows
+/// remain, the response includes a cursor.
 Result<void> respond_with_page(Request& request, size_t limit_param, bool keep, QueryToRead open) {
   const int64_t rows = request.integer(limit_param), time_ms = request.integer(limit_param + 1);
   if (rows < 1 || rows > kRowsMax)
-    return fail(Code::invalid_params, fmt::format("\"limit\" is 1 to {}.", kRowsMax));
+    return fail(Code::invalid_params, fmt::format("\"limit\" must be from 1 to {}.", kRowsMax));
   if (time_ms < 1 || time_ms > kTimeMsMax)
-    return fail(Code::invalid_params, fmt::format("\"timeout_ms\" is 1 to {}.", kTimeMsMax));
+    return fail(Code::invalid_params,
+                fmt::format("\"timeout_ms\" must be from 1 to {}.", kTimeMsMax));
   Backend& backend = request.backend;
   const Later later = request.later(AnswerSize::large);
   const auto page = [&backend, owner = request.token().name, later, rows, time_ms, keep,
@@ -50,7 +51,7 @@ Result<void> respond_with_page(Request& request, size_t limit_param, bool keep, 
     return out += '}';
   };
   if (!backend.ask([later, page] { later.answer(page()); }, !request.on_socket()))
-    later.fail(fail(Code::overloaded, "Too many questions wait already: ask again soon."));
+    later.fail(fail(Code::overloaded, "Too many queries are waiting. Retry later."));
   return {};
 }
 
@@ -59,8 +60,9 @@ Result<void> respond_with_page(Request& request, size_t limit_param, bool keep, 
 Result<void> query_run(Request& request) {
   if (request.has(1) && !request.value(1).is(json::Kind::array) &&
       !request.value(1).is(json::Kind::object))
-    return fail(Code::invalid_params, "\"args\" is a list, or an object for :name.");
-  // As text, since a list of numbers takes fifty times as much when it is read.
+    return fail(Code::invalid_params,
+                "\"args\" must be an array, or an object for :name parameters.");
+  // Queued as JSON text, because a parsed array of numbers takes fifty times the memory.
   std::string args = "null";
   if (request.has(1)) args = json::to_json(request.value(1));
   const auto open = [&backend = request.backend, token = request.token(),

@@ -7,7 +7,7 @@
 #include <mutex>
 
 #include "base/json_value.h"
-#include "query/question.h"
+#include "query/query.h"
 #include "rpc/methods/batch.h"
 #include "rpc/methods/channels.h"
 #include "rpc/methods/partition.h"
@@ -24,7 +24,7 @@ using sqldb::SqlTask;
 constexpr uint64_t kRollbackMs = 5'000;
 constexpr int64_t kSqlRowsMax = 100'000;
 constexpr std::string_view kAllPartitions = "*";
-/// So many are fetched for one question.
+/// The most partitions that one query may fetch because their holders are unreachable.
 constexpr int64_t kMissingMax = 100;
 constexpr size_t kSqlAnswerMax = 4 << 20, kStatementsMax = 1000;
 
@@ -32,7 +32,8 @@ Result<void> check_args(const json::Value* args) {
   if (!args || args->is(json::Kind::null) || args->is(json::Kind::array) ||
       args->is(json::Kind::object))
     return {};
-  return fail(Code::invalid_params, "\"args\" is a list, or an object for :name.");
+  return fail(Code::invalid_params,
+              "\"args\" must be an array, or an object for :name parameters.");
 }
 
 /// The request's `session`, or null if it has none.
@@ -44,20 +45,22 @@ Result<const json::Value*> sql_session_of(const Request& request, size_t param) 
   for (size_t i = 0; i < given.size(); ++i)
     if (given[i] && !given[i]->is(i == 0 ? json::Kind::boolean : json::Kind::integer))
       return fail(Code::invalid_params,
-                  "In \"session\", \"foreign_keys\" is a boolean and the others are integers.");
+                  "In \"session\", \"foreign_keys\" must be a boolean and the other members must "
+                  "be integers.");
   return &session;
 }
 
-/// As JSON, which takes less memory than what it is read to.
+/// Validates the statements and returns them as JSON text, which takes less memory than the parsed
+/// form. `session` is added to the first statement.
 Result<std::string> statements_of(const json::Value& statements,
                                   const json::Value* session = nullptr) {
   if (statements.items.empty() || statements.items.size() > kStatementsMax)
     return fail(Code::invalid_params,
-                fmt::format("\"statements\" has 1 to {} of them.", kStatementsMax));
+                fmt::format("The number of \"statements\" must be from 1 to {}.", kStatementsMax));
   for (const json::Value& statement : statements.items) {
     PTWOP_TRY(const auto its, members(statement, {"sql", "args"}));
     if (!its[0] || !its[0]->is(json::Kind::string))
-      return fail(Code::invalid_params, "A statement needs its \"sql\".");
+      return fail(Code::invalid_params, "Each statement must have a string \"sql\".");
     PTWOP_CHECK(check_args(its[1]));
   }
   std::string text = json::to_json(statements);
@@ -65,7 +68,7 @@ Result<std::string> statements_of(const json::Value& statements,
   return text;
 }
 
-/// Its answer is the request's.
+/// Creates a task whose result becomes the response to `request`.
 SqlTask task_of(Request& request, uint64_t timeout_ms) {
   Backend& backend = request.backend;
   const Later later = request.later(AnswerSize::large);
@@ -73,70 +76,70 @@ SqlTask task_of(Request& request, uint64_t timeout_ms) {
   task.until_ms = backend.clock->mono_ms() + timeout_ms;
   // A write completes even if its client closed the socket after sending it.
   const bool writes = request.method() != "sql.query" && request.method() != "sql.begin";
-  task.left = [&backend, later, writes] {
+  task.abandoned = [&backend, later, writes] {
     return backend.ending() || (writes ? later.cancelled() : later.left());
   };
   task.done = [later](const Result<std::string>& answer) { later.answer(answer); };
   return task;
 }
 
-/// Brings all partitions that are here to what they are now; and those here of whose daemons none
-/// can be asked.
+/// Runs a read barrier on every local partition, and on every remote one without a reachable
+/// holder, which fetches it. Then calls `done` with the position token of the channel's own group.
 void catch_up_all(Backend& backend, const engine::ChannelRef& channel, uint64_t timeout_ms,
-                  const std::function<void(const Result<std::string>&)>& go_on) {
-  struct Waits {  // of the engine's thread
+                  const std::function<void(const Result<std::string>&)>& done) {
+  struct Barriers {  // used on the engine thread only
     size_t left;
     Result<std::string> at;
   };
   backend.submit([=, &backend](engine::Engine& engine) {
     engine.partitions(channel->address, "", SIZE_MAX, [=, &backend](auto found) {
-      if (!found) return go_on(found.error());
+      if (!found) return done(found.error());
       std::erase_if(*found, [](const auto& one) { return !one.group && one.reached; });
       const auto missing =
           std::ranges::count_if(*found, [](const auto& one) { return !one.group; });
       if (missing > kMissingMax)
-        return go_on(fail(Code::too_large,
-                          fmt::format("{} partitions are not on this machine, and nobody who has "
-                                      "them can be asked now: name the partition, or ask where "
-                                      "most of them are (sql.partitions).",
-                                      missing)));
-      const auto waits = std::make_shared<Waits>(Waits{found->size() + 1, std::string()});
-      const auto one_is_here = [waits, go_on](const Result<std::string>& at, bool main) {
-        if (waits->at && (main || !at)) waits->at = at;
-        if (--waits->left == 0) go_on(waits->at);
+        return done(fail(Code::too_large,
+                         fmt::format("{} partitions are not on this machine, and no daemon that "
+                                     "holds them is reachable. Query a single partition, or use a "
+                                     "daemon that holds most of them (see sql.partitions).",
+                                     missing)));
+      const auto barriers = std::make_shared<Barriers>(Barriers{found->size() + 1, std::string()});
+      const auto on_barrier = [barriers, done](const Result<std::string>& at, bool main) {
+        if (barriers->at && (main || !at)) barriers->at = at;
+        if (--barriers->left == 0) done(barriers->at);
       };
       backend.submit([=](engine::Engine& now) {
         for (const engine::PartitionStatus& one : *found)
           now.read_barrier({channel->address, one.name}, timeout_ms,
-                           [one_is_here](const auto& at) { one_is_here(at, false); });
+                           [on_barrier](const auto& at) { on_barrier(at, false); });
         now.read_barrier(channel->address, timeout_ms,
-                         [one_is_here](const auto& at) { one_is_here(at, true); });
+                         [on_barrier](const auto& at) { on_barrier(at, true); });
       });
     });
   });
 }
 
-/// A question to all partitions as one.
-void ask_all(Backend& backend, const SqlTask& task, uint64_t timeout_ms) {
+/// Runs a query over all partitions of the channel.
+void query_all(Backend& backend, const SqlTask& task, uint64_t timeout_ms) {
   const auto answer = [&backend, task](const std::string& at) -> Result<std::string> {
-    const sql::Bounds bounds{task.rows, kSqlAnswerMax, task.until_ms, task.left};
+    const sql::Bounds bounds{task.rows, kSqlAnswerMax, task.until_ms, task.abandoned};
     PTWOP_TRY(const json::Value statements, json::parse(task.statements));
     const json::Value& one = statements.items.front();
     std::string out;
-    PTWOP_CHECK(query::ask_partitions(backend.store->as_now(), &backend.databases->elsewhere(),
-                                      task.stale, task.channel, one.find("sql")->text,
-                                      one.find("args"), bounds, *backend.clock, out));
+    PTWOP_CHECK(query::query_partitions(backend.store->as_now(), &backend.databases->forwarding(),
+                                        task.stale, task.channel, one.find("sql")->text,
+                                        one.find("args"), bounds, *backend.clock, out));
     out.back() = ',';
     return out += fmt::format(R"("at":"{}"}})", at);
   };
-  const auto go_on = [task, answer](const Result<std::string>& at) {
+  const auto done = [task, answer](const Result<std::string>& at) {
     if (!at) return task.done(at.error());
-    if (!task.thread([task, answer, at = *at] { task.done(answer(at)); }))
-      task.done(fail(Code::overloaded, "Too many questions wait already: ask again soon."));
+    if (!task.dispatch([task, answer, at = *at] { task.done(answer(at)); }))
+      task.done(fail(Code::overloaded, "Too many queries are waiting. Retry later."));
   };
-  if (!task.stale) return catch_up_all(backend, task.channel, timeout_ms, go_on);
-  backend.submit([channel = task.channel->address, go_on](engine::Engine& engine) {
-    engine.applied(channel, go_on);
+  if (!task.stale) return catch_up_all(backend, task.channel, timeout_ms, done);
+  backend.submit([channel = task.channel->address, done](engine::Engine& engine) {
+    engine.applied(channel, done);
   });
 }
 
@@ -149,7 +152,7 @@ void migrate_held_partitions(Backend& backend, const engine::ChannelRef& channel
     size_t pending = 1;
     json::Value failed{.kind = json::Kind::array};
   };
-  const auto found = sqldb::partitions_in(*backend.store, channel->number);
+  const auto found = sqldb::local_partitions(*backend.store, channel->number);
   if (!found) return later.fail(found.error());
   const auto progress = std::make_shared<Progress>();
   progress->pending += found->size();
@@ -172,10 +175,10 @@ void migrate_held_partitions(Backend& backend, const engine::ChannelRef& channel
          .channel = channel,
          .partition = name,
          .until_ms = until_ms,
-         .left = [&backend] { return backend.ending(); },
+         .abandoned = [&backend] { return backend.ending(); },
          .done =
              [&backend, channel, name, one_done](const Result<std::string>& done) {
-               one_done(name, done ? backend.databases->why_behind(channel->number, name)
+               one_done(name, done ? backend.databases->migration_error(channel->number, name)
                                    : done.error().message);
              }});
   one_done("", "");
@@ -189,9 +192,9 @@ Result<std::string> partition_of(const Request& request, size_t param) {
   PTWOP_CHECK(check_key(name, "partition"));
   PTWOP_CHECK(check_key_size(name));
   if (name == kAllPartitions)
-    return fail(Code::invalid_params, "\"*\" is all partitions, which only sql.query takes.");
+    return fail(Code::invalid_params, "Only sql.query accepts \"*\" (all partitions).");
   if (name.starts_with(types::kSqlReserved))
-    return fail(Code::invalid_params, "Names that begin with \"sqlite_\" are not for partitions.");
+    return fail(Code::invalid_params, "Partition names must not begin with \"sqlite_\".");
   return std::string(name);
 }
 
@@ -208,7 +211,7 @@ Result<void> sql_exec(Request& request) {
   task.statements = std::move(statements);
   // Not forwarded: a daemon that does not know "session" would run it with foreign keys on.
   const json::Value* const keys_on = session ? session->find("foreign_keys") : nullptr;
-  task.here = keys_on && !keys_on->boolean;
+  task.local = keys_on && !keys_on->boolean;
   task.request = request.text(3);
   request.backend.databases->run(std::move(task));
   return {};
@@ -217,7 +220,7 @@ Result<void> sql_exec(Request& request) {
 Result<void> sql_begin(Request& request) {
   PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, types::sql_type()));
   PTWOP_TRY(const std::string partition, partition_of(request, 1));
-  // What is written anywhere is to be here first: it cannot run again if others have come first.
+  // Catch up first: an interactive transaction cannot be rerun if it read outdated pages.
   Backend& backend = request.backend;
   const uint64_t wait_ms = wait_of(request, 2);
   SqlTask task = task_of(request, wait_ms);
@@ -225,7 +228,7 @@ Result<void> sql_begin(Request& request) {
   task.channel = channel;
   task.partition = partition;
   backend.submit([&backend, wait_ms, task = std::move(task)](engine::Engine& engine) {
-    engine.read_barrier(sqldb::order_of(task.channel, task.partition), wait_ms,
+    engine.read_barrier(sqldb::group_of(task.channel, task.partition), wait_ms,
                         [&backend, task](const Result<std::string>& there) {
                           there ? backend.databases->run(task) : task.done(there.error());
                         });
@@ -251,7 +254,7 @@ Result<void> sql_rollback(Request& request) {
 
 Result<void> sql_migrate(Request& request) {
   PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, types::sql_type()));
-  if (request.integer(1) < 1) return fail(Code::invalid_params, "\"version\" is counted from 1.");
+  if (request.integer(1) < 1) return fail(Code::invalid_params, "\"version\" must be at least 1.");
   PTWOP_TRY(const std::string statements, statements_of(request.value(2)));
   Backend& backend = request.backend;
   const Later later = request.later(AnswerSize::large);
@@ -262,7 +265,7 @@ Result<void> sql_migrate(Request& request) {
        .partition = std::string(sqldb::kMigrations),
        .statements = sqldb::add_migration(version, statements),
        .until_ms = until_ms,
-       .left = [&backend, later] { return backend.ending() || later.cancelled(); },
+       .abandoned = [&backend, later] { return backend.ending() || later.cancelled(); },
        .done =
            [&backend, later, version, channel, until_ms](const Result<std::string>& answer) {
              const auto read = answer ? json::parse(*answer) : answer.error();
@@ -271,11 +274,12 @@ Result<void> sql_migrate(Request& request) {
              if (rows.empty())
                return later.fail(fail(
                    Code::invalid_params,
-                   fmt::format("Version {} is not the next one: nothing was changed.", version)));
+                   fmt::format("Version {} is not the next schema version. Nothing was changed.",
+                               version)));
              if (rows[0].items[0].integer == 0)
                return later.fail(fail(
                    Code::invalid_params,
-                   fmt::format("Version {} is there already, with other statements.", version)));
+                   fmt::format("Version {} already exists with different statements.", version)));
              backend.read([&backend, channel, until_ms, later, at = read->find("at")->text] {
                migrate_held_partitions(backend, channel, until_ms, at, later);
              });
@@ -293,19 +297,19 @@ Result<void> sql_query(Request& request) {
   }
   PTWOP_TRY(const json::Value* const session, sql_session_of(request, 7));
   if (session && partition == kAllPartitions)
-    return fail(Code::invalid_params, "\"session\" is for one partition, not for \"*\".");
+    return fail(Code::invalid_params, "\"session\" requires a single partition, not \"*\".");
   const int64_t rows = request.integer(5);
   if (rows < 1 || rows > kSqlRowsMax)
-    return fail(Code::invalid_params, fmt::format("\"limit\" is 1 to {}.", kSqlRowsMax));
+    return fail(Code::invalid_params, fmt::format("\"limit\" must be from 1 to {}.", kSqlRowsMax));
   Backend& backend = request.backend;
   SqlTask task = task_of(request, wait_of(request, 6));
-  task.kind = SqlTask::Kind::ask;
+  task.kind = SqlTask::Kind::query;
   task.channel = channel;
   task.partition = partition;
   task.rows = static_cast<size_t>(rows);
   task.stale = request.boolean(4);
-  task.thread = [&backend, guest = !request.on_socket()](std::function<void()> question) {
-    return backend.ask(std::move(question), guest);
+  task.dispatch = [&backend, guest = !request.on_socket()](std::function<void()> job) {
+    return backend.ask(std::move(job), guest);
   };
   json::Writer w(task.statements);
   w.array().object().key("sql").string(request.text(1)).key("args");
@@ -313,7 +317,7 @@ Result<void> sql_query(Request& request) {
   if (session) w.key("session").raw(json::to_json(*session));
   w.end_object().end_array();
   if (partition == kAllPartitions)
-    ask_all(backend, task, wait_of(request, 6));
+    query_all(backend, task, wait_of(request, 6));
   else
     backend.databases->run(std::move(task));
   return {};

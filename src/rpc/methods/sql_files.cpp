@@ -1,4 +1,5 @@
-// sql.export and sql.import: a database as a plain SQLite file. On the files' thread.
+// sql.export and sql.import: copy a partition to or from an ordinary SQLite file. Both run on the
+// `ptwop-files` thread.
 #include <fmt/format.h>
 #include <sys/stat.h>
 
@@ -23,11 +24,12 @@ namespace {
 using engine::Engine;
 
 constexpr size_t kFlushBytes = 256 << 10;
-/// So long a majority may take: at the beginning, and for a step.
+/// How long to wait for a quorum: for the initial read barrier, and for each step of an import.
 constexpr uint64_t kBeginMs = 10'000, kStepMs = 60'000;
-/// Operations on their way at once.
-constexpr size_t kOpsAtOnce = 4;
-/// A database without tables may have so many pages left that one operation forgets.
+/// The number of proposals in flight during an import.
+constexpr size_t kOpsInFlight = 4;
+/// An import may replace a partition without tables only if it has at most this many pages, because
+/// a single operation deletes them.
 constexpr uint32_t kEmptyPagesMax = 8192;
 
 struct Database {
@@ -35,46 +37,48 @@ struct Database {
   std::string partition;
 };
 
-engine::GroupRef order_of(const Database& database) {
-  return sqldb::order_of(database.channel, database.partition);
+engine::GroupRef group_of(const Database& database) {
+  return sqldb::group_of(database.channel, database.partition);
 }
 
-/// All that anybody was told of is here then: a token of that.
+/// Blocks until every acknowledged write to the partition is applied locally. Returns the position
+/// token.
 Result<std::string> catch_up(const Backend& backend, const Database& database) {
-  return ask_engine<std::string>(backend, [of = order_of(database)](Engine& engine, auto done) {
+  return ask_engine<std::string>(backend, [of = group_of(database)](Engine& engine, auto done) {
     engine.read_barrier(of, kBeginMs, done);
   });
 }
 
 // --- export --------------------------------------------------------------------------------------
 
-/// SQLite would put what it finds there into the new file.
-Result<void> check_nothing_beside(const std::string& path) {
+/// Fails if a non-empty journal or WAL exists for `path`. SQLite would apply it to the exported
+/// file.
+Result<void> check_no_journal(const std::string& path) {
   for (const char* const end : {"-journal", "-wal"})
     if (struct stat its{}; ::stat((path + end).c_str(), &its) == 0 && its.st_size > 0)
-      return fail(Code::invalid_params,
-                  fmt::format("{}{} belongs to a database that is in use, or was not closed: name "
-                              "another file.",
-                              path, end));
+      return fail(Code::invalid_params, fmt::format("{}{} belongs to a database that is in use or "
+                                                    "was not closed. Export to another file.",
+                                                    path, end));
   return {};
 }
 
 Result<std::string> export_database(Backend& backend, const Database& database,
                                     const std::string& to) {
   PTWOP_CHECK(check_outside(backend, to));
-  PTWOP_CHECK(check_nothing_beside(to));
+  PTWOP_CHECK(check_no_journal(to));
   Shown shown(backend, "sql.export");
   PTWOP_TRY(const std::string at, catch_up(backend, database));
   const auto store = backend.store->as_now();
   PTWOP_TRY(const uint32_t rows,
-            sqldb::number_of(*store, database.channel->number, database.partition));
+            sqldb::state_number_of(*store, database.channel->number, database.partition));
   const engine::StateView state(*store, rows);
   PTWOP_TRY(const types::SqlHead head, types::sql_head(state, database.partition));
   if (head.count == 0)
-    return fail(Code::not_found,
-                fmt::format("Nothing was ever written to the database \"{}\": sql.partitions lists "
-                            "those that there are.",
-                            database.partition));
+    return fail(
+        Code::not_found,
+        fmt::format(
+            "The partition \"{}\" has never been written. sql.partitions lists the existing ones.",
+            database.partition));
   auto file = files::NewFile::make(to, ".ptwop-part");
   if (!file) return path_error(file.error());
   Bytes buffer;
@@ -93,13 +97,13 @@ Result<std::string> export_database(Backend& backend, const Database& database,
 
 // --- import --------------------------------------------------------------------------------------
 
-/// A folder that is there as long as this.
-class Passing {
+/// A temporary folder, which the destructor removes.
+class TempFolder {
  public:
-  explicit Passing(std::string path) : path_(std::move(path)) {}
-  ~Passing() { remove(); }
-  Passing(const Passing&) = delete;
-  Passing& operator=(const Passing&) = delete;
+  explicit TempFolder(std::string path) : path_(std::move(path)) {}
+  ~TempFolder() { remove(); }
+  TempFolder(const TempFolder&) = delete;
+  TempFolder& operator=(const TempFolder&) = delete;
   Result<void> make() {
     remove();
     return ::mkdir(path_.c_str(), 0700) == 0 ? Result<void>() : files::system_error("make", path_);
@@ -113,8 +117,9 @@ class Passing {
   const std::string path_;
 };
 
-/// The pages go, as one transaction after another, into a partition that clients do not see, and
-/// which then takes its name. One that stays behind ends by itself.
+/// Imports a file atomically. A series of transactions writes the pages to a hidden staging
+/// partition, and a last one gives it the target's name. An abandoned staging partition is removed
+/// automatically.
 class DatabaseImport {
  public:
   DatabaseImport(Backend& backend, Database database, std::string from, uint64_t schema)
@@ -122,7 +127,7 @@ class DatabaseImport {
         database_(std::move(database)),
         from_(std::move(from)),
         schema_(schema),
-        passing_(std::string(types::kSqlStaging) + hex(new_id())) {}
+        staging_(std::string(types::kSqlStaging) + hex(new_id())) {}
 
   Result<std::string> run() {
     if (const auto file = files::Input::open(from_))
@@ -130,18 +135,18 @@ class DatabaseImport {
     else
       return path_error(file.error());
     Shown shown(backend_, "sql.import");
-    PTWOP_CHECK(look());
+    PTWOP_CHECK(check_target());
     const std::string folder = backend_.data + '/' + sqldb::kImportFolder, copy = folder + "/copy";
-    Passing place(folder);
-    PTWOP_CHECK(place.make());
+    TempFolder temp(folder);
+    PTWOP_CHECK(temp.make());
     PTWOP_CHECK(sql::copy_plain(from_, copy, [&](uint64_t copied) {
       shown.tell(std::min(copied, all_bytes_) / 2, all_bytes_);
       return !backend_.ending();
     }));
     PTWOP_TRY(const auto pages, sql::plain_pages(copy));
-    PTWOP_CHECK(has_tables(pages));  // it can be read with what statements may do here
+    PTWOP_CHECK(has_tables(pages));  // checks that the schema loads under our restrictions
     PTWOP_CHECK(send(*pages, shown));
-    return count(*pages);
+    return commit(*pages);
   }
 
  private:
@@ -150,18 +155,19 @@ class DatabaseImport {
   Result<bool> has_tables(const std::shared_ptr<const sql::Pages>& pages) const {
     if (pages->count() == 0) return false;
     std::string out;
-    PTWOP_CHECK(sql::ask(pages, "select 1 from sqlite_schema limit 1", nullptr,
-                         {1, 1000, backend_.clock->mono_ms() + kStepMs, backend_.ending},
-                         *backend_.clock, out));
+    PTWOP_CHECK(sql::run_query(pages, "select 1 from sqlite_schema limit 1", nullptr,
+                               {1, 1000, backend_.clock->mono_ms() + kStepMs, backend_.ending},
+                               *backend_.clock, out));
     return out.find("[[1]]") != std::string::npos;
   }
 
-  /// Before the file is: whether there is a place for it, and we may write there.
-  Result<void> look() {
+  /// Checks, before the file is read, that the target has no tables and that this daemon may write
+  /// it.
+  Result<void> check_target() {
     PTWOP_CHECK(catch_up(backend_, database_));
     const auto store = backend_.store->as_now();
     PTWOP_TRY(const uint32_t rows,
-              sqldb::number_of(*store, database_.channel->number, database_.partition));
+              sqldb::state_number_of(*store, database_.channel->number, database_.partition));
     PTWOP_TRY(const types::SqlHead head,
               types::sql_head(engine::StateView(*store, rows), database_.partition));
     PTWOP_TRY(const auto migrations,
@@ -169,25 +175,25 @@ class DatabaseImport {
     if (schema_ > (migrations.empty() ? 0 : migrations.rbegin()->first))
       return fail(
           Code::invalid_params,
-          fmt::format("The channel's schema has no version {} yet: sql.migrate adds it.", schema_));
+          fmt::format("The channel's schema has no version {} yet. Add it with sql.migrate.",
+                      schema_));
     PTWOP_TRY(const auto pages,
               sqldb::stored_pages(store, database_.channel->number, database_.partition));
     PTWOP_TRY(const bool full, has_tables(pages));
-    if (full || head.count > kEmptyPagesMax) return taken();
+    if (full || head.count > kEmptyPagesMax) return not_empty();
     last_ = head;
     types::SqlWrite nothing = write_to(database_.partition, head.id, head.schema);
     nothing.id = new_id();
     nothing.count = head.count;
     nothing.rows.emplace();
-    return step({types::sql_pages_op(nothing)}, taken());
+    return step({types::sql_pages_op(nothing)}, not_empty());
   }
 
-  Error taken() const {
-    return fail(
-        Code::exists,
-        fmt::format("There are tables in the database \"{}\", so nothing was changed: import "
-                    "into another `partition`, or drop them first.",
-                    database_.partition));
+  Error not_empty() const {
+    return fail(Code::exists,
+                fmt::format("The partition \"{}\" already has tables, so nothing was changed. "
+                            "Import into another partition, or drop the tables first.",
+                            database_.partition));
   }
 
   static types::SqlWrite write_to(const std::string& partition, Bytes base, uint64_t schema) {
@@ -198,10 +204,11 @@ class DatabaseImport {
     return write;
   }
 
-  /// `otherwise`: what it means that one did not hold.
-  Result<void> order(std::vector<Bytes> ops, const Error& otherwise) {
+  /// Proposes `ops` and waits for their outcomes. Returns `otherwise` if the state machine rejects
+  /// one.
+  Result<void> propose(std::vector<Bytes> ops, const Error& otherwise) {
     const auto answers = std::make_shared<Answers<engine::ProposalResult>>(ops.size());
-    backend_.submit([answers, ops = std::move(ops), of = order_of(database_)](Engine& engine) {
+    backend_.submit([answers, ops = std::move(ops), of = group_of(database_)](Engine& engine) {
       for (size_t i = 0; i < ops.size(); ++i)
         engine.propose(of, &types::sql_type(), ops[i], kStepMs,
                        [answers, i](Result<engine::ProposalResult> done) {
@@ -218,14 +225,15 @@ class DatabaseImport {
   }
 
   static Error too_slow() {
-    return fail(
-        Code::timed_out,
-        "The group did not take all of it in time, so nothing of it counts: import it again.");
+    return fail(Code::timed_out,
+                "The Raft group did not commit the import in time, so nothing was imported. Run "
+                "the import again.");
   }
 
-  /// Before the last one, after which all counts: what may still come of it is nothing.
+  /// Proposes a step before the final commit. Such a step has no visible effect, so an unknown
+  /// outcome is reported as a plain timeout.
   Result<void> step(std::vector<Bytes> ops, const Error& otherwise) {
-    auto done = order(std::move(ops), otherwise);
+    auto done = propose(std::move(ops), otherwise);
     return !done && done.error().code == Code::outcome_unknown ? too_slow() : done;
   }
 
@@ -241,7 +249,7 @@ class DatabaseImport {
       for (size_t i = before; i < ranges.size(); ++i) bytes += ranges[i].bytes.size();
       const bool end = number == pages.count();
       if (bytes < types::kSqlPartBytes && !end) continue;
-      types::SqlWrite write = write_to(passing_, std::exchange(id_, new_id()), 0);
+      types::SqlWrite write = write_to(staging_, std::exchange(id_, new_id()), 0);
       write.id = id_;
       write.count = number;
       for (const sql::Range& range : ranges)
@@ -249,25 +257,24 @@ class DatabaseImport {
       ops.push_back(types::sql_pages_op(write));
       ranges.clear();
       bytes = 0;
-      if (ops.size() < kOpsAtOnce && !end) continue;
+      if (ops.size() < kOpsInFlight && !end) continue;
       PTWOP_CHECK(step(std::exchange(ops, {}), too_slow()));
       shown.tell(all_bytes_ / 2 + all_bytes_ / 2 * number / pages.count(), all_bytes_);
     }
     return {};
   }
 
-  /// From here on all of it does.
-  Result<std::string> count(const sql::Pages& pages) {
+  /// Commits the import by moving the staged pages to the target partition.
+  Result<std::string> commit(const sql::Pages& pages) {
     types::SqlWrite write = write_to(database_.partition, last_.id, schema_);
     write.id = id_;
-    write.from = passing_;
-    const auto done = order({types::sql_pages_op(write)}, taken());
+    write.from = staging_;
+    const auto done = propose({types::sql_pages_op(write)}, not_empty());
     if (!done && done.error().code == Code::outcome_unknown)
-      return fail(
-          Code::outcome_unknown,
-          fmt::format("It is not known whether all of it counts, or nothing: sql.partitions "
-                      "shows \"{}\" if it does.",
-                      database_.partition));
+      return fail(Code::outcome_unknown,
+                  fmt::format("The outcome is unknown: either all of the file was imported, or "
+                              "none of it. Check whether sql.partitions shows \"{}\".",
+                              database_.partition));
     if (!done) return done.error();
     return fmt::format(R"({{"bytes":{},"at":"{}"}})", uint64_t{pages.count()} * sql::kPageBytes,
                        at_);
@@ -277,10 +284,10 @@ class DatabaseImport {
   const Database database_;
   const std::string from_;
   const uint64_t schema_;
-  const std::string passing_;
+  const std::string staging_;
   uint64_t all_bytes_ = 0;
-  types::SqlHead last_;  ///< Of the partition, before.
-  Bytes id_;             ///< Of the last transaction in the other one.
+  types::SqlHead last_;  ///< The target's state before the import.
+  Bytes id_;             ///< ID of the last transaction in the staging partition.
   std::string at_;
 };
 
@@ -303,7 +310,7 @@ Result<void> sql_import(Request& request) {
   PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, types::sql_type()));
   PTWOP_TRY(const std::string partition, partition_of(request, 2));
   if (request.integer(3) < 0)
-    return fail(Code::invalid_params, "\"schema\" is a version of sql.migrate, or 0.");
+    return fail(Code::invalid_params, "\"schema\" must be a version from sql.migrate, or 0.");
   request.backend.work(
       [&backend = request.backend, later = request.later(), database = Database{channel, partition},
        from = std::string(request.text(1)), schema = static_cast<uint64_t>(request.integer(3))] {

@@ -1,4 +1,4 @@
-// Where the databases of a `sql` channel are.
+// sql.partitions and sql.place: list a channel's partitions, and choose the daemons that hold them.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -18,15 +18,16 @@ namespace {
 using engine::PartitionStatus;
 
 constexpr std::string_view kMain = "main";
-constexpr uint64_t kLookAgainMs = 100;
+constexpr uint64_t kPollMs = 100;
 
-/// On the reader's thread.
+/// Appends one entry of sql.partitions. Call on the reader thread.
 Result<void> append_partition(std::string& out, Backend& backend, const engine::ChannelRef& channel,
                               const PartitionStatus& one) {
-  PTWOP_TRY(const uint32_t rows, sqldb::number_of(*backend.store, channel->number, one.name));
+  PTWOP_TRY(const uint32_t rows, sqldb::state_number_of(*backend.store, channel->number, one.name));
   PTWOP_TRY(const types::SqlHead head,
             types::sql_head(engine::StateView(*backend.store, rows), one.name));
-  if (one.name == kMain && head.id.empty()) return {};  // there is none before it is written to
+  // "main" exists only after its first write.
+  if (one.name == kMain && head.id.empty()) return {};
   if (out.back() == '}') out += ',';
   json::Writer w(out);
   w.object().key("partition").string(one.name).key("here").boolean(one.group.has_value());
@@ -34,7 +35,7 @@ Result<void> append_partition(std::string& out, Backend& backend, const engine::
   one.group ? w.number(uint64_t{head.count} * types::kSqlPageBytes) : w.null();
   w.key("leader").string_or_null(one.group ? one.group->leader : "").key("schema");
   one.group ? w.number(head.schema) : w.null();
-  w.key("behind").string_or_null(backend.databases->why_behind(channel->number, one.name));
+  w.key("behind").string_or_null(backend.databases->migration_error(channel->number, one.name));
   w.key("voters").array();
   for (const std::string& voter : one.voters) w.string(voter);
   w.end_array().key("can_write");
@@ -50,7 +51,8 @@ std::vector<std::string> ids_of(const engine::GroupStatus& group) {
   return out;
 }
 
-/// Whose daemons are to decide in a partition, one change after the other, while it is used.
+/// Changes a partition's voters while it stays in use. Adds the new voters one at a time, waits
+/// until they have caught up, and then removes the others.
 class Move {
  public:
   Move(Backend& backend, engine::GroupRef of, std::vector<std::string> voters, uint64_t timeout_ms)
@@ -95,23 +97,23 @@ class Move {
     }));
     return {};
   }
-  template <class There>
-  Result<void> wait(There there) const {
+  template <class Predicate>
+  Result<void> wait(Predicate reached) const {
     for (;;) {
       PTWOP_TRY(const engine::GroupStatus now, status());
-      if (there(now)) return {};
+      if (reached(now)) return {};
       if (backend_.ending()) return ending();
       if (left_ms() == 0)
-        return fail(
-            Code::timed_out,
-            "Not all who are to vote there have it yet. They go on fetching it: ask again.");
-      std::this_thread::sleep_for(std::chrono::milliseconds(kLookAgainMs));
+        return fail(Code::timed_out,
+                    "Some new voters have not caught up yet. They continue to fetch the partition. "
+                    "Repeat the request to finish the move.");
+      std::this_thread::sleep_for(std::chrono::milliseconds(kPollMs));
     }
   }
 
   Backend& backend_;
   const engine::GroupRef of_;
-  std::vector<std::string> voters_;  ///< Empty: the best.
+  std::vector<std::string> voters_;  ///< If empty, the engine chooses the voters.
   const uint64_t until_ms_;
 };
 
@@ -121,10 +123,10 @@ Result<void> sql_partitions(Request& request) {
   PTWOP_TRY(const Page page, page_to_read(request, types::sql_type(), {.after = 1, .limit = 2}));
   Backend& backend = request.backend;
   const Later later = request.later(AnswerSize::large);
-  // The channel's own first, whatever the others are called.
+  // "main" is listed first, regardless of the other names.
   const bool first = !page.after;
   const std::string after = page.after == kMain ? "" : page.after.value_or("");
-  const auto tell = [=, &backend](std::vector<PartitionStatus> found) {
+  const auto respond = [=, &backend](std::vector<PartitionStatus> found) {
     backend.read([=, &backend, found = std::move(found)]() mutable {
       const bool more = found.size() > page.limit;
       if (more) found.resize(page.limit);
@@ -145,7 +147,7 @@ Result<void> sql_partitions(Request& request) {
     engine.partitions(page.channel->address, after, page.limit + 1, [=](const auto& found) {
       if (!found) return later.fail(found.error());
       all->insert(all->end(), found->begin(), found->end());
-      tell(*all);
+      respond(*all);
     });
   });
   return {};
@@ -156,8 +158,8 @@ Result<void> sql_place(Request& request) {
   PTWOP_TRY(const std::string partition, partition_of(request, 1));
   if (partition == kMain)
     return fail(Code::invalid_params,
-                "The database \"main\" is where the channel is: raft.add and raft.remove say who "
-                "votes there.");
+                "The partition \"main\" uses the channel's voters. Change them with raft.add and "
+                "raft.remove.");
   const uint64_t timeout_ms = wait_of(request, 4);
   std::vector<std::string> voters;
   if (request.has(2))
@@ -168,10 +170,10 @@ Result<void> sql_place(Request& request) {
     if (!at) return later.fail(at.error());
     later.result(fmt::format(R"({{"at":"{}"}})", *at));
   };
-  const engine::GroupRef of = sqldb::order_of(channel, partition);
+  const engine::GroupRef of = sqldb::group_of(channel, partition);
   if (request.boolean(3)) {
     if (!voters.empty())
-      return fail(Code::invalid_params, "With \"drop\" there are no \"voters\".");
+      return fail(Code::invalid_params, "\"drop\" cannot be combined with \"voters\".");
     backend.submit([=](engine::Engine& engine) { engine.end_partition(of, timeout_ms, answer); });
     return {};
   }

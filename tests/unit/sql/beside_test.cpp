@@ -228,7 +228,7 @@ TEST_CASE("the same answers, errors and contents as plain SQLite's") {
                           answer = client.run(sql);
         history += sql + "\n  " + answer.substr(0, 100) + "\n";
         REQUIRE_MESSAGE(rows_of(answer) == expected, history);
-        REQUIRE_MESSAGE(client.connection.going() == plain.going(), sql);
+        REQUIRE_MESSAGE(client.connection.in_transaction() == plain.going(), sql);
         ++(answer.starts_with('{') ? done : failed);
       }
       if (!plain.going()) continue;

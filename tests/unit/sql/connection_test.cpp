@@ -52,7 +52,7 @@ TEST_CASE("what is rolled back leaves nothing") {
       "WITH RECURSIVE n(i) AS (SELECT 2 UNION ALL SELECT i + 1 FROM n WHERE i < 50000) "
       "INSERT INTO t SELECT i FROM n");
   client.connection.rollback();
-  CHECK(!client.connection.going());
+  CHECK(!client.connection.in_transaction());
   client.begin();
   CHECK(client.run("SELECT count(*) FROM t").find("[[1]]") != std::string::npos);
   CHECK(client.commit().ranges.empty());
@@ -75,7 +75,7 @@ TEST_CASE("mistakes leave the transaction, and some end it") {
   CHECK(client.run("INSERT INTO t VALUE (2)") == "At character 15: near \"VALUE\": syntax error.");
   CHECK(client.run("SELECT 'üü' FRM t") == "At character 17: near \"t\": syntax error.");
   CHECK(client.run("SELECT ?", "[1,2]") == "\"args\" has 2 values, and the statement takes 1.");
-  CHECK(client.connection.going());
+  CHECK(client.connection.in_transaction());
   client.commit();
   CHECK(client.rows("SELECT x FROM t") == "[[1]]");
 
@@ -83,7 +83,7 @@ TEST_CASE("mistakes leave the transaction, and some end it") {
   client.run("INSERT INTO t VALUES (2)");
   CHECK(client.run("INSERT OR ROLLBACK INTO t VALUES (1)") ==
         "SQLite says: UNIQUE constraint failed: t.x.");
-  CHECK(!client.connection.going());
+  CHECK(!client.connection.in_transaction());
   CHECK(client.run("INSERT INTO t VALUES (3)").starts_with("The transaction has ended"));
   CHECK(!client.connection.commit());
 
@@ -121,9 +121,9 @@ TEST_CASE("a statement is bounded") {
     return done.error().code;
   };
   CHECK(failing(endless + "SELECT max(i) FROM n") == Code::timed_out);
-  CHECK(!client.connection.going());
+  CHECK(!client.connection.in_transaction());
   CHECK(failing("SELECT randomblob(100000000)") == Code::too_large);
-  CHECK(client.connection.going());
+  CHECK(client.connection.in_transaction());
 
   client.begin();
   client.bounds.rows = 3;
@@ -141,8 +141,8 @@ TEST_CASE("a transaction that changes too much is refused") {
   const std::string many =
       "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ";
   const std::string answer = client.run(many + "40000) INSERT INTO t SELECT zeroblob(1000) FROM n");
-  CHECK(answer.find("do it in steps") != std::string::npos);
-  CHECK(!client.connection.going());
+  CHECK(answer.find("smaller transactions") != std::string::npos);
+  CHECK(!client.connection.in_transaction());
   client.change({many + "25000) INSERT INTO t SELECT zeroblob(1000) FROM n"});
   client.change({"UPDATE t SET x = 1"});
   CHECK(client.rows("SELECT count(*), sum(x) FROM t") == "[[25000,25000]]");
@@ -159,7 +159,8 @@ TEST_CASE("what is sorted has bounds, and is no change") {
   client.begin();
   CHECK(client.run(some + "20000" + sorted + "19999").find("[[500]]") != std::string::npos);
   CHECK(client.commit().ranges.empty());
-  CHECK(client.ask(some + "200000" + sorted + "199999").find("64 MiB beside") != std::string::npos);
+  CHECK(client.ask(some + "200000" + sorted + "199999").find("64 MiB of temporary space") !=
+        std::string::npos);
   std::string wide = "SELECT 1";
   for (int i = 0; i < 80; ++i) wide += ", randomblob(1000000)";
   CHECK(client.ask(wide).find("more memory") != std::string::npos);
@@ -179,7 +180,8 @@ TEST_CASE("questions go on beside a transaction") {
       test::LookedAt clock;
       for (int k = 0; k < 50; ++k) {
         std::string out;
-        const auto asked = sql::ask(pages, "SELECT x FROM t", nullptr, others.bounds, clock, out);
+        const auto asked =
+            sql::run_query(pages, "SELECT x FROM t", nullptr, others.bounds, clock, out);
         right += asked && out.find("[[0]]") != std::string::npos;
       }
     });
@@ -247,21 +249,22 @@ TEST_CASE("a question is stepped through by who asked it") {
   client.change({"CREATE TABLE t(x)", "INSERT INTO t VALUES (1), (2)"});
   sql::Connection connection(client.clock, false, true);
   REQUIRE(connection.begin(client.now(), false).ok());
-  auto first = connection.question("SELECT x FROM t", client.bounds);
-  const auto second = connection.question("SELECT x FROM t ORDER BY x DESC", client.bounds);
+  auto first = connection.prepare_query("SELECT x FROM t", client.bounds);
+  const auto second = connection.prepare_query("SELECT x FROM t ORDER BY x DESC", client.bounds);
   REQUIRE((first && second));
   for (const int x : {1, 2}) {
     CHECK((sqlite3_step(first->get()) == SQLITE_ROW && sqlite3_step(second->get()) == SQLITE_ROW));
     CHECK(sqlite3_column_int(first->get(), 0) == x);
     CHECK(sqlite3_column_int(second->get(), 0) == 3 - x);
   }
-  CHECK(connection.question("SELECT * FROM u", client.bounds).error().code == Code::invalid_params);
-  CHECK(connection.question("ATTACH 'x' AS y", client.bounds).error().message.find("ATTACH") !=
+  CHECK(connection.prepare_query("SELECT * FROM u", client.bounds).error().code ==
+        Code::invalid_params);
+  CHECK(connection.prepare_query("ATTACH 'x' AS y", client.bounds).error().message.find("ATTACH") !=
         std::string::npos);
   sql::Bounds soon = client.bounds;
   soon.until_ms = client.clock.looks + 100;
-  auto endless = connection.question(
+  auto endless = connection.prepare_query(
       "WITH RECURSIVE i(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM i) SELECT max(x) FROM i", soon);
   REQUIRE(endless.ok());
-  CHECK(connection.why(sqlite3_step(endless->get())).code == Code::timed_out);
+  CHECK(connection.step_error(sqlite3_step(endless->get())).code == Code::timed_out);
 }

@@ -89,13 +89,14 @@ TEST_CASE("damaged pages give errors at worst") {
     if (random() % 20 == 0) client.stored.pages.resize(random() % client.stored.pages.size());
     for (int uses = 0; uses < 12; ++uses) {
       client.bounds.until_ms = client.clock.looks + 3000;
-      if (!client.connection.going() && !client.connection.begin(client.now(), false)) break;
+      if (!client.connection.in_transaction() && !client.connection.begin(client.now(), false))
+        break;
       std::string out;
       const auto done =
           client.connection.run(kUses[random() % kUses.size()], nullptr, client.bounds, out);
       ++answered[done.ok()];
       corrupt += !done && done.error().code == Code::corrupt;
-      if (!client.connection.going() || random() % 3) continue;
+      if (!client.connection.in_transaction() || random() % 3) continue;
       if (const auto changes = client.connection.commit()) client.stored.apply(*changes);
     }
   }
@@ -132,7 +133,7 @@ TEST_CASE("a port's error is the answer") {
   failing->stored = client.stored;
   REQUIRE(client.connection.begin(failing, false));
   CHECK(client.run("INSERT INTO t VALUES (1)") == "as the store said");
-  CHECK(!client.connection.going());
+  CHECK(!client.connection.in_transaction());
   client.same = false;
   CHECK(client.change({"INSERT INTO t VALUES (1)"}).count == client.stored.count());
 }

@@ -27,7 +27,7 @@ Error refused_commit(Client& client, const std::vector<std::string>& statements)
   for (const std::string& sql : statements) CHECK_MESSAGE(client.run(sql).starts_with('{'), sql);
   const auto changes = client.connection.commit();
   REQUIRE_FALSE(changes.ok());
-  CHECK_FALSE(client.connection.going());
+  CHECK_FALSE(client.connection.in_transaction());
   return changes.error();
 }
 

@@ -57,7 +57,7 @@ TEST_CASE("nothing gets beyond the database") {
     client.begin();
     const std::string answer = client.run(sql);
     CHECK_MESSAGE(!answer.starts_with("{"), sql << ": " << answer);
-    CHECK_MESSAGE(client.connection.going(), sql);
+    CHECK_MESSAGE(client.connection.in_transaction(), sql);
     CHECK(client.commit().ranges.empty());
   }
   CHECK(client.rows("SELECT count(*) FROM sqlite_master WHERE name NOT LIKE 'f%'") == "[[1]]");
@@ -89,6 +89,6 @@ TEST_CASE("a question changes nothing") {
        {"INSERT INTO t VALUES (1)", "CREATE TABLE u(x)", "DROP TABLE t", "PRAGMA user_version = 5",
         "SAVEPOINT a", "ANALYZE", "INSERT INTO t VALUES (1) RETURNING x"})
     CHECK_MESSAGE(!client.ask(sql).starts_with("{"), sql);
-  CHECK(client.ask("INSERT INTO t VALUES (1)") == "A question can do nothing but read: SELECT.");
+  CHECK(client.ask("INSERT INTO t VALUES (1)") == "A query must be read-only. Use SELECT.");
   CHECK(Client().rows("SELECT count(*) FROM sqlite_master") == "[[0]]");
 }

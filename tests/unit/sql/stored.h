@@ -75,7 +75,7 @@ struct Client {
   std::string ask(const std::string& sql, const std::string& args = "null") const {
     std::string out;
     const auto given = json::parse(args);
-    const auto done = sql::ask(now(), sql, &*given, bounds, clock, out);
+    const auto done = sql::run_query(now(), sql, &*given, bounds, clock, out);
     return done ? out : done.error().message;
   }
   /// Its rows alone.

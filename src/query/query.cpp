@@ -1,4 +1,4 @@
-#include "query/question.h"
+#include "query/query.h"
 
 #include <fmt/format.h>
 
@@ -15,37 +15,38 @@
 namespace ptwop::query {
 namespace {
 
-constexpr std::string_view kOverview = "channels", kOwn = "main.";
+constexpr std::string_view kOverview = "channels", kDefaultSchema = "main.";
 constexpr std::string_view kMissing = "no such table: ";
 
-class Question final : public OpenQuery {
+class Query final : public OpenQuery {
  public:
-  Question(std::shared_ptr<const engine::StoreReader> store, const sqldb::Elsewhere* elsewhere,
-           bool stale, const Bounds& bounds, const Clock& clock)
-      : moment_{.store = std::move(store),
-                .clock = clock,
-                .wall_ms = clock.wall_ms(),
-                .elsewhere = elsewhere,
-                .stale = stale,
-                .until_ms = bounds.until_ms},
+  Query(std::shared_ptr<const engine::StoreReader> store, const sqldb::Forwarding* forwarding,
+        bool stale, const Bounds& bounds, const Clock& clock)
+      : context_{.store = std::move(store),
+                 .clock = clock,
+                 .wall_ms = clock.wall_ms(),
+                 .forwarding = forwarding,
+                 .stale = stale,
+                 .until_ms = bounds.until_ms},
         bounds_(bounds) {
-    moment_.late = [this, &clock] {
+    context_.late = [this, &clock] {
       return clock.mono_ms() >= bounds_.until_ms || bounds_.ending();
     };
   }
-  Question(const Question&) = delete;
-  Question& operator=(const Question&) = delete;
+  Query(const Query&) = delete;
+  Query& operator=(const Query&) = delete;
 
-  Result<void> of_channels(const Channels& channels, std::string_view sql, const json::Value* args);
-  Result<void> of_partitions(const engine::ChannelRef& channel, std::string_view sql,
-                             const json::Value* args, std::string& out);
+  Result<void> open_on_channels(const Channels& channels, std::string_view sql,
+                                const json::Value* args);
+  Result<void> run_on_partitions(const engine::ChannelRef& channel, std::string_view sql,
+                                 const json::Value* args, std::string& out);
   Result<bool> append_page(const Bounds& bounds, std::string& out) override;
 
  private:
   Result<void> open();
   Result<void> add_channels(const Channels& channels, std::string_view sql);
   Result<void> list_channels(const std::map<std::string, engine::ChannelRef>& tables);
-  /// Adds the table that SQLite does not find, if there is one.
+  /// Adds a table that SQLite reported as missing. Returns false if there is no such table.
   using Find = std::function<Result<bool>(const std::string& table)>;
   Result<bool> add_named(const std::string& table);
   Result<sql::Statement> prepare_adding_tables(std::string_view sql, const Find& find);
@@ -55,41 +56,43 @@ class Question final : public OpenQuery {
   Result<void> start(std::string_view sql, const json::Value* args, const Find& find);
   Error explain(Error error) const;
 
-  Moment moment_;
-  Bounds bounds_;  ///< Of the current call.
-  bool of_partitions_ = false;    ///< It is sql.query over all partitions.
-  bool reads_channels_ = false;   ///< It reads a channel that is not of the type `sql`.
+  QueryContext context_;
+  Bounds bounds_;                 ///< The limits of the current call.
+  bool all_partitions_ = false;   ///< The query is a sql.query over all partitions.
+  bool reads_channels_ = false;   ///< The query reads a channel whose type is not `sql`.
   std::optional<Error> refused_;  ///< Why the authorizer denied a read.
-  PathColumns paths_{moment_};
-  /// By their names in lower case: channels that are tables, and those that have some.
+  PathColumns paths_{context_};
+  /// By lower-case name or address: all readable channels, and the `sql` channels among them.
   std::map<std::string, engine::ChannelRef> tables_, databases_;
-  std::map<std::string, Partitions> partitions_;  ///< Of those that are asked.
+  /// For each `sql` channel that the query reads.
+  std::map<std::string, Partitions> partitions_;
   sql::Handle connection_;
   sql::Statement statement_;
 };
 
-Result<void> Question::open() {
+Result<void> Query::open() {
   sqlite3* made = nullptr;
   const int code = sqlite3_open_v2(
       ":memory:", &made, SQLITE_OPEN_READWRITE | SQLITE_OPEN_MEMORY | SQLITE_OPEN_NOMUTEX, nullptr);
   connection_.reset(made);
-  if (code != SQLITE_OK) return sql::said(made, code);
-  PTWOP_CHECK(sql::restrain(made));
+  if (code != SQLITE_OK) return sql::sqlite_error(made, code);
+  PTWOP_CHECK(sql::apply_limits(made));
   sqlite3_exec(made, "PRAGMA temp_store=MEMORY", nullptr, nullptr, nullptr);
   sqlite3_progress_handler(
-      made, sql::kStepsBetweenLooks,
+      made, sql::kProgressInterval,
       [](void* self) {
-        Moment& moment = static_cast<Question*>(self)->moment_;
-        if (const auto left = sql::memory_left(); !left) moment.failed = left.error();
-        return static_cast<int>(moment.failed || moment.late());
+        QueryContext& context = static_cast<Query*>(self)->context_;
+        if (const auto left = sql::check_query_memory(); !left) context.failed = left.error();
+        return static_cast<int>(context.failed || context.late());
       },
       this);
   return {};
 }
 
-Result<void> Question::add_channels(const Channels& channels, std::string_view sql) {
+Result<void> Query::add_channels(const Channels& channels, std::string_view sql) {
   sqlite3* const made = connection_.get();
-  // Names that SQLite has itself, and those that differ only in case, are for it all the same.
+  // A channel is available only by its address if SQLite reserves its name, or if the name differs
+  // only in case from another channel's.
   std::set<std::string> taken{std::string(kOverview)};
   sqlite3_exec(
       made, "SELECT name FROM pragma_module_list",
@@ -98,26 +101,26 @@ Result<void> Question::add_channels(const Channels& channels, std::string_view s
         return 0;
       },
       &taken, nullptr);
-  std::map<std::string, size_t> alike;
-  for (const auto& [name, channel] : channels.by_name) ++alike[lower(name)];
+  std::map<std::string, size_t> name_counts;
+  for (const auto& [name, channel] : channels.by_name) ++name_counts[lower(name)];
   std::map<std::string, engine::ChannelRef> tables;
   for (const auto& [name, channel] : channels.by_name) {
-    const std::string small = lower(name);
-    const bool usable = alike[small] == 1 && !taken.contains(small) &&
-                        !small.starts_with("sqlite_") && !small.starts_with("pragma_");
+    const std::string lowered = lower(name);
+    const bool usable = name_counts[lowered] == 1 && !taken.contains(lowered) &&
+                        !lowered.starts_with("sqlite_") && !lowered.starts_with("pragma_");
     tables_.emplace(lower(channel->address), channel);
-    if (usable) tables_.emplace(small, channel);
+    if (usable) tables_.emplace(lowered, channel);
     tables.emplace(usable ? name : channel->address, channel);
     if (channel->type.load() != &types::sql_type()) continue;
     databases_.emplace(lower(channel->address), channel);
-    if (alike[small] == 1) databases_.emplace(small, channel);
+    if (name_counts[lowered] == 1) databases_.emplace(lowered, channel);
   }
   if (lower(std::string(sql)).find(kOverview) != std::string::npos)
     PTWOP_CHECK(list_channels(tables));
   return {};
 }
 
-Result<void> Question::list_channels(const std::map<std::string, engine::ChannelRef>& tables) {
+Result<void> Query::list_channels(const std::map<std::string, engine::ChannelRef>& tables) {
   sqlite3* const connection = connection_.get();
   sqlite3_exec(connection,
                "CREATE TABLE channels(name TEXT, type TEXT, columns TEXT, address TEXT)", nullptr,
@@ -128,7 +131,7 @@ Result<void> Question::list_channels(const std::map<std::string, engine::Channel
   for (const auto& [name, channel] : tables) {
     const types::Type& type = *channel->type.load();
     PTWOP_TRY(const auto indexed,
-              types::doc_indexed(engine::StateView(*moment_.store, channel->number)));
+              types::doc_indexed(engine::StateView(*context_.store, channel->number)));
     const std::string cells[] = {name, std::string(type.name()), columns_of(type, indexed),
                                  channel->address};
     for (int i = 0; i < 4; ++i)
@@ -139,10 +142,11 @@ Result<void> Question::list_channels(const std::map<std::string, engine::Channel
   return {};
 }
 
-/// "channel", or "channel.table", where both may have dots.
-Result<bool> Question::add_named(const std::string& table) {
+/// Adds the table "channel" or "channel.table"; both parts may contain dots. Returns false if there
+/// is no such table.
+Result<bool> Query::add_named(const std::string& table) {
   if (const auto channel = tables_.find(lower(table)); channel != tables_.end()) {
-    add_table(connection_.get(), table, channel->second, moment_);
+    add_table(connection_.get(), table, channel->second, context_);
     reads_channels_ = true;
     if (channel->second->type.load() == &types::doc_type())
       PTWOP_CHECK(paths_.note_table(table, channel->second));
@@ -152,26 +156,26 @@ Result<bool> Question::add_named(const std::string& table) {
     const std::string channel = lower(table.substr(0, dot));
     const auto database = databases_.find(channel);
     if (database == databases_.end()) continue;
-    auto& its = partitions_.try_emplace(channel, database->second, true, moment_).first->second;
+    auto& its = partitions_.try_emplace(channel, database->second, true, context_).first->second;
     PTWOP_TRY(const bool added, its.add_table(connection_.get(), table, table.substr(dot + 1)));
     if (added) return true;
   }
-  // As SQLite calls all that is no other database's.
-  if (!lower(table).starts_with(kOwn)) return false;
-  return add_named(table.substr(kOwn.size()));
+  // SQLite may prefix the name of a missing table with its default schema, "main.".
+  if (!lower(table).starts_with(kDefaultSchema)) return false;
+  return add_named(table.substr(kDefaultSchema.size()));
 }
 
-/// SQLite has only the tables that it asked for. There may be many, and databases have to be
-/// opened; also it would take any table "people" for shop.people.
-Result<sql::Statement> Question::prepare_adding_tables(std::string_view sql, const Find& find) {
+/// Prepares the query, adding each table when SQLite reports it as missing. Adding all tables first
+/// would open every partition, and SQLite would resolve shop.people to any table named "people".
+Result<sql::Statement> Query::prepare_adding_tables(std::string_view sql, const Find& find) {
   for (std::string added;;) {
     auto made = sql::prepare(connection_.get(), sql);
-    const std::string_view said = sqlite3_errmsg(connection_.get());
-    if (made || moment_.failed || !said.starts_with(kMissing)) return made;
-    const std::string table(said.substr(kMissing.size()));
-    if (table == added) {  // as a table of a database of that name
+    const std::string_view message = sqlite3_errmsg(connection_.get());
+    if (made || context_.failed || !message.starts_with(kMissing)) return made;
+    const std::string table(message.substr(kMissing.size()));
+    if (table == added) {  // SQLite parsed it as schema.table
       Error error = made.error();
-      error.message += fmt::format(" Its name is one word, in quotes: \"{}\".", table);
+      error.message += fmt::format(" Quote the whole table name: \"{}\".", table);
       return error;
     }
     PTWOP_TRY(const bool found, find(table));
@@ -180,18 +184,18 @@ Result<sql::Statement> Question::prepare_adding_tables(std::string_view sql, con
   }
 }
 
-Result<sql::Statement> Question::prepare(std::string_view sql, const Find& find) {
+Result<sql::Statement> Query::prepare(std::string_view sql, const Find& find) {
   auto statement = prepare_adding_tables(sql, find);
   const auto failed_with = [this](std::string_view message) {
     return std::string_view(sqlite3_errmsg(connection_.get())).starts_with(message);
   };
-  if (moment_.failed || (!statement && failed_with(kMissing))) return statement;
+  if (context_.failed || (!statement && failed_with(kMissing))) return statement;
   if (paths_.needed()) {
     statement = sql::Statement();
     statement = paths_.prepare(connection_.get(), sql);
   }
-  if (!statement || moment_.text.strict == sql) return statement;
-  const auto strict = sql::prepare(connection_.get(), moment_.text.strict);
+  if (!statement || context_.text.strict == sql) return statement;
+  const auto strict = sql::prepare(connection_.get(), context_.text.strict);
   if (strict) return statement;
   Error error = strict.error();
   if (failed_with("no such column: /")) error.message += " Only doc channels have paths.";
@@ -199,15 +203,16 @@ Result<sql::Statement> Question::prepare(std::string_view sql, const Find& find)
   return error;
 }
 
-/// Reading, and nothing else, whatever SQLite can do by now.
-bool Question::allows(int action, const std::string& first, const std::string& second) {
+/// The authorizer. Allows only reads, and denies any action that a newer SQLite may add.
+bool Query::allows(int action, const std::string& first, const std::string& second) {
   switch (action) {
     case SQLITE_READ:
       return allows_read(first, second);
     case SQLITE_SELECT:
     case SQLITE_RECURSIVE:
       return true;
-    case SQLITE_UPDATE:  // a table says what columns it has; in a question SQLite itself refuses it
+    // Reported when a virtual table is declared; SQLite refuses real updates.
+    case SQLITE_UPDATE:
       return first == "sqlite_master";
     case SQLITE_FUNCTION:
       return lower(second) != "load_extension";
@@ -216,60 +221,61 @@ bool Question::allows(int action, const std::string& first, const std::string& s
   }
 }
 
-bool Question::allows_read(const std::string& table, const std::string& column) {
+bool Query::allows_read(const std::string& table, const std::string& column) {
   const bool rowid = column == "ROWID";
   if (table == "sqlite_master") {
-    if (rowid || !of_partitions_) return true;  // declaring a table reads a ROWID there
+    if (rowid || !all_partitions_) return true;  // declaring a table reads a ROWID there
     refused_ =
-        fail(Code::invalid_params, "Each partition has a sqlite_schema: ask one for its own.");
+        fail(Code::invalid_params,
+             "Each partition has its own sqlite_schema. Query a single partition to read it.");
     return false;
   }
-  if (rowid && moment_.without_rowid.contains(table)) {
+  if (rowid && context_.without_rowid.contains(table)) {
     refused_ = fail(Code::invalid_params,
                     fmt::format("\"{}\" has no rowid: only a rowid table that exists in exactly "
                                 "one partition has one here. Use its key instead.",
                                 table));
     return false;
   }
-  moment_.reads_rowid |= rowid;
+  context_.reads_rowid |= rowid;
   paths_.note_read(table, column);
   return true;
 }
 
-Result<void> Question::start(std::string_view sql, const json::Value* args, const Find& find) {
+Result<void> Query::start(std::string_view sql, const json::Value* args, const Find& find) {
   sqlite3_set_authorizer(
       connection_.get(),
       [](void* its, int action, const char* first, const char* second, const char*, const char*) {
-        Question& self = *static_cast<Question*>(its);
+        Query& self = *static_cast<Query*>(its);
         const bool allowed =
-            self.moment_.trusted || self.allows(action, first ? first : "", second ? second : "");
+            self.context_.trusted || self.allows(action, first ? first : "", second ? second : "");
         return allowed ? SQLITE_OK : SQLITE_DENY;
       },
       this);
-  moment_.text = scan_sql(sql);
+  context_.text = scan_sql(sql);
   auto prepared = prepare(sql, find);
   if (!prepared) return explain(prepared.error());
   statement_ = std::move(*prepared);
-  PTWOP_CHECK(sql::bind(statement_.get(), args, of_partitions_));
-  // Tables of databases hold bytes as blobs; other channels show them as JSON. A missing named
+  PTWOP_CHECK(sql::bind(statement_.get(), args, all_partitions_));
+  // Tables of `sql` channels hold bytes as blobs; other channels show them as JSON. A missing named
   // argument, which this second pass reports last, stays NULL in query.run.
-  if (!of_partitions_ && !reads_channels_ && !partitions_.empty())
+  if (!all_partitions_ && !reads_channels_ && !partitions_.empty())
     (void)sql::bind(statement_.get(), args, true);
   return {};
 }
 
 /// Replaces SQLite's error with its cause, where a table or the authorizer knows that.
-Error Question::explain(Error error) const {
-  if (moment_.failed) return *moment_.failed;
+Error Query::explain(Error error) const {
+  if (context_.failed) return *context_.failed;
   if (refused_) return *refused_;
   if (sqlite3_errcode(connection_.get()) == SQLITE_AUTH)
-    return fail(Code::invalid_params, "A question can do nothing but read channels: SELECT.");
+    return fail(Code::invalid_params, "A query must be read-only. Use SELECT.");
   return error;
 }
 
-Result<bool> Question::append_page(const Bounds& bounds, std::string& out) {
+Result<bool> Query::append_page(const Bounds& bounds, std::string& out) {
   bounds_ = bounds;
-  moment_.until_ms = bounds.until_ms;
+  context_.until_ms = bounds.until_ms;
   for (auto& [name, partitions] : partitions_) partitions.renew_deadline();
   sqlite3_stmt* const statement = statement_.get();
   const auto on_row = [statement] { return sqlite3_data_count(statement) > 0; };
@@ -278,18 +284,18 @@ Result<bool> Question::append_page(const Bounds& bounds, std::string& out) {
   return on_row();
 }
 
-Result<void> Question::of_channels(const Channels& channels, std::string_view sql,
-                                   const json::Value* args) {
+Result<void> Query::open_on_channels(const Channels& channels, std::string_view sql,
+                                     const json::Value* args) {
   PTWOP_CHECK(open());
   PTWOP_CHECK(add_channels(channels, sql));
   return start(sql, args, [this](const std::string& table) { return add_named(table); });
 }
 
-Result<void> Question::of_partitions(const engine::ChannelRef& channel, std::string_view sql,
-                                     const json::Value* args, std::string& out) {
+Result<void> Query::run_on_partitions(const engine::ChannelRef& channel, std::string_view sql,
+                                      const json::Value* args, std::string& out) {
   PTWOP_CHECK(open());
-  Partitions& all = partitions_.try_emplace("", channel, false, moment_).first->second;
-  of_partitions_ = true;
+  Partitions& all = partitions_.try_emplace("", channel, false, context_).first->second;
+  all_partitions_ = true;
   PTWOP_CHECK(start(sql, args, [&](const std::string& table) {
     return all.add_table(connection_.get(), table, table);
   }));
@@ -305,18 +311,18 @@ Result<void> Question::of_partitions(const engine::ChannelRef& channel, std::str
 Result<std::unique_ptr<OpenQuery>> open_query(const Channels& channels, std::string_view sql,
                                               const json::Value* args, const Bounds& bounds,
                                               const Clock& clock) {
-  auto query = std::make_unique<Question>(channels.store, channels.elsewhere, true, bounds, clock);
-  PTWOP_CHECK(query->of_channels(channels, sql, args));
+  auto query = std::make_unique<Query>(channels.store, channels.forwarding, true, bounds, clock);
+  PTWOP_CHECK(query->open_on_channels(channels, sql, args));
   return std::unique_ptr<OpenQuery>(std::move(query));
 }
 
-Result<void> ask_partitions(std::shared_ptr<const engine::StoreReader> store,
-                            const sqldb::Elsewhere* elsewhere, bool stale,
-                            const engine::ChannelRef& channel, std::string_view sql,
-                            const json::Value* args, const Bounds& bounds, const Clock& clock,
-                            std::string& out) {
-  Question question(std::move(store), elsewhere, stale, bounds, clock);
-  return question.of_partitions(channel, sql, args, out);
+Result<void> query_partitions(std::shared_ptr<const engine::StoreReader> store,
+                              const sqldb::Forwarding* forwarding, bool stale,
+                              const engine::ChannelRef& channel, std::string_view sql,
+                              const json::Value* args, const Bounds& bounds, const Clock& clock,
+                              std::string& out) {
+  Query query(std::move(store), forwarding, stale, bounds, clock);
+  return query.run_on_partitions(channel, sql, args, out);
 }
 
 }  // namespace ptwop::query
