@@ -25,12 +25,12 @@ constexpr std::array kExtras = {
     Extra{"doctor", "doctor", "Diagnose replication problems and suggest a remedy for each",
           "Checks the daemon and its socket, Kubo, pubsub, p2p streams, clocks, disk space, peers\n"
           "and each channel. Exits with 0 if there is no problem, and with 1 otherwise.\n\n"
-          "See troubleshoot.md in the manual."},
+          "See manual/troubleshoot.md."},
     Extra{"backup", "backup TO", "Back up the data folder while the daemon runs",
           "Same as `system backup`. TO is a new folder or a previous backup. A previous backup is\n"
           "updated incrementally, and stays usable until the update is complete.\n\n"
           "The backup contains the private key, unless that is stored outside the data folder.\n"
-          "Protect the backup as you protect the key. See recover.md in the manual."},
+          "Protect the backup as you protect the key. See manual/recover.md."},
     Extra{
         "restore", "restore FROM [DIR]", "Restore a data folder from a backup",
         "Runs ptwopd --restore FROM, with --data DIR if DIR is given. The data folder must be\n"
@@ -40,7 +40,7 @@ constexpr std::array kExtras = {
         "restored.\n\n"
         "The restored daemon starts a new log in each channel, so its writes cannot conflict with\n"
         "those it made after the backup. It fetches those from the other replicas. Do not start\n"
-        "the original daemon again. See recover.md in the manual."},
+        "the original daemon again. See manual/recover.md."},
     Extra{
         "identity passphrase", "identity passphrase set|remove|export FILE [DIR]",
         "Set or remove the private key's passphrase, or export an encrypted copy",
@@ -51,7 +51,7 @@ constexpr std::array kExtras = {
         "terminal.\n\n"
         "export runs ptwopd --export-identity, and works while the daemon runs. It writes the key\n"
         "to the new file FILE under a separate passphrase. The key in the data folder is\n"
-        "unchanged. See keys.md in the manual."},
+        "unchanged. See manual/keys.md."},
     Extra{"call", "call METHOD [JSON|@file|-]",
           "Call a method with JSON parameters (an object or an array)",
           "The result is always printed as JSON, even on a terminal."},
@@ -70,15 +70,15 @@ constexpr std::array kExtras = {
           "is a reset: discard your copy, because the full contents follow again.\n\n"
           "--state saves the position in FILE, so that a restarted watch resumes there.\n\n"
           "--exec runs CMD in a shell at least once after each group of changes, and retries it\n"
-          "until it succeeds. See changes.md in the manual."},
+          "until it succeeds. See manual/changes.md."},
     Extra{
         "keep", "keep CHANNEL ID @FILE [--check CMD] [--every SEC]",
         "Maintain an ephemeral document, such as a service registration",
         "Runs `doc put` with held=true and keeps the connection open. The document exists while\n"
         "this command runs, and is written again after the daemon restarts.\n\n"
         "--check runs CMD in a shell at startup and every SEC seconds. If CMD fails or takes\n"
-        "longer than SEC, the document is deleted until CMD succeeds again. See recipes.md in the\n"
-        "manual."},
+        "longer than SEC, the document is deleted until CMD succeeds again. See\n"
+        "manual/recipes.md."},
     Extra{
         "lock", "lock CHANNEL NAME [--hold TIME] -- CMD [ARG …]",
         "Run CMD while holding a distributed lock",
@@ -91,7 +91,7 @@ constexpr std::array kExtras = {
         "exits sooner. A cron job on several machines then runs on only one, provided that their\n"
         "clocks differ by less than that time.\n\n"
         "Exits with CMD's exit code, with 75 if another client holds the lock, or with 124 if the\n"
-        "lock was lost. See recipes.md in the manual."},
+        "lock was lost. See manual/recipes.md."},
     Extra{
         "sql", "sql CHANNEL [SQL] [--partition NAME]",
         "Open a SQL shell, or run a script, on a sql channel",
@@ -112,11 +112,11 @@ constexpr std::array kExtras = {
         "`sqlite3 x.db .dump | ptwopctl sql CHANNEL` loads a dump as one transaction. For a\n"
         "larger database, or one with a contentless FTS5 table, use `sql import`.\n\n"
         "If a channel has the same name as a command below, write: ptwopctl sql channel=exec\n\n"
-        "See sql-shell.md, sql.md and sql-import.md in the manual."},
+        "See manual/sql-shell.md, manual/sql.md and manual/sql-import.md."},
     Extra{"page", "page", "Open the web console in a browser, signed in",
           "Prints a single-use link that is valid for one minute, and opens it if a desktop is\n"
           "available. The daemon's HTTP server must be enabled: ptwopd --http 127.0.0.1:8421. See\n"
-          "console.md in the manual."},
+          "manual/console.md."},
     Extra{"help", "help [NOUN [VERB]]", "Show help for all commands, a group or one command", ""},
     Extra{"completion", "completion bash|zsh|fish", "Print a completion script for a shell",
           "bash:  source <(ptwopctl completion bash)\n"

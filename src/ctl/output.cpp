@@ -92,7 +92,7 @@ std::string_view next_step(Code code) {
       return "For a stale read of the local copy, add stale=true to ptwopctl sql query, raft get "
              "or raft list. ptwopctl raft status CHANNEL shows the voters: bring a majority back "
              "online. Use ptwopctl raft restore only if they are permanently lost, because it can "
-             "discard writes (see recover.md in the manual).";
+             "discard writes (see manual/recover.md).";
     case Code::kubo_offline:
       return "Run ptwopctl doctor for details.";
     case Code::disk_full:
