@@ -388,9 +388,10 @@ const sqlite3_module kPartitionModule = [] {
   return module;
 }();
 
-/// A virtual table cannot declare a column without affinity, which an expression in a view has. So
-/// `name` becomes a view of the table `source` that removes the affinity again. Returns false if
-/// that is not needed, or not possible: a view cannot leave `partition` out of `*`.
+/// A view's computed columns have no affinity, but every column of a virtual table has one. This
+/// creates `name` as a view over the virtual table `source` that strips the affinity from those
+/// columns. Returns false, and creates nothing, if there are no such columns, or if the query uses
+/// both `*` and the hidden column `partition`, because a view cannot have hidden columns.
 bool add_view(sqlite3* connection, const std::string& name, const std::string& source,
               const PartitionedTable& table) {
   QueryContext& context = table.partitions->context();

@@ -264,7 +264,7 @@ Result<void> Query::start(std::string_view sql, const json::Value* args, const F
   return {};
 }
 
-/// Replaces SQLite's error with its cause, where a table or the authorizer knows that.
+/// Returns the more specific error that a virtual table or the authorizer recorded, else `error`.
 Error Query::explain(Error error) const {
   if (context_.failed) return *context_.failed;
   if (refused_) return *refused_;

@@ -12,8 +12,8 @@
 namespace ptwop::sql {
 namespace {
 
-// secure_delete=FAST wipes deleted content on pages that are written anyway, and keeps this
-// process's memory out of new pages.
+// secure_delete=FAST zeroes deleted content on pages that are written anyway. It also zeroes new
+// pages, so that uninitialized heap bytes are not replicated.
 constexpr const char* kSettings =
     "PRAGMA cell_size_check=ON;"
     "PRAGMA secure_delete=FAST;"

@@ -52,8 +52,9 @@ struct SqlWrite {
   Bytes what;
   std::string answer;
 };
-/// Encodes a "pages" operation. One without changes only checks that `base` is still current. The
-/// result's value is [id, answer] of the transaction that first executed the request.
+/// Encodes a "pages" operation. One without changes only checks that `base` is still current.
+/// Applying it yields [id, answer]. If its idempotency key was used before, these are the values of
+/// the earlier transaction.
 Bytes sql_pages_op(const SqlWrite& write);
 
 struct SqlHead {

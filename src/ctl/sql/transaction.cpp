@@ -61,7 +61,8 @@ void SqlTransaction::release() {
 
 Result<Answer> SqlTransaction::commit() {
   if (!tx_.empty() || !row_hashes_.empty()) return advance(true);
-  // A single request blocks nobody, and the daemon repeats it after a conflict.
+  // Send the whole transaction as one request if it fits. Then other writers do not wait for our
+  // round trips, and the daemon retries it after a conflict.
   json::Value all = request_from(0);
   if (all.items.size() < statements_.size()) return advance(true);
   auto answer = session_.execute(std::move(all), start_);
