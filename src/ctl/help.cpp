@@ -71,14 +71,13 @@ constexpr std::array kExtras = {
           "--state saves the position in FILE, so that a restarted watch resumes there.\n\n"
           "--exec runs CMD in a shell at least once after each group of changes, and retries it\n"
           "until it succeeds. See manual/changes.md."},
-    Extra{
-        "keep", "keep CHANNEL ID @FILE [--check CMD] [--every SEC]",
-        "Maintain an ephemeral document, such as a service registration",
-        "Runs `doc put` with held=true and keeps the connection open. The document exists while\n"
-        "this command runs, and is written again after the daemon restarts.\n\n"
-        "--check runs CMD in a shell at startup and every SEC seconds. If CMD fails or takes\n"
-        "longer than SEC, the document is deleted until CMD succeeds again. See\n"
-        "manual/recipes.md."},
+    Extra{"keep", "keep CHANNEL ID @FILE [--check CMD] [--every SEC]",
+          "Maintain an ephemeral document, such as a service registration",
+          "Runs `doc put` with held=true and keeps the connection open. The document exists while\n"
+          "this command runs, and is written again after the daemon restarts.\n\n"
+          "--check runs CMD in a shell at startup and every SEC seconds. If CMD fails or takes\n"
+          "longer than SEC, the document is deleted until CMD succeeds again. See\n"
+          "manual/recipes.md."},
     Extra{
         "lock", "lock CHANNEL NAME [--hold TIME] -- CMD [ARG …]",
         "Run CMD while holding a distributed lock",

@@ -36,7 +36,7 @@ struct Engine::Impl {
   Maintenance upkeep{world};
   Channels channels{world};
   std::map<uint32_t, EphemeralOwners> keepers;  ///< By channel.
-  std::set<uint32_t> touched;           ///< Channels with something to apply in this turn.
+  std::set<uint32_t> touched;                   ///< Channels with something to apply in this turn.
 
   // The set of channels.
   bool channels_changed = false;

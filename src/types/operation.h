@@ -17,8 +17,8 @@ namespace ptwop::types {
 struct OpId {
   uint64_t time = 0;
   list::ListId list;
-  uint64_t number = 0;  ///< The node's number in its list.
-  uint32_t index = 0;   ///< The operation's index in the node, from 0.
+  uint64_t number = 0;                            ///< The node's number in its list.
+  uint32_t index = 0;                             ///< The operation's index in the node, from 0.
   auto operator<=>(const OpId&) const = default;  ///< Orders by (time, list, number, index).
 };
 

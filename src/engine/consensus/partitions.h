@@ -75,8 +75,8 @@ class Partitions : ChannelPart {
 
   struct Held {
     GroupLocation home;
-    uint64_t made = 0;                  ///< types::Placement::made
-    uint64_t used_ms = 0;               ///< Monotonic time of the last local use.
+    uint64_t made = 0;                             ///< types::Placement::made
+    uint64_t used_ms = 0;                          ///< Monotonic time of the last local use.
     std::vector<list::PublicKey> reported_voters;  ///< Voters last reported to the main group.
     uint32_t stored = 0;                           ///< `home.state` as last written to the store.
     list::Position applied;

@@ -416,22 +416,23 @@ Result<void> raft_restore(Request& request) {
   PTWOP_CHECK(check_channel(request.text(kChannelParam)));
   Backend& backend = request.backend;
   const std::string partition(request.text(2) == "main" ? "" : request.text(2));
-  backend.submit(
-      [&backend, of = engine::GroupRef(std::string(request.text(kChannelParam)), partition),
-       timeout_ms = wait_of(request, 1), later = request.later()](engine::Engine& engine) {
-        engine.read_barrier(of, timeout_ms, [=, &backend](const Result<std::string>& there) {
-          if (!there && there.error().code != Code::no_majority) return later.fail(there.error());
-          if (there)
-            return later.fail(
-                fail(Code::invalid_params,
-                     "The group still has a quorum and needs no restore: nothing was changed."));
-          backend.submit([of, later](engine::Engine& now) {
-            now.force_new_group(
-                of, later.done<std::string>(
-                        [](json::Writer& w, const std::string& at) { w.key("at").string(at); }));
-          });
-        });
+  backend.submit([&backend,
+                  of = engine::GroupRef(std::string(request.text(kChannelParam)), partition),
+                  timeout_ms = wait_of(request, 1),
+                  later = request.later()](engine::Engine& engine) {
+    engine.read_barrier(of, timeout_ms, [=, &backend](const Result<std::string>& there) {
+      if (!there && there.error().code != Code::no_majority) return later.fail(there.error());
+      if (there)
+        return later.fail(
+            fail(Code::invalid_params,
+                 "The group still has a quorum and needs no restore: nothing was changed."));
+      backend.submit([of, later](engine::Engine& now) {
+        now.force_new_group(of, later.done<std::string>([](json::Writer& w, const std::string& at) {
+          w.key("at").string(at);
+        }));
       });
+    });
+  });
   return {};
 }
 

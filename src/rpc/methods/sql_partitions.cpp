@@ -18,7 +18,7 @@ namespace {
 using engine::PartitionStatus;
 
 constexpr std::string_view kMain = "main";
-constexpr uint64_t kPollMs = 100;
+constexpr uint64_t kPlacementPollMs = 100;
 
 /// Appends one entry of sql.partitions. Call on the reader thread.
 Result<void> append_partition(std::string& out, Backend& backend, const engine::ChannelRef& channel,
@@ -107,7 +107,7 @@ class Move {
         return fail(Code::timed_out,
                     "Some new voters have not caught up yet. They continue to fetch the partition. "
                     "Repeat the request to finish the move.");
-      std::this_thread::sleep_for(std::chrono::milliseconds(kPollMs));
+      std::this_thread::sleep_for(std::chrono::milliseconds(kPlacementPollMs));
     }
   }
 
