@@ -47,7 +47,7 @@ class Values(PageCase):
         self.page.click("Save")
         self.closed()
         self.assertEqual(self.daemon.call("kv.get", channel="my kv", key="digits")["value"], 6)
-        for typed, refusal in (("1,", "not valid JSON"), ('1, "a": 2', "appears twice"), ("1" * 20, "fits neither")):
+        for typed, refusal in (("1,", "not valid JSON"), ('1, "a": 2', "appears twice"), ("1" * 20, "cannot be stored exactly")):
             self.edit("object", "1", typed)
             self.has(refusal)
             self.page.click("Close")
@@ -96,7 +96,7 @@ class Values(PageCase):
         self.choose("log")
         self.page.type("#fresh", "1" * 20)
         self.page.click("Add")
-        self.has("fits neither")
+        self.has("cannot be stored exactly")
         self.page.type("#fresh", f"[{LONG}, 1.0]")
         self.page.click("Add")
         self.page.wait(f"document.querySelector('.value').innerText === '[{LONG},1.0]'")
