@@ -177,6 +177,8 @@ class World:
             where = self.condition(outer, [], sources, 1 - joins if self.remote else 2)
             tables += " WHERE " + (where if prefix or "SELECT" in where else where.replace("x.", ""))
         column, kind = choice(columns), self.random.randrange(10)
+        if may_equal_a_number(column, tables):
+            column = f"+{column}"
         if kind < 1:
             return f"SELECT count(*) FROM {tables}", False
         if kind < 2:
@@ -203,6 +205,15 @@ class World:
                 test.assertEqual([sort_class(row[0]) for row in found], [sort_class(row[0]) for row in expected], where)
             if "LIMIT" not in sql:
                 test.assertEqual(sorted(map(repr, found)), sorted(map(repr, expected)), where)
+
+
+def may_equal_a_number(column, sql):
+    """SQLite does not sort by a column that equals an expression, although '1' and '01' both equal CAST(1 AS INT).
+
+    Its result then depends on the order of the scan. A unary plus on the column makes it sort."""
+    name = r"(?:\w\.)?" + re.escape(column.split(".")[-1])
+    operand = rf"(?<![\w.]){name}(?: COLLATE \w+)?"
+    return re.search(rf"{operand} (=|IS) (CAST|\w\.)|(\)|\w\.\S+|COLLATE \w+) (=|IS) {operand}|\) (=|IS) \(", sql)
 
 
 def sort_class(value):
