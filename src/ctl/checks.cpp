@@ -102,7 +102,7 @@ Finding streams_finding(const Facts& facts) {
     return {"streams", Verdict::note, "unknown while Kubo is unreachable", ""};
   if (streams.boolean)
     return {"streams", Verdict::good,
-            fmt::format("Kubo's p2p streams are on; {} to other replicas are open",
+            fmt::format("Kubo's p2p streams are on (open to other replicas: {})",
                         member_integer(member(facts.overview.stats, "streams"), "open")),
             ""};
   // Where pubsub works, that is what the trouble is about.
@@ -141,7 +141,7 @@ Finding clock_finding(const Facts& facts) {
   if (!lead)
     return {"clock", Verdict::note,
             fmt::format("no other replica's clock to compare with; {}", kernel),
-            facts.kernel_synchronised ? "" : "timedatectl shows whether a time service runs."};
+            facts.kernel_synchronised ? "" : "Run timedatectl to check time synchronization."};
   if (std::abs(*lead) >= kSkewMs)
     return {"clock", Verdict::problem,
             fmt::format("another replica's clock is {} {} this one; writes from more than {} ahead "
@@ -381,12 +381,13 @@ void add_group(const json::Value& channel, const json::Value& group, std::vector
   for (const json::Value& voter : member(group, "voters").items)
     if (member_text(voter, "state") != "leader")
       away += fmt::format("{}{}", away.empty() ? "" : ", ", clean(member_text(voter, "id")));
-  out.push_back({"channel", Verdict::problem,
-                 fmt::format("{}: writes are unavailable: {}", clean(member_text(channel, "name")),
-                             clean(member_text(group, "why"))),
-                 fmt::format("A quorum (a majority of the voters) must be running and reachable. "
-                             "Check: {}. Until then, stale=true reads the local copy.",
-                             away.empty() ? "the channel's creator" : away)});
+  out.push_back(
+      {"channel", Verdict::problem,
+       fmt::format("{}: writes are unavailable: {}", clean(member_text(channel, "name")),
+                   clean(member_text(group, "why"))),
+       fmt::format("A quorum (a majority of the voters) must be running and reachable. "
+                   "Check these daemons: {}. Until then, stale=true reads the local copy.",
+                   away.empty() ? "the channel's creator" : away)});
 }
 
 std::vector<Finding> examine(const Facts& facts) {

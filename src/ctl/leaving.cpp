@@ -17,11 +17,13 @@ bool may_leave(Connection& connection, const json::Value& params) {
   // If channel.info fails, proceed: channel.leave will report the error.
   if (!info || !info->ok || member_integer(info->body, "only_here") == 0) return true;
   const std::string name(member_text(info->body, "name"));
+  const std::string_view type = member_text(info->body, "type");
+  const bool uses_raft = type == "raft" || type == "sql";  // these cannot be exported
   note(fmt::format(
       "No other replica is known to have all the data in {0}: leaving may lose it permanently.\n"
-      "To keep a copy first: ptwopctl channel export {1} FILE\n"
+      "To keep a copy first: ptwopctl {1}\n"
       "Leave {0} anyway? (yes/no)",
-      name, shell_quoted(name)));
+      name, uses_raft ? "backup TO" : fmt::format("channel export {} FILE", shell_quoted(name))));
   std::string answer;
   std::getline(std::cin, answer);
   if (answer == "yes" || answer == "y") return true;

@@ -89,10 +89,10 @@ std::string_view next_step(Code code) {
       return "Ask an admin of the channel to run: ptwopctl channel grant CHANNEL ID ROLE. To get "
              "the ID, run ptwopctl identity show on this machine.";
     case Code::no_majority:
-      return "For a stale read of the local copy, add stale=true to ptwopctl sql query, raft get "
-             "or raft list. ptwopctl raft status CHANNEL shows the voters: bring a majority back "
-             "online. Use ptwopctl raft restore only if they are permanently lost, because it can "
-             "discard writes (see manual/recover.md).";
+      return "Stale reads of the local copy still work: ptwopctl sql query CHANNEL SQL stale=true, "
+             "and likewise raft get and raft list. ptwopctl raft status CHANNEL shows the voters: "
+             "bring a majority back online. Use ptwopctl raft restore only if they are permanently "
+             "lost, because it can discard writes (see manual/recover.md).";
     case Code::kubo_offline:
       return "Run ptwopctl doctor for details.";
     case Code::disk_full:

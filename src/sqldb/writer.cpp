@@ -244,8 +244,8 @@ Error Writer::error_for(const SqlTask& task, const Error& error) const {
   const bool may_commit = task.kind == SqlTask::Kind::recall || unknown_.contains(task.request);
   if (!may_commit || PTWOP_MUTANT(unsure_is_no)) return error;
   return fail(Code::outcome_unknown,
-              "The outcome is unknown: the transaction may still commit. Repeat the same request "
-              "to find out.");
+              "The outcome is unknown: the transaction may still commit. Retry with the same "
+              "\"request\" or \"tx\" to find out. Without one, check the data before you retry.");
 }
 
 /// The caller must hold `mutex_`.

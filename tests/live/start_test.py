@@ -352,7 +352,7 @@ class Ending(Case):
             size = daemon.log_path.stat().st_size
             file.write_text(wrong)
             daemon.process.send_signal(signal.SIGHUP)
-            wait_until(lambda: "wrong" in daemon.log_path.read_text()[size:])
+            wait_until(lambda: "invalid configuration file" in daemon.log_path.read_text()[size:])
             self.assertTrue(daemon.call("system.ready")["ready"])
         file.write_text('log-level = "error"\n')
         daemon.process.send_signal(signal.SIGHUP)

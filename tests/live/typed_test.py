@@ -173,7 +173,7 @@ class Typed(ClientCase):
             deep = [deep]
         for way in self.ways:
             db = self.client(way)
-            for value, reason in (("x" * (20 << 20), "at most 4194304 bytes"), (deep, "deep")):
+            for value, reason in (("x" * (20 << 20), "(at most|exceeds) 4194304 bytes"), (deep, "deep")):
                 with self.subTest(way=way, reason=reason):
                     with self.assertRaisesRegex(ptwop.Error, reason):
                         db.kv.put("notes", "k", value)

@@ -65,7 +65,7 @@ class NoChannel(Error):
 
 
 class NotFound(Error):
-    """There is no such key or entry."""
+    """The key, entry, member, partition or transaction does not exist."""
 
 
 class WrongType(Error):
@@ -133,7 +133,7 @@ class NoMajority(Error):
 
 
 class OutcomeUnknown(Error):
-    """The write may or may not take effect. To find out, retry with the same idempotency key (`request`)."""
+    """The write may or may not take effect. If the call has an idempotency key (`request`), retry with the same one to find out; otherwise read the current state first."""
 
 
 class OtherVersion(Error):

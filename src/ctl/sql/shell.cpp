@@ -348,7 +348,11 @@ int SqlShell::refused(const json::Value& error, std::span<const SqlStatement> st
   if (number >= 1 && number <= statements.size())
     line = line_of(statements[number - 1], member_integer(data, "offset"));
   std::string what = without_number(member_text(error, "message"));
-  if (!outcome.empty() && what.find("othing was ") == what.npos && code != Code::outcome_unknown)
+  if (code == Code::outcome_unknown)  // a rerun of the shell has a new idempotency key
+    what =
+        "The outcome is unknown: the transaction may still commit. Check the data before you run "
+        "it again.";
+  else if (!outcome.empty() && what.find("othing was ") == what.npos)
     what += ' ' + std::string(outcome);
   if (code == Code::too_large && number >= 1 && number <= statements.size() &&
       sql_makes_index(statements[number - 1].sql))
