@@ -463,6 +463,7 @@ export interface QueryNextResult {
   columns: Array<string>;
   rows: Array<Array<Value>>;
   more: boolean;
+  omitted?: Array<string>;
   cursor?: string;
 }
 
@@ -470,6 +471,7 @@ export interface QueryRunResult {
   columns: Array<string>;
   rows: Array<Array<Value>>;
   more: boolean;
+  omitted?: Array<string>;
   cursor?: string;
 }
 
@@ -696,6 +698,7 @@ export interface SqlQueryResult {
   rows: Array<Array<Value>>;
   more: boolean;
   at: string;
+  omitted?: Array<string>;
   differs?: Array<SqlQueryResultDiffers>;
 }
 

@@ -90,6 +90,9 @@ std::string about_migration(const json::Value& result) {
 }  // namespace
 
 std::string remark(const Call& call, const json::Value& result, Connection& connection) {
+  if (const json::Value* omitted = result.find("omitted"))
+    return fmt::format("The result is incomplete: these partitions are unreachable: {}.",
+                       clean_json(to_json(*omitted)));
   if (call.method == "channel.import") return about_import(result);
   if (call.method == "sql.migrate") return about_migration(result);
   if (call.method == "channel.export") return about_export(call, connection);

@@ -173,6 +173,7 @@ class Request {
       written += count;
       if (const std::string more = remark(call_, page->body, connection_); !more.empty())
         note(more);
+      if (page->body.find("omitted")) return incomplete(kFailed);
       if (!member_true(page->body, "more")) return kDone;
       const json::Value* cursor = page->body.find("cursor");
       json::Value params = object_value();

@@ -94,7 +94,10 @@ Result<void> Partitions::each_kind(const std::string& table, const UseKind& use)
     }
     PTWOP_TRY(const auto response, remote_.wait(pending.extract(name).mapped()));
     if (!response && !context_.stale) return partition_unreachable(name);
-    if (!response) continue;  // a stale query skips unreachable partitions
+    if (!response) {
+      omitted_.insert(name);
+      continue;
+    }
     std::set<std::string> indexed;
     ipld::CborReader in(response->bytes);
     auto kind = sqldb::read_kind(in, indexed);

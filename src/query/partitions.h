@@ -31,6 +31,9 @@ class Partitions {
   /// comma-separated `{"table":…,"columns":[…]|null,"partitions":[…],"count":n}` objects.
   const std::string& differences() const { return differences_; }
 
+  /// The remote partitions that a stale query skipped because they were unreachable.
+  const std::set<std::string>& omitted() const { return omitted_; }
+
   /// Applies the context's current deadline to later requests to other daemons.
   void renew_deadline() { remote_.until_ms = context_.until_ms; }
 
@@ -62,6 +65,7 @@ class Partitions {
   std::set<std::string> remote_names_;  ///< The remote ones among `names_`.
   std::map<std::string, std::weak_ptr<sql::Connection>> open_;
   std::string differences_;
+  std::set<std::string> omitted_;
 };
 
 }  // namespace ptwop::query

@@ -281,6 +281,11 @@ Result<bool> Query::append_page(const Bounds& bounds, std::string& out) {
   const auto on_row = [statement] { return sqlite3_data_count(statement) > 0; };
   if (const auto done = sql::append_rows(out, statement, bounds_, on_row()); !done)
     return explain(done.error());
+  std::string omitted;
+  json::Writer names(omitted);
+  for (const auto& [channel, partitions] : partitions_)
+    for (const std::string& name : partitions.omitted()) names.string(name);
+  if (!omitted.empty()) out += R"(,"omitted":[)" + omitted + ']';
   return on_row();
 }
 

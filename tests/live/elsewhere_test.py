@@ -2,12 +2,13 @@
 
 import contextlib
 import signal
+import subprocess
 import threading
 import time
 import unittest
 
 import fixtures
-from daemon import RpcError, wait_until
+from daemon import PTWOPCTL, RpcError, wait_until
 from fixtures import identity
 from random_queries import World, all_partitions, query_run
 from voters import ThreeCase, states
@@ -71,6 +72,20 @@ class Elsewhere(ThreeCase):
         while not any(one.get("key") == 9 and one.get("deleted") for one in told):
             page = guest.call("channel.changes", channel="shop", prefix="paris", since=at, wait_ms=30_000)
             told, at = page["changes"], page["at"]
+
+    def test_a_query_names_the_partitions_that_it_cannot_reach(self):
+        self.one.call("sql.exec", channel="shop", statements=[{"sql": "create table stock(item integer primary key)"}], timeout_ms=30_000)
+        self.ask(self.guest, "select * from stock", partition="main")  # brings `main` up to date there
+        count = 'select count(*) from "shop.stock"'
+        self.assertNotIn("omitted", self.guest.call("query.run", sql=count, timeout_ms=30_000))
+        self.one.kill()
+        self.two.kill()
+        wait_until(lambda: "stream" not in [peer["lane"] for peer in self.guest.call("channel.info", channel="shop")["peers"]])
+        result = self.guest.call("query.run", sql=count, timeout_ms=30_000)
+        self.assertEqual((result["rows"], result["omitted"]), ([[0]], ["paris"]))
+        export = subprocess.run([PTWOPCTL, "--socket", self.guest.socket_path, "--csv", "query", count], capture_output=True, text=True)
+        self.assertEqual(export.returncode, 1)
+        self.assertIn("paris", export.stderr)
 
     def test_sessions_and_infinity_are_forwarded(self):
         def execute(sql, session):

@@ -470,6 +470,7 @@ class QueryNextResult(TypedDict):
     columns: List[str]
     rows: List[List[Value]]
     more: bool
+    omitted: NotRequired[List[str]]
     cursor: NotRequired[str]
 
 
@@ -477,6 +478,7 @@ class QueryRunResult(TypedDict):
     columns: List[str]
     rows: List[List[Value]]
     more: bool
+    omitted: NotRequired[List[str]]
     cursor: NotRequired[str]
 
 
@@ -702,6 +704,7 @@ class SqlQueryResult(TypedDict):
     rows: List[List[Value]]
     more: bool
     at: str
+    omitted: NotRequired[List[str]]
     differs: NotRequired[List[SqlQueryResultDiffers]]
 
 
