@@ -76,7 +76,7 @@ std::string term_for(const sqldb::TableKind::Column& column, const Condition& co
     marks += marks.empty() ? "?" : ",?";
     args.push_back(value.get());
   }
-  const std::string term =
+  std::string term =
       fmt::format("{} {} ({})", name, condition.is_list ? "IN" : condition.comparison, marks);
   if (!widened) return term;
   return fmt::format("({} OR {} >= '' AND {} < '{}')", term, name, name, kAfterNumericText);

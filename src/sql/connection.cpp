@@ -245,7 +245,7 @@ Result<void> Connection::run(std::string_view sql, const json::Value* args, cons
                           ? drop_table(statement.get(), *dropped, bounds)
                           : step(statement.get(), bounds, rows);
     if (changes && writes) counters_.changes = 0;  // for a statement that changed no row
-    PTWOP_CHECK(done);
+    if (!done) return done.error();
     if (keys_on) set_foreign_keys(*keys_on);
     const int64_t changed =
         changes && sqlite3_total_changes64(made) != before ? sqlite3_changes64(made) : 0;

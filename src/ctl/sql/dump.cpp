@@ -90,10 +90,12 @@ int SqlShell::dump(std::span<const std::string> words, const SqlPiece& piece) {
   print_sql("PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;");
   for (DumpedTable& table : tables) {
     table.indexes = std::move(indexes[lower(table.name)]);
-    if ((code = dump_table(table, progress)) != kDone) return code;
+    code = dump_table(table, progress);
+    if (code != kDone) return code;
   }
-  if (has_sequences && (code = dump_sequences(tables)) != kDone) return code;
-  if (only.empty() && (code = dump_header_fields()) != kDone) return code;
+  if (has_sequences) code = dump_sequences(tables);
+  if (code == kDone && only.empty()) code = dump_header_fields();
+  if (code != kDone) return code;
   for (const std::string& sql : last) print_sql(sql);
   print_sql("COMMIT;");
   if (!progress.changed) return kDone;

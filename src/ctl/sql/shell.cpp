@@ -333,8 +333,10 @@ int SqlShell::report_error(size_t line, std::string_view what, int code) {
         fmt::format("{}, line {}: {}\n"
                     "The script stopped here. Earlier statements were run, later ones were not.",
                     source_.name, line, what));
-  if (open_ && !source_.at_prompt && !interactive_)
+  if (open_ && !source_.at_prompt && !interactive_) {
+    open_->transaction.release();
     note("Nothing in the open transaction was written.");
+  }
   return code;
 }
 

@@ -101,6 +101,7 @@ int SqlShell::rollback(const SqlPiece& piece) {
   if (!open_) return report_error(piece.line, "No transaction is open. Nothing was changed.");
   // A script's queries print their rows even if the transaction is rolled back.
   if (const int code = source_.at_prompt ? kDone : run_pending(); code != kDone) return code;
+  open_->transaction.release();
   open_.reset();
   if (source_.at_prompt) note("Rolled back. Nothing was written.");
   return kDone;
@@ -128,6 +129,7 @@ int SqlShell::abandon() {
   if (const int code = run_pending(); code != kDone) return code;
   const size_t line = open_->line;
   const bool by_savepoint = open_->by_savepoint;
+  open_->transaction.release();
   open_.reset();
   return report_error(
       line,

@@ -17,15 +17,12 @@ namespace ptwop::ctl {
 class SqlTransaction {
  public:
   explicit SqlTransaction(SqlSession& session) : session_(session), start_(session.state()) {}
-  SqlTransaction(const SqlTransaction&) = delete;
-  SqlTransaction& operator=(const SqlTransaction&) = delete;
-  ~SqlTransaction() { release(); }
 
   void add(SqlStatement statement);
   /// Forgets the last statement. Calls release().
   void remove_last();
   std::span<const SqlStatement> statements() const { return statements_; }
-  /// Ends the transaction and hands over its statements.
+  /// Hands over the statements of a transaction that has failed.
   std::vector<SqlStatement> take_statements() { return std::exchange(statements_, {}); }
   bool has_pending() const { return reported_ < statements_.size(); }
   /// Whether the statements added since the last call fill a request.
