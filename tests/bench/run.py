@@ -250,9 +250,9 @@ class Bench:
                                f"≤ {goal}×" if goal else "", goal and ratio <= goal)
             found = driver("loop", **both, depth=DEPTH, count=100_000 // self.scale)
             ours, theirs = found["ptwop"]["per_s"], found["redis"]["per_s"]
-            ratio = ratio_of(theirs, ours)
+            ratio = ratio_of(ours, theirs)
             self.table.add(f"`kv.get`, {DEPTH} in flight on one connection", per_s(statistics.median(ours)),
-                           f"redis {per_s(statistics.median(theirs))}", f"{ratio:.2f}× slower", "≤ 1.5×", ratio <= 1.5)
+                           f"redis {per_s(statistics.median(theirs))}", f"{ratio:.2f}×", "≥ 0.67×", ratio >= 2 / 3)
 
     def writes(self):
         with self.offline("writes") as one, Redis(self.fresh("redis-durable"), durable=True) as redis:
