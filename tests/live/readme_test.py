@@ -31,7 +31,6 @@ class Readme(fixtures.FolderCase):
         # Every object depends on these headers: with other versions the compiler cache would be of no use.
         pins = pins_like_this_machine("libc6-dev", "libstdc++-12-dev", "linux-libc-dev") if share else ""
         self.system = fresh_system.FreshSystem(self.folder, pins)
-        # At this checkout's path, because objects that contain __FILE__ are cached under it.
         subprocess.run(["git", "clone", "--quiet", "--no-local", REPO, self.system.path(REPO)], check=True)
         cache = None
         if share:
