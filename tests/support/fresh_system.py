@@ -137,8 +137,9 @@ class FreshSystem:
 
     def _enter(self, *command):
         namespaces = f"/proc/{self.process.pid}/ns"
-        return ["nsenter", f"--mount={namespaces}/mnt", f"--pid={namespaces}/pid_for_children",
-                "/usr/bin/env", "-i", "PATH=/usr/sbin:/usr/bin", *map(str, command)]
+        # nsenter stays as the command's parent, and must outlive a Ctrl-C to report the command's exit code.
+        return ["env", "--ignore-signal=INT", "nsenter", f"--mount={namespaces}/mnt", f"--pid={namespaces}/pid_for_children",
+                "/usr/bin/env", "--default-signal=INT", "-i", "PATH=/usr/sbin:/usr/bin", *map(str, command)]
 
     def _as_user(self, line, folder):
         return self._enter("setpriv", "--reuid", USER, "--regid", USER, "--init-groups", "env", "--chdir", folder,

@@ -1,6 +1,7 @@
 """The daemon of a released main, built from the history and kept in the cache."""
 
 import contextlib
+import fcntl
 import os
 import pathlib
 import shutil
@@ -24,6 +25,9 @@ def build():
         raise unittest.SkipTest(f"the history of this checkout does not go back to {RELEASED}")
     CACHE.mkdir(parents=True, exist_ok=True)
     with contextlib.ExitStack() as stack:
+        fcntl.flock(stack.enter_context((CACHE / ".lock").open("w")), fcntl.LOCK_EX)  # another suite may be building it
+        if folder.exists():
+            return folder
         new = pathlib.Path(tempfile.mkdtemp(prefix=".new-", dir=CACHE))
         stack.callback(shutil.rmtree, new, ignore_errors=True)
         subprocess.run(["tar", "-x"], cwd=new, input=archive.stdout, check=True)
