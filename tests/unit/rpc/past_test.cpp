@@ -312,6 +312,8 @@ TEST_CASE("a channel forgets what it is told to, and says so") {
 }
 
 TEST_CASE("entries of a log go after the time that it keeps them") {
+  // With their quotes: random ids and tokens can contain the bare words.
+  constexpr std::string_view kOld = R"("old")", kNew = R"("new")";
   Daemon daemon;
   Client client(daemon);
   const auto ask = [&](const std::string& method, const std::string& params) {
@@ -328,11 +330,11 @@ TEST_CASE("entries of a log go after the time that it keeps them") {
                       ask("channel.changes", R"("channel":"l")")};
   };
   for (const std::string& all : shown())
-    CHECK((all.find("old") != all.npos && all.find("new") != all.npos));
+    CHECK((all.find(kOld) != all.npos && all.find(kNew) != all.npos));
   daemon.clock.ahead_ms += 2'000;
   for (const std::string& all : shown())
-    CHECK((all.find("old") == all.npos && all.find("new") != all.npos));
+    CHECK((all.find(kOld) == all.npos && all.find(kNew) != all.npos));
   CHECK(client.call("log.get", R"({"channel":"l","id":")" + id + "\"}").starts_with("error 102"));
   ask("channel.set", R"("channel":"l","keep_ms":0)");
-  for (const std::string& all : shown()) CHECK(all.find("old") != all.npos);
+  for (const std::string& all : shown()) CHECK(all.find(kOld) != all.npos);
 }
