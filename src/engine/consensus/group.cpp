@@ -1,12 +1,9 @@
 #include "engine/consensus/group.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <set>
 
 #include "access/body.h"
-#include "access/identity.h"
 #include "base/limits.h"
 #include "base/log.h"
 #include "engine/channel/source.h"
@@ -15,13 +12,13 @@
 namespace ptwop::engine {
 namespace {
 
-constexpr uint64_t kGroupTickMs = 100, kSlowTickMs = 500, kTickMsMax = 1'000;
+constexpr uint64_t kSlowTickMs = 500, kTickMsMax = 1'000;
 /// How long a leader may delay announcing the commit index to followers that do not wait for it,
 /// and a follower may delay storing what it applied. Usually the next entries arrive sooner and the
 /// work is batched with them.
 constexpr uint64_t kFlushDelayMs = 3;
 constexpr uint64_t kAsleepMs = 60'000;
-constexpr uint64_t kQuiesceAfterMs = 2'000, kAnnounceMs = 30'000, kRolesMs = 5'000;
+constexpr uint64_t kAnnounceMs = 30'000, kRolesMs = 5'000;
 constexpr size_t kContactsMax = 16;
 /// A log above kLogBytesMax is compacted down to kLogBytesKept. Replicas that still need the
 /// dropped entries receive a snapshot.
@@ -141,55 +138,6 @@ Result<void> Group::load() {
   return proposals_.load();
 }
 
-void Group::begin_anew() {
-  if (!raft_) return;
-  const raft::Core& core = *raft_;
-  const auto may_vote = [this](const access::Member& member) {
-    return member.id != world_.me.key() && member.role != access::Role::read;
-  };
-  const bool others = core.members().voters.size() > 1 ||
-                      (membership_ && std::ranges::any_of(membership_->members(), may_vote));
-  raft_.emplace(raft::Config{.me = world_.me.key(),
-                             .persistent = core.persistent(),
-                             .members = core.members(),
-                             .applied = core.committed(),
-                             .log = core.log(),
-                             .seed = read_be64(world_.ports.entropy.bytes(8)),
-                             .lost_log = others});
-  if (!others) raft_->campaign();
-  save();
-}
-
-Result<void> Group::force_new_group() {
-  ChannelState state = state_now();
-  PTWOP_TRY(const uint64_t version, types::last_write_version(state));
-  const uint64_t last = state_machine_.number();
-  raft_->commit_all();  // clients may have seen the uncommitted entries succeed
-  persist(raft_->take());
-  apply();
-  if (!membership_->readable() || state_machine_.number() < raft_->committed()) {
-    const Error error =
-        fail(Code::no_read_key,
-             "this replica cannot read all log entries yet, so nothing was changed; "
-             "retry once it has the channel's keys");
-    core_.break_turn(error);  // roll back the changes above
-    return error;
-  }
-  state_machine_.set({state_machine_.number() + types::kRestartGap, state_machine_.position().tag});
-  const uint64_t term = raft_->next_era(read_be64(world_.ports.entropy.bytes(8)));
-  PTWOP_CHECK(types::record_forced_restart(state, {version, last, state_machine_.number(), term}));
-  restore({.at = {term, state_machine_.number()},
-           .tag = state_machine_.position().tag,
-           .time_ms = group_ms(),
-           .members = {{world_.me.key()}, {}},
-           .chunks = {}});
-  restored_ = false;
-  raft_->campaign();
-  (void)raft_->change(raft_->members(), group_ms());  // log the voters for future followers
-  announce_at_ms_ = follow_at_ms_ = 0;
-  return {};
-}
-
 void Group::persist(const raft::Output& out) {
   const raft::Log& log = raft_->log();
   if (out.changed_from) {
@@ -209,10 +157,6 @@ void Group::persist(const raft::Output& out) {
   time_seen_ms_ = log.last_time_ms();
   time_seen_at_ms_ = world_.now_ms();
 }
-
-/// Returns the group time: the log's latest timestamp plus the time elapsed since it was seen. It
-/// never runs ahead of an earlier leader's clock, so TTLs expire late rather than early.
-uint64_t Group::group_ms() const { return time_seen_ms_ + (world_.now_ms() - time_seen_at_ms_); }
 
 /// Compacts the log by dropping applied entries. A replica without the read key applies nothing, so
 /// it drops committed entries instead.
@@ -469,17 +413,6 @@ bool Group::asleep() const {
   return quiesced_ && idle() && due_ms() == UINT64_MAX && world_.now_ms() > active_ms_ + kAsleepMs;
 }
 
-/// Returns the monotonic time at which the next TTL expires. A follower wakes a little later, so
-/// that it starts an election if the leader failed to propose the expiry.
-uint64_t Group::expiry_due_ms() const {
-  if (state_machine_.next_expiry_ms() == UINT64_MAX || !membership_ || !membership_->readable())
-    return UINT64_MAX;
-  const uint64_t due =
-      time_seen_at_ms_ +
-      (state_machine_.next_expiry_ms() - std::min(state_machine_.next_expiry_ms(), time_seen_ms_));
-  return is_leader() ? due : due + kQuiesceAfterMs / 2;
-}
-
 uint64_t Group::due_ms() const {
   if (!raft_) return UINT64_MAX;
   if (proposals_.has_unbatched() || transfer_.building()) return 0;
@@ -546,20 +479,6 @@ void Group::send(const list::PublicKey& to, char kind, BytesView message) {
   (void)talk_.direct(to, home_.address + kind + Bytes(message));  // lost messages are resent
 }
 
-/// On a leader that has the read key, proposes the removal of items whose TTL has expired.
-void Group::propose_expiry() {
-  if (!membership_->readable() || state_machine_.number() < raft_->committed()) return;
-  if (state_machine_.next_expiry_ms() == 0) state_machine_.find_next_expiry();
-  if (!is_leader() || group_ms() < state_machine_.next_expiry_ms()) return;
-  const auto op = types::expire_op(state_now(), group_ms());
-  if (!op) return core_.break_turn(op.error());
-  if (op->empty()) return state_machine_.find_next_expiry();
-  state_machine_.look_again_at(group_ms() + kGroupTickMs);
-  proposals_.submit(*op, kResendMs, [](const Result<ProposalResult>&) {});
-  proposals_.batch();
-  send_to_leader();
-}
-
 void Group::apply() {
   if (!membership_->readable() || restored_ || state_machine_.number() < raft_->log().base().index)
     return;
@@ -568,52 +487,6 @@ void Group::apply() {
     if (!state_machine_.apply(raft_->log().at(state_machine_.number() + 1), proposals_, alone_))
       break;
   if (state_machine_.number() != before) save();
-}
-
-Result<bool> Group::reached(const list::At& at) const {
-  if (at.position.number > state_machine_.number()) return false;
-  const raft::Log& log = raft_->log();
-  if (at.position.number > log.base().index) {
-    if (ipld::Cid::of(log.at(at.position.number).data).tag() == at.position.tag) return true;
-    return fail(Code::unreachable, "the Raft log has a different entry at that position");
-  }
-  PTWOP_TRY(const auto restart, types::last_forced_restart(state_stored()));
-  if (restart && at.position.number > restart->last && at.position.number < restart->first)
-    return fail(Code::unreachable, "that position was discarded by raft.restore");
-  return true;
-}
-
-GroupStatus Group::status() const {
-  GroupStatus out;
-  if (!raft_) return out;
-  const raft::Core& core = *raft_;
-  if (core.leader()) out.leader = access::did_from(*core.leader());
-  out.term = core.persistent().term;
-  out.committed = core.committed();
-  out.applied = state_machine_.number();
-  out.voters = voters_.status(core);
-  out.why_not = why_not();
-  out.by_topic = out.voters.size() > 1 && !has_streams();
-  const auto discarded = transfer_.discarded_writes("", 1);
-  out.discarded_writes = discarded && !discarded->entries.empty();
-  return out;
-}
-
-/// Returns why the group is unavailable, as "cause; advice", or "" if a leader is known. The web
-/// page shows only the cause, and recognizes a restored replica by the word "backup".
-std::string Group::why_not() const {
-  const raft::Core& core = *raft_;
-  if (core.leader()) return "";
-  if (core.lost_log() && core.members().voters == std::vector{world_.me.key()})
-    return "this copy is from a backup and may be missing later writes; connect it to the other "
-           "members or, if none of them has later writes, run raft.add with this daemon's own id";
-  if (core.members().voters.empty())
-    return "no quorum is reachable (no voter has responded yet); check that the voters are "
-           "running and connected";
-  return fmt::format(
-      "no quorum is reachable ({} of {} voters needed); check that the voters are running and "
-      "connected, and use raft.restore only if a majority is permanently lost",
-      core.members().voters.size() / 2 + 1, core.members().voters.size());
 }
 
 }  // namespace ptwop::engine

@@ -113,6 +113,8 @@ class Group : GroupPart {
   static list::ListId order_of(const ipld::Cid& channel);
 
  private:
+  static constexpr uint64_t kGroupTickMs = 100, kQuiesceAfterMs = 2'000;
+
   uint64_t group_ms() const;
   bool idle() const;
   bool has_streams() const;
