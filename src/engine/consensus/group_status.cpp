@@ -5,6 +5,36 @@
 #include "engine/consensus/group.h"
 
 namespace ptwop::engine {
+namespace {
+
+constexpr uint64_t kAwayMs = 5'000;
+
+std::vector<GroupStatus::Voter> voter_states(const ChannelCore& channel, const raft::Core& core) {
+  std::vector<GroupStatus::Voter> out;
+  const auto add = [&](const raft::Id& id, bool learners) {
+    const auto peer = core.peers().find(id);
+    GroupStatus::Voter voter{access::did_from(id), learners ? "catching up" : "follower", {}};
+    if (const auto heard = channel.heard.find(id); heard != channel.heard.end())
+      voter.last_seen_ms = heard->second;
+    if (id == channel.world.me.key()) voter.last_seen_ms = channel.world.wall_ms();
+    // A leader tracks each peer's silence. Without a leader, all voters were polled recently, so
+    // the time last seen is reliable.
+    const bool silent =
+        peer != core.peers().end()
+            ? peer->second.silent_ticks > raft::Core::kElectionTicks
+            : !core.leader() && voter.last_seen_ms.value_or(0) + kAwayMs < channel.world.wall_ms();
+    if (core.leader() == id)
+      voter.state = "leader";
+    else if (silent && !learners)
+      voter.state = "away";
+    out.push_back(std::move(voter));
+  };
+  for (const raft::Id& id : core.members().voters) add(id, false);
+  for (const raft::Id& id : core.members().learners) add(id, true);
+  return out;
+}
+
+}  // namespace
 
 GroupStatus Group::status() const {
   GroupStatus out;
@@ -14,7 +44,7 @@ GroupStatus Group::status() const {
   out.term = core.persistent().term;
   out.committed = core.committed();
   out.applied = state_machine_.number();
-  out.voters = voters_.status(core);
+  out.voters = voter_states(core_, core);
   out.why_not = why_not();
   out.by_topic = out.voters.size() > 1 && !has_streams();
   const auto discarded = transfer_.discarded_writes("", 1);

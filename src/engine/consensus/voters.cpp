@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "access/identity.h"
 #include "ipld/dag_cbor.h"
 
 namespace ptwop::engine {
@@ -10,7 +9,7 @@ namespace {
 
 /// Retry interval. The leader ignores a change while another one is in progress.
 constexpr uint64_t kChangeRetryMs = 100;
-constexpr uint64_t kAwayMs = 5'000, kLostMs = 86'400'000;
+constexpr uint64_t kLostMs = 86'400'000;
 constexpr unsigned kSilentTicks = 50;
 
 bool is_leader(const raft::Core& core) { return core.role() == raft::Core::Role::leader; }
@@ -132,31 +131,6 @@ void Voters::complete(const raft::Core& core, const list::At& applied,
               ? fail(Code::outcome_unknown, "the change may still be committed; check raft.status")
               : no_majority("nothing was changed", why()));
   std::erase_if(changes_, [](const Change& change) { return !change.done; });
-}
-
-std::vector<GroupStatus::Voter> Voters::status(const raft::Core& core) const {
-  std::vector<GroupStatus::Voter> out;
-  const auto add = [&](const raft::Id& id, bool learners) {
-    const auto peer = core.peers().find(id);
-    GroupStatus::Voter voter{access::did_from(id), learners ? "catching up" : "follower", {}};
-    if (const auto heard = core_.heard.find(id); heard != core_.heard.end())
-      voter.last_seen_ms = heard->second;
-    if (id == world_.me.key()) voter.last_seen_ms = world_.wall_ms();
-    // A leader tracks each peer's silence. Without a leader, all voters were polled recently, so
-    // the time last seen is reliable.
-    const bool silent =
-        peer != core.peers().end()
-            ? peer->second.silent_ticks > raft::Core::kElectionTicks
-            : !core.leader() && voter.last_seen_ms.value_or(0) + kAwayMs < world_.wall_ms();
-    if (core.leader() == id)
-      voter.state = "leader";
-    else if (silent && !learners)
-      voter.state = "away";
-    out.push_back(std::move(voter));
-  };
-  for (const raft::Id& id : core.members().voters) add(id, false);
-  for (const raft::Id& id : core.members().learners) add(id, true);
-  return out;
 }
 
 }  // namespace ptwop::engine

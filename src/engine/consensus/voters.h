@@ -1,5 +1,5 @@
-// Membership of a Raft group (group.h): pending requests to add or remove voters, automatic voter
-// maintenance, and the status of each voter.
+// Membership of a Raft group (group.h): pending requests to add or remove voters, and automatic
+// voter maintenance.
 #pragma once
 #include <functional>
 #include <map>
@@ -42,7 +42,6 @@ class Voters : GroupPart {
                     const std::function<std::vector<list::PublicKey>()>& by);
 
   void heard(const list::PublicKey& id) { core_.heard[id] = world_.wall_ms(); }
-  std::vector<GroupStatus::Voter> status(const raft::Core& core) const;
 
  private:
   struct Change {
