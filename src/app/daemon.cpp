@@ -336,7 +336,7 @@ bool Daemon::listen(std::optional<int> passed) {
 }
 
 int Daemon::run() {
-  if (const auto tokens = backend_.tokens.open(folder_.in("http-tokens")); !tokens)
+  if (const auto tokens = backend_.tokens.open(folder_.in(store::kHttpTokens)); !tokens)
     log::error("app", "cannot load the HTTP access tokens", {{"why", tokens.error().message}});
   if (passed_)
     config_.socket = "passed in by systemd";

@@ -14,6 +14,9 @@
 
 namespace ptwop::store {
 
+/// The file in the data folder that holds the HTTP access tokens.
+inline constexpr const char* kHttpTokens = "http-tokens";
+
 struct BackupDone {
   uint64_t files = 0, bytes = 0;                ///< Of the whole backup.
   uint64_t copied_files = 0, copied_bytes = 0;  ///< Now: the rest was there from last time.
@@ -36,6 +39,7 @@ struct RestoreDone {
   std::string identity;   ///< did:key
   bool has_key = false;   ///< The private key came with it.
   bool replaced = false;  ///< What was in the folder is in `kReplaced` now.
+  bool has_tokens = false;  ///< The HTTP access tokens came with it.
 };
 
 /// Whether what is in a data folder may make room.
