@@ -17,6 +17,10 @@ using list::write_position;
 
 }  // namespace
 
+list::ListId raft_log_id(const ipld::Cid& channel) {
+  return list::ListId::from(ipld::sha256("ptwop/order/1" + Bytes(channel.bytes())));
+}
+
 Error channel_left(const std::string& name) {
   return fail(Code::no_channel,
               fmt::format("this daemon left the channel '{}' during the request", name));

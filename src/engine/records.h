@@ -58,6 +58,9 @@ struct KeptKey {
 /// Of one scan by who reads much: the store is held meanwhile.
 inline constexpr size_t kPieceBytes = 1 << 20;
 
+/// Returns the id under which the channel's main Raft log is stored, in place of a list id.
+list::ListId raft_log_id(const ipld::Cid& channel);
+
 /// A channel that was there when the reading began.
 Error channel_left(const std::string& name);
 

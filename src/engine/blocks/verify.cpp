@@ -254,6 +254,7 @@ class Lookup {
           }));
       if (!found) break;
       from = after_prefix(prefix + Bytes(found->view()));
+      if (*found == raft_log_id(channel_.cid)) continue;  // a Raft log has no list record
       if (lists.contains(*found) || damaged_.contains(*found)) continue;
       PTWOP_TRY(const auto came, read_record(*found));
       if (!came)
