@@ -530,6 +530,14 @@ export interface RaftRenewResult {
 
 export interface RaftRestoreResult {
   at: string;
+  ok?: boolean;
+  partitions?: Array<RaftRestoreResultPartitions>;
+}
+
+export interface RaftRestoreResultPartitions {
+  partition: string;
+  outcome: Value;
+  why: string | null;
 }
 
 export interface RaftStatusResult {

@@ -40,6 +40,15 @@ bool FeedCursor::lost(const WatchView& now, const ChannelView& channel,
     return clock.contains(item.first) ? missed(item.first)
                                       : wall_ms < item.second + limits::kFutureMs;
   };
+  // A position that is missing here usually comes from a replica that is ahead, and will arrive. If
+  // it was reported before this daemon was restored from a backup, it may be gone for good.
+  const auto missing = [&](const auto& item) {
+    return less(item) && !now.gone->contains(item.first);
+  };
+  if (std::ranges::any_of(clock, missing))
+    if (const auto restored_ms = now.history->restored_ms();
+        restored_ms && *restored_ms > 0 && wall_ms < *restored_ms + limits::kFutureMs)
+      return true;
   const uint64_t traceless_ms = channel.traceless_ms;
   return (wall_ms < traceless_ms && traceless_ms <= wall_now_ms) ||
          ((channel.keep_ms || traceless_ms) &&
@@ -159,6 +168,7 @@ Result<bool> ChangeFeed::emit_list(FeedCursor& at, const list::ListId& list, uin
     const bool back = target < number;
     if (back && PTWOP_MUTANT(taken_back_untold)) break;
     PTWOP_TRY(const auto written, now_.history->node(list, back ? number : number + 1));
+    read_ += kNodeBytes;
     if (!written) at.rows = 0;
     // The cursor came from a replica that is ahead. The node is emitted when it arrives.
     if (!written && back) {
@@ -167,7 +177,7 @@ Result<bool> ChangeFeed::emit_list(FeedCursor& at, const list::ListId& list, uin
       continue;
     }
     if (written) {
-      read_ += written->bytes + kNodeBytes;
+      read_ += written->bytes;
       PTWOP_TRY(all, emit_node(at, list, *written, back));
     }
     if (all) back ? --number : ++number;

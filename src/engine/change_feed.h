@@ -37,8 +37,8 @@ struct FeedCursor {
   }
   /// True if the client cannot resume from this cursor and must reload everything. That happens if
   /// writes that it already saw (`ahead`) were rolled back or reapplied and the affected keys are
-  /// unknown; if the wall clock was set back, so that expired entries reappeared; or if retention
-  /// has removed changes that it missed.
+  /// unknown; if the wall clock was set back, so that expired entries reappeared; if retention has
+  /// removed changes that it missed; or if a restore has discarded changes that it saw.
   bool lost(const WatchView& now, const ChannelView& channel, uint64_t wall_now_ms) const;
 };
 

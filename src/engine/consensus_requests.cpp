@@ -155,6 +155,9 @@ void Engine::set_voter(const GroupRef& of, const std::string& id, bool votes, ui
   if (of.partition.empty())
     if (const auto may = e.governed(of.channel); !may) return e.refuse(done, may.error());
   if (const auto may = may_vote(**channel, *key); votes && !may) return e.refuse(done, may.error());
+  if (votes && of.partition.empty() && *key == e.world.me.key())
+    if (const auto resumed = (*channel)->resume_from_backup(); !resumed)
+      return e.refuse(done, resumed.error());
   e.with_group(of, false, timeout_ms, [=, &e, key = *key](const Result<Group*>& group) mutable {
     if (!group || !*group) return e.refuse(done, group ? no_partition(of) : group.error());
     (*group)->change(key, votes, timeout_ms, done);
@@ -229,9 +232,12 @@ void Engine::end_partition(const GroupRef& of, uint64_t timeout_ms, Done<std::st
 
 void Engine::force_new_group(const GroupRef& of, Done<std::string> done) {
   Impl& e = *impl_;
-  if (const auto may = e.governed(of.channel); !may) return e.refuse(done, may.error());
   e.with_group(of, false, kPartitionWaitMs, [=, &e](const Result<Group*>& group) mutable {
     if (!group || !*group) return e.refuse(done, group ? no_partition(of) : group.error());
+    // A partition's only voter needs no admin: it decides everything there anyway.
+    const bool own = !of.partition.empty() && (*group)->is_sole_voter() &&
+                     e.channels.find(of.channel)->membership()->may_write(e.world.me.key());
+    if (const auto may = e.governed(of.channel); !may && !own) return e.refuse(done, may.error());
     if (!of.partition.empty() && (*group)->applied().position.number == 0)
       return e.refuse(done,
                       fail(Code::not_found,

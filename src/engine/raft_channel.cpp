@@ -4,6 +4,7 @@
 #include <iterator>
 
 #include "engine/records.h"
+#include "types/version_jump.h"
 
 namespace ptwop::engine {
 namespace {
@@ -33,8 +34,10 @@ class State final : public types::StateReader {
     PTWOP_CHECK(main_.scan(space, from, until, reverse, add));
     for (const auto& [name, number] : numbers_)
       PTWOP_CHECK(StateView(store_, number).scan(space, from, until, reverse, add));
-    for (const auto& [key, value] : rows)
-      if (!visit(key, value)) break;
+    while (!rows.empty()) {
+      const auto row = rows.extract(reverse ? std::prev(rows.end()) : rows.begin());
+      if (!visit(row.key(), row.mapped())) break;
+    }
     return {};
   }
 
@@ -77,7 +80,7 @@ class RaftHistory final : public History {
   }
 
   Result<uint64_t> forgotten(const list::ListId& list) const override {
-    uint64_t first = 1;
+    std::optional<uint64_t> first;
     const auto its = numbers_.find(list);
     if (its == numbers_.end()) return 0;
     PTWOP_CHECK(store_->scan(Table::nodes, node_key(its->second, list, 1),
@@ -86,7 +89,10 @@ class RaftHistory final : public History {
                                first = read_be64(key.substr(key.size() - 8));
                                return false;
                              }));
-    return first - 1;
+    if (first) return *first - 1;
+    // The log is empty after a snapshot or a restore, and then covers nothing that was applied.
+    PTWOP_TRY(const list::Position applied, Group::applied_in(*store_, its->second));
+    return applied.number;
   }
 
  private:
@@ -106,6 +112,17 @@ Result<void> RaftChannel::load() {
   stored_ = home_.state = state.value_or(core_.number);
   PTWOP_CHECK(group_.load());
   return partitions_.load();
+}
+
+Result<void> RaftChannel::resume_from_backup() {
+  if (!group_.awaits_resume()) return {};
+  Result<void> forced = group_.force_new_group();
+  partitions_.each([&](Group& its) {
+    // A replica that has applied nothing is a placeholder, not a copy of the partition.
+    if (forced && its.awaits_resume() && its.applied().position.number > 0)
+      forced = its.force_new_group();
+  });
+  return forced;
 }
 
 void RaftChannel::on_message(std::string_view from, const list::PublicKey* peer, BytesView bytes) {
@@ -160,7 +177,7 @@ void RaftChannel::apply() {
 void RaftChannel::show() {
   CrdtChannel::show();
   if (const uint64_t applied = group_.applied().position.number; applied != shown_) {
-    const auto written = types::last_write_version(StateView(core_.world.ports.store, home_.state));
+    const auto written = types::count_writes(StateView(core_.world.ports.store, home_.state));
     if (written) written_ = *written;
     shown_ = applied;
   }

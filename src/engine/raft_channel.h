@@ -25,6 +25,10 @@ class RaftChannel final : public CrdtChannel {
     partitions_.each([&](Group& its) { its.hand_over(next); });
     return CrdtChannel::hand_over(next);
   }
+  /// Lets a sole voter that was restored from a backup continue without the other members: forces a
+  /// new main group, and a new group for each partition in the same state. Does nothing unless the
+  /// main group waits for this (Group::awaits_resume).
+  Result<void> resume_from_backup();
   Group& group() { return group_; }
   Partitions& partitions() { return partitions_; }
   Forwarder& forwarder() { return forwarder_; }

@@ -19,6 +19,7 @@ bool Watchers::full() {
 bool Watchers::ready(Watcher& watcher, const Channel& channel, uint64_t now_ms) {
   if (now_ms >= watcher.until_ms || (watcher.left && watcher.left())) return true;
   if (const auto since = std::exchange(watcher.since, {})) return channel.differs(*since);
+  if (channel.all_places_changed()) return true;
   return std::ranges::any_of(channel.changed_places(), [&](const std::string& place) {
     return place.starts_with(watcher.prefix);
   });

@@ -16,8 +16,8 @@ class Watchers {
   static constexpr size_t kWatchersMax = 4096;
   bool full();
   /// Adds a request. It completes at the first check if the channel has changed since `since`.
-  /// Otherwise it completes when a key that starts with `prefix` changes, at the monotonic time
-  /// `until_ms`, or once `left` returns true.
+  /// Otherwise it completes when a key that starts with `prefix` changes, when the state is
+  /// replaced, at the monotonic time `until_ms`, or once `left` returns true.
   void add(const Channel& channel, list::ClockMap since, std::string prefix, uint64_t until_ms,
            Done<WatchView> done, std::function<bool()> left);
   /// Completes the requests that are ready. Call it once the turn's changes are durable.

@@ -54,8 +54,8 @@ bool Core::votes(const Id& id) const { return contains(members_.voters, id); }
 
 bool Core::outdated() const { return era_of(persistent_.term) > era_of(log_.last().term); }
 
-uint64_t Core::next_era(uint64_t draw) const {
-  return (era_of(persistent_.term) + 1 + draw % kErasAheadMax) << kEraBits;
+uint64_t Core::era_after(uint64_t term, uint64_t draw) {
+  return (era_of(term) + 1 + draw % kErasAheadMax) << kEraBits;
 }
 
 bool Core::can_quiesce() const {

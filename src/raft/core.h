@@ -111,7 +111,9 @@ class Core {
   uint64_t committed() const { return committed_; }
   /// Returns the first term of a later era. `draw` is a random number, so that two replicas that
   /// force a new group concurrently are unlikely to pick the same era.
-  uint64_t next_era(uint64_t draw) const;
+  uint64_t next_era(uint64_t draw) const { return era_after(persistent_.term, draw); }
+  /// Like `next_era`, for an era after that of `term`.
+  static uint64_t era_after(uint64_t term, uint64_t draw);
   /// True if this replica has seen a term of a later era but has no snapshot from that era yet.
   bool outdated() const;
   /// Marks the whole local log committed, without a quorum. Only for forcing a new group.

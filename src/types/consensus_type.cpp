@@ -29,6 +29,7 @@ constexpr size_t kFingerprintBytes = 8;  ///< Size of the hash that fingerprints
 //   'r' request id → fingerprint(8) CommandResult
 //   'q' time(8) request id → empty: the expiry queue for request ids
 //   'o' → ForcedRestart
+//   'j' → see version_jump.cpp
 Bytes timed(char kind, uint64_t time_ms, BytesView rest) {
   Bytes out(1, kind);
   append_be64(out, time_ms);
@@ -383,8 +384,7 @@ Result<uint64_t> next_expiry_time(const StateReader& state) {
 }
 
 Result<void> record_forced_restart(State& state, const ForcedRestart& anew) {
-  PTWOP_TRY(const uint64_t version, last_write_version(state));
-  PTWOP_CHECK(state.put(Space::index, "n", number_bytes(version + kRestartGap)));
+  PTWOP_CHECK(state.put(Space::index, "n", number_bytes(anew.first)));
   return state.put(Space::index, "o",
                    number_bytes(anew.version) + number_bytes(anew.last) + number_bytes(anew.first) +
                        number_bytes(anew.term));

@@ -102,7 +102,7 @@ Result<uint64_t> last_applied_time(const StateReader& state, const list::PublicK
 Result<void> set_last_applied_time(State& state, const list::PublicKey& writer, uint64_t time);
 
 /// Returns the version of the last write. This equals the number of writes, unless a forced restart
-/// has added kRestartGap.
+/// has made the versions jump (version_jump.h).
 Result<uint64_t> last_write_version(const StateReader& state);
 
 /// Builds an "expire" operation for a bounded batch of the keys and locks that are due at
@@ -119,8 +119,9 @@ struct ForcedRestart {
   uint64_t term = 0;             ///< First term of the new group; unique to this restart.
   bool operator==(const ForcedRestart&) const = default;
 };
-/// A forced restart advances versions, fencing tokens and log indices by this much.
+/// A forced restart by an older release advances versions and log indices by this much.
 inline constexpr uint64_t kRestartGap = uint64_t{1} << 40;
+/// Stores `anew`. Versions and fencing tokens continue after `anew.first`.
 Result<void> record_forced_restart(State& state, const ForcedRestart& anew);
 /// Returns the most recent forced restart, or nullopt if there was none.
 Result<std::optional<ForcedRestart>> last_forced_restart(const StateReader& state);

@@ -537,6 +537,14 @@ class RaftRenewResult(TypedDict):
 
 class RaftRestoreResult(TypedDict):
     at: str
+    ok: NotRequired[bool]
+    partitions: NotRequired[List[RaftRestoreResultPartitions]]
+
+
+class RaftRestoreResultPartitions(TypedDict):
+    partition: str
+    outcome: Value
+    why: str | None
 
 
 class RaftStatusResult(TypedDict):

@@ -94,7 +94,9 @@ WatchView Channel::follow() const {
 
 void Channel::watch_places(bool on) {
   core_.places_watched = on;
-  if (!on) core_.changed_places.clear();
+  if (on) return;
+  core_.changed_places.clear();
+  core_.all_places_changed = false;
 }
 
 uint64_t Channel::only_here() const {

@@ -110,6 +110,7 @@ class Channel {
   /// Turns the recording of changed keys (`changed_places`) on or off. Turning it off clears them.
   void watch_places(bool on);
   const std::set<std::string>& changed_places() const { return core_.changed_places; }
+  bool all_places_changed() const { return core_.all_places_changed; }
   /// The number of data nodes that no other replica has reported holding.
   virtual uint64_t only_here() const;
   ChannelInfo info() const;

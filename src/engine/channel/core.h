@@ -64,6 +64,8 @@ struct ChannelCore {
   bool places_watched = false;
   /// Keys changed while `places_watched` is set, named as clients see them.
   std::set<std::string> changed_places;
+  /// The whole state was replaced while `places_watched` was set.
+  bool all_places_changed = false;
   size_t added_ops = 0, added_bytes = 0;  ///< Data operations added in this turn.
 
   void note_added(const std::vector<Bytes>& ops);

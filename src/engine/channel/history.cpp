@@ -33,6 +33,11 @@ Result<uint64_t> History::last(const list::ListId& list, uint64_t number) const 
   return found;
 }
 
+Result<uint64_t> History::restored_ms() const {
+  PTWOP_TRY(const auto stored, store_->get(Table::meta, "v"));
+  return stored && stored->size() == 8 ? read_be64(*stored) : 0;
+}
+
 Result<void> History::add_touched(const list::Node& node,
                                   std::vector<types::Touched>& touched) const {
   const auto ops = open_operations(node, epochs_);

@@ -43,6 +43,8 @@ class History {
   /// Returns the highest stored node number in `list` that is at most `number`, or 0 if there is
   /// none.
   Result<uint64_t> last(const list::ListId& list, uint64_t number) const;
+  /// Returns the wall-clock time of this daemon's last restore from a backup, or 0.
+  Result<uint64_t> restored_ms() const;
 
  protected:
   Result<void> add_touched(const list::Node& node, std::vector<types::Touched>& touched) const;

@@ -28,10 +28,7 @@ constexpr size_t kLogBytesDuringTransfer = 64 << 20;
 
 }  // namespace
 
-list::ListId Group::order_of(const ipld::Cid& channel) {
-  const Bytes hash = ipld::sha256("ptwop/order/1" + Bytes(channel.bytes()));
-  return list::ListId::from(hash);
-}
+list::ListId Group::order_of(const ipld::Cid& channel) { return raft_log_id(channel); }
 
 // --- persistence ---------------------------------------------------------------------------------
 
@@ -217,6 +214,7 @@ void Group::fetch_snapshot() {
 
 void Group::restore(const Snapshot& snapshot) {
   restored_ = true;
+  core_.all_places_changed = core_.places_watched;
   if (snapshot.at.index <= raft_->committed() && !raft_->outdated())
     return;  // the log is current; only the state was behind, for lack of a key
   const uint64_t until = raft_->log().has(snapshot.at) ? snapshot.at.index : stored_to_;
@@ -258,6 +256,7 @@ void Group::on_message(const list::PublicKey& from, BytesView message) {
   if (role == access::Role::read && decoded->kind != Kind::follow &&
       decoded->kind != Kind::read_index && decoded->kind != Kind::append_response)
     return world_.refuse("no_role");
+  overtake_earlier_restore(*decoded);
   if (role == access::Role::read && decoded->term > raft_->persistent().term) return;
   if (decoded->kind == Kind::redirect && decoded->leader && *decoded->leader != world_.me.key())
     outgoing_.emplace_back(*decoded->leader, 'r', raft::encode(raft_->follow(*decoded->leader)));

@@ -42,8 +42,12 @@ class Group : GroupPart {
   /// effective when the store is reopened with that key. Otherwise an admin must add the new key.
   void hand_over(const list::PublicKey& next);
   /// Call after a restore from backup. If other members could have committed entries since, this
-  /// replica stops voting until it has caught up (raft::Config::lost_log).
+  /// replica stops voting until it has caught up (raft::Config::lost_log). Otherwise it forces a
+  /// new group, so that no version is issued twice.
   void begin_anew();
+  bool is_sole_voter() const;
+  /// True if this replica is the only voter, comes from a backup, and has found no later group.
+  bool awaits_resume() const;
 
   /// Implements `raft.restore`: commits the whole local log and starts a new era with this daemon
   /// as the only voter. Replicas of the old group join the new one when they learn of it. Fails
@@ -128,6 +132,9 @@ class Group : GroupPart {
   void on_snapshot(const list::PublicKey& from, BytesView block);
   void fetch_snapshot();
   void restore(const Snapshot& snapshot);
+  Result<void> apply_whole_log();
+  void start_era(const raft::Point& at);
+  void overtake_earlier_restore(const raft::Message& message);
   void save();
   void apply();
   std::string why_not() const;

@@ -2,56 +2,103 @@
 #include <algorithm>
 
 #include "engine/consensus/group.h"
+#include "types/version_jump.h"
 
 namespace ptwop::engine {
+namespace {
+
+/// A restored group overtakes only terms this close to its first one. That covers dozens of earlier
+/// restores, and bounds how often a peer can make it start a new era.
+constexpr uint64_t kOvertakeTermsMax = uint64_t{1} << 36;
+
+}  // namespace
 
 void Group::begin_anew() {
   if (!raft_) return;
-  const raft::Core& core = *raft_;
   const auto may_vote = [this](const access::Member& member) {
     return member.id != world_.me.key() && member.role != access::Role::read;
   };
-  const bool others = core.members().voters.size() > 1 ||
-                      (membership_ && std::ranges::any_of(membership_->members(), may_vote));
+  if (is_sole_voter() && membership_ && membership_->readable() &&
+      std::ranges::none_of(membership_->members(), may_vote)) {
+    if (const auto forced = force_new_group(); !forced) core_.break_turn(forced.error());
+    return;
+  }
+  const raft::Core& core = *raft_;
   raft_.emplace(raft::Config{.me = world_.me.key(),
                              .persistent = core.persistent(),
                              .members = core.members(),
                              .applied = core.committed(),
                              .log = core.log(),
                              .seed = read_be64(world_.ports.entropy.bytes(8)),
-                             .lost_log = others});
-  if (!others) raft_->campaign();
+                             .lost_log = true});
   save();
+}
+
+bool Group::is_sole_voter() const { return voters() == std::vector{world_.me.key()}; }
+
+bool Group::awaits_resume() const {
+  return raft_ && is_sole_voter() && raft_->lost_log() && !raft_->has_leader();
 }
 
 Result<void> Group::force_new_group() {
   ChannelState state = state_now();
   PTWOP_TRY(const uint64_t version, types::last_write_version(state));
   const uint64_t last = state_machine_.number();
-  raft_->commit_all();  // clients may have seen the uncommitted entries succeed
+  PTWOP_CHECK(apply_whole_log());
+  PTWOP_TRY(const uint64_t first,
+            types::plan_version_jump(state, state_machine_.number(), world_.wall_ms()));
+  const uint64_t term = raft_->next_era(read_be64(world_.ports.entropy.bytes(8)));
+  PTWOP_CHECK(types::record_forced_restart(state, {version, last, first, term}));
+  start_era({term, first});
+  return {};
+}
+
+/// Commits and applies every local entry, because clients may have seen the uncommitted ones
+/// succeed. Aborts the turn if that is impossible.
+Result<void> Group::apply_whole_log() {
+  raft_->commit_all();
   persist(raft_->take());
   apply();
-  if (!membership_->readable() || state_machine_.number() < raft_->committed()) {
-    const Error error =
-        fail(Code::no_read_key,
-             "this replica cannot read all log entries yet, so nothing was changed; "
-             "retry once it has the channel's keys");
-    core_.break_turn(error);  // roll back the changes above
-    return error;
-  }
-  state_machine_.set({state_machine_.number() + types::kRestartGap, state_machine_.position().tag});
-  const uint64_t term = raft_->next_era(read_be64(world_.ports.entropy.bytes(8)));
-  PTWOP_CHECK(types::record_forced_restart(state, {version, last, state_machine_.number(), term}));
-  restore({.at = {term, state_machine_.number()},
+  if (membership_->readable() && state_machine_.number() >= raft_->committed()) return {};
+  const Error error = fail(Code::no_read_key,
+                           "this replica cannot read all log entries yet, so nothing was changed; "
+                           "retry once it has the channel's keys");
+  core_.break_turn(error);
+  return error;
+}
+
+/// Replaces the log with an empty one that starts after `at`, and leads it as the only voter.
+void Group::start_era(const raft::Point& at) {
+  state_machine_.set({at.index, state_machine_.position().tag});
+  restore({.at = at,
            .tag = state_machine_.position().tag,
            .time_ms = group_ms(),
            .members = {{world_.me.key()}, {}},
            .chunks = {}});
   restored_ = false;
+  raft_->clear_lost_log();
   raft_->campaign();
   (void)raft_->change(raft_->members(), group_ms());  // log the voters for future followers
+  save();
   announce_at_ms_ = follow_at_ms_ = 0;
-  return {};
+  wake();
+}
+
+/// Eras are drawn at random, so an earlier restore of the same copy may have drawn a later one. Its
+/// log indices are lower, because they come from the clock. Following that group would take
+/// versions back, and its followers cannot follow a lower term, so this group moves above it.
+void Group::overtake_earlier_restore(const raft::Message& message) {
+  if (message.at.term < raft_->next_era(0) || !is_leader() || !is_sole_voter() ||
+      !raft_->members().learners.empty())
+    return;
+  const auto restart = types::last_forced_restart(state_now());
+  if (!restart) return core_.break_turn(restart.error());
+  const uint64_t theirs = std::max(message.term, message.at.term);
+  if (!*restart || message.at.index >= (*restart)->first ||
+      theirs > (*restart)->term + kOvertakeTermsMax || !apply_whole_log())
+    return;
+  start_era({raft::Core::era_after(theirs, read_be64(world_.ports.entropy.bytes(8))),
+             state_machine_.number() + 1});
 }
 
 }  // namespace ptwop::engine

@@ -28,10 +28,6 @@ void Voters::change(raft::Core& core, const list::PublicKey& id, bool add, uint6
     return turn_.reply<std::string>(
         std::move(done), fail(Code::invalid_params,
                               "cannot remove the last voter; add another with raft.add first"));
-  if (add && alone && id == world_.me.key() && core.lost_log()) {
-    core.clear_lost_log();
-    core.campaign();
-  }
   changes_.push_back(
       {.id = id, .add = add, .until_ms = world_.now_ms() + timeout_ms, .done = std::move(done)});
 }

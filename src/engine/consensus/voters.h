@@ -19,7 +19,7 @@ class Voters : GroupPart {
 
   /// Queues a request to add `id` (as a learner first) or remove it. Calls `done` with a position
   /// token once the change is committed. Errors: invalid_params (`id` is the last voter),
-  /// no_majority, outcome_unknown. A sole voter restored from a backup adds itself to resume.
+  /// no_majority, outcome_unknown.
   void change(raft::Core& core, const list::PublicKey& id, bool add, uint64_t timeout_ms,
               Done<std::string> done);
   /// Sends pending changes to the leader, or proposes them if this replica leads. Retries

@@ -263,8 +263,12 @@ Result<void> Call::init_cursor(const engine::WatchView& now) {
 
 /// Responds with the next page of changes, or waits again if there are none and time remains.
 void Call::respond_or_wait(const engine::WatchView& now) {
-  if (!at)
+  if (!at) {
     if (const auto begun = init_cursor(now); !begun) return later.fail(begun.error());
+  } else if (at->lost(now, *channel, backend.clock->wall_ms())) {  // while the call was waiting
+    at = FeedCursor::nothing(now, backend.clock->wall_ms());
+    anew = true;
+  }
   const uint64_t wall_ms = backend.clock->wall_ms(), mono_ms = backend.clock->mono_ms();
   std::optional<sqldb::RowsNow> rows;
   if (has_rows()) rows.emplace(now.history->store(), channel->number, *backend.clock);

@@ -412,30 +412,6 @@ Result<void> raft_status(Request& request) {
 Result<void> raft_add(Request& request) { return set_voter(request, true); }
 Result<void> raft_remove(Request& request) { return set_voter(request, false); }
 
-Result<void> raft_restore(Request& request) {
-  PTWOP_CHECK(check_channel(request.text(kChannelParam)));
-  Backend& backend = request.backend;
-  const std::string partition(request.text(2) == "main" ? "" : request.text(2));
-  backend.submit([&backend,
-                  of = engine::GroupRef(std::string(request.text(kChannelParam)), partition),
-                  timeout_ms = wait_of(request, 1),
-                  later = request.later()](engine::Engine& engine) {
-    engine.read_barrier(of, timeout_ms, [=, &backend](const Result<std::string>& there) {
-      if (!there && there.error().code != Code::no_majority) return later.fail(there.error());
-      if (there)
-        return later.fail(
-            fail(Code::invalid_params,
-                 "The group still has a quorum and needs no restore: nothing was changed."));
-      backend.submit([of, later](engine::Engine& now) {
-        now.force_new_group(of, later.done<std::string>([](json::Writer& w, const std::string& at) {
-          w.key("at").string(at);
-        }));
-      });
-    });
-  });
-  return {};
-}
-
 Result<void> raft_aside(Request& request) {
   const engine::ChannelRef channel = request.backend.directory->find(request.text(kChannelParam));
   const bool sql = channel && channel->type.load() == &types::sql_type();

@@ -1,0 +1,129 @@
+// raft.restore: forces a new Raft group for a channel, for one partition, or for all of them.
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+
+#include "rpc/methods/channels.h"
+#include "rpc/methods/work.h"
+#include "rpc/reply.h"
+
+namespace ptwop::rpc {
+namespace {
+
+struct RestoreResult {
+  std::string at;         ///< The group's position token.
+  bool replaced = false;  ///< False if the group had a quorum.
+};
+
+/// Forces a new group unless the old one reaches a quorum within `timeout_ms`. Call on the engine
+/// thread.
+void restore_if_lost(Backend& backend, engine::Engine& engine, const engine::GroupRef& of,
+                     uint64_t timeout_ms, engine::Done<RestoreResult> done) {
+  engine.read_barrier(of, timeout_ms, [=, &backend](const Result<std::string>& barrier) {
+    if (barrier) return done(RestoreResult{*barrier, false});
+    if (barrier.error().code != Code::no_majority) return done(barrier.error());
+    backend.submit([of, done](engine::Engine& now) {
+      now.force_new_group(of, [done](const Result<std::string>& at) {
+        at ? done(RestoreResult{*at, true}) : done(at.error());
+      });
+    });
+  });
+}
+
+struct PartitionOutcome {
+  std::string name;
+  std::string_view outcome;
+  std::string why;
+};
+
+PartitionOutcome outcome_of(std::string name, const Result<RestoreResult>& result) {
+  if (!result) return {std::move(name), "failed", result.error().message};
+  return {std::move(name), result->replaced ? "restored" : "has_quorum", ""};
+}
+
+/// A partition without a local copy is not probed, because that would fetch it.
+PartitionOutcome outcome_of_remote(const engine::PartitionStatus& one) {
+  if (one.reached)
+    return {one.name, "remote",
+            "this daemon has no copy, but is connected to one of its voters; if it cannot be "
+            "written, run this command there"};
+  return {one.name, "failed",
+          fmt::format("this daemon has no copy and reaches none of its voters ({}); run this "
+                      "command on a daemon that has a copy, or delete the partition with sql.place "
+                      "drop=true",
+                      fmt::join(one.voters, ", "))};
+}
+
+std::string render_outcomes(const std::string& at, const std::vector<PartitionOutcome>& outcomes) {
+  std::string out;
+  json::Writer w(out);
+  w.object().key("at").string(at).key("ok");
+  w.boolean(std::ranges::count(outcomes, "failed", &PartitionOutcome::outcome) == 0);
+  w.key("partitions").array();
+  for (const PartitionOutcome& one : outcomes) {
+    w.object().key("partition").string(one.name).key("outcome").string(one.outcome);
+    w.key("why").string_or_null(one.why).end_object();
+  }
+  w.end_array().end_object();
+  return out;
+}
+
+/// Restores the main group first, because it records which partitions exist, and then all local
+/// partitions in parallel. Blocks, so call it on the files thread.
+Result<std::string> restore_all(Backend& backend, const std::string& channel, uint64_t timeout_ms) {
+  const Shown shown(backend, "raft.restore");
+  PTWOP_TRY(const RestoreResult main,
+            ask_engine<RestoreResult>(backend, [=, &backend](engine::Engine& engine, auto done) {
+              restore_if_lost(backend, engine, channel, timeout_ms, done);
+            }));
+  PTWOP_TRY(const auto partitions, ask_engine<std::vector<engine::PartitionStatus>>(
+                                       backend, [=](engine::Engine& engine, auto done) {
+                                         engine.partitions(channel, "", SIZE_MAX, done);
+                                       }));
+  std::vector<std::string> local;
+  for (const engine::PartitionStatus& one : partitions)
+    if (one.group) local.push_back(one.name);
+  const auto answers = std::make_shared<Answers<RestoreResult>>(local.size());
+  backend.submit([=, &backend](engine::Engine& engine) {
+    for (size_t i = 0; i < local.size(); ++i)
+      restore_if_lost(backend, engine, {channel, local[i]}, timeout_ms,
+                      [answers, i](const Result<RestoreResult>& one) { answers->bring(i, one); });
+  });
+  PTWOP_TRY(const auto results, answers->wait(backend.ending));
+  std::vector<PartitionOutcome> outcomes{outcome_of("main", main)};
+  auto result = results.begin();
+  for (const engine::PartitionStatus& one : partitions)
+    outcomes.push_back(one.group ? outcome_of(one.name, **result++) : outcome_of_remote(one));
+  return render_outcomes(main.at, outcomes);
+}
+
+}  // namespace
+
+Result<void> raft_restore(Request& request) {
+  const std::string channel(request.text(kChannelParam));
+  PTWOP_CHECK(check_channel(channel));
+  Backend& backend = request.backend;
+  const uint64_t timeout_ms = wait_of(request, 1);
+  const std::string partition(request.text(2) == "main" ? "" : request.text(2));
+  if (partition == "*") {
+    backend.work([=, &backend, later = request.later(AnswerSize::large)] {
+      later.answer(restore_all(backend, channel, timeout_ms));
+    });
+    return {};
+  }
+  const auto respond = [later = request.later()](const Result<RestoreResult>& result) {
+    if (!result) return later.fail(result.error());
+    if (!result->replaced)
+      return later.fail(
+          fail(Code::invalid_params,
+               "The group still has a quorum and needs no restore: nothing was changed."));
+    later.result(fmt::format(R"({{"at":"{}"}})", result->at));
+  };
+  backend.submit([=, &backend](engine::Engine& engine) {
+    restore_if_lost(backend, engine, {channel, partition}, timeout_ms, respond);
+  });
+  return {};
+}
+
+}  // namespace ptwop::rpc
