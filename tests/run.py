@@ -27,7 +27,8 @@ LINT_LIMIT_S = 1800
 QUICK_LIVE = (
     "live changes", "live clients", "live clocks", "live ctl", "live ctl_csv", "live data", "live dbapi",
     "live disconnect", "live documents", "live http", "live http_headers", "live lock", "live manual", "live members",
-    "live node", "live past", "live query", "live query_random", "live raft", "live released", "live rpc", "live sql",
+    "live node", "live past", "live query", "live query_random", "live raft", "live released",
+    "live restore", "live rpc", "live sql",
     "live sql_import", "live sql_scripts", "live sql_shell", "live start", "live streams", "live sync", "live typed",
     "crash kill", "crash order", "sim beside",
 )

@@ -30,7 +30,7 @@ constexpr std::array kExtras = {
           "Same as `system backup`. TO is a new folder or a previous backup. A previous backup is\n"
           "updated incrementally, and stays usable until the update is complete.\n\n"
           "The backup contains the private key, unless that is stored outside the data folder.\n"
-          "Protect the backup as you protect the key. See manual/recover.md."},
+          "Protect the backup as you protect the key. See manual/backup.md."},
     Extra{
         "restore", "restore FROM [DIR]", "Restore a data folder from a backup",
         "Runs ptwopd --restore FROM, with --data DIR if DIR is given. The data folder must be\n"
