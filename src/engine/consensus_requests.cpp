@@ -26,6 +26,13 @@ Result<void> may_vote(const Channel& channel, const list::PublicKey& id) {
               "send if it must not read the data");
 }
 
+Error too_many_voters() {
+  return fail(Code::invalid_params,
+              fmt::format("a Raft group can have at most {} voters, and three or five are usual; "
+                          "no voter was added",
+                          raft::kMembersMax));
+}
+
 }  // namespace
 
 Result<RaftChannel*> Engine::Impl::raft_channel(const std::string& name, const types::Type* type) {
@@ -53,10 +60,22 @@ void Engine::Impl::with_group(const GroupRef& of, bool begin, uint64_t timeout_m
   const auto again = [=, this](const auto& done) {
     done ? with_group(of, begin, timeout_ms, use, true) : use(done.error());
   };
-  if (begin)  // if another daemon creates it first, that placement wins
-    main.proposals().submit((*channel)->partitions().begin_op(of.partition), timeout_ms, again);
-  else  // catch up: another daemon may have created it
-    main.proposals().read(timeout_ms, again);
+  if (!begin)  // catch up: another daemon may have created it
+    return main.proposals().read(timeout_ms, again);
+  // The partition's voters are chosen from the main group's. A replica that has just joined or is
+  // behind does not know those yet, so it catches up first.
+  if (!looked && !main.is_leader())
+    return main.proposals().read(timeout_ms, [=, this](const Result<std::string>& at) {
+      const auto now = raft_channel(of.channel);
+      if (at || !now || at.error().code != Code::no_majority) return again(at);
+      use(no_majority("nothing was written", (*now)->group().status().why_not));
+    });
+  if ((*channel)->partitions().best_voters().empty())
+    return use(no_majority("nothing was written",
+                           "no voter may write, so none can hold a new partition; add a member "
+                           "with the role write as a voter"));
+  // If another daemon creates it first, that placement wins.
+  main.proposals().submit((*channel)->partitions().begin_op(of.partition), timeout_ms, again);
 }
 
 void Engine::propose(const GroupRef& of, const types::Type* type, Result<Bytes> op,
@@ -160,6 +179,8 @@ void Engine::set_voter(const GroupRef& of, const std::string& id, bool votes, ui
       return e.refuse(done, resumed.error());
   e.with_group(of, false, timeout_ms, [=, &e, key = *key](const Result<Group*>& group) mutable {
     if (!group || !*group) return e.refuse(done, group ? no_partition(of) : group.error());
+    if (votes && (*group)->voters().size() >= raft::kMembersMax && !(*group)->votes(key))
+      return e.refuse(done, too_many_voters());
     (*group)->change(key, votes, timeout_ms, done);
   });
 }
@@ -187,6 +208,7 @@ void Engine::begin_partition(const GroupRef& of, const std::vector<std::string>&
   if (!channel) return e.refuse(done, channel.error());
   if (const auto may = e.writable(of.channel, *(*channel)->view()->type.load()); !may)
     return e.refuse(done, may.error());
+  if (voters.size() > raft::kMembersMax) return e.refuse(done, too_many_voters());
   for (const std::string& voter : voters) {
     const auto key = access::key_from_did(voter);
     const auto may = key ? may_vote(**channel, *key) : key.error();

@@ -5,7 +5,6 @@ namespace {
 
 constexpr uint64_t kRefused = 1, kPreVote = 2, kForced = 4, kCommitOnly = 8, kQuiesce = 16,
                    kLostLog = 32;
-constexpr size_t kMembersMax = 64;
 
 Bytes keys(const std::vector<Id>& ids) {
   Bytes out;

@@ -67,6 +67,7 @@ void Voters::propose_change(raft::Core& core, uint64_t group_ms, const list::Pub
   if (!add) return remove_member(core, group_ms, id);
   raft::Members next = core.members();
   if (core.votes(id) || std::ranges::binary_search(next.learners, id)) return;
+  if (next.voters.size() + next.learners.size() >= raft::kMembersMax) return;
   next.learners.insert(std::ranges::upper_bound(next.learners, id), id);
   (void)core.change(std::move(next), group_ms);
 }

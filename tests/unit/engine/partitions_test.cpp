@@ -118,3 +118,28 @@ TEST_CASE("a partition that was dropped begins anew") {
   CHECK(net.write(0, "paris", "", "b") == 1);
   CHECK(net.write(1, "paris", "b", "c") == 1);
 }
+
+TEST_CASE("a replica that has just joined can create a partition") {
+  test::Places net(2, 1, 31);
+  for (size_t i = 0; i < 2; ++i) {
+    net.at(i)->leave("c", [](const auto& r) { CHECK(r.ok()); });
+    net.run_ms(1'000);
+  }
+  const auto joined = net.at(1).join(net.at(0).create("c", "sql")->address, "c");
+  REQUIRE(net.at(0).grant("c", net.at(1).did(), "write").ok());
+  REQUIRE(net.run_until(30'000, [&] { return joined->writable.load(); }));
+  CHECK(net.write(1, "p", "", "a") == 1);
+}
+
+TEST_CASE("a replica that is behind gives a new partition the channel's current voters") {
+  test::Places net(4, 1, 32);
+  net.at(3).set_online(false);
+  for (size_t i = 1; i < 3; ++i) {
+    net.at(0)->set_voter("c", net.at(i).did(), true, 30'000, [](const auto& r) { CHECK(r.ok()); });
+    net.at(0)->turn();
+    net.run_ms(8'000);
+  }
+  net.at(3).set_online(true);
+  CHECK(net.write(3, "p", "", "a") == 1);
+  CHECK(net.voters(3, "p").size() == 3);
+}
