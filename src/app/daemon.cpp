@@ -363,7 +363,8 @@ void Daemon::open_engine() {
         engine::Ports{*store_, adapter_, adapter_, clock_, entropy_, &adapter_,
                       [this](const auto& answering) { server_.together(answering); },
                       [this](const engine::IncomingRequest& call) { sql_.serve(call); },
-                      [this](auto reading) { reader_worker_.run(std::move(reading)); }},
+                      [this](auto reading) { reader_worker_.run(std::move(reading)); },
+                      SystemClock::id()},
         std::move(*identity_), files_.topics(config_.topics));
     const bool restored = folder_.has(store::kRestored);
     PTWOP_TRY(const bool kept, engine->open(restored));

@@ -3,6 +3,8 @@
 #include <sodium.h>
 
 #include <chrono>
+#include <fstream>
+#include <string>
 
 #include "app/worker.h"
 #include "base/clock.h"
@@ -17,6 +19,15 @@ class SystemClock final : public Clock {
         duration_cast<milliseconds>(system_clock::now().time_since_epoch()).count());
   }
   uint64_t mono_ms() const override { return app::mono_ms(); }
+
+  /// Identifies the monotonic clock (engine::Ports::clock_id) by the kernel's boot id and the
+  /// clock's offset in this time namespace. Empty if the boot id is not available.
+  static std::string id() {
+    std::string boot, offset;
+    std::getline(std::ifstream("/proc/sys/kernel/random/boot_id"), boot);
+    std::getline(std::ifstream("/proc/self/timens_offsets"), offset);  // "monotonic SEC NSEC"
+    return boot.empty() ? boot : boot + offset;
+  }
 };
 
 class SystemEntropy final : public Entropy {

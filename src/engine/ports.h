@@ -172,6 +172,9 @@ struct Ports {
   std::function<void(const IncomingRequest&)> called = nullptr;
   /// Runs what only reads the store, perhaps on another thread, and until the store is gone.
   std::function<void(std::function<void()> reading)> aside = [](const auto& reading) { reading(); };
+  /// Identifies the clock behind `clock.mono_ms()`. Readings of different processes are comparable
+  /// if their ids are equal and not empty.
+  Bytes clock_id = {};
 };
 
 }  // namespace ptwop::engine

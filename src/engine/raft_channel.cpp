@@ -190,6 +190,7 @@ void RaftChannel::publish() {
   group_.publish();  // first, because other replicas are waiting for these messages
   partitions_.each_awake([](Group& its) { its.publish(); });
   forwarder_.publish();
+  confirmations_.publish();
   CrdtChannel::publish();
 }
 
@@ -200,7 +201,14 @@ bool RaftChannel::apply_deferred() {
 
 void RaftChannel::on_direct(const list::PublicKey& from, BytesView bytes) {
   if (!Group::is_for(bytes)) return;
+  if (const auto notice = Notice::from(bytes)) return on_notice(from, *notice);
   bytes[0] == 'P' ? partitions_.on_message(from, bytes) : group_.on_message(from, bytes);
+}
+
+void RaftChannel::on_notice(const list::PublicKey& from, const Notice& notice) {
+  if (notice.kind != Notice::Kind::time) return confirmations_.on_notice(from, notice);
+  Group* const group = notice.log == home_.order ? &group_ : partitions_.loaded(notice.log);
+  if (group) group->on_time(from, notice.payload);
 }
 
 std::vector<uint32_t> RaftChannel::numbers() const {
@@ -215,6 +223,18 @@ Result<bool> RaftChannel::reached(const list::At& at) const {
   if (at.list == group_.applied().list) return group_.reached(at);
   const auto partition = partitions_.reached(at);
   return partition ? *partition : CrdtChannel::reached(at);
+}
+
+bool RaftChannel::peer_has(std::string_view peer, const list::At& at) const {
+  return core_.lists.all().contains(at.list) ? CrdtChannel::peer_has(peer, at)
+                                             : confirmations_.peer_has(peer, at);
+}
+
+void RaftChannel::pursue(std::string_view peer, const list::At& at) {
+  if (core_.aside || core_.lists.all().contains(at.list)) return;
+  const auto here = reached(at);
+  if (here && !*here) confirmations_.catch_up(at);
+  if (here && *here && !peer.empty() && !peer_has(peer, at)) confirmations_.ask(peer, at);
 }
 
 std::vector<list::At> RaftChannel::clock() const {

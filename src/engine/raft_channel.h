@@ -1,6 +1,7 @@
 // A `raft` or `sql` channel, whose writes go through a Raft log (consensus/group.h). Its membership
 // and keys replicate as CRDTs, as in every other channel. Engine thread only.
 #pragma once
+#include "engine/consensus/confirmations.h"
 #include "engine/consensus/forwarder.h"
 #include "engine/consensus/group.h"
 #include "engine/consensus/partitions.h"
@@ -48,6 +49,8 @@ class RaftChannel final : public CrdtChannel {
   bool apply_deferred() override;
 
   Result<bool> reached(const list::At& at) const override;
+  bool peer_has(std::string_view peer, const list::At& at) const override;
+  void pursue(std::string_view peer, const list::At& at) override;
   std::vector<list::At> clock() const override;
   bool differs(const list::ClockMap& since) const override;
   std::unique_ptr<History> make_history() const override;
@@ -55,11 +58,13 @@ class RaftChannel final : public CrdtChannel {
 
  private:
   void on_direct(const list::PublicKey& from, BytesView bytes) override;
+  void on_notice(const list::PublicKey& from, const Notice& notice);
 
   GroupLocation home_{core_.number, core_.number, Group::order_of(core_.record.cid), {}};
   Group group_{core_, home_};
   Partitions partitions_{core_, group_};
   Forwarder forwarder_{core_, partitions_};
+  Confirmations confirmations_{core_, group_, partitions_};
   Rebalancer rebalancer_{core_, group_};
   uint32_t stored_ = core_.number;  ///< `home_.state` as last written to the store.
   /// The applied index at the last `show`, and the number of writes up to that index.

@@ -32,6 +32,7 @@
 //           "u" number state                  → nothing: a state that is still coming
 //           "v"                               → when it last came from a backup (wall, 8 bytes)
 //           "w" identity                      → where its Kubo was (talk/lane.cpp)
+//           "y" number                        → a group's clock (consensus/group_clock.cpp)
 //           "x" block                         → since when nothing links it
 //           (blocks/garbage_collector.cpp) "b" → boot counter (8 bytes)      "n" → the next number
 //           (4 bytes)

@@ -42,7 +42,9 @@ void Waiters::check(const std::set<uint32_t>& changed) {
       if (now >= waiter.ask_at_ms) {
         waiter.ask_at_ms = now + waiter.ask_again_ms;
         waiter.ask_again_ms = std::min(2 * waiter.ask_again_ms, kAskMsMax);
-        ask_(*channels_.at(waiter.channel));
+        Channel& channel = *channels_.at(waiter.channel);
+        for (const list::At& at : waiter.tokens) channel.pursue(waiter.peer, at);
+        ask_(channel);
       }
       continue;
     }

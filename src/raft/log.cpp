@@ -29,7 +29,7 @@ uint64_t Log::last_not_after(uint64_t index, uint64_t term) const {
 
 void Log::append(Entry entry) {
   bytes_ += size_of(entry);
-  time_ms_ = std::max(time_ms_, entry.time_ms);
+  time_ms_ = entry.time_ms;
   entries_.push_back(std::move(entry));
 }
 

@@ -9,13 +9,14 @@ namespace ptwop::raft {
 
 class Log {
  public:
-  /// `entries` must follow `base` without a gap. `time_ms` is a lower bound for `last_time_ms()`.
+  /// `entries` must follow `base` without a gap. `time_ms` is `last_time_ms()` if there are none.
   explicit Log(Point base = {}, uint64_t time_ms = 0, std::vector<Entry> entries = {});
 
   const Point& base() const { return base_; }
   uint64_t last_index() const { return base_.index + entries_.size(); }
   Point last() const { return entries_.empty() ? base_ : entries_.back().at; }
-  /// The latest timestamp seen. New entries must not have an earlier one.
+  /// The timestamp of the entry appended last. A leader must not assign an earlier one. An entry
+  /// that replaces truncated ones may be earlier than those.
   uint64_t last_time_ms() const { return time_ms_; }
   size_t bytes() const { return bytes_; }
   /// Returns the term at `index`, or nullopt if `index` is before the base or after the last entry.

@@ -51,6 +51,16 @@ class Clocks(FolderCase):
         daemon.call("kv.put", channel="c", key="k", value=value, **more)
         self.assertEqual(self.value(daemon), value)  # what was answered is what the next read shows
 
+    def test_raft_ttls_count_downtime_and_ignore_the_wall_clock(self):
+        self.one.call("channel.create", name="r", type="raft")
+        self.one.call("raft.put", channel="r", key="long", value=1, ttl_ms=HOUR_S * 1000)
+        self.one.call("raft.put", channel="r", key="short", value=1, ttl_ms=1000)
+        self.one.kill()
+        time.sleep(1)  # the short TTL ends while the daemon is down
+        self.set_clock(self.one, 365 * 24 * HOUR_S)
+        self.one.start()
+        self.assertEqual([entry["key"] for entry in self.one.call("raft.list", channel="r")["entries"]], ["long"])
+
     def test_a_clock_that_is_an_hour_behind(self):
         self.put(self.one, "first")
         self.one.call("kv.put", channel="c", key="gone", value=1)

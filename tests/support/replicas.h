@@ -35,6 +35,11 @@ class Replica : engine::Gossip, engine::BlockStore, engine::PeerStream, Clock, E
   std::string did() const { return access::did_from(engine_->identity().key()); }
   /// Ends the process and starts it again on the same store.
   void restart();
+  /// Like `restart`, but the engine cannot compare the monotonic clock with its earlier readings.
+  void reboot() {
+    ++boots_;
+    restart();
+  }
   /// Starts it again on this store instead of its own; it outlives the replica.
   void restart_on(engine::StateStore& store) {
     used_ = &store;
@@ -108,7 +113,7 @@ class Replica : engine::Gossip, engine::BlockStore, engine::PeerStream, Clock, E
   MemoryStore store_;
   engine::StateStore* used_ = &store_;
   std::unique_ptr<engine::Engine> engine_;
-  uint64_t generation_ = 0;
+  uint64_t generation_ = 0, boots_ = 0;
   bool reaches(const Replica& peer) const { return peer.online_ && peer.side_ == side_; }
   std::set<ipld::Cid> topics_;
   size_t topics_max_ = limits::kTopicsDefault;

@@ -102,7 +102,10 @@ class Channel {
   /// it never will.
   virtual Result<bool> reached(const list::At& at) const;
   /// True if `peer` (a did:key, or "any") has reported that it holds the position `at`.
-  bool peer_has(std::string_view peer, const list::At& at) const;
+  virtual bool peer_has(std::string_view peer, const list::At& at) const;
+  /// Called periodically while a client waits for `at`, here and on `peer` unless that is empty.
+  /// Does what is needed besides exchanging version vectors.
+  virtual void pursue(std::string_view /*peer*/, const list::At& /*at*/) {}
   virtual std::vector<list::At> clock() const;
   /// True if nodes were applied or undone since the version vector `since`.
   virtual bool differs(const list::ClockMap& since) const;

@@ -55,7 +55,6 @@ void Group::begin_with(const std::vector<list::PublicKey>& voters, bool lost_log
   start.lost_log = votes && lost_log;
   start.elected = votes && !lost_log && voters.front() == me;
   raft_.emplace(std::move(start));
-  time_seen_at_ms_ = world_.now_ms();
   wake();
   turn_.sync_with_commit();
   save();
@@ -128,9 +127,8 @@ Result<void> Group::load() {
   }
   stored_to_ = start.log.last_index();
   raft_.emplace(std::move(start));
+  PTWOP_CHECK(clock_.load(*raft_));
   if (raft_->members().voters == std::vector{world_.me.key()}) raft_->campaign();
-  time_seen_at_ms_ = world_.now_ms();
-  time_seen_ms_ = raft_->log().last_time_ms();
   PTWOP_CHECK(transfer_.load());
   return proposals_.load();
 }
@@ -150,9 +148,7 @@ void Group::persist(const raft::Output& out) {
   if (out.changed_from || out.must_persist)
     send_before_sync_ ? turn_.sync_by_turn_end() : turn_.sync_with_commit();
   if (out.changed_from || out.must_persist || !out.committed.empty()) save();
-  if (log.last_time_ms() == time_seen_ms_) return;
-  time_seen_ms_ = log.last_time_ms();
-  time_seen_at_ms_ = world_.now_ms();
+  clock_.follow(*raft_);
 }
 
 /// Compacts the log by dropping applied entries. A replica without the read key applies nothing, so
@@ -352,6 +348,7 @@ bool Group::idle() const { return proposals_.idle() && voters_.idle() && transfe
 
 void Group::tick() {
   const uint64_t now = world_.now_ms();
+  save_clock_if_due();
   if (!raft_ || now < (quiesced_ ? expiry_due_ms() : next_tick_ms_)) return;
   if (quiesced_) {
     state_machine_.find_next_expiry();  // the expiring item may have been deleted
@@ -368,6 +365,7 @@ void Group::tick() {
     raft_->quiesce();
     quiesced_ = true;
   }
+  if (awaits_expiry()) clock_.share(*raft_, quiesced_);
   if (now < follow_at_ms_) return;
   follow_at_ms_ = now + kResendMs;
   const bool lacks = membership_ && membership_->readable() && !transfer_.receiving() &&
@@ -415,7 +413,7 @@ bool Group::asleep() const {
 uint64_t Group::due_ms() const {
   if (!raft_) return UINT64_MAX;
   if (proposals_.has_unbatched() || transfer_.building()) return 0;
-  return std::min(quiesced_ ? expiry_due_ms() : next_tick_ms_, flush_at_ms_);
+  return std::min({quiesced_ ? expiry_due_ms() : next_tick_ms_, flush_at_ms_, clock_due_ms()});
 }
 
 void Group::advance() {

@@ -12,10 +12,12 @@
 //   's'  a snapshot descriptor (snapshot.h)
 //   'w'  a request for a snapshot
 //   'P'  one of the above, addressed to a partition's group (partitions.h)
+// Notices (notice.h) also begin with 'P'.
 #pragma once
 #include <map>
 #include <optional>
 
+#include "engine/consensus/group_clock.h"
 #include "engine/consensus/proposals.h"
 #include "engine/consensus/snapshot_transfer.h"
 #include "engine/consensus/state_machine.h"
@@ -113,17 +115,24 @@ class Group : GroupPart {
   list::At applied() const { return {home_.order, state_machine_.position()}; }
   /// See Channel::reached.
   Result<bool> reached(const list::At& at) const;
+  /// Returns the other replicas that are known to have the committed entry `index` on disk.
+  std::vector<list::PublicKey> others_with(uint64_t index) const;
+  /// Handles another voter's reading of the group time. See GroupClock::on_shared.
+  void on_time(const list::PublicKey& from, BytesView payload);
   /// Returns the id by which position tokens refer to the channel's main Raft log.
   static list::ListId order_of(const ipld::Cid& channel);
 
  private:
   static constexpr uint64_t kGroupTickMs = 100, kQuiesceAfterMs = 2'000;
 
-  uint64_t group_ms() const;
+  uint64_t group_ms() const { return clock_.now_ms(); }
   bool idle() const;
   bool has_streams() const;
   uint64_t tick_ms() const;
+  bool awaits_expiry() const;
   uint64_t expiry_due_ms() const;
+  uint64_t clock_due_ms() const;
+  void save_clock_if_due();
   void send_to_leader();
   void propose_expiry();
   void on_proposal(const list::PublicKey& from, BytesView block);
@@ -143,9 +152,8 @@ class Group : GroupPart {
 
   std::optional<list::PublicKey> next_key_;
   std::optional<raft::Core> raft_;
-  uint64_t stored_to_ = 0;        ///< Last log index written to the store.
-  uint64_t time_seen_ms_ = 0;     ///< Latest group time seen in the log.
-  uint64_t time_seen_at_ms_ = 0;  ///< Monotonic time at which it was seen.
+  uint64_t stored_to_ = 0;  ///< Last log index written to the store.
+  GroupClock clock_{core_, home_};
   uint64_t next_tick_ms_ = 0, follow_at_ms_ = 0, announce_at_ms_ = 0;
   /// Deadline for a deferred commit notification or apply, unless an earlier turn does that work.
   uint64_t flush_at_ms_ = UINT64_MAX;

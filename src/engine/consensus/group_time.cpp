@@ -1,23 +1,37 @@
-// Group: the group time, and the expiry of keys and locks.
+// Group: the expiry of keys and locks, and the upkeep of the clock that it depends on.
 #include <algorithm>
 
 #include "engine/consensus/group.h"
 
 namespace ptwop::engine {
 
-/// Returns the group time: the log's latest timestamp plus the time elapsed since it was seen. It
-/// never runs ahead of an earlier leader's clock, so TTLs expire late rather than early.
-uint64_t Group::group_ms() const { return time_seen_ms_ + (world_.now_ms() - time_seen_at_ms_); }
+/// True if a key or lock may have a TTL. A replica without the read key cannot tell, and relies on
+/// the other voters.
+bool Group::awaits_expiry() const {
+  return state_machine_.next_expiry_ms() != UINT64_MAX && membership_ && membership_->readable();
+}
 
 /// Returns the monotonic time at which the next TTL expires. A follower wakes a little later, so
 /// that it starts an election if the leader failed to propose the expiry.
 uint64_t Group::expiry_due_ms() const {
-  if (state_machine_.next_expiry_ms() == UINT64_MAX || !membership_ || !membership_->readable())
-    return UINT64_MAX;
-  const uint64_t due =
-      time_seen_at_ms_ +
-      (state_machine_.next_expiry_ms() - std::min(state_machine_.next_expiry_ms(), time_seen_ms_));
+  if (!awaits_expiry()) return UINT64_MAX;
+  const uint64_t due = clock_.when(state_machine_.next_expiry_ms());
   return is_leader() ? due : due + kQuiesceAfterMs / 2;
+}
+
+uint64_t Group::clock_due_ms() const {
+  return awaits_expiry() ? clock_.save_due_ms(state_machine_.next_expiry_ms()) : UINT64_MAX;
+}
+
+/// Saves the clock periodically while a TTL is pending. This does not wake a quiesced group.
+void Group::save_clock_if_due() {
+  if (!raft_ || world_.now_ms() < clock_due_ms()) return;
+  if (quiesced_) state_machine_.find_next_expiry();  // the expiring item may have been deleted
+  if (awaits_expiry()) clock_.save();
+}
+
+void Group::on_time(const list::PublicKey& from, BytesView payload) {
+  if (raft_ && raft_->votes(from) && core_.is_member(from)) clock_.on_shared(payload);
 }
 
 /// On a leader that has the read key, proposes the removal of items whose TTL has expired.

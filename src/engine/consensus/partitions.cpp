@@ -86,7 +86,7 @@ void Partitions::drop(const std::string& name) {
     for (const Table table : {Table::nodes, Table::state, Table::index})
       turn_.txn.erase_prefix(table, channel_prefix(number));
   const uint32_t number = held->second.home.number;
-  turn_.txn.erase(Table::meta, meta_key('g', number));
+  for (const char kind : {'g', 'y'}) turn_.txn.erase(Table::meta, meta_key(kind, number));
   turn_.txn.erase_prefix(Table::meta, meta_key('u', number));
   turn_.txn.erase(Table::meta, meta_key('t', core_.number, name));
   turn_.sync_with_commit();

@@ -30,6 +30,16 @@ class Partitions : ChannelPart {
   /// main group has no placement for `name`.
   Result<Group*> find(const std::string& name);
   bool holds(const std::string& name) const { return held_.contains(name); }
+  /// Returns the name of the locally stored partition with this log id, or null.
+  const std::string* name_of(const list::ListId& log) const {
+    const auto name = names_.find(log);
+    return name == names_.end() ? nullptr : &name->second;
+  }
+  /// Returns the group with this log id, or null if it is not in memory.
+  Group* loaded(const list::ListId& log) const {
+    const std::string* const name = name_of(log);
+    return name ? held_.at(*name).group.get() : nullptr;
+  }
   Result<std::vector<PartitionStatus>> status(const std::string& after, size_t limit);
   /// Returns the main group's voters that may write: this daemon first, then by round-trip time.
   std::vector<list::PublicKey> nearest() const;

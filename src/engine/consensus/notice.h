@@ -1,0 +1,38 @@
+// Notices: optional messages about one Raft log, which neither wake its group nor need a response.
+// The format is 'P', the log's id, a kind byte and the payload. That is the envelope of a
+// partition's messages (partitions.h), in which older daemons ignore an unknown kind or log.
+#pragma once
+#include <optional>
+
+#include "engine/channel/core.h"
+
+namespace ptwop::engine {
+
+struct Notice {
+  /// The payloads are strict DAG-CBOR.
+  enum class Kind : char {
+    time = 'T',     ///< [term, index, time_ms]: the sender's last entry and its group time
+    query = 'Q',    ///< [index, tag]: asks the recipient to confirm this position
+    confirm = 'C',  ///< [index, tag]: the sender has reached this position
+  };
+  Kind kind = Kind::time;
+  list::ListId log;
+  BytesView payload;
+
+  /// Returns nullopt if `message` is not a notice. The payload points into `message`.
+  static std::optional<Notice> from(BytesView message) {
+    constexpr size_t kKindAt = 1 + list::ListId::kSize;
+    if (message.size() <= kKindAt || message[0] != 'P') return std::nullopt;
+    const auto found = static_cast<Kind>(message[kKindAt]);
+    if (found != Kind::time && found != Kind::query && found != Kind::confirm) return std::nullopt;
+    return Notice{found, list::ListId::from(message.substr(1)), message.substr(kKindAt + 1)};
+  }
+
+  /// Sends the notice at once. It may be lost.
+  void send(ChannelCore& core, const list::PublicKey& to) const {
+    if (!core.reaches(to)) core.reach.topics.use(core.record.cid, core.world.now_ms());
+    (void)core.talk.direct(to, 'P' + Bytes(log.view()) + static_cast<char>(kind) + Bytes(payload));
+  }
+};
+
+}  // namespace ptwop::engine
