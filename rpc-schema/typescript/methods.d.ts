@@ -513,6 +513,7 @@ export interface RaftEntry {
 export interface RaftLockResult {
   token: number;
   left_ms: number;
+  at: string;
 }
 
 export interface RaftPutResult {
@@ -526,6 +527,7 @@ export interface RaftRemoveResult {
 
 export interface RaftRenewResult {
   left_ms: number;
+  at: string;
 }
 
 export interface RaftRestoreResult {

@@ -193,6 +193,8 @@ const json::Value& bare_part(const json::Value& result) {
       "value", "ticket", "token", "id", "address", "at", "ready", "reached", "left", "stopping"};
   if (!result.is(Kind::object) || rows_of_query(result)) return result;
   if (const json::Value* list = only_list(result)) return *list;
+  // raft.renew is shown whole: its `at` must not hide its `left_ms`.
+  if (result.find("left_ms") && !result.find("token")) return result;
   const json::Value* part = first_of(result, kNames);
   return part ? *part : result;
 }

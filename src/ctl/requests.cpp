@@ -16,13 +16,13 @@
 #include "ctl/render.h"
 #include "ctl/reverting.h"
 #include "ctl/schemas.h"
+#include "ctl/sync.h"
 #include "ctl/text.h"
 #include "ctl/values.h"
 
 namespace ptwop::ctl {
 namespace {
 
-constexpr uint64_t kSyncDefaultMs = 10'000;
 constexpr int64_t kResponseRowsMax = 100'000;  // the largest `limit` of query.run and sql.query
 constexpr int64_t kCursorPageRows = 10'000;
 
@@ -64,7 +64,9 @@ class Request {
     if (const json::Value* ok = answer->body.find("ok");
         ok && ok->is(json::Kind::boolean) && !ok->boolean)
       return kFailed;
-    if (options_.sync && answer->body.find("at")) return sync(answer->body);
+    if (options_.sync && answer->body.find("at"))
+      return wait_for_peer(options_, connection_, *call_.params.find("channel"),
+                           member_text(answer->body, "at"));
     if (options_.sync) warn("--sync had no effect, because this request committed nothing.");
     return kDone;
   }
@@ -221,30 +223,6 @@ class Request {
     if (!options_.raw) return out_.line(clean_json(to_json(entry)));
     const std::string raw = render_raw(entry);
     out_.write(out_.terminal() ? clean_lines(raw) : raw);
-  }
-
-  int sync(const json::Value& written) {
-    const std::string token(member_text(written, "at"));
-    const uint64_t limit_ms = options_.timeout_ms.value_or(kSyncDefaultMs);
-    json::Value params = object_value();
-    set(params, "channel", *call_.params.find("channel"));
-    set(params, "at", text_value(token));
-    set(params, "timeout_ms", integer_value(static_cast<int64_t>(limit_ms)));
-    set(params, "peer", text_value(*options_.sync));
-    constexpr uint64_t kGraceMs = 5'000;
-    const auto answer =
-        connection_.client().call("channel.wait", to_json(params), in_ms(limit_ms + kGraceMs));
-    if (answer && answer->ok) return kDone;
-    const std::string_view whom =
-        *options_.sync == "any" ? "any other replica" : std::string_view(*options_.sync);
-    complain(fmt::format(
-        "The write is committed locally, but {} did not confirm it within {} s: {}", whom,
-        static_cast<double>(limit_ms) / 1000,
-        answer ? member_text(answer->body, "message") : std::string_view(answer.error().message)));
-    note(
-        "It will replicate automatically once the replicas are connected. Run ptwopctl doctor to "
-        "check the connection.");
-    return answer ? kFailed : kUnreachable;
   }
 
   const Options& options_;

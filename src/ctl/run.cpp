@@ -159,7 +159,7 @@ std::string_view unused_flag(const Options& options, bool may_json) {
   if (options.value_as == ValueAs::text) return "--text";
   if (options.all) return "--all";
   if (options.fallback) return "--default";
-  if (options.sync) return "--sync";
+  if (options.sync && options.words[0].text != "sql") return "--sync";
   if (options.repair) return "--repair";
   if (options.json && !may_json) return "--json";
   return misplaced_flag(options, options.words[0].text);

@@ -520,6 +520,7 @@ class RaftEntry(TypedDict):
 class RaftLockResult(TypedDict):
     token: int
     left_ms: int
+    at: str
 
 
 class RaftPutResult(TypedDict):
@@ -533,6 +534,7 @@ class RaftRemoveResult(TypedDict):
 
 class RaftRenewResult(TypedDict):
     left_ms: int
+    at: str
 
 
 class RaftRestoreResult(TypedDict):

@@ -25,9 +25,13 @@ int run_sql(const Options& options, Output& out) {
                                   ? first.text.substr(kName.size())
                                   : first.text;
   SqlShell shell(options, channel, options.partition, out);
-  if (options.words.size() > 2) return shell.run_all(options.words[2].text, "");
-  if (::isatty(STDIN_FILENO) == 1) return shell.run_interactive();
-  return shell.run_file(STDIN_FILENO, "standard input");
+  const auto run_input = [&] {
+    if (options.words.size() > 2) return shell.run_all(options.words[2].text, "");
+    if (::isatty(STDIN_FILENO) == 1) return shell.run_interactive();
+    return shell.run_file(STDIN_FILENO, "standard input");
+  };
+  const int code = run_input();
+  return code == kDone ? shell.sync() : code;
 }
 
 }  // namespace ptwop::ctl

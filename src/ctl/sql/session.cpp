@@ -4,7 +4,9 @@
 #include <csignal>
 #include <utility>
 
+#include "ctl/output.h"
 #include "ctl/sql/transaction.h"
+#include "ctl/sync.h"
 #include "ctl/values.h"
 
 namespace ptwop::ctl {
@@ -59,7 +61,17 @@ Result<Answer> SqlSession::call(std::string_view method, const json::Value& para
   auto answer = connection_->call(method, params, timeout_ms_);
   if (!answer) connection_.reset();  // closing the connection cancels the request
   if (!answer && interrupted) return fail(Code::shutting_down, "Interrupted.");
+  if (answer && answer->ok && method != "sql.query" && answer->body.find("at"))
+    written_ = member_text(answer->body, "at");
   return answer;
+}
+
+int SqlSession::sync() {
+  if (!options_.sync || written_.empty()) return kDone;
+  auto connection = Connection::open(options_);  // the session's own may have been lost
+  if (connection) return wait_for_peer(options_, *connection, text_value(channel_), written_);
+  complain("The writes are committed, but --sync could not wait: " + connection.error().message);
+  return kUnreachable;
 }
 
 Result<Answer> SqlSession::query(std::string_view sql, const json::Value* args) {

@@ -33,6 +33,9 @@ class SqlSession {
   const std::string& channel() const { return channel_; }
   const std::string& partition() const { return partition_; }
 
+  /// Implements --sync for all writes so far, if the flag was given. Returns the exit code.
+  int sync();
+
   /// What SQLite keeps per connection, as the `session` of rpc-schema/sql.json.
   const json::Value& state() const { return state_; }
   /// Updates state() from a result of sql.exec.
@@ -50,6 +53,7 @@ class SqlSession {
  private:
   Options options_;
   std::string channel_, partition_;
+  std::string written_;  ///< The position token of the last commit; empty if there was none.
   uint64_t timeout_ms_;
   std::optional<Connection> connection_;
   json::Value state_{.kind = json::Kind::object};

@@ -26,6 +26,8 @@ class SqlShell {
 
   /// Reads and runs statements at a prompt until .quit or the end of the input.
   int run_interactive();
+  /// See SqlSession::sync.
+  int sync() { return session_.sync(); }
   /// Runs `text` as a script, and stops at the first error. `source` names the script in messages;
   /// it is "" for a command-line argument.
   int run_all(std::string_view text, const std::string& source);

@@ -343,7 +343,8 @@ Result<void> raft_lock(Request& request) {
       error.data = fmt::format(R"("left_ms":{})", left);
       return error;
     }
-    out = fmt::format(R"({{"token":{},"left_ms":{}}})", proposal.outcome.lock.token, left);
+    out = fmt::format(R"({{"token":{},"left_ms":{},"at":"{}"}})", proposal.outcome.lock.token, left,
+                      proposal.at);
     return {};
   };
   request.backend.submit(
@@ -365,7 +366,8 @@ Result<void> raft_renew(Request& request) {
                 wait_of(request, 4),
                 [](const ProposalResult& proposal, std::string& out) -> Result<void> {
                   PTWOP_CHECK(check_lock_held(proposal));
-                  out = fmt::format(R"({{"left_ms":{}}})", left_ms(proposal));
+                  out =
+                      fmt::format(R"({{"left_ms":{},"at":"{}"}})", left_ms(proposal), proposal.at);
                   return {};
                 });
 }
