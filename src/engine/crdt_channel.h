@@ -49,7 +49,7 @@ class CrdtChannel : public Channel {
   }
   Result<void> hand_over(const list::PublicKey& next) override {
     // Release ephemeral documents owned under the old key: their connections are closed.
-    ephemerals_.check_now();
+    ephemerals_.release_unowned();
     return invitations_.hand_over(next);
   }
   Result<Settled> settle(const list::ListId& id, uint64_t upto) override {

@@ -15,6 +15,8 @@ constexpr uint64_t kHeartbeatMs = 10'000;
 constexpr uint64_t kGoneMs = 30'000, kSpreadMs = 20'000;
 /// After this much silence from an owner, poll all peers.
 constexpr uint64_t kAskMs = 20'000;
+/// After a restart, how long this daemon's documents wait for their clients to write them again.
+constexpr uint64_t kReclaimMs = 5'000;
 /// Maximum bytes of release operations per write.
 constexpr size_t kFreedBytesMax = 256 << 10;
 
@@ -26,7 +28,9 @@ Ephemerals::Ephemerals(ChannelCore& core, const Applier& applier, Writer& writer
     : ChannelPart(core),
       applier_(applier),
       writer_(writer),
-      check_at_ms_(world_.stats.turns == 0 ? 0 : world_.now_ms() + kCheckMs) {}
+      check_at_ms_(world_.stats.turns == 0 ? 0 : world_.now_ms() + kCheckMs) {
+  if (world_.stats.turns > 0) reclaim_until_ms_ = 0;
+}
 
 void Ephemerals::check_soon() { check_at_ms_ = std::min(check_at_ms_, world_.now_ms() + kCheckMs); }
 
@@ -40,6 +44,11 @@ void Ephemerals::check_now() {
   tick();
 }
 
+void Ephemerals::release_unowned() {
+  reclaim_until_ms_ = 0;
+  check_now();
+}
+
 void Ephemerals::tick() {
   const uint64_t now = world_.now_ms();
   if (now < check_at_ms_) return;
@@ -50,17 +59,28 @@ void Ephemerals::tick() {
   if (!rules_ || !membership_ || !membership_->readable() ||
       !membership_->may_write(world_.me.key()))
     return;
-  for (auto& [place, connections] : core_.keepers)
-    std::erase_if(connections, [](const ClosedFlag& ended) { return ended->load(); });
-  std::erase_if(core_.keepers, [](const auto& item) { return item.second.empty(); });
+  drop_closed_owners(now);
   listen(now);
   const auto held = free(now);
   if (!held) return;
   hold_again(*held);
   if (core_.keepers.empty() && !any_) return grown_ms_.clear();
   check_at_ms_ = now + kCheckMs;
+  if (const uint64_t until = reclaim_until_ms_.value_or(0); now < until)
+    check_at_ms_ = std::min(check_at_ms_, until);
   core_.reach.topics.keep(record_.cid, now, now + 2 * kCheckMs);
   if (!core_.keepers.empty()) talk_.say_alive(kHeartbeatMs);
+}
+
+void Ephemerals::drop_closed_owners(uint64_t now) {
+  if (!reclaim_until_ms_) reclaim_until_ms_ = now + kReclaimMs;
+  const bool reclaiming = now < *reclaim_until_ms_;
+  if (!reclaiming) reclaimed_.clear();
+  for (auto& [place, connections] : core_.keepers) {
+    if (reclaiming && !connections.empty()) reclaimed_.insert(place);
+    std::erase_if(connections, [](const ClosedFlag& ended) { return ended->load(); });
+  }
+  std::erase_if(core_.keepers, [](const auto& item) { return item.second.empty(); });
 }
 
 /// Releases the documents whose owner is gone. Returns the keys that this daemon owns, or nullopt
@@ -77,7 +97,8 @@ std::optional<Ephemerals::Places> Ephemerals::free(uint64_t now) {
     bool over = false;
     if (holder == me) {
       held.emplace(place);
-      over = !core_.keepers.contains(place) && !PTWOP_MUTANT(held_for_ever);
+      const bool awaited = now < reclaim_until_ms_.value_or(0) && !reclaimed_.contains(place);
+      over = !core_.keepers.contains(place) && !awaited && !PTWOP_MUTANT(held_for_ever);
     } else {
       const auto [known, fresh] = gone.try_emplace(holder, false);
       if (fresh) known->second = is_gone(holder, now);

@@ -1,6 +1,6 @@
 // Manages ephemeral documents (types::EphemeralRules), which exist only while they have an owner. A
 // local one is released when its client connection closes. Another daemon's is released when that
-// daemon stops responding.
+// daemon stops responding. After a restart, clients get a few seconds to reconnect.
 #pragma once
 #include <map>
 #include <set>
@@ -21,10 +21,13 @@ class Ephemerals : ChannelPart {
   void on_grown(const list::PublicKey& writer);
   /// Checks immediately. Call it when a client connection has closed.
   void check_now();
+  /// Like check_now(), but does not wait for clients to reconnect after a restart.
+  void release_unowned();
 
  private:
   using Places = std::set<std::string, std::less<>>;
   std::optional<Places> free(uint64_t now);
+  void drop_closed_owners(uint64_t now);
   void hold_again(const Places& held);
   void listen(uint64_t now);
   bool is_gone(const list::PublicKey& holder, uint64_t now);
@@ -36,6 +39,11 @@ class Ephemerals : ChannelPart {
   bool any_ = false;      ///< Whether the last check found any ephemeral document.
   uint64_t check_at_ms_;  ///< Monotonic time of the next check.
   uint64_t checked_wall_ms_ = 0;
+  /// Monotonic time until which clients may reclaim the documents that they owned before the daemon
+  /// restarted. Unset until the first check.
+  std::optional<uint64_t> reclaim_until_ms_;
+  /// The documents that have had an owner in that period. They are released as usual.
+  Places reclaimed_;
   /// Monotonic time since which this daemon has been receiving the channel's messages without a
   /// gap. Unset while it is not receiving them.
   std::optional<uint64_t> listening_since_ms_;
