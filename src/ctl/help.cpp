@@ -70,21 +70,25 @@ constexpr std::array kExtras = {
           "is a reset: discard your copy, because the full contents follow again.\n\n"
           "--state saves the position in FILE, so that a restarted watch resumes there.\n\n"
           "--exec runs CMD in a shell at least once after each group of changes, and retries it\n"
-          "until it succeeds. See manual/changes.md."},
+          "until it succeeds. Terminating watch also ends a running CMD. See manual/changes.md."},
     Extra{"keep", "keep CHANNEL ID @FILE [--check CMD] [--every SEC]",
           "Maintain an ephemeral document, such as a service registration",
           "Runs `doc put` with held=true and keeps the connection open. The document exists while\n"
-          "this command runs, and is written again after the daemon restarts.\n\n"
+          "this command runs, also across a restart of the daemon. If it is deleted, keep says so\n"
+          "and writes it again. With ttl_ms, keep writes it again before it expires.\n\n"
           "--check runs CMD in a shell at startup and every SEC seconds. If CMD fails or takes\n"
           "longer than SEC, the document is deleted until CMD succeeds again. See\n"
           "manual/recipes.md."},
     Extra{
         "lock", "lock CHANNEL NAME [--hold TIME] -- CMD [ARG …]",
         "Run CMD while holding a distributed lock",
-        "Acquires the lock NAME in a raft channel and renews it while CMD runs. If the lock is\n"
-        "lost, CMD gets SIGTERM, and SIGKILL 5 s later. CMD's environment has a fencing token in\n"
-        "PTWOP_LOCK_TOKEN. It increases with each holder, so a resource that CMD writes to can\n"
-        "reject a token lower than one it has seen.\n\n"
+        "Acquires the lock NAME in a raft channel and renews it while CMD runs. If it cannot be\n"
+        "renewed, or ptwopctl is killed, CMD and its descendants get SIGTERM, and SIGKILL up to\n"
+        "5 s later, before the lock can expire.\n\n"
+        "Only the fencing token in PTWOP_LOCK_TOKEN protects against a frozen CMD or machine. It\n"
+        "increases with each holder, so a resource that CMD writes to can reject a token lower\n"
+        "than one it has seen.\n\n"
+        "--every SEC renews the lock at least that often. It expires after three times SEC.\n\n"
         "--wait 30s waits up to that long for the lock. The default is not to wait.\n\n"
         "--hold 10m (or 500ms, 30s, 2h, 1d) holds the lock for at least that long, even if CMD\n"
         "exits sooner. A cron job on several machines then runs on only one, provided that their\n"

@@ -4,7 +4,9 @@
 #include <poll.h>
 
 #include <algorithm>
-#include <chrono>
+#include <iterator>
+#include <utility>
+#include <vector>
 
 #include "ctl/command.h"
 #include "ctl/connection.h"
@@ -16,84 +18,217 @@
 namespace ptwop::ctl {
 namespace {
 
-constexpr std::chrono::milliseconds kNoDelay{0}, kRetryDelay{1'000}, kEveryDefault{10'000};
+constexpr Ms kEveryDefault{10'000};
+/// Well below the time for which a restarted daemon waits for the owners of its documents.
+constexpr Ms kReconnectDelay{250};
+/// How often the document is read back, and a failed request is repeated.
+constexpr Ms kVerifyEvery{1'000};
+/// How often the daemon is asked about its Kubo.
+constexpr Ms kKuboEvery{5'000};
+/// When a daemon that does not respond is reported, unless --timeout is given.
+constexpr uint64_t kSilenceMs = 5'000;
 
+/// Holds the document on one connection, and reads it back regularly. Neither a check nor a request
+/// blocks the other. Only a failed check closes the connection, because that deletes the document.
 class Keep {
  public:
   Keep(const Options& options, Call put)
       : options_(options),
         put_(std::move(put)),
         name_(fmt::format("\"{}\"", clean(member_text(put_.params, "id")))),
-        every_(options.every_ms ? std::chrono::milliseconds(*options.every_ms) : kEveryDefault) {}
+        every_(options.every_ms ? Ms(*options.every_ms) : kEveryDefault),
+        ttl_(member_integer(put_.params, "ttl_ms")),
+        healthy_(options.check.empty()),
+        check_at_(healthy_ ? kNoDeadline : Ms(0)) {}
 
   int run() {
-    for (;;) {
-      if (!options_.check.empty() && Clock::now() >= check_at_) check();
-      if (!healthy_) connection_.reset();
-      if (healthy_ && !connection_)
-        if (const int done = put(); done != kDone) return done;
-      wait();
+    while (!exit_code_) {
+      check();
+      if (healthy_ && boot_time() >= request_at_) next_request();
+      if (!exit_code_) wait();
     }
+    return *exit_code_;
   }
 
  private:
-  using Clock = std::chrono::steady_clock;
+  enum class Pending : uint8_t { nothing, put, get, info };
 
+  /// Starts the check when it is due, and acts on its result.
   void check() {
-    const std::string failure = shell_fails(options_.check, every_);
-    if (failure != last_failure_ && !failure.empty())
-      complain(fmt::format("{} {}: {} is unregistered until the check succeeds.", options_.check,
-                           failure, name_));
-    last_failure_ = failure;
-    healthy_ = failure.empty();
-    check_at_ = Clock::now() + every_;
+    if (boot_time() >= check_at_) {
+      check_.emplace(options_.check, every_);
+      check_at_ = kNoDeadline;
+    }
+    const auto failure = check_ ? check_->result() : std::nullopt;
+    if (!failure) return;
+    check_.reset();
+    check_at_ = boot_time() + every_;
+    healthy_ = failure->empty();
+    if (healthy_) return;
+    disconnect();
+    report(fmt::format("{} {}: {} is unregistered until the check succeeds.", options_.check,
+                       *failure, name_));
   }
 
-  /// Connects and writes the document. Returns the exit code after a permanent error, and kDone
-  /// otherwise. After a retryable error `connection_` stays empty, so the caller tries again.
-  int put() {
-    auto connection = Connection::open(options_);
-    if (!connection && connection.error().code == Code::invalid_params) {
-      complain(connection.error().message);
-      return kUsage;
-    }
-    const auto answer = connection ? connection->call(put_.method, put_.params)
-                                   : Result<Answer>(connection.error());
-    if (!answer || (!answer->ok && member_true(member(answer->body, "data"), "retryable"))) {
-      if (!std::exchange(outage_reported_, true))
-        complain(answer ? std::string(member_text(answer->body, "message"))
-                        : answer.error().message + "\nWaiting for the daemon.");
-      return kDone;
-    }
-    if (!answer->ok) {
-      complain(std::string(member_text(answer->body, "message")));
-      return error_row(static_cast<Code>(member_integer(answer->body, "code"))).exit_code;
-    }
-    outage_reported_ = false;
-    note(fmt::format("{} is registered while this command runs.", name_));
-    connection_.emplace(std::move(*connection));
-    return kDone;
+  /// Prints a problem once. The next success is then announced too.
+  void report(const std::string& problem) {
+    if (problem != problem_) complain(problem);
+    problem_ = problem;
+    announced_ = false;
   }
 
-  /// Sleeps until the next check or reconnection attempt is due, or the connection closes. The
-  /// daemon sends nothing unsolicited, so a readable socket means that it closed.
+  void disconnect() {
+    connection_.reset();
+    pending_ = Pending::nothing;
+    holding_ = false;
+    request_at_ = boot_time() + kReconnectDelay;
+  }
+
+  void lose_connection(const Error& error) {
+    disconnect();
+    report(error.message + "\nWaiting for the daemon.");
+  }
+
+  void next_request() {
+    if (pending_ != Pending::nothing) {
+      request_at_ = kNoDeadline;
+      return report(fmt::format(
+          "ptwopd does not respond, so other machines may unregister {}. Waiting for the daemon.",
+          name_));
+    }
+    if (!connection_) {
+      auto opened = Connection::open(options_);
+      options_.wait_ms.reset();  // later attempts must not delay a check
+      if (!opened && opened.error().code == Code::invalid_params) {
+        complain(opened.error().message);
+        exit_code_ = kUsage;
+        return;
+      }
+      if (!opened) return lose_connection(opened.error());
+      connection_.emplace(std::move(*opened));
+    }
+    if (!written_) return send(Pending::put, put_.method, put_.params);
+    json::Value params = object_value();
+    if (holding_ && boot_time() >= info_at_) return send(Pending::info, "system.info", params);
+    for (const char* name : {"channel", "id"}) set(params, name, member(put_.params, name));
+    send(Pending::get, "doc.get", params);
+  }
+
+  void send(Pending request, std::string_view method, const json::Value& params) {
+    pending_ = request;
+    request_at_ = boot_time() + Ms(options_.timeout_ms.value_or(kSilenceMs));
+    connection_->client().queue(request_line(0, method, to_json(params)));
+  }
+
+  /// Writes the document again. `version` is the version that it may replace.
+  void put_again(int64_t version) {
+    json::Value params = put_.params;
+    // The original idempotency key would write nothing, and the original condition would fail.
+    if (params.find("request")) set(params, "request", text_value(random_id()));
+    if (params.find("if_version")) set(params, "if_version", integer_value(version));
+    send(Pending::put, put_.method, params);
+  }
+
+  void on_response(const Result<Answer>& answer) {
+    if (!answer) return lose_connection(answer.error());
+    const Pending request = std::exchange(pending_, Pending::nothing);
+    request_at_ = boot_time() + kVerifyEvery;
+    if (request == Pending::info) return on_info(member(answer->body, "kubo"));
+    if (answer->ok) return request == Pending::put ? on_written() : on_read(answer->body);
+    if (request == Pending::get && says(answer, Code::not_found)) {
+      if (holding_) report(fmt::format("{} was deleted: registering it again.", name_));
+      return put_again(0);
+    }
+    const std::string message(member_text(answer->body, "message"));
+    if (member_true(member(answer->body, "data"), "retryable")) return report(message);
+    complain(written_ ? fmt::format("{} is no longer registered. {}", name_, message) : message);
+    exit_code_ = error_row(static_cast<Code>(member_integer(answer->body, "code"))).exit_code;
+  }
+
+  void on_written() {
+    written_ = holding_ = true;
+    value_.clear();
+    // Read the new version at once, but do not spin on a document that expires immediately.
+    request_at_ = boot_time() + (ttl_ > Ms(0) && ttl_ < kVerifyEvery ? kReconnectDelay : Ms(0));
+    refresh_at_ = ttl_ > Ms(0) ? boot_time() + std::max(ttl_ / 2, kReconnectDelay) : kNoDeadline;
+    announce();
+  }
+
+  void on_read(const json::Value& document) {
+    if (!holding_) return put_again(version_);
+    version_ = member_integer(document, "version");
+    if (boot_time() >= refresh_at_) return put_again(version_);
+    request_at_ = std::min(request_at_, refresh_at_);
+    announce();
+    // Not written again: two commands with the same id would overwrite each other for ever.
+    std::string value = to_json(member(document, "value"));
+    if (!value_.empty() && value != value_)
+      warn(fmt::format("{} was changed by another client.", name_));
+    value_ = std::move(value);
+  }
+
+  /// Without Kubo, the document stays on this machine while the others delete it.
+  void on_info(const json::Value& kubo) {
+    request_at_ = boot_time();
+    info_at_ = boot_time() + kKuboEvery;
+    // A daemon reports no trouble if it runs without Kubo, or has only just started.
+    const bool offline =
+        member_text(kubo, "state") == "offline" && !member_text(kubo, "trouble").empty();
+    if (!offline && member_text(kubo, "state") != "connected") return;
+    if (std::exchange(kubo_offline_, offline) == offline) return;
+    if (!offline) return note("ptwopd is connected to Kubo again.");
+    warn(fmt::format(
+        "ptwopd cannot reach Kubo, so other machines may unregister {}. Run ptwopctl doctor.",
+        name_));
+  }
+
+  void announce() {
+    problem_.clear();
+    if (!std::exchange(announced_, true))
+      note(fmt::format("{} is registered while this command runs.", name_));
+  }
+
+  /// Sleeps until a check or a request is due or makes progress, and handles a response.
   void wait() {
-    const auto left = std::chrono::ceil<std::chrono::milliseconds>(check_at_ - Clock::now());
-    auto limit = options_.check.empty() ? std::chrono::milliseconds(-1) : std::max(left, kNoDelay);
-    if (healthy_ && !connection_) limit = kRetryDelay;
-    pollfd daemon{connection_ ? connection_->client().fd() : -1, POLLIN, 0};
-    if (::poll(&daemon, 1, static_cast<int>(limit.count())) > 0) connection_.reset();
+    std::vector<pollfd> events{{-1, POLLIN, 0}};
+    if (connection_) events[0].fd = connection_->client().fd();
+    if (connection_ && connection_->client().has_unsent()) events[0].events |= POLLOUT;
+    if (check_) std::ranges::copy(check_->events(), std::back_inserter(events));
+    const Ms left = std::min(check_at_, healthy_ ? request_at_ : kNoDeadline) - boot_time();
+    ::poll(events.data(), events.size(),
+           static_cast<int>(std::clamp(left, Ms(0), kVerifyEvery).count()));
+    if (!connection_ || !events[0].revents) return;
+    Client& client = connection_->client();
+    auto progress = client.send_some();
+    if (progress) progress = client.read_some();
+    if (const auto line = client.next_line()) return on_response(read_answer(*line));
+    if (!progress) lose_connection(progress.error());
   }
 
-  const Options options_;
+  Options options_;
   const Call put_;
   const std::string name_;
-  const std::chrono::milliseconds every_;
+  const Ms every_, ttl_;
+  std::optional<int> exit_code_;
+
+  std::optional<ShellCommand> check_;
+  bool healthy_;  ///< The last --check succeeded, or there is none.
+  Ms check_at_;
+
   std::optional<Connection> connection_;
-  Clock::time_point check_at_;
-  bool healthy_ = true;           ///< The last --check succeeded.
-  std::string last_failure_;      ///< Why the last check failed, so that it is reported only once.
-  bool outage_reported_ = false;  ///< The user has been told that the daemon is unavailable.
+  Pending pending_ = Pending::nothing;
+  /// When the next request is due, or when the pending one is reported as unanswered.
+  Ms request_at_{0};
+  Ms refresh_at_ = kNoDeadline;  ///< When a document with a TTL is written again.
+  Ms info_at_{0};                ///< When the daemon is next asked about its Kubo.
+  bool kubo_offline_ = false;
+  bool written_ = false;  ///< The document was written at least once.
+  bool holding_ = false;  ///< It was written on the current connection.
+  int64_t version_ = 0;   ///< The version when it was last read back.
+  std::string value_;     ///< The value when it was last read back; empty after a write.
+
+  std::string problem_;     ///< The last problem that was printed, until the next success.
+  bool announced_ = false;  ///< The last message says that the document is registered.
 };
 
 }  // namespace

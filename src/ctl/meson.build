@@ -1,5 +1,6 @@
 ctl_lib = static_library('ctl',
   'arguments.cpp', 'batch.cpp', 'batch_lines.cpp', 'checks.cpp', 'client.cpp', 'command.cpp', 'completion.cpp',
+  'child.cpp', 'descendants.cpp', 'supervisor.cpp',
   'connection.cpp', 'csv_writer.cpp', 'decode.cpp', 'doctor.cpp', 'help.cpp', 'input.cpp', 'keep.cpp', 'leaving.cpp',
   'lock.cpp', 'man.cpp', 'nearest.cpp', 'options.cpp', 'output.cpp', 'progress.cpp', 'remarks.cpp', 'render.cpp',
   'requests.cpp', 'reverting.cpp', 'run.cpp', 'schemas.cpp', 'shell.cpp', 'socket_path.cpp', 'status.cpp', 'text.cpp',

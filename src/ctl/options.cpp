@@ -40,7 +40,7 @@ constexpr std::array kFlags = {
     Flag{"--check", Takes::required, "CMD",
          "With keep: maintain the document only while CMD succeeds"},
     Flag{"--every", Takes::required, "SEC",
-         "With keep: the check interval (default 10); with lock: the renewal interval (default 5)"},
+         "With keep: the check interval (default 10); with lock: a third of the lease (default 5)"},
     Flag{"--hold", Takes::required, "TIME",
          "With lock: hold the lock for at least TIME (10m, 2h, 1d), even after CMD exits"},
     Flag{"--role", Takes::required, "ROLE", "With token add: read, write or admin"},

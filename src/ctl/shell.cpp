@@ -1,59 +1,69 @@
 #include "ctl/shell.h"
 
-#include <fcntl.h>
 #include <fmt/format.h>
-#include <spawn.h>
 #include <sys/wait.h>
 #include <unistd.h>
-
-#include <cerrno>
-#include <csignal>
-#include <thread>
 
 namespace ptwop::ctl {
 namespace {
 
-constexpr std::chrono::milliseconds kPollInterval{20};
+/// How long to wait for processes after SIGKILL. Those of another user cannot be killed.
+constexpr Ms kKilledWait{1'000};
+
+ChildPlan shell_plan(const std::string& command, std::optional<Ms> limit) {
+  const Ms deadline = limit ? boot_time() + *limit : kNoDeadline;
+  return {.arguments = {"/bin/sh", "-c", command, "sh"},
+          .redirect = true,
+          .may_use_terminal = !limit,
+          .grace = limit ? Ms(0) : kCommandGrace,
+          .terminate_at = deadline,
+          .kill_at = deadline,
+          .deadlines_outlast_command = false};
+}
 
 }  // namespace
 
-std::string shell_fails(const std::string& command,
-                        std::optional<std::chrono::milliseconds> limit) {
-  posix_spawn_file_actions_t files;
-  posix_spawn_file_actions_init(&files);
-  posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
-  posix_spawn_file_actions_adddup2(&files, STDERR_FILENO, STDOUT_FILENO);
-  std::string shell = "sh", flag = "-c", text = command;
-  char* const arguments[] = {shell.data(), flag.data(), text.data(), nullptr};
-  pid_t child = 0;
-  posix_spawnattr_t attributes;  // restores SIGPIPE, which ptwopctl ignores
-  posix_spawnattr_init(&attributes);
-  sigset_t signals;
-  sigemptyset(&signals);
-  sigaddset(&signals, SIGPIPE);
-  posix_spawnattr_setsigdefault(&attributes, &signals);
-  posix_spawnattr_setpgroup(&attributes, 0);
-  posix_spawnattr_setflags(
-      &attributes, static_cast<short>(POSIX_SPAWN_SETSIGDEF | (limit ? POSIX_SPAWN_SETPGROUP : 0)));
-  const int error = ::posix_spawn(&child, "/bin/sh", &files, &attributes, arguments, environ);
-  posix_spawnattr_destroy(&attributes);
-  posix_spawn_file_actions_destroy(&files);
-  if (error != 0) return "cannot be run";
-  const auto started = std::chrono::steady_clock::now();
-  int status = 0;
-  for (bool late = false;;) {
-    const pid_t ended = ::waitpid(child, &status, limit && !late ? WNOHANG : 0);
-    if (ended == child && late)
-      return fmt::format("took longer than {} s", static_cast<double>(limit->count()) / 1000);
-    if (ended == child) break;
-    if (ended < 0 && errno != EINTR) return "could not be waited for";
-    if (ended == 0) std::this_thread::sleep_for(kPollInterval);
-    late = late || (limit && std::chrono::steady_clock::now() - started >= *limit);
-    if (late) ::kill(-child, SIGKILL);
+ShellCommand::ShellCommand(const std::string& command, std::optional<Ms> limit)
+    : limit_(limit), child_(shell_plan(command, limit), signals_.mask()) {}
+
+std::array<pollfd, 2> ShellCommand::events() const {
+  return {{{child_.fd(), POLLIN, 0}, {signals_.fd(), POLLIN, 0}}};
+}
+
+void ShellCommand::exit_if_signalled() {
+  while (const auto received = signals_.next()) {
+    const int signal = static_cast<int>(received->ssi_signo);
+    if (QueuedSignals::ignored(signal) || sigismember(&signals_.mask(), signal)) continue;
+    child_.stop();
+    child_.wait(kCommandGrace + kKilledWait);
+    ::sigprocmask(SIG_SETMASK, &signals_.mask(), nullptr);
+    ::raise(signal);
+    ::_exit(128 + signal);  // process 1 of a container is not ended by its own signal
   }
-  if (WIFEXITED(status) && WEXITSTATUS(status) == 0) return {};
-  return WIFEXITED(status) ? fmt::format("exited with {}", WEXITSTATUS(status))
-                           : fmt::format("was killed by signal {}", WTERMSIG(status));
+}
+
+std::optional<std::string> ShellCommand::result() {
+  child_.update();
+  exit_if_signalled();
+  if (child_.error() != 0) return "cannot be run";
+  const auto status = child_.status();
+  if (!status && !child_.overdue()) return std::nullopt;
+  const bool late = child_.overdue();
+  if (!late) child_.detach();
+  child_.wait(kKilledWait);
+  if (late || !status)
+    return fmt::format("took longer than {} s",
+                       static_cast<double>(limit_.value_or(Ms(0)).count()) / 1000);
+  if (!WIFEXITED(*status)) return fmt::format("was killed by signal {}", WTERMSIG(*status));
+  return WEXITSTATUS(*status) == 0 ? "" : fmt::format("exited with {}", WEXITSTATUS(*status));
+}
+
+std::string shell_fails(const std::string& command) {
+  for (ShellCommand running(command, std::nullopt);;) {
+    if (auto failure = running.result()) return *failure;
+    auto events = running.events();
+    ::poll(events.data(), events.size(), -1);
+  }
 }
 
 }  // namespace ptwop::ctl

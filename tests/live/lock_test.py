@@ -120,7 +120,7 @@ class Lock(OfflineCase):
         self.assertEqual(self.left_ms(), 0)
 
     def test_a_daemon_that_stays_away(self):
-        process, _ = self.start("--every", "0.3", "--", *WAITS)
+        process, _ = self.start("--every", "0.5", "--", *WAITS)
         self.daemon.stop()
         code, said = self.end(process)
         self.daemon.start()
@@ -128,7 +128,7 @@ class Lock(OfflineCase):
         self.assertIn("Cannot reach ptwopd", said)
 
     def test_a_daemon_that_hangs(self):
-        process, _ = self.start("--every", "0.3", "--", *WAITS)
+        process, _ = self.start("--every", "0.5", "--", *WAITS)
         self.daemon.process.send_signal(signal.SIGSTOP)
         try:
             code, said = self.end(process)
