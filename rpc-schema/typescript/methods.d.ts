@@ -116,6 +116,7 @@ export interface ChannelInviteResult {
 export interface ChannelLeaveResult {
   left: boolean;
   only_here: number;
+  warning?: string;
 }
 
 export interface ChannelListResult {
@@ -824,7 +825,7 @@ export interface Methods {
     /** Join a channel by address or ticket. */
     join(address: string, more?: { name?: string }): Promise<ChannelOpened>;
     /** Leave a channel and remove its local data. */
-    leave(channel: string): Promise<ChannelLeaveResult>;
+    leave(channel: string, more?: { only_if_safe?: boolean }): Promise<ChannelLeaveResult>;
     /** List the channels on this replica. */
     list(): Promise<ChannelListResult>;
     /** List a channel's members and their roles. */
@@ -928,7 +929,7 @@ export interface Methods {
     /** Set a key. */
     put(channel: string, key: string, value: Value, more?: { if_version?: number; ttl_ms?: number; request?: string; timeout_ms?: number }): Promise<RaftPutResult>;
     /** Remove a voter from a channel's Raft group. */
-    remove(channel: string, id: string, more?: { timeout_ms?: number }): Promise<RaftRemoveResult>;
+    remove(channel: string, id: string, more?: { timeout_ms?: number; force?: boolean }): Promise<RaftRemoveResult>;
     /** Extend a lock's lease. */
     renew(channel: string, name: string, token: number, more?: { ttl_ms?: number; timeout_ms?: number }): Promise<RaftRenewResult>;
     /** Force a new Raft group after a permanent loss of quorum. */

@@ -10,9 +10,20 @@
 #include "ctl/values.h"
 
 namespace ptwop::ctl {
+namespace {
+
+bool can_ask_to_leave() { return ::isatty(STDIN_FILENO) == 1 && ::isatty(STDERR_FILENO) == 1; }
+
+bool confirms_leaving() {
+  std::string answer;
+  std::getline(std::cin, answer);
+  return answer == "yes" || answer == "y";
+}
+
+}  // namespace
 
 bool may_leave(Connection& connection, const json::Value& params) {
-  if (::isatty(STDIN_FILENO) != 1 || ::isatty(STDERR_FILENO) != 1) return true;
+  if (!can_ask_to_leave()) return true;
   const auto info = connection.call("channel.info", params);
   // If channel.info fails, proceed: channel.leave will report the error.
   if (!info || !info->ok || member_integer(info->body, "only_here") == 0) return true;
@@ -24,11 +35,30 @@ bool may_leave(Connection& connection, const json::Value& params) {
       "To keep a copy first: ptwopctl {1}\n"
       "Leave {0} anyway? (yes/no)",
       name, uses_raft ? "backup TO" : fmt::format("channel export {} FILE", shell_quoted(name))));
-  std::string answer;
-  std::getline(std::cin, answer);
-  if (answer == "yes" || answer == "y") return true;
+  if (confirms_leaving()) return true;
   note("Cancelled. Nothing was changed.");
   return false;
+}
+
+std::optional<Result<Answer>> leave(Connection& connection, const json::Value& params) {
+  if (can_ask_to_leave() && !params.find("only_if_safe")) {
+    json::Value careful = params;
+    json::Value yes;
+    yes.kind = json::Kind::boolean;
+    yes.boolean = true;
+    set(careful, "only_if_safe", yes);
+    auto answer = connection.call("channel.leave", careful);
+    if (says(answer, Code::no_majority)) {
+      note(fmt::format("{}\nLeave anyway? (yes/no)", clean(member_text(answer->body, "message"))));
+      if (!confirms_leaving()) {
+        note("Cancelled. The local data is unchanged; ptwopctl raft status shows the voters.");
+        return std::nullopt;
+      }
+    } else if (!says(answer, Code::invalid_params)) {  // an older daemon lacks the parameter
+      return answer;
+    }
+  }
+  return connection.call("channel.leave", params);
 }
 
 }  // namespace ptwop::ctl

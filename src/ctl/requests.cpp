@@ -50,8 +50,12 @@ class Request {
     } else if (takes_long(call_)) {
       progress.emplace(connection_.client().path(), "system.info", "{}", work_line);
     }
-    const auto answer = connection_.call(call_.method, call_.params, answer_ms(call_));
+    const auto outcome = call_.method == "channel.leave"
+                             ? leave(connection_, call_.params)
+                             : connection_.call(call_.method, call_.params, answer_ms(call_));
     progress.reset();
+    if (!outcome) return kFailed;
+    const Result<Answer>& answer = *outcome;
     if (!answer) return lost(answer.error());
     if (!answer->ok) return refused(answer->body);
     // With --json, standard error holds nothing but the error object if the request fails.

@@ -164,8 +164,8 @@ void Engine::answer(const IncomingRequest& call, const std::optional<Bytes>& ans
   channel->forwarder().answer(call, answer);
 }
 
-void Engine::set_voter(const GroupRef& of, const std::string& id, bool votes, uint64_t timeout_ms,
-                       Done<std::string> done) {
+void Engine::set_voter(const GroupRef& of, const std::string& id, VoterChange how,
+                       uint64_t timeout_ms, Done<std::string> done) {
   Impl& e = *impl_;
   const auto key = access::key_from_did(id);
   if (!key) return e.refuse(done, key.error());
@@ -173,15 +173,17 @@ void Engine::set_voter(const GroupRef& of, const std::string& id, bool votes, ui
   if (!channel) return e.refuse(done, channel.error());
   if (of.partition.empty())
     if (const auto may = e.governed(of.channel); !may) return e.refuse(done, may.error());
-  if (const auto may = may_vote(**channel, *key); votes && !may) return e.refuse(done, may.error());
-  if (votes && of.partition.empty() && *key == e.world.me.key())
+  if (const auto may = may_vote(**channel, *key); how == VoterChange::add && !may)
+    return e.refuse(done, may.error());
+  if (how == VoterChange::add && of.partition.empty() && *key == e.world.me.key())
     if (const auto resumed = (*channel)->resume_from_backup(); !resumed)
       return e.refuse(done, resumed.error());
   e.with_group(of, false, timeout_ms, [=, &e, key = *key](const Result<Group*>& group) mutable {
     if (!group || !*group) return e.refuse(done, group ? no_partition(of) : group.error());
-    if (votes && (*group)->voters().size() >= raft::kMembersMax && !(*group)->votes(key))
+    if (how == VoterChange::add && (*group)->voters().size() >= raft::kMembersMax &&
+        !(*group)->votes(key))
       return e.refuse(done, too_many_voters());
-    (*group)->change(key, votes, timeout_ms, done);
+    (*group)->change(key, how, timeout_ms, done);
   });
 }
 

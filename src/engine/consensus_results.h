@@ -18,6 +18,12 @@ struct GroupRef {
   GroupRef(const char* its_channel) : channel(its_channel) {}
 };
 
+enum class VoterChange : uint8_t {
+  add,
+  remove,  ///< Refused unless a quorum of the remaining voters responds.
+  force_remove,
+};
+
 struct ProposalResult {
   std::string at;  ///< Position token of the write.
   types::CommandResult outcome;

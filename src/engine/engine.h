@@ -238,8 +238,12 @@ class Engine {
   /// To one of Ports::called. Nothing: another daemon is to be asked.
   void answer(const IncomingRequest& call, const std::optional<Bytes>& answer);
   /// Who decides there.
-  void set_voter(const GroupRef& of, const std::string& id, bool votes, uint64_t timeout_ms,
+  void set_voter(const GroupRef& of, const std::string& id, VoterChange how, uint64_t timeout_ms,
                  Done<std::string> done);
+  /// Removes this daemon from the voters of all the channel's groups, before it leaves the channel.
+  /// Calls `done` with a text that says what is at risk where that failed, or else with "". If this
+  /// daemon does not vote, calls it at once, so that leaving stays in order with other requests.
+  void stop_voting(const std::string& channel, uint64_t timeout_ms, Done<std::string> done);
   void group_status(const GroupRef& of, Done<GroupStatus> done);
   /// Those with an order of their own, by name.
   void partitions(const std::string& channel, const std::string& after, size_t limit,

@@ -16,6 +16,6 @@ engine_lib = static_library('engine',
   'consensus/state_machine.cpp', 'consensus/voters.cpp',
   'block_manager.cpp', 'change_feed.cpp', 'channels.cpp', 'consensus_requests.cpp', 'crdt_channel.cpp', 'directory.cpp',
   'engine.cpp', 'events.cpp', 'governing.cpp', 'maintenance.cpp', 'messaging.cpp', 'raft_channel.cpp', 'records.cpp',
-  'startup.cpp', 'turn.cpp', 'waiters.cpp', 'watchers.cpp',
+  'startup.cpp', 'stop_voting.cpp', 'turn.cpp', 'waiters.cpp', 'watchers.cpp',
   dependencies: [sync_dep, types_dep, access_dep, raft_dep])
 engine_dep = declare_dependency(link_with: engine_lib, dependencies: [sync_dep, types_dep, access_dep, raft_dep])

@@ -46,13 +46,18 @@ Core::Core(Config start)
       committed_(start.applied),
       applied_(start.applied),
       lost_log_(start.lost_log),
+      persisted_lost_log_(start.lost_log),
       election_timeout_(random_timeout()) {
   if (start.elected) become_leader();
 }
 
 bool Core::votes(const Id& id) const { return contains(members_.voters, id); }
 
-bool Core::outdated() const { return era_of(persistent_.term) > era_of(log_.last().term); }
+bool Core::is_member(const Id& id) const { return votes(id) || contains(members_.learners, id); }
+
+bool Core::outdated() const {
+  return diverged_ || era_of(persistent_.term) > era_of(log_.last().term);
+}
 
 uint64_t Core::era_after(uint64_t term, uint64_t draw) {
   return (era_of(term) + 1 + draw % kErasAheadMax) << kEraBits;
@@ -64,7 +69,8 @@ bool Core::can_quiesce() const {
          std::ranges::all_of(peers_, [this](const auto& item) {
            const Peer& peer = item.second;
            return peer.silent_ticks < 2
-                      ? peer.match == committed_ && peer.sent_commit == committed_
+                      ? peer.match == committed_ && peer.sent_commit == committed_ &&
+                            !(peer.lost_log && votes(item.first))
                       : !votes(item.first) || peer.silent_ticks > kPeerTimeoutTicks;
          });
 }
@@ -86,19 +92,25 @@ void Core::quiesce() {
   election_timeout_ = kElectionTicks + kWakeTimeoutTicks + (random_timeout() - kElectionTicks) / 3;
 }
 
-/// Returns a random election timeout, which breaks ties between candidates. Uses SplitMix64 (G.
-/// Steele, D. Lea, C. Flood, 2014).
-unsigned Core::random_timeout() {
+/// SplitMix64 (G. Steele, D. Lea, C. Flood, 2014).
+uint64_t Core::random() {
   seed_ += 0x9e3779b97f4a7c15;
   uint64_t bits = seed_;
   bits = (bits ^ bits >> 30) * 0xbf58476d1ce4e5b9;
   bits = (bits ^ bits >> 27) * 0x94d049bb133111eb;
-  return kElectionTicks + static_cast<unsigned>((bits ^ bits >> 31) % kElectionTicks);
+  return bits ^ bits >> 31;
+}
+
+/// Returns a random election timeout, which breaks ties between candidates.
+unsigned Core::random_timeout() {
+  return kElectionTicks + static_cast<unsigned>(random() % kElectionTicks);
 }
 
 void Core::send(Message message) {
   message.from = me_;
   if (message.term == 0) message.term = persistent_.term;
+  if (message.kind == Message::Kind::append_response || message.kind == Message::Kind::redirect)
+    message.lost_log = lost_log_;
   messages_.push_back(std::move(message));
 }
 
@@ -108,7 +120,7 @@ void Core::tick() {
   ++elapsed_;
   if (role_ != Role::leader) {
     if (elapsed_ < election_timeout_) return;
-    if (!votes(me_)) leader_.reset();
+    leader_.reset();  // also if this replica cannot campaign
     return campaign(true, false);
   }
   heartbeat_due_ = true;
@@ -118,8 +130,7 @@ void Core::tick() {
       peer.state = Peer::State::probe;
   }
   std::erase_if(peers_, [this](const auto& item) {
-    return item.second.silent_ticks > kPeerTimeoutTicks && !votes(item.first) &&
-           !contains(members_.learners, item.first);
+    return item.second.silent_ticks > kPeerTimeoutTicks && !is_member(item.first);
   });
   if (elapsed_ >= kElectionTicks) {
     elapsed_ = 0;
@@ -210,7 +221,6 @@ void Core::count_votes() {
 void Core::become_leader() {
   role_ = Role::leader;
   leader_ = me_;
-  lost_log_ = false;
   elapsed_ = 0;
   add_missing_peers();
   // The log may hold a previous leader's membership change. Allow no new one until it is applied.
@@ -284,9 +294,10 @@ void Core::append(Entry entry) {
 void Core::receive(Message m) {
   using Kind = Message::Kind;
   if (m.term > persistent_.term + kTermsAheadMax) return;  // implausibly high term
-  if (m.kind == Kind::read_index) return on_read(m.from, m.number);
+  if (m.kind == Kind::read_index)
+    return m.lost_log ? on_recovery_request(m) : on_read(m.from, m.number);
   if (m.kind == Kind::follow) return on_follow(m);
-  if (m.kind == Kind::read_index_response) return ready_reads_.push_back({m.number, m.at.index});
+  if (m.kind == Kind::read_index_response) return on_read_index_response(m);
   if (m.kind == Kind::redirect) return;
   if (m.term > persistent_.term) {
     if (sent_by_leader(m.kind) && era_of(m.at.term) < era_of(log_.last().term))
@@ -331,9 +342,11 @@ void Core::on_append(Message& m) {
           .to = m.from,
           .at = at,
           .refused = refused,
-          .lost_log = lost_log_,
           .number = m.number});
   };
+  diverged_ = diverged_ || (!outdated() && contradicts_committed(m.at));
+  if (diverged_) return;
+  if (lost_log_) recover();
   if (outdated()) return respond({}, true);  // the log is from an old era: needs a snapshot
   if (m.at.index < committed_) return respond({0, committed_}, false);
   if (!log_.has(m.at)) {
@@ -348,20 +361,36 @@ void Core::on_append(Message& m) {
   }
   const uint64_t here = m.at.index + m.entries.size();
   committed_ = std::max(committed_, std::min(m.committed, here));
-  if (m.entries.empty() && m.committed == here && here == log_.last_index()) lost_log_ = false;
   if (!m.commit_only) respond({0, here}, false);
+}
+
+/// True if a log that contains `at` cannot also contain all the entries committed here.
+bool Core::contradicts_committed(const Point& at) const {
+  if (at.index > committed_) return false;
+  return at.index < log_.base().index ? at.term > log_.base().term : !log_.has(at);
 }
 
 void Core::on_append_response(const Message& m) {
   const auto it = peers_.find(m.from);
-  if (role_ != Role::leader || it == peers_.end() || m.at.index > log_.last_index()) return;
+  if (role_ != Role::leader || it == peers_.end()) return;
   Peer& peer = it->second;
-  peer.recently_active = true;
+  if (m.at.index > log_.last_index()) {
+    // It has committed more entries than this log has. Our last position shows it the conflict.
+    if (!m.refused) peer.next = log_.last_index() + 1;
+    return;
+  }
+  const bool counts = !m.lost_log || PTWOP_MUTANT(lost_log_counts);
+  peer.lost_log = m.lost_log;
   peer.silent_ticks = 0;
-  peer.read = std::max(peer.read, m.number);
+  if (counts) {
+    peer.recently_active = true;
+    peer.read = std::max(peer.read, m.number);
+  }
   if (m.refused) {
-    if (m.lost_log) peer.match = 0;  // its earlier acknowledgements are no longer valid
-    if (peer.state == Peer::State::snapshot || m.at.index < peer.match) return;
+    // It may have lost entries. If the refusal was merely delayed, the probe restores `match`.
+    const bool lost = m.at.index < peer.match || (m.at.index == peer.match && !log_.has(m.at));
+    if (lost && !PTWOP_MUTANT(trusts_old_match)) peer.match = peer.counted = 0;
+    if (peer.state == Peer::State::snapshot) return;
     peer.state = Peer::State::probe;
     peer.probe_sent = false;
     peer.in_flight.clear();
@@ -370,6 +399,7 @@ void Core::on_append_response(const Message& m) {
     return;
   }
   peer.match = std::max(peer.match, m.at.index);
+  if (counts) peer.counted = std::max(peer.counted, m.at.index);
   while (!peer.in_flight.empty() && peer.in_flight.front().first <= peer.match) {
     peer.in_flight_bytes -= peer.in_flight.front().second;
     peer.in_flight.pop_front();
@@ -385,7 +415,7 @@ void Core::on_append_response(const Message& m) {
 }
 
 void Core::advance_commit() {
-  const uint64_t index = majority(log_.last_index(), [](const Peer& peer) { return peer.match; });
+  const uint64_t index = majority(log_.last_index(), [](const Peer& peer) { return peer.counted; });
   if (index > committed_ && log_.term(index) == persistent_.term) committed_ = index;
 }
 
@@ -395,12 +425,13 @@ void Core::apply(std::vector<Entry>& out) {
     if (entry.kind == Entry::Kind::members) members_ = entry.members;
     out.push_back(entry);
   }
+  if (recovery_index_ != 0 && recovery_index_ <= committed_ && !outdated()) lost_log_ = false;
   if (role_ != Role::leader) return;
   add_missing_peers();
   if (votes(me_) || transfer_target_) return;
   // This leader was removed from the voters. Hand over to the most up-to-date voter.
   const auto next = std::ranges::max_element(peers_, {}, [this](const auto& item) {
-    return votes(item.first) ? item.second.match + 1 : 0;
+    return votes(item.first) && !item.second.lost_log ? item.second.match + 1 : 0;
   });
   if (next != peers_.end()) transfer_leadership(next->first);
 }
@@ -409,7 +440,7 @@ void Core::promote_learner() {
   if (pending_change_index_ > applied_) return;
   for (const Id& id : members_.learners) {
     const auto peer = peers_.find(id);
-    if (peer == peers_.end() || peer->second.match < committed_ || !peer->second.recently_active)
+    if (peer == peers_.end() || peer->second.counted < committed_ || !peer->second.recently_active)
       continue;
     Members next = members_;
     std::erase(next.learners, id);
@@ -417,6 +448,44 @@ void Core::promote_learner() {
     (void)change(std::move(next), 0);
     return;
   }
+}
+
+// --- recovery from a lost log --------------------------------------------------------------------
+
+/// Sends the recovery request, once per message from the leader until it is answered. A non-member
+/// has nothing to recover for.
+void Core::recover() {
+  if (!is_member(me_) || recovery_index_ != 0) return;
+  if (recovery_id_ == 0) recovery_id_ = random() | 1;
+  send({.kind = Message::Kind::read_index,
+        .to = *leader_,
+        .lost_log = true,
+        .number = recovery_id_});
+}
+
+/// Appends an entry for a new request, and responds to a repeated one once that entry is committed.
+void Core::on_recovery_request(const Message& m) {
+  const auto it = peers_.find(m.from);
+  if (it == peers_.end() || !is_member(m.from)) return;
+  Peer& peer = it->second;
+  if (peer.recovery_id != m.number) {
+    if (transfer_target_) return;
+    append({});
+    peer.recovery_id = m.number;
+    peer.recovery_index = log_.last_index();
+  }
+  if (peer.recovery_index <= committed_)
+    send({.kind = Message::Kind::read_index_response,
+          .to = m.from,
+          .at = {0, peer.recovery_index},
+          .number = m.number});
+}
+
+void Core::on_read_index_response(const Message& m) {
+  if (recovery_id_ != 0 && m.number == recovery_id_)
+    recovery_index_ = m.at.index;
+  else
+    ready_reads_.push_back({m.number, m.at.index});
 }
 
 // --- followers and reads -------------------------------------------------------------------------
@@ -538,7 +607,8 @@ Output Core::take(bool flush_commit) {
     for (auto& [id, peer] : peers_) send_to(id, peer, flush_commit);
     heartbeat_due_ = false;
   }
-  out.must_persist = persistent_ != last_persisted_;
+  out.must_persist = persistent_ != last_persisted_ || lost_log_ != persisted_lost_log_;
+  persisted_lost_log_ = lost_log_;
   last_persisted_ = persistent_;
   out.changed_from = std::exchange(changed_from_, {});
   out.reads = std::exchange(ready_reads_, {});
@@ -559,6 +629,7 @@ void Core::restore(const Point& at, uint64_t time_ms, Members members) {
     changed_from_ = at.index + 1;
   }
   committed_ = applied_ = at.index;
+  diverged_ = false;
   members_ = std::move(members);
   if (leader_) send({.kind = Message::Kind::append_response, .to = *leader_, .at = {0, at.index}});
 }

@@ -8,6 +8,9 @@
 //   - A leader steps down when it loses contact with a quorum.
 //   - A replica that has recently heard from a leader ignores vote requests.
 //   - A new member is a learner until it has caught up. Non-members may also follow the log.
+//   - A replica that lost its log (Config::lost_log) neither votes nor counts towards a quorum
+//   until
+//     a quorum without it has committed a new entry, and it has the log up to that entry.
 //   - Eras: if the quorum is permanently lost, one replica can force a new group, whose terms start
 //     in a later range (an era). A replica that sees such a term neither votes nor campaigns until
 //     it has installed a snapshot from that era.
@@ -36,8 +39,8 @@ struct Config {
   uint64_t applied = 0;  ///< Index of the last applied entry.
   Log log;
   uint64_t seed = 1;  ///< Seeds the randomized election timeout.
-  /// The log may lack entries that this replica once acknowledged, for example after a restore from
-  /// backup. The replica neither votes nor campaigns until a leader has brought it up to date.
+  /// This replica may have forgotten votes and acknowledgements: it starts without stored state, or
+  /// from a backup. It is treated as a learner until it has recovered (README.md).
   bool lost_log = false;
   /// Start as leader. All voters of the new group must start with a vote for this replica.
   bool elected = false;
@@ -50,7 +53,7 @@ struct ReadIndex {
 };
 
 struct Output {
-  bool must_persist = false;  ///< `Core::persistent()` changed and must be stored.
+  bool must_persist = false;  ///< `Core::persistent()` or `lost_log()` changed; store them.
   /// First log index that changed. Stored entries from this index on must be replaced.
   std::optional<uint64_t> changed_from;
   std::vector<Entry> committed;  ///< Newly committed entries, to be applied in this order.
@@ -114,8 +117,12 @@ class Core {
   uint64_t next_era(uint64_t draw) const { return era_after(persistent_.term, draw); }
   /// Like `next_era`, for an era after that of `term`.
   static uint64_t era_after(uint64_t term, uint64_t draw);
-  /// True if this replica has seen a term of a later era but has no snapshot from that era yet.
+  /// True if only a snapshot can bring this replica up to date: it has seen a term of a later era,
+  /// or it has `diverged`.
   bool outdated() const;
+  /// True if the leader's log contradicts an entry that is committed here, which means that a voter
+  /// forgot its state unnoticed. The caller must request a snapshot from the leader.
+  bool diverged() const { return diverged_; }
   /// Marks the whole local log committed, without a quorum. Only for forcing a new group.
   void commit_all() { committed_ = log_.last_index(); }
 
@@ -124,6 +131,8 @@ class Core {
   /// Lets this replica vote again. Safe only if nothing was committed that its log lacks.
   void clear_lost_log() { lost_log_ = false; }
   bool votes(const Id& id) const;
+  /// True for voters and learners.
+  bool is_member(const Id& id) const;
   bool has_leader() const { return leader_.has_value(); }
   /// True if this replica leads, nothing is pending, and every peer is up to date. Unresponsive
   /// non-voters and long-unresponsive voters are ignored.
@@ -138,14 +147,18 @@ class Core {
     enum class State : uint8_t { probe, stream, snapshot };
     State state = State::probe;
     uint64_t match = 0;          ///< Highest index known to match the leader's log.
+    uint64_t counted = 0;        ///< Like `match`, but ignores responses sent with `lost_log`.
     uint64_t next = 1;           ///< Next index to send.
     uint64_t sent_commit = 0;    ///< Last commit index sent to it.
     uint64_t awaited_index = 0;  ///< It waits for this index to commit.
     uint64_t read = 0;           ///< Highest read sequence it acknowledged.
     /// In `probe`: a probe awaits its response.
     bool probe_sent = false;
-    /// It responded since the last quorum check.
+    /// It responded since the last quorum check, and counts towards the quorum.
     bool recently_active = false;
+    bool lost_log = false;  ///< Its last response had this flag (Config::lost_log).
+    /// The id of its last recovery request, and the index of the entry appended for that request.
+    uint64_t recovery_id = 0, recovery_index = 0;
     unsigned silent_ticks = 0;  ///< Ticks since its last message.
     /// In `snapshot`: ticks since the snapshot was offered.
     unsigned snapshot_ticks = 0;
@@ -174,6 +187,10 @@ class Core {
   void on_vote(const Message& message);
   void on_append(Message& message);
   void on_append_response(const Message& message);
+  bool contradicts_committed(const Point& at) const;
+  void recover();
+  void on_recovery_request(const Message& message);
+  void on_read_index_response(const Message& message);
   void on_read(const Id& from, uint64_t number);
   void on_follow(const Message& message);
   void count_votes();
@@ -189,6 +206,7 @@ class Core {
   void add_missing_peers();
   void promote_learner();
   void send_timeout_now();
+  uint64_t random();
   unsigned random_timeout();
 
   const Id me_;
@@ -197,7 +215,11 @@ class Core {
   Log log_;
   uint64_t seed_;
   uint64_t committed_, applied_;
-  bool lost_log_;
+  bool lost_log_, persisted_lost_log_;
+  /// With `lost_log_`: the id of this process's recovery request, and the index that must be
+  /// committed here before recovery ends. Both are 0 until known.
+  uint64_t recovery_id_ = 0, recovery_index_ = 0;
+  bool diverged_ = false;
   std::optional<uint64_t> changed_from_;
 
   Role role_ = Role::follower;

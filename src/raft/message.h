@@ -25,7 +25,8 @@ struct Message {
     request_vote,
     /// Response to `request_vote`. `at` is the sender's last committed position.
     vote,
-    /// Asks the leader for a read index. `number` identifies the request.
+    /// Asks the leader for a read index. `number` identifies the request. With `lost_log` it is a
+    /// recovery request, and the index must be that of an entry appended after the request.
     read_index,
     /// `at.index` is the read index for request `number`.
     read_index_response,
@@ -35,7 +36,7 @@ struct Message {
     snapshot,
     /// The sender, possibly a non-member, asks to be sent the entries after `at`.
     follow,
-    /// A non-leader's response to `follow`. Names the `leader`, if known.
+    /// A non-leader's response to `follow`. Names the `leader`, if known, and has `lost_log`.
     redirect,
   };
   Kind kind = Kind::append;

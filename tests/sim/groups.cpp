@@ -1,5 +1,5 @@
-// Groups of raft::Core under loss, delay, cuts, kills, changes of members and snapshots, each from
-// one seed.
+// Groups of raft::Core under loss, delay, cuts, kills, changes of members, snapshots and lost
+// disks, each from one seed.
 //
 //   group_sim --from S --count N          the seeds S, S+1, …
 //   group_sim --seed S --trace            one of them, and what happened in it
@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <functional>
 #include <map>
 #include <optional>
@@ -40,11 +41,16 @@ struct Disk {
   Point base;
   std::vector<Entry> log;             ///< After `base`.
   uint64_t applied = 0, time_ms = 0;  ///< Of the last entry that was applied.
+  bool lost_log = false;
 };
+
+Point last_of(const Disk& disk) { return disk.log.empty() ? disk.base : disk.log.back().at; }
 
 struct Replica {
   std::optional<Core> core;  ///< None: it is down.
-  Disk now, synced;
+  Disk now, synced, backup;
+  /// Set from a rollback to an old image until the log is repaired: the state that it replaced.
+  std::optional<Disk> before_rollback;
   uint64_t tick_at_ms = 0, up_at_ms = 0;
 };
 
@@ -56,15 +62,19 @@ struct Letter {
 
 class Group {
  public:
-  Group(uint64_t seed, bool trace) : random_(mix(seed, 1)), trace_(trace) {
+  Group(uint64_t seed, bool trace) : random_(mix(seed, 1)), operator_(mix(seed, 2)), trace_(trace) {
     const size_t count = 3 + 2 * random_.below(3);
-    Members members;
+    Members& members = wiped_.members;
     for (size_t i = 0; i < count; ++i) members.voters.push_back(id_of(i));
+    voters_ = members.voters;
     replicas_.resize(count + 2);  // the others may join
     for (size_t i = 0; i < replicas_.size(); ++i) {
       if (i < count) replicas_[i].now.members = replicas_[i].synced.members = members;
+      replicas_[i].backup = replicas_[i].synced;
       start(i);
     }
+    mishaps_ = operator_.pick<uint64_t>({0, 0, 1'000, 200});
+    images_ = operator_.below(3) == 0;
     loss_ = random_.pick<uint64_t>({0, 0, 5, 20, 35});
     delay_ms_ = random_.pick<uint64_t>({5, 5, 20, 100, 400});
     late_ = random_.pick<uint64_t>({0, 50, 5, 2});
@@ -75,15 +85,19 @@ class Group {
 
   /// Why it failed; empty: it did not.
   std::string run() {
-    for (; now_ms_ < kFaultsMs && failure_.empty(); now_ms_ += kStepMs) {
+    for (; now_ms_ < kFaultsMs && failure_.empty() && !excused_; now_ms_ += kStepMs) {
       disturb();
+      if (mishaps_ && operator_.below(mishaps_) == 0) mishap();
+      if (mishaps_ && operator_.below(100) == 0) tempt_deposed_leader();
       step();
     }
     heal();
     // Reads are answered though nobody writes, and then somebody does.
     const uint64_t answered = answered_;
     calm([this] { read(random_.below(replicas_.size())); });
+    if (!has_quorum_without_losses()) excuse("only raft.restore can help");
     if (failure_.empty() && answered_ == answered) fail("no read is answered any more");
+    roll_back_a_follower();
     const uint64_t before = committed_.size();
     calm([this] { propose(); });
     if (failure_.empty() && committed_.size() == before) fail("nothing is committed any more");
@@ -92,15 +106,24 @@ class Group {
           replicas_[i].now.applied + 20 < committed_.size())
         fail(fmt::format("{} stays behind: {} of {}", i, replicas_[i].now.applied,
                          committed_.size()));
+    for (size_t i = 0; i < replicas_.size(); ++i)
+      if (replicas_[i].core->votes(id_of(i)) && replicas_[i].core->lost_log())
+        fail(fmt::format("{} never recovers", i));
     if (trace_)
       for (size_t i = 0; i < replicas_.size(); ++i) describe(i);
     return failure_;
   }
   uint64_t committed() const { return committed_.size(); }
+  /// True if the run ended early, at a loss that the manual names.
+  bool excused() const { return excused_; }
 
  private:
   void fail(std::string why) {
-    if (failure_.empty()) failure_ = fmt::format("at {:.2f} s: {}", now_ms_ / 1e3, why);
+    if (failure_.empty() && !excused_)
+      failure_ = fmt::format("at {:.2f} s: {}", now_ms_ / 1e3, why);
+  }
+  void excuse(const std::string& why) {
+    if (!std::exchange(excused_, true)) say("the checks end: " + why);
   }
   void say(const std::string& what) const {
     if (trace_) fmt::print("{:8.2f} {}\n", static_cast<double>(now_ms_) / 1e3, what);
@@ -124,7 +147,8 @@ class Group {
     Replica& r = replicas_[i];
     r.now = r.synced;
     r.core.emplace(Config{id_of(i), r.now.persistent, r.now.members, r.now.applied,
-                          Log(r.now.base, r.now.time_ms, r.now.log), random_.next()});
+                          Log(r.now.base, r.now.time_ms, r.now.log), random_.next(),
+                          r.now.lost_log});
     r.tick_at_ms = now_ms_ + random_.below(kTickMs);
   }
   void stop(size_t i) {
@@ -134,7 +158,7 @@ class Group {
   }
 
   void calm(const std::function<void()>& use) {
-    for (const uint64_t until = now_ms_ + kCalmMs; now_ms_ < until && failure_.empty();
+    for (const uint64_t until = now_ms_ + kCalmMs; now_ms_ < until && failure_.empty() && !excused_;
          now_ms_ += kStepMs) {
       if (now_ms_ % 500 == 0) use();
       step();
@@ -192,8 +216,11 @@ class Group {
     Replica& r = replicas_[i];
     if (r.core->role() == Core::Role::follower && random_.below(200) == 0) r.core->on_leader_lost();
     Output out = r.core->take(random_.below(2) == 0);
+    check_rollback(i, out);
     check_leader(i);
+    if (r.core->diverged()) fail(fmt::format("{} has diverged from the leader", i));
     r.now.persistent = r.core->persistent();
+    r.now.lost_log = r.core->lost_log();
     const Log& log = r.core->log();
     if (out.changed_from) {
       r.now.log.resize(
@@ -204,8 +231,7 @@ class Group {
     for (const Entry& entry : out.committed) apply(i, entry);
     r.now.members = r.core->members();
     const bool vote_kept = !PTWOP_MUTANT(vote_unsynced) || out.changed_from;
-    const bool log_kept =
-        !PTWOP_MUTANT(log_unsynced) && !(restored && PTWOP_MUTANT(snapshot_unsynced));
+    const bool log_kept = !PTWOP_MUTANT(log_unsynced);
     if ((out.must_persist && vote_kept) || (out.changed_from && log_kept)) r.synced = r.now;
     for (const ReadIndex& read : out.reads) on_read(i, read);
     const bool begins = log.last().index > 0 && r.core->role() == Core::Role::leader &&
@@ -253,11 +279,20 @@ class Group {
       if (!committed_.empty() && entry.time_ms < std::get<2>(committed_.back()))
         fail("the group's clock goes back");
       committed_.push_back(what);
+      if (entry.kind == Entry::Kind::members) check_voters(entry.members.voters);
       say(fmt::format("{} commits {} of term {}{}", i, entry.at.index, entry.at.term,
                       entry.kind == Entry::Kind::members ? ": members" : ""));
     } else if (committed_[entry.at.index - 1] != what) {
       fail(fmt::format("{} applies another entry at {}", i, entry.at.index));
     }
+  }
+
+  /// Quorums before and after a change overlap only if it adds or removes a single voter.
+  void check_voters(const std::vector<Id>& next) {
+    std::vector<Id> changed;
+    std::ranges::set_symmetric_difference(voters_, next, std::back_inserter(changed));
+    if (changed.size() > 1) fail("several voters change at once");
+    voters_ = next;
   }
 
   void check_leader(size_t i) {
@@ -326,6 +361,109 @@ class Group {
     if (chance >= 160 && chance < 160 + moves_) drive(*leads);
   }
 
+  /// An operator takes a backup, or replaces a replica's disk. Two replicas seldom lose their state
+  /// at the same time, because three voters cannot recover from that.
+  void mishap() {
+    const size_t i = operator_.below(replicas_.size());
+    Replica& r = replicas_[i];
+    const uint64_t what = operator_.below(images_ ? 4 : 3);
+    if (what == 0) {
+      r.backup = r.synced;
+      return;
+    }
+    if (any_impaired() && (what == 3 || r.before_rollback || operator_.below(20) != 0)) return;
+    if (what == 3) return roll_back(i);
+    restore(i, what == 1 ? wiped_ : r.backup);
+  }
+
+  void restore(size_t i, const Disk& from) {
+    say(fmt::format("{} is {}", i, &from == &wiped_ ? "wiped" : "restored from its backup"));
+    replicas_[i].synced = from;
+    replicas_[i].synced.lost_log = true;
+    stop(i);
+  }
+
+  /// Freezes the leader's clock and cuts it off. Once the others have elected another leader, wipes
+  /// one of them and connects it to the first leader.
+  void tempt_deposed_leader() {
+    const auto one = leader(), other = leader();
+    if (!one || any_impaired()) return;
+    const auto term = [this](size_t i) { return replicas_[i].core->persistent().term; };
+    const size_t old = term(*one) < term(*other) ? *one : *other;
+    const size_t i = operator_.below(replicas_.size());
+    if (one != other && i != old) {
+      restore(i, wiped_);
+      cut_.clear();
+      split(uint64_t{1} << old | uint64_t{1} << i);
+      replicas_[i].up_at_ms = now_ms_;
+      replicas_[old].tick_at_ms = now_ms_;
+    } else if (operator_.below(8) == 0) {
+      split(uint64_t{1} << old);
+      replicas_[old].tick_at_ms = now_ms_ + 8'000;
+    }
+  }
+
+  bool any_impaired() const {
+    return std::ranges::any_of(replicas_, [this](const Replica& r) {
+      return r.before_rollback || (r.synced.lost_log && is_voter_somewhere(r));
+    });
+  }
+
+  /// Replaces the replica's disk with an old image, and does not tell it.
+  void roll_back(size_t i) {
+    say(fmt::format("{} is rolled back to an old image", i));
+    Replica& r = replicas_[i];
+    r.before_rollback = std::exchange(r.synced, r.backup);
+    stop(i);
+  }
+
+  /// The leader stays, so it must notice the shorter log by itself.
+  void roll_back_a_follower() {
+    const auto leads = leader();
+    if (!images_ || !leads || replicas_[*leads].core->members().voters.size() < 3) return;
+    for (const Id& id : replicas_[*leads].core->members().voters)
+      if (number_of(id) != *leads) return roll_back(number_of(id));
+  }
+
+  /// The undetectable case: an old image votes, or follows a deposed leader, before it is repaired.
+  void check_rollback(size_t i, const Output& out) {
+    Replica& r = replicas_[i];
+    if (!r.before_rollback) return;
+    const PersistentState& now = r.core->persistent();
+    const uint64_t term = r.before_rollback->persistent.term;
+    const bool acknowledges = std::ranges::any_of(
+        out.messages, [](const Message& m) { return m.kind == Message::Kind::append_response; });
+    const bool grants = std::ranges::any_of(out.messages, [](const Message& m) {
+      return m.kind == Message::Kind::vote && !m.refused && !m.pre_vote;
+    });
+    if (grants || (now.voted && now != r.now.persistent) || (acknowledges && now.term < term))
+      excuse(fmt::format("{} acts on an old image", i));
+    if (last_of(r.synced) >= std::max(last_of(*r.before_rollback), Point{term, 0}))
+      r.before_rollback.reset();
+  }
+
+  bool is_voter_somewhere(const Replica& replica) const {
+    const Id id = id_of(static_cast<size_t>(&replica - replicas_.data()));
+    return std::ranges::any_of(replicas_, [&](const Replica& r) {
+      return std::ranges::binary_search(r.now.members.voters, id);
+    });
+  }
+
+  /// False if, in some replica's view, the voters that have kept their state are no majority.
+  bool has_quorum_without_losses() const {
+    return std::ranges::all_of(replicas_,
+                               [this](const Replica& r) {
+                                 const std::vector<Id>& voters = r.now.members.voters;
+                                 const auto lost =
+                                     std::ranges::count_if(voters, [this](const Id& id) {
+                                       const Replica& voter = replicas_[number_of(id)];
+                                       return voter.now.lost_log || voter.before_rollback;
+                                     });
+                                 return lost == 0 || lost * 2 < std::ssize(voters);
+                               }) &&
+           std::ranges::any_of(replicas_, [](const Replica& r) { return !r.now.lost_log; });
+  }
+
   void change(Core& core, size_t i) {
     Members next = core.members();
     if (!core.votes(id_of(i)))
@@ -349,10 +487,11 @@ class Group {
     loss_ = stops_ = late_ = 0;
     delay_ms_ = 20;
     falls_ = false;
-    for (Replica& r : replicas_) r.up_at_ms = 0;
+    for (Replica& r : replicas_)
+      r.up_at_ms = 0, r.tick_at_ms = std::min(r.tick_at_ms, now_ms_ + kTickMs);
   }
 
-  sim::Random random_;
+  sim::Random random_, operator_;
   const bool trace_;
   std::vector<Replica> replicas_;
   std::multimap<uint64_t, Letter> post_;
@@ -361,6 +500,11 @@ class Group {
   uint64_t late_ = 0, stops_ = 0;  ///< One in so many; 0: none.
   uint64_t moves_ = 0;             ///< How often members come and go.
   bool falls_ = false;             ///< Leaders do, when they begin.
+  uint64_t mishaps_ = 0;           ///< One step in so many has an operator's mishap; 0: none.
+  bool images_ = false;            ///< The mishaps include old images.
+  bool excused_ = false;
+  std::vector<Id> voters_;  ///< As last committed.
+  Disk wiped_;              ///< An empty disk. The first voters are known from elsewhere.
   uint64_t proposals_ = 0, answered_ = 0;
   std::vector<std::tuple<uint64_t, Bytes, uint64_t>> committed_;
   std::map<uint64_t, size_t> leaders_;                     ///< By term.
@@ -396,18 +540,24 @@ int main(int argc, char** argv) {
                             [&] { return first_failure(from, count); });
   active_mutant = mutant;
   if (seed) from = *seed;
-  size_t failed = 0;
+  size_t failed = 0, excused = 0;
   uint64_t committed = 0;
   for (uint64_t s = from; s < from + count; ++s) {
     Group group(s, trace);
     const std::string failure = group.run();
     committed += group.committed();
+    excused += group.excused();
     if (failure.empty()) continue;
     ++failed;
     fmt::print("seed {} FAILED {}\nreplay: build/tests/sim/group_sim --seed {} --trace\n", s,
                failure, s);
   }
-  fmt::print("{} entries committed\n[suite] {} passed, {} failed, 0 skipped\n", committed,
-             count - failed, failed);
+  fmt::print("{} entries committed; {} runs ended early at a loss that the manual names\n",
+             committed, excused);
+  if (count >= 100 && excused > count / 4) {
+    fmt::print("FAILED: too many runs ended early\n");
+    ++failed;
+  }
+  fmt::print("[suite] {} passed, {} failed, 0 skipped\n", count - failed, failed);
   return failed != 0;
 }

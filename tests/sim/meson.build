@@ -7,7 +7,7 @@ sim = executable('sim', 'main.cpp', 'actions.cpp', 'checker.cpp', 'disk.cpp', 'h
 group_sim = executable('group_sim', 'groups.cpp', raft_sources, cpp_args: '-DPTWOP_MUTANTS', dependencies: [list_dep, cli11_dep])
 executable('beside', 'beside.cpp', raft_sources, cpp_args: '-DPTWOP_MUTANTS', dependencies: [list_dep, cli11_dep])
 test('sim groups', group_sim, args: ['--count', '1000'], suite: 'sim', timeout: 600)
-test('sim group mutants', group_sim, args: ['--from', '900', '--count', '1000', '--mutants', files('group_mutants.txt')], suite: 'sim', timeout: 600)
+test('sim group mutants', group_sim, args: ['--count', '1000', '--mutants', files('group_mutants.txt')], suite: 'sim', timeout: 600)
 
 sql_sim = executable('sql_sim', 'sql.cpp', 'sql_clients.cpp', 'sql_history.cpp', 'sql_replicas.cpp', 'disk.cpp', 'pool.cpp', 'random.cpp',
   'signatures.cpp', '../support/replicas.cpp',

@@ -79,10 +79,17 @@ SeedResult run_seed(uint64_t seed, bool trace) {
   replicas.heal();
   calm(replicas.now_ms() + kLateMs);
   const uint64_t calm_ms = replicas.now_ms();
-  clients.write_all();
-  calm(0);
-  for (const char* const database : {kMain, kMoves, kEnds})
-    compare(replicas, clients.history(), database, database == kEnds ? calm_ms : 0);
+  const auto write_and_compare = [&] {
+    clients.write_all();
+    calm(0);
+    for (const char* const database : {kMain, kMoves, kEnds})
+      compare(replicas, clients.history(), database, database == kEnds ? calm_ms : 0);
+  };
+  write_and_compare();
+  if (replicas.roll_back()) {
+    calm(replicas.now_ms() + kLateMs);
+    write_and_compare();
+  }
 
   SeedResult out;
   out.seed = seed;

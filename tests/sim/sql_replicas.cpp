@@ -10,10 +10,16 @@ namespace {
 constexpr size_t kVoters = 3;
 constexpr uint64_t kStepMs = 5, kMoveMs = 20'000, kReadMs = 10'000;
 
+Error not_joined() { return fail(Code::overloaded, "the replica is still joining"); }
+
 }  // namespace
 
 SqlReplicas::SqlReplicas(uint64_t seed, bool trace)
-    : random_(mix(seed, 1)), trace_(trace), net_(kCount, mix(seed, 2), {}, true) {
+    : random_(mix(seed, 1)),
+      operator_(mix(seed, 6)),
+      trace_(trace),
+      net_(kCount, mix(seed, 2), {}, true),
+      mishaps_(seed % 2 == 1) {
   seed_sodium(mix(seed, 3));
   for (size_t i = 0; i < kCount; ++i) {
     its_.push_back(std::make_unique<Its>(mix(seed, 10 + i)));
@@ -32,11 +38,14 @@ void SqlReplicas::set_up() {
   for (size_t i = 1; i < kVoters; ++i) {
     bool votes = false;
     net_.later(0, 1, [&, id = net_[i].did()](engine::Engine& e) {
-      e.set_voter("c", id, true, kMoveMs, [&](const auto& r) { votes = r.ok(); });
+      e.set_voter("c", id, engine::VoterChange::add, kMoveMs,
+                  [&](const auto& r) { votes = r.ok(); });
     });
     if (!until([&] { return votes; })) fail("nobody else votes");
     net_.run_ms(8'000);  // it has caught up then
   }
+  address_ = channel->address;
+  backup_ = its_[kVictim]->disk.copy();
   net_.faults = {.loss = random_.pick<double>({0, 0, 0.02, 0.1}),
                  .duplicate = 0.02,
                  .delay_ms_max = random_.pick<uint64_t>({5, 20, 100})};
@@ -71,7 +80,16 @@ void SqlReplicas::restart(size_t i) {
   its_[i]->databases.reset();
   its_[i]->disk.full = false;
   its_[i]->disk.restart(random_.below(2) == 0);
-  net_[i].restart();
+  const Mishap mishap = i == kVictim ? std::exchange(next_, Mishap::none) : Mishap::none;
+  if (mishap != Mishap::none) its_[i]->disk.crash_after(0);
+  if (mishap == Mishap::wipe) its_[i]->disk.replace({});
+  if (mishap == Mishap::restore || mishap == Mishap::old_image) its_[i]->disk.replace(backup_);
+  net_[i].restart(mishap == Mishap::restore);
+  if (mishap == Mishap::rejoin) {
+    net_[i]->leave("c", [](const auto&) {});
+    net_[i]->turn();
+  }
+  if (mishap == Mishap::rejoin || mishap == Mishap::wipe) net_[i].join(address_, "c");
   open(i);
   cut(i, random_.below(3'000));
 }
@@ -92,7 +110,42 @@ void SqlReplicas::divide(bool apart) {
   say("who reaches whom: " + sides);
 }
 
+void SqlReplicas::strike(Mishap what) {
+  constexpr std::array kNames = {"", "leaves and joins again", "is wiped",
+                                 "is restored from its backup", "starts from an old image"};
+  say(fmt::format("{} {}", kVictim, kNames[static_cast<size_t>(what)]));
+  next_ = what;
+  its_[kVictim]->disk.kill();
+}
+
+void SqlReplicas::mishap() {
+  const uint64_t chance = operator_.below(8);
+  if (chance < 2) {
+    if (!its_[kVictim]->disk.dead()) backup_ = its_[kVictim]->disk.copy();
+  } else if (chance < 4) {
+    strike(chance == 2 ? Mishap::wipe : Mishap::restore);
+  } else if (chance == 4) {
+    net_.later(kVictim, 1, [this](engine::Engine& e) {
+      e.stop_voting("c", kReadMs, [this](const auto&) { strike(Mishap::rejoin); });
+    });
+  } else {
+    const auto how = chance == 5 ? engine::VoterChange::remove : engine::VoterChange::add;
+    say(fmt::format("{} is to be {}", kVictim, chance == 5 ? "removed" : "added"));
+    net_.later(0, 1, [how, id = net_[kVictim].did()](engine::Engine& e) {
+      e.set_voter("c", id, how, kMoveMs, [](const auto&) {});
+    });
+  }
+}
+
+bool SqlReplicas::roll_back() {
+  if (!mishaps_) return false;
+  strike(Mishap::old_image);
+  step();
+  return true;
+}
+
 void SqlReplicas::disturb() {
+  if (mishaps_ && operator_.below(1'000) == 0) mishap();
   const size_t i = random_.below(kCount);
   const uint64_t chance = random_.below(4'000);
   if (chance < 4) {
@@ -115,10 +168,12 @@ void SqlReplicas::disturb() {
     net_.later(i, 1, [](engine::Engine& e) { e.resign(); });
   } else if (chance < 30) {
     const size_t other = random_.below(kCount);
-    const bool votes = random_.below(2) == 0;
+    // The victim needs two other voters to recover.
+    const bool votes = random_.below(2) == 0 || mishaps_;
     say(fmt::format("{} is to {} in {}", other, votes ? "vote" : "vote no more", kMoves));
     net_.later(i, 1, [votes, id = net_[other].did()](engine::Engine& e) {
-      e.set_voter({"c", kMoves}, id, votes, kMoveMs, [](const auto&) {});
+      e.set_voter({"c", kMoves}, id, votes ? engine::VoterChange::add : engine::VoterChange::remove,
+                  kMoveMs, [](const auto&) {});
     });
   }
 }
@@ -158,6 +213,12 @@ void SqlReplicas::step() {
 
 // --- their clients -------------------------------------------------------------------------------
 
+/// False from a join until the channel's manifest has arrived.
+bool SqlReplicas::is_usable(size_t at) const {
+  const auto view = net_[at]->directory().find("c");
+  return view && view->type.load();
+}
+
 SqlReplicas::Then SqlReplicas::expect(size_t at, Then then) {
   auto answer = std::make_shared<std::optional<Result<std::string>>>();
   asked_.push_back({at, answer, std::move(then)});
@@ -167,6 +228,7 @@ SqlReplicas::Then SqlReplicas::expect(size_t at, Then then) {
 }
 
 void SqlReplicas::ask(size_t at, uint64_t in_ms, sqldb::SqlTask task, Then then) {
+  if (!is_usable(at)) return expect(at, std::move(then))(not_joined());
   task.channel = net_[at]->directory().find("c");
   task.until_ms = now_ms() + random_.pick<uint64_t>({2'000, 10'000, 30'000});
   task.abandoned = [] { return false; };
@@ -175,6 +237,7 @@ void SqlReplicas::ask(size_t at, uint64_t in_ms, sqldb::SqlTask task, Then then)
 }
 
 void SqlReplicas::catch_up(size_t at, const std::string& database, Then then) {
+  if (!is_usable(at)) return expect(at, std::move(then))(not_joined());
   const auto of = sqldb::group_of(net_[at]->directory().find("c"), database);
   net_.later(at, 1, [of, done = expect(at, std::move(then))](engine::Engine& e) {
     e.read_barrier(of, kReadMs, done);

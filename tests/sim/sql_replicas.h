@@ -1,5 +1,6 @@
 // Replicas of a `sql` channel, in virtual time, and what their clients talk to. Processes fall,
-// disks are full, networks are cut, others lead, and databases move and end.
+// disks are full, networks are cut, others lead, and databases move and end. With every second
+// seed an operator also removes one voter, makes it leave and rejoin, wipes it and restores it.
 #pragma once
 #include <array>
 #include <functional>
@@ -31,6 +32,10 @@ class SqlReplicas {
   void disturb();
   /// Nothing does any more.
   void heal();
+  /// Starts one voter from an old image of its disk, which it is not told. Call when all replicas
+  /// are up to date, because at other times this can lose writes (manual/recover.md). Returns
+  /// false, and does nothing, for a seed without mishaps.
+  bool roll_back();
   /// Time goes on a little.
   void step();
   /// Until it is `done`. False: it is not after some minutes.
@@ -58,6 +63,9 @@ class SqlReplicas {
 
  private:
   static constexpr uint64_t kPatienceMs = 300'000;
+  /// The replica that the operator's mishaps strike: a voter, and no admin.
+  static constexpr size_t kVictim = 2;
+  enum class Mishap : uint8_t { none, rejoin, wipe, restore, old_image };
   struct Its {
     explicit Its(uint64_t seed) : disk(seed) {}
     Moments disk;
@@ -74,15 +82,23 @@ class SqlReplicas {
   void restart(size_t i);
   void cut(size_t i, uint64_t ms);
   void divide(bool apart);
+  void mishap();
+  void strike(Mishap what);
+  bool is_usable(size_t at) const;
   Then expect(size_t at, Then then);
   uint32_t channel(size_t at) const;
 
-  Random random_;
+  Random random_, operator_;
   const bool trace_;
   std::vector<std::unique_ptr<Its>> its_;
   mutable test::Network net_;
   uint64_t whole_at_ms_ = UINT64_MAX;  ///< The network.
   std::list<Asked> asked_;
+
+  const bool mishaps_;
+  std::string address_;
+  Disk::Image backup_;          ///< Of the victim.
+  Mishap next_ = Mishap::none;  ///< Happens when the victim next restarts.
 };
 
 }  // namespace ptwop::sim

@@ -45,7 +45,7 @@ void Replica::open(bool restored) {
   due_ms_ = network_.now_ms;
 }
 
-void Replica::restart() { open(); }
+void Replica::restart(bool restored) { open(restored); }
 
 void Replica::restart_from(const MemoryStore& old, bool restored) {
   engine_.reset();

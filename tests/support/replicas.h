@@ -33,8 +33,8 @@ class Replica : engine::Gossip, engine::BlockStore, engine::PeerStream, Clock, E
   engine::Engine* operator->() { return engine_.get(); }
   MemoryStore& store() { return store_; }
   std::string did() const { return access::did_from(engine_->identity().key()); }
-  /// Ends the process and starts it again on the same store.
-  void restart();
+  /// Ends the process and starts it again on the same store; `restored`: as after a backup.
+  void restart(bool restored = false);
   /// Like `restart`, but the engine cannot compare the monotonic clock with its earlier readings.
   void reboot() {
     ++boots_;

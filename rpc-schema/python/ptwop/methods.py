@@ -128,6 +128,7 @@ class ChannelInviteResult(TypedDict):
 class ChannelLeaveResult(TypedDict):
     left: bool
     only_here: int
+    warning: NotRequired[str]
 
 
 class ChannelListResult(TypedDict):
@@ -849,9 +850,9 @@ class Channel:
         """Join a channel by address or ticket."""
         return cast("ChannelOpened", self._call("channel.join", {"address": address, "name": name}))
 
-    def leave(self, channel: str) -> ChannelLeaveResult:
+    def leave(self, channel: str, *, only_if_safe: bool | None = None) -> ChannelLeaveResult:
         """Leave a channel and remove its local data."""
-        return cast("ChannelLeaveResult", self._call("channel.leave", {"channel": channel}))
+        return cast("ChannelLeaveResult", self._call("channel.leave", {"channel": channel, "only_if_safe": only_if_safe}))
 
     def list(self) -> ChannelListResult:
         """List the channels on this replica."""
@@ -1064,9 +1065,9 @@ class Raft:
         """Set a key."""
         return cast("RaftPutResult", self._call("raft.put", {"channel": channel, "key": key, "value": value, "if_version": if_version, "ttl_ms": ttl_ms, "request": request, "timeout_ms": timeout_ms}))
 
-    def remove(self, channel: str, id: str, *, timeout_ms: int | None = None) -> RaftRemoveResult:
+    def remove(self, channel: str, id: str, *, timeout_ms: int | None = None, force: bool | None = None) -> RaftRemoveResult:
         """Remove a voter from a channel's Raft group."""
-        return cast("RaftRemoveResult", self._call("raft.remove", {"channel": channel, "id": id, "timeout_ms": timeout_ms}))
+        return cast("RaftRemoveResult", self._call("raft.remove", {"channel": channel, "id": id, "timeout_ms": timeout_ms, "force": force}))
 
     def renew(self, channel: str, name: str, token: int, *, ttl_ms: int | None = None, timeout_ms: int | None = None) -> RaftRenewResult:
         """Extend a lock's lease."""
@@ -1245,9 +1246,9 @@ class AsyncChannel:
         """Join a channel by address or ticket."""
         return cast("ChannelOpened", await self._call("channel.join", {"address": address, "name": name}))
 
-    async def leave(self, channel: str) -> ChannelLeaveResult:
+    async def leave(self, channel: str, *, only_if_safe: bool | None = None) -> ChannelLeaveResult:
         """Leave a channel and remove its local data."""
-        return cast("ChannelLeaveResult", await self._call("channel.leave", {"channel": channel}))
+        return cast("ChannelLeaveResult", await self._call("channel.leave", {"channel": channel, "only_if_safe": only_if_safe}))
 
     async def list(self) -> ChannelListResult:
         """List the channels on this replica."""
@@ -1460,9 +1461,9 @@ class AsyncRaft:
         """Set a key."""
         return cast("RaftPutResult", await self._call("raft.put", {"channel": channel, "key": key, "value": value, "if_version": if_version, "ttl_ms": ttl_ms, "request": request, "timeout_ms": timeout_ms}))
 
-    async def remove(self, channel: str, id: str, *, timeout_ms: int | None = None) -> RaftRemoveResult:
+    async def remove(self, channel: str, id: str, *, timeout_ms: int | None = None, force: bool | None = None) -> RaftRemoveResult:
         """Remove a voter from a channel's Raft group."""
-        return cast("RaftRemoveResult", await self._call("raft.remove", {"channel": channel, "id": id, "timeout_ms": timeout_ms}))
+        return cast("RaftRemoveResult", await self._call("raft.remove", {"channel": channel, "id": id, "timeout_ms": timeout_ms, "force": force}))
 
     async def renew(self, channel: str, name: str, token: int, *, ttl_ms: int | None = None, timeout_ms: int | None = None) -> RaftRenewResult:
         """Extend a lock's lease."""

@@ -44,7 +44,7 @@ void Group::begin() {
   save();
 }
 
-void Group::begin_with(const std::vector<list::PublicKey>& voters, bool lost_log) {
+void Group::begin_with(const std::vector<list::PublicKey>& voters, bool lost_log, bool creator) {
   const list::PublicKey& me = world_.me.key();
   const bool votes = std::ranges::find(voters, me) != voters.end();
   raft::Config start{
@@ -52,9 +52,10 @@ void Group::begin_with(const std::vector<list::PublicKey>& voters, bool lost_log
   std::ranges::sort(start.members.voters);
   start.seed = read_be64(world_.ports.entropy.bytes(8));
   if (votes) start.persistent = {1, voters.front()};
-  start.lost_log = votes && lost_log;
-  start.elected = votes && !lost_log && voters.front() == me;
+  start.lost_log = lost_log || !votes;  // `voters` may be outdated
+  start.elected = creator && !start.lost_log && voters.front() == me;
   raft_.emplace(std::move(start));
+  if (voters == std::vector{me}) raft_->campaign();
   wake();
   turn_.sync_with_commit();
   save();
@@ -64,15 +65,23 @@ void Group::save() {
   const raft::Core& core = *raft_;
   raft::Members members = core.members();
   if (next_key_ && members.voters == std::vector{world_.me.key()}) members.voters = {*next_key_};
+  if (core.lost_log()) {
+    forgotten_version_ = UINT64_MAX;
+  } else if (forgotten_version_ == UINT64_MAX && state_machine_.number() == core.committed()) {
+    const auto version = types::last_write_version(state_now());
+    if (!version) return core_.break_turn(version.error());
+    forgotten_version_ = *version;
+  }
   ipld::CborWriter out;
-  out.array(11).unsigned_integer(core.persistent().term);
+  out.array(12).unsigned_integer(core.persistent().term);
   out.bytes(core.persistent().voted ? core.persistent().voted->view() : "");
   write_members(out, members);
   out.unsigned_integer(core.committed()).unsigned_integer(core.log().last_time_ms());
   out.unsigned_integer(core.log().base().term).unsigned_integer(core.log().base().index);
   out.unsigned_integer(state_machine_.number())
       .unsigned_integer(state_machine_.position().tag)
-      .boolean(core.lost_log());
+      .boolean(core.lost_log())
+      .unsigned_integer(forgotten_version_);
   turn_.txn.put(Table::meta, meta_key('g', home_.number), out.take());
 }
 
@@ -85,7 +94,7 @@ Result<list::Position> Group::applied_in(const StoreReader& store, uint32_t numb
   PTWOP_TRY(const auto stored, store.get(Table::meta, meta_key('g', number)));
   if (!stored) return fail(Code::corrupt, "a partition's Raft state is missing");
   ipld::CborReader in(*stored);
-  in.array(11);
+  in.array();
   for (int item = 0; item < 8; ++item) in.item();
   const list::Position out{in.unsigned_integer(), in.unsigned_integer()};
   return in.ok() ? Result<list::Position>(out)
@@ -97,9 +106,11 @@ Result<void> Group::load() {
       .me = world_.me.key(), .persistent = {}, .members = {}, .applied = 0, .log = raft::Log()};
   start.seed = read_be64(world_.ports.entropy.bytes(8));
   PTWOP_TRY(const auto stored, world_.ports.store.get(Table::meta, meta_key('g', home_.number)));
+  start.lost_log = true;  // without stored state: this identity may have been a voter before
   if (stored) {
     ipld::CborReader in(*stored);
-    in.array(11);
+    const size_t fields = in.array();
+    if (fields != 11 && fields != 12) in.fail();
     start.persistent.term = in.unsigned_integer();
     if (const BytesView voted = in.bytes(); voted.size() == raft::Id::kSize)
       start.persistent.voted = raft::Id::from(voted);
@@ -111,6 +122,7 @@ Result<void> Group::load() {
     base.index = in.unsigned_integer();
     state_machine_.set({in.unsigned_integer(), in.unsigned_integer()});
     start.lost_log = in.boolean();
+    if (fields == 12) forgotten_version_ = in.unsigned_integer();
     PTWOP_CHECK(in.finish("group", Code::corrupt));
     std::vector<raft::Entry> entries;
     bool damaged = false;
@@ -222,10 +234,10 @@ void Group::restore(const Snapshot& snapshot) {
   save();
 }
 
-void Group::change(const list::PublicKey& id, bool add, uint64_t timeout_ms,
+void Group::change(const list::PublicKey& id, VoterChange how, uint64_t timeout_ms,
                    Done<std::string> done) {
   wake();
-  voters_.change(*raft_, id, add, timeout_ms, std::move(done));
+  voters_.change(*raft_, id, how, timeout_ms, std::move(done));
 }
 
 void Group::send_to_leader() {
@@ -256,9 +268,9 @@ void Group::on_message(const list::PublicKey& from, BytesView message) {
   if (role == access::Role::read && decoded->term > raft_->persistent().term) return;
   if (decoded->kind == Kind::redirect && decoded->leader && *decoded->leader != world_.me.key())
     outgoing_.emplace_back(*decoded->leader, 'r', raft::encode(raft_->follow(*decoded->leader)));
-  voters_.heard(from);
   decoded->from = from;
   decoded->to = world_.me.key();
+  voters_.heard(*decoded);
   const bool quiesces = decoded->quiesce,
              answer = decoded->kind == Kind::append_response && !decoded->refused;
   // Acknowledgements that arrive after the leader has quiesced must not wake the group.
@@ -268,9 +280,7 @@ void Group::on_message(const list::PublicKey& from, BytesView message) {
     wake();
     if (heartbeat || answer) active_ms_ = active;
   }
-  const bool lost_log = raft_->lost_log();
   raft_->receive(std::move(*decoded));
-  if (lost_log) state_machine_.mark_replayed_up_to(raft_->log().last_index());
   if (quiesces && !is_leader() && idle() && raft_->committed() == raft_->log().last_index()) {
     raft_->quiesce();
     quiesced_ = true;
@@ -298,7 +308,7 @@ void Group::resign() {
   const raft::Id* next = nullptr;
   uint64_t furthest = 0;
   for (const auto& [id, peer] : raft_->peers())
-    if (raft_->votes(id) && peer.silent_ticks < 2 && peer.match > furthest) {
+    if (raft_->votes(id) && !peer.lost_log && peer.silent_ticks < 2 && peer.match > furthest) {
       next = &id;
       furthest = peer.match;
     }
@@ -370,7 +380,8 @@ void Group::tick() {
   follow_at_ms_ = now + kResendMs;
   const bool lacks = membership_ && membership_->readable() && !transfer_.receiving() &&
                      state_machine_.number() < raft_->log().base().index;
-  if (lacks && raft_->leader()) outgoing_.emplace_back(*raft_->leader(), 'w', "");
+  if ((lacks || (raft_->diverged() && !transfer_.receiving())) && raft_->leader())
+    outgoing_.emplace_back(*raft_->leader(), 'w', "");
   // Look for the current leader. A leader also does this, less often, to discover a group that was
   // split off by `raft.restore`.
   if (!membership_ || (is_leader() ? now < announce_at_ms_ : raft_->has_leader())) return;

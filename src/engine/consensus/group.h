@@ -36,9 +36,14 @@ class Group : GroupPart {
 
   /// Creates the group of a new channel, with this daemon as the only voter.
   void begin();
-  /// Creates a group whose first leader is `voters.front()`, without an election. Every replica
-  /// must pass the same voters. Set `lost_log` if this daemon may have voted in the group before.
-  void begin_with(const std::vector<list::PublicKey>& voters, bool lost_log);
+  /// Creates this replica of a partition's group. Set `lost_log` if this daemon may have voted in
+  /// the group before. If this process is the group's `creator` and `voters.front()`, it leads the
+  /// first term without an election.
+  void begin_with(const std::vector<list::PublicKey>& voters, bool lost_log, bool creator);
+  /// True if this daemon may have applied the write with this version before it lost its state.
+  bool may_have_forgotten(uint64_t version) const {
+    return raft_->lost_log() || version <= forgotten_version_;
+  }
   Result<void> load();
   /// Prepares for identity rotation. If this daemon is the only voter, stores `next` as the voter,
   /// effective when the store is reopened with that key. Otherwise an admin must add the new key.
@@ -62,7 +67,8 @@ class Group : GroupPart {
     return proposals_;
   }
   /// Adds or removes the voter `id`. See Voters::change.
-  void change(const list::PublicKey& id, bool add, uint64_t timeout_ms, Done<std::string> done);
+  void change(const list::PublicKey& id, VoterChange how, uint64_t timeout_ms,
+              Done<std::string> done);
   /// Copies our control node at `at` (a change of roles or keys) into the Raft log, so that every
   /// replica that applies the entry also sees the change. Calls `done` with the node's position
   /// token, or with outcome_unknown if the entry is not applied in time.
@@ -77,6 +83,7 @@ class Group : GroupPart {
   GroupStatus status() const;
   const std::vector<list::PublicKey>& voters() const { return raft_->members().voters; }
   bool votes(const list::PublicKey& id) const { return raft_->votes(id); }
+  bool is_member(const list::PublicKey& id) const { return raft_->is_member(id); }
   /// True if the group is quiesced and has been idle for a minute, so it can be unloaded.
   bool asleep() const;
   /// Reads the applied position of the group stored under `number`, without loading the group.
@@ -154,6 +161,8 @@ class Group : GroupPart {
   std::optional<raft::Core> raft_;
   uint64_t stored_to_ = 0;  ///< Last log index written to the store.
   GroupClock clock_{core_, home_};
+  /// The last write version when this replica had recovered from a lost log; UINT64_MAX until then.
+  uint64_t forgotten_version_ = 0;
   uint64_t next_tick_ms_ = 0, follow_at_ms_ = 0, announce_at_ms_ = 0;
   /// Deadline for a deferred commit notification or apply, unless an earlier turn does that work.
   uint64_t flush_at_ms_ = UINT64_MAX;

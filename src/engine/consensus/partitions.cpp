@@ -28,6 +28,10 @@ GroupLocation Partitions::home_of(const std::string& name, uint64_t made, uint32
   return {number, number, order, 'P' + Bytes(order.view())};
 }
 
+bool Partitions::lists_me(const types::Placement& placement) const {
+  return std::ranges::find(placement.voters, world_.me.key()) != placement.voters.end();
+}
+
 Result<void> Partitions::load() {
   const Bytes prefix = meta_key('t', core_.number);
   Result<void> damage;
@@ -52,14 +56,14 @@ Result<void> Partitions::load() {
   return damage;
 }
 
-Partitions::Held& Partitions::hold(const std::string& name, const types::Placement& placement,
-                                   bool lost_log) {
+Partitions::Held& Partitions::hold(const std::string& name, const types::Placement& placement) {
   Held& held = held_[name];
   held.home = home_of(name, placement.made, world_.take_number());
   held.made = placement.made;
   held.used_ms = world_.now_ms();
   held.group = std::make_unique<Group>(core_, held.home);
-  held.group->begin_with(placement.voters, lost_log);
+  held.group->begin_with(placement.voters, main_.may_have_forgotten(placement.made),
+                         creating_.erase(name) > 0 && placement.version == placement.made);
   names_[held.home.order] = name;
   awake_.insert(name);
   save(name, held);
@@ -118,7 +122,7 @@ Result<Group*> Partitions::find(const std::string& name) {
   if (held == held_.end()) {
     PTWOP_TRY(const auto placement, types::placement(main_.state_now(), name));
     if (!placement) return nullptr;
-    hold(name, *placement, true);
+    hold(name, *placement);
     held = held_.find(name);
   }
   held->second.used_ms = world_.now_ms();
@@ -187,7 +191,8 @@ bool Partitions::continue_move(Group& group, const types::Placement::Move& move)
   const bool there = group.votes(move.to);
   if (there && !group.votes(move.from)) return false;
   const bool goes = main_.votes(move.to) && core_.reaches(move.to);
-  group.change(there && goes ? move.from : move.to, goes && !there, kMoveStepMs,
+  group.change(there && goes ? move.from : move.to,
+               goes && !there ? VoterChange::add : VoterChange::remove, kMoveStepMs,
                [](const Result<std::string>&) {});
   return goes;
 }
@@ -215,27 +220,22 @@ Result<std::vector<PartitionStatus>> Partitions::status(const std::string& after
 
 void Partitions::follow(const StateMachine::PlacementChanges& placed) {
   if (placed.any || !placed.names.empty()) unknown_.clear();
-  std::map<std::string, bool> names = placed.names;
+  std::set<std::string> names = placed.names;
   if (placed.any) {  // after a snapshot, any placement may have changed
-    for (const auto& [name, held] : held_) names.emplace(name, true);
+    for (const auto& [name, held] : held_) names.insert(name);
     const auto read = types::each_placement(
         main_.state_now(), "", [&](std::string_view name, const types::Placement& placement) {
-          if (std::ranges::find(placement.voters, world_.me.key()) != placement.voters.end())
-            names.emplace(name, true);
+          if (lists_me(placement)) names.emplace(name);
           return true;
         });
     if (!read) return core_.break_turn(read.error());
   }
-  for (const auto& [name, lost_log] : names) {
+  for (const std::string& name : names) {
     const auto placement = types::placement(main_.state_now(), name);
     if (!placement) return core_.break_turn(placement.error());
     const auto held = held_.find(name);
     if (held != held_.end() && (!*placement || (*placement)->made != held->second.made)) drop(name);
-    if (*placement && !held_.contains(name) &&
-        std::ranges::find((*placement)->voters, world_.me.key()) != (*placement)->voters.end())
-      // If the placement changed since creation, the group has already run, so this replica must
-      // catch up before it votes.
-      hold(name, **placement, lost_log || (*placement)->version != (*placement)->made);
+    if (*placement && !held_.contains(name) && lists_me(**placement)) hold(name, **placement);
     const auto now_held = held_.find(name);
     if (now_held == held_.end()) continue;
     now_held->second.reported_voters.clear();  // makes maintain() run again
@@ -263,7 +263,8 @@ void Partitions::drop_unused() {
     if (!placement) return core_.break_turn(placement.error());
     const auto group = wake(held);
     if (!group) return core_.break_turn(group.error());
-    if (*placement && !(*group)->votes(world_.me.key())) unused.push_back(name);
+    if (*placement && !lists_me(**placement) && !(*group)->votes(world_.me.key()))
+      unused.push_back(name);
   }
   for (const std::string& name : unused) drop(name);
 }
@@ -274,7 +275,7 @@ void Partitions::on_unknown_group(const list::ListId& order) {
   if (!unknown_.insert(order).second) return;
   const auto found = find_by_log_id(order);
   if (!found) return core_.break_turn(found.error());
-  if (*found && !held_.contains((*found)->first)) hold((*found)->first, (*found)->second, true);
+  if (*found && !held_.contains((*found)->first)) hold((*found)->first, (*found)->second);
 }
 
 Result<std::optional<std::pair<std::string, types::Placement>>> Partitions::find_by_log_id(

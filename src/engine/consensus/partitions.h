@@ -21,6 +21,12 @@ class Partitions : ChannelPart {
   Result<void> load();
   /// Calls `use` for every locally stored partition, loading it if necessary.
   void each(const std::function<void(Group&)>& use);
+  /// Returns the names of the locally stored partitions.
+  std::vector<std::string> names() const {
+    std::vector<std::string> out;
+    for (const auto& [name, held] : held_) out.push_back(name);
+    return out;
+  }
   /// Calls `use` for every loaded partition.
   void each_awake(const std::function<void(Group&)>& use) {
     for (const std::string& name : awake_) use(*held_.at(name).group);
@@ -52,7 +58,8 @@ class Partitions : ChannelPart {
   /// Returns the partition's voters as recorded in the main group; empty if it does not exist.
   Result<std::vector<list::PublicKey>> voters_of(const std::string& name) const;
   /// Returns the main-group operation that creates the partition.
-  Bytes begin_op(const std::string& name) const {
+  Bytes begin_op(const std::string& name) {
+    creating_.insert(name);
     return types::placement_op(name, {.voters = best_voters()});
   }
   /// Returns the main-group operation that deletes the partition; empty if it does not exist.
@@ -95,7 +102,8 @@ class Partitions : ChannelPart {
   using Item = std::map<std::string, Held>::value_type;
 
   GroupLocation home_of(const std::string& name, uint64_t made, uint32_t number) const;
-  Held& hold(const std::string& name, const types::Placement& placement, bool lost_log);
+  bool lists_me(const types::Placement& placement) const;
+  Held& hold(const std::string& name, const types::Placement& placement);
   static std::set<uint32_t> numbers_of(const Held& held);
   void save(const std::string& name, Held& held);
   Result<Group*> wake(Held& held);
@@ -113,6 +121,9 @@ class Partitions : ChannelPart {
   std::map<std::string, Held> held_;
   std::map<list::ListId, std::string> names_;
   std::set<std::string> awake_;  ///< Names of the loaded partitions.
+  /// Partitions whose creation this process has proposed. A daemon that starts from an old copy of
+  /// its folder sees its own proposals again, and must not lead their first term a second time.
+  std::set<std::string> creating_;
   /// Log ids from peers that were already looked up since the last placement change.
   std::set<list::ListId> unknown_;
   uint64_t maintain_at_ms_ = 0;

@@ -113,7 +113,8 @@ class Proposals : GroupPart {
   bool may_still_commit(const Request& pending) const;
 
   uint64_t last_time_ = 0;  ///< Timestamp of the latest local node.
-  uint64_t last_read_id_ = 0;
+  /// Starts at random, so that a late response to an earlier process does not match a new read.
+  uint64_t last_read_id_ = read_be64(world_.ports.entropy.bytes(8)) / 2;
   std::vector<Request> unbatched_;     ///< Not batched yet.
   std::vector<Request> lock_waiters_;  ///< Lock requests waiting for a held lock.
   std::deque<Node> nodes_;

@@ -82,7 +82,7 @@ bool StateMachine::apply_node(const raft::Entry& entry, const list::Node& node,
         !roles.empty() && node.list.writer != world_.me.key())
       roles_.emplace_back(roles);
     if (const std::string_view placed = types::placement_in(op); !placed.empty())
-      placed_.names[std::string(placed)] = entry.at.index <= replayed_to_;
+      placed_.names.emplace(placed);
     if (core_.places_watched) {
       std::vector<types::Touched> touched;
       type().add_touched({}, op, touched);

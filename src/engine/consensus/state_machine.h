@@ -1,7 +1,7 @@
 // Applies a Raft group's committed entries to its state (group.h). The result is the same on every
 // replica that has the read key.
 #pragma once
-#include <map>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -40,15 +40,12 @@ class StateMachine : GroupPart {
 
   /// The partitions whose placement changed in this turn.
   struct PlacementChanges {
-    /// Maps each name to true if the change was replayed after this replica lost its log.
-    std::map<std::string, bool> names;
+    std::set<std::string> names;
     bool any = false;  ///< Partitions not in `names` may have changed too.
   };
   PlacementChanges take_placement_changes() { return std::exchange(placed_, {}); }
   /// Returns and clears other members' control nodes (role and key changes) applied in this turn.
   std::vector<Bytes> take_roles() { return std::exchange(roles_, {}); }
-  /// Records that entries up to `index` were received again after this replica lost its log.
-  void mark_replayed_up_to(uint64_t index) { replayed_to_ = index; }
 
  private:
   bool apply_node(const raft::Entry& entry, const list::Node& node, const std::vector<Bytes>& ops,
@@ -57,7 +54,6 @@ class StateMachine : GroupPart {
 
   list::Position at_;
   uint64_t next_expiry_ms_ = 0;
-  uint64_t replayed_to_ = 0;
   std::vector<Bytes> roles_;
   PlacementChanges placed_;
 };

@@ -1,7 +1,10 @@
 #include "engine/consensus/voters.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 
+#include "access/identity.h"
 #include "ipld/dag_cbor.h"
 
 namespace ptwop::engine {
@@ -9,40 +12,90 @@ namespace {
 
 /// Retry interval. The leader ignores a change while another one is in progress.
 constexpr uint64_t kChangeRetryMs = 100;
+/// How long a removal waits for the remaining voters to respond.
+constexpr uint64_t kPollMs = 3'000;
 constexpr uint64_t kLostMs = 86'400'000;
 constexpr unsigned kSilentTicks = 50;
 
 bool is_leader(const raft::Core& core) { return core.role() == raft::Core::Role::leader; }
 
+Error change_unknown() {
+  return fail(Code::outcome_unknown, "the change may still be committed; check raft.status");
+}
+
 }  // namespace
 
 Voters::~Voters() {
   for (Change& change : changes_)
-    turn_.reply<std::string>(std::move(change.done), no_majority("nothing was changed", ""));
+    turn_.reply<std::string>(std::move(change.done), change.sent
+                                                         ? change_unknown()
+                                                         : no_majority("nothing was changed", ""));
 }
 
-void Voters::change(raft::Core& core, const list::PublicKey& id, bool add, uint64_t timeout_ms,
-                    Done<std::string> done) {
+void Voters::change(raft::Core& core, const list::PublicKey& id, VoterChange how,
+                    uint64_t timeout_ms, Done<std::string> done) {
+  const bool add = how == VoterChange::add;
   const bool alone = core.members().voters == std::vector{id};
   if (!add && alone)
     return turn_.reply<std::string>(
         std::move(done), fail(Code::invalid_params,
                               "cannot remove the last voter; add another with raft.add first"));
-  changes_.push_back(
-      {.id = id, .add = add, .until_ms = world_.now_ms() + timeout_ms, .done = std::move(done)});
+  Change& change = changes_.emplace_back(Change{
+      .id = id, .how = how, .until_ms = world_.now_ms() + timeout_ms, .done = std::move(done)});
+  if (!core.lost_log()) change.running.insert(world_.me.key());
+}
+
+void Voters::heard(const raft::Message& message) {
+  using Kind = raft::Message::Kind;
+  core_.heard[message.from] = world_.wall_ms();
+  const bool can_vote = message.kind == Kind::append ||
+                        (!message.lost_log &&
+                         (message.kind == Kind::redirect || message.kind == Kind::append_response));
+  if (can_vote)
+    for (Change& change : changes_) change.running.insert(message.from);
+}
+
+/// False for an unforced removal after which the voters known to be running are no majority.
+bool Voters::keeps_quorum(const raft::Core& core, const Change& change) {
+  if (change.how != VoterChange::remove || !core.votes(change.id)) return true;
+  const std::vector<raft::Id>& voters = core.members().voters;
+  const auto running = std::ranges::count_if(
+      voters, [&](const raft::Id& id) { return id != change.id && change.running.contains(id); });
+  return running > (std::ssize(voters) - 1) / 2;
+}
+
+Error Voters::quorum_at_risk(const raft::Core& core, const Change& change) const {
+  std::vector<std::string> missing;
+  for (const raft::Id& id : core.members().voters)
+    if (id != change.id && !change.running.contains(id)) missing.push_back(access::did_from(id));
+  return fail(Code::invalid_params,
+              fmt::format("the remaining voters would have no quorum, so the voter was not "
+                          "removed; first start or remove those that are down or still catching "
+                          "up ({}){}",
+                          fmt::join(missing, ", "),
+                          home_.address.empty() ? ", or use raft.remove with force=true" : ""));
 }
 
 void Voters::send_to_leader(raft::Core& core, uint64_t group_ms, Outgoing& out) {
   const uint64_t now = world_.now_ms();
-  if (!core.leader()) return;
   for (Change& change : changes_) {
-    if (change.sent_ms && now < change.sent_ms + kChangeRetryMs) continue;
-    change.sent_ms = now;
+    if (!core.leader()) change.polled_ms = 0;
+    if (!core.leader() || now < change.retry_at_ms) continue;
+    change.retry_at_ms = now + kChangeRetryMs;
+    if (!keeps_quorum(core, change)) {  // every replica responds to `follow`
+      if (change.polled_ms == 0) change.polled_ms = now;
+      for (const raft::Id& id : core.members().voters)
+        if (id != world_.me.key() && !change.running.contains(id))
+          out.emplace_back(id, 'r', raft::encode(core.follow(id)));
+      continue;
+    }
+    change.sent = true;
+    const bool add = change.how == VoterChange::add;
     if (is_leader(core)) {
-      propose_change(core, group_ms, world_.me.key(), change.id, change.add);
+      propose_change(core, group_ms, world_.me.key(), change.id, add);
     } else {
       ipld::CborWriter message;
-      message.array(2).boolean(change.add).bytes(change.id.view());
+      message.array(2).boolean(add).bytes(change.id.view());
       out.emplace_back(*core.leader(), 'm', message.take());
     }
   }
@@ -63,10 +116,10 @@ void Voters::propose_change(raft::Core& core, uint64_t group_ms, const list::Pub
   // Any writer may change a partition's voters. Only admins may change the main group's.
   const bool may =
       home_.address.empty() ? membership_->is_admin(from) : membership_->may_write(from);
-  if (!may) return world_.refuse("no_role");
+  if (!may && (add || id != from)) return world_.refuse("no_role");
   if (!add) return remove_member(core, group_ms, id);
   raft::Members next = core.members();
-  if (core.votes(id) || std::ranges::binary_search(next.learners, id)) return;
+  if (core.is_member(id)) return;
   if (next.voters.size() + next.learners.size() >= raft::kMembersMax) return;
   next.learners.insert(std::ranges::upper_bound(next.learners, id), id);
   (void)core.change(std::move(next), group_ms);
@@ -86,7 +139,7 @@ void Voters::maintain(raft::Core& core, uint64_t group_ms) {
     if (role == access::Role::none || role == access::Role::read) remove_member(core, group_ms, id);
     const auto peer = core.peers().find(id);
     if (!membership_->readable() && access::reads(role) && peer != core.peers().end() &&
-        peer->second.match == core.log().last_index())
+        peer->second.counted == core.log().last_index())
       return core.transfer_leadership(id);
   }
 }
@@ -114,19 +167,30 @@ void Voters::replace_lost(raft::Core& core, uint64_t group_ms,
   (void)core.change(std::move(next), group_ms);
 }
 
+/// A daemon that removes itself waits until another one leads. Until then it may be the only one
+/// that knows of the commit, and stopping it would leave the others waiting for its vote.
+bool Voters::took_effect(const raft::Core& core, const Change& change) const {
+  if (core.members().voters.empty()) return false;  // this replica knows nothing yet
+  if (core.is_member(change.id)) return change.how == VoterChange::add;
+  if (change.how == VoterChange::add) return false;
+  return change.id != world_.me.key() || !change.sent || (core.leader() && !is_leader(core));
+}
+
 void Voters::complete(const raft::Core& core, const list::At& applied,
                       const std::function<std::string()>& why) {
-  const raft::Members& members = core.members();
-  for (Change& change : changes_)
-    if ((core.votes(change.id) || std::ranges::binary_search(members.learners, change.id)) ==
-        change.add)
-      turn_.reply<std::string>(std::exchange(change.done, nullptr), applied.token());
-    else if (world_.now_ms() >= change.until_ms)
-      turn_.reply<std::string>(
-          std::exchange(change.done, nullptr),
-          change.sent_ms
-              ? fail(Code::outcome_unknown, "the change may still be committed; check raft.status")
-              : no_majority("nothing was changed", why()));
+  const uint64_t now = world_.now_ms();
+  for (Change& change : changes_) {
+    const auto reply = [&](Result<std::string> result) {
+      turn_.reply<std::string>(std::exchange(change.done, nullptr), std::move(result));
+    };
+    if (took_effect(core, change))
+      reply(applied.token());
+    else if (!change.sent && change.polled_ms != 0 && !keeps_quorum(core, change) &&
+             now >= std::min(change.polled_ms + kPollMs, change.until_ms))
+      reply(quorum_at_risk(core, change));
+    else if (now >= change.until_ms)
+      reply(change.sent ? change_unknown() : no_majority("nothing was changed", why()));
+  }
   std::erase_if(changes_, [](const Change& change) { return !change.done; });
 }
 

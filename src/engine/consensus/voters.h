@@ -2,7 +2,7 @@
 // voter maintenance.
 #pragma once
 #include <functional>
-#include <map>
+#include <set>
 #include <vector>
 
 #include "engine/consensus/proposals.h"
@@ -18,15 +18,15 @@ class Voters : GroupPart {
   bool idle() const { return changes_.empty(); }
 
   /// Queues a request to add `id` (as a learner first) or remove it. Calls `done` with a position
-  /// token once the change is committed. Errors: invalid_params (`id` is the last voter),
+  /// token once the change is committed. Errors: invalid_params (no quorum would remain),
   /// no_majority, outcome_unknown.
-  void change(raft::Core& core, const list::PublicKey& id, bool add, uint64_t timeout_ms,
+  void change(raft::Core& core, const list::PublicKey& id, VoterChange how, uint64_t timeout_ms,
               Done<std::string> done);
   /// Sends pending changes to the leader, or proposes them if this replica leads. Retries
   /// periodically.
   void send_to_leader(raft::Core& core, uint64_t group_ms, Outgoing& out);
   /// Handles another replica's change request. The sender must be an admin or, for a partition's
-  /// group, a writer.
+  /// group, a writer. Any member may remove itself.
   void on_message(raft::Core& core, uint64_t group_ms, const list::PublicKey& from,
                   BytesView message);
   /// Completes the changes that took effect and fails those that timed out. `why` returns the
@@ -41,16 +41,25 @@ class Voters : GroupPart {
   void replace_lost(raft::Core& core, uint64_t group_ms,
                     const std::function<std::vector<list::PublicKey>()>& by);
 
-  void heard(const list::PublicKey& id) { core_.heard[id] = world_.wall_ms(); }
+  /// Call for every Raft message that arrives.
+  void heard(const raft::Message& message);
 
  private:
   struct Change {
     list::PublicKey id;
-    bool add = false;
-    uint64_t sent_ms = 0, until_ms = 0;
+    VoterChange how = VoterChange::add;
+    uint64_t retry_at_ms = 0, until_ms = 0;
+    /// When the other voters were first polled, for VoterChange::remove. 0 without a leader.
+    uint64_t polled_ms = 0;
+    /// The replicas that have responded since the request and can vote.
+    std::set<list::PublicKey> running;
+    bool sent = false;  ///< The leader may have received it.
     Done<std::string> done;
   };
 
+  static bool keeps_quorum(const raft::Core& core, const Change& change);
+  Error quorum_at_risk(const raft::Core& core, const Change& change) const;
+  bool took_effect(const raft::Core& core, const Change& change) const;
   void propose_change(raft::Core& core, uint64_t group_ms, const list::PublicKey& from,
                       const list::PublicKey& id, bool add);
   static void remove_member(raft::Core& core, uint64_t group_ms, const list::PublicKey& id);

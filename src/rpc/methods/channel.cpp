@@ -270,11 +270,20 @@ Result<void> channel_info(Request& request) {
 }
 
 Result<void> channel_leave(Request& request) {
+  constexpr uint64_t kStopVotingMs = 10'000;
   return with_channel(
-      request, [](engine::Engine& engine, const std::string& channel, const Later& later) {
-        engine.leave(channel, later.done<uint64_t>([](json::Writer& w, uint64_t only_here) {
-          w.key("left").boolean(true).key("only_here").number(only_here);
-        }));
+      request, [only_if_safe = request.boolean(1)](engine::Engine& engine,
+                                                   const std::string& channel, const Later& later) {
+        engine.stop_voting(channel, kStopVotingMs, [=, &engine](const Result<std::string>& risk) {
+          const auto done = later.done<uint64_t>([risk](json::Writer& w, uint64_t only_here) {
+            w.key("left").boolean(true).key("only_here").number(only_here);
+            if (!risk->empty()) w.key("warning").string(*risk);
+          });
+          if (!risk) return done(risk.error());
+          if (only_if_safe && !risk->empty())
+            return done(fail(Code::no_majority, "The channel was not left. " + *risk));
+          engine.leave(channel, done);
+        });
       });
 }
 

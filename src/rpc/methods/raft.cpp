@@ -225,14 +225,14 @@ void read_linearizable(Request& request, const engine::ChannelRef& channel, uint
   });
 }
 
-Result<void> set_voter(Request& request, bool votes) {
+Result<void> set_voter(Request& request, engine::VoterChange how) {
   PTWOP_CHECK(check_channel(request.text(kChannelParam)));
   request.backend.submit(
-      [channel = std::string(request.text(kChannelParam)), id = std::string(request.text(1)), votes,
+      [channel = std::string(request.text(kChannelParam)), id = std::string(request.text(1)), how,
        timeout_ms = wait_of(request, 2),
        done = request.later().done<std::string>([](json::Writer& w, const std::string& at) {
          w.key("at").string(at);
-       })](engine::Engine& engine) { engine.set_voter(channel, id, votes, timeout_ms, done); });
+       })](engine::Engine& engine) { engine.set_voter(channel, id, how, timeout_ms, done); });
   return {};
 }
 
@@ -411,8 +411,11 @@ Result<void> raft_status(Request& request) {
   return {};
 }
 
-Result<void> raft_add(Request& request) { return set_voter(request, true); }
-Result<void> raft_remove(Request& request) { return set_voter(request, false); }
+Result<void> raft_add(Request& request) { return set_voter(request, engine::VoterChange::add); }
+Result<void> raft_remove(Request& request) {
+  return set_voter(request, request.boolean(3) ? engine::VoterChange::force_remove
+                                               : engine::VoterChange::remove);
+}
 
 Result<void> raft_aside(Request& request) {
   const engine::ChannelRef channel = request.backend.directory->find(request.text(kChannelParam));

@@ -66,7 +66,7 @@ class Move {
     PTWOP_TRY(voters_, ask<std::vector<std::string>>([this](engine::Engine& engine, auto done) {
                 engine.begin_partition(of_, voters_, left_ms(), done);
               }));
-    for (const std::string& voter : voters_) PTWOP_CHECK(set(voter, true));
+    for (const std::string& voter : voters_) PTWOP_CHECK(set(voter, engine::VoterChange::add));
     PTWOP_CHECK(wait([this](const engine::GroupStatus& now) {
       return std::ranges::all_of(voters_, [&](const std::string& voter) {
         return std::ranges::any_of(now.voters, [&](const auto& one) {
@@ -76,7 +76,8 @@ class Move {
     }));
     PTWOP_TRY(const engine::GroupStatus now, status());
     for (const std::string& voter : ids_of(now))
-      if (std::ranges::find(voters_, voter) == voters_.end()) PTWOP_CHECK(set(voter, false));
+      if (std::ranges::find(voters_, voter) == voters_.end())
+        PTWOP_CHECK(set(voter, engine::VoterChange::remove));
     return ask<std::string>(
         [this](engine::Engine& engine, auto done) { engine.read_barrier(of_, left_ms(), done); });
   }
@@ -91,9 +92,9 @@ class Move {
     return ask<engine::GroupStatus>(
         [this](engine::Engine& engine, auto done) { engine.group_status(of_, done); });
   }
-  Result<void> set(const std::string& voter, bool votes) const {
+  Result<void> set(const std::string& voter, engine::VoterChange how) const {
     PTWOP_CHECK(ask<std::string>([&](engine::Engine& engine, auto done) {
-      engine.set_voter(of_, voter, votes, left_ms(), done);
+      engine.set_voter(of_, voter, how, left_ms(), done);
     }));
     return {};
   }

@@ -21,7 +21,8 @@ struct Expiring : test::Network {
       run_ms(500);
     }
     for (size_t i = 1; i < count; ++i) {
-      at(0)->set_voter("c", at(i).did(), true, 30'000, [](const auto& r) { CHECK(r.ok()); });
+      at(0)->set_voter("c", at(i).did(), engine::VoterChange::add, 30'000,
+                       [](const auto& r) { CHECK(r.ok()); });
       at(0)->turn();
       run_ms(8'000);
     }

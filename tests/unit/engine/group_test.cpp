@@ -28,7 +28,9 @@ struct Deciders : Network {
 
   void vote(size_t admin, size_t who, bool votes) {
     bool done = false;
-    at(admin)->set_voter("c", at(who).did(), votes, 30'000, [&](const auto& r) { done = r.ok(); });
+    at(admin)->set_voter("c", at(who).did(),
+                         votes ? engine::VoterChange::add : engine::VoterChange::remove, 30'000,
+                         [&](const auto& r) { done = r.ok(); });
     at(admin)->turn();
     run_until(30'000, [&] { return done; });
     REQUIRE(done);

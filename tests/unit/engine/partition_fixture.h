@@ -24,7 +24,8 @@ struct Places : Network {
     }
     for (size_t i = 1; i < voters; ++i) {
       bool done = false;
-      at(0)->set_voter("c", at(i).did(), true, 30'000, [&](const auto& r) { done = r.ok(); });
+      at(0)->set_voter("c", at(i).did(), engine::VoterChange::add, 30'000,
+                       [&](const auto& r) { done = r.ok(); });
       at(0)->turn();
       REQUIRE(run_until(30'000, [&] { return done; }));
       run_ms(8'000);

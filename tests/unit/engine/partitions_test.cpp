@@ -135,7 +135,8 @@ TEST_CASE("a replica that is behind gives a new partition the channel's current 
   test::Places net(4, 1, 32);
   net.at(3).set_online(false);
   for (size_t i = 1; i < 3; ++i) {
-    net.at(0)->set_voter("c", net.at(i).did(), true, 30'000, [](const auto& r) { CHECK(r.ok()); });
+    net.at(0)->set_voter("c", net.at(i).did(), engine::VoterChange::add, 30'000,
+                         [](const auto& r) { CHECK(r.ok()); });
     net.at(0)->turn();
     net.run_ms(8'000);
   }

@@ -22,7 +22,9 @@ struct Uneven : Places {
   }
   void set_voter(size_t who, bool votes) {
     bool done = false;
-    at(0)->set_voter("c", at(who).did(), votes, 30'000, [&](const auto& r) { done = r.ok(); });
+    at(0)->set_voter("c", at(who).did(),
+                     votes ? engine::VoterChange::add : engine::VoterChange::remove, 30'000,
+                     [&](const auto& r) { done = r.ok(); });
     at(0)->turn();
     REQUIRE(run_until(30'000, [&] { return done; }));
   }

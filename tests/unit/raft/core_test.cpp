@@ -57,6 +57,20 @@ struct Group {
       take(to);
     }
   }
+  /// Lets `leader` send `count` heartbeats.
+  void rounds(size_t leader, int count, const std::vector<size_t>& deaf = {}) {
+    for (int round = 0; round < count; ++round) {
+      at(leader).tick();
+      settle(deaf);
+    }
+  }
+  /// Starts a replica again with another log, and without its term and vote.
+  void restart(size_t number, Log log, uint64_t applied_index, bool lost_log) {
+    Config config{id(number), {},      at(number).members(), applied_index, std::move(log),
+                  number,     lost_log};
+    std::destroy_at(&at(number));
+    std::construct_at(&at(number), std::move(config));
+  }
   std::deque<Core> cores;
   std::vector<std::vector<Bytes>> applied;
   std::vector<std::pair<uint64_t, uint64_t>> reads;
@@ -352,8 +366,64 @@ TEST_CASE("an older copy elects nobody before it has what it acknowledged") {
     group.at(1).tick();
     group.settle({3});
   }
-  CHECK(group.at(2).log().last_index() == 4);
+  CHECK(group.at(2).committed() == 4);
+  CHECK(group.at(2).log().last_index() == 5);  // the entry for its recovery
+  CHECK(group.at(2).lost_log());               // 1 alone is no quorum
+  group.rounds(1, 4);
   CHECK_FALSE(group.at(2).lost_log());
+}
+
+TEST_CASE("a deposed leader cannot use a wiped voter as its quorum") {
+  Group group(3);
+  group.at(1).campaign();
+  group.settle();
+  tick(group.at(3), Core::kElectionTicks);
+  group.at(3).take();
+  group.at(2).campaign();
+  group.settle({1});
+  REQUIRE(group.at(2).propose("acknowledged", 0));
+  group.settle({1});
+  group.restart(3, Log(), 0, true);
+  REQUIRE(group.at(1).propose("conflicting", 0));
+  group.rounds(1, 5, {2});
+  CHECK(group.at(1).committed() == 1);
+  CHECK(group.at(3).lost_log());
+}
+
+TEST_CASE("a leader repairs a follower that starts from an old image") {
+  Group group(3);
+  group.at(1).campaign();
+  group.settle();
+  const Log old = group.at(2).log();
+  for (int i = 0; i < 3; ++i) group.at(1).propose("x", 0);
+  group.settle();
+  group.restart(2, old, 1, false);
+  group.rounds(1, 1);
+  CHECK(group.at(2).committed() == 4);
+}
+
+TEST_CASE("a replica whose committed entries were lost by the others asks for a snapshot") {
+  for (const int new_entries : {0, 5}) {  // the new log is shorter than the old one, or longer
+    Group group(3);
+    group.at(1).campaign();
+    group.settle();
+    const Log old = group.at(2).log();
+    for (int i = 0; i < 3; ++i) group.at(1).propose("lost", 0);
+    group.settle({3});
+    group.restart(2, old, 1, false);
+    group.at(3).campaign();
+    group.settle({1});
+    REQUIRE(group.at(3).role() == Core::Role::leader);
+    for (int i = 0; i < new_entries; ++i) group.at(3).propose("new", 0);
+    group.settle({1});
+    group.rounds(3, 3);
+    REQUIRE(group.at(1).diverged());
+    group.at(1).restore(group.at(3).log().last(), 0, group.at(3).members());
+    group.at(3).propose("next", 0);
+    group.rounds(3, 2);
+    CHECK_FALSE(group.at(1).diverged());
+    CHECK(group.applied[0].back() == "next");
+  }
 }
 
 TEST_CASE("who follows cannot take all terms from the others") {
