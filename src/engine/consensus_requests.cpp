@@ -45,6 +45,10 @@ Result<RaftChannel*> Engine::Impl::raft_channel(const std::string& name, const t
     touch(*raft);
     return raft;
   }
+  // The manifest arrived in this turn. The channel gets its group when the turn ends.
+  if (const types::Type* found = types::find_type(its);
+      found && !found->is_crdt() && (!type || type == found))
+    return no_manifest();
   return fail(Code::wrong_type, fmt::format("the channel is of type {}, not {}", its,
                                             type ? type->name() : "raft or sql"));
 }
