@@ -1,9 +1,10 @@
 """Clients of a `raft` channel see what one machine would answer, whichever daemon falls meanwhile.
 
 Threads on three daemons beside three Kubo nodes read, write and lock at random, while one daemon after the other, often the
-leader, is killed with kill -9 or stopped for a while. Each answer goes into a history, for which tests/support/linearizable
-looks for an order that explains all of it. PTWOP_KILLS and PTWOP_SEED choose how often and with which chance; a history that
-has no order is kept, and its path printed.
+leader, is killed with kill -9 or stopped for a while. In between, voters leave and rejoin, lose their folder, start from an old
+image or a backup, and are removed and added (tests/support/mishaps.py). Each answer goes into a history, for which
+tests/support/linearizable looks for an order that explains all of it. PTWOP_KILLS and PTWOP_SEED choose how often and with which
+chance; a history that has no order is kept, and its path printed.
 """
 
 import collections
@@ -20,18 +21,19 @@ import unittest
 
 from daemon import RpcError, wait_until
 from go_program import go_program
+from mishaps import NOT_JOINED
 from voters import ThreeCase, begin, leader_of
 
 KILLS = int(os.environ.get("PTWOP_KILLS", 40))
 SEED = int(os.environ.get("PTWOP_SEED", random.SystemRandom().randrange(1 << 32)))
-TIME_LIMIT_S = 600
+TIME_LIMIT_S = 900
 KILLS_A_HISTORY = 8  # then another channel begins, and another history
 CLIENTS = 12
 KEYS = ("a", "b", "c", "d")
 LOCKS = ("l", "m")
 LOST_S = 30  # a connection that says nothing for so long
 
-NOT_DONE = {601, -32002, -32004}  # no majority; starting, overloaded
+NOT_DONE = {601, -32002, -32004} | NOT_JOINED  # no majority; starting, overloaded
 UNKNOWN = 602
 NOT_HOLDER = 605
 MEANT = {102, 603, 604, NOT_HOLDER}  # answers like any other

@@ -1,7 +1,10 @@
 """Transactions on a `sql` channel happen once, whole, and one after the other, whichever daemon falls meanwhile.
 
 Threads on three daemons beside three Kubo nodes move money between accounts and append to lists, while one daemon after the
-other is killed with kill -9 or stopped for a while. Each transaction writes its name into a table, so the database itself says
+other is killed with kill -9 or stopped for a while. In between, voters leave and rejoin, lose their folder, start from an old
+image or a backup, and are removed and added (tests/support/mishaps.py).
+
+Each transaction writes its name into a table, so the database itself says
 in which order they came. At the end a model goes through them in that order: each answer has to be what it says, each
 transaction has to stand between those that ended before it began and those that began after its end, and what was answered as
 not written may not be there. PTWOP_KILLS and PTWOP_SEED choose how often and with which chance.
@@ -16,11 +19,12 @@ import time
 import unittest
 
 from daemon import RpcError
+from mishaps import NOT_JOINED
 from voters import ThreeCase
 
 KILLS = int(os.environ.get("PTWOP_KILLS", 40))
 SEED = int(os.environ.get("PTWOP_SEED", random.SystemRandom().randrange(1 << 32)))
-TIME_LIMIT_S = 600
+TIME_LIMIT_S = 900
 CLIENTS = 9
 KINDS = {"move": 50, "append": 25, "look": 24, "ballast": 1}
 ACCOUNTS, LISTS = "abcd", "lm"
@@ -28,7 +32,7 @@ MONEY = 100
 BALLAST_BYTES = 1000  # a row's; a large transaction goes into the order in parts
 LOST_S = 30  # a connection that says nothing for so long
 
-NOT_DONE = {601, -32001, -32002, -32004}  # no majority, too late; starting, overloaded
+NOT_DONE = {601, -32001, -32002, -32004} | NOT_JOINED  # no majority, too late; starting, overloaded
 UNKNOWN = 602
 NO_TX, OTHERS_WROTE, REFUSED = 102, 603, -32602
 
@@ -193,6 +197,8 @@ class Client:
             self.connections.pop(daemon).close()
             return UNKNOWN, None
         except RpcError as error:
+            if params.get("stale") and "no such table" in error.message:  # the replica is empty again
+                return error.code, None
             if error.code not in NOT_DONE | {UNKNOWN, NO_TX, OTHERS_WROTE} and "CHECK constraint" not in error.message:
                 raise AssertionError(f"{method} {params}: {error}") from error
             return error.code, None
@@ -295,7 +301,7 @@ class Sql(ThreeCase):
         clients = [Client(number, rng.random(), daemons, where) for number in range(CLIENTS)]
 
         started = time.monotonic()
-        fallen, outcomes = self.work(clients, rng, daemons, self.channel, KILLS)
+        fallen, outcomes = self.work(clients, rng, daemons, self.channel, KILLS, "vault" if SEED % 2 else None)
         history = [operation for client in clients for operation in client.history]
         print(f"  {len(history)} operations in {time.monotonic() - started:.1f} s; {fallen}; {dict(sorted(outcomes.items()))}", flush=True)
 

@@ -10,8 +10,9 @@ from fixtures import identity
 KINDS = ("leave and rejoin", "wiped folder", "old image", "restore from backup", "voter removal")
 ANSWERS = 30  # between two steps, so that a copy or a stopped voter falls behind
 ELECTION_MS = 2500  # enough for two voters to elect a leader, if they wrongly can
-# What a daemon responds while it lacks the channel or its keys: no_channel, no_manifest, no_write_role, no_read_key.
-NOT_JOINED = {101, 301, 402, 401}
+# What a daemon responds while it lacks the channel or its keys: no_channel, no_manifest, no_write_role, no_read_key,
+# and shutting_down after an identity import.
+NOT_JOINED = {-32000, 101, 301, 402, 401}
 
 
 def wipe(daemon):
@@ -63,13 +64,17 @@ class Mishaps:
 
     def votes(self, victim):
         """Whether the victim counts towards the quorum: reads succeed while another voter is paused."""
+        self.progress()
         if not self.reads(victim):
             return False
-        leader = victim.call("raft.status", channel=self.channel)["leader"]
-        paused = next(one for one in self.daemons if one is not victim and self.ids[one] != leader)
+        status = victim.call("raft.status", channel=self.channel)
+        if any(voter["state"] == "catching up" for voter in status["voters"]):
+            return False
+        paused = next(one for one in self.daemons if one is not victim and self.ids[one] != status["leader"])
+        timeout_ms = 5000 if self.partition else 1000  # the paused one may lead the partition
         paused.process.send_signal(signal.SIGSTOP)
         try:
-            return self.reads(victim) and self.reads(victim)  # the first may count a response that was on its way
+            return all(self.reads(victim, timeout_ms) for _ in range(2))  # the first may count a response that was on its way
         finally:
             paused.process.send_signal(signal.SIGCONT)
 

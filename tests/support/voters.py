@@ -5,10 +5,12 @@ import signal
 
 import fixtures
 import kubo_nodes
+import mishaps
 from daemon import PATIENCE_S, wait_until
 from fixtures import identity
 
 ANSWERS_A_FALL = 250
+FALLS_PER_MISHAP_ROUND = 8  # each round has one mishap of every kind
 ANSWERS_MEANWHILE = 60  # by those that are left
 
 
@@ -71,8 +73,11 @@ class ThreeCase(fixtures.FolderCase):
             victim.start()
         return ("leader" if victim is leader else "follower") + (" stopped" if stopped else " killed")
 
-    def work(self, clients, rng, daemons, channel, falls):
-        """The clients, each with a thread and `answered`, ask while one daemon after the other falls. What fell; their outcomes."""
+    def work(self, clients, rng, daemons, channel, falls, partition=None):
+        """Runs the clients, each with a thread and `answered`, while daemons fail and mishaps happen, one at a time.
+
+        Returns the counts of those events, and of the clients' outcomes.
+        """
 
         def answered():
             for client in clients:
@@ -80,11 +85,18 @@ class ThreeCase(fixtures.FolderCase):
                     raise client.failure
             return sum(client.answered for client in clients)
 
+        operator = mishaps.Mishaps(daemons, channel, answered, partition)
+        events = [None] * falls + list(mishaps.KINDS) * max(1, falls // FALLS_PER_MISHAP_ROUND)
+        rng.shuffle(events)
         for client in clients:
             client.thread.start()
         fallen = collections.Counter()
         try:
-            for _ in range(falls):
+            for mishap in events:
+                if mishap:
+                    operator.happen(mishap, rng)
+                    fallen[mishap] += 1
+                    continue
                 until = answered() + ANSWERS_A_FALL - ANSWERS_MEANWHILE // 2
                 fallen[self.disturb(rng, daemons, channel, answered)] += 1
                 wait_until(lambda: answered() >= until)  # noqa: B023
