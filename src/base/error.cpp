@@ -28,6 +28,7 @@ constexpr std::array kRows = {
     ErrorRow{Code::no_manifest, "no_manifest", true, 503, 1},
     ErrorRow{Code::not_reached, "not_reached", true, 504, 1},
     ErrorRow{Code::unreachable, "unreachable", false, 410, 1},
+    ErrorRow{Code::outdated, "outdated", false, 503, 1},
     ErrorRow{Code::no_read_key, "no_read_key", true, 403, 1},
     ErrorRow{Code::no_write_role, "no_write_role", true, 403, 1},
     ErrorRow{Code::not_admin, "not_admin", false, 403, 1},

@@ -32,6 +32,7 @@ enum class Code : int {
   no_manifest = 301,
   not_reached = 302,
   unreachable = 303,
+  outdated = 304,
   no_read_key = 401,
   no_write_role = 402,
   not_admin = 403,

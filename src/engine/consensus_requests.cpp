@@ -128,7 +128,7 @@ void Engine::read_barrier(const GroupRef& of, uint64_t timeout_ms, Done<std::str
   impl_->with_group(of, false, timeout_ms, [=, this](const Result<Group*>& group) mutable {
     if (!group) return impl_->refuse(done, group.error());
     if (*group) return (*group)->proposals().read(timeout_ms, done);
-    read_barrier(of.channel, timeout_ms, done);  // no such partition: use the main group
+    applied(of.channel, done);  // no such partition, and the main group has just caught up
   });
 }
 

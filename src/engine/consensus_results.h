@@ -53,6 +53,8 @@ struct GroupStatus {
   bool by_topic = false;
   /// True if Engine::discarded_writes has entries to return.
   bool discarded_writes = false;
+  /// True if this replica has stopped at an operation that this version does not know.
+  bool outdated = false;
 };
 
 struct PartitionStatus {

@@ -410,7 +410,9 @@ class RocksStore::Impl {
       std::unique_lock asking(asked_mutex_);
       const auto asked = std::exchange(asked_, {});
       asking.unlock();
+      if (const auto ahead = this->ahead()) ahead->over.wait(false);  // it may hold the deletions
       for (const Bytes& note : asked) database_->reclaim(note, cancel_reclaim_);
+      if (!asked.empty()) (void)flush();  // lets RocksDB delete its write-ahead log
       notes = database_->erased();
       for (const Bytes& note : notes)
         if (!database_->reclaim(note, cancel_reclaim_)) return;

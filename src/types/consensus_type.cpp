@@ -339,6 +339,14 @@ Result<void> CommandStep::move_end(std::string_view place, uint64_t from_ms, uin
   return move(state, kKeyExpiry, place, from_ms, to_ms, version);
 }
 
+bool is_unknown_operation(const ConsensusType& type, BytesView op) {
+  CborReader in(op);
+  if (in.array() == 0) return false;
+  const std::string_view word = in.text();
+  if (!in.ok() || word == type.word() || (word == kPlace && type.has_partitions())) return false;
+  return word != kLock && word != kRenew && word != kUnlock && word != kExpire && word != kRoles;
+}
+
 Result<CommandResult> apply_command(const ConsensusType& type, State& state,
                                     const CommandContext& at, BytesView op) {
   return Machine(type, state, at).apply(op);

@@ -48,6 +48,7 @@ struct CommandResult {
   bool held = false;
   std::vector<VersionedValue> results;  ///< Type-specific results.
   LockState lock;                       ///< The lock's state after the operation.
+  uint64_t freed_bytes = 0;  ///< Size of the database pages that it deleted. Not encoded.
 };
 Bytes encode(const CommandResult& outcome);
 Result<CommandResult> command_result_from(BytesView bytes);
@@ -90,6 +91,12 @@ class ConsensusType : public Type {
   /// Deletes the key `place` if it has expired and still has this version.
   virtual Result<void> end(CommandStep& step, std::string_view place, uint64_t version) const = 0;
 };
+
+/// True if `op` is an array whose first item names an operation that this version does not know for
+/// `type`. A replica must stop before such an operation, because a newer version applies it. Any
+/// other invalid operation is malformed, and every version rejects it. A new feature therefore
+/// needs a new operation name, not a new form of an existing operation.
+bool is_unknown_operation(const ConsensusType& type, BytesView op);
 
 /// Applies one committed operation. These errors leave the state unchanged: invalid_params (`op` is
 /// malformed), too_large (the result exceeds the response limit) and not_holder (`op` repeats a

@@ -14,8 +14,8 @@ using ipld::CborReader;
 using ipld::CborWriter;
 
 constexpr std::string_view kPages = "pages";
-/// These limits bound the work that one transaction causes on every replica. Writers keep a
-/// transaction within 32 MiB.
+/// These limits bound the work that one transaction causes on every replica. Writers commit a
+/// transaction above 32 MiB through a staging partition.
 constexpr uint64_t kPartsMax = 100;
 constexpr size_t kRangesBytesMax = 1 << 20;
 constexpr uint64_t kPagesTouchedMax = (128 << 20) / kSqlPageBytes;
@@ -67,6 +67,10 @@ Result<size_t> erase_pages_after(State& state, std::string_view place, uint32_t 
                          }));
   for (const Bytes& row : gone) PTWOP_CHECK(state.erase(Space::index, row));
   return gone.size();
+}
+
+Result<void> erase_all_pages(State& state, std::string_view place) {
+  return state.erase_prefix(Space::index, 'p' + escaped(place));
 }
 
 Result<void> put_head(State& state, std::string_view partition, const SqlHead& head) {
@@ -212,8 +216,10 @@ class Sql final : public ConsensusType {
       if (!outcome.held) return outcome;
       for (const Bytes& one : parts) PTWOP_CHECK(PageWriter::check(one, count, pages));
       PTWOP_TRY(entry.version, step.next_version());
+      if (moves || now.count < before.count)
+        outcome.freed_bytes = uint64_t{before.count - (moves ? 0 : now.count)} * kSqlPageBytes;
       if (moves) {
-        PTWOP_CHECK(erase_pages_after(step.state, before.place, 0));
+        PTWOP_CHECK(erase_all_pages(step.state, before.place));
         PTWOP_CHECK(reset_staging_expiry(step, from, 0));
         PTWOP_CHECK(step.state.erase(Space::state, from));
         PTWOP_CHECK(step.state.erase(Space::index, head_row(from)));
@@ -222,8 +228,10 @@ class Sql final : public ConsensusType {
       for (const Bytes& one : parts) PTWOP_CHECK(page.put_all(one));
       PTWOP_CHECK(page.put_all(ranges));
       PTWOP_CHECK(page.keep());
-      if (!moves && now.count < before.count)
-        PTWOP_CHECK(erase_pages_after(step.state, now.place, now.count));
+      if (!moves && now.count < before.count) {
+        if (now.count == 0) PTWOP_CHECK(erase_all_pages(step.state, now.place));
+        if (now.count > 0) PTWOP_CHECK(erase_pages_after(step.state, now.place, now.count));
+      }
       PTWOP_CHECK(put_head(step.state, partition, now));
       PTWOP_TRY(entry.expires_ms, reset_staging_expiry(step, partition, entry.version));
       CborWriter size;

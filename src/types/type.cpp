@@ -147,4 +147,14 @@ const Type* find_type(std::string_view name) {
   return nullptr;
 }
 
+Result<void> State::erase_prefix(Space space, BytesView prefix) {
+  std::vector<Bytes> keys;
+  PTWOP_CHECK(scan(space, prefix, after_prefix(prefix), false, [&](BytesView key, BytesView) {
+    keys.emplace_back(key);
+    return true;
+  }));
+  for (const Bytes& key : keys) PTWOP_CHECK(erase(space, key));
+  return {};
+}
+
 }  // namespace ptwop::types

@@ -43,6 +43,8 @@ class State : public StateReader {
  public:
   virtual Result<void> put(Space space, BytesView key, Bytes value) = 0;
   virtual Result<void> erase(Space space, BytesView key) = 0;
+  /// Erases all rows whose key starts with `prefix`. A store may do this without reading them.
+  virtual Result<void> erase_prefix(Space space, BytesView prefix);
 };
 
 /// What an accepted node of this channel says in clear.

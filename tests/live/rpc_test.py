@@ -179,7 +179,7 @@ class Methods(OfflineCase):
 
     # What cannot be provoked on a healthy daemon without Kubo. sync_test.py has those of roles.
     TESTED_IN_OTHER_SUITES = {"starting", "shutting_down", "no_read_key", "no_write_role", "not_admin", "disk_full", "forgotten", "overloaded",
-                              "corrupt", "unreachable", "no_majority", "outcome_unknown"}
+                              "corrupt", "unreachable", "no_majority", "outcome_unknown", "outdated"}
 
     def test_every_error_of_every_method(self):
         self.daemon.call("channel.create", name="errors", type="count")
@@ -229,6 +229,7 @@ class Methods(OfflineCase):
             ("count.add", "overflow"): {"channel": "errors", "key": "most"},
             ("sql.begin", "too_large"): {"channel": "sql", "partition": "k" * 1025},
             ("sql.begin", "timed_out"): None,  # sql_test.py, and the others of sql that are nothing here
+            ("sql.import", "other_version"): None,
             ("sql.commit", "no_channel"): None,
             ("sql.commit", "not_found"): {"tx": "nothing"},
             ("sql.commit", "other_version"): None,

@@ -108,6 +108,10 @@ class Unreachable(Error):
     """The position can never be reached: the write was discarded, or its writer's role was revoked."""
 
 
+class Outdated(Error):
+    """The Raft log holds an operation that this version of ptwopd does not know. Upgrade it."""
+
+
 class NoReadKey(Error):
     """This daemon does not have the key to read the channel."""
 
@@ -148,4 +152,4 @@ class NotHolder(Error):
     """The caller no longer holds the lock."""
 
 
-BY_CODE: dict[int, type[Error]] = {-32700: ParseError, -32600: InvalidRequest, -32601: MethodNotFound, -32602: InvalidParams, -32603: Internal, -32000: ShuttingDown, -32001: TimedOut, -32002: Starting, -32003: NotPermitted, -32004: Overloaded, 101: NoChannel, 102: NotFound, 103: WrongType, 104: Exists, 105: TooLarge, 106: Overflow, 107: Forgotten, 201: KuboOffline, 202: KuboRefused, 301: NoManifest, 302: NotReached, 303: Unreachable, 401: NoReadKey, 402: NoWriteRole, 403: NotAdmin, 501: DiskFull, 502: Corrupt, 601: NoMajority, 602: OutcomeUnknown, 603: OtherVersion, 604: LockHeld, 605: NotHolder}
+BY_CODE: dict[int, type[Error]] = {-32700: ParseError, -32600: InvalidRequest, -32601: MethodNotFound, -32602: InvalidParams, -32603: Internal, -32000: ShuttingDown, -32001: TimedOut, -32002: Starting, -32003: NotPermitted, -32004: Overloaded, 101: NoChannel, 102: NotFound, 103: WrongType, 104: Exists, 105: TooLarge, 106: Overflow, 107: Forgotten, 201: KuboOffline, 202: KuboRefused, 301: NoManifest, 302: NotReached, 303: Unreachable, 304: Outdated, 401: NoReadKey, 402: NoWriteRole, 403: NotAdmin, 501: DiskFull, 502: Corrupt, 601: NoMajority, 602: OutcomeUnknown, 603: OtherVersion, 604: LockHeld, 605: NotHolder}

@@ -169,8 +169,13 @@ void Group::compact_log() {
   const raft::Log& log = raft_->log();
   if (log.bytes() <= kLogBytesMax) return;
   uint64_t until = membership_->readable() ? state_machine_.number() : raft_->committed();
-  if (log.bytes() < kLogBytesDuringTransfer)
+  if (log.bytes() < kLogBytesDuringTransfer) {
     until = std::min(until, transfer_.outgoing_index().value_or(UINT64_MAX));
+    // In a burst of large entries, a follower that is only a little slower needs no snapshot.
+    for (const auto& [id, peer] : raft_->peers())
+      if (peer.match >= log.base().index && peer.silent_ticks < raft::Core::kElectionTicks)
+        until = std::min(until, peer.match);
+  }
   while (log.bytes() > kLogBytesKept && log.base().index < until) {
     turn_.txn.erase(Table::nodes, entry_key(log.base().index + 1));
     raft_->forget(log.base().index + 1);
@@ -181,6 +186,7 @@ void Group::compact_log() {
 // --- snapshots -----------------------------------------------------------------------------------
 
 void Group::on_snapshot(const list::PublicKey& from, BytesView block) {
+  if (state_machine_.outdated()) return;  // a snapshot would skip the unknown operation
   auto snapshot = snapshot_from(core_, from, block);
   if (!snapshot) return world_.refuse("malformed_message");
   const bool lacks = state_machine_.number() < raft_->log().base().index &&
@@ -468,6 +474,7 @@ void Group::advance() {
 }
 
 void Group::show() {
+  state_machine_.reclaim_space();
   if (raft_) transfer_.begin(*raft_, applied());
 }
 

@@ -46,6 +46,7 @@ GroupStatus Group::status() const {
   out.applied = state_machine_.number();
   out.voters = voter_states(core_, core);
   out.why_not = why_not();
+  out.outdated = state_machine_.outdated();
   out.by_topic = out.voters.size() > 1 && !has_streams();
   const auto discarded = transfer_.discarded_writes("", 1);
   out.discarded_writes = discarded && !discarded->entries.empty();
@@ -56,6 +57,7 @@ GroupStatus Group::status() const {
 /// page shows only the cause, and recognizes a restored replica by the word "backup".
 std::string Group::why_not() const {
   const raft::Core& core = *raft_;
+  if (state_machine_.outdated()) return StateMachine::kOutdated;
   if (core.leader()) return "";
   if (core.lost_log() && core.members().voters == std::vector{world_.me.key()})
     return "this copy is from a backup and may be missing later writes; connect it to the other "

@@ -53,11 +53,13 @@ Result<void> Proposals::load() {
 }
 
 void Proposals::submit(Bytes op, uint64_t timeout_ms, Done<ProposalResult> done) {
+  if (refusal_) return turn_.reply<ProposalResult>(std::move(done), *refusal_);
   const uint64_t now = world_.now_ms();
   unbatched_.push_back({std::move(op), now, now + timeout_ms, std::move(done)});
 }
 
 void Proposals::lock(LockRequest wanted, uint64_t timeout_ms, Done<ProposalResult> done) {
+  if (refusal_) return turn_.reply<ProposalResult>(std::move(done), *refusal_);
   const uint64_t wait_until = world_.now_ms() + wanted.wait_ms;
   submit_lock({.until_ms = wait_until + timeout_ms,
                .done = std::move(done),
@@ -94,12 +96,15 @@ void Proposals::retry_locks() {
 }
 
 void Proposals::read(uint64_t timeout_ms, Done<std::string> done) {
+  if (refusal_) return turn_.reply<std::string>(std::move(done), *refusal_);
+  new_barrier_ = true;
   barriers_.push_back({.until_ms = world_.now_ms() + timeout_ms, .done = std::move(done)});
 }
 
 // --- sending to the leader -----------------------------------------------------------------------
 
 void Proposals::batch() {
+  new_barrier_ = false;
   while (!unbatched_.empty()) {
     Node node;
     size_t bytes = 0, count = 0;
@@ -218,6 +223,19 @@ void Proposals::drop(Node& node) {
       turn_.reply<ProposalResult>(
           std::exchange(pending.done, nullptr),
           node.sent_term ? unknown() : no_majority("nothing was written", ""));
+}
+
+void Proposals::refuse_all(const Error& error) {
+  refusal_ = error;
+  for (Node& node : std::exchange(nodes_, {})) {
+    if (node.sent_term) drop(node);
+    std::ranges::move(node.requests, std::back_inserter(unbatched_));
+  }
+  for (auto* requests : {&unbatched_, &lock_waiters_})
+    for (Request& pending : std::exchange(*requests, {}))
+      if (pending.done) turn_.reply<ProposalResult>(std::move(pending.done), error);
+  for (Barrier& barrier : std::exchange(barriers_, {}))
+    turn_.reply<std::string>(std::move(barrier.done), error);
 }
 
 void Proposals::fail_as_unknown(uint64_t time) {

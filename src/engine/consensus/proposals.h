@@ -47,7 +47,8 @@ class Proposals : GroupPart {
   bool idle() const {
     return unbatched_.empty() && nodes_.empty() && lock_waiters_.empty() && barriers_.empty();
   }
-  bool has_unbatched() const { return !unbatched_.empty(); }
+  /// True if a write or a read barrier was submitted since the last batch().
+  bool has_unbatched() const { return !unbatched_.empty() || new_barrier_; }
   /// Packs the operations submitted in this turn into one or more signed nodes.
   void batch();
   /// Sends new nodes and read index requests to the leader. Resends a node when the term changes,
@@ -74,6 +75,10 @@ class Proposals : GroupPart {
   /// Fails the pending nodes with a timestamp up to `time`. Used after a snapshot, which may
   /// include them but does not carry their results.
   void fail_as_unknown(uint64_t time);
+
+  /// Fails all pending and future requests with `error`. Writes that were sent to a leader fail
+  /// with outcome_unknown instead.
+  void refuse_all(const Error& error);
 
   /// Completes the read barriers whose read index is at or below `applied`.
   void complete_reads(const list::At& applied);
@@ -119,6 +124,8 @@ class Proposals : GroupPart {
   std::vector<Request> lock_waiters_;  ///< Lock requests waiting for a held lock.
   std::deque<Node> nodes_;
   std::vector<Barrier> barriers_;
+  bool new_barrier_ = false;
+  std::optional<Error> refusal_;  ///< Set by refuse_all().
 };
 
 }  // namespace ptwop::engine

@@ -4,10 +4,18 @@
 #include <array>
 
 #include "access/identity.h"
+#include "base/log.h"
 #include "engine/channel/source.h"
 #include "types/placement.h"
 
 namespace ptwop::engine {
+namespace {
+
+/// Reclaiming space rewrites all rows of the group. So it waits until kReclaimBytesMin, and one
+/// kReclaimShare-th of their size, have been deleted.
+constexpr uint64_t kReclaimBytesMin = 1 << 20, kReclaimShare = 16;
+
+}  // namespace
 
 /// The cast is safe: only channels of a consensus type have a group (Engine::Impl::make_channel).
 const types::ConsensusType& StateMachine::type() const {
@@ -34,7 +42,24 @@ void StateMachine::find_next_expiry() {
   next_expiry_ms_ = *next;
 }
 
+void StateMachine::reclaim_space() {
+  if (freed_bytes_ < kReclaimBytesMin) return;
+  StateStore& store = world_.ports.store;
+  const Bytes rows = channel_prefix(home_.state);
+  if (freed_bytes_ * kReclaimShare < store.bytes_in(Table::index, rows, after_prefix(rows))) return;
+  freed_bytes_ = 0;
+  store.reclaim(Table::index, rows);
+  store.reclaim(Table::nodes, channel_prefix(home_.number));  // log entries that held the pages
+}
+
+void StateMachine::stop_as_outdated(const raft::Entry& entry, Proposals& proposals) {
+  outdated_ = core_.outdated = true;
+  proposals.refuse_all(fail(Code::outdated, kOutdated));
+  log::error("engine", kOutdated, {{"channel", core_.view->address}, {"index", entry.at.index}});
+}
+
 bool StateMachine::apply(const raft::Entry& entry, Proposals& proposals, bool alone) {
+  if (outdated_) return false;
   uint64_t tag = 0;
   if (entry.kind == raft::Entry::Kind::data && !entry.data.empty()) {
     if (const auto own = proposals.own(entry.data)) {
@@ -68,6 +93,9 @@ bool StateMachine::apply_node(const raft::Entry& entry, const list::Node& node,
     if (node.list.writer == world_.me.key()) proposals.repropose(*last);
     return true;
   }
+  // Checked first, so that the upgraded daemon applies the whole entry.
+  const auto unknown = [this](const Bytes& op) { return types::is_unknown_operation(type(), op); };
+  if (std::ranges::any_of(ops, unknown)) return stop_as_outdated(entry, proposals), false;
   if (const auto set = types::set_last_applied_time(state, node.list.writer, node.time); !set)
     return core_.break_turn(set.error()), false;
   std::vector<Result<types::CommandResult>> outcomes;
@@ -91,6 +119,7 @@ bool StateMachine::apply_node(const raft::Entry& entry, const list::Node& node,
   }
   for (const auto& outcome : outcomes) {
     if (!outcome) continue;
+    freed_bytes_ += outcome->freed_bytes;
     if (outcome->lock.expires_ms) note_expiry(outcome->lock.expires_ms);
     for (const types::VersionedValue& result : outcome->results)
       if (result.expires_ms) note_expiry(result.expires_ms);

@@ -21,8 +21,18 @@ class StateMachine : GroupPart {
   uint64_t number() const { return at_.number; }
   void set(const list::Position& at) { at_ = at; }
   /// Applies `entry` and completes the local requests in it (see Proposals::complete for `alone`).
-  /// Returns false if the entry's read key has not arrived, or if an error aborted the turn.
+  /// Returns false if the entry's read key has not arrived, if it makes this replica outdated,
+  /// or if an error aborted the turn.
   bool apply(const raft::Entry& entry, Proposals& proposals, bool alone);
+  /// True if the next entry holds an operation that this version does not know. Nothing more is
+  /// applied, and requests fail with `outdated`, until the daemon is upgraded.
+  bool outdated() const { return outdated_; }
+  /// The reason for outdated(), as "cause; advice".
+  static constexpr const char* kOutdated =
+      "this version of ptwopd is outdated: the Raft log holds an operation that it does not know, "
+      "so this replica has stopped applying writes; upgrade ptwopd on this machine";
+  /// Call after a commit. Has the store compact the group's rows once enough pages were deleted.
+  void reclaim_space();
 
   /// Continues from a snapshot at `at`. Any placement or expiry time may have changed.
   void begin_at(const list::Position& at) {
@@ -50,10 +60,13 @@ class StateMachine : GroupPart {
  private:
   bool apply_node(const raft::Entry& entry, const list::Node& node, const std::vector<Bytes>& ops,
                   Proposals& proposals, bool alone);
+  void stop_as_outdated(const raft::Entry& entry, Proposals& proposals);
   void note_expiry(uint64_t at_ms) { next_expiry_ms_ = std::min(next_expiry_ms_, at_ms); }
 
   list::Position at_;
   uint64_t next_expiry_ms_ = 0;
+  uint64_t freed_bytes_ = 0;  ///< Deleted since space was last reclaimed.
+  bool outdated_ = false;
   std::vector<Bytes> roles_;
   PlacementChanges placed_;
 };

@@ -15,8 +15,23 @@ constexpr size_t kChannelBytes = 4;
 Result<std::optional<Bytes>> Transaction::get(Table table, BytesView key) const {
   const Pending& pending = pending_[index(table)];
   if (const auto it = pending.find(key); it != pending.end()) return it->second;
+  if (is_hidden(table, key)) return std::optional<Bytes>();
   ++reads_;
   return store_.get(table, key);
+}
+
+bool Transaction::is_hidden(Table table, BytesView key) const {
+  for (const auto& [its_table, prefix] : hidden_)
+    if (its_table == table && key.starts_with(prefix)) return true;
+  return false;
+}
+
+Result<void> Transaction::scan_stored(Table table, BytesView from, BytesView until, bool reverse,
+                                      const StateStore::Visit& visit) const {
+  if (hidden_.empty()) return store_.scan(table, from, until, reverse, visit);
+  return store_.scan(table, from, until, reverse, [&](BytesView key, BytesView value) {
+    return is_hidden(table, key) || visit(key, value);
+  });
 }
 
 Result<void> Transaction::scan(Table table, BytesView from, BytesView until, bool reverse,
@@ -25,7 +40,7 @@ Result<void> Transaction::scan(Table table, BytesView from, BytesView until, boo
   const Pending& pending = pending_[index(table)];
   auto first = pending.lower_bound(from);
   auto last = until.empty() ? pending.end() : pending.lower_bound(until);
-  if (first == last) return store_.scan(table, from, until, reverse, visit);
+  if (first == last) return scan_stored(table, from, until, reverse, visit);
 
   // Merge: what is pending comes before, or instead of, what is stored.
   bool more = true;
@@ -37,7 +52,7 @@ Result<void> Transaction::scan(Table table, BytesView from, BytesView until, boo
     advance();
     if (it->second) more = visit(it->first, *it->second);
   };
-  PTWOP_CHECK(store_.scan(table, from, until, reverse, [&](BytesView key, BytesView value) {
+  PTWOP_CHECK(scan_stored(table, from, until, reverse, [&](BytesView key, BytesView value) {
     while (more && first != last && before(next()->first, key)) visit_pending();
     if (more && first != last && next()->first == key)
       visit_pending();
@@ -55,6 +70,11 @@ void Transaction::erase_prefix(Table table, BytesView prefix) {
   prefixes_.push_back({Change::Kind::erase_prefix, table, Bytes(prefix), {}});
 }
 
+void Transaction::erase_prefix_now(Table table, BytesView prefix) {
+  erase_prefix(table, prefix);
+  hidden_.emplace_back(table, prefix);
+}
+
 bool Transaction::empty() const {
   return prefixes_.empty() &&
          std::all_of(pending_.begin(), pending_.end(), [](const Pending& p) { return p.empty(); });
@@ -63,10 +83,12 @@ bool Transaction::empty() const {
 void Transaction::clear() {
   for (Pending& pending : pending_) pending.clear();
   prefixes_.clear();
+  hidden_.clear();
 }
 
 Changes Transaction::take() {
   Changes out = std::exchange(prefixes_, {});
+  hidden_.clear();
   size_t count = out.size();
   for (const Pending& pending : pending_) count += pending.size();
   out.reserve(count);
@@ -117,6 +139,11 @@ Result<void> ChannelState::put(types::Space space, BytesView key, Bytes value) {
 
 Result<void> ChannelState::erase(types::Space space, BytesView key) {
   txn_.erase(table_of(space), state_key(channel_, key));
+  return {};
+}
+
+Result<void> ChannelState::erase_prefix(types::Space space, BytesView prefix) {
+  txn_.erase_prefix_now(table_of(space), state_key(channel_, prefix));
   return {};
 }
 

@@ -23,6 +23,8 @@ class Transaction {
   void erase(Table table, BytesView key) { pending_[index(table)][Bytes(key)] = std::nullopt; }
   /// Also drops what is pending under the prefix. Reads in the same turn do not see it.
   void erase_prefix(Table table, BytesView prefix);
+  /// Like erase_prefix(), but reads in the same turn no longer find the stored rows.
+  void erase_prefix_now(Table table, BytesView prefix);
 
   /// How often the store was asked.
   uint64_t reads() const { return reads_; }
@@ -34,9 +36,14 @@ class Transaction {
  private:
   using Pending = std::map<Bytes, std::optional<Bytes>, std::less<>>;
   static size_t index(Table table) { return static_cast<size_t>(table); }
+  bool is_hidden(Table table, BytesView key) const;
+  Result<void> scan_stored(Table table, BytesView from, BytesView until, bool reverse,
+                           const StateStore::Visit& visit) const;
+
   const StateStore& store_;
   std::array<Pending, kTables> pending_;
   Changes prefixes_;
+  std::vector<std::pair<Table, Bytes>> hidden_;  ///< The prefixes of erase_prefix_now().
   mutable uint64_t reads_ = 0;
 };
 
@@ -51,6 +58,7 @@ class ChannelState : public types::State {
                     const types::Visit& visit) const override;
   Result<void> put(types::Space space, BytesView key, Bytes value) override;
   Result<void> erase(types::Space space, BytesView key) override;
+  Result<void> erase_prefix(types::Space space, BytesView prefix) override;
 
  private:
   Transaction& txn_;

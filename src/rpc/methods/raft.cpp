@@ -407,6 +407,7 @@ Result<void> raft_status(Request& request) {
          w.key("why").string_or_null(status.why_not).key("by");
          w.string_or_null(status.voters.size() < 2 ? "" : status.by_topic ? "pubsub" : "streams");
          w.key("aside").boolean(status.discarded_writes);
+         if (status.outdated) w.key("outdated").boolean(true);
        })](engine::Engine& engine) { engine.group_status(channel, done); });
   return {};
 }

@@ -255,3 +255,43 @@ TEST_CASE("a state that was on its way replaces nothing that was decided since")
   net.run_ms(90'000);
   for (size_t i = 0; i < 3; ++i) CHECK(net.taken(i, "here") == 0);
 }
+
+TEST_CASE("a replica stops at an unknown operation, also after a restart") {
+  Deciders net(4, 3, 9);
+  const auto propose = [&](const Bytes& op) {
+    auto asked = std::make_shared<std::optional<Result<engine::ProposalResult>>>();
+    net[0]->propose("c", nullptr, op, 20'000, [asked](const auto& r) { asked->emplace(r); });
+    net[0]->turn();
+    return net.outcome(asked);
+  };
+  const auto status = [&](size_t i) {
+    engine::GroupStatus out;
+    net[i]->group_status("c", [&](const auto& r) { out = *r; });
+    net[i]->turn();
+    return out;
+  };
+  // Malformed operations are rejected, and the log continues.
+  constexpr int kInvalid = static_cast<int>(Code::invalid_params);
+  CHECK(propose(ipld::CborWriter().array(1).text("lock").take()) == kInvalid);
+  CHECK(propose(ipld::CborWriter().array(1).unsigned_integer(7).take()) == kInvalid);
+  CHECK(net.taken(3, "before") == 1);
+  net.run_ms(1'000);
+  const uint64_t applied = status(0).applied;
+
+  CHECK(propose(ipld::CborWriter().array(1).text("of a later version").take()) ==
+        static_cast<int>(Code::outcome_unknown));
+  net.run_ms(1'000);
+  net[1].restart();
+  net.run_ms(5'000);
+  for (size_t i = 0; i < 4; ++i) {
+    const engine::GroupStatus its = status(i);
+    CHECK(its.outdated);
+    CHECK(its.applied == applied);
+    CHECK(its.why_not.find("upgrade ptwopd") != std::string::npos);
+    CHECK(net.taken(i, "after") == static_cast<int>(Code::outdated));
+    std::optional<Code> read;
+    net[i]->read_barrier("c", 1'000, [&](const auto& r) { read = r.error().code; });
+    net[i]->turn();
+    CHECK(read == Code::outdated);
+  }
+}

@@ -144,3 +144,14 @@ TEST_CASE("a replica that is behind gives a new partition the channel's current 
   CHECK(net.write(3, "p", "", "a") == 1);
   CHECK(net.voters(3, "p").size() == 3);
 }
+
+TEST_CASE("a read of a partition that does not exist waits for no timer") {
+  test::Places net(1, 1, 40);
+  net.run_ms(5'000);
+  bool done = false;
+  net[0]->read_barrier("c", 1'000, [&](const auto&) {
+    net[0]->read_barrier({"c", "new"}, 1'000, [&](const auto& r) { done = r.ok(); });
+  });
+  for (int turns = 0; turns < 5 && !done; ++turns) CHECK((net[0]->turn() == 0 || done));
+  CHECK(done);
+}

@@ -79,3 +79,25 @@ TEST_CASE(
     CHECK(store.size(Table::state) == expect.size());
   }
 }
+
+TEST_CASE("rows of a state that are erased by prefix are gone in the same turn") {
+  using types::Space;
+  test::MemoryStore store;
+  engine::Transaction txn(store);
+  engine::ChannelState state(txn, 1);
+  for (const char* const key : {"a", "p1", "p2", "q"}) REQUIRE(state.put(Space::index, key, "old"));
+  REQUIRE(store.commit(txn.take(), true));
+  REQUIRE(state.put(Space::index, "p3", "pending"));
+  REQUIRE(state.erase_prefix(Space::index, "p"));
+  REQUIRE(state.put(Space::index, "p2", "new"));
+  for (int turn = 0; turn < 2; ++turn) {
+    std::string all;
+    REQUIRE(state.scan(Space::index, {}, {}, false, [&](BytesView key, BytesView value) {
+      all.append(key).append("=").append(value).append(" ");
+      return true;
+    }));
+    CHECK(all == "a=old p2=new q=old ");
+    CHECK_FALSE(state.get(Space::index, "p1")->has_value());
+    REQUIRE(store.commit(txn.take(), true));
+  }
+}
