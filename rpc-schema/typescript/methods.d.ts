@@ -552,6 +552,7 @@ export interface RaftStatusResult {
   can_write: boolean;
   why: string | null;
   by: Value;
+  outdated?: boolean;
   aside: boolean;
 }
 
@@ -955,7 +956,7 @@ export interface Methods {
     /** Export a database to a plain SQLite file. */
     export(channel: string, file: string, more?: { partition?: string }): Promise<SqlExportResult>;
     /** Import a plain SQLite file into a channel. */
-    import(channel: string, file: string, more?: { partition?: string; schema?: number }): Promise<SqlImportResult>;
+    import(channel: string, file: string, more?: { partition?: string; schema?: number; replace?: boolean }): Promise<SqlImportResult>;
     /** Apply a schema migration to all databases of a channel. */
     migrate(channel: string, version: number, statements: Array<SqlMigrateStatements>, more?: { timeout_ms?: number }): Promise<SqlMigrateResult>;
     /** List the databases (partitions) of a channel. */

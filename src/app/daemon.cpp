@@ -390,7 +390,7 @@ void Daemon::on_ready(Result<void> opened) {
   backend_.store = store_.get();
   std::error_code ignored;
   std::filesystem::remove_all(config_.data + '/' + sqldb::kImportFolder, ignored);  // by a crash
-  backend_.databases = sql_.open(clock_, entropy_, *store_, backend_.submit);
+  backend_.databases = sql_.open(clock_, entropy_, *store_, backend_.submit, config_.data);
   backend_.cursors = sql_.cursors();
   backend_.phase = rpc::Phase::ready;
   backend_.reason.clear();

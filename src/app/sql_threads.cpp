@@ -38,9 +38,10 @@ bool SqlThreads::ask(std::function<void()> question, bool guests) {
   return true;
 }
 
-sqldb::Databases* SqlThreads::open(
-    const Clock& clock, Entropy& entropy, const engine::StateStore& store,
-    std::function<void(std::function<void(engine::Engine&)>)> submit) {
+sqldb::Databases* SqlThreads::open(const Clock& clock, Entropy& entropy,
+                                   const engine::StateStore& store,
+                                   std::function<void(std::function<void(engine::Engine&)>)> submit,
+                                   std::string temp_folder) {
   const auto run = [this](std::function<void()> job) {
     asio::post(transactions_, unless_stopping(std::move(job)));
   };
@@ -54,8 +55,8 @@ sqldb::Databases* SqlThreads::open(
       timer->async_wait([timer, job](const boost::system::error_code&) { job(); });
     });
   };
-  databases_ = std::make_unique<sqldb::Databases>(
-      sqldb::Databases::Ports{clock, entropy, store, std::move(submit), run, serve, wait, after});
+  databases_ = std::make_unique<sqldb::Databases>(sqldb::Databases::Ports{
+      clock, entropy, store, std::move(submit), run, serve, wait, after, std::move(temp_folder)});
   cursors_ = std::make_unique<query::Cursors>(databases_->ports());
   return databases_.get();
 }
@@ -66,7 +67,7 @@ void SqlThreads::join() {
   served_.join();
   transactions_.join();
   if (cursors_) cursors_->clear();
-  if (databases_) databases_->close_queries();
+  if (databases_) databases_->release_snapshots();
 }
 
 }  // namespace ptwop::app

@@ -25,7 +25,8 @@ class SqlThreads {
   /// Creates the transaction manager for `store`. The arguments must stay alive until join()
   /// returns.
   sqldb::Databases* open(const Clock& clock, Entropy& entropy, const engine::StateStore& store,
-                         std::function<void(std::function<void(engine::Engine&)>)> submit);
+                         std::function<void(std::function<void(engine::Engine&)>)> submit,
+                         std::string temp_folder);
   /// The open query cursors; null before open().
   query::Cursors* cursors() const { return cursors_.get(); }
   /// Drops queued jobs and waits for running ones, which are expected to abort by themselves.

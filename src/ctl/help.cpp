@@ -105,7 +105,7 @@ constexpr std::array kExtras = {
         "--csv, --spreadsheet and --raw set the format of rows. A script may be UTF-8 or UTF-16,\n"
         "with LF, CRLF or CR line ends. In a CRLF script, a line end in a string becomes LF.\n\n"
         "BEGIN, or a SAVEPOINT outside a transaction, starts a transaction. It commits atomically\n"
-        "and may change up to 32 MiB. In a script, its queries print their rows, and commands\n"
+        "and may change up to 320 MiB. In a script, its queries print their rows, and commands\n"
         "such as .tables see its uncommitted changes. If it has to run again after rows were\n"
         "printed, it commits only if it returns the same rows. At a terminal, each statement is\n"
         "tried against the current data and COMMIT runs them all again, so no lock is held while\n"

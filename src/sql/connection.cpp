@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/json_value.h"
+#include "sql/free_pages.h"
 #include "sql/statement.h"
 
 namespace ptwop::sql {
@@ -20,7 +21,7 @@ constexpr const char* kSettings =
     "PRAGMA synchronous=OFF;"
     "PRAGMA cache_size=-2000;"
     "PRAGMA locking_mode=NORMAL;"
-    "PRAGMA temp_store=FILE;"  // these files are in memory (files.h), with a size limit
+    "PRAGMA temp_store=FILE;"  // these files have a size limit (files.h)
     "PRAGMA journal_mode=DELETE";
 
 /// Keeps a read-only connection from revalidating its cache for each transaction. The caller of
@@ -122,6 +123,7 @@ Result<void> Connection::begin(std::shared_ptr<const Pages> pages, bool same) {
   orphans_ = {};
   changed_.begin();
   in_transaction_ = true;
+  defines_ = false;
   return {};
 }
 
@@ -235,6 +237,7 @@ Result<void> Connection::run(std::string_view sql, const json::Value* args, cons
     const std::optional<std::string> dropped = rights_.dropped();
     const std::optional<bool> keys_on = rights_.foreign_keys();
     const bool writes = !sqlite3_stmt_readonly(statement.get());
+    defines_ |= rights_.defines();
     orphans_.touch(rights_.written());
     PTWOP_CHECK(bind(statement.get(), args, true));
     const int64_t before = sqlite3_total_changes64(made);
@@ -292,6 +295,19 @@ Error Connection::step_error(int code) const {
   return overlay_.failed ? *overlay_.failed : sqlite_error(handle_.get(), code);
 }
 
+Result<Changes> Connection::take_changes() {
+  PTWOP_TRY(const bool schema_changed, overlay_.schema_changed());
+  uint32_t free_pages = 0;
+  if (schema_changed) {
+    PTWOP_TRY(free_pages, free_page_count(overlay_));
+  }
+  PTWOP_TRY(Changes changes, overlay_.take_changes());
+  changes.schema_changed = schema_changed;
+  changes.free_pages = free_pages;
+  if (!schema_changed) changes.rows = changed_.take();
+  return changes;
+}
+
 Result<Changes> Connection::commit(const Bounds& bounds) {
   if (!in_transaction_)
     return fail(Code::invalid_params,
@@ -323,9 +339,7 @@ Result<Changes> Connection::commit(const Bounds& bounds) {
     return error;
   }
   in_transaction_ = false;
-  const auto other_schema = overlay_.schema_changed();
-  auto changes = other_schema ? overlay_.take_changes() : other_schema.error();
-  if (changes && !*other_schema) changes->rows = changed_.take();
+  auto changes = take_changes();
   if (!changes) close();  // SQLite's cache holds changes that will not be stored
   overlay_.begin(nullptr);
   return changes;

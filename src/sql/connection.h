@@ -24,11 +24,15 @@ class Connection {
   Connection(const Connection&) = delete;
   Connection& operator=(const Connection&) = delete;
 
+  void set_capacity(Capacity capacity) { overlay_.capacity = std::move(capacity); }
+
   /// Begins a transaction on `pages`, rolling back any open one. Pass `same` if `pages` equal those
   /// of the previous transaction plus its committed changes; SQLite's cache is then kept.
   Result<void> begin(std::shared_ptr<const Pages> pages, bool same);
   /// Whether a transaction is open. An error can roll it back, which discards all its changes.
   bool in_transaction() const { return in_transaction_; }
+  /// Whether the transaction has run a schema statement or has written at least 1 MiB.
+  bool is_bulk() const { return defines_ || overlay_.written_pages() * kPageBytes >= 1 << 20; }
 
   /// A transaction starts like a new SQLite connection with foreign keys on. This continues a
   /// client's connection instead, from the `session` object of rpc-schema/sql.json. Members that
@@ -62,6 +66,7 @@ class Connection {
  private:
   Result<void> open();
   void close();
+  Result<Changes> take_changes();
   bool foreign_keys() const;
   void set_foreign_keys(bool on);
   int64_t changes() const;
@@ -84,7 +89,7 @@ class Connection {
   struct Counters {
     int64_t changes = 0, total_changes = 0, mark = 0;
   } counters_;
-  bool in_transaction_ = false;
+  bool in_transaction_ = false, defines_ = false;
   /// Declared after the members that SQLite's callbacks use, so it closes first.
   Handle handle_;
   Statement cached_query_;  ///< The last query's statement, reused if the same SQL comes again.

@@ -11,22 +11,20 @@
 namespace ptwop::sql {
 namespace {
 
-constexpr size_t kTempBytesMax = 64 << 20, kChunkBytes = 16 << 10;
-
 int record_failure(Overlay& overlay, const Error& error, int code) {
   if (!overlay.failed) overlay.failed = error;
   return code;
 }
 
-/// An in-memory journal or temporary file. Unwritten parts read as zeros.
+/// A journal or temporary file. Unwritten parts read as zeros.
 struct TempFile {
-  std::vector<Bytes> chunks;
+  Blocks blocks;
   uint64_t size = 0;
 };
 
 struct File : sqlite3_file {
   Overlay* overlay;
-  size_t* used;    ///< Bytes in all temporary files of the connection.
+  size_t* used;    ///< Blocks in all temporary files of the connection.
   TempFile* temp;  ///< Null for the database file.
 };
 
@@ -84,47 +82,55 @@ int truncate_pages(sqlite3_file* file, sqlite3_int64 size) {
 int read_temp(sqlite3_file* file, void* to, int size, sqlite3_int64 from) {
   const TempFile& temp = *of(file).temp;
   auto* const out = static_cast<char*>(to);
-  std::memset(out, 0, static_cast<size_t>(size));
-  in_parts(kChunkBytes, from, size,
-           [&](uint64_t number, size_t offset, size_t done, size_t bytes) -> int {
-             if (number < temp.chunks.size() && !temp.chunks[number].empty())
-               std::memcpy(out + done, temp.chunks[number].data() + offset, bytes);
-             return SQLITE_OK;
-           });
+  const int code =
+      in_parts(kPageBytes, from, size,
+               [&](uint64_t number, size_t offset, size_t done, size_t bytes) -> int {
+                 const auto block = temp.blocks.read(static_cast<uint32_t>(number));
+                 if (!block)
+                   return record_failure(*of(file).overlay, block.error(), SQLITE_IOERR_READ);
+                 std::memcpy(out + done, block->data() + offset, bytes);
+                 return SQLITE_OK;
+               });
   const bool whole = static_cast<uint64_t>(from + size) <= temp.size;
-  return whole ? SQLITE_OK : SQLITE_IOERR_SHORT_READ;
+  return code != SQLITE_OK || whole ? code : SQLITE_IOERR_SHORT_READ;
 }
 
 int truncate_temp(sqlite3_file* file, sqlite3_int64 size) {
   TempFile& temp = *of(file).temp;
   temp.size = std::min(temp.size, static_cast<uint64_t>(size));
-  const size_t kept = (temp.size + kChunkBytes - 1) / kChunkBytes;
-  for (; temp.chunks.size() > kept; temp.chunks.pop_back())
-    *of(file).used -= temp.chunks.back().size();
-  if (const size_t end = temp.size % kChunkBytes;
-      end > 0 && temp.chunks.size() == kept && !temp.chunks.back().empty())
-    temp.chunks.back().replace(end, kChunkBytes - end, kChunkBytes - end, '\0');
-  return SQLITE_OK;
+  const size_t before = temp.blocks.size(), end = temp.size % kPageBytes;
+  temp.blocks.truncate((temp.size + kPageBytes - 1) / kPageBytes);
+  *of(file).used -= before - temp.blocks.size();
+  const auto last = static_cast<uint32_t>(temp.size / kPageBytes);
+  if (!temp.blocks.contains(last)) return SQLITE_OK;
+  const auto cleared = temp.blocks.write(last, end, Bytes(kPageBytes - end, '\0'), {});
+  return cleared ? SQLITE_OK
+                 : record_failure(*of(file).overlay, cleared.error(), SQLITE_IOERR_TRUNCATE);
+}
+
+Error no_temp_space(const Capacity& capacity) {
+  return fail(
+      Code::too_large,
+      fmt::format("The transaction needs more than {} MiB of temporary space for sorting "
+                  "or rollback. Select fewer rows, or split it into smaller transactions.{}",
+                  capacity.temp_pages * kPageBytes >> 20,
+                  capacity.folder.empty() ? "" : fmt::format(" {}", kLargerSchemaChange)));
 }
 
 int write_temp(sqlite3_file* file, const void* from, int size, sqlite3_int64 at) {
   File& its = of(file);
   TempFile& temp = *its.temp;
+  const Capacity& capacity = its.overlay->capacity;
   const auto* const in = static_cast<const char*>(from);
   const int code = in_parts(
-      kChunkBytes, at, size, [&](uint64_t number, size_t offset, size_t done, size_t bytes) -> int {
-        if (number >= kTempBytesMax / kChunkBytes || *its.used > kTempBytesMax - kChunkBytes)
-          return record_failure(
-              *its.overlay,
-              fail(Code::too_large,
-                   "The transaction needs more than 64 MiB of temporary space for sorting or "
-                   "rollback. Select fewer rows, or split it into smaller transactions."),
-              SQLITE_FULL);
-        if (number >= temp.chunks.size()) temp.chunks.resize(number + 1);
-        Bytes& chunk = temp.chunks[number];
-        if (chunk.empty()) chunk.resize(kChunkBytes), *its.used += kChunkBytes;
-        std::memcpy(chunk.data() + offset, in + done, bytes);
-        return SQLITE_OK;
+      kPageBytes, at, size, [&](uint64_t number, size_t offset, size_t done, size_t bytes) -> int {
+        if (number >= capacity.temp_pages || *its.used >= capacity.temp_pages)
+          return record_failure(*its.overlay, no_temp_space(capacity), SQLITE_FULL);
+        const size_t before = temp.blocks.size();
+        const auto written = temp.blocks.write(static_cast<uint32_t>(number), offset,
+                                               {in + done, bytes}, capacity.overflow_at(*its.used));
+        *its.used += temp.blocks.size() - before;
+        return written ? SQLITE_OK : record_failure(*its.overlay, written.error(), SQLITE_FULL);
       });
   if (code == SQLITE_OK) temp.size = std::max(temp.size, static_cast<uint64_t>(at + size));
   return code;

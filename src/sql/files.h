@@ -1,5 +1,5 @@
 // A SQLite VFS (https://sqlite.org/vfs.html) for one connection. The database file is an Overlay,
-// and journals and sort files are in memory. Nothing is written to disk.
+// and journals and sort files are Blocks, within the overlay's Capacity.
 #pragma once
 #include "sql/handle.h"
 #include "sql/overlay.h"

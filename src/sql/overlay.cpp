@@ -3,26 +3,32 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <utility>
 
 namespace ptwop::sql {
 namespace {
 
-constexpr size_t kWrittenMax = (32 << 20) / kPageBytes;
+constexpr size_t kPagesInMemory = (32 << 20) / kPageBytes;
 /// Ranges at most this far apart are merged, because the gap costs less than another range's
 /// header.
 constexpr size_t kGapMax = 12;
 
 }  // namespace
 
+const std::string& Capacity::overflow_at(size_t pages) const {
+  static const std::string none;
+  return pages < kPagesInMemory ? none : folder;
+}
+
 void Overlay::begin(std::shared_ptr<const Pages> pages) {
   pages_ = std::move(pages);
-  written_.clear();
+  written_.truncate(0);
   count_ = kept_ = pages_ ? pages_->count() : 0;
   failed.reset();
 }
 
 Result<Bytes> Overlay::page(uint32_t number) const {
-  if (const auto found = written_.find(number); found != written_.end()) return found->second;
+  if (written_.contains(number)) return written_.read(number);
   if (number > kept_) return Bytes(kPageBytes, '\0');
   PTWOP_TRY(Bytes page, pages_->page(number));
   if (page.size() != kPageBytes)
@@ -32,52 +38,60 @@ Result<Bytes> Overlay::page(uint32_t number) const {
 }
 
 Result<void> Overlay::write(uint32_t number, BytesView page) {
-  const auto [at, added] = written_.try_emplace(number);
-  if (added && written_.size() > kWrittenMax) {
-    written_.erase(at);
-    return fail(Code::too_large,
-                "A transaction may change at most 32 MiB of the database, so this one was rolled "
-                "back. Split it into smaller transactions.");
-  }
-  at->second = page;
+  if (written_.size() >= capacity.written_pages && !written_.contains(number))
+    return fail(
+        Code::too_large,
+        fmt::format("A transaction may change at most {} MiB of the database, so this one was "
+                    "rolled back. Split it into smaller transactions. {}",
+                    capacity.written_pages * kPageBytes >> 20, kLargerSchemaChange));
+  PTWOP_CHECK(written_.write(number, 0, page, capacity.overflow_at(written_.size())));
   count_ = std::max(count_, number);
   return {};
 }
 
 void Overlay::truncate(uint32_t count) {
-  written_.erase(written_.upper_bound(count), written_.end());
+  written_.truncate(uint64_t{count} + 1);
   count_ = count;
   kept_ = std::min(kept_, count);
 }
 
 Result<bool> Overlay::schema_changed() const {
   constexpr size_t kCookieAt = 40, kCookieBytes = 4;  // https://sqlite.org/fileformat.html#dbhdr
-  const auto written = written_.find(1);
-  if (written == written_.end()) return false;
+  if (!written_.contains(1)) return false;
   if (pages_->count() == 0) return true;
   PTWOP_TRY(const Bytes before, pages_->page(1));
-  return before.compare(kCookieAt, kCookieBytes, written->second, kCookieAt, kCookieBytes) != 0;
+  PTWOP_TRY(const Bytes now, written_.read(1));
+  return before.compare(kCookieAt, kCookieBytes, now, kCookieAt, kCookieBytes) != 0;
 }
 
 Result<Changes> Overlay::take_changes() {
   Changes out{count_, {}, {}};
   const uint32_t before = pages_ ? pages_->count() : 0;
   // A corrupt page can point far beyond the end of the file, and SQLite then writes there.
-  if (count_ > uint64_t{before} + 2 * kWrittenMax)
+  if (count_ > uint64_t{before} + 2 * std::max(kPagesInMemory, written_.size()))
     return fail(Code::corrupt,
                 "The database is damaged: it would grow by pages that were never written.");
+  if (written_.size() > capacity.range_pages) {
+    const auto database = std::make_shared<Overlay>();
+    database->pages_ = pages_;
+    database->written_ = std::exchange(written_, {});
+    database->count_ = count_;
+    database->kept_ = kept_;
+    out.database = database;
+    return out;
+  }
   // Pages that were truncated and then regrown are zeros here, but other replicas still have the
   // old content. So they must be part of the changes.
   for (uint32_t page = kept_; page++ < std::min(before, count_);)
-    written_.try_emplace(page, kPageBytes, '\0');
-  while (!written_.empty()) {  // free each page as it is converted, to limit peak memory
-    auto node = written_.extract(written_.begin());
+    if (!written_.contains(page)) PTWOP_CHECK(written_.write(page, 0, {}, {}));
+  while (written_.size() > 0) {  // free each page as it is converted, to limit peak memory
+    PTWOP_TRY(auto page, written_.take_first());
     Bytes old;
-    if (node.key() <= before) {
-      PTWOP_TRY(old, pages_->page(node.key()));
+    if (page.first <= before) {
+      PTWOP_TRY(old, pages_->page(page.first));
     }
     old.resize(kPageBytes);  // new pages start as zeros
-    append_ranges(out.ranges, node.key(), old, std::move(node.mapped()));
+    append_ranges(out.ranges, page.first, old, std::move(page.second));
   }
   return out;
 }

@@ -1,6 +1,7 @@
 // The interface through which the caller supplies a database's pages, and the changes that a
 // transaction makes to them.
 #pragma once
+#include <memory>
 #include <optional>
 #include <vector>
 
@@ -33,6 +34,11 @@ struct Changes {
   std::vector<Range> ranges;  ///< Sorted by page and offset.
   /// The changed rows, for the change feed (changed_rows.h). If nullopt, any row may have changed.
   std::optional<std::vector<Bytes>> rows;
+  /// Set instead of `ranges` for a large transaction (Capacity::range_pages): the whole database as
+  /// the transaction leaves it. It reads the unchanged pages from the transaction's snapshot.
+  std::shared_ptr<const Pages> database = nullptr;
+  bool schema_changed = false;
+  uint32_t free_pages = 0;  ///< The number of free pages afterwards, if the schema changed.
 };
 
 }  // namespace ptwop::sql

@@ -88,6 +88,11 @@ void Databases::run(SqlTask task) {
   writer ? writer->add(std::move(task)) : task.done(no_tx());
 }
 
+void Databases::release_snapshots() {
+  forwarding_.served_rows().clear();
+  for (const auto& [name, writer] : writers_) writer->release_snapshots();
+}
+
 Bytes Databases::new_id() const { return ports_.entropy.bytes(types::kSqlIdBytes); }
 
 std::string Databases::migration_error(uint32_t channel, const std::string& partition) {

@@ -25,8 +25,9 @@ class Databases {
   void serve(const engine::IncomingRequest& call) { forwarding_.serve(call); }
   const Forwarding& forwarding() const { return forwarding_; }
   const Ports& ports() const { return ports_; }
-  /// Releases the snapshots that open queries hold. Must be called before the store closes.
-  void close_queries() { forwarding_.served_rows().clear(); }
+  /// Releases the snapshots that open queries and transactions hold. Must be called after the
+  /// threads have stopped, and before the store closes.
+  void release_snapshots();
   /// Returns a new random transaction ID.
   Bytes new_id() const;
   /// Returns why the partition's last schema migration failed on this daemon; empty if no failure

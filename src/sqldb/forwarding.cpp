@@ -19,7 +19,7 @@ constexpr uint64_t kRowsServedMax = 100'000;
 constexpr size_t kStatementsServedMax = 1000;
 /// Errors that concern only this daemon. The request is declined, so that its sender tries another.
 constexpr std::array kLocalErrors = {Code::shutting_down, Code::no_read_key, Code::disk_full,
-                                     Code::corrupt};
+                                     Code::corrupt, Code::outdated};
 
 Bytes encode_request(const SqlTask& task) {
   CborWriter out;

@@ -45,6 +45,7 @@ class StoredPages : public sql::Pages {
     return {};
   }
   bool is_local() const { return local_; }
+  const types::StateReader& state() const { return *state_; }
   const types::SqlHead& head() const { return head_; }
   const std::shared_ptr<const engine::StoreReader>& store() const { return store_; }
   Result<Bytes> last_migration() const {

@@ -1,6 +1,7 @@
 // A request to a partition of a `sql` channel, and the services that this module needs to run it.
 #pragma once
 #include <functional>
+#include <memory>
 #include <string>
 
 #include "base/clock.h"
@@ -12,6 +13,14 @@ class Engine;
 }
 
 namespace ptwop::sqldb {
+
+/// Keeps a partition's WriteLock while a copy exists.
+using LockClaim = std::shared_ptr<const void>;
+
+/// Whether a proposal or read barrier failed only because no quorum responded in time.
+inline bool is_timeout(const Error& error) {
+  return error.code == Code::no_majority || error.code == Code::outcome_unknown;
+}
 
 /// One client request to one partition.
 struct SqlTask {
@@ -43,6 +52,10 @@ struct SqlTask {
   bool stale = false;  ///< Skip the read barrier and read the replica's current state.
   /// Runs a job on a query thread. Returns false, without running it, if the queue is full.
   std::function<bool(std::function<void()>)> dispatch;
+
+  // Set by the Writer.
+  LockClaim claim = nullptr;  ///< If set, the task starts only once this daemon holds the lock.
+  bool background = false;    ///< The daemon's own work; no client waits for it.
 };
 
 struct SqlPorts {
@@ -60,6 +73,10 @@ struct SqlPorts {
   std::function<void(bool waits)> wait;
   /// Runs a job after `ms` milliseconds, on an unspecified thread.
   std::function<void(uint64_t ms, std::function<void()>)> after;
+  /// Holds the temporary files of large transactions. If empty, they stay in memory.
+  std::string temp_folder = {};
+  /// A transaction that writes more than this is committed through Staging.
+  size_t staged_above_bytes = 32 << 20;
 };
 
 }  // namespace ptwop::sqldb

@@ -9,7 +9,6 @@
 #include "base/limits.h"
 #include "base/mutant.h"
 #include "engine/engine.h"
-#include "ipld/cid.h"
 
 namespace ptwop::sqldb {
 namespace {
@@ -17,11 +16,14 @@ namespace {
 constexpr size_t kRowsMax = 100'000, kAnswerBytesMax = 4 << 20;
 /// An interactive transaction is rolled back after kOpenMsMax. If other tasks are waiting, it is
 /// rolled back after kOpenMs, or after kIdleMs without a statement. kPollMs is the check interval.
+/// For a bulk transaction, kBulkMs replaces both kOpenMsMax and kOpenMs.
 constexpr uint64_t kOpenMsMax = 60'000, kOpenMs = 5'000, kIdleMs = 1'000, kPollMs = 50;
+constexpr uint64_t kBulkMs = 600'000;
+/// A migration may run this long, or until the deadline of the task that triggered it.
 constexpr uint64_t kMigrateMs = 60'000;
-/// How long a request with an unknown outcome is remembered.
-constexpr uint64_t kUnknownMs = 600'000;
-constexpr size_t kRangeBytes = 16;  ///< Encoding overhead of one changed range.
+/// Leaves room for a schema change that rewrites 256 MiB of rows, with the overhead of their pages.
+constexpr size_t kWrittenBytesMax = 320 << 20, kTempBytesMax = size_t{1} << 30;
+constexpr uint64_t kLockBarrierMs = 1'000;
 /// No new transaction starts while more than this many bytes are in flight for the partition.
 constexpr size_t kInFlightBytesMax = 32 << 20;
 /// A writer yields its thread to other partitions after this many tasks.
@@ -31,18 +33,14 @@ sql::Bounds bounds_of(const SqlTask& task) {
   return {kRowsMax, kAnswerBytesMax, task.until_ms, task.abandoned};
 }
 
-/// What the state machine stores under an idempotency key: the transaction's ID and its response.
-struct StoredResponse {
-  BytesView id;
-  std::string_view answer;
-};
-std::optional<StoredResponse> stored_response(const types::CommandResult& outcome) {
-  if (outcome.results.empty() || outcome.results[0].value.empty()) return std::nullopt;
-  ipld::CborReader in(outcome.results[0].value);
-  in.array(2);
-  const BytesView id = in.bytes();
-  const StoredResponse out{id, in.text()};
-  return in.ok() ? std::optional(out) : std::nullopt;
+/// SQLite cannot run VACUUM in a transaction. An incremental vacuum also returns all free pages.
+std::string_view without_vacuum(std::string_view sql) {
+  constexpr std::string_view kIgnored = " \t\r\n;";
+  const size_t from = sql.find_first_not_of(kIgnored);
+  if (from == sql.npos) return sql;
+  const std::string_view text = sql.substr(from, sql.find_last_not_of(kIgnored) + 1 - from);
+  const std::string words = lower(std::string(text.substr(0, sizeof "vacuum main")));
+  return words == "vacuum" || words == "vacuum main" ? "PRAGMA incremental_vacuum" : sql;
 }
 
 }  // namespace
@@ -51,7 +49,22 @@ Error no_tx() {
   return fail(Code::not_found,
               "This transaction is not open. Its uncommitted changes are discarded. A transaction "
               "expires after 60 s or, if other writers are waiting, after 5 s in total or 1 s "
-              "without a statement.");
+              "without a statement. One that changes the schema or more than 1 MiB may take 10 "
+              "minutes in total.");
+}
+
+Writer::Writer(const SqlPorts& ports, Forwarding& forwarding)
+    : ports_(ports), forwarding_(forwarding), write_lock_(std::make_shared<WriteLock>(ports)) {
+  connection_.set_capacity({.written_pages = kWrittenBytesMax / sql::kPageBytes,
+                            .temp_pages = kTempBytesMax / sql::kPageBytes,
+                            .range_pages = ports.staged_above_bytes / sql::kPageBytes,
+                            .folder = ports.temp_folder});
+}
+
+void Writer::release_snapshots() {
+  connection_.rollback();
+  pages_->end();
+  if (const auto staging = staging_.lock()) staging->release_pages();
 }
 
 /// Queues a task that is not part of the open transaction. A commit of a transaction that is no
@@ -65,8 +78,9 @@ void Writer::enqueue(SqlTask task) {
 
 /// Whether the proposals in flight must return before the next task starts. They must if they
 /// cannot commit, if they are too large, or if the next task (`begin`, `recall`) may see only
-/// committed state. The caller must hold `mutex_`.
+/// committed state. Also true while the writer is paused. The caller must hold `mutex_`.
 bool Writer::must_drain() const {
+  if (paused_) return true;
   if (in_flight_ == 0 || conflicted_ || in_flight_bytes_ > kInFlightBytesMax) return in_flight_ > 0;
   return !waiting_.empty() && (waiting_.front().kind == SqlTask::Kind::begin ||
                                waiting_.front().kind == SqlTask::Kind::recall);
@@ -141,52 +155,112 @@ bool Writer::begin(SqlTask& task, uint64_t applied) {
     waiting_.push_front(std::move(task));
     return false;
   }
+  if (task.background && !pages_->stored().is_local()) return false;  // it was moved or dropped
   if (task.kind == SqlTask::Kind::exec && !task.local && !pages_->stored().is_local()) {
     forwarding_.run(std::move(task));
     return false;
   }
   cache_valid_ &= *since == PendingPages::Since::nothing;
-  if (const auto migrated = migrate(task); !migrated) {
-    task.done(migrated.error());
+  Result<bool> ready = may_start(task);
+  if (ready && *ready) ready = migrate(task);
+  if (!ready) {
+    const std::scoped_lock lock(mutex_);
+    task.done(error_for(task, ready.error()));
     return false;
   }
-  return true;
+  if (!*ready) pause(std::move(task));
+  return *ready;
+}
+
+/// Whether the WriteLock allows `task` to start on the current snapshot.
+Result<bool> Writer::may_start(const SqlTask& task) const {
+  if (task.claim) return write_lock_->held();
+  if (task.kind == SqlTask::Kind::recall || task.partition.starts_with(types::kSqlReserved))
+    return true;
+  PTWOP_TRY(const bool locked, write_lock_->held_by_other(pages_->stored()));
+  return !locked;
+}
+
+/// Queues `task` again, and starts no task for a moment. The read barrier keeps the Raft group
+/// awake, so that the lock of a dead holder expires.
+void Writer::pause(SqlTask task) {
+  const engine::GroupRef group = group_of(task.channel, task.partition);
+  const std::scoped_lock lock(mutex_);
+  paused_ = true;
+  waiting_.push_front(std::move(task));
+  ports_.submit([self = shared_from_this(), group](engine::Engine& engine) {
+    engine.read_barrier(group, kLockBarrierMs, [self](const Result<std::string>& at) {
+      self->ports_.after(kPollMs, [self, at] { self->resume(at); });
+    });
+  });
+}
+
+void Writer::resume(const Result<std::string>& caught_up) {
+  const std::scoped_lock lock(mutex_);
+  paused_ = false;
+  if (!caught_up && !is_timeout(caught_up.error()))
+    for (const SqlTask& task : std::exchange(waiting_, {}))
+      task.done(error_for(task, caught_up.error()));
+  start();
 }
 
 /// Applies the channel's new schema versions to the partition. If one fails, the partition stays at
-/// the previous version, and `migration_error_` records the reason.
-Result<void> Writer::migrate(const SqlTask& task) {
+/// the previous version, and `migration_error_` records the reason. Returns false if `task` must
+/// wait, for the lock or for a staged migration to commit.
+Result<bool> Writer::migrate(SqlTask& task) {
   PTWOP_TRY(const Bytes last, pages_->stored().last_migration());
-  if (last == migration_ || task.partition.starts_with(types::kSqlReserved)) return {};
+  // Only sql.migrate repeats a migration after a timeout or a full disk.
+  if (task.kind == SqlTask::Kind::migrate && std::exchange(failure_may_pass_, false)) {
+    migration_.clear();
+    failed_ = {};
+  }
+  if (last == migration_ || task.partition.starts_with(types::kSqlReserved)) return true;
   PTWOP_TRY(const Migrations all,
             read_migrations(pages_->stored().store(), task.channel->number, ports_.clock));
   std::string why;
-  for (auto next = all.upper_bound(pages_->schema()); next != all.end() && why.empty(); ++next) {
+  for (auto next = all.upper_bound(pages_->schema()); next != all.end(); ++next) {
     if (failed_ == std::pair(last, next->first)) {  // do not retry: a failure can take a minute
       why = migration_error_;
       break;
     }
+    std::unique_lock lock(mutex_);
+    const bool contested = contested_version_ == next->first;
+    const auto not_staged = std::exchange(staging_error_, std::nullopt);
+    lock.unlock();
+    if (contested && !task.claim) {
+      task.claim = write_lock_->claim(task);
+      return false;
+    }
+    const uint64_t until_ms = ports_.clock.mono_ms() + kMigrateMs;
     SqlTask own{.kind = SqlTask::Kind::migrate,
                 .channel = task.channel,
                 .partition = task.partition,
                 .statements = next->second,
-                .until_ms = ports_.clock.mono_ms() + kMigrateMs,
-                .abandoned = [] { return false; },
-                .done = [](const Result<std::string>&) {}};
+                .until_ms = std::max(task.until_ms, until_ms),
+                .abandoned = [&] { return ports_.clock.mono_ms() >= until_ms && task.abandoned(); },
+                .done = [](const Result<std::string>&) {},
+                .claim = task.claim,
+                .background = true};
     sql::Changes changes;
-    const auto done = run_statements(own, changes);
-    if (done)
-      propose({std::move(own), last_number_ + 1, ports_.entropy.bytes(types::kSqlIdBytes),
-               std::string()},
-              changes, next->first);
-    else
+    const bool failed = not_staged && not_staged->first == next->first;
+    const auto done = failed ? not_staged->second : run_statements(own, changes);
+    if (!done) {
       why = fmt::format("version {}: {}", next->first, done.error().message);
-    if (!done) failed_ = {last, next->first};
+      failed_ = {last, next->first};
+      failure_may_pass_ = error_row(done.error().code).retryable;
+      break;
+    }
+    own.abandoned = [] { return false; };
+    if (changes.database) own.until_ms = ports_.clock.mono_ms() + kBulkMs;
+    propose(
+        {std::move(own), last_number_ + 1, ports_.entropy.bytes(types::kSqlIdBytes), std::string()},
+        changes, next->first);
+    if (changes.database) return false;
   }
   migration_ = last;
   const std::scoped_lock lock(mutex_);
   migration_error_ = why;
-  return {};
+  return true;
 }
 
 // --- interactive transactions --------------------------------------------------------------------
@@ -203,6 +277,7 @@ void Writer::open(SqlTask task) {
     tx_ = task.tx;
     tx_since_ms_ = now;
     tx_idle_ms_ = now + kIdleMs;
+    tx_bulk_ = false;
     open_task_ = task;
     arm_timer();
   }
@@ -211,7 +286,7 @@ void Writer::open(SqlTask task) {
 
 /// Starts the timer for check_timeouts() if anything can expire. The caller must hold `mutex_`.
 void Writer::arm_timer() {
-  if (timer_set_ || (tx_.empty() && waiting_.empty() && retries_.empty())) return;
+  if (timer_set_ || (tx_.empty() && waiting_.empty() && retries_.empty() && !reserved_)) return;
   timer_set_ = true;
   ports_.after(kPollMs, [self = shared_from_this()] { self->check_timeouts(); });
 }
@@ -228,6 +303,7 @@ void Writer::check_timeouts() {
   };
   std::erase_if(waiting_, late);
   std::erase_if(retries_, late);
+  if (now >= reserved_until_ms_) reserved_.reset();
   if (!tx_.empty() && !running_ && tx_expired()) {
     SqlTask end = open_task_;
     end.kind = SqlTask::Kind::rollback;
@@ -251,7 +327,8 @@ Error Writer::error_for(const SqlTask& task, const Error& error) const {
 /// The caller must hold `mutex_`.
 Error Writer::timeout_error(const SqlTask& task) const {
   return error_for(task, fail(Code::timed_out,
-                              "The transaction timed out, possibly because of conflicting writes. "
+                              "The transaction timed out, possibly because of conflicting writes "
+                              "or a schema change in progress. "
                               "Nothing was written."));
 }
 
@@ -260,10 +337,12 @@ void Writer::run_in_tx(SqlTask task) {
     std::string out;
     task.abandoned = [this, left = std::move(task.abandoned)] {
       const std::scoped_lock lock(mutex_);
+      tx_bulk_ |= connection_.is_bulk();
       return tx_expired() || left();
     };
     const auto done = run_all(task, out);
     const std::scoped_lock lock(mutex_);
+    tx_bulk_ |= connection_.is_bulk();
     tx_idle_ms_ = ports_.clock.mono_ms() + kIdleMs;
     if (!connection_.in_transaction()) close();
     return task.done(done ? Result<std::string>(out + '}') : done.error());
@@ -277,6 +356,7 @@ void Writer::run_in_tx(SqlTask task) {
     const std::scoped_lock lock(mutex_);
     task.channel = open_task_.channel;
     task.partition = open_task_.partition;
+    task.claim = open_task_.claim;
     close();
   }
   if (!changes || task.kind == SqlTask::Kind::rollback)
@@ -292,13 +372,17 @@ void Writer::run_in_tx(SqlTask task) {
 bool Writer::tx_expired() const {
   const uint64_t now = ports_.clock.mono_ms(), open_ms = now - tx_since_ms_;
   const bool idle = !running_ && now >= tx_idle_ms_;
-  return open_ms >= kOpenMsMax || (!waiting_.empty() && (open_ms >= kOpenMs || idle));
+  // Under the lock, writers may be waiting on other daemons.
+  const bool others_wait = open_task_.claim || !std::ranges::all_of(waiting_, &SqlTask::background);
+  if (others_wait && idle) return true;
+  return open_ms >= (tx_bulk_ ? kBulkMs : others_wait ? kOpenMs : kOpenMsMax);
 }
 
 /// Ends the interactive transaction, and passes its remaining tasks to enqueue(). The caller must
 /// hold `mutex_`.
 void Writer::close() {
   tx_.clear();
+  open_task_.claim.reset();
   for (SqlTask& late : std::exchange(tx_tasks_, {})) enqueue(std::move(late));
 }
 
@@ -344,7 +428,8 @@ Result<void> Writer::run_all(const SqlTask& task, std::string& out) {
     const json::Value& statement = statements.items[i];
     const json::Value* const args = statement.find("args");
     if (i > 0) out += ',';
-    const auto done = connection_.run(statement.find("sql")->text, args, bounds, out);
+    const auto done =
+        connection_.run(without_vacuum(statement.find("sql")->text), args, bounds, out);
     if (!done) {
       Error error = done.error();
       if (statements.items.size() > 1)
@@ -356,119 +441,6 @@ Result<void> Writer::run_all(const SqlTask& task, std::string& out) {
   out += ']';
   if (session) out += R"(,"session":)" + connection_.session();
   return {};
-}
-
-void Writer::propose(Proposal proposal, const sql::Changes& changes, uint64_t schema) {
-  const bool changed =
-      !changes.ranges.empty() || changes.count != pages_->count() || schema != pages_->schema();
-  types::SqlWrite write{.request = {},
-                        .partition = proposal.task.partition,
-                        .base = pages_->last(),
-                        .id = proposal.id,
-                        .schema = schema,
-                        .count = changes.count,
-                        .ranges = {},
-                        .rows = std::vector<Bytes>(),
-                        .what = {},
-                        .answer = {}};
-  std::vector<Bytes> ops;
-  size_t bytes = 0;
-  for (const sql::Range& range : changes.ranges) {
-    if (bytes > types::kSqlPartBytes) {
-      write.more = true;
-      ops.push_back(types::sql_pages_op(write));
-      ++write.part;
-      write.ranges.clear();
-      bytes = 0;
-    }
-    write.ranges.push_back({range.page, range.offset, range.bytes});
-    bytes += range.bytes.size() + kRangeBytes;
-  }
-  write.more = false;
-  if (changed) write.rows = changes.rows;
-  if (!proposal.task.tx.empty()) {
-    write.request = proposal.task.tx;
-    if (proposal.task.kind == SqlTask::Kind::commit) write.answer = *proposal.answer;
-  } else if (!proposal.task.request.empty()) {
-    write.request = proposal.task.request;
-    write.what = ipld::sha256(proposal.task.partition + '\0' + proposal.task.statements);
-    write.answer = proposal.answer ? *proposal.answer : "";
-    // Too large to store; on_outcome() detects the one-byte marker.
-    if (write.answer.size() > types::kSqlAnswerBytesMax) write.answer.resize(1);
-  }
-  ops.push_back(types::sql_pages_op(write));
-  for (const Bytes& op : ops) proposal.bytes += op.size();
-  if (changed) {
-    ++last_number_;
-    if (const auto added = pages_->add(proposal.number, proposal.id, schema, changes); !added) {
-      const std::scoped_lock lock(mutex_);
-      conflicted_ = true;  // the changes may be partly applied to `pages_`
-      return proposal.task.done(added.error());
-    }
-  } else {
-    proposal.number = 0;
-  }
-  {
-    const std::scoped_lock lock(mutex_);
-    ++in_flight_;
-    in_flight_bytes_ += proposal.bytes;
-  }
-  ports_.submit(
-      [self = shared_from_this(), ops = std::move(ops),
-       proposal = std::make_shared<Proposal>(std::move(proposal))](engine::Engine& engine) {
-        const uint64_t now = self->ports_.clock.mono_ms(), until = proposal->task.until_ms;
-        for (const Bytes& op : ops) {
-          // The last part commits the transaction, if all earlier parts arrived.
-          const bool last = &op == &ops.back();
-          engine.propose(group_of(proposal->task.channel, proposal->task.partition),
-                         &types::sql_type(), op, until - std::min(now, until),
-                         [self, proposal, last](const Result<engine::ProposalResult>& result) {
-                           if (last) self->on_outcome(std::move(*proposal), result);
-                         });
-        }
-      });
-}
-
-void Writer::on_outcome(Proposal proposal, const Result<engine::ProposalResult>& result) {
-  const bool held = result && result->outcome.held;
-  const auto its = held ? stored_response(result->outcome) : std::nullopt;
-  const bool repeated = held && (!its || its->id != proposal.id);  // an earlier attempt committed
-  bool conflict = false;
-  Error error;
-  {
-    const std::scoped_lock lock(mutex_);
-    if (!result) error = error_for(proposal.task, result.error());
-    --in_flight_;
-    in_flight_bytes_ -= proposal.bytes;
-    if (held && !repeated) {
-      applied_ = std::max(applied_, proposal.number);
-    } else {
-      conflicted_ = true;
-      conflict = result && !held;
-    }
-    if (result)
-      unknown_.erase(proposal.task.request);
-    else if (!proposal.task.request.empty() && result.error().code == Code::outcome_unknown)
-      unknown_[proposal.task.request] = ports_.clock.mono_ms() + kUnknownMs;
-    // An interactive transaction cannot be rerun: its client has acted on the results.
-    if (conflict && proposal.task.kind == SqlTask::Kind::exec)
-      retries_.push_back(std::move(proposal.task));
-    start();
-  }
-  if (conflict && proposal.task.kind == SqlTask::Kind::exec) return;
-  if (conflict)
-    return proposal.task.done(fail(Code::other_version,
-                                   "Another transaction committed first, so nothing was written. "
-                                   "Begin the transaction again."));
-  const auto& done = proposal.task.done;
-  if (!result) return done(error);
-  if (!repeated && proposal.task.kind == SqlTask::Kind::recall) return done(no_tx());
-  if (!repeated && !proposal.answer) return done(proposal.answer.error());
-  if (repeated && (!its || its->answer.size() < 2))
-    return done(
-        fail(Code::too_large,
-             "This request has already committed, but its response was too large to store."));
-  done(fmt::format(R"({}"at":"{}"}})", repeated ? its->answer : *proposal.answer, result->at));
 }
 
 }  // namespace ptwop::sqldb

@@ -14,6 +14,8 @@
 #include "sql/connection.h"
 #include "sqldb/forwarding.h"
 #include "sqldb/pages.h"
+#include "sqldb/staging.h"
+#include "sqldb/write_lock.h"
 
 namespace ptwop::sqldb {
 
@@ -23,7 +25,7 @@ Error no_tx();
 /// Thread-safe. Runs one task at a time, on the threads of SqlPorts::run.
 class Writer : public std::enable_shared_from_this<Writer> {
  public:
-  Writer(const SqlPorts& ports, Forwarding& forwarding) : ports_(ports), forwarding_(forwarding) {}
+  Writer(const SqlPorts& ports, Forwarding& forwarding);
 
   /// Whether no recent request has an unknown outcome. A writer must stay cached while one has.
   bool idle() {
@@ -37,8 +39,12 @@ class Writer : public std::enable_shared_from_this<Writer> {
     return migration_error_;
   }
 
+  /// See Databases::release_snapshots().
+  void release_snapshots();
+
   void add(SqlTask task) {
     const std::scoped_lock lock(mutex_);
+    if (task.kind == SqlTask::Kind::begin) task.claim = reserved_;
     if (!task.tx.empty() && task.tx == tx_)
       tx_tasks_.push_back(std::move(task));
     else
@@ -55,6 +61,10 @@ class Writer : public std::enable_shared_from_this<Writer> {
     /// The response or SQL error. It is valid only if no other write came first.
     Result<std::string> answer;
     size_t bytes = 0;  ///< Total size of the proposed operations.
+    /// It changes the schema or much data. After a conflict it runs again under the WriteLock.
+    bool bulk = false;
+    uint64_t schema = 0;       ///< The schema version after it.
+    bool vacuum_next = false;  ///< A background vacuum step follows its commit.
   };
 
   void enqueue(SqlTask task);
@@ -62,7 +72,10 @@ class Writer : public std::enable_shared_from_this<Writer> {
   void start();
   void run();
   bool begin(SqlTask& task, uint64_t applied);
-  Result<void> migrate(const SqlTask& task);
+  Result<bool> may_start(const SqlTask& task) const;
+  void pause(SqlTask task);
+  void resume(const Result<std::string>& caught_up);
+  Result<bool> migrate(SqlTask& task);
   void execute(SqlTask task);
   void open(SqlTask task);
   void run_in_tx(SqlTask task);
@@ -78,10 +91,18 @@ class Writer : public std::enable_shared_from_this<Writer> {
     propose(std::move(proposal), changes, pages_->schema());
   }
   void propose(Proposal proposal, const sql::Changes& changes, uint64_t schema);
+  void propose_staged(Proposal proposal, types::SqlWrite write,
+                      std::shared_ptr<const sql::Pages> database);
+  using OnOutcome = std::function<void(const Result<engine::ProposalResult>&)>;
+  void submit(const SqlTask& task, std::vector<Bytes> ops, OnOutcome done);
+  void on_staged_outcome(Proposal proposal, const Result<engine::ProposalResult>& result);
   void on_outcome(Proposal proposal, const Result<engine::ProposalResult>& result);
+  void prepare_retry(Proposal& proposal);
+  void vacuum_after(const SqlTask& task);
 
   const SqlPorts& ports_;
   Forwarding& forwarding_;
+  const std::shared_ptr<WriteLock> write_lock_;
   std::mutex mutex_;
   std::deque<SqlTask> waiting_;
   std::string tx_;                ///< The open interactive transaction, or empty.
@@ -90,6 +111,15 @@ class Writer : public std::enable_shared_from_this<Writer> {
   /// Idempotency keys of requests that may still commit, each with the time to forget it.
   std::map<std::string, uint64_t> unknown_;
   uint64_t tx_since_ms_ = 0, tx_idle_ms_ = 0;
+  bool tx_bulk_ = false;  ///< See sql::Connection::is_bulk().
+  /// Keeps the lock for a client that is about to repeat an interactive bulk transaction.
+  LockClaim reserved_;
+  uint64_t reserved_until_ms_ = 0;
+  bool paused_ = false;  ///< The next task waits for the lock.
+  /// The schema version whose migration lost a conflict; it runs again under the lock.
+  uint64_t contested_version_ = 0;
+  /// The schema version whose staged commit failed, and the error. migrate() takes it.
+  std::optional<std::pair<uint64_t, Error>> staging_error_;
   /// Tasks that lost a conflict and must run again, in their original order.
   std::vector<SqlTask> retries_;
   bool running_ = false, timer_set_ = false;
@@ -100,12 +130,14 @@ class Writer : public std::enable_shared_from_this<Writer> {
 
   // The members below belong to the thread that executes run().
   sql::Connection connection_{ports_.clock, true};
-  const std::shared_ptr<PendingPages> pages_ = std::make_shared<PendingPages>();
+  std::shared_ptr<PendingPages> pages_ = std::make_shared<PendingPages>();
   bool cache_valid_ = false;  ///< The connection's cache is consistent with `pages_`.
+  std::weak_ptr<Staging> staging_;
   uint64_t last_number_ = 0;
   Bytes migration_;  ///< ID of the last transaction on kMigrations that migrate() has handled.
   /// The last failed migration: the transaction ID of kMigrations then, and the version.
   std::pair<Bytes, uint64_t> failed_;
+  bool failure_may_pass_ = false;  ///< The error of `failed_` is retryable.
   std::string migration_error_;
 };
 

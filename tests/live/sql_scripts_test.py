@@ -288,7 +288,7 @@ class Scripts(unittest.TestCase):
         self.plain(contentless)
         self.assertIn("sql import", self.shell(self.plain(".dump"), code=1))
         self.assertIn("sql export", self.shell(contentless + "\n.dump", code=1))
-        self.assertIn("sql import", self.shell("begin; create table t(a);" + "insert into t values (zeroblob(1000000));" * 40 + "commit;", code=1))
+        self.assertIn("sql import", self.shell("begin; create table t(a);" + "insert into t values (zeroblob(1000000));" * 340 + "commit;", code=1))
 
     def test_our_dump_loads_with_the_same_content(self):
         self.shell(VIRTUAL + """

@@ -206,10 +206,10 @@ class Alone(fixtures.FolderCase):
         execute(self.one, "create table t(a integer primary key, b)", "with recursive n(i) as (select 1 union all select i + 1 from n where i < 5000) insert into t select i, randomblob(1000) from n", timeout_ms=30_000)
         self.assertEqual(ask(self.one, "select count(*), sum(length(b)) from t"), [[5000, 5_000_000]])
         self.assertEqual(ask(self.one, "pragma integrity_check"), [["ok"]])
-        with self.assertRaises(RpcError) as refused:
-            execute(self.one, "with recursive n(i) as (select 6000 union all select i + 1 from n where i < 46000) insert into t select i, randomblob(1000) from n", timeout_ms=30_000)
-        self.assertEqual(refused.exception.code, 105)
-        self.assertEqual(ask(self.one, "select count(*) from t"), [[5000]])
+        # Above 32 MiB it is staged. sql_large_test.py has the limit.
+        execute(self.one, "with recursive n(i) as (select 6000 union all select i + 1 from n where i < 46000) insert into t select i, randomblob(1000) from n", timeout_ms=80_000)
+        self.assertEqual(ask(self.one, "select count(*), sum(length(b)) from t", timeout_ms=30_000), [[45_001, 45_001_000]])
+        self.assertEqual(ask(self.one, "pragma integrity_check", timeout_ms=30_000), [["ok"]])
 
     def test_a_little_in_each_of_many_rows(self):
         execute(self.one, "create table t(a integer primary key, b integer, c text)", "with recursive n(i) as (select 1 union all select i + 1 from n where i < 200000) insert into t select i, (1 << 40) + abs(random() % (1 << 40)), 'between them' from n", timeout_ms=30_000)

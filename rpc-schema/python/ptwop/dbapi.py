@@ -170,7 +170,8 @@ class Connection:
                 except (errors.OutcomeUnknown, errors.TimedOut, errors.ShuttingDown, Disconnected) as error:
                     if isinstance(error, Disconnected) and not error.sent:
                         raise
-                    self._fail_transaction("It is not known whether the transaction was committed. Check before you repeat it")
+                    advice = ". If it is large, connect with a longer `timeout`" if isinstance(error, errors.TimedOut) else ""
+                    self._fail_transaction(f"It is not known whether the transaction was committed. Check before you repeat it{advice}")
                     raise OperationalError(self._failure) from error
                 else:
                     self._end()
@@ -357,7 +358,7 @@ class Connection:
             del self._savepoints[latest + (verb == "rollback"):]
 
     def _vacuum(self) -> Step:
-        """Vacuums in steps, because a transaction may change at most 32 MiB. Stops when a step frees no pages."""
+        """Vacuums in steps, so that other writers do not wait and no size limit applies. Stops when a step frees no pages."""
         free: Any = [[0]]
         while free != (free := self._query({"sql": "PRAGMA freelist_count"})["rows"]):
             self._exec([{"sql": f"PRAGMA incremental_vacuum({VACUUM_PAGES})"}])

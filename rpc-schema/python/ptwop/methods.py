@@ -559,6 +559,7 @@ class RaftStatusResult(TypedDict):
     can_write: bool
     why: str | None
     by: Value
+    outdated: NotRequired[bool]
     aside: bool
 
 
@@ -1119,9 +1120,9 @@ class Sql:
         """Export a database to a plain SQLite file."""
         return cast("SqlExportResult", self._call("sql.export", {"channel": channel, "file": file, "partition": partition}))
 
-    def import_(self, channel: str, file: str, *, partition: str | None = None, schema: int | None = None) -> SqlImportResult:
+    def import_(self, channel: str, file: str, *, partition: str | None = None, schema: int | None = None, replace: bool | None = None) -> SqlImportResult:
         """Import a plain SQLite file into a channel."""
-        return cast("SqlImportResult", self._call("sql.import", {"channel": channel, "file": file, "partition": partition, "schema": schema}))
+        return cast("SqlImportResult", self._call("sql.import", {"channel": channel, "file": file, "partition": partition, "schema": schema, "replace": replace}))
 
     def migrate(self, channel: str, version: int, statements: List[SqlMigrateStatements], *, timeout_ms: int | None = None) -> SqlMigrateResult:
         """Apply a schema migration to all databases of a channel."""
@@ -1515,9 +1516,9 @@ class AsyncSql:
         """Export a database to a plain SQLite file."""
         return cast("SqlExportResult", await self._call("sql.export", {"channel": channel, "file": file, "partition": partition}))
 
-    async def import_(self, channel: str, file: str, *, partition: str | None = None, schema: int | None = None) -> SqlImportResult:
+    async def import_(self, channel: str, file: str, *, partition: str | None = None, schema: int | None = None, replace: bool | None = None) -> SqlImportResult:
         """Import a plain SQLite file into a channel."""
-        return cast("SqlImportResult", await self._call("sql.import", {"channel": channel, "file": file, "partition": partition, "schema": schema}))
+        return cast("SqlImportResult", await self._call("sql.import", {"channel": channel, "file": file, "partition": partition, "schema": schema, "replace": replace}))
 
     async def migrate(self, channel: str, version: int, statements: List[SqlMigrateStatements], *, timeout_ms: int | None = None) -> SqlMigrateResult:
         """Apply a schema migration to all databases of a channel."""

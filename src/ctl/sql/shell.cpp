@@ -279,8 +279,8 @@ int SqlShell::set_foreign_keys(const SqlPiece& piece) {
   return open_ ? add(piece) : kDone;
 }
 
-/// Vacuums in steps, because a transaction may change at most 32 MiB. Stops when a step frees no
-/// pages.
+/// Vacuums in steps, so that other writers do not wait and no size limit applies. Stops when a step
+/// frees no pages.
 int SqlShell::vacuum(const SqlPiece& piece) {
   if (open_) return report_error(piece.line, "VACUUM cannot run inside a transaction.");
   const std::vector<SqlStatement> step{{"PRAGMA incremental_vacuum(1000)", {}, piece.line}};
@@ -356,9 +356,6 @@ int SqlShell::refused(const json::Value& error, std::span<const SqlStatement> st
         "it again.";
   else if (!outcome.empty() && what.find("othing was ") == what.npos)
     what += ' ' + std::string(outcome);
-  if (code == Code::too_large && number >= 1 && number <= statements.size() &&
-      sql_makes_index(statements[number - 1].sql))
-    what += " Create the index before loading the table's rows.";
   if (!advice.empty()) what += '\n' + std::string(advice);
   if (const std::string_view next = next_step(code); !next.empty())
     what += '\n' + std::string(next);

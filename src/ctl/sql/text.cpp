@@ -340,13 +340,6 @@ std::string sql_terminated(std::string_view statement) {
   return std::string(statement) + "*/;";
 }
 
-bool sql_makes_index(std::string_view statement) {
-  Tokens tokens(statement);
-  if (tokens.next() != "create") return false;
-  const std::string what = tokens.next();
-  return what == "index" || (what == "unique" && tokens.next() == "index");
-}
-
 std::string sql_quoted_name(std::string_view name) {
   std::string out = "\"";
   for (const char c : name) out += c == '"' ? "\"\"" : std::string(1, c);

@@ -103,9 +103,6 @@ std::optional<std::string> sql_fts5_content(std::string_view statement);
 /// Appends a semicolon, first closing any trailing comment that would swallow it.
 std::string sql_terminated(std::string_view statement);
 
-/// Whether the statement is a CREATE INDEX, whose write size grows with the table.
-bool sql_makes_index(std::string_view statement);
-
 /// Returns `name` as a SQL identifier, quoted only if necessary.
 std::string sql_name(std::string_view name);
 /// Returns `name` as a double-quoted SQL identifier.

@@ -122,11 +122,13 @@ class TempFolder {
 /// automatically.
 class DatabaseImport {
  public:
-  DatabaseImport(Backend& backend, Database database, std::string from, uint64_t schema)
+  DatabaseImport(Backend& backend, Database database, std::string from, uint64_t schema,
+                 bool replace)
       : backend_(backend),
         database_(std::move(database)),
         from_(std::move(from)),
         schema_(schema),
+        replace_(replace),
         staging_(std::string(types::kSqlStaging) + hex(new_id())) {}
 
   Result<std::string> run() {
@@ -161,8 +163,8 @@ class DatabaseImport {
     return out.find("[[1]]") != std::string::npos;
   }
 
-  /// Checks, before the file is read, that the target has no tables and that this daemon may write
-  /// it.
+  /// Checks, before the file is read, that the target has no tables (unless it is to be
+  /// replaced) and that this daemon may write it.
   Result<void> check_target() {
     PTWOP_CHECK(catch_up(backend_, database_));
     const auto store = backend_.store->as_now();
@@ -179,21 +181,31 @@ class DatabaseImport {
                       schema_));
     PTWOP_TRY(const auto pages,
               sqldb::stored_pages(store, database_.channel->number, database_.partition));
-    PTWOP_TRY(const bool full, has_tables(pages));
-    if (full || head.count > kEmptyPagesMax) return not_empty();
+    if (!replace_) {
+      PTWOP_TRY(const bool full, has_tables(pages));
+      if (full || head.count > kEmptyPagesMax) return not_empty();
+    }
     last_ = head;
     types::SqlWrite nothing = write_to(database_.partition, head.id, head.schema);
     nothing.id = new_id();
     nothing.count = head.count;
     nothing.rows.emplace();
-    return step({types::sql_pages_op(nothing)}, not_empty());
+    return step({types::sql_pages_op(nothing)}, conflict());
   }
 
   Error not_empty() const {
     return fail(Code::exists,
                 fmt::format("The partition \"{}\" already has tables, so nothing was changed. "
-                            "Import into another partition, or drop the tables first.",
+                            "Import into another partition, or pass replace=true.",
                             database_.partition));
+  }
+
+  /// The error if another transaction commits to the target during the import.
+  Error conflict() const {
+    if (!replace_) return not_empty();
+    return fail(Code::other_version,
+                "The partition was written during the import, so nothing was changed. Stop its "
+                "writers, and check that the file does not lack their writes before you retry.");
   }
 
   static types::SqlWrite write_to(const std::string& partition, Bytes base, uint64_t schema) {
@@ -269,7 +281,7 @@ class DatabaseImport {
     types::SqlWrite write = write_to(database_.partition, last_.id, schema_);
     write.id = id_;
     write.from = staging_;
-    const auto done = propose({types::sql_pages_op(write)}, not_empty());
+    const auto done = propose({types::sql_pages_op(write)}, conflict());
     if (!done && done.error().code == Code::outcome_unknown)
       return fail(Code::outcome_unknown,
                   fmt::format("The outcome is unknown: either all of the file was imported, or "
@@ -284,6 +296,7 @@ class DatabaseImport {
   const Database database_;
   const std::string from_;
   const uint64_t schema_;
+  const bool replace_;
   const std::string staging_;
   uint64_t all_bytes_ = 0;
   types::SqlHead last_;  ///< The target's state before the import.
@@ -313,8 +326,9 @@ Result<void> sql_import(Request& request) {
     return fail(Code::invalid_params, "\"schema\" must be a version from sql.migrate, or 0.");
   request.backend.work(
       [&backend = request.backend, later = request.later(), database = Database{channel, partition},
-       from = std::string(request.text(1)), schema = static_cast<uint64_t>(request.integer(3))] {
-        later.answer(DatabaseImport(backend, database, from, schema).run());
+       from = std::string(request.text(1)), schema = static_cast<uint64_t>(request.integer(3)),
+       replace = request.boolean(4)] {
+        later.answer(DatabaseImport(backend, database, from, schema, replace).run());
       });
   return {};
 }

@@ -114,8 +114,6 @@ TEST_CASE("what a statement does") {
   CHECK(sql_kind("INSERT INTO sqlite_schema(type) VALUES('table')") == SqlKind::edits_schema);
   CHECK(sql_kind("INSERT INTO sqlite_sequence VALUES('t', 1)") == SqlKind::write);
   CHECK(sql_kind("CREATE TABLE IF NOT EXISTS sqlite_sequence(name,seq)") == SqlKind::edits_schema);
-  CHECK(sql_makes_index("create unique index i on t(a)"));
-  CHECK_FALSE(sql_makes_index("create table i(a unique)"));
 }
 
 TEST_CASE("names and what completes them") {

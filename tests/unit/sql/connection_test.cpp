@@ -5,7 +5,9 @@
 #include <map>
 #include <thread>
 
+#include "sql/free_pages.h"
 #include "stored.h"
+#include "support/temp_folder.h"
 
 using namespace ptwop;
 using test::Client;
@@ -146,6 +148,35 @@ TEST_CASE("a transaction that changes too much is refused") {
   client.change({many + "25000) INSERT INTO t SELECT zeroblob(1000) FROM n"});
   client.change({"UPDATE t SET x = 1"});
   CHECK(client.rows("SELECT count(*), sum(x) FROM t") == "[[25000,25000]]");
+  CHECK(client.rows("PRAGMA integrity_check") == R"([["ok"]])");
+}
+
+TEST_CASE("a large transaction overflows to a file, and yields the whole database") {
+  const test::TempFolder folder;
+  Client client;
+  client.connection.set_capacity(
+      {.written_pages = 50'000, .temp_pages = 50'000, .folder = folder.path});
+  client.begin();
+  client.run("CREATE TABLE t(x)");
+  client.run("CREATE TABLE dropped AS SELECT zeroblob(100000)");
+  client.run(
+      "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 10000) "
+      "INSERT INTO t SELECT printf('%3500d', i) FROM n");
+  client.run("SAVEPOINT s");
+  client.run("UPDATE t SET x = printf('%3500d', 0)");
+  client.run("ROLLBACK TO s");
+  client.run("DROP TABLE dropped");
+  CHECK(std::filesystem::is_empty(folder.path));
+  const auto changes = client.connection.commit();
+  REQUIRE(changes.ok());
+  REQUIRE(changes->database);
+  CHECK(changes->ranges.empty());
+  const std::vector<uint32_t> unused = sql::unused_pages(*changes->database).value();
+  CHECK(unused.size() + 1 == changes->free_pages);
+  for (uint32_t page = 1; page <= changes->count; ++page)
+    client.stored.pages.push_back(changes->database->page(page).value());
+  for (const uint32_t page : unused) client.stored.pages[page - 1].assign(sql::kPageBytes, 'x');
+  CHECK(client.rows("SELECT count(*) FROM t WHERE x + 0 = rowid") == "[[10000]]");
   CHECK(client.rows("PRAGMA integrity_check") == R"([["ok"]])");
 }
 

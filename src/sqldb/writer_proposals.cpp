@@ -1,0 +1,252 @@
+// Writer: proposes a transaction's changes to the Raft group, and handles the outcome.
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "engine/engine.h"
+#include "ipld/cid.h"
+#include "sqldb/writer.h"
+
+namespace ptwop::sqldb {
+namespace {
+
+/// How long a request with an unknown outcome is remembered.
+constexpr uint64_t kUnknownMs = 600'000;
+constexpr size_t kRangeBytes = 16;  ///< Encoding overhead of one changed range.
+constexpr size_t kBulkBytes = 1 << 20;
+/// How long the lock waits for a client to repeat an interactive transaction.
+constexpr uint64_t kReservedMs = 2'000;
+/// A schema change that leaves this many free pages starts a vacuum, in steps of the same size.
+constexpr uint32_t kVacuumPages = 1000;
+/// The timeout of a vacuum step, and the pause after one that had to stop other writers.
+constexpr uint64_t kVacuumMs = 600'000, kVacuumPauseMs = 1'000;
+
+/// What the state machine stores under an idempotency key: the transaction's ID and its response.
+struct StoredResponse {
+  BytesView id;
+  std::string_view answer;
+};
+std::optional<StoredResponse> stored_response(const types::CommandResult& outcome) {
+  if (outcome.results.empty() || outcome.results[0].value.empty()) return std::nullopt;
+  ipld::CborReader in(outcome.results[0].value);
+  in.array(2);
+  const BytesView id = in.bytes();
+  const StoredResponse out{id, in.text()};
+  return in.ok() ? std::optional(out) : std::nullopt;
+}
+
+/// Encodes `ranges` as the parts of transaction `write`.
+std::vector<Bytes> encode_parts(types::SqlWrite write, const std::vector<sql::Range>& ranges) {
+  std::vector<Bytes> ops;
+  size_t bytes = 0;
+  for (const sql::Range& range : ranges) {
+    if (bytes > types::kSqlPartBytes) {
+      ops.push_back(types::sql_pages_op({.request = {},
+                                         .partition = write.partition,
+                                         .base = write.base,
+                                         .id = write.id,
+                                         .part = write.part++,
+                                         .more = true,
+                                         .schema = write.schema,
+                                         .count = write.count,
+                                         .ranges = std::exchange(write.ranges, {}),
+                                         .rows = std::vector<Bytes>(),
+                                         .what = {},
+                                         .answer = {}}));
+      bytes = 0;
+    }
+    write.ranges.push_back({range.page, range.offset, range.bytes});
+    bytes += range.bytes.size() + kRangeBytes;
+  }
+  ops.push_back(types::sql_pages_op(write));
+  return ops;
+}
+
+}  // namespace
+
+void Writer::propose(Proposal proposal, const sql::Changes& changes, uint64_t schema) {
+  const bool changed = changes.database || !changes.ranges.empty() ||
+                       changes.count != pages_->count() || schema != pages_->schema();
+  types::SqlWrite write{.request = {},
+                        .partition = proposal.task.partition,
+                        .base = pages_->last(),
+                        .id = proposal.id,
+                        .schema = schema,
+                        .count = changes.count,
+                        .ranges = {},
+                        .rows = changed ? changes.rows : std::vector<Bytes>(),
+                        .what = {},
+                        .answer = {}};
+  if (!proposal.task.tx.empty()) {
+    write.request = proposal.task.tx;
+    if (proposal.task.kind == SqlTask::Kind::commit) write.answer = *proposal.answer;
+  } else if (!proposal.task.request.empty()) {
+    write.request = proposal.task.request;
+    write.what = ipld::sha256(proposal.task.partition + '\0' + proposal.task.statements);
+    write.answer = proposal.answer ? *proposal.answer : "";
+    // Too large to store; on_outcome() detects the one-byte marker.
+    if (write.answer.size() > types::kSqlAnswerBytesMax) write.answer.resize(1);
+  }
+  const bool shrinks = changes.count < pages_->count();
+  proposal.schema = schema;
+  proposal.bulk = changes.database || changes.schema_changed || shrinks;
+  proposal.vacuum_next =
+      changes.free_pages >= kVacuumPages || (proposal.task.background && shrinks);
+  if (changes.database)
+    return propose_staged(std::move(proposal), std::move(write), changes.database);
+  std::vector<Bytes> ops = encode_parts(std::move(write), changes.ranges);
+  for (const Bytes& op : ops) proposal.bytes += op.size();
+  proposal.bulk |= proposal.bytes >= kBulkBytes;
+  if (changed) {
+    ++last_number_;
+    if (const auto added = pages_->add(proposal.number, proposal.id, schema, changes); !added) {
+      const std::scoped_lock lock(mutex_);
+      conflicted_ = true;  // the changes may be partly applied to `pages_`
+      return proposal.task.done(added.error());
+    }
+  } else {
+    proposal.number = 0;
+  }
+  {
+    const std::scoped_lock lock(mutex_);
+    ++in_flight_;
+    in_flight_bytes_ += proposal.bytes;
+  }
+  const auto its = std::make_shared<Proposal>(std::move(proposal));
+  submit(its->task, std::move(ops),
+         [self = shared_from_this(), its](const Result<engine::ProposalResult>& result) {
+           self->on_outcome(std::move(*its), result);
+         });
+}
+
+/// Commits a large transaction: stages `database`, then proposes `write` to install the copy.
+void Writer::propose_staged(Proposal proposal, types::SqlWrite write,
+                            std::shared_ptr<const sql::Pages> database) {
+  pages_ = std::make_shared<PendingPages>();  // `database` still reads the old ones
+  proposal.number = 0;
+  proposal.task.claim = write_lock_->claim(proposal.task);
+  {
+    const std::scoped_lock lock(mutex_);
+    ++in_flight_;
+    conflicted_ = true;  // the next task waits for the outcome, and starts from the stored pages
+  }
+  const auto staging = std::make_shared<Staging>(ports_, write_lock_, proposal.task, write.base,
+                                                 std::move(database));
+  staging_ = staging;
+  write.from = staging->name();
+  staging->start([self = shared_from_this(), its = std::make_shared<Proposal>(std::move(proposal)),
+                  write = std::move(write),
+                  weak = staging_](const Result<std::optional<Bytes>>& id) mutable {
+    const OnOutcome done = [self, its,
+                            copy = weak.lock()](const Result<engine::ProposalResult>& result) {
+      copy->discard();
+      self->on_staged_outcome(std::move(*its), result);
+    };
+    if (!id) return done(id.error());
+    if (!*id) return done(engine::ProposalResult{});  // a conflict
+    its->id = write.id = **id;
+    self->submit(its->task, {types::sql_pages_op(write)}, done);
+  });
+}
+
+/// Records the failure of a staged migration, so that not every write has to wait for it again.
+void Writer::on_staged_outcome(Proposal proposal, const Result<engine::ProposalResult>& result) {
+  if (!result && proposal.task.kind == SqlTask::Kind::migrate) {
+    const std::scoped_lock lock(mutex_);
+    staging_error_.emplace(proposal.schema, result.error());
+  }
+  on_outcome(std::move(proposal), result);
+}
+
+/// Proposes `ops`, and calls `done` with the outcome of the last. That one commits the transaction,
+/// if all earlier parts arrived.
+void Writer::submit(const SqlTask& task, std::vector<Bytes> ops, OnOutcome done) {
+  ports_.submit([&clock = ports_.clock, group = group_of(task.channel, task.partition),
+                 until = task.until_ms, ops = std::move(ops),
+                 done = std::move(done)](engine::Engine& engine) {
+    const OnOutcome ignore = [](const Result<engine::ProposalResult>&) {};
+    const uint64_t now = clock.mono_ms();
+    for (const Bytes& op : ops)
+      engine.propose(group, &types::sql_type(), op, until - std::min(now, until),
+                     &op == &ops.back() ? done : ignore);
+  });
+}
+
+void Writer::on_outcome(Proposal proposal, const Result<engine::ProposalResult>& result) {
+  const bool held = result && result->outcome.held;
+  const auto its = held ? stored_response(result->outcome) : std::nullopt;
+  const bool repeated = held && (!its || its->id != proposal.id);  // an earlier attempt committed
+  const bool conflict = result && !held;
+  // An interactive transaction cannot be rerun: its client has acted on the results. The daemon's
+  // own migrations run again before the next task.
+  const bool reruns = proposal.task.kind == SqlTask::Kind::exec ||
+                      (proposal.task.kind == SqlTask::Kind::migrate && !proposal.task.background);
+  Error error;
+  {
+    const std::scoped_lock lock(mutex_);
+    if (!result) error = error_for(proposal.task, result.error());
+    --in_flight_;
+    in_flight_bytes_ -= proposal.bytes;
+    if (held && !repeated) {
+      applied_ = std::max(applied_, proposal.number);
+      if (proposal.bulk && proposal.task.kind == SqlTask::Kind::commit) reserved_.reset();
+    } else {
+      conflicted_ = true;
+    }
+    if (result)
+      unknown_.erase(proposal.task.request);
+    else if (!proposal.task.request.empty() && result.error().code == Code::outcome_unknown)
+      unknown_[proposal.task.request] = ports_.clock.mono_ms() + kUnknownMs;
+    if (conflict) prepare_retry(proposal);
+    if (conflict && reruns) retries_.push_back(std::move(proposal.task));
+    start();
+  }
+  if (conflict && reruns) return;
+  if (conflict)
+    return proposal.task.done(fail(Code::other_version,
+                                   "Another transaction committed first, so nothing was written. "
+                                   "Begin the transaction again."));
+  const auto& done = proposal.task.done;
+  if (!result) return done(error);
+  if (!repeated && proposal.vacuum_next) vacuum_after(proposal.task);
+  if (!repeated && proposal.task.kind == SqlTask::Kind::recall) return done(no_tx());
+  if (!repeated && !proposal.answer) return done(proposal.answer.error());
+  if (repeated && (!its || its->answer.size() < 2))
+    return done(
+        fail(Code::too_large,
+             "This request has already committed, but its response was too large to store."));
+  done(fmt::format(R"({}"at":"{}"}})", repeated ? its->answer : *proposal.answer, result->at));
+}
+
+/// After a conflict, arranges that a bulk transaction or a migration runs again under the lock, so
+/// that a stream of small writes cannot starve it. The caller must hold `mutex_`.
+void Writer::prepare_retry(Proposal& proposal) {
+  SqlTask& task = proposal.task;
+  const bool migrates = task.kind == SqlTask::Kind::migrate;
+  if ((!proposal.bulk && !migrates) || task.partition.starts_with(types::kSqlReserved)) return;
+  if (migrates && task.background) {
+    contested_version_ = proposal.schema;
+    return;
+  }
+  task.claim = write_lock_->claim(task);
+  if (task.kind != SqlTask::Kind::commit) return;
+  reserved_ = task.claim;
+  reserved_until_ms_ = ports_.clock.mono_ms() + kReservedMs;
+}
+
+/// Queues a step that returns free pages to the file system, on the partition of `task`.
+void Writer::vacuum_after(const SqlTask& task) {
+  SqlTask step{.channel = task.channel,
+               .partition = task.partition,
+               .statements = fmt::format(R"sql([{{"sql":"PRAGMA incremental_vacuum({})"}}])sql",
+                                         kVacuumPages),
+               .until_ms = ports_.clock.mono_ms() + kVacuumMs,
+               .local = true,
+               .abandoned = [] { return false; },
+               .done = [](const Result<std::string>&) {},
+               .background = true};
+  ports_.after(task.claim ? kVacuumPauseMs : 0,
+               [self = shared_from_this(), step = std::move(step)] { self->add(step); });
+}
+
+}  // namespace ptwop::sqldb
