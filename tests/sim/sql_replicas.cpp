@@ -18,6 +18,7 @@ SqlReplicas::SqlReplicas(uint64_t seed, bool trace)
     : random_(mix(seed, 1)),
       operator_(mix(seed, 6)),
       trace_(trace),
+      staged_above_bytes_(seed % 4 == 1 || seed % 16 == 8 ? 16 << 10 : SIZE_MAX),
       net_(kCount, mix(seed, 2), {}, true),
       mishaps_(seed % 2 == 1) {
   seed_sodium(mix(seed, 3));
@@ -72,7 +73,8 @@ void SqlReplicas::open(size_t i) {
                       .store = its_[i]->disk,
                       .submit = [this, i](auto job) { net_.later(i, 1, std::move(job)); },
                       .run = [later](std::function<void()> job) { later(1, std::move(job)); },
-                      .after = later});
+                      .after = later,
+                      .staged_above_bytes = staged_above_bytes_});
 }
 
 void SqlReplicas::restart(size_t i) {

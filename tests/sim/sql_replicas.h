@@ -90,6 +90,8 @@ class SqlReplicas {
 
   Random random_, operator_;
   const bool trace_;
+  /// Some worlds commit even small transactions the way that large ones are committed.
+  const size_t staged_above_bytes_;
   std::vector<std::unique_ptr<Its>> its_;
   mutable test::Network net_;
   uint64_t whole_at_ms_ = UINT64_MAX;  ///< The network.
