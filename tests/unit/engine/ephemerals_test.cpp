@@ -124,6 +124,23 @@ TEST_CASE("a daemon that starts again deletes what it held") {
   CHECK(r.values() == Values{0, 0, 0});
 }
 
+TEST_CASE("a client that reconnects after a restart keeps its document") {
+  Registry r;
+  r.net[0].restart();
+  r.net.run_ms(3'000);
+  CHECK(r.values() == Values{1, 1, 1});
+  const Connection second = std::make_shared<std::atomic<bool>>(false);
+  r.put(0, 2, second);
+  SUBCASE("for as long as the new connection lasts") {
+    r.net.run_ms(100'000);
+    CHECK(r.values() == Values{2, 2, 2});
+  }
+  SUBCASE("and no longer") {
+    r.end(0, second);
+    CHECK(r.values()[0] == 0);
+  }
+}
+
 TEST_CASE("where a daemon is gone another one deletes what it held, 30 to 60 s after") {
   Registry r;
   r.net.run_ms(60'000);
