@@ -49,9 +49,6 @@ class Supervisor {
     ::prctl(PR_SET_CHILD_SUBREAPER, 1);
     std::signal(SIGCHLD, [](int) {});  // interrupts ppoll()
     if (const int error = start(mask); error != 0) return report(Kind::failed, error);
-    // A signal to ptwopctl's process group, such as Ctrl-Z, must not reach this process.
-    ::setsid();
-    rename_supervisor();
     // An inherited pipe or connection to the daemon must close when its real user closes it.
     socket_ = ::dup2(socket_, 0);
     ::closefrom(1);
@@ -74,19 +71,26 @@ class Supervisor {
 
   /// Starts the command. Returns 0, or the errno if it cannot be run.
   int start(const sigset_t& mask) {
-    int error_pipe[2];  // carries errno if exec fails; closed by a successful exec
-    if (::pipe2(error_pipe, O_CLOEXEC) != 0) return errno;
-    const pid_t supervisor = ::getpid();
+    // Carries a byte that lets the command start, and then errno if exec fails.
+    int ends[2];
+    if (::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0) return errno;
+    char go = 0;
     command_ = ::fork();
-    int error = command_ < 0 ? errno : 0;
+    if (command_ < 0) return errno;
+    int error = 0;
     if (command_ == 0) {
+      ::close(ends[0]);
       ::prctl(PR_SET_PDEATHSIG, SIGKILL);
-      error = ::getppid() == supervisor ? execute(mask) : ESRCH;
-      ::_exit(static_cast<int>(::write(error_pipe[1], &error, sizeof error)));
+      error = ::read(ends[1], &go, 1) == 1 ? execute(mask) : ESRCH;
+      ::_exit(static_cast<int>(::write(ends[1], &error, sizeof error)));
     }
-    ::close(error_pipe[1]);
-    if (::read(error_pipe[0], &error, sizeof error) > 0) ::waitpid(command_, nullptr, 0);
-    ::close(error_pipe[0]);
+    ::close(ends[1]);
+    // A signal to ptwopctl's process group, or to all processes of that name, must miss this one.
+    ::setsid();
+    rename_supervisor();
+    ::send(ends[0], &go, 1, MSG_NOSIGNAL);
+    if (::read(ends[0], &error, sizeof error) > 0) ::waitpid(command_, nullptr, 0);
+    ::close(ends[0]);
     return error;
   }
 
