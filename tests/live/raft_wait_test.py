@@ -55,6 +55,14 @@ class Waiting(ThreeCase):
         self.clocks_are_reached("alone", [a])  # the last entry is a no-op
         self.clocks_are_reached("seats")
 
+        for daemon in (b, c):
+            daemon.kill()
+        wait_for(a, "seats", a.call("raft.restore", channel="seats", timeout_ms=200)["at"])
+        self.clocks_are_reached("seats", [a])
+        b.start()
+        self.sync(a, b, "raft", "put", "seats", "k", "3")
+        self.clocks_are_reached("seats", [a, b])
+
     def test_a_member_that_cannot_read_reaches_what_it_stores(self):
         a, b, _ = self.daemons
         fixtures.share("seats", "raft", a, b, role="send")
