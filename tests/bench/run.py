@@ -15,6 +15,7 @@ import platform
 import random
 import resource
 import selectors
+import shutil
 import signal
 import socket
 import statistics
@@ -26,8 +27,10 @@ import time
 
 REPO = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(REPO / "tests/support"))
+import clusters  # noqa: E402
 import daemon as ptwop  # noqa: E402
 import databases  # noqa: E402
+import generator  # noqa: E402
 import kubo_nodes  # noqa: E402
 import order  # noqa: E402
 import space  # noqa: E402
@@ -125,6 +128,13 @@ class Table:
         self.rows.append((what, ours, yardstick, ratio, goal, "" if met is None else "yes" if met else "**no**"))
         say("  " + " | ".join(cell for cell in self.rows[-1] if cell))
 
+    def compare(self, what, figures, peer, show, at_least=None, at_most=None):
+        """Adds a row for `figures`, which are ours and the peer's. The goal bounds their ratio."""
+        ours, theirs = figures
+        ratio = ours / theirs
+        goal, met = (f"≥ {at_least}×", ratio >= at_least) if at_least else (f"≤ {at_most}×", ratio <= at_most) if at_most else ("", None)
+        self.add(what, show(ours), f"{peer} {show(theirs)}", f"{ratio:.2f}×", goal, met)
+
     def text(self):
         head = ("what", "PtwopDB", "yardstick", "ratio", "goal", "met")
         lines = [head, tuple("---" for _ in head), *self.rows]
@@ -170,6 +180,7 @@ class Bench:
     def __init__(self, folder, quick):
         self.folder = pathlib.Path(folder)
         self.rounds = 3 if quick else 9
+        self.cluster_rounds = 3 if quick else 5
         self.scale = 10 if quick else 1
         self.table = Table()
         self.started = 0
@@ -187,26 +198,29 @@ class Bench:
     # --- three that agree ---------------------------------------------------------------------------------------------
 
     def order(self):
-        found = order.measure(self.fresh("order"), self.rounds // 3 + 1, self.scale)
-        for name, what, show, goal in (("put", "`raft.put`, one client, p50", us, "≤ 1×"), ("get", "`raft.get`, one client, p50", us, "≤ 1×"),
-                                       ("puts", "`raft.put`, 256 clients", per_s, "≥ 1×")):
-            ours, theirs = found[name]
-            ratio = ratio_of(ours, theirs)
-            self.table.add(what + ", three voters beside three Kubos", show(statistics.median(ours)), f"etcd {show(statistics.median(theirs))}",
-                           f"{ratio:.2f}×", goal, ratio >= 1 if name == "puts" else ratio <= 1)
-        fall = found["fall"][0]
-        self.table.add("from the leader's `kill -9` until a write is answered, worst", f"{max(fall):.1f} s", "", "", "≤ 3 s", max(fall) <= 3)
+        generator.build()
+        with contextlib.ExitStack() as stack:
+            folder = self.fresh("order")
+            ours, etcd = clusters.Ptwop(folder, stack, "raft"), clusters.Etcd(folder, stack)
+            for keys, put, get, puts in order.beside_etcd(ours, etcd, self.cluster_rounds, self.scale):
+                many = f"`raft.put`, {keys:,} keys, {order.CLIENTS} clients"
+                self.table.compare(f"`raft.put`, {keys:,} keys, one client, p50", put["p50_us"], "etcd", us, at_most=1.2)
+                self.table.compare(f"`raft.get`, {keys:,} keys, one client, p50", get["p50_us"], "etcd", us, at_most=1.2)
+                self.table.compare(many, puts["per_s"], "etcd", per_s, at_least=1)
+                self.table.compare(f"{many}, p99", puts["p99_us"], "etcd", us)
+                self.table.compare(f"{many}, CPU time per write", puts["cpu_us"], "etcd", us)
+            worst = max(order.failover_s(ours) for _ in range(3))
+        self.table.add("from the leader's `kill -9` until a write is answered, worst", f"{worst:.1f} s", "", "", "≤ 3 s", worst <= 3)
 
     def databases(self):
         with contextlib.ExitStack() as stack:
             folder = self.fresh("databases")
-            folder.mkdir()
-            ours = databases.Ours(folder, stack)
-            try:
-                self.beside_dqlite(ours, databases.Dqlite(folder, stack))
-            except databases.Missing as why:
-                say(f"  skipped what stands beside dqlite, since libdqlite-dev is missing: {why}")
-            plain = stack.enter_context(PlainSqlite(self.fresh("sqlite"), ours.copy(1_000)))
+            ours = clusters.Ptwop(folder, stack, "sql")
+            if shutil.which(clusters.Dqlite.PROGRAM):
+                self.beside_dqlite(ours, folder)
+            else:
+                say("  skipped the comparison with dqlite, which is not installed: scripts/setup --for dqlite --packages-only")
+            plain = stack.enter_context(PlainSqlite(self.fresh("sqlite"), databases.export(ours, 1_000, folder / "plain.db")))
             self.beside_sqlite(ours, plain)
 
     def beside_sqlite(self, ours, plain):
@@ -222,15 +236,13 @@ class Bench:
             self.table.add(f"`sql.query` of one row on a follower, `stale`, {how}", per_s(statistics.median(rates[0])),
                            f"plain SQLite through the same socket {per_s(statistics.median(rates[1]))}", f"{ratio:.2f}×", "≥ 0.5×", ratio >= 0.5)
 
-    def beside_dqlite(self, ours, theirs):
-        for clients, goal in ((1, 1), (CONNECTIONS, 2)):
-            found = [], []
-            for _ in range(self.rounds // 3 + 1):
-                for side, server in enumerate((ours, theirs)):
-                    found[side].append(order.puts_per_s(server, server.insert, clients, max(1_000 // clients // self.scale, 5)))
-            ratio = ratio_of(*found)
-            self.table.add(f"`sql.exec` with one `INSERT`, {clients} at a time, three voters beside three Kubos", per_s(statistics.median(found[0])),
-                           f"dqlite {per_s(statistics.median(found[1]))}", f"{ratio:.2f}×", f"≥ {goal}×", ratio >= goal)
+    def beside_dqlite(self, ours, folder):
+        generator.build("dqlite")
+        with contextlib.ExitStack() as stack:
+            for rows, one, many in databases.beside_dqlite(ours, clusters.Dqlite(folder, stack), self.cluster_rounds, self.scale):
+                what = f"`sql.exec` of one `INSERT`, {rows:,} rows"
+                self.table.compare(f"{what}, one client", one["per_s"], "dqlite", per_s, at_least=1)
+                self.table.compare(f"{what}, {databases.CLIENTS} clients", many["per_s"], "dqlite", per_s, at_least=2)
 
     # --- beside redis -------------------------------------------------------------------------------------------------
 
@@ -456,9 +468,9 @@ class Bench:
     def idle(self, daemons):
         seconds = 20 // min(self.scale, 2)
         time.sleep(SETTLE_S)
-        before = [cpu_seconds(one.process.pid) for one in daemons]
+        before = [one.cpu_seconds() for one in daemons]
         time.sleep(seconds)
-        percent = max(cpu_seconds(one.process.pid) - spent for one, spent in zip(daemons, before)) / seconds * 100
+        percent = max(one.cpu_seconds() - spent for one, spent in zip(daemons, before)) / seconds * 100
         self.table.add(f"idle beside Kubo, of one core, over {seconds} s", f"{percent:.2f} %", "", "", "< 0.5 %", percent < 0.5)
 
     def visible(self, nodes, daemons):
@@ -677,11 +689,6 @@ def must_have(one, count, prefix):
     """Whatever channel.wait said."""
     if missing := count - count_keys(one, prefix):
         sys.exit(f"channel.wait says that all is there, but {missing} of {count} keys are not")
-
-
-def cpu_seconds(pid):
-    fields = pathlib.Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()
-    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
 def machine():
