@@ -13,9 +13,9 @@ def fill(rows):
             f"INSERT INTO t(key, value) SELECT printf('key-%08d', i), hex(randomblob({generator.VALUE_BYTES // 2})) FROM n")
 
 
-def new_table(rows):
-    """The transactions that replace the table with one of so many rows."""
-    return ["DROP TABLE IF EXISTS t", "CREATE TABLE t(id INTEGER PRIMARY KEY, key, value)",
+def refill(rows):
+    """The transactions that leave the table with so many rows."""
+    return ["CREATE TABLE IF NOT EXISTS t(id INTEGER PRIMARY KEY, key, value)", "DELETE FROM t",
             *(fill(min(ROWS_PER_FILL, rows - done)) for done in range(0, rows, ROWS_PER_FILL))]
 
 
@@ -27,7 +27,7 @@ def beside_dqlite(ours, dqlite, rounds, scale):
     """Yields (rows at the start, figures of single inserts, of concurrent inserts)."""
     both = ours, dqlite
     for rows in (ROWS // scale, 10 * ROWS // scale):
-        for sql in new_table(rows):
+        for sql in refill(rows):
             execute(ours, sql)
             generator.run(dqlite, 1, op="insert", setup=sql)
         yield (rows,
@@ -37,7 +37,7 @@ def beside_dqlite(ours, dqlite, rounds, scale):
 
 def export(ours, rows, file):
     """Gives every daemon a table of so many rows, and writes it to a plain SQLite file."""
-    for sql in new_table(rows):
+    for sql in refill(rows):
         execute(ours, sql)
     ours.leader().call("sql.export", channel=ours.channel, file=str(file))
     for daemon in ours.daemons:

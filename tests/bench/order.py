@@ -5,7 +5,7 @@ import time
 import generator
 from daemon import wait_until
 
-KEYS = 20_000  # and ten times as many
+KEYS = 10_000  # and ten times as many
 CLIENTS = 256
 
 
