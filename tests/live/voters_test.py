@@ -4,6 +4,7 @@ import os
 import pty
 import shutil
 import subprocess
+import time
 import unittest
 
 import voters
@@ -112,6 +113,23 @@ class Seats(ThreeCase):
         shutil.copytree(self.folder / "image", follower.data)
         follower.start()
         self.assertEqual(follower.call("raft.get", channel="seats", key="12a", **PATIENT)["value"], "ada")
+
+    def test_an_idle_replica_that_does_not_vote_finds_the_next_leader(self):
+        a, b, c = self.daemons
+        a.call("raft.remove", channel="seats", id=identity(c), **PATIENT)
+        c.call("raft.put", channel="seats", key="k", value=1, **PATIENT)
+        leader = wait_until(lambda: voters.leader_of(self.daemons, "seats"))
+
+        def idle():
+            before = c.call("system.stats")["streams"]["messages_sent"]
+            time.sleep(1)
+            return c.call("system.stats")["streams"]["messages_sent"] == before
+
+        wait_until(idle)
+        leader.kill()
+        leader.start()
+        b.call("raft.put", channel="seats", key="k", value=2, **PATIENT)
+        wait_until(lambda: c.call("raft.get", channel="seats", key="k", stale=True)["value"] == 2)
 
     def test_removing_a_running_voter_while_another_is_down_needs_force(self):
         a, b, c = self.daemons

@@ -350,7 +350,10 @@ uint64_t Group::tick_ms() const {
 }
 
 void Group::on_disconnected(const list::PublicKey& peer) {
-  if (!raft_ || quiesced_ || raft_->leader() != peer) return;
+  if (!raft_ || raft_->leader() != peer) return;
+  // An idle voter waits for the next request. The next leader would never contact a non-voter.
+  if (quiesced_ && votes(world_.me.key())) return;
+  wake();
   raft_->on_leader_lost();
   next_tick_ms_ = 0;
 }
