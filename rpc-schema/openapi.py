@@ -78,6 +78,9 @@ def openapi(document: dict[str, Any]) -> dict[str, Any]:
         "/metrics": {"get": {"operationId": "metrics", "summary": "Prometheus metrics", "responses": {"200": {"description": "Metrics in the Prometheus text format"}}}},
         "/healthz": {"get": {"operationId": "healthz", "summary": "Whether the daemon is ready", "security": [],
                              "responses": {"200": {"description": "Ready"}, "503": {"description": "Starting or stopping"}}}},
+        "/readyz": {"get": {"operationId": "readyz", "summary": "Whether the daemon can write", "security": [],
+                            "responses": {"200": {"description": "Writes are possible"},
+                                          "503": {"description": "Starting, stopping, a full disk or no quorum"}}}},
     }
     for method in document["methods"]:
         if "x-http" in method:

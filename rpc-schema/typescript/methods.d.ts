@@ -554,12 +554,25 @@ export interface RaftStatusResult {
   by: Value;
   outdated?: boolean;
   aside: boolean;
+  failures_tolerated: number;
+  problems: Array<Problem>;
 }
 
 export interface RaftStatusResultVoters {
   id: string;
   state: Value;
   last_seen_ms: number | null;
+  problem: string | null;
+}
+
+export interface Problem {
+  kind: string;
+  blocks_writes: boolean;
+  channel: string | null;
+  partitions: Array<string>;
+  voter: string | null;
+  message: string;
+  advice: string;
 }
 
 export interface RaftTxnIf {
@@ -731,6 +744,23 @@ export interface SystemBackupResult {
   copied_files: number;
   copied_bytes: number;
   private_key: boolean;
+}
+
+export interface SystemHealthResult {
+  can_write: boolean;
+  problems: Array<Problem>;
+  channels: Array<SystemHealthResultChannels>;
+}
+
+export interface SystemHealthResultChannels {
+  channel: string;
+  can_write: boolean;
+  leader: string | null;
+  voters: number;
+  healthy_voters: number;
+  failures_tolerated: number;
+  partitions: number;
+  partitions_unavailable: number;
 }
 
 export interface SystemInfoResult {
@@ -936,7 +966,7 @@ export interface Methods {
     /** Force a new Raft group after a permanent loss of quorum. */
     restore(channel: string, more?: { timeout_ms?: number; partition?: string }): Promise<RaftRestoreResult>;
     /** Show the Raft leader, voters and quorum status. */
-    status(channel: string): Promise<RaftStatusResult>;
+    status(channel: string, more?: { partition?: string }): Promise<RaftStatusResult>;
     /** Run a conditional transaction (compare-and-swap). */
     txn(channel: string, if_: Array<RaftTxnIf>, then: Array<RaftStep | RaftStep1 | RaftStep2>, more?: { else?: Array<RaftStep | RaftStep1 | RaftStep2>; request?: string; timeout_ms?: number }): Promise<RaftTxnResult>;
     /** Release a lock. */
@@ -971,6 +1001,8 @@ export interface Methods {
   system: {
     /** Back up the data folder while the daemon runs. */
     backup(to: string): Promise<SystemBackupResult>;
+    /** Check the disk, the identity and every Raft group. */
+    health(): Promise<SystemHealthResult>;
     /** Show the version, identity, Kubo status and pending work. */
     info(): Promise<SystemInfoResult>;
     /** Check whether the daemon is ready. */

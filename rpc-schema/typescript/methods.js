@@ -72,6 +72,7 @@ export const METHODS = {
   "sql.query": {"given": ["channel", "sql"], "reads": true, "once": false},
   "sql.rollback": {"given": ["tx"], "reads": false, "once": false},
   "system.backup": {"given": ["to"], "reads": false, "once": false},
+  "system.health": {"given": [], "reads": true, "once": false},
   "system.info": {"given": [], "reads": true, "once": false},
   "system.ready": {"given": [], "reads": true, "once": false},
   "system.stats": {"given": [], "reads": true, "once": false},

@@ -155,10 +155,35 @@ Finding clock_finding(const Facts& facts) {
           fmt::format("within {} of the other replicas", duration(std::abs(*lead) + 1000)), ""};
 }
 
+Finding finding_of(std::string_view check, const json::Value& problem) {
+  return {check, Verdict::problem, clean(member_text(problem, "message")),
+          clean(member_text(problem, "advice"))};
+}
+
+/// Adds the problems that system.health reports for a channel.
+void add_health(const Facts& facts, const json::Value& channel, std::vector<Finding>& out) {
+  for (const json::Value& problem : member(facts.overview.health, "problems").items)
+    if (member_text(problem, "channel") == member_text(channel, "name"))
+      out.push_back(finding_of("channel", problem));
+}
+
+/// Adds what an older daemon's raft.status reports.
+void add_group(const json::Value& channel, const json::Value& group, std::vector<Finding>& out) {
+  if (!group.is(json::Kind::object) || member_true(group, "can_write")) return;
+  out.push_back({"channel", Verdict::problem,
+                 fmt::format("{}: writes are unavailable: {}", clean(member_text(channel, "name")),
+                             clean(member_text(group, "why"))),
+                 "Start the voters that ptwopctl raft status shows as away."});
+}
+
 Finding disk_finding(const Facts& facts) {
+  for (const json::Value& problem : member(facts.overview.health, "problems").items)
+    if (member_text(problem, "channel").empty() && member_true(problem, "blocks_writes"))
+      return finding_of("disk", problem);
   const int64_t refused = member_integer(member(facts.overview.stats, "refused"), "disk_full");
   const std::string remedy = "Free some space there, or move the data folder (ptwopd --data).";
-  if (refused > 0)
+  // Only an older daemon does not report whether its disk is still full.
+  if (refused > 0 && !facts.overview.health.is(json::Kind::object))
     return {"disk", Verdict::problem,
             fmt::format("{} writes were refused since startup because the disk was full", refused),
             remedy};
@@ -374,26 +399,13 @@ Finding cannot_connect_finding(const std::vector<Tried>& tried) {
               "its socket is elsewhere, use --socket PATH or PTWOP_SOCKET."};
 }
 
-/// Where a majority has to be there, and is not.
-void add_group(const json::Value& channel, const json::Value& group, std::vector<Finding>& out) {
-  if (!group.is(json::Kind::object) || member_true(group, "can_write")) return;
-  std::string away;
-  for (const json::Value& voter : member(group, "voters").items)
-    if (member_text(voter, "state") != "leader")
-      away += fmt::format("{}{}", away.empty() ? "" : ", ", clean(member_text(voter, "id")));
-  out.push_back(
-      {"channel", Verdict::problem,
-       fmt::format("{}: writes are unavailable: {}", clean(member_text(channel, "name")),
-                   clean(member_text(group, "why"))),
-       fmt::format("A quorum (a majority of the voters) must be running and reachable. "
-                   "Check these daemons: {}. Until then, stale=true reads the local copy.",
-                   away.empty() ? "the channel's creator" : away)});
-}
-
 std::vector<Finding> examine(const Facts& facts) {
   std::vector<Finding> out = {daemon_finding(facts), socket_finding(facts),  kubo_finding(facts),
                               pubsub_finding(facts), streams_finding(facts), clock_finding(facts),
                               disk_finding(facts),   outbox_finding(facts)};
+  for (const json::Value& problem : member(facts.overview.health, "problems").items)
+    if (member_text(problem, "kind") == "duplicate_identity")
+      out.push_back(finding_of("identity", problem));
   const json::Value nothing;
   for (size_t i = 0; i < facts.overview.channels.size(); ++i) {
     const json::Value& channel = facts.overview.channels[i];
@@ -411,6 +423,7 @@ std::vector<Finding> examine(const Facts& facts) {
     add_contents(channel, out);
     add_staying(channel, out);
     add_older(channel, out);
+    add_health(facts, channel, out);
     if (i < facts.groups.size()) add_group(channel, facts.groups[i], out);
     if (out.size() == before)
       out.push_back({"channel", Verdict::good, clean(member_text(channel, "name")), ""});

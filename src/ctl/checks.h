@@ -36,7 +36,8 @@ struct Facts {
   Overview overview;
   std::vector<json::Value>
       members;               ///< channel.members of each of overview.channels; null where not told.
-  std::vector<json::Value> groups;  ///< raft.status of each; null where it is of no such type.
+  /// raft.status of each, if it has a Raft group and the daemon is too old for system.health.
+  std::vector<json::Value> groups;
   int64_t outbox_later = 0;  ///< A moment after `overview`.
   std::optional<Disk> disk;
   bool kernel_synchronised = false;  ///< The kernel's clock is kept by NTP or the like.

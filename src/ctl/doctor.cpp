@@ -58,6 +58,7 @@ Result<Facts> gather(Connection& connection) {
     PTWOP_TRY(Answer answer, connection.call("channel.members", params));
     facts.members.push_back(answer.ok ? std::move(answer.body) : json::Value());
     json::Value& group = facts.groups.emplace_back();
+    if (facts.overview.health.is(json::Kind::object)) continue;
     if (const auto type = member_text(channel, "type"); type != "raft" && type != "sql") continue;
     PTWOP_TRY(answer, connection.call("raft.status", params));
     if (answer.ok) group = std::move(answer.body);

@@ -8,7 +8,7 @@ ctl_lib = static_library('ctl',
   'sql/characters.cpp', 'sql/commands.cpp', 'sql/csv.cpp', 'sql/csv_file.cpp', 'sql/csv_separator.cpp', 'sql/dump.cpp',
   'sql/entry.cpp', 'sql/import.cpp', 'sql/import_layout.cpp', 'sql/import_options.cpp', 'sql/import_rows.cpp',
   'sql/import_table.cpp', 'sql/import_values.cpp', 'sql/line_editor.cpp', 'sql/literal.cpp', 'sql/number_text.cpp',
-  'sql/rows.cpp', 'sql/session.cpp', 'sql/shell.cpp', 'sql/shell_transaction.cpp', 'sql/text.cpp',
+  'sql/quorum_notice.cpp', 'sql/rows.cpp', 'sql/session.cpp', 'sql/shell.cpp', 'sql/shell_transaction.cpp', 'sql/text.cpp',
   'sql/transaction.cpp', 'sql/virtual_tables.cpp',
   cpp_args: edit_dep.found() ? ['-DPTWOP_LIBEDIT'] : [],
   dependencies: [rpc_wire_dep, base_dep, boost_dep, edit_dep])

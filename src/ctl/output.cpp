@@ -89,10 +89,7 @@ std::string_view next_step(Code code) {
       return "Ask an admin of the channel to run: ptwopctl channel grant CHANNEL ID ROLE. To get "
              "the ID, run ptwopctl identity show on this machine.";
     case Code::no_majority:
-      return "Stale reads of the local copy still work: ptwopctl sql query CHANNEL SQL stale=true, "
-             "and likewise raft get and raft list. ptwopctl raft status CHANNEL shows the voters: "
-             "bring a majority back online. Use ptwopctl raft restore only if they are permanently "
-             "lost, because it can discard writes (see manual/recover.md).";
+      return "ptwopctl doctor lists the affected voters and partitions.";
     case Code::kubo_offline:
       return "Run ptwopctl doctor for details.";
     case Code::disk_full:

@@ -6,6 +6,7 @@
 #include <optional>
 
 #include "base/bytes.h"
+#include "ctl/help.h"
 #include "ctl/status.h"
 #include "ctl/text.h"
 #include "ctl/values.h"
@@ -161,7 +162,13 @@ std::string render_human(const json::Value& result, size_t columns) {
   if (const json::Value* list = only_list(result)) return list_text(*list, columns);
   std::string out, tables;
   const auto add_table = [&](const std::string& name, const json::Value& list) {
-    if (!list.items.empty()) tables += '\n' + clean(name) + ":\n" + list_text(list, columns);
+    if (name == "problems" && !list.items.empty() && list.items.front().find("advice")) {
+      tables += "\nproblems:\n";  // sentences, which do not fit into a table
+      for (const json::Value& one : list.items)
+        tables += wrapped(clean(member_text(one, "message")), columns, 0) + "\n  -> " +
+                  wrapped(clean(member_text(one, "advice")), columns, 5) + '\n';
+    } else if (!list.items.empty())
+      tables += '\n' + clean(name) + ":\n" + list_text(list, columns);
   };
   size_t name_width = 0;
   for (const auto& [name, value] : result.members)

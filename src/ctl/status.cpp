@@ -70,6 +70,41 @@ std::string channel_table(const Overview& overview, int64_t now_ms, size_t colum
   return more == 0 ? out : out + fmt::format("and {} more: ptwopctl channel list\n", more);
 }
 
+/// Lists the quorum of each `raft` and `sql` channel, and then all problems.
+std::string health_text(const json::Value& health, size_t columns) {
+  std::vector<std::vector<std::string>> rows;
+  std::vector<const json::Value*> channels;
+  for (const json::Value& channel : member(health, "channels").items) channels.push_back(&channel);
+  std::ranges::stable_partition(
+      channels, [](const json::Value* channel) { return !member_true(*channel, "can_write"); });
+  channels.resize(std::min(channels.size(), kRowsShown));
+  for (const json::Value* channel : channels) {
+    const int64_t partitions = member_integer(*channel, "partitions");
+    rows.push_back(
+        {clean(member_text(*channel, "channel")), member_true(*channel, "can_write") ? "yes" : "no",
+         fmt::format("{} of {}", member_integer(*channel, "healthy_voters"),
+                     member_integer(*channel, "voters")),
+         std::to_string(member_integer(*channel, "failures_tolerated")),
+         partitions == 0
+             ? "-"
+             : fmt::format("{} of {}",
+                           partitions - member_integer(*channel, "partitions_unavailable"),
+                           partitions)});
+  }
+  std::string out;
+  if (!rows.empty())
+    out = '\n' + render_table({"quorum", "can write", "healthy voters", "failures tolerated",
+                               "writable partitions"},
+                              rows, columns);
+  const auto& problems = member(health, "problems").items;
+  if (problems.empty()) return out;
+  out += '\n';
+  for (const json::Value& problem : problems)
+    out +=
+        fmt::format("Problem   {}\n", wrapped(clean(member_text(problem, "message")), columns, 10));
+  return out + "Run ptwopctl doctor for the remedies.\n";
+}
+
 }  // namespace
 
 int64_t unix_now_ms() {
@@ -95,6 +130,7 @@ Result<Overview> read_overview(Connection& connection) {
   PTWOP_TRY(out.ready, part(connection, "system.ready"));
   PTWOP_TRY(out.info, part(connection, "system.info"));
   PTWOP_TRY(out.stats, part(connection, "system.stats"));
+  PTWOP_TRY(out.health, part(connection, "system.health"));
   PTWOP_TRY(const json::Value list, part(connection, "channel.list"));
   const json::Value* channels = list.find("channels");
   if (!channels) return out;
@@ -150,7 +186,7 @@ std::string status_text(const Overview& overview, int64_t now_ms, size_t columns
       "Pending   {} queued for Kubo, {} not received yet, {} waiting for dependencies\n\n",
       plural(member_integer(overview.info, "outbox"), "node"), missing,
       member_integer(*queues, "waiting_nodes"));
-  return out + channel_table(overview, now_ms, columns);
+  return out + channel_table(overview, now_ms, columns) + health_text(overview.health, columns);
 }
 
 void warn_if_channels_left(const Overview& overview) {
@@ -170,6 +206,8 @@ std::string status_json(const Overview& overview) {
       .raw(to_json(overview.info))
       .key("stats")
       .raw(to_json(overview.stats))
+      .key("health")
+      .raw(to_json(overview.health))
       .key("channels")
       .array();
   for (const json::Value& channel : overview.channels) w.raw(to_json(channel));

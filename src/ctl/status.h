@@ -9,7 +9,7 @@ namespace ptwop::ctl {
 
 /// What the daemon says of itself and its channels. Parts that it did not answer are null.
 struct Overview {
-  json::Value ready, info, stats;
+  json::Value ready, info, stats, health;
   std::vector<json::Value> channels;  ///< channel.info of each, at most `kChannelsShown`.
   size_t channels_left = 0;           ///< Those beyond.
 };

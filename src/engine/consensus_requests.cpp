@@ -72,7 +72,7 @@ void Engine::Impl::with_group(const GroupRef& of, bool begin, uint64_t timeout_m
     return main.proposals().read(timeout_ms, [=, this](const Result<std::string>& at) {
       const auto now = raft_channel(of.channel);
       if (at || !now || at.error().code != Code::no_majority) return again(at);
-      use(no_majority("nothing was written", (*now)->group().status().why_not));
+      use(not_written((*now)->group().blocker()));
     });
   if ((*channel)->partitions().best_voters().empty())
     return use(no_majority("nothing was written",
@@ -90,6 +90,9 @@ void Engine::propose(const GroupRef& of, const types::Type* type, Result<Bytes> 
   if (const auto may = e.writable(of.channel, *(*channel)->view()->type.load()); !may)
     return e.refuse(done, may.error());
   if (!op) return e.refuse(done, op.error());
+  // Other voters could commit the write, but this daemon could not apply or confirm it.
+  if (const auto room = e.world.ports.store.check_writable(); !room)
+    return e.refuse(done, room.error());
   ++e.world.stats.writes;
   e.with_group(of, true, timeout_ms,
                [&e, op = std::move(*op), timeout_ms, done](const Result<Group*>& group) mutable {
@@ -108,6 +111,8 @@ void Engine::lock(const std::string& name, std::string lock, std::string request
     return e.refuse(done, may.error());
   if (lock.size() > limits::kKeyBytesMax)
     return e.refuse(done, fail(Code::too_large, "a lock name must not exceed 1 KiB"));
+  if (const auto room = e.world.ports.store.check_writable(); !room)
+    return e.refuse(done, room.error());
   (*channel)->group().proposals().lock(
       {std::move(lock), std::move(request), ttl_ms, wait_ms, std::move(left)}, timeout_ms,
       std::move(done));

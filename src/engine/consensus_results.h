@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "engine/problem.h"
 #include "types/raft.h"
 
 namespace ptwop::engine {
@@ -44,6 +45,7 @@ struct GroupStatus {
     std::string state;
     /// Unix time of the last contact. Unset if this replica cannot know it.
     std::optional<uint64_t> last_seen_ms;
+    std::optional<HealthProblem::Kind> problem;  ///< Unset if the voter is healthy.
   };
   std::string leader;  ///< The leader's did:key, or empty if no leader is known.
   uint64_t term = 0, committed = 0, applied = 0;
@@ -55,6 +57,34 @@ struct GroupStatus {
   bool discarded_writes = false;
   /// True if this replica has stopped at an operation that this version does not know.
   bool outdated = false;
+  uint64_t voter_count = 0, healthy_voters = 0;  ///< Learners are not counted.
+  /// How many more voters can fail before the group loses its quorum.
+  uint64_t failures_tolerated = 0;
+  std::vector<HealthProblem> problems;  ///< Those that block writes come first.
+
+  /// Returns the main reason why writes fail, or null.
+  const HealthProblem* blocker() const {
+    return !problems.empty() && problems.front().blocks_writes ? &problems.front() : nullptr;
+  }
+};
+
+/// The result of a health check of a `raft` or `sql` channel.
+struct ChannelHealth {
+  std::string name;
+  bool is_writer = false;  ///< This daemon's role lets it write to the channel.
+  /// The status of the group that was checked. For the main group, `problems` also covers the
+  /// partitions.
+  GroupStatus status;
+  /// The number of partitions with a group of their own, and how many of them cannot be written.
+  uint64_t partitions = 0, partitions_unavailable = 0;
+};
+
+/// The result of a health check of the whole daemon.
+struct Health {
+  /// True if the store accepts writes, and so does every group that this daemon may write to.
+  bool can_write = true;
+  std::vector<HealthProblem> problems;
+  std::vector<ChannelHealth> channels;
 };
 
 struct PartitionStatus {

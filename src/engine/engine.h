@@ -245,6 +245,10 @@ class Engine {
   /// daemon does not vote, calls it at once, so that leaving stays in order with other requests.
   void stop_voting(const std::string& channel, uint64_t timeout_ms, Done<std::string> done);
   void group_status(const GroupRef& of, Done<GroupStatus> done);
+  /// Like `group_status`, but probes the voters first, which can take two seconds.
+  void check_group(const GroupRef& of, Done<ChannelHealth> done);
+  /// Checks the daemon and all its Raft groups, which can take two seconds.
+  void health(Done<Health> done);
   /// Those with an order of their own, by name.
   void partitions(const std::string& channel, const std::string& after, size_t limit,
                   Done<std::vector<PartitionStatus>> done);

@@ -10,6 +10,7 @@
 #include "engine/block_manager.h"
 #include "engine/channels.h"
 #include "engine/directory.h"
+#include "engine/health_monitor.h"
 #include "engine/maintenance.h"
 #include "engine/messaging.h"
 #include "engine/waiters.h"
@@ -34,6 +35,7 @@ struct Engine::Impl {
   Waiters waiters{world, channels, [this](Channel& channel) { talks.ask(channel); }};
   Watchers followers{channels};
   Maintenance upkeep{world};
+  HealthMonitor health{world, channels, talks};
   Channels channels{world};
   std::map<uint32_t, EphemeralOwners> keepers;  ///< By channel.
   std::set<uint32_t> touched;                   ///< Channels with something to apply in this turn.

@@ -1,5 +1,5 @@
 engine_lib = static_library('engine',
-  'turn/transaction.cpp',
+  'turn/transaction.cpp', 'turn/twin_detector.cpp',
   'lists/again.cpp', 'lists/compacted.cpp', 'lists/lists.cpp', 'lists/pending_nodes.cpp',
   'talk/aliases.cpp', 'talk/lane.cpp', 'talk/talk.cpp', 'talk/topics.cpp',
   'blocks/archive.cpp', 'blocks/bulk.cpp', 'blocks/garbage_collector.cpp', 'blocks/outbox.cpp', 'blocks/pack_items.cpp',
@@ -17,5 +17,6 @@ engine_lib = static_library('engine',
   'block_manager.cpp', 'change_feed.cpp', 'channels.cpp', 'consensus_requests.cpp', 'crdt_channel.cpp', 'directory.cpp',
   'engine.cpp', 'events.cpp', 'governing.cpp', 'maintenance.cpp', 'messaging.cpp', 'raft_channel.cpp', 'records.cpp',
   'startup.cpp', 'stop_voting.cpp', 'turn.cpp', 'waiters.cpp', 'watchers.cpp',
+  'consensus/assessment.cpp', 'consensus/health_check.cpp', 'consensus/health_probe.cpp', 'health_monitor.cpp',
   dependencies: [sync_dep, types_dep, access_dep, raft_dep])
 engine_dep = declare_dependency(link_with: engine_lib, dependencies: [sync_dep, types_dep, access_dep, raft_dep])

@@ -71,6 +71,8 @@ class StateStore : public StoreReader {
   virtual Result<void> commit(Changes changes, bool sync) = 0;
   /// Makes every earlier commit durable.
   virtual Result<void> sync() = 0;
+  /// Returns the error with which a small commit would fail now, without writing anything.
+  virtual Result<void> check_writable() { return {}; }
 };
 
 /// Kubo's pubsub, one topic a channel. A hint, never the truth: messages may be lost, doubled,

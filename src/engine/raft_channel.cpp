@@ -206,6 +206,8 @@ void RaftChannel::on_direct(const list::PublicKey& from, BytesView bytes) {
 }
 
 void RaftChannel::on_notice(const list::PublicKey& from, const Notice& notice) {
+  if (notice.kind == Notice::Kind::probe) return probe_.on_probe(from, notice.payload);
+  if (notice.kind == Notice::Kind::report) return probe_.on_report(from, notice.payload);
   if (notice.kind != Notice::Kind::time) return confirmations_.on_notice(from, notice);
   Group* const group = notice.log == home_.order ? &group_ : partitions_.loaded(notice.log);
   if (group) group->on_time(from, notice.payload);

@@ -4,6 +4,7 @@
 #include "engine/consensus/confirmations.h"
 #include "engine/consensus/forwarder.h"
 #include "engine/consensus/group.h"
+#include "engine/consensus/health_probe.h"
 #include "engine/consensus/partitions.h"
 #include "engine/consensus/rebalancer.h"
 #include "engine/crdt_channel.h"
@@ -33,6 +34,7 @@ class RaftChannel final : public CrdtChannel {
   Group& group() { return group_; }
   Partitions& partitions() { return partitions_; }
   Forwarder& forwarder() { return forwarder_; }
+  HealthProbe& probe() { return probe_; }
   std::vector<uint32_t> numbers() const override;
 
   void on_message(std::string_view from, const list::PublicKey* peer, BytesView bytes) override;
@@ -66,6 +68,7 @@ class RaftChannel final : public CrdtChannel {
   Forwarder forwarder_{core_, partitions_};
   Confirmations confirmations_{core_, group_, partitions_};
   Rebalancer rebalancer_{core_, group_};
+  HealthProbe probe_{core_, group_, partitions_};
   uint32_t stored_ = core_.number;  ///< `home_.state` as last written to the store.
   /// The applied index at the last `show`, and the number of writes up to that index.
   uint64_t shown_ = 0, written_ = 0;

@@ -22,6 +22,7 @@ uint64_t Engine::turn() {
   ++world.stats.turns;
   if (std::exchange(e.reload_due, false))
     world.turn.broken = fail(Code::corrupt, "the store could not be read");
+  e.health.advance(e.touched);
   const auto touched = std::exchange(e.touched, {});
   for (const uint32_t number : touched)
     if (Channel* channel = e.channels.at(number)) channel->apply();
@@ -40,9 +41,10 @@ uint64_t Engine::turn() {
 
   if (!world.turn.replies.empty()) return 0;  // an answer asked for something that is known
   const uint64_t now = world.now_ms();
-  const uint64_t next = std::min({now + kIdleTickMs, e.in_kubo.due_ms(), e.talks.due_ms(),
-                                  e.channels.due_ms(), e.waiters.due_ms(), e.followers.due_ms(),
-                                  e.unsynced_ms ? *e.unsynced_ms + kSyncMs : UINT64_MAX});
+  const uint64_t next =
+      std::min({now + kIdleTickMs, e.in_kubo.due_ms(), e.talks.due_ms(), e.channels.due_ms(),
+                e.waiters.due_ms(), e.followers.due_ms(), e.health.due_ms(),
+                e.unsynced_ms ? *e.unsynced_ms + kSyncMs : UINT64_MAX});
   // What is due once more after a failure would fail again at once.
   return committed ? next : std::max(next, now + kFailedMs);
 }
@@ -61,8 +63,13 @@ Result<void> Engine::Impl::commit() {
     changes.erase(changes.begin(), rest.begin());
   }
   const bool sync = world.turn.durability() == Durability::with_commit;
-  PTWOP_CHECK(
-      world.ports.store.commit(std::move(changes), sync && !PTWOP_MUTANT(acknowledge_unsynced)));
+  const auto stored =
+      world.ports.store.commit(std::move(changes), sync && !PTWOP_MUTANT(acknowledge_unsynced));
+  if (!stored) {
+    world.failed_commit = stored.error();
+    world.failed_commit_ms = world.now_ms();
+    return stored;
+  }
   boot_due = anew_due = false;
   if (sync)
     unsynced_ms.reset();

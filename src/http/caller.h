@@ -8,10 +8,11 @@
 namespace ptwop::http {
 
 /// An exchange that builds its response from RPC method calls, made with the request's token.
+/// Without a token, the calls have the role `read`.
 class Caller : public Exchange, protected rpc::Caller {
  public:
   Caller(Peer& peer, const Services& services, Token token) : peer_(peer), services_(services) {
-    set_token(std::move(token));
+    if (token) set_token(std::move(token));
   }
 
  protected:

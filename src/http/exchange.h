@@ -63,6 +63,8 @@ std::unique_ptr<Exchange> conditional_write_exchange(Peer& peer, const Services&
 /// Handles GET /changes/CHANNEL as server-sent events.
 std::unique_ptr<Exchange> events_exchange(Peer& peer, const Services& services, Token token,
                                           const rpc::Method& method, Target target);
+/// Handles GET /readyz.
+std::unique_ptr<Exchange> readiness_exchange(Peer& peer, const Services& services);
 /// Handles GET /metrics.
 std::unique_ptr<Exchange> metrics_exchange(Peer& peer, const Services& services, Token token);
 

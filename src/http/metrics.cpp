@@ -1,11 +1,13 @@
-// Serves the results of system.stats and system.info as Prometheus metrics
+// Serves the results of system.stats, system.info and system.health as Prometheus metrics
 // (https://prometheus.io/docs/instrumenting/exposition_formats/).
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <array>
 
 #include "base/json_text.h"
 #include "http/caller.h"
+#include "rpc/problem_kinds.h"
 
 namespace ptwop::http {
 namespace {
@@ -48,6 +50,50 @@ void append(std::string& out, std::string_view name, std::string_view help,
                      counts ? "counter" : "gauge", value);
 }
 
+struct ChannelMetric {
+  std::string_view member;  ///< In an item of system.health's `channels`.
+  std::string_view name, help;
+};
+
+constexpr std::array kChannelMetrics = {
+    ChannelMetric{"can_write", "can_write", "Whether this daemon can write to the main group"},
+    ChannelMetric{"leader", "has_leader", "Whether the main group has a reachable leader"},
+    ChannelMetric{"voters", "voters", "Voters of the main group"},
+    ChannelMetric{"healthy_voters", "healthy_voters", "Voters of the main group without a problem"},
+    ChannelMetric{"failures_tolerated", "failures_tolerated",
+                  "Voters that can still fail before the main group loses its quorum"},
+    ChannelMetric{"partitions", "partitions", "Partitions with a Raft group of their own"},
+    ChannelMetric{"partitions_unavailable", "partitions_unavailable",
+                  "Partitions that cannot be written"},
+};
+
+/// Integers give their value. Other values give 0 if they are null or false, and otherwise 1.
+int64_t gauge_of(const json::Value& value) {
+  if (value.is(json::Kind::integer)) return value.integer;
+  return value.is(json::Kind::string) || (value.is(json::Kind::boolean) && value.boolean) ? 1 : 0;
+}
+
+void append_health(std::string& out, const json::Value& health) {
+  append(out, "can_write", "Whether the daemon can write, as /readyz reports it",
+         json::member_true(health, "can_write") ? "1" : "0");
+  const auto& problems = json::member(health, "problems").items;
+  out += "# HELP ptwop_problems Current problems, by kind.\n# TYPE ptwop_problems gauge\n";
+  for (const std::string_view kind : rpc::kProblemKinds)
+    out += fmt::format("ptwop_problems{{kind=\"{}\"}} {}\n", kind,
+                       std::ranges::count(problems, kind, [](const json::Value& problem) {
+                         return json::member_text(problem, "kind");
+                       }));
+  for (const ChannelMetric& metric : kChannelMetrics) {
+    out += fmt::format("# HELP ptwop_raft_{0} {1}.\n# TYPE ptwop_raft_{0} gauge\n", metric.name,
+                       metric.help);
+    // A channel name has no control characters, so its JSON form is a valid label value.
+    for (const json::Value& channel : json::member(health, "channels").items)
+      out += fmt::format("ptwop_raft_{}{{channel={}}} {}\n", metric.name,
+                         json::to_json(json::member(channel, "channel")),
+                         gauge_of(json::member(channel, metric.member)));
+  }
+}
+
 class Metrics final : public Caller {
  public:
   using Caller::Caller;
@@ -60,7 +106,7 @@ class Metrics final : public Caller {
                json::member_text(json::member_text(stats.result, metric.group), metric.member));
       append_refused(json::member_text(stats.result, "refused"));
       call(*rpc::find_method("system.info"), json::object_value(),
-           [this](const Outcome& info) { end(info); });
+           [this](const Outcome& info) { on_info(info); });
     });
   }
 
@@ -74,7 +120,7 @@ class Metrics final : public Caller {
         text_ += fmt::format("ptwop_refused_total{{kind=\"{}\"}} {}\n", kind, times.text);
   }
 
-  void end(const Outcome& info) {
+  void on_info(const Outcome& info) {
     if (!info.error.empty()) return peer_.respond(problem_from(info.error));
     append(text_, "uptime_seconds", "Seconds since the daemon started",
            json::member_text(info.result, "uptime_s"));
@@ -88,6 +134,13 @@ class Metrics final : public Caller {
         "# HELP ptwop_build_info The running version.\n# TYPE ptwop_build_info gauge\n"
         "ptwop_build_info{{version={}}} 1\n",
         json::member_text(info.result, "version"));
+    call(*rpc::find_method("system.health"), json::object_value(),
+         [this](const Outcome& health) { end(health); });
+  }
+
+  void end(const Outcome& health) {
+    if (!health.error.empty()) return peer_.respond(problem_from(health.error));
+    if (const auto parsed = json::parse(health.result)) append_health(text_, *parsed);
     peer_.respond({.type = "text/plain; version=0.0.4; charset=utf-8", .body = std::move(text_)});
   }
 

@@ -144,6 +144,11 @@ Begun begin(Peer& peer, const ServerState& server) {
   if (asset != files.end() && !is_openapi)
     return message.reads() ? file(*asset) : wrong_verb("GET");
   if (!target->channel && target->noun == "healthz") return health(server.services.backend);
+  if (!target->channel && target->noun == "readyz") {
+    if (!message.reads()) return wrong_verb("GET");
+    if (server.services.backend.phase != rpc::Phase::ready) return health(server.services.backend);
+    return readiness_exchange(peer, server.services);
+  }
   if (!target->channel && target->noun == "session") return session(message, server);
   Token token = token_of(message, server.services.backend);
   if (!token) return unauthorized();

@@ -248,6 +248,13 @@ class RocksStore::Impl {
     return give_up(error_from(status, "sync"));
   }
 
+  Result<void> check_writable() {
+    const std::lock_guard lock(commit_mutex_);
+    // The outcome of a batch that was written ahead must be left for the next commit.
+    if (!written_.valid()) PTWOP_CHECK(heal());
+    return check_space(0);
+  }
+
   Result<void> compact() {
     const std::shared_lock lock(database_mutex_);
     if (!database_) return closed();
@@ -597,6 +604,7 @@ Result<void> RocksStore::commit(engine::Changes changes, bool sync) {
   return impl_->commit(std::move(changes), sync);
 }
 Result<void> RocksStore::sync() { return impl_->sync(); }
+Result<void> RocksStore::check_writable() { return impl_->check_writable(); }
 Result<void> RocksStore::compact() { return impl_->compact(); }
 Result<std::vector<SnapshotFile>> RocksStore::snapshot(const std::string& folder) {
   return impl_->snapshot(folder);

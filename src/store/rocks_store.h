@@ -49,6 +49,7 @@ class RocksStore final : public engine::StateStore {
   /// Keys are at most 4 KiB (else too_large).
   Result<void> commit(engine::Changes changes, bool sync) override;
   Result<void> sync() override;
+  Result<void> check_writable() override;
 
   /// Writes everything out and rewrites the sorted files without what was erased. Slow; from any
   /// thread.

@@ -8,6 +8,8 @@ import secrets
 import unittest
 
 import fixtures
+import health
+import voters
 from daemon import Daemon, RpcError, wait_until
 
 DISK_BYTES = 32 << 20
@@ -165,6 +167,47 @@ class FullDisk(fixtures.FolderCase):
         self.written = set()
         self.fill_up()
         self.daemon.stop()
+
+
+class FullVoters(fixtures.FolderCase):
+    def test_a_full_disk_is_named_on_every_daemon(self):
+        fixtures.needs_small_disk()
+        daemons = [SmallDisk(self.folder / f"d{number}", kubo=node, **health.with_http())
+                   for number, node in enumerate(voters.start_nodes(self.stack, self.folder))]
+        for daemon in daemons:
+            daemon.data.mkdir()
+            self.stack.callback(daemon.kill)
+            daemon.start()
+            health.metrics(daemon)  # stores a token
+        voters.begin(daemons, "seats")
+        a, b, c = daemons
+        put = {"channel": "seats", "key": "k", "value": 1}
+
+        c.fill()  # nothing has tried to write there yet
+        wait_until(lambda: health.get(c, "/readyz") == (503, "cannot write: disk_full\n"))
+        self.assertEqual(health.get(c, "/healthz")[0], 200)
+        self.assertEqual(c.refusal("raft.put", **put).code, 501)
+        a.call("raft.put", **put)
+        self.assertFalse(c.call("raft.status", channel="seats")["can_write"])
+        self.assertIn("disk is full", health.doctor(c, "disk")[0]["text"])
+        self.assertEqual(health.metrics(c)['ptwop_problems{kind="disk_full"}'], 1)
+        for daemon in (a, b):
+            self.assertEqual(health.problems(daemon), ["disk_full", "no_fault_tolerance"])
+            self.assertEqual(health.get(daemon, "/readyz")[0], 200)
+
+        b.fill()
+        wait_until(lambda: health.get(b, "/readyz")[0] == 503)
+        unknown = a.refusal("raft.put", **put, timeout_ms=3000)
+        self.assertIn(f"the disk is full on voter {fixtures.identity(b)}", unknown.message)
+        self.assertEqual(health.get(a, "/readyz"), (503, "cannot write: disk_full\n"))
+        self.assertEqual(a.refusal("raft.put", **put, timeout_ms=300).code, 501)
+        self.assertNotIn("restore", str(health.doctor(a, "channel")))
+
+        for daemon in (b, c):
+            daemon.free()
+        wait_until(lambda: not any(health.problems(daemon) for daemon in daemons))
+        c.call("raft.put", **put, timeout_ms=20_000)
+        self.assertFalse([one for one in health.doctor(c, "disk") if "full" in one["text"]])
 
 
 if __name__ == "__main__":

@@ -14,12 +14,14 @@ FALLS_PER_MISHAP_ROUND = 8  # each round has one mishap of every kind
 ANSWERS_MEANWHILE = 60  # by those that are left
 
 
-def start_nodes(stack, folder, count=3, **options):
-    """Connected Kubo nodes."""
+def start_nodes(stack, folder, count=3, settings=None, **options):
+    """Connected Kubo nodes. `settings` are values for their configuration files."""
     binary = fixtures.needs_kubo()
     nodes = [kubo_nodes.KuboNode(binary, folder / f"kubo{number}", **options) for number in range(count)]
     for number, node in enumerate(nodes):
         stack.callback(node.kill)
+        for key, value in (settings or {}).items():
+            node.config(key, value)
         node.start()
         for other in nodes[:number]:
             kubo_nodes.connect(node, other)

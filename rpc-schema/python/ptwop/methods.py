@@ -9,7 +9,7 @@ from ptwop.values import Value
 Call = Callable[[str, dict[str, Any]], Any]
 AsyncCall = Callable[[str, dict[str, Any]], Awaitable[Any]]
 
-READS = frozenset(["channel.changes", "channel.clock", "channel.info", "channel.list", "channel.members", "channel.wait", "count.get", "count.list", "doc.get", "doc.history", "doc.list", "identity.show", "kv.get", "kv.history", "kv.list", "log.get", "log.list", "query.close", "query.next", "query.run", "raft.aside", "raft.get", "raft.list", "raft.status", "rpc.discover", "sql.partitions", "sql.query", "system.info", "system.ready", "system.stats"])
+READS = frozenset(["channel.changes", "channel.clock", "channel.info", "channel.list", "channel.members", "channel.wait", "count.get", "count.list", "doc.get", "doc.history", "doc.list", "identity.show", "kv.get", "kv.history", "kv.list", "log.get", "log.list", "query.close", "query.next", "query.run", "raft.aside", "raft.get", "raft.list", "raft.status", "rpc.discover", "sql.partitions", "sql.query", "system.health", "system.info", "system.ready", "system.stats"])
 ONCE = frozenset(["channel.revert", "count.add", "doc.batch", "doc.patch", "doc.put", "kv.batch", "kv.put", "log.add", "raft.del", "raft.lock", "raft.put", "raft.txn", "sql.exec"])  # These take an idempotency key (`request`).
 
 
@@ -561,12 +561,25 @@ class RaftStatusResult(TypedDict):
     by: Value
     outdated: NotRequired[bool]
     aside: bool
+    failures_tolerated: int
+    problems: List[Problem]
 
 
 class RaftStatusResultVoters(TypedDict):
     id: str
     state: Value
     last_seen_ms: int | None
+    problem: str | None
+
+
+class Problem(TypedDict):
+    kind: str
+    blocks_writes: bool
+    channel: str | None
+    partitions: List[str]
+    voter: str | None
+    message: str
+    advice: str
 
 
 class RaftTxnIf(TypedDict):
@@ -737,6 +750,23 @@ class SystemBackupResult(TypedDict):
     copied_files: int
     copied_bytes: int
     private_key: bool
+
+
+class SystemHealthResult(TypedDict):
+    can_write: bool
+    problems: List[Problem]
+    channels: List[SystemHealthResultChannels]
+
+
+class SystemHealthResultChannels(TypedDict):
+    channel: str
+    can_write: bool
+    leader: str | None
+    voters: int
+    healthy_voters: int
+    failures_tolerated: int
+    partitions: int
+    partitions_unavailable: int
 
 
 class SystemInfoResult(TypedDict):
@@ -1078,9 +1108,9 @@ class Raft:
         """Force a new Raft group after a permanent loss of quorum."""
         return cast("RaftRestoreResult", self._call("raft.restore", {"channel": channel, "timeout_ms": timeout_ms, "partition": partition}))
 
-    def status(self, channel: str) -> RaftStatusResult:
+    def status(self, channel: str, *, partition: str | None = None) -> RaftStatusResult:
         """Show the Raft leader, voters and quorum status."""
-        return cast("RaftStatusResult", self._call("raft.status", {"channel": channel}))
+        return cast("RaftStatusResult", self._call("raft.status", {"channel": channel, "partition": partition}))
 
     def txn(self, channel: str, if_: List[RaftTxnIf], then: List[RaftStep | RaftStep1 | RaftStep2], *, else_: List[RaftStep | RaftStep1 | RaftStep2] | None = None, request: str | None = None, timeout_ms: int | None = None) -> RaftTxnResult:
         """Run a conditional transaction (compare-and-swap)."""
@@ -1152,6 +1182,10 @@ class System:
     def backup(self, to: str) -> SystemBackupResult:
         """Back up the data folder while the daemon runs."""
         return cast("SystemBackupResult", self._call("system.backup", {"to": to}))
+
+    def health(self) -> SystemHealthResult:
+        """Check the disk, the identity and every Raft group."""
+        return cast("SystemHealthResult", self._call("system.health", {}))
 
     def info(self) -> SystemInfoResult:
         """Show the version, identity, Kubo status and pending work."""
@@ -1474,9 +1508,9 @@ class AsyncRaft:
         """Force a new Raft group after a permanent loss of quorum."""
         return cast("RaftRestoreResult", await self._call("raft.restore", {"channel": channel, "timeout_ms": timeout_ms, "partition": partition}))
 
-    async def status(self, channel: str) -> RaftStatusResult:
+    async def status(self, channel: str, *, partition: str | None = None) -> RaftStatusResult:
         """Show the Raft leader, voters and quorum status."""
-        return cast("RaftStatusResult", await self._call("raft.status", {"channel": channel}))
+        return cast("RaftStatusResult", await self._call("raft.status", {"channel": channel, "partition": partition}))
 
     async def txn(self, channel: str, if_: List[RaftTxnIf], then: List[RaftStep | RaftStep1 | RaftStep2], *, else_: List[RaftStep | RaftStep1 | RaftStep2] | None = None, request: str | None = None, timeout_ms: int | None = None) -> RaftTxnResult:
         """Run a conditional transaction (compare-and-swap)."""
@@ -1548,6 +1582,10 @@ class AsyncSystem:
     async def backup(self, to: str) -> SystemBackupResult:
         """Back up the data folder while the daemon runs."""
         return cast("SystemBackupResult", await self._call("system.backup", {"to": to}))
+
+    async def health(self) -> SystemHealthResult:
+        """Check the disk, the identity and every Raft group."""
+        return cast("SystemHealthResult", await self._call("system.health", {}))
 
     async def info(self) -> SystemInfoResult:
         """Show the version, identity, Kubo status and pending work."""

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "ctl/output.h"
+#include "ctl/sql/quorum_notice.h"
 #include "ctl/sql/transaction.h"
 #include "ctl/sync.h"
 #include "ctl/values.h"
@@ -58,6 +59,9 @@ Result<Answer> SqlSession::call(std::string_view method, const json::Value& para
     PTWOP_TRY(connection_, Connection::open(options_));
     connection_->client().stop_when(&interrupted);
   }
+  std::optional<QuorumNotice> notice;
+  if (params.find("timeout_ms") && !member_true(params, "stale"))
+    notice.emplace(connection_->client().path(), channel_, partition_);
   auto answer = connection_->call(method, params, timeout_ms_);
   if (!answer) connection_.reset();  // closing the connection cancels the request
   if (!answer && interrupted) return fail(Code::shutting_down, "Interrupted.");

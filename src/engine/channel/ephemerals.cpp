@@ -97,7 +97,9 @@ std::optional<Ephemerals::Places> Ephemerals::free(uint64_t now) {
     bool over = false;
     if (holder == me) {
       held.emplace(place);
-      const bool awaited = now < reclaim_until_ms_.value_or(0) && !reclaimed_.contains(place);
+      // While a second daemon has our identity, the document may belong to one of its clients.
+      const bool awaited = world_.twins.present() ||
+                           (now < reclaim_until_ms_.value_or(0) && !reclaimed_.contains(place));
       over = !core_.keepers.contains(place) && !awaited && !PTWOP_MUTANT(held_for_ever);
     } else {
       const auto [known, fresh] = gone.try_emplace(holder, false);

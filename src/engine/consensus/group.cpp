@@ -472,7 +472,7 @@ void Group::advance() {
   voters_.complete(*raft_, applied(), why);
   proposals_.complete_reads(applied());
   proposals_.retry_locks();
-  proposals_.fail_timed_out(why);
+  proposals_.fail_timed_out([this] { return blocker(); });
   if (send_before_sync_ && !turn_.broken) publish();
 }
 

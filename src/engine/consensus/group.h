@@ -17,6 +17,7 @@
 #include <map>
 #include <optional>
 
+#include "engine/consensus/assessment.h"
 #include "engine/consensus/group_clock.h"
 #include "engine/consensus/proposals.h"
 #include "engine/consensus/snapshot_transfer.h"
@@ -80,7 +81,11 @@ class Group : GroupPart {
     voters_.replace_lost(*raft_, group_ms(), by);
   }
   bool is_leader() const { return raft_->role() == raft::Core::Role::leader; }
+  /// Returns the status from what is known now. See also HealthCheck, which asks the voters.
   GroupStatus status() const;
+  /// Returns the main reason why writes fail, if they do.
+  std::optional<HealthProblem> blocker() const;
+  GroupFacts facts() const;
   const std::vector<list::PublicKey>& voters() const { return raft_->members().voters; }
   bool votes(const list::PublicKey& id) const { return raft_->votes(id); }
   bool is_member(const list::PublicKey& id) const { return raft_->is_member(id); }

@@ -1,74 +1,87 @@
-// Group: what it reports about its health.
-#include <fmt/format.h>
-
-#include "access/identity.h"
-#include "engine/consensus/group.h"
+// Group and Partitions: the facts from which their health is judged (assessment.h).
+#include "engine/consensus/partitions.h"
 
 namespace ptwop::engine {
 namespace {
 
-constexpr uint64_t kAwayMs = 5'000;
-
-std::vector<GroupStatus::Voter> voter_states(const ChannelCore& channel, const raft::Core& core) {
-  std::vector<GroupStatus::Voter> out;
-  const auto add = [&](const raft::Id& id, bool learners) {
-    const auto peer = core.peers().find(id);
-    GroupStatus::Voter voter{access::did_from(id), learners ? "catching up" : "follower", {}};
-    if (const auto heard = channel.heard.find(id); heard != channel.heard.end())
-      voter.last_seen_ms = heard->second;
-    if (id == channel.world.me.key()) voter.last_seen_ms = channel.world.wall_ms();
-    // A leader tracks each peer's silence. Without a leader, all voters were polled recently, so
-    // the time last seen is reliable.
-    const bool silent =
-        peer != core.peers().end()
-            ? peer->second.silent_ticks > raft::Core::kElectionTicks
-            : !core.leader() && voter.last_seen_ms.value_or(0) + kAwayMs < channel.world.wall_ms();
-    if (core.leader() == id)
-      voter.state = "leader";
-    else if (silent && !learners)
-      voter.state = "away";
-    out.push_back(std::move(voter));
+/// Reads a group's progress from the record that Group::save wrote.
+Result<ReplicaProgress> stored_progress(const StoreReader& store, uint32_t number, bool readable) {
+  PTWOP_TRY(const auto stored, store.get(Table::meta, meta_key('g', number)));
+  const Bytes record = stored.value_or(Bytes());
+  ipld::CborReader in(record);
+  const auto skip = [&](int items) {
+    for (int item = 0; item < items; ++item) in.item();
   };
-  for (const raft::Id& id : core.members().voters) add(id, false);
-  for (const raft::Id& id : core.members().learners) add(id, true);
+  ReplicaProgress out;
+  in.array();
+  skip(4);
+  out.committed = in.unsigned_integer();
+  skip(3);
+  out.applied = in.unsigned_integer();
+  skip(1);
+  out.lost_log = in.boolean();
+  if (!in.ok()) return fail(Code::corrupt, "a partition's Raft state is corrupt");
+  if (!readable) out.applied = out.committed;
   return out;
 }
 
 }  // namespace
 
-GroupStatus Group::status() const {
-  GroupStatus out;
-  if (!raft_) return out;
+GroupFacts Group::facts() const {
   const raft::Core& core = *raft_;
-  if (core.leader()) out.leader = access::did_from(*core.leader());
-  out.term = core.persistent().term;
-  out.committed = core.committed();
-  out.applied = state_machine_.number();
-  out.voters = voter_states(core_, core);
-  out.why_not = why_not();
-  out.outdated = state_machine_.outdated();
+  const uint64_t applied = membership_->readable() ? state_machine_.number() : core.committed();
+  return {.log = home_.order,
+          .members = core.members(),
+          .own = ReplicaProgress{core.committed(), applied, core.lost_log()},
+          .core = &core,
+          .needs_leader = home_.address.empty() || !idle(),
+          .outdated = state_machine_.outdated()};
+}
+
+GroupStatus Group::status() const {
+  if (!raft_ || !membership_) return {};
+  GroupFacts known = facts();
+  known.needs_leader = true;
+  GroupStatus out = assess(core_, known, storage_problem(world_));
   out.by_topic = out.voters.size() > 1 && !has_streams();
   const auto discarded = transfer_.discarded_writes("", 1);
   out.discarded_writes = discarded && !discarded->entries.empty();
   return out;
 }
 
-/// Returns why the group is unavailable, as "cause; advice", or "" if a leader is known. The web
-/// page shows only the cause, and recognizes a restored replica by the word "backup".
-std::string Group::why_not() const {
-  const raft::Core& core = *raft_;
-  if (state_machine_.outdated()) return StateMachine::kOutdated;
-  if (core.leader()) return "";
-  if (core.lost_log() && core.members().voters == std::vector{world_.me.key()})
-    return "this copy is from a backup and may be missing later writes; connect it to the other "
-           "members or, if none of them has later writes, run raft.add with this daemon's own id";
-  if (core.members().voters.empty())
-    return "no quorum is reachable (no voter has responded yet); check that the voters are "
-           "running and connected";
-  return fmt::format(
-      "no quorum is reachable ({} of {} voters needed); check that the voters are running and "
-      "connected, and use raft.restore only if a majority is permanently lost",
-      core.members().voters.size() / 2 + 1, core.members().voters.size());
+std::optional<HealthProblem> Group::blocker() const {
+  const GroupStatus now = status();
+  return now.blocker() ? std::optional(*now.blocker()) : std::nullopt;
+}
+
+std::string Group::why_not() const { return status().why_not; }
+
+Result<std::vector<GroupFacts>> Partitions::facts() const {
+  std::vector<GroupFacts> out;
+  PTWOP_CHECK(types::each_placement(
+      main_.state_now(), "", [&](std::string_view name, const types::Placement& placement) {
+        out.push_back({.partition = std::string(name),
+                       .log = home_of(std::string(name), placement.made, 0).order,
+                       .members = {placement.voters, {}}});
+        return true;
+      }));
+  for (GroupFacts& one : out) {
+    const auto held = held_.find(one.partition);
+    if (held == held_.end()) continue;
+    if (const Group* group = held->second.group.get()) {
+      GroupFacts loaded = group->facts();
+      // The copy of a daemon that does not vote is only kept current while it is in use.
+      if (!loaded.needs_leader && !group->votes(world_.me.key()) &&
+          std::ranges::count(one.members.voters, world_.me.key()) == 0)
+        continue;
+      loaded.partition = std::move(one.partition);
+      one = std::move(loaded);
+    } else if (std::ranges::count(one.members.voters, world_.me.key()) > 0) {
+      PTWOP_TRY(one.own, stored_progress(world_.ports.store, held->second.home.number,
+                                         membership_->readable()));
+    }
+  }
+  return out;
 }
 
 }  // namespace ptwop::engine

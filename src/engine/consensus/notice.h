@@ -14,6 +14,8 @@ struct Notice {
     time = 'T',     ///< [term, index, time_ms]: the sender's last entry and its group time
     query = 'Q',    ///< [index, tag]: asks the recipient to confirm this position
     confirm = 'C',  ///< [index, tag]: the sender has reached this position
+    probe = 'h',    ///< Asks for a `report`. Both are defined in health_probe.h.
+    report = 'H',
   };
   Kind kind = Kind::time;
   list::ListId log;
@@ -24,7 +26,9 @@ struct Notice {
     constexpr size_t kKindAt = 1 + list::ListId::kSize;
     if (message.size() <= kKindAt || message[0] != 'P') return std::nullopt;
     const auto found = static_cast<Kind>(message[kKindAt]);
-    if (found != Kind::time && found != Kind::query && found != Kind::confirm) return std::nullopt;
+    if (found != Kind::time && found != Kind::query && found != Kind::confirm &&
+        found != Kind::probe && found != Kind::report)
+      return std::nullopt;
     return Notice{found, list::ListId::from(message.substr(1)), message.substr(kKindAt + 1)};
   }
 

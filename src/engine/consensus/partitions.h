@@ -47,6 +47,8 @@ class Partitions : ChannelPart {
     return name ? held_.at(*name).group.get() : nullptr;
   }
   Result<std::vector<PartitionStatus>> status(const std::string& after, size_t limit);
+  /// Returns the facts of every partition of the channel, by name. Loads none.
+  Result<std::vector<GroupFacts>> facts() const;
   /// Returns the main group's voters that may write: this daemon first, then by round-trip time.
   std::vector<list::PublicKey> nearest() const;
   /// Returns the default voters for a new partition: the first three of `nearest()`.

@@ -8,27 +8,46 @@
 #include "base/limits.h"
 #include "base/mutant.h"
 #include "engine/channel/source.h"
+#include "engine/consensus/assessment.h"
 
 namespace ptwop::engine {
 namespace {
 
 constexpr size_t kBatchBytes = 256 << 10;  ///< Target size of one batch.
 
-Error unknown() {
-  return fail(Code::outcome_unknown,
-              "the write may still be committed; retry with the same `request` to find out");
-}
-
+constexpr uint64_t kSlowRequestMs = 200;
 constexpr const char* kTimedOut = "no quorum was reachable in time; try again";
 
-/// Builds the error of a failed read barrier. `why` is "cause; advice", or empty for a timeout.
-/// Stale reads are suggested before that advice, because they are the safest option.
-Error read_failed(std::string why) {
-  if (why.empty()) why = kTimedOut;
-  why.insert(std::min(why.find(';'), why.size()),
-             "; raft.get, raft.list and sql.query can read possibly outdated local data with "
-             "stale=true");
-  return no_majority("cannot confirm that this replica is up to date", why);
+Error unknown(const std::optional<HealthProblem>& why) {
+  return fail(Code::outcome_unknown,
+              "the write may still be committed; retry with the same `request` to find out" +
+                  (why ? ". It is not confirmed because " + why->text() : ""));
+}
+
+/// Builds the error of a failed read barrier. Stale reads are suggested before any other advice,
+/// because they are the safest option.
+Error read_failed(const std::optional<HealthProblem>& why) {
+  return no_majority("cannot confirm that this replica is up to date",
+                     (why ? why->cause : kTimedOut) +
+                         ". raft.get, raft.list and sql.query can read possibly outdated local "
+                         "data with stale=true." +
+                         (why ? " " + why->advice : ""));
+}
+
+/// True if probes show that a write could not commit now. It is then held back, so that it can fail
+/// with a definite outcome. Raft needs seconds to notice a lost quorum, and never a full disk.
+bool cannot_commit(const ChannelCore& channel, const list::ListId& log, const raft::Core& core) {
+  const auto reports = channel.world.voter_reports.find(channel.number);
+  if (reports == channel.world.voter_reports.end() ||
+      std::ranges::none_of(reports->second.voters, [](const auto& item) {
+        return item.second.silent_since_ms || item.second.storage != Storage::writable;
+      }))
+    return false;
+  const GroupStatus status = assess(
+      channel, {.log = log, .members = core.members(), .core = &core, .needs_leader = true}, {});
+  // A leader that responds may reach voters that this daemon does not.
+  return status.blocker() && (core.role() == raft::Core::Role::leader || status.leader.empty() ||
+                              status.blocker()->kind == HealthProblem::Kind::disk_full);
 }
 
 }  // namespace
@@ -37,14 +56,22 @@ Error no_majority(const std::string& what, const std::string& why) {
   return fail(Code::no_majority, what + ": " + (why.empty() ? kTimedOut : why));
 }
 
+Error not_written(const std::optional<HealthProblem>& why) {
+  Error error = no_majority("nothing was written", why ? why->text() : "");
+  if (why && why->kind == HealthProblem::Kind::disk_full) error.code = Code::disk_full;
+  return error;
+}
+
 Proposals::~Proposals() {
-  for (Node& node : nodes_) drop(node);
+  if (idle()) return;
+  const auto why = storage_problem(world_);  // a failed commit reloads the channel
+  for (Node& node : nodes_) drop(node, why);
   Node rest;
   for (auto* requests : {&unbatched_, &lock_waiters_})
     std::ranges::move(*requests, std::back_inserter(rest.requests));
-  drop(rest);
+  drop(rest, why);
   for (Barrier& barrier : barriers_)
-    turn_.reply<std::string>(std::move(barrier.done), read_failed(""));
+    turn_.reply<std::string>(std::move(barrier.done), read_failed(why));
 }
 
 Result<void> Proposals::load() {
@@ -98,7 +125,8 @@ void Proposals::retry_locks() {
 void Proposals::read(uint64_t timeout_ms, Done<std::string> done) {
   if (refusal_) return turn_.reply<std::string>(std::move(done), *refusal_);
   new_barrier_ = true;
-  barriers_.push_back({.until_ms = world_.now_ms() + timeout_ms, .done = std::move(done)});
+  const uint64_t now = world_.now_ms();
+  barriers_.push_back({.since_ms = now, .until_ms = now + timeout_ms, .done = std::move(done)});
 }
 
 // --- sending to the leader -----------------------------------------------------------------------
@@ -156,7 +184,10 @@ void Proposals::send_to_leader(raft::Core& core, uint64_t group_ms, Outgoing& ou
   const uint64_t now = world_.now_ms(), term = core.persistent().term;
   if (!core.leader()) return;
   const bool leads = core.role() == raft::Core::Role::leader;
+  const bool holds_back =
+      !nodes_.empty() && nodes_.back().sent_term == 0 && cannot_commit(core_, home_.order, core);
   for (Node& node : nodes_) {
+    if (holds_back && node.sent_term == 0) break;
     if (node.sent_term == term && (leads || now < node.sent_ms + kResendMs)) continue;
     if (leads) {
       if (!core.propose(node.block, group_ms)) break;
@@ -211,18 +242,20 @@ void Proposals::complete(const raft::Entry& entry, const list::Node& node, const
     turn_.replies.push_back(
         [done = std::move(pending.done), ordered = std::move(ordered), alone](const Error* failed) {
           if (!failed) return done(ordered);
-          done(alone ? *failed : unknown());  // other voters have it even if our commit failed
+          // Other voters have it even if our commit failed.
+          done(alone ? *failed
+                     : unknown(HealthProblem{.cause = failed->message,
+                                             .advice = "Run ptwopctl doctor."}));
         });
   }
 }
 
 /// Fails the node's requests: with outcome_unknown if it was sent to a leader, else no_majority.
-void Proposals::drop(Node& node) {
+void Proposals::drop(Node& node, const std::optional<HealthProblem>& why) {
   for (Request& pending : node.requests)
     if (pending.done)
-      turn_.reply<ProposalResult>(
-          std::exchange(pending.done, nullptr),
-          node.sent_term ? unknown() : no_majority("nothing was written", ""));
+      turn_.reply<ProposalResult>(std::exchange(pending.done, nullptr),
+                                  node.sent_term ? unknown(why) : not_written(why));
 }
 
 void Proposals::refuse_all(const Error& error) {
@@ -270,8 +303,11 @@ bool Proposals::may_still_commit(const Request& pending) const {
   });
 }
 
-void Proposals::fail_timed_out(const std::function<std::string()>& why) {
+void Proposals::fail_timed_out(const std::function<std::optional<HealthProblem>()>& why) {
   const uint64_t now = world_.now_ms();
+  if ((!barriers_.empty() && now > barriers_.front().since_ms + kSlowRequestMs) ||
+      (!nodes_.empty() && now > nodes_.front().requests.front().since_ms + kSlowRequestMs))
+    world_.slow_channels.insert(core_.number);
   for (Barrier& barrier : barriers_)
     if (now >= barrier.until_ms)
       turn_.reply<std::string>(std::exchange(barrier.done, nullptr), read_failed(why()));
@@ -284,10 +320,9 @@ void Proposals::fail_timed_out(const std::function<std::string()>& why) {
     // Timed-out requests stay in the node, because outcomes are matched to requests by position.
     for (Request& pending : node.requests)
       if (late(pending))
-        turn_.reply<ProposalResult>(std::exchange(pending.done, nullptr),
-                                    node.sent_term || may_still_commit(pending)
-                                        ? unknown()
-                                        : no_majority("nothing was written", why()));
+        turn_.reply<ProposalResult>(
+            std::exchange(pending.done, nullptr),
+            node.sent_term || may_still_commit(pending) ? unknown(why()) : not_written(why()));
     if (node.sent_term == 0) {  // never sent: discard it and requeue the live requests
       for (Request& pending : node.requests)
         if (pending.done) unbatched_.push_back(std::move(pending));

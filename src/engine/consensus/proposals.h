@@ -20,6 +20,8 @@ inline constexpr uint64_t kResendMs = 1'000;
 
 /// Builds a no_majority error with the text "`what`: `why`". An empty `why` reports a timeout.
 Error no_majority(const std::string& what, const std::string& why);
+/// Builds the error of a write that was never sent to a leader: disk_full or no_majority.
+Error not_written(const std::optional<HealthProblem>& why);
 
 class Proposals : GroupPart {
  public:
@@ -85,8 +87,9 @@ class Proposals : GroupPart {
   /// Resubmits waiting lock requests when the lock is free, and one last time when their wait ends.
   void retry_locks();
   /// Fails requests that are past their deadline: with outcome_unknown if a write may still commit,
-  /// otherwise with no_majority. `why` returns the reason the group is unavailable, or "".
-  void fail_timed_out(const std::function<std::string()>& why);
+  /// otherwise with no_majority or disk_full. `why` returns the reason the group is unavailable.
+  /// Requests a health check while a request is slow, so that the reason is known by its deadline.
+  void fail_timed_out(const std::function<std::optional<HealthProblem>()>& why);
 
  private:
   struct Request {
@@ -108,13 +111,13 @@ class Proposals : GroupPart {
   struct Barrier {
     uint64_t number = 0;  ///< Id of the read index request; 0 if not sent yet.
     std::optional<uint64_t> index;
-    uint64_t sent_ms = 0, until_ms = 0;
+    uint64_t since_ms = 0, sent_ms = 0, until_ms = 0;
     Done<std::string> done;
   };
 
   Result<void> seal(Node& node);
   void submit_lock(Request pending);
-  void drop(Node& node);
+  void drop(Node& node, const std::optional<HealthProblem>& why = {});
   bool may_still_commit(const Request& pending) const;
 
   uint64_t last_time_ = 0;  ///< Timestamp of the latest local node.

@@ -26,6 +26,10 @@ constexpr uint64_t kStrangerMs = 10'000;
 
 Bytes key_of(const list::PublicKey& peer) { return "w" + Bytes(peer.view()); }
 
+Bytes twin_message(char kind, BytesView note) {
+  return kChannel + Bytes(kTagBytes, '\0') + kind + Bytes(note);
+}
+
 /// `tags`: as many as they are, one after the other.
 template <class Use>
 void each_tag(BytesView tags, Use use) {
@@ -142,6 +146,22 @@ void Lane::on_peer(const list::PublicKey& key, bool up, BytesView binding, uint6
   peer.since_ms = world_.now_ms();
   peer.round_trip_ms = round_trip_ms;
   greet(key, peer);
+  transmit(key, peer, twin_message('n', world_.twins.note()), true);
+}
+
+void Lane::tell_twin(BytesView note) {
+  for (auto& [key, peer] : peers_) transmit(key, peer, twin_message('n', note), true);
+}
+
+void Lane::on_twin_note(const list::PublicKey& from, Peer& peer, BytesView message) {
+  if (message.size() != 1 + TwinDetector::kNoteBytes) return;
+  const BytesView note = message.substr(1);
+  if (message[0] == 'r') return void(world_.twins.on_note(note, {}));
+  const auto known = known_.find(from);
+  if (message[0] != 'n' || known == known_.end()) return;
+  const Bytes last = std::exchange(known->second.note, Bytes(note));
+  if (!last.empty() && !last.starts_with(note.substr(0, TwinDetector::kInstanceBytes)))
+    transmit(from, peer, twin_message('r', last), true);
 }
 
 Lane::Tag Lane::tag_of(const Peer& peer, const list::PublicKey& sender,
@@ -258,6 +278,8 @@ Lane::Heard Lane::receive(const list::PublicKey& from, BytesView message) {
     // It may have been left here a moment ago.
     if (channel != peer.shared.end())
       heard.messages.push_back({channel->second, rest.substr(kTagBytes)});
+    else if (rest.find_first_not_of('\0') == kTagBytes)
+      on_twin_note(from, peer, rest.substr(kTagBytes));
     return heard;
   }
   if (message[0] == kTopics) return hear_topics(peer, rest) ? heard : refuse();

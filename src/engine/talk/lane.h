@@ -10,7 +10,9 @@
 //   't'  topics: strict DAG-CBOR {"open": bytes, "closed": bytes}, of those channels the ones whose
 //        topics it hears now, or no longer does. A topic is heard a while after it is listened to:
 //        what is said while others learn of that comes here too.
-//   'c'  a channel's message (sync/message.h), after the sender's tag of the channel
+//   'c'  a channel's message (sync/message.h), after the sender's tag of the channel. After a tag
+//        of zeros, which older versions ignore: 'n' and the sender's note for a second daemon with
+//        its identity (turn/twin_detector.h), or 'r' and such a note, passed on to that daemon.
 #pragma once
 #include <algorithm>
 #include <map>
@@ -66,6 +68,9 @@ class Lane {
   bool room(const list::PublicKey& peer, const ipld::Cid& channel);
   void send(const list::PublicKey& peer, const ipld::Cid& channel, BytesView message, bool urgent);
 
+  /// Sends a note to all peers, who pass it on if another daemon connects under our identity.
+  void tell_twin(BytesView note);
+
   /// Topics that are listened to from now on, or no longer.
   void on_topics(const std::vector<Topics::Change>& changes);
   /// Channels came or went; Kubo's pubsub did.
@@ -104,6 +109,7 @@ class Lane {
     std::string id, address;
     bool member = false;
     uint64_t seen_ms = 0;  ///< wall
+    Bytes note;            ///< Its last note for a twin.
   };
   struct OnWay {
     list::PublicKey peer;
@@ -113,6 +119,7 @@ class Lane {
   void greet(const list::PublicKey& key, Peer& peer);
   void tell_topics(const std::vector<ipld::Cid>& open, const std::vector<ipld::Cid>& closed);
   void tell_heard();
+  void on_twin_note(const list::PublicKey& from, Peer& peer, BytesView message);
   static void match_topics(Peer& peer);
   bool hear_topics(Peer& peer, BytesView message);
   std::vector<ipld::Cid> match(const list::PublicKey& key, Peer& peer);

@@ -83,7 +83,14 @@ std::optional<sync::Message> Talk::receive(
   if (!stream) message->sender = aliases_.whose(said);
   // Kubo gives a node its own messages back; two daemons beside one Kubo share its peer id, so only
   // the sender's identity and boot tell ours from theirs.
-  if (message->sender == world_.me.key() && message->boot == world_.boot) return std::nullopt;
+  const bool own_key = message->sender == world_.me.key();
+  if (const auto* direct = std::get_if<sync::Direct>(&message->body);
+      own_key && direct && world_.twins.on_note(direct->bytes, channel_))
+    return std::nullopt;
+  if (own_key && message->boot == world_.boot) {
+    if (message->count > sync::kFirstCount + reach_.messages) world_.twins.suspect(channel_);
+    return std::nullopt;
+  }
   if (message->channel != channel_) return refuse("other_channel");
   if (stream && *stream != message->sender) return refuse("forged_message");
   if (!PTWOP_MUTANT(skip_message_signature) &&
@@ -92,6 +99,7 @@ std::optional<sync::Message> Talk::receive(
   const bool member = is_member(message->sender);
   if (!replicator_.admit(*message, member, world_.now_ms(), world_.wall_ms(), stream != nullptr))
     return refuse("replayed");
+  if (own_key) world_.twins.suspect(channel_);
   if (member && !within_budget(account_of(message->sender), cost, kMemberShare))
     return refuse("over_budget");
   if (stream) return std::move(*message);
@@ -208,6 +216,12 @@ bool Talk::direct(const list::PublicKey& to, Bytes bytes) {
   const auto name = topic() ? aliases_.name(to) : std::nullopt;
   if (name) say(sealed(sync::Direct{*name, std::move(bytes)}, aliases_.own()));
   return name.has_value();
+}
+
+void Talk::tell_twin(Bytes note) {
+  if (!topic()) return;
+  const access::Alias* alias = aliases_.own();
+  say(sealed(sync::Direct{alias ? alias->key : world_.me.key(), std::move(note)}, alias));
 }
 
 // On the topic, and over streams to whom the topic does not reach. Who has no room for it learns of

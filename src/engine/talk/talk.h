@@ -58,6 +58,9 @@ class Talk {
   /// To this member alone: over its stream as it is, else on the topic. False: neither is there.
   bool direct(const list::PublicKey& to, Bytes bytes);
 
+  /// Publishes a note for a second daemon with our identity (turn/twin_detector.h).
+  void tell_twin(Bytes note);
+
   /// Says that we are here, unless we said something in this time.
   void say_alive(uint64_t within_ms);
 

@@ -1,9 +1,13 @@
 // State shared by all parts of an engine: I/O ports, identity, counters and the current turn.
 #pragma once
+#include <set>
+
 #include "access/identity.h"
 #include "engine/ports.h"
 #include "engine/stats.h"
 #include "engine/turn/turn.h"
+#include "engine/turn/twin_detector.h"
+#include "engine/turn/voter_reports.h"
 
 namespace ptwop::engine {
 
@@ -27,6 +31,13 @@ struct World {
   uint32_t next_number = 1;
   /// Set when a damaged node was repaired, so that caches derived from it are cleared.
   bool mended = false;
+
+  // Health (engine/health_monitor.h).
+  std::optional<Error> failed_commit;  ///< The store's last error, and its monotonic time.
+  uint64_t failed_commit_ms = 0;
+  std::map<uint32_t, VoterReports> voter_reports;  ///< By channel number.
+  std::set<uint32_t> slow_channels;  ///< Channels with a Raft request that is overdue.
+  TwinDetector twins{*this};
 
   /// Allocates the number that prefixes the rows of a new channel or partition in the store.
   uint32_t take_number() {

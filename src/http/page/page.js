@@ -3,7 +3,7 @@ import {call, on, signIn, signInByLink, signOut, token} from "./daemon.js";
 import {action, dialog, h, plot, svg, table, when, who} from "./dom.js";
 import {entries} from "./entries.js";
 import {qr} from "./qr.js";
-import {voters} from "./raft.js";
+import {problemItem, voters} from "./raft.js";
 import {box, databases} from "./sql.js";
 
 const $ = (id) => document.getElementById(id);
@@ -99,7 +99,8 @@ async function findings(info) {
 
 async function daemon() {
   const info = await call("system.info");
-  const problems = await findings(info), plots = h("div", {class: "plots"});
+  const [health, others] = await Promise.all([call("system.health"), findings(info)]);
+  const problems = [...health.problems.map(problemItem), ...others.map((one) => h("li", {class: "bad"}, one))], plots = h("div", {class: "plots"});
   const lines = {"Writes per second": [], "Requests per second": [], "Traffic": [], "Waiting for Kubo": []};
   let before = null;
   const look = async () => {
@@ -118,7 +119,7 @@ async function daemon() {
   leaving.signal.addEventListener("abort", () => clearInterval(again));
   look().catch(() => {});
   return h("section", {}, h("h2", {}, "Problems"),
-    problems.length ? h("ul", {}, problems.map((one) => h("li", {class: "bad"}, one))) : h("p", {class: "good"}, "None."),
+    problems.length ? h("ul", {}, problems) : h("p", {class: "good"}, "None."),
     h("h2", {}, "Activity"), plots,
     h("h2", {}, "This daemon"), table(["", ""], [["Version", info.version], ["Identity", info.identity], ["Up since", when(Date.now() - info.uptime_s * 1000)],
       ["Kubo", info.kubo.version ?? "not connected"], ["Your role", info.role]]),

@@ -4,13 +4,12 @@ import {action, dialog, h, table, when, who} from "./dom.js";
 
 const SHUTTING_DOWN = -32000, NOT_FOUND = 102, NO_MAJORITY = 601, OUTCOME_UNKNOWN = 602, OTHER_VERSION = 603;
 const STATES = {leader: "leader", follower: "follower", "catching up": "catching up, not voting yet", away: "unreachable"};
+const FAULTS = {voter_behind: ", behind", disk_full: ", disk full", storage_failed: ", disk failed"};
 const unique = () => Array.from(crypto.getRandomValues(new Uint32Array(4)), (part) => part.toString(36)).join("-");
 
-/**
- * Turns a daemon message of the form "cause; advice" into a sentence with only the cause. The
- * advice is meant for command-line users.
- */
-const sentence = (text) => `${text[0].toUpperCase()}${text.split(";")[0].slice(1)}.`;
+const sentence = (text) => `${text[0].toUpperCase()}${text.slice(1)}${text.endsWith(".") ? "" : "."}`;
+/** Returns a list item for one of the problems that system.health or raft.status reports. */
+export const problemItem = ({message, advice}) => h("li", {}, h("span", {class: "bad"}, `${message}.`), ` ${advice}`);
 export const ask = (method, params) => call(method, params).catch((error) => {
   if (error.code === NO_MAJORITY) error.message = sentence(error.message);
   throw error;
@@ -90,10 +89,11 @@ function setStatus(line, text, bad) {
 
 const whyNot = (now) => sentence(`writes are unavailable: ${now.why}`);
 
-/** Returns a status line that shows a warning while the channel cannot be written. */
+/** Returns a status line that shows a warning while the channel has a problem. */
 export function trouble(channel, signal) {
   const line = h("div", {role: "status"});
-  watch(channel, signal, 10_000, (now) => setStatus(line, now.can_write ? "" : `${whyNot(now)} The data shown may be stale.`, true));
+  watch(channel, signal, 10_000, (now) => setStatus(line, now.can_write ? now.problems.map((one) => `${one.message}.`).join(" ")
+    : `${whyNot(now)} The data shown may be stale.`, true));
   return line;
 }
 
@@ -116,7 +116,7 @@ function confirmContinue(channel, id, then) {
 }
 
 export function voters(channel, signal) {
-  const line = h("p", {role: "status"}), list = h("div", {}), change = h("div", {});
+  const line = h("p", {role: "status"}), problems = h("ul", {}), list = h("div", {}), change = h("div", {});
   const known = Promise.all([call("system.info"), call("channel.members", {channel})]);
   const rows = new Map();
   let before = "";
@@ -126,6 +126,8 @@ export function voters(channel, signal) {
     const ids = now.voters.map((one) => one.id);
     const admin = role === "admin" && members.some((one) => one.id === identity && one.role === "admin");
     setStatus(line, now.can_write ? `Writes are available: ${name(now.leader)} is the leader.` : whyNot(now), !now.can_write);
+    // The status line already shows the first problem if it blocks writes.
+    problems.replaceChildren(...now.problems.slice(now.can_write ? 0 : 1).map(problemItem));
     // Only the leader tracks when voters were last seen, and it has no time for one that never
     // responded. For those, and for voters that are catching up, use the channel's peer list.
     const unsure = (one) => one.last_seen_ms === null || one.state === "catching up";
@@ -135,10 +137,10 @@ export function voters(channel, signal) {
       const seen = (unsure(voter) ? peers.find((one) => one.id === id) : voter)?.last_seen_ms;
       if (!rows.has(id)) rows.set(id, {state: h("span", {}), seen: h("span", {}), remove: action("Remove", () => confirmRemove(channel, id, look), {"aria-label": `Remove ${who(id)}`})});
       const row = rows.get(id);
-      row.state.textContent = STATES[state];
+      row.state.textContent = STATES[state] + (FAULTS[voter.problem] ?? "");
       row.seen.textContent = !seen ? "not seen yet" : Date.now() - seen < 5000 ? "now" : when(seen);
     }
-    const restored = /backup/.test(now.why) && ids[0] === identity;
+    const restored = now.problems.some((one) => one.kind === "restored");
     const shape = JSON.stringify([ids, restored]);
     if (shape === before) return;  // Rebuilding would lose the keyboard focus.
     before = shape;
@@ -156,5 +158,5 @@ export function voters(channel, signal) {
             : h("p", {class: "dim"}, "All members with write access are already voters."));
   });
   known.catch((error) => setStatus(line, error.message, true));
-  return h("div", {}, line, list, change);
+  return h("div", {}, line, problems, list, change);
 }

@@ -384,34 +384,6 @@ Result<void> raft_unlock(Request& request) {
                 });
 }
 
-Result<void> raft_status(Request& request) {
-  PTWOP_CHECK(check_channel(request.text(kChannelParam)));
-  request.backend.submit(
-      [channel = std::string(request.text(kChannelParam)),
-       done = request.later().done<engine::GroupStatus>([](json::Writer& w,
-                                                           const engine::GroupStatus& status) {
-         w.key("leader")
-             .string_or_null(status.leader)
-             .key("term")
-             .number(status.term)
-             .key("committed")
-             .number(status.committed);
-         w.key("applied").number(status.applied).key("voters").array();
-         for (const auto& voter : status.voters) {
-           w.object().key("id").string(voter.id).key("state").string(voter.state);
-           w.key("last_seen_ms");
-           voter.last_seen_ms ? w.number(*voter.last_seen_ms) : w.null();
-           w.end_object();
-         }
-         w.end_array().key("can_write").boolean(status.why_not.empty());
-         w.key("why").string_or_null(status.why_not).key("by");
-         w.string_or_null(status.voters.size() < 2 ? "" : status.by_topic ? "pubsub" : "streams");
-         w.key("aside").boolean(status.discarded_writes);
-         if (status.outdated) w.key("outdated").boolean(true);
-       })](engine::Engine& engine) { engine.group_status(channel, done); });
-  return {};
-}
-
 Result<void> raft_add(Request& request) { return set_voter(request, engine::VoterChange::add); }
 Result<void> raft_remove(Request& request) {
   return set_voter(request, request.boolean(3) ? engine::VoterChange::force_remove

@@ -89,11 +89,11 @@ TEST_CASE("the overview lists each command under exactly one task") {
           (method.name == "rpc.discover"));
 }
 
-TEST_CASE("without a quorum, the advice is a stale read first and raft restore last") {
+TEST_CASE("without a quorum, the daemon's advice is not repeated") {
   const std::string_view advice = next_step(Code::no_majority);
-  REQUIRE(has(advice, "raft restore"));
-  CHECK(advice.find("stale=true") < advice.find("raft status"));
-  CHECK(advice.find("raft status") < advice.find("raft restore"));
+  CHECK(has(advice, "doctor"));
+  CHECK_FALSE(has(advice, "restore"));
+  CHECK_FALSE(has(advice, "stale"));
 }
 
 TEST_CASE("help for words") {

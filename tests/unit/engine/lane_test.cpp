@@ -85,7 +85,7 @@ TEST_CASE_FIXTURE(Streaming, "who says where it is is called, and after a restar
 
 TEST_CASE_FIXTURE(Streaming, "beside pubsub only what is for one goes over its stream") {
   open(true);
-  REQUIRE(streamed.size() == 1);  // our hello
+  REQUIRE(streamed.size() == 2);  // our hello, and a note for a twin
   CHECK(streamed[0].message == hello(true, our_tag()));
   clock("12D3Koo1", true);
   CHECK(info().peers.at(0).stream);
@@ -182,13 +182,13 @@ TEST_CASE_FIXTURE(Streaming, "a topic counts as heard only when others had time 
   streamed.clear();
   engine->on_peer(peer(), true, kBinding);
   run_ms(500);
-  REQUIRE(streamed.size() == 1);
+  REQUIRE(streamed.size() == 2);  // our hello, and a note for a twin
   CHECK(streamed[0].message == hello(true, {}, our_tag()));
   run_ms(1'500);
-  CHECK(streamed.size() == 1);
+  CHECK(streamed.size() == 2);
   run_ms(1'500);
-  REQUIRE(streamed.size() == 2);
-  CHECK(streamed[1].message == topics(our_tag(), {}));
+  REQUIRE(streamed.size() == 3);
+  CHECK(streamed[2].message == topics(our_tag(), {}));
 }
 
 TEST_CASE_FIXTURE(Streaming, "who comes and hears no topic of ours is told our clock at once") {
@@ -204,6 +204,7 @@ TEST_CASE_FIXTURE(Streaming, "who comes and hears no topic of ours is told our c
 TEST_CASE_FIXTURE(Streaming, "who says our own tags back, or bends its hello, shares no channel") {
   off_pubsub();
   engine->on_peer(peer(), true, kBinding);
+  streamed.clear();
   for (const Bytes& bad :
        {hello(false, our_tag()), hello(false, their_tag() + "x"), Bytes("h"), Bytes(), Bytes("x"),
         hello(false, their_tag()) + "x", hello(false, tag(Bytes(32, 'c'), peer(), manifest.cid))}) {

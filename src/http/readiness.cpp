@@ -1,0 +1,47 @@
+// Serves /readyz from system.health. The route needs no token, so the response names only the kinds
+// of problems, and no channel or voter.
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <set>
+
+#include "http/caller.h"
+
+namespace ptwop::http {
+namespace {
+
+Response not_ready(std::string_view why) {
+  return {.status = 503,
+          .type = kText,
+          .body = fmt::format("cannot write: {}\n", why),
+          .headers = "Retry-After: 1\r\n"};
+}
+
+Response readiness_of(std::string_view result) {
+  const auto health = json::parse(result);
+  if (!health) return not_ready("the health check failed");
+  if (json::member_true(*health, "can_write")) return {.type = kText, .body = "ready\n"};
+  std::set<std::string_view> kinds;
+  for (const json::Value& problem : json::member(*health, "problems").items)
+    if (json::member_true(problem, "blocks_writes"))
+      kinds.insert(json::member_text(problem, "kind"));
+  return not_ready(fmt::format("{}", fmt::join(kinds, ", ")));
+}
+
+class Readiness final : public Caller {
+ public:
+  Readiness(Peer& peer, const Services& services) : Caller(peer, services, nullptr) {}
+
+  void start() override {
+    call(*rpc::find_method("system.health"), json::object_value(),
+         [this](const Outcome& health) { peer_.respond(readiness_of(health.result)); });
+  }
+};
+
+}  // namespace
+
+std::unique_ptr<Exchange> readiness_exchange(Peer& peer, const Services& services) {
+  return std::make_unique<Readiness>(peer, services);
+}
+
+}  // namespace ptwop::http
