@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "engine/engine.h"
 #include "sql/free_pages.h"
+#include "sqldb/propose.h"
 
 namespace ptwop::sqldb {
 namespace {
@@ -93,12 +93,12 @@ void Staging::send(std::vector<Bytes> ops) {
   ports_.submit([self = shared_from_this(), ops = std::move(ops)](engine::Engine& engine) {
     const uint64_t now = self->ports_.clock.mono_ms(), until = self->task_.until_ms;
     for (const Bytes& op : ops)
-      engine.propose(group_of(self->task_.channel, self->task_.partition), &types::sql_type(), op,
-                     until - std::min(now, until),
-                     [self](const Result<engine::ProposalResult>& result) {
-                       if (!result && !is_timeout(result.error())) self->failure_ = result.error();
-                       if (--self->in_flight_ == 0) self->schedule(0);
-                     });
+      propose_if_held(engine, group_of(self->task_.channel, self->task_.partition), op,
+                      until - std::min(now, until),
+                      [self](const Result<engine::ProposalResult>& result) {
+                        if (!result && !is_timeout(result.error())) self->failure_ = result.error();
+                        if (--self->in_flight_ == 0) self->schedule(0);
+                      });
   });
 }
 
@@ -122,8 +122,7 @@ void Staging::discard() const {
     write.id = self->ports_.entropy.bytes(types::kSqlIdBytes);
     self->ports_.submit([group = group_of(task.channel, task.partition),
                          op = types::sql_pages_op(write)](engine::Engine& engine) {
-      engine.propose(group, &types::sql_type(), op, kDiscardMs,
-                     [](const Result<engine::ProposalResult>&) {});
+      propose_if_held(engine, group, op, kDiscardMs, [](const Result<engine::ProposalResult>&) {});
     });
   });
 }

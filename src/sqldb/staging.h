@@ -17,7 +17,7 @@ class Staging : public std::enable_shared_from_this<Staging> {
   /// longer at `base`. After an error, the partition is unchanged.
   using Done = std::function<void(const Result<std::optional<Bytes>>&)>;
 
-  /// `task` gives the partition and the deadline, and must have a claim on `lock`.
+  /// `task` gives the partition and the deadline. The caller must claim `lock` before start().
   Staging(const SqlPorts& ports, std::shared_ptr<const WriteLock> lock, const SqlTask& task,
           Bytes base, std::shared_ptr<const sql::Pages> pages);
 

@@ -1,6 +1,6 @@
 #include "sqldb/write_lock.h"
 
-#include "engine/engine.h"
+#include "sqldb/propose.h"
 
 namespace ptwop::sqldb {
 namespace {
@@ -44,12 +44,10 @@ void WriteLock::poll() {
     send_at_ms_ = 0;
     if (!std::exchange(held_, false)) return;
     // If this fails, the lock expires.
-    return ports_.submit(
-        [group = group_, op = types::unlock_op(kLockName, token_)](engine::Engine& engine) {
-          if (!engine.has_group(group)) return;  // proposing would create a dropped partition again
-          engine.propose(group, &types::sql_type(), op, kLockTtlMs,
-                         [](const Result<engine::ProposalResult>&) {});
-        });
+    return ports_.submit([group = group_,
+                          op = types::unlock_op(kLockName, token_)](engine::Engine& engine) {
+      propose_if_held(engine, group, op, kLockTtlMs, [](const Result<engine::ProposalResult>&) {});
+    });
   }
   if (!pending_ && ports_.clock.mono_ms() >= send_at_ms_)
     send(held_ ? types::renew_op(kLockName, token_, 0)
@@ -62,8 +60,8 @@ void WriteLock::send(Bytes op) {
   pending_ = true;
   ports_.submit(
       [self = shared_from_this(), group = group_, op = std::move(op)](engine::Engine& engine) {
-        engine.propose(
-            group, &types::sql_type(), op, kLockTtlMs,
+        propose_if_held(
+            engine, group, op, kLockTtlMs,
             [self](const Result<engine::ProposalResult>& result) { self->on_outcome(result); });
       });
 }

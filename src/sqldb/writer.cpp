@@ -227,7 +227,7 @@ Result<bool> Writer::migrate(SqlTask& task) {
     const bool contested = contested_version_ == next->first;
     const auto not_staged = std::exchange(staging_error_, std::nullopt);
     lock.unlock();
-    if (contested && !task.claim) {
+    if (contested && !task.claim && pages_->stored().is_local()) {
       task.claim = write_lock_->claim(task);
       return false;
     }
@@ -400,7 +400,8 @@ void Writer::execute(SqlTask task) {
   proposal.answer = run_statements(proposal.task, changes);
   if (!proposal.answer && proposal.answer.error().code != Code::invalid_params) {
     cache_valid_ = false;
-    return proposal.task.done(proposal.answer.error());
+    const std::scoped_lock lock(mutex_);
+    return proposal.task.done(error_for(proposal.task, proposal.answer.error()));
   }
   propose(std::move(proposal), changes);
 }

@@ -22,6 +22,10 @@ namespace ptwop::sqldb {
 /// The not_found error for a `tx` that is unknown, has ended or has expired.
 Error no_tx();
 
+/// Whether two transaction IDs of a partition are equal, or only background vacuum steps lie
+/// between them. Such a step keeps the first half of its base's ID.
+bool same_content(BytesView id, BytesView other);
+
 /// Thread-safe. Runs one task at a time, on the threads of SqlPorts::run.
 class Writer : public std::enable_shared_from_this<Writer> {
  public:
@@ -94,7 +98,11 @@ class Writer : public std::enable_shared_from_this<Writer> {
   void propose_staged(Proposal proposal, types::SqlWrite write,
                       std::shared_ptr<const sql::Pages> database);
   using OnOutcome = std::function<void(const Result<engine::ProposalResult>&)>;
-  void submit(const SqlTask& task, std::vector<Bytes> ops, OnOutcome done);
+  enum class IfMissing : uint8_t { create, fail };  ///< What to do if there is no such partition.
+  static IfMissing if_missing(const SqlTask& task);
+  void submit(const SqlTask& task, std::vector<Bytes> ops, IfMissing missing, OnOutcome done);
+  void check(const SqlTask& task, const types::SqlWrite& empty, IfMissing missing, OnOutcome done,
+             std::function<void()> proceed);
   void on_staged_outcome(Proposal proposal, const Result<engine::ProposalResult>& result);
   void on_outcome(Proposal proposal, const Result<engine::ProposalResult>& result);
   void prepare_retry(Proposal& proposal);

@@ -3,8 +3,8 @@
 
 #include <algorithm>
 
-#include "engine/engine.h"
 #include "ipld/cid.h"
+#include "sqldb/propose.h"
 #include "sqldb/writer.h"
 
 namespace ptwop::sqldb {
@@ -20,6 +20,11 @@ constexpr uint64_t kReservedMs = 2'000;
 constexpr uint32_t kVacuumPages = 1000;
 /// The timeout of a vacuum step, and the pause after one that had to stop other writers.
 constexpr uint64_t kVacuumMs = 600'000, kVacuumPauseMs = 1'000;
+constexpr size_t kContentIdBytes = types::kSqlIdBytes / 2;  ///< See same_content().
+
+bool is_vacuum_step(const SqlTask& task) {
+  return task.background && task.kind == SqlTask::Kind::exec;
+}
 
 /// What the state machine stores under an idempotency key: the transaction's ID and its response.
 struct StoredResponse {
@@ -64,7 +69,16 @@ std::vector<Bytes> encode_parts(types::SqlWrite write, const std::vector<sql::Ra
 
 }  // namespace
 
+bool same_content(BytesView id, BytesView other) {
+  return id.substr(0, kContentIdBytes) == other.substr(0, kContentIdBytes);
+}
+
+Writer::IfMissing Writer::if_missing(const SqlTask& task) {
+  return is_vacuum_step(task) ? IfMissing::fail : IfMissing::create;
+}
+
 void Writer::propose(Proposal proposal, const sql::Changes& changes, uint64_t schema) {
+  if (is_vacuum_step(proposal.task)) pages_->last().copy(proposal.id.data(), kContentIdBytes);
   const bool changed = changes.database || !changes.ranges.empty() ||
                        changes.count != pages_->count() || schema != pages_->schema();
   types::SqlWrite write{.request = {},
@@ -113,18 +127,24 @@ void Writer::propose(Proposal proposal, const sql::Changes& changes, uint64_t sc
     in_flight_bytes_ += proposal.bytes;
   }
   const auto its = std::make_shared<Proposal>(std::move(proposal));
-  submit(its->task, std::move(ops),
+  submit(its->task, std::move(ops), if_missing(its->task),
          [self = shared_from_this(), its](const Result<engine::ProposalResult>& result) {
            self->on_outcome(std::move(*its), result);
          });
 }
 
-/// Commits a large transaction: stages `database`, then proposes `write` to install the copy.
+/// Commits a large transaction: stages `database`, then proposes `write` to install the copy. An
+/// empty transaction goes first, so that a request that has already committed is not copied again.
 void Writer::propose_staged(Proposal proposal, types::SqlWrite write,
                             std::shared_ptr<const sql::Pages> database) {
+  types::SqlWrite empty = write;
+  empty.schema = pages_->schema();
+  empty.count = pages_->count();
+  empty.rows.emplace();
+  empty.answer.clear();  // so that its idempotency key is not recorded
+
   pages_ = std::make_shared<PendingPages>();  // `database` still reads the old ones
   proposal.number = 0;
-  proposal.task.claim = write_lock_->claim(proposal.task);
   {
     const std::scoped_lock lock(mutex_);
     ++in_flight_;
@@ -134,24 +154,51 @@ void Writer::propose_staged(Proposal proposal, types::SqlWrite write,
                                                  std::move(database));
   staging_ = staging;
   write.from = staging->name();
-  staging->start([self = shared_from_this(), its = std::make_shared<Proposal>(std::move(proposal)),
-                  write = std::move(write),
-                  weak = staging_](const Result<std::optional<Bytes>>& id) mutable {
-    const OnOutcome done = [self, its,
-                            copy = weak.lock()](const Result<engine::ProposalResult>& result) {
+  const auto self = shared_from_this();
+  const auto its = std::make_shared<Proposal>(std::move(proposal));
+  const auto finisher = [self, its, weak = staging_]() -> OnOutcome {
+    return [self, its, copy = weak.lock()](const Result<engine::ProposalResult>& result) {
       copy->discard();
       self->on_staged_outcome(std::move(*its), result);
     };
+  };
+  const Staging::Done install = [self, its, finisher, empty, write = std::move(write)](
+                                    const Result<std::optional<Bytes>>& id) mutable {
+    const OnOutcome done = finisher();
     if (!id) return done(id.error());
-    if (!*id) return done(engine::ProposalResult{});  // a conflict
+    if (!*id)  // a conflict, perhaps with another attempt at the same request
+      return self->check(its->task, empty, IfMissing::fail, done,
+                         [done] { done(engine::ProposalResult{}); });
     its->id = write.id = **id;
-    self->submit(its->task, {types::sql_pages_op(write)}, done);
+    self->submit(its->task, {types::sql_pages_op(write)}, IfMissing::fail, done);
+  };
+  check(its->task, empty, if_missing(its->task), finisher(), [self, its, staging, install] {
+    its->task.claim = self->write_lock_->claim(its->task);
+    staging->start(install);
   });
+}
+
+/// Proposes the transaction `empty`, which changes nothing. Calls `proceed` if its base is current
+/// and its idempotency key is unused, and otherwise `done` with the outcome.
+void Writer::check(const SqlTask& task, const types::SqlWrite& empty, IfMissing missing,
+                   OnOutcome done, std::function<void()> proceed) {
+  submit(task, {types::sql_pages_op(empty)}, missing,
+         [self = shared_from_this(), id = empty.id, request = task.request, done = std::move(done),
+          proceed = std::move(proceed)](const Result<engine::ProposalResult>& result) {
+           const auto stored = result ? stored_response(result->outcome) : std::nullopt;
+           if (!stored || stored->id != id) return done(result);
+           {
+             const std::scoped_lock lock(self->mutex_);
+             self->unknown_.erase(request);  // replicas skip a proposal that a later one overtook
+           }
+           proceed();
+         });
 }
 
 /// Records the failure of a staged migration, so that not every write has to wait for it again.
 void Writer::on_staged_outcome(Proposal proposal, const Result<engine::ProposalResult>& result) {
-  if (!result && proposal.task.kind == SqlTask::Kind::migrate) {
+  const bool failed = !result && result.error().code != Code::not_found;  // not merely dropped
+  if (failed && proposal.task.kind == SqlTask::Kind::migrate) {
     const std::scoped_lock lock(mutex_);
     staging_error_.emplace(proposal.schema, result.error());
   }
@@ -160,15 +207,20 @@ void Writer::on_staged_outcome(Proposal proposal, const Result<engine::ProposalR
 
 /// Proposes `ops`, and calls `done` with the outcome of the last. That one commits the transaction,
 /// if all earlier parts arrived.
-void Writer::submit(const SqlTask& task, std::vector<Bytes> ops, OnOutcome done) {
+void Writer::submit(const SqlTask& task, std::vector<Bytes> ops, IfMissing missing,
+                    OnOutcome done) {
   ports_.submit([&clock = ports_.clock, group = group_of(task.channel, task.partition),
-                 until = task.until_ms, ops = std::move(ops),
+                 until = task.until_ms, missing, ops = std::move(ops),
                  done = std::move(done)](engine::Engine& engine) {
     const OnOutcome ignore = [](const Result<engine::ProposalResult>&) {};
-    const uint64_t now = clock.mono_ms();
-    for (const Bytes& op : ops)
-      engine.propose(group, &types::sql_type(), op, until - std::min(now, until),
-                     &op == &ops.back() ? done : ignore);
+    const uint64_t left_ms = until - std::min(clock.mono_ms(), until);
+    for (const Bytes& op : ops) {
+      const OnOutcome& then = &op == &ops.back() ? done : ignore;
+      if (missing == IfMissing::create)
+        engine.propose(group, &types::sql_type(), op, left_ms, then);
+      else
+        propose_if_held(engine, group, op, left_ms, then);
+    }
   });
 }
 

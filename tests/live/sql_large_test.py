@@ -122,9 +122,40 @@ class Alone(fixtures.FolderCase):
             change(self.one, "update events set name = iif(id < 40000, lower(name), json('{')), spare = 'z'", tx=tx)
         self.one.call("sql.commit", tx=tx, timeout_ms=LONG_MS)
         self.assertEqual((content(self.one), ask(self.one, "select distinct spare from events")), (before, [["y"]]))
+        writes = []
         for _ in range(2):
             self.assertEqual(change(self.one, rows(40 << 10), request="once")["results"][0]["changed"], 40 << 10)
+            writes.append(self.one.call("raft.status", channel="shop")["committed"])
+        self.assertLess(writes[1] - writes[0], 10, "the retry copied the partition again")
         self.assertEqual((content(self.one)[0][0], integrity(self.one)), (80 << 10, [["ok"]]))
+
+    def test_an_import_right_after_a_drop(self):
+        path = str(self.folder / "small.db")
+        with contextlib.closing(sqlite3.connect(path, isolation_level=None)) as file:
+            file.execute("create table small as select 7")
+        for partition, replace in (("north", False), ("south", True)):
+            with self.subTest(replace=replace):
+                fill(self.one, 40, partition=partition)
+                change(self.one, "drop table events", "drop table ticks", partition=partition)  # starts the vacuum
+                self.one.call("sql.import", channel="shop", file=path, partition=partition, replace=replace)
+                self.assertEqual(ask(self.one, "select * from small", partition=partition), [[7]])
+
+    def test_a_partition_dropped_during_a_change_stays_dropped(self):
+        fill(self.one, 40, partition="north")
+
+        def run():
+            with contextlib.suppress(RpcError):
+                change(self.one, "alter table events drop column spare", partition="north")
+
+        def writes():
+            return self.one.call("system.stats")["writes"]["operations"]
+        before = writes()
+        thread = threading.Thread(target=run)
+        thread.start()
+        wait_until(lambda: writes() > before + 10)  # the copy has begun
+        self.one.call("sql.place", channel="shop", partition="north", drop=True)
+        thread.join()
+        self.assertEqual(self.one.call("sql.partitions", channel="shop")["entries"], [])
 
     def test_vacuum_in_a_transaction(self):
         fill(self.one, 40)

@@ -28,9 +28,6 @@ constexpr size_t kFlushBytes = 256 << 10;
 constexpr uint64_t kBeginMs = 10'000, kStepMs = 60'000;
 /// The number of proposals in flight during an import.
 constexpr size_t kOpsInFlight = 4;
-/// An import may replace a partition without tables only if it has at most this many pages, because
-/// a single operation deletes them.
-constexpr uint32_t kEmptyPagesMax = 8192;
 
 struct Database {
   engine::ChannelRef channel;
@@ -166,46 +163,44 @@ class DatabaseImport {
   /// Checks, before the file is read, that the target has no tables (unless it is to be
   /// replaced) and that this daemon may write it.
   Result<void> check_target() {
-    PTWOP_CHECK(catch_up(backend_, database_));
-    const auto store = backend_.store->as_now();
-    PTWOP_TRY(const uint32_t rows,
-              sqldb::state_number_of(*store, database_.channel->number, database_.partition));
-    PTWOP_TRY(const types::SqlHead head,
-              types::sql_head(engine::StateView(*store, rows), database_.partition));
+    PTWOP_TRY(const auto pages, read_target());
     PTWOP_TRY(const auto migrations,
-              sqldb::read_migrations(store, database_.channel->number, *backend_.clock));
+              sqldb::read_migrations(pages->store(), database_.channel->number, *backend_.clock));
     if (schema_ > (migrations.empty() ? 0 : migrations.rbegin()->first))
       return fail(
           Code::invalid_params,
           fmt::format("The channel's schema has no version {} yet. Add it with sql.migrate.",
                       schema_));
-    PTWOP_TRY(const auto pages,
-              sqldb::stored_pages(store, database_.channel->number, database_.partition));
-    if (!replace_) {
-      PTWOP_TRY(const bool full, has_tables(pages));
-      if (full || head.count > kEmptyPagesMax) return not_empty();
-    }
-    last_ = head;
+    const types::SqlHead& head = last_ = pages->head();
+    PTWOP_CHECK(check_replaceable(pages));
     types::SqlWrite nothing = write_to(database_.partition, head.id, head.schema);
     nothing.id = new_id();
     nothing.count = head.count;
     nothing.rows.emplace();
-    return step({types::sql_pages_op(nothing)}, conflict());
+    PTWOP_CHECK(step({types::sql_pages_op(nothing)}));  // commit() handles a conflict
+    return {};
   }
 
-  Error not_empty() const {
+  Result<std::shared_ptr<const sqldb::StoredPages>> read_target() const {
+    PTWOP_CHECK(catch_up(backend_, database_));
+    return sqldb::stored_pages(backend_.store->as_now(), database_.channel->number,
+                               database_.partition);
+  }
+
+  /// Fails if the target has tables or, with `replace`, if a client has written it since `last_`.
+  Result<void> check_replaceable(const std::shared_ptr<const sqldb::StoredPages>& target) const {
+    if (replace_) {
+      if (sqldb::same_content(target->head().id, last_.id)) return {};
+      return fail(Code::other_version,
+                  "The partition was written during the import, so nothing was changed. Stop its "
+                  "writers, and check that the file does not lack their writes before you retry.");
+    }
+    PTWOP_TRY(const bool full, has_tables(target));
+    if (!full) return {};
     return fail(Code::exists,
                 fmt::format("The partition \"{}\" already has tables, so nothing was changed. "
                             "Import into another partition, or pass replace=true.",
                             database_.partition));
-  }
-
-  /// The error if another transaction commits to the target during the import.
-  Error conflict() const {
-    if (!replace_) return not_empty();
-    return fail(Code::other_version,
-                "The partition was written during the import, so nothing was changed. Stop its "
-                "writers, and check that the file does not lack their writes before you retry.");
   }
 
   static types::SqlWrite write_to(const std::string& partition, Bytes base, uint64_t schema) {
@@ -216,9 +211,8 @@ class DatabaseImport {
     return write;
   }
 
-  /// Proposes `ops` and waits for their outcomes. Returns `otherwise` if the state machine rejects
-  /// one.
-  Result<void> propose(std::vector<Bytes> ops, const Error& otherwise) {
+  /// Proposes `ops` and waits for their outcomes. Returns false if the state machine rejects one.
+  Result<bool> propose(std::vector<Bytes> ops) {
     const auto answers = std::make_shared<Answers<engine::ProposalResult>>(ops.size());
     backend_.submit([answers, ops = std::move(ops), of = group_of(database_)](Engine& engine) {
       for (size_t i = 0; i < ops.size(); ++i)
@@ -230,10 +224,10 @@ class DatabaseImport {
     PTWOP_TRY(const auto all, answers->wait(backend_.ending));
     for (const auto& one : all) {
       if (!*one) return one->error();
-      if (!(*one)->outcome.held) return otherwise;
+      if (!(*one)->outcome.held) return false;
       at_ = (*one)->at;
     }
-    return {};
+    return true;
   }
 
   static Error too_slow() {
@@ -244,8 +238,8 @@ class DatabaseImport {
 
   /// Proposes a step before the final commit. Such a step has no visible effect, so an unknown
   /// outcome is reported as a plain timeout.
-  Result<void> step(std::vector<Bytes> ops, const Error& otherwise) {
-    auto done = propose(std::move(ops), otherwise);
+  Result<bool> step(std::vector<Bytes> ops) {
+    auto done = propose(std::move(ops));
     return !done && done.error().code == Code::outcome_unknown ? too_slow() : done;
   }
 
@@ -270,24 +264,37 @@ class DatabaseImport {
       ranges.clear();
       bytes = 0;
       if (ops.size() < kOpsInFlight && !end) continue;
-      PTWOP_CHECK(step(std::exchange(ops, {}), too_slow()));
+      PTWOP_TRY(const bool accepted, step(std::exchange(ops, {})));
+      if (!accepted) return too_slow();
       shown.tell(all_bytes_ / 2 + all_bytes_ / 2 * number / pages.count(), all_bytes_);
     }
     return {};
   }
 
-  /// Commits the import by moving the staged pages to the target partition.
+  /// Commits the import by moving the staged pages to the target partition. Tries again after a
+  /// conflict that leaves the target replaceable, such as one with a background vacuum step.
   Result<std::string> commit(const sql::Pages& pages) {
+    const uint64_t until_ms = backend_.clock->mono_ms() + kStepMs;
     types::SqlWrite write = write_to(database_.partition, last_.id, schema_);
     write.id = id_;
     write.from = staging_;
-    const auto done = propose({types::sql_pages_op(write)}, conflict());
-    if (!done && done.error().code == Code::outcome_unknown)
-      return fail(Code::outcome_unknown,
-                  fmt::format("The outcome is unknown: either all of the file was imported, or "
-                              "none of it. Check whether sql.partitions shows \"{}\".",
-                              database_.partition));
-    if (!done) return done.error();
+    for (;;) {
+      const auto done = propose({types::sql_pages_op(write)});
+      if (!done && done.error().code == Code::outcome_unknown)
+        return fail(Code::outcome_unknown,
+                    fmt::format("The outcome is unknown: either all of the file was imported, or "
+                                "none of it. Query the partition \"{}\" to see whether it has the "
+                                "file's tables and rows.",
+                                database_.partition));
+      if (!done) return done.error();
+      if (*done) break;
+      PTWOP_TRY(const auto target, read_target());
+      PTWOP_CHECK(check_replaceable(target));
+      // If the base is still current, the staging partition has expired.
+      if (target->head().id == write.base || backend_.clock->mono_ms() >= until_ms)
+        return too_slow();
+      write.base = target->head().id;
+    }
     return fmt::format(R"({{"bytes":{},"at":"{}"}})", uint64_t{pages.count()} * sql::kPageBytes,
                        at_);
   }
