@@ -55,9 +55,14 @@ Result<std::optional<ChannelHealth>> HealthCheck::advance(const Parts& parts) {
   }
 
   const auto storage = storage_problem(channel.world);
-  bool waits = await_voters(parts, groups);
-  for (const GroupFacts& group : groups) waits |= await_group(parts, group, !storage);
-  if (waits && now < started_ms_ + kHealthWaitMs) return std::optional<ChannelHealth>();
+  const bool silent = await_voters(parts, groups);
+  // Silence counts from the first probe, or from the second if a last message was still on its way.
+  if (!answers_due_ms_)
+    answers_due_ms_ = channel.world.now_ms() + 2 * kProbeAgainMs + kHealthWaitMs;
+  bool lags = false;
+  for (const GroupFacts& group : groups) lags |= await_group(parts, group, !storage);
+  if ((silent && now < *answers_due_ms_) || (lags && now < started_ms_ + kHealthWaitMs))
+    return std::optional<ChannelHealth>();
   ChannelHealth out = conclude(parts, groups, storage);
   if (partition_.empty() || selected) {
     const GroupStatus local = selected ? selected->status() : parts.main.status();

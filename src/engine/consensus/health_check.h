@@ -1,5 +1,5 @@
 // One health check of a `raft` or `sql` channel. It probes the voters, and waits until each has
-// answered and applied what was committed, and a leader is known, but at most kHealthWaitMs. It
+// answered and applied what was committed, and a leader is known, for about kHealthWaitMs. It
 // does not wait for a voter that is already known to be unreachable.
 //
 // It holds no reference to the channel, which may be reloaded while the check runs.
@@ -40,6 +40,7 @@ class HealthCheck {
   std::string partition_;
   uint64_t started_ms_;
   uint64_t due_ms_ = 0, probe_at_ms_ = 0, received_ = 0;
+  std::optional<uint64_t> answers_due_ms_;  ///< When to stop waiting for silent voters.
   /// The commit index of each log, as this daemon or the voters' first reports gave it.
   std::map<list::ListId, uint64_t> expected_;
   std::set<list::PublicKey> counted_;  ///< The daemons that `expected_` includes.
