@@ -51,7 +51,7 @@ class Assessment {
       block(ProblemKind::outdated,
             "this version of ptwopd is outdated: the Raft log holds an operation that it does not "
             "know, so this replica has stopped applying writes",
-            "Upgrade ptwopd on this machine.");
+            "To resume, upgrade ptwopd on this machine.");
     if (able < quorum_)
       add_no_quorum(able);
     else if (group_.needs_leader && out_.leader.empty() && !storage_)
