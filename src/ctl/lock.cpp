@@ -87,6 +87,8 @@ class Lock {
   Ms kill_at() const { return expires_at_ - ttl_ / 30; }
   Ms terminate_at() const { return kill_at() - std::min(kCommandGrace, ttl_ / 3); }
 
+  Ms renewal_ttl() const { return std::max(ttl_, hold_until_ - sent_at_); }
+
   Result<void> connect() {
     if (connection_) return {};
     PTWOP_TRY(connection_, Connection::open(options_));
@@ -119,7 +121,7 @@ class Lock {
       const bool expired = says(answer, Code::not_holder);
       if (taken) {
         set(params_, "token", member(answer->body, "token"));
-        update_lease(answer->body);
+        update_lease(Ms(member_integer(answer->body, "left_ms")));
         if (boot_time() < terminate_at()) return kDone;
         // Too little of the lease is left to start the command. If this fails, the lease expires.
         (void)call("raft.unlock", params_, kReleaseWait);
@@ -141,8 +143,7 @@ class Lock {
     return code == Code::lock_held ? kLockHeld : error_row(code).exit_code;
   }
 
-  void update_lease(const json::Value& answer) {
-    const Ms left(member_integer(answer, "left_ms"));
+  void update_lease(Ms left) {
     expires_at_ = sent_at_ + left;
     renew_at_ = sent_at_ + left / 6;
     renew_error_ = "ptwopctl was suspended, and could not renew the lock.";
@@ -155,7 +156,8 @@ class Lock {
       command.update();
       signalled |= forward_signals(command, signals);
       if (command.overdue()) lose_lock(command);
-      if (command.finished()) return;
+      // Descendants that belong to another user cannot be ended.
+      if (command.finished() || (lost_ && command.status() && boot_time() > expires_at_)) return;
       if (command.status() && !std::exchange(ending, true))
         signalled ? command.stop() : command.detach();
       if (boot_time() >= renew_at_) renew();
@@ -195,7 +197,7 @@ class Lock {
     renew_at_ = kNoDeadline;
     renew_error_ = "ptwopd did not respond.";
     json::Value params = params_;
-    set(params, "ttl_ms", integer_value(std::max(ttl_, hold_until_ - sent_at_).count()));
+    set(params, "ttl_ms", integer_value(renewal_ttl().count()));
     set(params, "timeout_ms",
         integer_value(std::clamp(expires_at_ - sent_at_, Ms(1), kTimeoutMax).count()));
     if (const auto reached = connect(); !reached) return renew_again(reached.error().message);
@@ -220,7 +222,7 @@ class Lock {
     const auto answer = read_answer(*line);
     if (!answer) return lose_connection(answer.error());
     if (answer->ok) {
-      update_lease(answer->body);
+      update_lease(renewal_ttl());  // `left_ms` would subtract the wait for a quorum twice
       return command.set_deadlines(terminate_at(), kill_at());
     }
     renew_again(message_of(answer));

@@ -55,6 +55,8 @@ class Supervisor {
     report(Kind::started, own_group_ ? command_ : 0);
     for (;;) {
       const bool any_left = reap();
+      // The id of an empty group may be reused.
+      group_gone_ = group_gone_ || (exited_ && ::kill(-command_, 0) != 0 && errno == ESRCH);
       read_requests();
       if (detached_ || (stopping() && !any_left)) return report(Kind::finished);
       if (exited_ && !plan_.deadlines_outlast_command) terminate_at_ = kill_at_ = kNoDeadline;
@@ -174,7 +176,7 @@ class Supervisor {
 
   /// Signals the command's process group, or only the command if it shares ptwopctl's.
   void signal_command(int signal) const {
-    if (own_group_ || !exited_) ::kill(own_group_ ? -command_ : command_, signal);
+    if (own_group_ ? !group_gone_ : !exited_) ::kill(own_group_ ? -command_ : command_, signal);
   }
 
   /// Signals the command and each of its descendants once.
@@ -194,6 +196,7 @@ class Supervisor {
   pid_t command_ = -1;
   bool exited_ = false;                       ///< The command itself has exited.
   bool terminated_ = false, killed_ = false;  ///< SIGTERM or SIGKILL has been sent.
+  bool group_gone_ = false;  ///< The command's own process group has no process left.
   bool overdue_ = false;
   bool detached_ = false;
   bool abandoned_ = false;  ///< ptwopctl has closed the socket, or died.

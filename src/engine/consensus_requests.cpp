@@ -271,7 +271,9 @@ void Engine::force_new_group(const GroupRef& of, Done<std::string> done) {
     const bool own = !of.partition.empty() && (*group)->is_sole_voter() &&
                      e.channels.find(of.channel)->membership()->may_write(e.world.me.key());
     if (const auto may = e.governed(of.channel); !may && !own) return e.refuse(done, may.error());
-    if (!of.partition.empty() && (*group)->applied().position.number == 0)
+    // One of two voters has everything that was committed, even if that is nothing.
+    const bool complete = (*group)->voters().size() == 2 && !(*group)->lost_log();
+    if (!of.partition.empty() && (*group)->applied().position.number == 0 && !complete)
       return e.refuse(done,
                       fail(Code::not_found,
                            "this daemon has no copy of the partition; run this on one that has"));

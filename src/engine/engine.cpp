@@ -237,7 +237,7 @@ void Engine::leave(const std::string& name, Done<uint64_t> done) {
         world.turn.txn.erase_prefix(table, channel_prefix(its));
     for (const char kind : {'a', 'k', 'l', 'f', 'm', 'r', 't', 'u'})
       world.turn.txn.erase_prefix(Table::meta, meta_key(kind, its));
-    for (const char kind : {'c', 'd', 'e', 'g', 's', 'y'})
+    for (const char kind : {'c', 'd', 'e', 'g', 's', 'y', 'z'})
       world.turn.txn.erase(Table::meta, meta_key(kind, its));
   }
   world.turn.sync_with_commit();

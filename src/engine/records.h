@@ -33,6 +33,8 @@
 //           "v"                               → when it last came from a backup (wall, 8 bytes)
 //           "w" identity                      → where its Kubo was (talk/lane.cpp)
 //           "y" number                        → a group's clock (consensus/group_clock.cpp)
+//           "z" channel                       → the last version that its Raft group may have seen
+//                                               before it lost its state (8 bytes)
 //           "x" block                         → since when nothing links it
 //           (blocks/garbage_collector.cpp) "b" → boot counter (8 bytes)      "n" → the next number
 //           (4 bytes)

@@ -1,10 +1,13 @@
 """`ptwopctl lock`: a command that runs while a lock is held, on a daemon without Kubo."""
 
+import json
 import signal
+import socketserver
 import subprocess
 import sys
+import threading
 
-from daemon import PATIENCE_S, PTWOPCTL, RpcError, wait_until
+from daemon import PATIENCE_S, PTWOPCTL, Connection, RpcError, wait_until
 from fixtures import OfflineCase
 from terminal import on_terminal
 
@@ -24,10 +27,10 @@ class Lock(OfflineCase):
         self.assertEqual(done.returncode, code, done.stderr)
         return done
 
-    def start(self, *arguments):
+    def start(self, *arguments, socket=None):
         """The running process, and its lock's token."""
-        process = subprocess.Popen([PTWOPCTL, "--socket", self.daemon.socket_path, "lock", self.seats, "job", *arguments], text=True,
-                                   stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+        process = subprocess.Popen([PTWOPCTL, "--socket", socket or self.daemon.socket_path, "lock", self.seats, "job", *arguments],
+                                   text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
                                    preexec_fn=lambda: signal.signal(signal.SIGHUP, signal.SIG_DFL))  # a shell traps none that was ignored
         self.addCleanup(process.communicate)
         self.addCleanup(process.kill)
@@ -86,6 +89,29 @@ class Lock(OfflineCase):
         self.assertLessEqual(seen[0], 3000)
         wait_until(lambda: seen.append(self.left_ms()) or seen[-1] > seen[-2])
         self.assertEqual(self.end(process, "3\n"), (3, ""))
+
+    def test_a_renewal_counts_in_full_although_it_waited_for_a_quorum(self):
+        """The daemon subtracts that wait from `left_ms`. A proxy makes it look as long as the lease."""
+        path, renewals = self.daemon.folder / "proxy.sock", []
+        upstream = self.daemon.socket_path
+
+        class Proxy(socketserver.StreamRequestHandler):
+            def handle(self):
+                with Connection(upstream) as daemon:
+                    for line in self.rfile:
+                        request = json.loads(line)
+                        reply = daemon.exchange(request)
+                        if request["method"] == "raft.renew" and "result" in reply:
+                            reply["result"]["left_ms"] = 1
+                            renewals.append(reply)
+                        self.wfile.write(json.dumps(reply).encode() + b"\n")
+
+        with socketserver.UnixStreamServer(str(path), Proxy) as proxy:
+            threading.Thread(target=proxy.handle_request, daemon=True).start()
+            process, _ = self.start("--every", "2", "--", *WAITS, socket=path)
+            wait_until(lambda: len(renewals) >= 2 or process.poll() is not None)
+            self.assertIsNone(process.poll())
+            self.assertEqual(self.end(process, "3\n"), (3, ""))
 
     def test_signals_are_passed_on(self):
         process, _ = self.start("--", "sh", "-c", "trap 'exit 9' TERM; trap 'echo again' HUP; echo $PTWOP_LOCK_TOKEN; while :; do sleep 0.01; done")

@@ -155,10 +155,12 @@ class Shop(ThreeCase):
 
         for partition in ("main", "north"):
             run(b, partition, "create table stock(n)")
+        run(a, "south", "create table stock(n)")
+        a.call("sql.place", channel="shop", partition="south", voters=[identity(a)], **PATIENT)  # a must hand it over
         for leaving in (a, b):  # the leader of main, and the leader of north, which is no admin
             self.assertNotIn("warning", leaving.call("channel.leave", channel="shop"))
             leaving.kill()
-        for partition in ("main", "north"):
+        for partition in ("main", "north", "south"):
             run(c, partition, "insert into stock values (1)")
         self.assertEqual(c.refusal("channel.leave", channel="shop", only_if_safe=True).code, NO_MAJORITY)
         self.assertIn('the channel, partition "north"', c.call("channel.leave", channel="shop")["warning"])

@@ -65,23 +65,16 @@ void Group::save() {
   const raft::Core& core = *raft_;
   raft::Members members = core.members();
   if (next_key_ && members.voters == std::vector{world_.me.key()}) members.voters = {*next_key_};
-  if (core.lost_log()) {
-    forgotten_version_ = UINT64_MAX;
-  } else if (forgotten_version_ == UINT64_MAX && state_machine_.number() == core.committed()) {
-    const auto version = types::last_write_version(state_now());
-    if (!version) return core_.break_turn(version.error());
-    forgotten_version_ = *version;
-  }
+  track_forgotten_version();
   ipld::CborWriter out;
-  out.array(12).unsigned_integer(core.persistent().term);
+  out.array(11).unsigned_integer(core.persistent().term);
   out.bytes(core.persistent().voted ? core.persistent().voted->view() : "");
   write_members(out, members);
   out.unsigned_integer(core.committed()).unsigned_integer(core.log().last_time_ms());
   out.unsigned_integer(core.log().base().term).unsigned_integer(core.log().base().index);
   out.unsigned_integer(state_machine_.number())
       .unsigned_integer(state_machine_.position().tag)
-      .boolean(core.lost_log())
-      .unsigned_integer(forgotten_version_);
+      .boolean(core.lost_log());
   turn_.txn.put(Table::meta, meta_key('g', home_.number), out.take());
 }
 
@@ -94,7 +87,7 @@ Result<list::Position> Group::applied_in(const StoreReader& store, uint32_t numb
   PTWOP_TRY(const auto stored, store.get(Table::meta, meta_key('g', number)));
   if (!stored) return fail(Code::corrupt, "a partition's Raft state is missing");
   ipld::CborReader in(*stored);
-  in.array();
+  in.array(11);
   for (int item = 0; item < 8; ++item) in.item();
   const list::Position out{in.unsigned_integer(), in.unsigned_integer()};
   return in.ok() ? Result<list::Position>(out)
@@ -109,8 +102,7 @@ Result<void> Group::load() {
   start.lost_log = true;  // without stored state: this identity may have been a voter before
   if (stored) {
     ipld::CborReader in(*stored);
-    const size_t fields = in.array();
-    if (fields != 11 && fields != 12) in.fail();
+    in.array(11);
     start.persistent.term = in.unsigned_integer();
     if (const BytesView voted = in.bytes(); voted.size() == raft::Id::kSize)
       start.persistent.voted = raft::Id::from(voted);
@@ -122,7 +114,6 @@ Result<void> Group::load() {
     base.index = in.unsigned_integer();
     state_machine_.set({in.unsigned_integer(), in.unsigned_integer()});
     start.lost_log = in.boolean();
-    if (fields == 12) forgotten_version_ = in.unsigned_integer();
     PTWOP_CHECK(in.finish("group", Code::corrupt));
     std::vector<raft::Entry> entries;
     bool damaged = false;
@@ -140,6 +131,7 @@ Result<void> Group::load() {
   stored_to_ = start.log.last_index();
   raft_.emplace(std::move(start));
   PTWOP_CHECK(clock_.load(*raft_));
+  PTWOP_CHECK(load_forgotten_version());
   if (raft_->members().voters == std::vector{world_.me.key()}) raft_->campaign();
   PTWOP_CHECK(transfer_.load());
   return proposals_.load();
@@ -270,7 +262,7 @@ void Group::on_message(const list::PublicKey& from, BytesView message) {
   if (role == access::Role::read && decoded->kind != Kind::follow &&
       decoded->kind != Kind::read_index && decoded->kind != Kind::append_response)
     return world_.refuse("no_role");
-  overtake_earlier_restore(*decoded);
+  if (!handle_earlier_restore(*decoded)) return;
   if (role == access::Role::read && decoded->term > raft_->persistent().term) return;
   if (decoded->kind == Kind::redirect && decoded->leader && *decoded->leader != world_.me.key())
     outgoing_.emplace_back(*decoded->leader, 'r', raft::encode(raft_->follow(*decoded->leader)));
@@ -395,6 +387,7 @@ void Group::tick() {
   // split off by `raft.restore`.
   if (!membership_ || (is_leader() ? now < announce_at_ms_ : raft_->has_leader())) return;
   announce_at_ms_ = now + kAnnounceMs;
+  if (state_machine_.outdated()) resign();  // it could neither expire keys nor build snapshots
   // Contact the last known voters, and some other members that may know the current ones.
   std::set<list::PublicKey> contacts(raft_->members().voters.begin(),
                                      raft_->members().voters.end());

@@ -88,6 +88,7 @@ class Group : GroupPart {
   GroupFacts facts() const;
   const std::vector<list::PublicKey>& voters() const { return raft_->members().voters; }
   bool votes(const list::PublicKey& id) const { return raft_->votes(id); }
+  bool lost_log() const { return raft_->lost_log(); }
   bool is_member(const list::PublicKey& id) const { return raft_->is_member(id); }
   /// True if the group is quiesced and has been idle for a minute, so it can be unloaded.
   bool asleep() const;
@@ -155,7 +156,9 @@ class Group : GroupPart {
   void restore(const Snapshot& snapshot);
   Result<void> apply_whole_log();
   void start_era(const raft::Point& at);
-  void overtake_earlier_restore(const raft::Message& message);
+  bool handle_earlier_restore(const raft::Message& message);
+  Result<void> load_forgotten_version();
+  void track_forgotten_version();
   void save();
   void apply();
   std::string why_not() const;

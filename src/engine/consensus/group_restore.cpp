@@ -86,19 +86,46 @@ void Group::start_era(const raft::Point& at) {
 
 /// Eras are drawn at random, so an earlier restore of the same copy may have drawn a later one. Its
 /// log indices are lower, because they come from the clock. Following that group would take
-/// versions back, and its followers cannot follow a lower term, so this group moves above it.
-void Group::overtake_earlier_restore(const raft::Message& message) {
-  if (message.at.term < raft_->next_era(0) || !is_leader() || !is_sole_voter() ||
-      !raft_->members().learners.empty())
-    return;
-  const auto restart = types::last_forced_restart(state_now());
-  if (!restart) return core_.break_turn(restart.error());
+/// versions back, and its followers cannot follow a lower term, so a sole voter moves above it. A
+/// larger group yields only to that group's leader, because without one it would stop for good.
+/// Returns false if the message must be ignored.
+bool Group::handle_earlier_restore(const raft::Message& message) {
   const uint64_t theirs = std::max(message.term, message.at.term);
-  if (!*restart || message.at.index >= (*restart)->first ||
-      theirs > (*restart)->term + kOvertakeTermsMax || !apply_whole_log())
-    return;
-  start_era({raft::Core::era_after(theirs, read_be64(world_.ports.entropy.bytes(8))),
-             state_machine_.number() + 1});
+  if (theirs < raft_->next_era(0) || raft_->outdated()) return true;
+  const auto restart = types::last_forced_restart(state_now());
+  if (!restart) core_.break_turn(restart.error());
+  if (!restart || !*restart || message.at.index >= (*restart)->first) return true;
+  if (!is_leader() || !is_sole_voter() || !raft_->members().learners.empty())
+    return message.kind == raft::Message::Kind::append ||
+           message.kind == raft::Message::Kind::snapshot;
+  if (message.at.term >= raft_->next_era(0) && theirs <= (*restart)->term + kOvertakeTermsMax &&
+      apply_whole_log())
+    start_era({raft::Core::era_after(theirs, read_be64(world_.ports.entropy.bytes(8))),
+               state_machine_.number() + 1});
+  return true;
+}
+
+Result<void> Group::load_forgotten_version() {
+  PTWOP_TRY(const auto stored, world_.ports.store.get(Table::meta, meta_key('z', home_.number)));
+  if (stored && stored->size() != 8) return fail(Code::corrupt, "the Raft state is corrupt");
+  forgotten_version_ = stored ? read_be64(*stored) : 0;
+  return {};
+}
+
+/// Keeps `forgotten_version_` current. Only a main group needs it, to start its partitions.
+void Group::track_forgotten_version() {
+  if (!home_.address.empty() || raft_->lost_log() == (forgotten_version_ == UINT64_MAX)) return;
+  if (raft_->lost_log()) {
+    forgotten_version_ = UINT64_MAX;
+  } else {
+    if (state_machine_.number() != raft_->committed()) return;
+    const auto version = types::last_write_version(state_now());
+    if (!version) return core_.break_turn(version.error());
+    forgotten_version_ = *version;
+  }
+  Bytes row;
+  append_be64(row, forgotten_version_);
+  turn_.txn.put(Table::meta, meta_key('z', home_.number), std::move(row));
 }
 
 }  // namespace ptwop::engine

@@ -31,7 +31,9 @@ void Group::save_clock_if_due() {
 }
 
 void Group::on_time(const list::PublicKey& from, BytesView payload) {
-  if (raft_ && raft_->votes(from) && core_.is_member(from)) clock_.on_shared(payload);
+  if (!raft_ || !raft_->votes(from) || !core_.is_member(from)) return;
+  clock_.follow(*raft_);  // an entry stamped in this turn makes the sender's reading obsolete
+  clock_.on_shared(payload);
 }
 
 /// On a leader that has the read key, proposes the removal of items whose TTL has expired.

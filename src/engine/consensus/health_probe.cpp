@@ -7,7 +7,7 @@
 namespace ptwop::engine {
 namespace {
 
-constexpr size_t kReportedGroupsMax = 8192;
+constexpr size_t kReportedGroupsMax = 8192, kReportedGroupsPerMs = 20;
 /// A voter that was last probed longer ago than this gets the full time to answer again.
 constexpr uint64_t kSilenceKeptMs = 30'000;
 
@@ -55,9 +55,11 @@ void HealthProbe::on_probe(const list::PublicKey& from, BytesView message) {
   in.array(1);
   const uint64_t time = in.unsigned_integer();
   if (!in.finish("probe")) return world_.refuse("malformed_message");
+  if (world_.now_ms() < next_report_ms_[from]) return;  // it probes again
   main_.wake();  // a quiesced group notices neither a dead leader nor a lagging follower
   auto held = groups();
   if (!held) return core_.break_turn(held.error());
+  next_report_ms_[from] = world_.now_ms() + held->size() / kReportedGroupsPerMs;
   std::erase_if(*held, [](const GroupFacts& group) { return !group.own; });
   const bool complete = held->size() <= kReportedGroupsMax && membership_->readable();
   held->resize(std::min(held->size(), kReportedGroupsMax));

@@ -30,6 +30,8 @@ class HealthProbe : ChannelPart {
  private:
   Group& main_;
   Partitions& partitions_;
+  /// When each member may get its next report. The pause grows with the number of partitions.
+  std::map<list::PublicKey, uint64_t> next_report_ms_;
 };
 
 }  // namespace ptwop::engine

@@ -19,6 +19,15 @@ constexpr unsigned kSilentTicks = 50;
 
 bool is_leader(const raft::Core& core) { return core.role() == raft::Core::Role::leader; }
 
+bool is_last_voter(const raft::Core& core, const raft::Id& id) {
+  return core.members().voters == std::vector{id};
+}
+
+Error last_voter() {
+  return fail(Code::invalid_params,
+              "cannot remove the last voter; add another with raft.add first");
+}
+
 Error change_unknown() {
   return fail(Code::outcome_unknown, "the change may still be committed; check raft.status");
 }
@@ -35,11 +44,9 @@ Voters::~Voters() {
 void Voters::change(raft::Core& core, const list::PublicKey& id, VoterChange how,
                     uint64_t timeout_ms, Done<std::string> done) {
   const bool add = how == VoterChange::add;
-  const bool alone = core.members().voters == std::vector{id};
-  if (!add && alone)
-    return turn_.reply<std::string>(
-        std::move(done), fail(Code::invalid_params,
-                              "cannot remove the last voter; add another with raft.add first"));
+  const bool awaits_successor = std::ranges::count(changes_, VoterChange::add, &Change::how) > 0;
+  if (!add && is_last_voter(core, id) && !awaits_successor)
+    return turn_.reply<std::string>(std::move(done), last_voter());
   Change& change = changes_.emplace_back(Change{
       .id = id, .how = how, .until_ms = world_.now_ms() + timeout_ms, .done = std::move(done)});
   if (!core.lost_log()) change.running.insert(world_.me.key());
@@ -65,6 +72,7 @@ bool Voters::keeps_quorum(const raft::Core& core, const Change& change) {
 }
 
 Error Voters::quorum_at_risk(const raft::Core& core, const Change& change) const {
+  if (is_last_voter(core, change.id)) return last_voter();
   std::vector<std::string> missing;
   for (const raft::Id& id : core.members().voters)
     if (id != change.id && !change.running.contains(id)) missing.push_back(access::did_from(id));
@@ -83,7 +91,7 @@ void Voters::send_to_leader(raft::Core& core, uint64_t group_ms, Outgoing& out) 
     if (!core.leader() || now < change.retry_at_ms) continue;
     change.retry_at_ms = now + kChangeRetryMs;
     if (!keeps_quorum(core, change)) {  // every replica responds to `follow`
-      if (change.polled_ms == 0) change.polled_ms = now;
+      if (change.polled_ms == 0 || is_last_voter(core, change.id)) change.polled_ms = now;
       for (const raft::Id& id : core.members().voters)
         if (id != world_.me.key() && !change.running.contains(id))
           out.emplace_back(id, 'r', raft::encode(core.follow(id)));
@@ -127,7 +135,7 @@ void Voters::propose_change(raft::Core& core, uint64_t group_ms, const list::Pub
 
 void Voters::remove_member(raft::Core& core, uint64_t group_ms, const list::PublicKey& id) {
   raft::Members next = core.members();
-  if (next.voters == std::vector{id}) return;  // never remove the last voter
+  if (is_last_voter(core, id)) return;
   if (std::erase(next.voters, id) + std::erase(next.learners, id) > 0)
     (void)core.change(std::move(next), group_ms);
 }

@@ -231,6 +231,27 @@ TEST_CASE("of two who went on alone one does when they meet") {
   CHECK(discarded_writes(net, 0).size() + discarded_writes(net, 1).size() == 1);
 }
 
+TEST_CASE("a follower of an earlier restore does not stop the group of a later one") {
+  for (uint64_t seed = 20; seed < 26; ++seed) {  // the eras are random: try both orders
+    Deciders net(3, 1, seed);
+    MemoryStore backup;
+    backup.copy_from(net.at(0).store());
+    net.at(1).set_online(false);
+    net.at(0).restart_from(backup, true);
+    force_new_group(net, 0);
+    CHECK(net.taken(2, "first") == 1);
+    net.at(2).set_online(false);
+    net.at(0).restart_from(backup, true);
+    force_new_group(net, 0);
+    net.at(1).set_online(true);
+    net.vote(0, 1, true);
+    net.at(2).set_online(true);
+    net.take(2, "wakes the group");
+    net.run_ms(40'000);
+    CHECK(net.taken(1, "second") == 1);
+  }
+}
+
 TEST_CASE("a state that was on its way replaces nothing that was decided since") {
   Deciders net(3, 3, 10);
   net.at(0).set_side(1);
