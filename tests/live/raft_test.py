@@ -57,8 +57,6 @@ class Three(SeatsCase):
             a.call("raft.put", channel="seats", key="k", value=2, timeout_ms=500)
         self.assertEqual(refused.exception.code, 602)
         wait_until(lambda: not a.call("raft.status", channel="seats")["can_write"])
-        # The status shows the loss before the leader steps down. Until then, raft.remove is refused as unsafe.
-        wait_until(lambda: a.refusal("raft.remove", channel="seats", id=identity(a), timeout_ms=300).code == 601)
         for method, params in (("raft.put", {"key": "n", "value": 3}), ("raft.get", {"key": "k"}), ("raft.lock", {"name": "l", "ttl_ms": 1000}),
                                ("raft.remove", {"id": identity(a)})):
             with self.assertRaises(RpcError) as refused:

@@ -23,6 +23,11 @@ bool is_last_voter(const raft::Core& core, const raft::Id& id) {
   return core.members().voters == std::vector{id};
 }
 
+bool has_quorum(const raft::Core& core, const std::set<raft::Id>& running) {
+  const auto votes = [&](const raft::Id& id) { return core.votes(id); };
+  return std::ranges::count_if(running, votes) > std::ssize(core.members().voters) / 2;
+}
+
 Error last_voter() {
   return fail(Code::invalid_params,
               "cannot remove the last voter; add another with raft.add first");
@@ -193,7 +198,8 @@ void Voters::complete(const raft::Core& core, const list::At& applied,
     };
     if (took_effect(core, change))
       reply(applied.token());
-    else if (!change.sent && change.polled_ms != 0 && !keeps_quorum(core, change) &&
+    else if (!change.sent && has_quorum(core, change.running) && change.polled_ms != 0 &&
+             !keeps_quorum(core, change) &&
              now >= std::min(change.polled_ms + kPollMs, change.until_ms))
       reply(quorum_at_risk(core, change));
     else if (now >= change.until_ms)
