@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "base/limits.h"
+#include "engine/turn/twin_detector.h"
 
 namespace ptwop::sim {
 namespace {
@@ -170,7 +171,10 @@ void Replica::meet(std::vector<ipld::Cid> channels, std::vector<ipld::Cid> sough
 
 void Replica::send(const list::PublicKey& to, uint64_t ticket, Bytes bytes, bool) {
   if (disk_.dead()) return;
-  if (bytes.starts_with('c')) {
+  if (bytes.starts_with('c' + Bytes(16, '\0'))) {  // a note for a twin (engine/talk/lane.h)
+    if (bytes.size() != 18 + engine::TwinDetector::kNoteBytes)
+      return world_.checker_->fail("messages", "a note for a twin has the wrong size");
+  } else if (bytes.starts_with('c')) {
     const BytesView message = BytesView(bytes).substr(17);
     Bytes covered;
     const auto read = sync::decode(message, covered);

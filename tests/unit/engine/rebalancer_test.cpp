@@ -18,6 +18,7 @@ struct Uneven : Places {
     pages = kPartitionBytes / types::kSqlPageBytes;
     for (const std::string& name : partitions) CHECK(write(0, name, "", "a") == 1);
     set_voter(3, true);
+    run_ms(2'000);  // until it is promoted
     CHECK(loads() == std::vector<size_t>{6, 6, 6, 0});
   }
   void set_voter(size_t who, bool votes) {
