@@ -16,7 +16,7 @@ class Withdrawal : public std::enable_shared_from_this<Withdrawal> {
 
   /// Returns the callback for one more change. `partition` is empty for the main group, and unset
   /// for a change whose failure puts nothing at risk.
-  Done<std::string> expect(std::optional<std::string> partition) {
+  Done<std::string> expect(const std::optional<std::string>& partition) {
     ++pending_;
     return [self = shared_from_this(), partition](const Result<std::string>& result) {
       if (!result && partition) self->failures_.emplace(*partition, result.error().message);

@@ -63,7 +63,7 @@ Result<void> Engine::Impl::commit() {
     changes.erase(changes.begin(), rest.begin());
   }
   const bool sync = world.turn.durability() == Durability::with_commit;
-  const auto stored =
+  auto stored =
       world.ports.store.commit(std::move(changes), sync && !PTWOP_MUTANT(acknowledge_unsynced));
   if (!stored) {
     world.failed_commit = stored.error();

@@ -35,10 +35,10 @@ Result<BackupDone> back_up(const DataFolder& folder, RocksStore& store, const st
 
 struct RestoreDone {
   uint64_t files = 0, bytes = 0;
-  uint64_t made_ms = 0;   ///< When the backup was made.
-  std::string identity;   ///< did:key
-  bool has_key = false;   ///< The private key came with it.
-  bool replaced = false;  ///< What was in the folder is in `kReplaced` now.
+  uint64_t made_ms = 0;     ///< When the backup was made.
+  std::string identity;     ///< did:key
+  bool has_key = false;     ///< The private key came with it.
+  bool replaced = false;    ///< What was in the folder is in `kReplaced` now.
   bool has_tokens = false;  ///< The HTTP access tokens came with it.
 };
 

@@ -24,6 +24,7 @@ class Partitions : ChannelPart {
   /// Returns the names of the locally stored partitions.
   std::vector<std::string> names() const {
     std::vector<std::string> out;
+    out.reserve(held_.size());
     for (const auto& [name, held] : held_) out.push_back(name);
     return out;
   }

@@ -362,14 +362,13 @@ Result<void> raft_renew(Request& request) {
   PTWOP_CHECK(check_channel(request.text(kChannelParam)));
   PTWOP_CHECK(check_key(request.text(1), "name"));
   const uint64_t ttl_ms = request.has(3) ? wait_of(request, 3) : 0;
-  return submit(request, nullptr, types::renew_op(request.text(1), wait_of(request, 2), ttl_ms),
-                wait_of(request, 4),
-                [](const ProposalResult& proposal, std::string& out) -> Result<void> {
-                  PTWOP_CHECK(check_lock_held(proposal));
-                  out =
-                      fmt::format(R"({{"left_ms":{},"at":"{}"}})", left_ms(proposal), proposal.at);
-                  return {};
-                });
+  return submit(
+      request, nullptr, types::renew_op(request.text(1), wait_of(request, 2), ttl_ms),
+      wait_of(request, 4), [](const ProposalResult& proposal, std::string& out) -> Result<void> {
+        PTWOP_CHECK(check_lock_held(proposal));
+        out = fmt::format(R"({{"left_ms":{},"at":"{}"}})", left_ms(proposal), proposal.at);
+        return {};
+      });
 }
 
 Result<void> raft_unlock(Request& request) {

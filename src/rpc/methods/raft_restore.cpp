@@ -19,7 +19,7 @@ struct RestoreResult {
 /// Forces a new group unless the old one reaches a quorum within `timeout_ms`. Call on the engine
 /// thread.
 void restore_if_lost(Backend& backend, engine::Engine& engine, const engine::GroupRef& of,
-                     uint64_t timeout_ms, engine::Done<RestoreResult> done) {
+                     uint64_t timeout_ms, const engine::Done<RestoreResult>& done) {
   engine.read_barrier(of, timeout_ms, [=, &backend](const Result<std::string>& barrier) {
     if (barrier) return done(RestoreResult{*barrier, false});
     if (barrier.error().code != Code::no_majority) return done(barrier.error());
