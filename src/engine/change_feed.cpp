@@ -13,7 +13,23 @@ constexpr size_t kReadMax = 8 << 20;      ///< Maximum bytes of nodes scanned fo
 constexpr size_t kNodeBytes = 512;        ///< Fixed cost per node, charged against kReadMax.
 constexpr uint64_t kClockSkewMs = 1'000;  ///< Tolerated clock skew between two daemons.
 
+/// An order-independent digest of the dropped lists, without those that `except` names.
+uint64_t digest_of_gone(const DroppedLists& gone, const list::ClockMap& except = {}) {
+  uint64_t digest = 0;
+  for (const auto& [id, said_ms] : gone)
+    if (!except.contains(id)) digest += read_be64(id.view()) ^ said_ms;
+  return digest;
+}
+
 }  // namespace
+
+FeedCursor FeedCursor::nothing(const WatchView& now, uint64_t wall_ms) {
+  return {.wall_ms = wall_ms,
+          .clock = now.clock,
+          .listed = Bytes(),
+          .gone_digest = digest_of_gone(*now.gone),
+          .traceless_ms = now.history->traceless_ms()};
+}
 
 bool FeedCursor::lost(const WatchView& now, const ChannelView& channel,
                       uint64_t wall_now_ms) const {
@@ -35,11 +51,11 @@ bool FeedCursor::lost(const WatchView& now, const ChannelView& channel,
   const auto forgotten = [&](const auto& item) {
     return number_in(clock, item.first) < item.second.number && missed(item.first);
   };
-  // A client that never saw a dropped list may have missed deletions that the list contained.
   const auto gone = [&](const auto& item) {
-    return clock.contains(item.first) ? missed(item.first)
-                                      : wall_ms < item.second + limits::kFutureMs;
+    return now.gone->contains(item.first) && missed(item.first);
   };
+  // A client that never saw a dropped list may have missed deletions that the list contained.
+  if (digest_of_gone(*now.gone, clock) != gone_digest) return true;
   // A position that is missing here usually comes from a replica that is ahead, and will arrive. If
   // it was reported before this daemon was restored from a backup, it may be gone for good.
   const auto missing = [&](const auto& item) {
@@ -49,13 +65,14 @@ bool FeedCursor::lost(const WatchView& now, const ChannelView& channel,
     if (const auto restored_ms = now.history->restored_ms();
         restored_ms && *restored_ms > 0 && wall_ms < *restored_ms + limits::kFutureMs)
       return true;
-  const uint64_t traceless_ms = channel.traceless_ms;
-  return (wall_ms < traceless_ms && traceless_ms <= wall_now_ms) ||
-         ((channel.keep_ms || traceless_ms) &&
+  const uint64_t latest_traceless_ms = now.history->traceless_ms();
+  return (latest_traceless_ms != traceless_ms && wall_ms < latest_traceless_ms) ||
+         ((channel.keep_ms || latest_traceless_ms) &&
           std::max(wall_ms, latest_ms) > wall_now_ms + kClockSkewMs) ||
-         std::ranges::any_of(*now.gone, gone) || std::ranges::any_of(now.clock, forgotten) ||
+         std::ranges::any_of(clock, gone) || std::ranges::any_of(now.clock, forgotten) ||
          (!expired.empty() && (wall_ms > wall_now_ms || latest_ms == 0)) ||
-         std::ranges::any_of(ahead, less) || (!ahead.empty() && std::ranges::any_of(clock, again));
+         std::ranges::any_of(ahead, missing) ||
+         (!ahead.empty() && std::ranges::any_of(clock, again));
 }
 
 bool ChangeFeed::full() const {
@@ -97,6 +114,8 @@ void ChangeFeed::emit_part(const types::Touched& touched) {
 // New writes are emitted first, so that keys already sent by the initial listing stay up to date.
 Result<bool> ChangeFeed::tell(FeedCursor& at) {
   for (const auto& [id, dropped_ms] : *now_.gone) at.clock.erase(id);
+  at.gone_digest = digest_of_gone(*now_.gone);
+  at.traceless_ms = now_.history->traceless_ms();
   at.wall_ms = std::min(at.wall_ms, now_ms_);
   at.latest_ms = std::max(at.latest_ms, now_ms_);
   PTWOP_TRY(bool all, emit_writes(at));
@@ -196,6 +215,7 @@ Result<bool> ChangeFeed::emit_node(FeedCursor& at, const list::ListId& list, con
   // The cursor came from a replica that found more rows for this node.
   if (next > written.touched.size()) next = 0;
   for (; next < written.touched.size() && !full(); ++next) {
+    if (!back && next < written.redundant.size() && written.redundant[next]) continue;
     const types::Touched& touched = written.touched[next];
     if (!type_.place_name(touched.row).starts_with(prefix_)) continue;
     if (parts_ && !touched.part.empty()) {

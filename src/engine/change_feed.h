@@ -31,14 +31,20 @@ struct FeedCursor {
   /// While more pages remain, the version vector of the snapshot that the reported values came
   /// from. It is ahead of `clock`.
   list::ClockMap ahead;
+  /// A digest of the dropped lists (WatchView::gone) that the client is known to have accounted
+  /// for. `clock` no longer names them.
+  uint64_t gone_digest = 0;
+  /// History::traceless_ms of the last snapshot that the client read.
+  uint64_t traceless_ms = 0;
 
-  static FeedCursor nothing(const WatchView& now, uint64_t wall_ms) {
-    return {.wall_ms = wall_ms, .clock = now.clock, .listed = Bytes()};
-  }
+  /// A cursor that starts with the initial listing. Here and in `lost` and ChangeFeed, the time
+  /// must be that at which `now` was taken. A later time would hide changes made in between.
+  static FeedCursor nothing(const WatchView& now, uint64_t wall_ms);
   /// True if the client cannot resume from this cursor and must reload everything. That happens if
   /// writes that it already saw (`ahead`) were rolled back or reapplied and the affected keys are
   /// unknown; if the wall clock was set back, so that expired entries reappeared; if retention has
-  /// removed changes that it missed; or if a restore has discarded changes that it saw.
+  /// removed changes that it missed; if the state has changed without a node to report it from; or
+  /// if a restore has discarded changes that it saw.
   bool lost(const WatchView& now, const ChannelView& channel, uint64_t wall_now_ms) const;
 };
 

@@ -33,7 +33,6 @@ Result<void> CrdtChannel::load() {
   if (!known) PTWOP_CHECK(applier_.apply_unread());
   if (!stamps_.upgraded()) PTWOP_CHECK(applier_.upgrade());
   if (core_.membership) compaction_.look();
-  if (applier_.traceless_ms() == 0) applier_.note_traceless(compaction_.since_ms());
   applier_.set_behind(core_.membership && !core_.lists.unapplied().empty());
   show();
   return {};
@@ -79,6 +78,7 @@ void CrdtChannel::compact() {
   apply_all();
   began_ms = world.now_ms();
   compaction_.advance();
+  applier_.finish_drops();
   took_ms += world.now_ms() - began_ms;
   world.stats.compaction_ms_max = std::max(world.stats.compaction_ms_max, took_ms);
 }

@@ -70,7 +70,7 @@ class RaftHistory final : public History {
     if (const auto node = list::decode(entry.data)) {
       out.writer = node->list.writer;
       out.time_ms = node->time_ms();
-      PTWOP_CHECK(add_touched(*node, out.touched));
+      PTWOP_CHECK(add_touched(*node, out));
     }
     return std::optional(std::move(out));
   }

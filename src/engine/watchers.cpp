@@ -7,7 +7,8 @@ namespace ptwop::engine {
 void Watchers::add(const Channel& channel, list::ClockMap since, std::string prefix,
                    uint64_t until_ms, Done<WatchView> done, std::function<bool()> left) {
   watchers_.push_back({channel.view()->number, std::move(since), std::move(prefix), until_ms,
-                       std::move(done), std::move(left)});
+                       channel.view()->nodes, channel.view()->traceless_ms, std::move(done),
+                       std::move(left)});
 }
 
 bool Watchers::full() {
@@ -18,8 +19,12 @@ bool Watchers::full() {
 
 bool Watchers::ready(Watcher& watcher, const Channel& channel, uint64_t now_ms) {
   if (now_ms >= watcher.until_ms || (watcher.left && watcher.left())) return true;
+  if (watcher.traceless_ms != channel.view()->traceless_ms) return true;
   if (const auto since = std::exchange(watcher.since, {})) return channel.differs(*since);
   if (channel.all_places_changed()) return true;
+  if (watcher.nodes != channel.view()->nodes)
+    if (const auto retention_ms = channel.retention_ms())
+      watcher.until_ms = std::min(watcher.until_ms, now_ms + *retention_ms / 4);
   return std::ranges::any_of(channel.changed_places(), [&](const std::string& place) {
     return place.starts_with(watcher.prefix);
   });

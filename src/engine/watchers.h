@@ -17,7 +17,9 @@ class Watchers {
   bool full();
   /// Adds a request. It completes at the first check if the channel has changed since `since`.
   /// Otherwise it completes when a key that starts with `prefix` changes, when the state is
-  /// replaced, at the monotonic time `until_ms`, or once `left` returns true.
+  /// replaced, when followers are reset, at the monotonic time `until_ms`, or once `left` returns
+  /// true. It also completes before compaction can drop nodes that did not concern it, so that
+  /// the caller can move its cursor past them.
   void add(const Channel& channel, list::ClockMap since, std::string prefix, uint64_t until_ms,
            Done<WatchView> done, std::function<bool()> left);
   /// Completes the requests that are ready. Call it once the turn's changes are durable.
@@ -34,6 +36,7 @@ class Watchers {
     std::optional<list::ClockMap> since;  ///< Cleared after the first check.
     std::string prefix;
     uint64_t until_ms = 0;
+    uint64_t nodes = 0, traceless_ms = 0;  ///< From the ChannelView, when the request was added.
     Done<WatchView> done;
     /// Returns true once the client has stopped waiting. May be null.
     std::function<bool()> left;

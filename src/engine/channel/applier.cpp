@@ -200,7 +200,9 @@ bool Applier::undo_ops(const list::Node& node, const std::vector<Bytes>& ops, si
     const Bytes& op = ops[at.id.index];
     if (has(stay, at.id.index) || type.unknown(op) != types::CrdtType::Unknown::no) continue;
     --left;
-    if (const auto ok = type.undo(state, at, op, *source); !ok) core_.break_turn(ok.error());
+    const auto ok = dropping_ ? undo_dropped(at, op, *source) : type.undo(state, at, op, *source);
+    if (!ok) core_.break_turn(ok.error());
+    if (dropping_) continue;
     core_.note_change(type, at.id, op);
     if (const uint64_t expired_ms = type.expires_ms(op); expired_ms <= world_.wall_ms())
       note_traceless(expired_ms);
@@ -248,14 +250,6 @@ Result<void> Applier::load() {
   PTWOP_TRY(const auto until, world_.ports.store.get(Table::meta, meta_key('e', core_.number)));
   if (until && until->size() == 8) traceless_ms_ = read_be64(*until);
   return {};
-}
-
-void Applier::note_traceless(uint64_t until_ms) {
-  if (until_ms <= traceless_ms_) return;
-  traceless_ms_ = until_ms;
-  Bytes row;
-  append_be64(row, until_ms);
-  turn_.txn.put(Table::meta, meta_key('e', core_.number), row);
 }
 
 void Applier::stay() {

@@ -88,10 +88,15 @@ class Applier : ChannelPart {
   void stay();
   Result<void> load();
 
+  // Changes that the change feed cannot read from the lists, defined in applier_feed.cpp.
   /// Wall-clock time up to which changes may have been dropped with their list, leaving no record
-  /// for the change feed.
+  /// for the change feed. Followers that last read before this time are reset when it changes.
   uint64_t traceless_ms() const { return traceless_ms_; }
   void note_traceless(uint64_t until_ms);
+  /// Resets every follower.
+  void reset_followers() { note_traceless(world_.wall_ms() + 1); }
+  /// Call after a run of `forget` and `forget_orphans`, in place of `finish`.
+  void finish_drops();
 
   /// Stops waiting for a list if the awaited node has been applied or was cut off by a fork.
   void forget_awaited(const list::ListId& id, const ListRecord& record);
@@ -143,6 +148,12 @@ class Applier : ChannelPart {
   bool apply_contested(const list::Node& node, ListState& state, const std::vector<Bytes>& ops);
   bool undo_again(const list::Node& node, const std::vector<Bytes>& ops, size_t& left,
                   bool for_good);
+  /// Undoes an operation of a node that is being dropped. Notes any change that clients can see.
+  Result<void> undo_dropped(const types::OpContext& at, BytesView op,
+                            const types::NodeSource& source);
+  /// Resets the followers if another branch was re-appended at the position of `node`, which is
+  /// about to be dropped. The feed would then mistake that copy for a repetition.
+  void note_other_branch(const list::Node& node);
 
   Roles& roles_;
   Stamps& stamps_;
@@ -154,6 +165,8 @@ class Applier : ChannelPart {
   uint64_t traceless_ms_ = 0;
   size_t applied_bytes_ = 0, applied_ops_ = 0;  ///< Applied in the current turn.
   bool behind_ = false;
+  bool dropping_ = false;  ///< Inside `forget` or `forget_orphans`.
+  bool dropped_ = false;   ///< `finish_drops` may have work to do.
   const list::Node* undoing_ = nullptr;
   std::optional<PartialUndo> partial_undo_;
 };

@@ -5,6 +5,21 @@
 #include "base/mutant.h"
 
 namespace ptwop::engine {
+namespace {
+
+/// Sets a flag for the duration of a scope.
+class ScopedFlag {
+ public:
+  explicit ScopedFlag(bool& flag) : flag_(flag) { flag_ = true; }
+  ~ScopedFlag() { flag_ = false; }
+  ScopedFlag(const ScopedFlag&) = delete;
+  ScopedFlag& operator=(const ScopedFlag&) = delete;
+
+ private:
+  bool& flag_;
+};
+
+}  // namespace
 
 /// Runs `change`, which may alter which node wins at the position of `node`, and updates the state
 /// to match. Returns false if the update is incomplete.
@@ -24,6 +39,8 @@ bool Applier::recount(const list::Node& node, size_t& left, Change change) {
   }
   if (*before && *after && (*before)->cid == (*after)->cid && !PTWOP_MUTANT(again_counts_twice))
     return true;
+  // The change feed skips copies of dropped nodes, but this one changes the state.
+  if (*after && !dropping_ && lists_.went(node.id, node.number)) reset_followers();
   if (*before && !PTWOP_MUTANT(again_counts_twice))
     if (const auto ops = open_ops(**before)) return replace(**before, *ops, *after, left);
   if (!*after) return true;
@@ -37,6 +54,9 @@ bool Applier::apply_contested(const list::Node& node, ListState& state,
                               const std::vector<Bytes>& ops) {
   const auto applied = [&] { lists_.set_applied(state, node.id, node.position()); };
   if (!access::is_again(ops)) {
+    // The change feed has reported the copy, and would report the original as another change.
+    if (membership_->is_compacted(node.at()))
+      if (const auto copy = again_.at(Place(node)); copy && *copy) reset_followers();
     recount(node, [&] {
       applied();
       again_.remove(node, {});  // The original is back, so it is no longer an orphan.
@@ -121,6 +141,7 @@ bool Applier::undo_again(const list::Node& node, const std::vector<Bytes>& ops, 
 }
 
 bool Applier::forget_orphans(const list::ListId& list, size_t& left) {
+  const ScopedFlag dropping(dropping_);
   const auto orphans = again_.orphans(list);
   if (!orphans) core_.break_turn(orphans.error());
   if (!orphans) return false;
@@ -143,6 +164,7 @@ Result<void> Applier::keep(const list::Node& node) {
 
 bool Applier::forget(const list::Node& node, Opened& opened, size_t& left,
                      const std::function<void()>& drop) {
+  const ScopedFlag dropping(dropping_);
   const auto again = again_.any(node.id) ? again_.at(Place(node)) : std::optional<list::Node>();
   if (!again) core_.break_turn(again.error());
   if (!again) return false;
@@ -155,6 +177,7 @@ bool Applier::forget(const list::Node& node, Opened& opened, size_t& left,
                                                       : replace(node, *ops, *again, left));
     if (!gone) return false;
   }
+  note_other_branch(node);
   drop();
   return true;
 }

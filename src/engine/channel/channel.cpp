@@ -5,6 +5,7 @@
 #include <set>
 
 #include "access/excerpt.h"
+#include "base/limits.h"
 #include "base/mutant.h"
 
 namespace ptwop::engine {
@@ -97,6 +98,11 @@ void Channel::watch_places(bool on) {
   if (on) return;
   core_.changed_places.clear();
   core_.all_places_changed = false;
+}
+
+std::optional<uint64_t> Channel::retention_ms() const {
+  if (!core_.membership || !core_.membership->kept().forgets()) return std::nullopt;
+  return std::max(core_.membership->kept().window_ms(), limits::kSeenWaitMs);
 }
 
 uint64_t Channel::only_here() const {

@@ -114,6 +114,8 @@ class Channel {
   void watch_places(bool on);
   const std::set<std::string>& changed_places() const { return core_.changed_places; }
   bool all_places_changed() const { return core_.all_places_changed; }
+  /// The shortest time for which compaction leaves a new node in place, if retention is enabled.
+  std::optional<uint64_t> retention_ms() const;
   /// The number of data nodes that no other replica has reported holding.
   virtual uint64_t only_here() const;
   ChannelInfo info() const;

@@ -11,7 +11,7 @@ Result<std::optional<History::Written>> History::node(const list::ListId& list,
   if (!block) return std::optional<Written>();
   PTWOP_TRY(const list::Node node, list::decode(*block));
   Written out{node.list.writer, node.time >> 16, {}, block->size()};
-  PTWOP_CHECK(add_touched(node, out.touched));
+  PTWOP_CHECK(add_touched(node, out));
   return std::optional(std::move(out));
 }
 
@@ -38,32 +38,47 @@ Result<uint64_t> History::restored_ms() const {
   return stored && stored->size() == 8 ? read_be64(*stored) : 0;
 }
 
-Result<void> History::add_touched(const list::Node& node,
-                                  std::vector<types::Touched>& touched) const {
+// True if the feed need not report a re-appended node, because it reports the original. `held` is
+// the node stored at the copy's position. If compaction has dropped that, a client has either read
+// it or is reset. Applier resets all clients where a copy differs from what they have read.
+Result<bool> History::is_redundant(const list::Node& copy,
+                                   const std::optional<list::Node>& held) const {
+  PTWOP_TRY(const auto bytes, store_->get(Table::meta, meta_key('l', channel_, copy.id.view())));
+  if (!bytes) return false;
+  PTWOP_TRY(const ListRecord list, decode_list(*bytes));
+  if (copy.number <= list.compacted.number) return !type_.is_sum();  // Sums replace, not copies.
+  return held && copy.number <= list.applied.number && is_copy_of(copy, *held);
+}
+
+Result<void> History::add_touched(const list::Node& node, Written& out) const {
   const auto ops = open_operations(node, epochs_);
   if (!ops) return {};  // The node is void, or this replica could never decrypt it.
   if (access::is_again(*ops)) {
     const auto all = access::read_again(node, *ops, true);
     if (!all) return {};
     for (const access::Repeated& inner : *all) {
-      PTWOP_CHECK(add_touched(inner.node, touched));
+      PTWOP_CHECK(add_touched(inner.node, out));
       // The copy may have displaced another node at the same log position, so include that node's
       // rows.
       const Place place(inner.node);
       PTWOP_TRY(const auto block,
                 store_->get(Table::nodes, node_key(channel_, place.list, place.number)));
       PTWOP_TRY(const auto again, Again::at(*store_, channel_, place));
-      if (block && !inner.node.excerpt) {
-        PTWOP_TRY(const list::Node held, list::decode(*block));
-        if (held.cid != inner.node.cid) PTWOP_CHECK(add_touched(held, touched));
+      std::optional<list::Node> held;
+      if (block) {
+        PTWOP_TRY(held, list::decode(*block));
+        if (!inner.node.excerpt && held->cid != inner.node.cid)
+          PTWOP_CHECK(add_touched(*held, out));
       }
-      if (again && again->cid != inner.node.cid) PTWOP_CHECK(add_touched(*again, touched));
+      if (again && again->cid != inner.node.cid) PTWOP_CHECK(add_touched(*again, out));
+      PTWOP_TRY(const bool redundant, is_redundant(inner.node, held));
+      out.redundant.resize(out.touched.size(), redundant);
     }
     return {};
   }
   if (node.list.control) return {};
   for (uint32_t i = 0; i < ops->size(); ++i)
-    type_.add_touched({node.time, node.id, node.number, i}, (*ops)[i], touched);
+    type_.add_touched({node.time, node.id, node.number, i}, (*ops)[i], out.touched);
   return {};
 }
 

@@ -20,7 +20,8 @@ class History {
         first_(std::move(first)),
         channel_(channel.number),
         type_(*channel.type.load()),
-        epochs_(std::move(epochs)) {}
+        epochs_(std::move(epochs)),
+        traceless_ms_(channel.traceless_ms) {}
 
   /// A summary of the writes in one node.
   struct Written {
@@ -28,6 +29,8 @@ class History {
     uint64_t time_ms = 0;
     std::vector<types::Touched> touched;  ///< The rows that the node may have changed.
     size_t bytes = 0;                     ///< Encoded size of the node.
+    /// Marks the rows of `touched` that only repeat an earlier node. May be shorter than `touched`.
+    std::vector<bool> redundant;
   };
   /// Returns a reader of the channel's state in this snapshot.
   virtual std::unique_ptr<types::StateReader> state() const {
@@ -45,15 +48,22 @@ class History {
   Result<uint64_t> last(const list::ListId& list, uint64_t number) const;
   /// Returns the wall-clock time of this daemon's last restore from a backup, or 0.
   Result<uint64_t> restored_ms() const;
+  /// Applier::traceless_ms in this snapshot.
+  uint64_t traceless_ms() const { return traceless_ms_; }
 
  protected:
-  Result<void> add_touched(const list::Node& node, std::vector<types::Touched>& touched) const;
+  Result<void> add_touched(const list::Node& node, Written& out) const;
 
   const std::shared_ptr<const StoreReader> store_;
   const Bytes first_;
   const uint32_t channel_;
   const types::Type& type_;
   const Epochs epochs_;
+
+ private:
+  Result<bool> is_redundant(const list::Node& copy, const std::optional<list::Node>& held) const;
+
+  const uint64_t traceless_ms_;
 };
 
 }  // namespace ptwop::engine

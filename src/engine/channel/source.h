@@ -11,6 +11,11 @@
 
 namespace ptwop::engine {
 
+/// True if `copy` is `node` itself, re-appended, or an excerpt of it.
+inline bool is_copy_of(const list::Node& copy, const list::Node& node) {
+  return copy.excerpt ? Place(copy) == Place(node) : copy.cid == node.cid;
+}
+
 using Epochs = std::map<ipld::Cid, access::Epoch>;
 
 class DecryptingSource : public types::NodeSource {

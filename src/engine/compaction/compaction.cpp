@@ -42,6 +42,7 @@ void Compaction::look() {
   for (const auto& [id, state] : lists_.all())
     if (is_unsaid(id, state.record) && !PTWOP_MUTANT(compact_never_undone))
       unsaid_[id] = before.try_emplace(id, world_.now_ms()).first->second;
+  note_gone();
 }
 
 // What it comes to stays the same, whoever says it. But what was overwritten by what counts no more
@@ -66,7 +67,6 @@ bool Compaction::take_back(const list::ListId& id) {
   const bool copied = !core_.is_sum() && list.record.limit >= list.record.compacted.number;
   if (core_.is_sum() && added) {
     add_rows(*membership_->sums_once(id, added), true);
-    applier_.note_traceless(world_.wall_ms() + 1);
   } else if (!copied) {
     size_t left = kSliceOps;
     if (!applier_.forget_orphans(id, left)) return false;
@@ -84,6 +84,7 @@ bool Compaction::take_back(const list::ListId& id) {
     if (!list.record.is_gone()) return false;
   }
   lists_.forget(id, copied);
+  applier_.reset_followers();
   ahead_.stop();
   writer_.note_came({id});
   gone_at_ms_ = 0;
@@ -327,19 +328,17 @@ void Compaction::advance() {
   look();
 }
 
-// Who follows the channel was not told of what was never here, or came when it could go.
+// Resets the followers unless the nodes that they could read here are the compacted ones. A list
+// that merely lacks its end resets them once, at the end of `step`.
 void Compaction::begin(const access::Membership::Compacted& compacted) {
   const access::CompactOp& op = compacted.op;
   since_ms_ = std::max(since_ms_, op.since_ms);
   stamps_.note_compacted(op);
-  const ListState* list = lists_.find(list::list_id(record_.cid, op.list));
-  const uint64_t wall = world_.wall_ms();
-  const bool late = wall > compacted.said_ms + limits::kFutureMs;
-  const auto is_news = [](const ListRecord& its) {  // also a sum that waited for its key
-    return !its.compacted.number || its.applied.number < its.compacted.number;
-  };
-  if (!list || list->record.held.number < op.number || (late && is_news(list->record)))
-    applier_.note_traceless(wall + 1);
+  const list::At end{list::list_id(record_.cid, op.list), op.last()};
+  const ListState* list = lists_.find(end.list);
+  if (!list || (list->record.held.number < op.number && !list->record.cut)) return;
+  const bool read = list->record.applied == end.position || (counts(end) && is_copy(end));
+  if (!read) applier_.reset_followers();
 }
 
 bool Compaction::take_sums(const access::CompactOp& op) {
@@ -419,6 +418,7 @@ bool Compaction::step(const access::CompactOp& op) {
   ahead_.stop();
   ++world_.stats.lists_compacted;
   if (dropped_bytes_) reclaims_ms_ = world_.now_ms() + kQuietMs;
+  if (!state || state->record.held.number < op.number) applier_.reset_followers();
   lists_.take_compacted(op, *membership_, !core_.is_sum() || membership_->readable());
   applier_.forget_awaited(id, lists_.find(id)->record);
   if (!lists_.unapplied().empty()) applier_.set_behind(true);  // they may have waited for this one

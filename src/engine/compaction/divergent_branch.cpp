@@ -44,7 +44,7 @@ bool DivergentBranch::drop(const access::CompactOp& op, ListState& state) {
   if (is_own(op) && !write_again(nodes)) return false;
   applier_.undo_beyond(id, state, nodes.back().number - 1);
   applier_.finish();
-  applier_.note_traceless(world_.wall_ms() + 1);
+  applier_.reset_followers();
   lists_.drop_from(state, nodes.back(), last_time);
   return !more && !turn_.broken;
 }

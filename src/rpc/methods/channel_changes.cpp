@@ -42,12 +42,17 @@ Bytes digest_of(const list::ClockMap& clock) {
 Bytes encode(const FeedCursor& at, const ipld::Cid& channel, Lists form) {
   list::ClockMap clock = at.ahead;
   clock.insert(at.clock.begin(), at.clock.end());
+  const bool compacted = at.gone_digest || at.traceless_ms;
   Bytes out = Bytes(kMagic) + mark_of(channel);
   out += static_cast<char>(static_cast<int>(form) | (at.listed ? 4 : 0) | (at.rows ? 8 : 0) |
                            (at.back ? 16 : 0) | (at.ahead.empty() ? 0 : 32) |
-                           (at.expired.empty() ? 0 : 64));
+                           (at.expired.empty() ? 0 : 64) | (compacted ? 128 : 0));
   append_be64(out, at.wall_ms);
   append_be64(out, at.latest_ms);
+  if (compacted) {
+    append_be64(out, at.gone_digest);
+    append_be64(out, at.traceless_ms);
+  }
   const auto add_row = [&out](const Bytes& row) {
     append_varint(out, row.size());
     out += row;
@@ -104,6 +109,12 @@ std::optional<FeedCursor> decode(BytesView in, const list::ClockMap& now) {
     if (bytes) id = list::ListId::from(*bytes);
     return bytes.has_value();
   };
+  if (flags & 128) {
+    const auto both = take(16);
+    if (!both) return std::nullopt;
+    at.gone_digest = read_be64(*both);
+    at.traceless_ms = read_be64(both->substr(8));
+  }
   if (flags & 4) {
     at.listed = take_row();
     if (!at.listed) return std::nullopt;
@@ -177,6 +188,11 @@ Result<Since> since_from(const json::Value* value) {
   return since;
 }
 
+/// A view of the channel, and the time at which the engine took it.
+struct TimedView : engine::WatchView {
+  uint64_t wall_ms = 0, mono_ms = 0;
+};
+
 /// The state of one channel.changes call. It may wait several times before a change matches.
 struct Call : std::enable_shared_from_this<Call> {
   Call(const Request& request, Later its_later, engine::ChannelRef its_channel)
@@ -196,11 +212,15 @@ struct Call : std::enable_shared_from_this<Call> {
   void follow(list::ClockMap clock, uint64_t wake_ms) {
     backend.submit([self = shared_from_this(), clock = std::move(clock),
                     wake_ms](engine::Engine& engine) mutable {
+      // Followers may have been reset since the last view was taken.
+      if (self->at && self->at->traceless_ms != self->channel->traceless_ms) wake_ms = 0;
       engine.follow(
           self->channel->address, std::move(clock), self->prefix, wake_ms,
           [self](Result<engine::WatchView> now) {
             if (!now) return self->later.fail(now.error());
-            auto task = [self, now = std::move(*now)] { self->respond_or_wait(now); };
+            TimedView view{std::move(*now), self->backend.clock->wall_ms(),
+                           self->backend.clock->mono_ms()};
+            auto task = [self, view = std::move(view)] { self->respond_or_wait(view); };
             // Reading SQL rows takes bounded time, so HTTP clients need not use the throttled
             // queue.
             self->has_rows() ? void(self->backend.ask(std::move(task), false))
@@ -211,8 +231,8 @@ struct Call : std::enable_shared_from_this<Call> {
   }
 
   bool has_rows() const { return channel->type.load() == &types::sql_type(); }
-  Result<void> init_cursor(const engine::WatchView& now);
-  void respond_or_wait(const engine::WatchView& now);
+  Result<void> init_cursor(const TimedView& now);
+  void respond_or_wait(const TimedView& now);
 };
 
 Result<void> append(std::string& out, std::string_view word, const engine::PlaceChange& change) {
@@ -236,15 +256,15 @@ Result<void> append(std::string& out, std::string_view word, const engine::Place
 }
 
 /// Sets the cursor from `since`. Sets `anew` if the client must reload the whole state.
-Result<void> Call::init_cursor(const engine::WatchView& now) {
-  at = FeedCursor::nothing(now, backend.clock->wall_ms());
+Result<void> Call::init_cursor(const TimedView& now) {
+  at = FeedCursor::nothing(now, now.wall_ms);
   if (since.kind == Since::Kind::now) {
     at->listed.reset();
   } else if (since.kind == Since::Kind::at) {
     if (BytesView(since.at).substr(kMagic.size(), kMarkBytes) != mark_of(channel->cid))
       return bad_since("belongs to another channel");
     auto known = decode(since.at, now.clock);
-    anew = !known || known->lost(now, *channel, backend.clock->wall_ms());
+    anew = !known || known->lost(now, *channel, now.wall_ms);
     if (!anew) at = std::move(*known);
   } else if (since.kind == Since::Kind::tokens) {
     if (std::ranges::none_of(since.clock, [&](const auto& item) {
@@ -253,7 +273,7 @@ Result<void> Call::init_cursor(const engine::WatchView& now) {
       return bad_since("belongs to another channel");
     // Tokens carry no time, so every expiration is reported.
     FeedCursor known{.clock = since.clock};
-    anew = known.lost(now, *channel, backend.clock->wall_ms());
+    anew = known.lost(now, *channel, now.wall_ms);
     if (!anew) at = std::move(known);
   } else {
     anew = true;
@@ -262,14 +282,14 @@ Result<void> Call::init_cursor(const engine::WatchView& now) {
 }
 
 /// Responds with the next page of changes, or waits again if there are none and time remains.
-void Call::respond_or_wait(const engine::WatchView& now) {
+void Call::respond_or_wait(const TimedView& now) {
   if (!at) {
     if (const auto begun = init_cursor(now); !begun) return later.fail(begun.error());
-  } else if (at->lost(now, *channel, backend.clock->wall_ms())) {  // while the call was waiting
-    at = FeedCursor::nothing(now, backend.clock->wall_ms());
+  } else if (at->lost(now, *channel, now.wall_ms)) {  // while the call was waiting
+    at = FeedCursor::nothing(now, now.wall_ms);
     anew = true;
   }
-  const uint64_t wall_ms = backend.clock->wall_ms(), mono_ms = backend.clock->mono_ms();
+  const uint64_t wall_ms = now.wall_ms, mono_ms = now.mono_ms;
   std::optional<sqldb::RowsNow> rows;
   if (has_rows()) rows.emplace(now.history->store(), channel->number, *backend.clock);
   engine::ChangeFeed changes(*channel, now, rows ? &*rows : nullptr, prefix, limit, wall_ms);

@@ -1,0 +1,301 @@
+// The change feed during compaction: no missed change, no repeated change, no needless reset.
+#include "engine/change_feed.h"
+
+#include <doctest/doctest.h>
+
+#include "retention_fixture.h"
+#include "types/count.h"
+#include "types/doc.h"
+#include "types/log.h"
+
+using namespace ptwop;
+using test::Replica;
+using namespace test::forgetful;
+
+namespace {
+
+/// Keeps a copy of channel "c" from its change feed, as a client of `channel.changes` does.
+struct FeedClient {
+  explicit FeedClient(Replica& its_replica) : replica(its_replica) {
+    at = engine::FeedCursor::nothing(view(), replica.clock().wall_ms());
+    poll();
+    reported = 0;
+  }
+
+  engine::WatchView view() {
+    std::optional<engine::WatchView> now;
+    replica->follow("c", {}, {}, 0, [&](auto followed) { now = std::move(*followed); });
+    while (!now) replica->turn();
+    return *now;
+  }
+
+  void poll() {
+    const engine::WatchView now = view();
+    const engine::ChannelRef channel = replica->directory().find("c");
+    const uint64_t wall_ms = replica.clock().wall_ms();
+    if (at.lost(now, *channel, wall_ms)) {
+      at = engine::FeedCursor::nothing(now, wall_ms);
+      copy.clear();
+      ++resets;
+    }
+    for (bool all = false; !all;) {
+      engine::ChangeFeed feed(*channel, now, nullptr, "", 100, wall_ms);
+      all = *feed.tell(at);
+      reported += feed.told().size();
+      for (const engine::PlaceChange& change : feed.told())
+        if (change.shown)
+          copy[change.place] = change.shown->value;
+        else
+          copy.erase(change.place);
+    }
+  }
+
+  bool is_correct() {
+    poll();
+    return copy == FeedClient(replica).copy;
+  }
+
+  Replica& replica;
+  engine::FeedCursor at;
+  std::map<std::string, Bytes> copy;
+  size_t resets = 0, reported = 0;
+};
+
+struct FeedNetwork : Forgetful {
+  FeedNetwork(size_t size, std::string its_type)
+      : Forgetful(size, size, its_type.c_str()), type(std::move(its_type)) {}
+
+  engine::Written apply(size_t i, std::vector<Bytes> ops) {
+    auto written = (*this)[i].write("c", types::crdt_of(*types::find_type(type)), std::move(ops));
+    REQUIRE(written.ok());
+    return std::move(*written);
+  }
+  /// Writes `key`, or a new entry of a log.
+  engine::Written put(size_t i, const std::string& key) {
+    const Bytes value = ipld::CborWriter().map(1).key("v").text(filled(key)).out();
+    return apply(i, {type == "log"   ? types::log_add_op(value)
+                     : type == "doc" ? types::doc_put_op(key, value, {}, false)
+                     : type == "kv"  ? types::kv_put_op(key, value, {})
+                                     : types::count_add_op(key + std::string(100, 'k'), 1)});
+  }
+  /// Fills the list of replica `i` with superseded writes, and ends it.
+  void end_list(size_t i) {
+    for (int n = 0; n < 120; ++n) {
+      const engine::Written written = put(i, "busy");
+      if (type == "log") apply(i, {*types::log_del_op(*written.result.id)});
+    }
+    run_ms(1'000);
+    begin_anew((*this)[i]);
+    put(i, "last");
+    run_ms(5'000);
+  }
+  /// Runs until replica `i` has dropped a list of `end_list`. Polls `client` meanwhile.
+  void await_drop(size_t i, FeedClient* client = nullptr) {
+    REQUIRE(becomes(*this, 10 * kOneMinuteMs, [&] {
+      if (client) client->poll();
+      return nodes((*this)[i]) < 40;
+    }));
+  }
+  /// Long enough for a dropped list to leave the version vector.
+  void skip_time() {
+    now_ms += 20 * kOneMinuteMs;
+    run_ms(2'000);
+  }
+
+  std::string type;
+};
+
+void check_undisturbed(FeedClient& client) {
+  CHECK(client.is_correct());
+  CHECK(client.resets == 0);
+  CHECK(client.reported == 0);
+}
+
+}  // namespace
+
+TEST_CASE("feed: a current follower sees nothing of compaction, nor of copies being copied") {
+  for (const std::string type : {"log", "kv", "doc", "count"}) {
+    CAPTURE(type);
+    FeedNetwork net(2, type);
+    net.put(1, "kept");
+    for (const size_t writer : {1u, 0u}) {  // The admin's list holds the copies of the first round.
+      CAPTURE(writer);
+      net.end_list(writer);
+      FeedClient polling(net[0]), resumed(net[1]);
+      net.await_drop(0, &polling);
+      net.await_drop(1, &polling);
+      net.skip_time();
+      net[1].restart();
+      check_undisturbed(polling);
+      check_undisturbed(resumed);
+      net.put(0, "new");
+      CHECK(polling.is_correct());
+      CHECK(polling.reported == 1);
+    }
+  }
+}
+
+TEST_CASE("feed: excerpts are not reported as changes") {
+  FeedNetwork net(1, "kv");
+  std::vector<Bytes> puts, deletions;
+  for (int key = 0; key < 100; ++key) {
+    puts.push_back(put_op(key, net.filled("")));
+    if (key % 10) deletions.push_back(types::kv_del_op("k" + std::to_string(key)));
+  }
+  net.apply(0, puts);
+  begin_anew(net[0]);
+  net.apply(0, deletions);
+  FeedClient polling(net[0]), resumed(net[0]);
+  REQUIRE(becomes(net, 5 * kOneMinuteMs, [&] {
+    polling.poll();
+    return net[0]->stats().lists_compacted > 0;
+  }));
+  REQUIRE(excerpts(net[0]) > 0);
+  check_undisturbed(polling);
+  check_undisturbed(resumed);
+}
+
+TEST_CASE("feed: learning late of a compaction resets only the followers that missed the list") {
+  for (const std::string type : {"log", "kv", "count"}) {
+    CAPTURE(type);
+    FeedNetwork net(2, type);
+    net.put(0, "kept");
+    net.run_ms(1'000);
+    FeedClient inside(net[1]);
+    net.end_list(0);
+    net.await_drop(1);
+    FeedClient before(net[1]);
+    CHECK(inside.is_correct());
+    CHECK(inside.resets == 1);
+
+    net.skip_time();
+    before.poll();
+    net.end_list(1);
+    FeedClient current(net[1]);
+    net[1].set_online(false);
+    net.await_drop(0);
+    net.skip_time();
+    net[1].set_online(true);
+    net.await_drop(1);
+    check_undisturbed(current);
+    CHECK(before.is_correct());
+    CHECK(before.resets == 1);
+  }
+}
+
+TEST_CASE("feed: a cursor that never named a dropped list is reset, however recent it is") {
+  FeedNetwork net(3, "kv");
+  net.apply(2, {put_op(77, "deleted")});
+  net.run_ms(1'000);
+  net[2].set_side(2);
+  net.apply(0, {types::kv_del_op("k77")});
+  net.end_list(0);
+  net[1].set_side(1);
+  net.await_drop(0);
+  net.skip_time();
+  FeedClient client(net[2]);
+  net[2].set_side(1);  // Replica 1 still has the whole list.
+  REQUIRE(becomes(net, 2 * kOneMinuteMs, [&] { return shown(net[2]) == shown(net[1]); }));
+  net[2].set_side(0);
+  net.await_drop(2);
+  CHECK(client.is_correct());
+  CHECK(client.resets == 1);
+}
+
+TEST_CASE("feed: a waiting follower is woken by a compacted list that its replica lacks") {
+  FeedNetwork net(2, "kv");
+  SUBCASE("it has none of the list") {}
+  SUBCASE("it has the beginning") { net.apply(0, {put_op(77, "deleted")}); }
+  net.run_ms(1'000);
+  net[1].set_online(false);
+  net.apply(0, {put_op(77, "again"), types::kv_del_op("k77")});
+  net.end_list(0);
+  net.await_drop(0);
+  net.skip_time();
+  net.keep(test::kHourMs);  // Otherwise any new node ends the wait within seconds.
+  FeedClient client(net[1]);
+  bool woken = false;
+  net[1]->follow("c", client.at.clock, "quiet", UINT64_MAX, [&](const auto&) { woken = true; });
+  net[1]->turn();
+  REQUIRE(!woken);
+  net.hear_admin(1);
+  net[1].set_online(true);
+  REQUIRE(becomes(net, kOneMinuteMs, [&] { return net[1]->stats().lists_compacted > 0; }));
+  CHECK(woken);
+  CHECK(client.is_correct());
+  CHECK(client.resets == 1);
+}
+
+TEST_CASE("feed: a wait for other keys ends before the nodes that it skipped can be dropped") {
+  FeedNetwork net(1, "kv");
+  FeedClient client(net[0]);
+  bool woken = false;
+  net[0]->follow("c", client.at.clock, "quiet", UINT64_MAX, [&](const auto&) { woken = true; });
+  net[0]->turn();
+  net.put(0, "busy");
+  CHECK(!woken);
+  net.run_ms(kOneMinuteMs / 2);
+  CHECK(woken);
+}
+
+TEST_CASE("feed: the expiry of an overwritten value resets no follower") {
+  FeedNetwork net(1, "kv");
+  const uint64_t expires_ms = net[0].clock().wall_ms() + kOneMinuteMs / 2;
+  net.apply(0, {types::kv_put_op("busy", "\x01", expires_ms)});
+  net.end_list(0);
+  FeedClient client(net[0]);
+  net.await_drop(0);
+  check_undisturbed(client);
+}
+
+TEST_CASE("feed: a value that a dropped deletion had hidden is not missed") {
+  FeedNetwork net(2, "kv");
+  net[1].unheard_by = {0};
+  net.apply(1, {put_op(77, "unknown to the admin")});
+  net.run_ms(1'000);
+  net.apply(0, {put_op(77, "deleted")});
+  net.apply(0, {types::kv_del_op("k77")});
+  FeedClient client(net[1]);
+  for (int round = 0; round < 2; ++round) {  // The first copies the deletion; the second drops it.
+    net.end_list(0);
+    net.await_drop(1, &client);
+  }
+  REQUIRE(shown(net[1]).find("k77") != std::string::npos);
+  CHECK(client.is_correct());
+}
+
+TEST_CASE("feed: writes of an old disk image to a dropped list are not mistaken for copies") {
+  FeedNetwork net(2, "kv");
+  net.put(1, "kept");
+  test::MemoryStore old;
+  old.copy_from(net[1].store());
+  net.end_list(1);
+  net.await_drop(0);
+  FeedClient client(net[0]);
+  net[1].set_online(false);
+  net[1].restart_from(old);
+  net.put(1, "from the image");
+  net[1].set_online(true);
+  REQUIRE(becomes(net, 2 * kOneMinuteMs,
+                  [&] { return shown(net[0]).find("from the image") != std::string::npos; }));
+  CHECK(client.is_correct());
+}
+
+TEST_CASE("feed: a reset made while the clock was ahead does not hide later resets") {
+  FeedNetwork net(2, "kv");
+  for (const int64_t offset_ms : {4 * test::kHourMs, uint64_t{0}}) {
+    net[1].set_online(false);
+    net[1].clock_offset_ms = offset_ms;
+    net.end_list(0);
+    net.await_drop(0);
+    FeedClient client(net[1]);
+    const uint64_t before = net[1]->directory().find("c")->traceless_ms;
+    const uint64_t dropped = net[1]->stats().lists_compacted;
+    net[1].set_online(true);
+    REQUIRE(becomes(net, kOneMinuteMs, [&] { return net[1]->stats().lists_compacted > dropped; }));
+    CHECK(net[1]->directory().find("c")->traceless_ms != before);
+    CHECK(client.is_correct());
+    CHECK(client.is_correct());
+    CHECK(client.resets == 1);
+  }
+}
