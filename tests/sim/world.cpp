@@ -622,7 +622,17 @@ void World::settle() {
     for (const auto& replica : replicas_) replica->jump_clock(static_cast<int64_t>(future));
     future = 0;
   }
-  const auto until_equal = [&](uint64_t bound_ms) {
+  // A list is not stored in Kubo while it is being fetched, and its nodes are not in the outbox
+  // yet. A fetch from a false root can last long with a slow Kubo.
+  const auto awaits_fetch = [this](size_t i) {
+    const Replica& replica = *replicas_[i];
+    if (replicas_[i]->engine()->stats().bulk_jobs == 0) return false;
+    std::set<ipld::Cid> pinned;
+    for (const ipld::Cid& pin : replica.pins.all()) test::collect(replica.blocks, pin, pinned);
+    return std::ranges::any_of(checker_->roots(i),
+                               [&](const auto& root) { return !pinned.contains(root.first); });
+  };
+  const auto until_equal = [&](uint64_t bound_ms, bool all_pinned = false) {
     std::string difference;
     const uint64_t from = now_ms_;
     do {
@@ -635,6 +645,10 @@ void World::settle() {
               "replica {} has {} nodes that are not in its Kubo and {} pins to "
               "change",
               i, stats.outbox, stats.pins);
+      for (const size_t i : connected)
+        if (all_pinned && difference.empty() && awaits_fetch(i))
+          difference =
+              fmt::format("replica {} still fetches, and has lists that are not pinned", i);
     } while (!failed() && !difference.empty() && now_ms_ < from + bound_ms);
     if (!difference.empty())
       checker_->fail("convergence", fmt::format("{} s after the faults: {}",
@@ -667,7 +681,7 @@ void World::settle() {
     run_until(now_ms_ + kLookMs);
   if (!held.empty()) checker_->fail("held", held);
   // Even now a node's time may come, or somebody may have asked for an enemy's other branch.
-  until_equal(kSettleMs);
+  until_equal(kSettleMs, true);
   if (failed()) return;
   checker_->check_all(connected);
   for (const size_t i : connected)
