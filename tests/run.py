@@ -25,7 +25,7 @@ PYTHON_KINDS = ("live", "kubo", "crash", "sim", "fuzz")
 SUITE_LIMIT_S = 900  # ends what hangs
 LINT_LIMIT_S = 1800
 QUICK_LIVE = (
-    "live changes", "live clients", "live clocks", "live ctl", "live ctl_csv", "live data", "live dbapi",
+    "live changes", "live clients", "live clock_jump", "live clocks", "live ctl", "live ctl_csv", "live data", "live dbapi",
     "live disconnect", "live documents", "live http", "live http_headers", "live lock", "live manual", "live members",
     "live node", "live past", "live query", "live query_random", "live raft", "live released",
     "live restore", "live rpc", "live sql",

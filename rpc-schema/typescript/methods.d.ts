@@ -772,6 +772,7 @@ export interface SystemInfoResult {
   work: null | SystemInfoResultWork1;
   channels: number;
   outbox: number;
+  clock_jump?: SystemInfoResultClockJump;
   data: string;
 }
 
@@ -789,6 +790,11 @@ export interface SystemInfoResultWork1 {
   method: string;
   done_bytes: number;
   bytes: number;
+}
+
+export interface SystemInfoResultClockJump {
+  ahead_ms: number;
+  uptime_left_ms: number;
 }
 
 export interface SystemReadyResult {

@@ -8,6 +8,7 @@
 #include <filesystem>
 
 #include "app/config_file.h"
+#include "base/duration.h"
 #include "base/home.h"
 #include "kubo/address.h"
 #include "net/unix_server.h"
@@ -17,6 +18,8 @@ namespace ptwop::app {
 namespace {
 
 namespace fs = std::filesystem;
+
+constexpr uint64_t kTrustClockAfterDaysMax = 36'500;
 
 std::string env(const char* name) {
   const char* value = std::getenv(name);
@@ -135,7 +138,7 @@ std::map<std::string, uint32_t> apply_file(const std::string& file, CLI::App& ap
 Config parse(const std::vector<std::string>& arguments) {
   Config config;
   config.arguments = arguments;
-  std::string level = "info";
+  std::string level = "info", trust_after = format_duration(config.trust_clock_after_ms);
   CLI::App app("The PtwopDB daemon: a replicated database that syncs through a Kubo (IPFS) node.",
                "ptwopd");
   app.set_version_flag("--version", std::string("ptwopd ") + PTWOP_VERSION);
@@ -184,6 +187,11 @@ Config parse(const std::vector<std::string>& arguments) {
                  "priority and the others rotate")
       ->type_name("N")
       ->envname("PTWOP_TOPICS");
+  app.add_option("--trust-clock-after", trust_after,
+                 "Uptime after which a clock that jumped forward by more than a day may erase "
+                 "data, such as 12h; 0 trusts it at once (default: 1d)")
+      ->type_name("TIME")
+      ->envname("PTWOP_TRUST_CLOCK_AFTER");
   app.add_option("--log-level", level, "debug, info, warn or error")
       ->type_name("L")
       ->envname("PTWOP_LOG_LEVEL");
@@ -242,6 +250,13 @@ Config parse(const std::vector<std::string>& arguments) {
     config.log_level = *parsed;
   else
     wrong = Wrong{"log-level", "the log level is one of debug, info, warn, error"};
+  if (const auto ms = trust_after == "0" ? 0 : parse_duration(trust_after, kTrustClockAfterDaysMax))
+    config.trust_clock_after_ms = *ms;
+  else
+    wrong = Wrong{"trust-clock-after",
+                  fmt::format("--trust-clock-after: must be 0, or a whole number with a unit "
+                              "(500ms, 90s, 10m, 12h, 1d) up to {}d",
+                              kTrustClockAfterDaysMax)};
   if (!wrong) return config;
   const auto line = lines.find(std::string(wrong->setting));
   throw Failure{kExitConfig, line == lines.end()
@@ -304,6 +319,7 @@ std::string describe(const Config& config) {
     if (config.http.behind_proxy) out += "http-behind-proxy = true\n";
   }
   out += fmt::format("topics = {}\n", config.topics);
+  out += fmt::format("trust-clock-after = \"{}\"\n", format_duration(config.trust_clock_after_ms));
   return out + fmt::format("log-level = \"{}\"\n", kLevels[static_cast<size_t>(config.log_level)]);
 }
 

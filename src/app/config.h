@@ -8,6 +8,7 @@
 #include "base/error.h"
 #include "base/limits.h"
 #include "base/log.h"
+#include "engine/ports.h"
 #include "http/server.h"
 
 namespace ptwop::app {
@@ -32,6 +33,7 @@ struct Config {
   http::Settings http;
   std::string file;  ///< The configuration file that was read; empty: none.
   log::Level log_level = log::Level::info;
+  uint64_t trust_clock_after_ms = engine::kTrustClockAfterMsDefault;
   size_t topics = limits::kTopicsDefault;  ///< So many are listened to at a time.
   bool check = false;                      ///< --check-config
   std::string restore;                 ///< --restore: a backup's folder; absolute. Empty: serve.

@@ -176,6 +176,20 @@ void add_group(const json::Value& channel, const json::Value& group, std::vector
                  "Start the voters that ptwopctl raft status shows as away."});
 }
 
+void add_clock_jump(const Facts& facts, std::vector<Finding>& out) {
+  const json::Value* jump = facts.overview.info.find("clock_jump");
+  if (!jump) return;
+  out.push_back(
+      {"clock", Verdict::note,
+       fmt::format("erasure is held back: the clock is {} ahead of the last confirmed time, "
+                   "because it jumped or the daemon was off",
+                   duration(member_integer(*jump, "ahead_ms"))),
+       fmt::format("If the clock is wrong, correct it (timedatectl). Otherwise erasure resumes "
+                   "when another member's clock agrees, or after {} more uptime (ptwopd "
+                   "--trust-clock-after).",
+                   duration(member_integer(*jump, "uptime_left_ms")))});
+}
+
 Finding disk_finding(const Facts& facts) {
   for (const json::Value& problem : member(facts.overview.health, "problems").items)
     if (member_text(problem, "channel").empty() && member_true(problem, "blocks_writes"))
@@ -357,6 +371,10 @@ void add_staying(const json::Value& channel, std::vector<Finding>& out) {
        "That daemon re-appends their live data. To list the admins: ptwopctl channel members {}"},
       {"copies_missing", "the copies of their live data have arrived",
        "An admin's daemon re-appended that data. A replica of {} that has it must be online."},
+      {"future_compaction", "the time of a compaction that is stamped in the future has come",
+       "If this machine's clock is behind, correct it. If it was ahead when {} was compacted, let "
+       "another admin's daemon compact, or leave the channel and join it again. Leaving discards "
+       "the writes that no other member has."},
       {"unread", "they can be read here",
        "Update ptwopd if a newer version writes to {}. Otherwise this replica lacks a key, and "
        "another admin's daemon, if there is one, will compact them."}};
@@ -401,8 +419,9 @@ Finding cannot_connect_finding(const std::vector<Tried>& tried) {
 
 std::vector<Finding> examine(const Facts& facts) {
   std::vector<Finding> out = {daemon_finding(facts), socket_finding(facts),  kubo_finding(facts),
-                              pubsub_finding(facts), streams_finding(facts), clock_finding(facts),
-                              disk_finding(facts),   outbox_finding(facts)};
+                              pubsub_finding(facts), streams_finding(facts), clock_finding(facts)};
+  add_clock_jump(facts, out);
+  out.insert(out.end(), {disk_finding(facts), outbox_finding(facts)});
   for (const json::Value& problem : member(facts.overview.health, "problems").items)
     if (member_text(problem, "kind") == "duplicate_identity")
       out.push_back(finding_of("identity", problem));

@@ -2,21 +2,18 @@
 
 #include <fmt/format.h>
 
-#include <algorithm>
-#include <array>
 #include <charconv>
 #include <ctime>
 #include <optional>
 #include <string>
-#include <utility>
 
+#include "base/duration.h"
 #include "ctl/text.h"
 #include "ctl/values.h"
 
 namespace ptwop::ctl {
 namespace {
 
-constexpr uint64_t kDayMs = 86'400'000;
 constexpr uint64_t kAgoDaysMax = 20'000, kSpanDaysMax = 1'000'000;
 
 /// Returns nothing unless all of `text` is an integer.
@@ -46,18 +43,10 @@ std::optional<int64_t> parse_local_time(const std::string& text) {
 }  // namespace
 
 Result<uint64_t> time_span(std::string_view name, std::string_view text, uint64_t most_days) {
-  constexpr std::array<std::pair<std::string_view, uint64_t>, 5> kUnits = {
-      {{"ms", 1}, {"s", 1'000}, {"m", 60'000}, {"h", 3'600'000}, {"d", kDayMs}}};
-  uint64_t count = 0;
-  const char* const end = text.data() + text.size();
-  const auto [rest, error] = std::from_chars(text.data(), end, count);
-  const auto unit = std::ranges::find(kUnits, std::string_view(rest, end),
-                                      &std::pair<std::string_view, uint64_t>::first);
-  if (error != std::errc() || unit == kUnits.end() || count > most_days * kDayMs / unit->second)
-    return wrong(
-        fmt::format("{} takes a time like 30d, 12h, 45m, 90s or 500ms, at most {}d, not \"{}\".",
-                    name, most_days, text));
-  return count * unit->second;
+  if (const auto ms = parse_duration(text, most_days)) return *ms;
+  return wrong(
+      fmt::format("{} takes a time like 30d, 12h, 45m, 90s or 500ms, at most {}d, not \"{}\".",
+                  name, most_days, text));
 }
 
 Result<int64_t> span_from(std::string_view name, std::string_view text) {

@@ -292,6 +292,7 @@ void Engine::discarded_writes(const std::string& name, const std::string& after,
 }
 
 void Engine::resign() {
+  impl_->upkeep.save_clock();
   for (const auto& [number, channel] : impl_->channels)
     if (RaftChannel* raft = as_raft(channel.get())) {
       raft->group().resign();

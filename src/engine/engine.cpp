@@ -351,6 +351,10 @@ EngineStats Engine::stats() const {
   EngineStats stats = impl_->world.stats;
   impl_->in_kubo.add_to(stats);
   stats.waiters = impl_->waiters.count();
+  if (const auto jump = impl_->world.trusted_clock.jump()) {
+    stats.clock_ahead_ms = jump->ahead_ms;
+    stats.clock_left_ms = jump->left_ms;
+  }
   for (const auto& [number, channel] : impl_->channels) channel->add_to(stats);
   return stats;
 }

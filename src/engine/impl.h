@@ -95,7 +95,7 @@ struct Engine::Impl {
   void answer(const Error* failed);
 };
 
-/// The record of this start.
-Change boot_record(const World& world);
+/// The rows that record this start: its boot number and the trusted clock.
+Changes boot_records(World& world);
 
 }  // namespace ptwop::engine

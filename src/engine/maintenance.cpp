@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <utility>
+
 #include "base/limits.h"
 #include "base/log.h"
 #include "engine/records.h"
@@ -20,11 +22,27 @@ void Maintenance::tick() {
   log_refusals();
 }
 
+void Maintenance::update_clock() {
+  if (world_.trusted_clock.update()) save_clock();
+  const auto jump = world_.trusted_clock.jump();
+  const bool was_in_jump = std::exchange(in_jump_, jump.has_value());
+  if (jump && !was_in_jump)
+    log::warn("engine",
+              "the clock jumped forward, or the daemon was off: nothing is erased by the new time "
+              "until another member's clock or uptime confirms it",
+              {{"ahead_s", jump->ahead_ms / 1000}, {"uptime_left_s", jump->left_ms / 1000}});
+  if (!jump && was_in_jump) log::info("engine", "the clock is trusted again");
+}
+
+void Maintenance::save_clock() {
+  world_.turn.txn.put(Table::meta, "j", world_.trusted_clock.save());
+}
+
 void Maintenance::sweep_requests() {
   const uint64_t now = world_.now_ms();
   if (now < sweep_at_ms_) return;
   sweep_at_ms_ = now + kRequestSweepMs;
-  const uint64_t wall = world_.wall_ms();
+  const uint64_t wall = world_.trusted_ms();
   size_t seen = 0;
   Bytes last;
   const auto ok = world_.ports.store.scan(

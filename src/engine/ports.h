@@ -159,6 +159,8 @@ struct KuboState {
 
 struct IncomingRequest;
 
+inline constexpr uint64_t kTrustClockAfterMsDefault = 86'400'000;
+
 struct Ports {
   StateStore& store;
   Gossip& gossip;
@@ -177,6 +179,8 @@ struct Ports {
   /// Identifies the clock behind `clock.mono_ms()`. Readings of different processes are comparable
   /// if their ids are equal and not empty.
   Bytes clock_id = {};
+  /// The uptime that confirms a jump of `clock.wall_ms()` (turn/trusted_clock.h). 0: trust at once.
+  uint64_t trust_clock_after_ms = kTrustClockAfterMsDefault;
 };
 
 }  // namespace ptwop::engine

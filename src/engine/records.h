@@ -35,6 +35,7 @@
 //           "y" number                        → a group's clock (consensus/group_clock.cpp)
 //           "z" channel                       → the last version that its Raft group may have seen
 //                                               before it lost its state (8 bytes)
+//           "j"                               → the trusted clock (turn/trusted_clock.cpp)
 //           "x" block                         → since when nothing links it
 //           (blocks/garbage_collector.cpp) "b" → boot counter (8 bytes)      "n" → the next number
 //           (4 bytes)

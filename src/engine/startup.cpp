@@ -7,10 +7,11 @@
 
 namespace ptwop::engine {
 
-Change boot_record(const World& world) {
+Changes boot_records(World& world) {
   Bytes boot;
   append_be64(boot, world.boot);
-  return {Change::Kind::put, Table::meta, "b", boot};
+  return {{Change::Kind::put, Table::meta, "b", boot},
+          {Change::Kind::put, Table::meta, "j", world.trusted_clock.save()}};
 }
 
 Result<bool> Engine::open(bool restored) {
@@ -18,11 +19,15 @@ Result<bool> Engine::open(bool restored) {
   PTWOP_TRY(const auto boot, world.ports.store.get(Table::meta, "b"));
   // Using the wall clock keeps the boot number increasing even if the data folder is an older copy.
   world.boot = std::max(boot && boot->size() == 8 ? read_be64(*boot) + 1 : 1, world.wall_ms());
+  // Older versions saved no trusted clock, but their boot number is the time of their last start.
+  PTWOP_TRY(const auto clock, world.ports.store.get(Table::meta, "j"));
+  world.trusted_clock.load(clock.value_or(Bytes()),
+                           boot && boot->size() == 8 ? read_be64(*boot) : world.wall_ms());
   if (PTWOP_MUTANT(same_boot)) world.boot = 1;
   world.stamp_tail = 1 + (read_be64(world.ports.entropy.bytes(8)) & 0x3fff);
   // On a full disk the daemon still serves reads. Until the number can be saved, only the clock
   // makes it increase.
-  const auto kept = world.ports.store.commit({boot_record(world)}, true);
+  const auto kept = world.ports.store.commit(boot_records(world), true);
   if (!kept && kept.error().code != Code::disk_full) return kept.error();
   impl_->boot_due = !kept;
   impl_->anew_due = restored && !PTWOP_MUTANT(restored_goes_on);

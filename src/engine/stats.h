@@ -28,6 +28,8 @@ struct EngineStats {
   /// rate-limit accounts.
   uint64_t answers = 0, waiting_lists = 0, awaited = 0, strays = 0, fetching = 0, wanted = 0,
            peers = 0, told = 0, accounts = 0;
+  /// An unconfirmed jump of the wall clock (TrustedClock::Jump). Both are 0 if there is none.
+  uint64_t clock_ahead_ms = 0, clock_left_ms = 0;
   /// Rejected peer data by kind: "not_canonical", "forged", "replayed", "stranger", …
   std::map<std::string, uint64_t> refused;
 };

@@ -1,5 +1,6 @@
 // How a turn ends.
 #include <algorithm>
+#include <iterator>
 
 #include "base/log.h"
 #include "base/mutant.h"
@@ -20,6 +21,7 @@ uint64_t Engine::turn() {
   Impl& e = *impl_;
   World& world = e.world;
   ++world.stats.turns;
+  e.upkeep.update_clock();
   if (std::exchange(e.reload_due, false))
     world.turn.broken = fail(Code::corrupt, "the store could not be read");
   e.health.advance(e.touched);
@@ -55,7 +57,7 @@ Result<void> Engine::Impl::commit() {
   // What came from others is shown at once, and made durable before anything that promises it
   // leaves.
   Changes changes = world.turn.txn.take();
-  if (boot_due) changes.push_back(boot_record(world));
+  if (boot_due) std::ranges::move(boot_records(world), std::back_inserter(changes));
   if (PTWOP_MUTANT(place_before_pages)) {
     const auto rest = std::ranges::stable_partition(
         changes, [](const Change& change) { return change.table == Table::meta; });

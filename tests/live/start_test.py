@@ -47,22 +47,23 @@ class Configuration(Case):
     def test_flag_over_environment_over_file(self):
         file = self.folder / "own.toml"
         file.write_text('data = "/file/data"\nsocket = "/file/socket"\nkubo = "/ip4/127.0.0.1/tcp/1"\n'
-                        'kubo-auth-file = "/file/auth"\ntopics = 20\nlog-level = "error"\n')
+                        'kubo-auth-file = "/file/auth"\ntopics = 20\nlog-level = "error"\ntrust-clock-after = "48h"\n')
         from_file = self.applies("--config", file)
         self.assertEqual(from_file, {"data": "/file/data", "socket": "/file/socket", "kubo": "/ip4/127.0.0.1/tcp/1",
-                                     "kubo-auth-file": "/file/auth", "topics": "20", "log-level": "error"})
+                                     "kubo-auth-file": "/file/auth", "topics": "20", "log-level": "error",
+                                     "trust-clock-after": "2d"})
         self.assertEqual(self.applies(PTWOP_CONFIG=str(file)), from_file)
         environment = {"PTWOP_CONFIG": str(file), "PTWOP_DATA": "/env/data", "PTWOP_SOCKET": "/env/socket",
                        "PTWOP_KUBO": "http://127.0.0.1:2", "PTWOP_KUBO_AUTH_FILE": "/env/auth",
-                       "PTWOP_TOPICS": "30", "PTWOP_LOG_LEVEL": "warn"}
+                       "PTWOP_TOPICS": "30", "PTWOP_LOG_LEVEL": "warn", "PTWOP_TRUST_CLOCK_AFTER": "0"}
         self.assertEqual(self.applies(**environment), {"data": "/env/data", "socket": "/env/socket",
                                                        "kubo": "http://127.0.0.1:2", "kubo-auth-file": "/env/auth",
-                                                       "topics": "30", "log-level": "warn"})
+                                                       "topics": "30", "log-level": "warn", "trust-clock-after": "0"})
         self.assertEqual(self.applies("--data", "/flag/data", "--socket", "/flag/socket", "--kubo", "none",
                                       "--kubo-auth-file", "/flag/auth", "--topics", "40", "--log-level", "debug",
-                                      **environment),
+                                      "--trust-clock-after", "90s", **environment),
                          {"data": "/flag/data", "socket": "/flag/socket", "kubo": "none",
-                          "kubo-auth-file": "/flag/auth", "topics": "40", "log-level": "debug"})
+                          "kubo-auth-file": "/flag/auth", "topics": "40", "log-level": "debug", "trust-clock-after": "90s"})
 
     def test_file_is_toml(self):
         file = self.folder / "own.toml"
@@ -78,6 +79,8 @@ class Configuration(Case):
                 ('data = "~/notes"', "data", str(self.folder / "notes")),
                 ('kubo-auth-file = "~/auth"', "kubo-auth-file", str(self.folder / "auth")),
                 ('topics = "20"', "topics", "20"),
+                ("", "trust-clock-after", "1d"),
+                ("trust-clock-after = 0", "trust-clock-after", "0"),
                 ('data = "/a\\"b\\\\c"', "data", '/a\\"b\\\\c')):
             with self.subTest(text=text):
                 self.assertEqual(says(text)[setting], value)
@@ -87,6 +90,9 @@ class Configuration(Case):
                 ('data = "/a"\nclients = ["uid:1=read", 2]\n', 2, r"clients = \["),
                 ('# of the team\nclients = [\n  "uid:1=all",\n]\n', 2, "clients"),
                 ('topics = 1\n', 1, "from 8"),
+                ("trust-clock-after = 86400", 1, "with a unit"),
+                ('trust-clock-after = "-1d"', 1, "with a unit"),
+                ('trust-clock-after = "36501d"', 1, "up to 36500d"),
                 ('\n\nlog-level = "loud"\n', 3, "log level"),
                 ('data = "/a"\nlog-level = info\n', 2, 'log-level = "info"'),
                 ('data = "/a"\ndata = "/b"\n', 2, "data"),

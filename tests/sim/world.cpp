@@ -65,6 +65,7 @@ void Replica::open(Reopened how, bool first) {
   mono_base_ms_ = entropy_.below(1'000'000);
   if (!first) world_.checker_->on_opened(index_, how);
   engine::Ports ports{disk_, *this, *this, *this, *this, this};
+  ports.trust_clock_after_ms = 0;  // the world skips time by moving the wall clocks
   ports.aside = [this](std::function<void()> reading) {
     world_.at(world_.now_ms_ + kReadingMs, index_, std::move(reading));
   };

@@ -33,6 +33,7 @@ void Replica::open(bool restored) {
   engine::Ports ports{*used_, *this, *this, *this, *this};
   if (network_.with_streams_) ports.streams = this;
   ports.clock_id = std::to_string(index_) + '/' + std::to_string(boots_);
+  ports.trust_clock_after_ms = trust_clock_after_ms;
   ports.called = [this](const engine::IncomingRequest& call) {
     if (called) called(call);  // else it says nothing
   };

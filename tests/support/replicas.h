@@ -73,6 +73,8 @@ class Replica : engine::Gossip, engine::BlockStore, engine::PeerStream, Clock, E
   const Clock& clock() const { return *this; }
   Entropy& entropy() { return *this; }
   int64_t clock_offset_ms = 0;
+  /// Applies from the next start. With 0, moving the wall clock passes time.
+  uint64_t trust_clock_after_ms = 0;
   std::set<size_t> unheard_by;  ///< What it says does not reach these.
   /// Answers what other replicas ask of this one.
   std::function<void(const engine::IncomingRequest&)> called;

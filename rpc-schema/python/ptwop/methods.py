@@ -778,6 +778,7 @@ class SystemInfoResult(TypedDict):
     work: None | SystemInfoResultWork1
     channels: int
     outbox: int
+    clock_jump: NotRequired[SystemInfoResultClockJump]
     data: str
 
 
@@ -795,6 +796,11 @@ class SystemInfoResultWork1(TypedDict):
     method: str
     done_bytes: int
     bytes: int
+
+
+class SystemInfoResultClockJump(TypedDict):
+    ahead_ms: int
+    uptime_left_ms: int
 
 
 class SystemReadyResult(TypedDict):

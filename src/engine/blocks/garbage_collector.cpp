@@ -28,7 +28,7 @@ Bytes replaced_key(const ipld::Cid& cid) { return "x" + Bytes(cid.bytes()); }
 Result<void> GarbageCollector::open() {
   waiting_.clear();
   due_.clear();
-  const uint64_t wall = world_.wall_ms(), now = world_.now_ms();
+  const uint64_t wall = world_.trusted_ms(), now = world_.now_ms();
   return world_.ports.store.scan(Table::meta, "x", "y", false, [&](BytesView key, BytesView value) {
     const auto cid = ipld::Cid::from_bytes(key.substr(1));
     if (!cid || value.size() != 8 || removing_.contains(*cid)) return true;
@@ -60,7 +60,7 @@ void GarbageCollector::add(const ipld::Cid& cid) {
   if (waiting_.size() >= kWaitingMax && !waiting_.contains(cid)) forget(due_.begin()->second);
   wait_for(cid, {.due_ms = world_.now_ms() + kRemoveAfterMs});
   Bytes noted;
-  append_be64(noted, world_.wall_ms());
+  append_be64(noted, world_.trusted_clock.latest_ms());
   world_.turn.txn.put(Table::meta, replaced_key(cid), std::move(noted));
 }
 

@@ -47,6 +47,8 @@ void Arrivals::take_message(std::string_view from, sync::Message message, bool b
   } else if (auto* clock = std::get_if<sync::ClockMessage>(&message.body)) {
     const bool member = core_.is_member(message.sender);
     if (member) writer_.note_own(*clock);
+    if (member && message.sender != world_.me.key())
+      world_.trusted_clock.on_member_clock(clock->wall_ms);
     // Non-members of a private channel use aliases on the topic, and an alias cannot be dialled.
     if (member || by_stream || !membership_ || membership_->manifest().is_public)
       core_.reach.lane.learn(message.sender, clock->peer, member);

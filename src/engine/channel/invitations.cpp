@@ -108,7 +108,7 @@ std::optional<access::Ticket> Invitations::own_ticket() {
                           .seed = std::ranges::find_if(core_.former, [&](const auto& old) {
                                     return has_role(old);
                                   })->seed()};
-  const bool expired = world_.wall_ms() > core_.ticket->expires_ms + limits::kFutureMs;
+  const bool expired = world_.trusted_ms() > core_.ticket->expires_ms + limits::kFutureMs;
   if (expired)
     log::warn("engine", "a ticket expired before an admin of the channel answered",
               {{"channel", core_.view->address}});

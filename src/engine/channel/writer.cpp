@@ -102,7 +102,7 @@ bool Writer::replay(const std::string& key, Done<Written>& done) {
   if (!record)
     core_.break_turn(
         record.error());  // whether it was carried out is not known: it must not be done again
-  if (!record || record->wall_ms + limits::kRequestKeptMs < world_.wall_ms()) return false;
+  if (!record || record->wall_ms + limits::kRequestKeptMs < world_.trusted_ms()) return false;
   turn_.reply<Written>(std::move(done), record->written);
   return true;
 }
@@ -184,7 +184,7 @@ void Writer::close_node() {
   for (const Pending& pending : open.pending)
     if (!pending.request.empty() && !PTWOP_MUTANT(forget_requests))
       turn_.txn.put(Table::meta, pending.request,
-                    encode(RequestRecord{world_.wall_ms(), {at, pending.result}}));
+                    encode(RequestRecord{world_.trusted_clock.latest_ms(), {at, pending.result}}));
   core_.note_added(open.ops);
   turn_.writers += open.pending.size();
   turn_.replies.push_back([at = std::move(at), all = std::move(open.pending)](const Error* failed) {

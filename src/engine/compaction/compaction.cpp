@@ -19,12 +19,14 @@ constexpr uint64_t kUnsaidMs = 30'000;
 constexpr uint64_t kQuietMs = 10'000;  ///< No list went for so long: the channel is quiet.
 constexpr size_t kRowBytes = 64;       ///< What an operation takes in state or index beside itself.
 constexpr uint64_t kWaitMs = 1'000;    ///< They are looked at again no sooner.
+/// How often a compaction that waits for a clock jump to be confirmed is checked.
+constexpr uint64_t kJumpPollMs = 5'000;
 
 }  // namespace
 
 void Compaction::look() {
   open_.clear();
-  since_ms_ = gone_at_ms_ = 0;
+  since_ms_ = latest_ms_ = gone_at_ms_ = 0;
   for (const auto& [id, compacted] : membership_->compactions()) {
     const access::CompactOp& op = compacted.op;
     const ListState* state = lists_.find(id);
@@ -34,6 +36,7 @@ void Compaction::look() {
                                                    (again_.has_orphans(id) && !core_.is_sum()) ||
                                                    other_branch_.goes_beyond(op, state->record)));
     if (open) open_.push_back(compacted);
+    latest_ms_ = std::max(latest_ms_, compacted.said_ms);
     if (done >= op.number) stamps_.note_compacted(op);
     if (!open || op.since_ms <= world_.wall_ms()) since_ms_ = std::max(since_ms_, op.since_ms);
   }
@@ -43,6 +46,13 @@ void Compaction::look() {
     if (is_unsaid(id, state.record) && !PTWOP_MUTANT(compact_never_undone))
       unsaid_[id] = before.try_emplace(id, world_.now_ms()).first->second;
   note_gone();
+}
+
+bool Compaction::any_in_future() const { return latest_ms_ > world_.wall_ms() + limits::kFutureMs; }
+
+// A sum loses nothing, and totals are wrong until it is taken, so it need not wait for a jump.
+uint64_t Compaction::erase_time_ms() const {
+  return core_.is_sum() ? world_.wall_ms() : world_.trusted_ms();
 }
 
 // What it comes to stays the same, whoever says it. But what was overwritten by what counts no more
@@ -126,7 +136,7 @@ bool Compaction::sums_ready(const access::CompactOp& op, const list::ListId& id)
 
 // By a clock that is behind the admin's less has expired.
 bool Compaction::ready(const access::CompactOp& op, const Covered& covered) const {
-  if (op.since_ms > world_.wall_ms() || PTWOP_MUTANT(list_never_erased)) return false;
+  if (op.since_ms > erase_time_ms() || PTWOP_MUTANT(list_never_erased)) return false;
   const list::ListId id = list::list_id(record_.cid, op.list);
   const ListState* own = lists_.find(id);
   if (core_.is_sum()) return sums_ready(op, id);
@@ -257,11 +267,12 @@ uint64_t Compaction::due_ms() const {
 
 // For what is not here yet, or for our clock.
 void Compaction::wait() {
-  const uint64_t now = world_.now_ms(), wall = world_.wall_ms();
+  const uint64_t now = world_.now_ms(), wall = erase_time_ms();
   pace_.rest(kWaitMs);
   clock_ms_ = UINT64_MAX;
   for (const auto& [op, said_ms] : open_)
     if (op.since_ms > wall) clock_ms_ = std::min(clock_ms_, now + (op.since_ms - wall));
+  if (world_.trusted_clock.jump()) clock_ms_ = std::min(clock_ms_, now + kJumpPollMs);
   has_news_ = false;
 }
 

@@ -37,6 +37,9 @@ class Compaction : ChannelPart {
   /// Whether this list, of which an admin said that it was compacted, can go from here now.
   /// Nothing: nobody said so, or it is gone.
   std::optional<bool> can_go(const list::ListId& id) const;
+  /// True if a compaction is stamped in the future. Other replicas have not seen it or its copies,
+  /// so a compaction that relied on this replica's state would make them lose data.
+  bool any_in_future() const;
   /// How many lists are to go.
   size_t waiting() const { return open_.size(); }
   /// The channel can be read as it was at any time since then.
@@ -46,6 +49,8 @@ class Compaction : ChannelPart {
   /// Lists that are to go, and up to where all is here that takes their place.
   using Covered = std::map<list::ListId, uint64_t>;
   Covered find_covered() const;
+  /// The time that decides whether a compaction may be carried out.
+  uint64_t erase_time_ms() const;
   void wait();
   void reclaim();
   /// Who said that it was compacted is no admin any more, nor was by then: others have it whole.
@@ -94,6 +99,7 @@ class Compaction : ChannelPart {
   uint64_t clock_ms_ = 0;  ///< One of them waits until then for the clock on the wall.
   bool has_news_ = true;   ///< Something may have come since they were looked at.
   uint64_t since_ms_ = 0;
+  uint64_t latest_ms_ = 0;             ///< The timestamp of the latest compaction.
   uint64_t dropped_bytes_ = 0;         ///< Since the store was last asked to give their rows back.
   uint64_t reclaims_ms_ = UINT64_MAX;  ///< Then (mono) that is looked at.
   uint64_t gone_at_ms_ = 0;            ///< The next list is gone then (wall).

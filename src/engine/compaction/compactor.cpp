@@ -46,6 +46,8 @@ void Compactor::advance() {
   size_t slices = pace_.take_slices();
   if (slices == 0 || applier_.is_going()) return;  // then not all that counts is in the state
   if (!catch_up() && !PTWOP_MUTANT(old_image_compacts)) return pace_.rest(kLevelLookMs);
+  // What is written now may be stamped in the future, where other replicas cannot see it.
+  if (world_.trusted_clock.in_new_jump()) return pace_.rest(kIdleMsMin);
   if (is_admin()) adopt();
   if (job_ && !unchanged(*job_)) job_.reset();
   if (!job_) job_ = choose();
@@ -90,7 +92,8 @@ bool Compactor::unchanged(const Job& job) const {
   const ListState* state = lists_.find(job.id);
   return state && state->record.held == job.list.held && state->record.cut == 0 &&
          state->record.limit == job.list.limit && state->record.compacted == job.list.compacted &&
-         (job.step != Step::write_copies || is_admin());
+         (job.step != Step::write_copies || is_admin()) && job.since_ms <= world_.trusted_ms() &&
+         !compaction_.any_in_future();
 }
 
 // Its writer has gone on in another one, or is gone, or may write no more.
@@ -98,7 +101,8 @@ bool Compactor::has_ended(const list::ListId& id, const ListRecord& list) const 
   if (id == list::list_id(record_.cid, core_.own_list(false))) return false;
   if (PTWOP_MUTANT(others_lists_stay) && list.name.writer != world_.me.key()) return false;
   if (list.limit != UINT64_MAX && !PTWOP_MUTANT(revoked_lists_stay)) return true;
-  return access::may_carry_excerpts(list.name) || (list.time >> 16) + kEndedMs < world_.wall_ms() ||
+  return access::may_carry_excerpts(list.name) ||
+         (list.time >> 16) + kEndedMs < world_.trusted_ms() ||
          std::ranges::any_of(lists_.all(), [&](const auto& item) {
            const ListRecord& other = item.second.record;
            return other.name.writer == list.name.writer && !other.name.control &&
@@ -112,12 +116,13 @@ uint64_t Compactor::kept_ms() const {
 }
 
 bool Compactor::is_old(const ListRecord& list, uint64_t age_ms) const {
-  return !list.name.control && !list.is_gone() && (list.time >> 16) + age_ms < world_.wall_ms();
+  return !list.name.control && !list.is_gone() && (list.time >> 16) + age_ms < world_.trusted_ms();
 }
 
 std::string_view Compactor::obstacle(const list::ListId& id, const ListRecord& list) const {
   if (list.cut) return "fork";
   if (list.limit != UINT64_MAX && list.limit != list.held.number) return "revoked";
+  if (compaction_.any_in_future()) return "future_compaction";
   if (!is_admin()) return heard_admin(list) ? "" : "admin_away";
   if (list.applied != list.held) return "unread";
   const auto later = later_ms_.find(id);
@@ -196,7 +201,7 @@ bool Compactor::can_be_compacted(const list::ListId& id, const ListRecord& list)
 
 // The oldest first: what replaced it is still here.
 std::optional<Compactor::Job> Compactor::choose() {
-  const uint64_t wall = world_.wall_ms();
+  const uint64_t wall = world_.trusted_ms();
   std::set<std::pair<uint64_t, list::ListId>> by_time;
   for (const list::ListId& id : lists_.present()) by_time.emplace(lists_.find(id)->record.time, id);
   for (const auto& [time, id] : by_time) {
@@ -232,7 +237,7 @@ void Compactor::weigh(Job& job) {
   Liveness& weight = job.weighing->liveness();
   if (weight.given_up || weight.bytes < kBytesMin || weight.least > weight.bytes / kWorthIt) {
     // The older a list, the less it changes.
-    put_off(std::max(kLaterMs, world_.wall_ms() - (job.list.time >> 16)));
+    put_off(std::max(kLaterMs, world_.trusted_ms() - (job.list.time >> 16)));
   } else if (weight.whole > weight.bytes / kWorthIt) {
     for (auto& [number, parts] : weight.needed)
       std::erase_if(parts, [](const auto& part) { return part.second.empty(); });

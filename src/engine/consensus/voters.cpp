@@ -163,7 +163,7 @@ void Voters::replace_lost(raft::Core& core, uint64_t group_ms,
   const auto lost = [&](const list::PublicKey& id) {
     const uint64_t heard = core_.heard.try_emplace(id, world_.wall_ms()).first->second;
     const auto peer = core.peers().find(id);
-    return heard + kLostMs < world_.wall_ms() && peer != core.peers().end() &&
+    return heard + kLostMs < world_.trusted_ms() && peer != core.peers().end() &&
            peer->second.silent_ticks > kSilentTicks;  // and it ignored recent heartbeats
   };
   raft::Members next = core.members();

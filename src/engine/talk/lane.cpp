@@ -52,7 +52,7 @@ Result<void> Lane::open() {
     known.member = true;
     // It is a hint: what cannot be read is heard again.
     if (key.size() == 1 + list::PublicKey::kSize && r.finish("peer") &&
-        known.seen_ms + kKnownMs > world_.wall_ms() && known_.size() < kKnownMax)
+        known.seen_ms + kKnownMs > world_.trusted_ms() && known_.size() < kKnownMax)
       known_[list::PublicKey::from(key.substr(1))] = std::move(known);
     return true;
   });

@@ -5,6 +5,7 @@
 #include "access/identity.h"
 #include "engine/ports.h"
 #include "engine/stats.h"
+#include "engine/turn/trusted_clock.h"
 #include "engine/turn/turn.h"
 #include "engine/turn/twin_detector.h"
 #include "engine/turn/voter_reports.h"
@@ -20,6 +21,7 @@ struct World {
   Turn turn;
   EngineStats stats;
   KuboState kubo;
+  TrustedClock trusted_clock{ports.clock, ports.trust_clock_after_ms};
   /// Boot number. Increases with every start, and is at least the start's wall-clock time.
   uint64_t boot = 0;
   uint64_t restored_ms = 0;  ///< Wall-clock time of the last restore from a backup, or 0.
@@ -50,6 +52,8 @@ struct World {
 
   uint64_t now_ms() const { return ports.clock.mono_ms(); }
   uint64_t wall_ms() const { return ports.clock.wall_ms(); }
+  /// Use this instead of `wall_ms` to decide that something is old enough to be erased.
+  uint64_t trusted_ms() const { return trusted_clock.now_ms(); }
   void refuse(const char* kind) {
     ++stats.refused[kind];
     ++refusals;

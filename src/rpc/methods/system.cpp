@@ -1,3 +1,5 @@
+#include <fmt/format.h>
+
 #include "engine/engine.h"
 #include "rpc/methods/channels.h"
 
@@ -147,7 +149,12 @@ Result<void> system_info(Request& request) {
     return {};
   }
   request.backend.submit([later = request.later(), head = std::move(head)](engine::Engine& engine) {
-    later.result(head + std::to_string(engine.stats().outbox) + '}');
+    const engine::EngineStats stats = engine.stats();
+    std::string out = head + std::to_string(stats.outbox);
+    if (stats.clock_ahead_ms > 0)
+      out += fmt::format(R"(,"clock_jump":{{"ahead_ms":{},"uptime_left_ms":{}}})",
+                         stats.clock_ahead_ms, stats.clock_left_ms);
+    later.result(out + '}');
   });
   return {};
 }

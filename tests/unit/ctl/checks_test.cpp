@@ -243,7 +243,7 @@ TEST_CASE("what should be gone, and waits for somebody, is told once") {
             R"("}]}})");
     return findings_text(examine(facts), 1000);
   };
-  for (const char* why : {"admin_away", "copies_missing", "unread"}) {
+  for (const char* why : {"admin_away", "copies_missing", "unread", "future_compaction"}) {
     CAPTURE(why);
     const std::string text = with(why);
     CHECK(text.find("n: 21 MiB in old lists of did:key:a cannot be reclaimed until ") !=

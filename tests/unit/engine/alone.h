@@ -58,6 +58,8 @@ class Alone : engine::Gossip, engine::BlockStore, engine::PeerStream, Clock, Ent
   std::vector<std::string> log;  ///< "durable", "commit", "publish", "put", "answer", …
   Disk disk{log};
   uint64_t wall = 1'700'000'000'000, mono = 1'000;
+  /// Applies from the next start. With 0, moving `wall` passes time.
+  uint64_t trust_clock_after_ms = 0;
   std::vector<Bytes> published;
   std::vector<std::pair<uint64_t, std::vector<engine::Block>>> puts;
   std::vector<ipld::Cid> gets;
@@ -81,9 +83,10 @@ class Alone : engine::Gossip, engine::BlockStore, engine::PeerStream, Clock, Ent
   Alone() { start(); }
 
   void start(bool restored = false) {
-    engine =
-        std::make_unique<engine::Engine>(engine::Ports{disk, *this, *this, *this, *this, this},
-                                         std::move(*access::Identity::from_seed(Bytes(32, 'm'))));
+    engine::Ports ports{disk, *this, *this, *this, *this, this};
+    ports.trust_clock_after_ms = trust_clock_after_ms;
+    engine = std::make_unique<engine::Engine>(
+        std::move(ports), std::move(*access::Identity::from_seed(Bytes(32, 'm'))));
     REQUIRE(engine->open(restored).ok());
     engine->on_kubo({true, true});
     engine->turn();

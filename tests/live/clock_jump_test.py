@@ -1,0 +1,111 @@
+"""A clock that jumps forward erases nothing until another member's clock or uptime confirms it."""
+
+import json
+import os
+import unittest
+
+import kubo_nodes
+from daemon import BUILD, Daemon, wait_until
+from fixtures import FolderCase, identity, needs_kubo, share
+
+DAY_S = 86400
+ENTRIES = 20
+
+
+class ClockJump(FolderCase):
+    def machine(self, name, *extra, kubo=None):
+        daemon = Daemon(self.folder / name, kubo=kubo, extra=extra, environment={
+            "LD_PRELOAD": str(BUILD / "tests/live/libwrong_clock.so"),
+            "PTWOP_WRONG_CLOCK": str(self.folder / f"{name}.clock")})
+        self.stack.callback(daemon.kill)
+        return daemon.start()
+
+    def set_days(self, daemon, days):
+        fresh = self.folder / "fresh.clock"
+        fresh.write_text(str(days * DAY_S))
+        fresh.replace(self.folder / f"{daemon.folder.name}.clock")
+
+    def restart_at(self, daemon, days):
+        daemon.stop()
+        self.set_days(daemon, days)
+        daemon.start()
+
+    def carry(self, source, target, **more):
+        path = str(self.folder / "carried.car")
+        source.call("channel.export", channel="audit", to=path)
+        target.call("channel.import", **{"from": path}, **more)
+
+    def admin_with_log(self, *extra):
+        """An admin whose log keeps entries for a year, and holds some from a writer that is gone."""
+        admin, writer = self.machine("admin", *extra), self.machine("writer")
+        admin.call("channel.create", name="audit", type="log", keep_ms=365 * DAY_S * 1000, history_ms=0)
+        admin.call("channel.grant", channel="audit", id=identity(writer), role="write")
+        self.carry(admin, writer, name="audit")
+        for _ in range(ENTRIES):
+            writer.call("log.add", channel="audit", value=os.urandom(1000).hex())
+        self.carry(writer, admin)
+        return admin
+
+    def jump(self, daemon):
+        return daemon.call("system.info").get("clock_jump")
+
+    def compacted(self, daemon):
+        return daemon.call("system.stats")["compaction"]["lists"]
+
+    def clock_notes(self, daemon):
+        return " ".join(one["text"] for one in json.loads(daemon.ctl("--json", "doctor").stdout) if one["check"] == "clock")
+
+    def test_a_wrong_clock_only_hides_entries(self):
+        admin = self.admin_with_log()
+        self.set_days(admin, 1825)
+        admin.call("channel.set", channel="audit", history_ms=0)  # makes it look for lists to compact
+        wait_until(lambda: self.jump(admin)["uptime_left_ms"] < (DAY_S - 1) * 1000)
+        self.assertEqual(admin.call("log.list", channel="audit")["entries"], [])
+        self.assertRegex(self.clock_notes(admin), r"erasure is held back: the clock is 182\d days ahead")
+        self.set_days(admin, 0)
+        self.assertEqual(len(admin.call("log.list", channel="audit")["entries"]), ENTRIES)
+        self.assertNotIn("held back", self.clock_notes(admin))
+
+    def test_uptime_confirms_the_time_over_restarts(self):
+        admin = self.admin_with_log("--trust-clock-after", "1h")
+        self.restart_at(admin, 400)
+        wait_until(lambda: self.jump(admin)["uptime_left_ms"] < 3_600_000 - 300)
+        for end in (admin.stop, admin.kill):
+            left_ms = self.jump(admin)["uptime_left_ms"]
+            if end == admin.kill:  # it saves its uptime every second
+                wait_until(lambda left_ms=left_ms: self.jump(admin)["uptime_left_ms"] < left_ms - 1500)
+                admin.call("system.info")  # the turn that saved it has ended
+                left_ms -= 500
+            end()
+            admin.start()
+            self.assertLessEqual(self.jump(admin)["uptime_left_ms"], left_ms)
+        admin.extra = ["--trust-clock-after", "1s"]
+        admin.restart()
+        self.assertIsNone(self.jump(admin))
+
+    def test_data_goes_once_the_time_is_confirmed(self):
+        admin = self.admin_with_log("--trust-clock-after", "1s")
+        self.set_days(admin, 400)
+        wait_until(lambda: self.compacted(admin))
+
+    def test_another_member_confirms_the_time(self):
+        kubo = kubo_nodes.KuboNode(needs_kubo(), self.folder / "kubo")
+        self.stack.callback(kubo.kill)
+        kubo.start()
+        one, member, stranger = (self.machine(name, kubo=kubo) for name in ("one", "member", "stranger"))
+        address = share("c", "kv", one, member, public=True)
+        stranger.call("channel.join", address=address, name="c")
+        self.restart_at(stranger, 7)
+        self.restart_at(one, 7)
+
+        def heard():
+            return {peer["id"] for peer in one.call("channel.info", channel="c")["peers"]}
+
+        wait_until(lambda: heard() == {identity(member), identity(stranger)})
+        self.assertIsNotNone(self.jump(one))
+        self.restart_at(member, 7)
+        wait_until(lambda: not self.jump(one) and not self.jump(member))
+
+
+if __name__ == "__main__":
+    unittest.main()
