@@ -1,5 +1,6 @@
 """Operators' mishaps with voters: three daemons beside three real Kubo nodes."""
 
+import contextlib
 import os
 import pty
 import shutil
@@ -23,10 +24,14 @@ def leave_on_terminal(daemon, channel, typed):
         os.write(ours, typed)
         done = subprocess.run([PTWOPCTL, "--socket", daemon.socket_path, "channel", "leave", channel],
                               stdin=theirs, stdout=subprocess.DEVNULL, stderr=theirs, timeout=PATIENCE_S, check=False)
-        return done.returncode, os.read(ours, 65536).decode()
     finally:
-        os.close(ours)
         os.close(theirs)
+    screen = b""
+    with contextlib.suppress(OSError):  # EIO once everything has been read
+        while chunk := os.read(ours, 65536):
+            screen += chunk
+    os.close(ours)
+    return done.returncode, screen.decode()
 
 
 class Seats(ThreeCase):
