@@ -91,6 +91,28 @@ type operation struct {
 	name         int
 	ttl          int64
 	token, asked int64 // answered, and given
+
+	claimed map[int64]bool // the versions that the history's answers name for their own writes
+}
+
+// claim returns the version that the answer names for this operation's own write, or 0.
+func (op *operation) claim() int64 {
+	if !op.known {
+		return 0
+	}
+	if op.lock == "lock" {
+		return op.token
+	}
+	steps := op.then
+	if !op.held {
+		steps = op.otherwise
+	}
+	for i, step := range steps {
+		if step.kind == "put" && i < len(op.results) {
+			return op.results[i].version
+		}
+	}
+	return 0
 }
 
 func (op *operation) apply(now state) (bool, state) {
@@ -319,9 +341,13 @@ func read(from io.Reader) (history []*operation, err error) {
 
 var model = porcupine.Model{
 	Init: func() interface{} { return state{} },
-	Step: func(now, op, _ interface{}) (bool, interface{}) {
-		fits, next := op.(*operation).apply(now.(state))
-		return fits, next
+	Step: func(now, input, _ interface{}) (bool, interface{}) {
+		op := input.(*operation)
+		fits, next := op.apply(now.(state))
+		// Taking another write's version fails once that write must be placed. Failing at once saves a search that is
+		// exponential in the number of operations without an answer.
+		steals := next.version != now.(state).version && op.claimed[next.version] && op.claim() != next.version
+		return fits && !steals, next
 	},
 	Hash: func(now interface{}) uint64 {
 		its := now.(state)
@@ -334,8 +360,12 @@ var model = porcupine.Model{
 }
 
 func operations(history []*operation) (out []porcupine.Operation) {
-	for _, op := range history {
-		out = append(out, porcupine.Operation{Input: op, Call: op.call, Return: op.end})
+	claimed := map[int64]bool{}
+	for _, one := range history {
+		claimed[one.claim()] = true
+		op := *one
+		op.claimed = claimed
+		out = append(out, porcupine.Operation{Input: &op, Call: op.call, Return: op.end})
 	}
 	return out
 }
