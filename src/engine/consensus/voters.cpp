@@ -23,9 +23,9 @@ bool is_last_voter(const raft::Core& core, const raft::Id& id) {
   return core.members().voters == std::vector{id};
 }
 
-bool has_quorum(const raft::Core& core, const std::set<raft::Id>& running) {
-  const auto votes = [&](const raft::Id& id) { return core.votes(id); };
-  return std::ranges::count_if(running, votes) > std::ssize(core.members().voters) / 2;
+bool has_quorum(const std::vector<raft::Id>& voters, const std::set<raft::Id>& running) {
+  const auto runs = [&](const raft::Id& id) { return running.contains(id); };
+  return std::ranges::count_if(voters, runs) > std::ssize(voters) / 2;
 }
 
 Error last_voter() {
@@ -70,10 +70,9 @@ void Voters::heard(const raft::Message& message) {
 /// False for an unforced removal after which the voters known to be running are no majority.
 bool Voters::keeps_quorum(const raft::Core& core, const Change& change) {
   if (change.how != VoterChange::remove || !core.votes(change.id)) return true;
-  const std::vector<raft::Id>& voters = core.members().voters;
-  const auto running = std::ranges::count_if(
-      voters, [&](const raft::Id& id) { return id != change.id && change.running.contains(id); });
-  return running > (std::ssize(voters) - 1) / 2;
+  std::vector<raft::Id> remaining = core.members().voters;
+  std::erase(remaining, change.id);
+  return has_quorum(remaining, change.running);
 }
 
 Error Voters::quorum_at_risk(const raft::Core& core, const Change& change) const {
@@ -171,9 +170,8 @@ void Voters::replace_lost(raft::Core& core, uint64_t group_ms,
   const auto gone = std::ranges::find_if(next.voters, lost);
   if (waits || (gone == next.voters.end() && next.learners.empty())) return;
   const std::vector<list::PublicKey> others = by();
-  const auto other = std::ranges::find_if(others, [&](const list::PublicKey& id) {
-    return !core.votes(id) && std::ranges::find(next.learners, id) == next.learners.end();
-  });
+  const auto other =
+      std::ranges::find_if(others, [&](const list::PublicKey& id) { return !core.is_member(id); });
   if (other == others.end()) return;
   if (next.learners.empty()) next.voters.erase(gone);
   next.learners = {*other};
@@ -198,8 +196,8 @@ void Voters::complete(const raft::Core& core, const list::At& applied,
     };
     if (took_effect(core, change))
       reply(applied.token());
-    else if (!change.sent && has_quorum(core, change.running) && change.polled_ms != 0 &&
-             !keeps_quorum(core, change) &&
+    else if (!change.sent && has_quorum(core.members().voters, change.running) &&
+             change.polled_ms != 0 && !keeps_quorum(core, change) &&
              now >= std::min(change.polled_ms + kPollMs, change.until_ms))
       reply(quorum_at_risk(core, change));
     else if (now >= change.until_ms)
