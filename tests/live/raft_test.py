@@ -153,9 +153,7 @@ class Alone(fixtures.FolderCase):
 
     def setUp(self):
         super().setUp()
-        self.one = Daemon(self.folder / "one")
-        self.stack.callback(self.one.kill)
-        self.one.start()
+        self.one = self.daemon("one", None)
         self.one.call("channel.create", name="seats", type="raft")
 
     def test_what_was_answered_outlasts_a_kill_a_new_key_and_a_backup(self):

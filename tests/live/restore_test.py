@@ -7,7 +7,7 @@ import unittest
 import fixtures
 import mishaps
 import voters
-from daemon import Daemon, RpcError, wait_until
+from daemon import RpcError, wait_until
 from fixtures import identity
 
 SOMEBODY = "did:key:z6MkhaXgBZDvotDkL5257faiztiGiC2QtKLGpbnnEGta2doK"
@@ -29,9 +29,7 @@ def write(daemon, kind, value, **more):
 class Alone(fixtures.FolderCase):
     def setUp(self):
         super().setUp()
-        self.one = Daemon(self.folder / "one")
-        self.stack.callback(self.one.kill)
-        self.one.start()
+        self.one = self.daemon("one", None)
 
     def create(self, kind, shared=False):
         self.one.call("channel.create", name=kind, type=kind)

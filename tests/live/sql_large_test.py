@@ -7,7 +7,7 @@ import unittest
 
 import fixtures
 import voters
-from daemon import Daemon, RpcError, wait_until
+from daemon import RpcError, wait_until
 from fixtures import identity
 from sql_test import ask, execute
 
@@ -88,9 +88,7 @@ def steady_writes(daemons, **params):
 class Alone(fixtures.FolderCase):
     def setUp(self):
         super().setUp()
-        self.one = Daemon(self.folder / "one")
-        self.stack.callback(self.one.kill)
-        self.one.start()
+        self.one = self.daemon("one", None)
         self.one.call("channel.create", name="shop", type="sql")
 
     def test_schema_changes_of_256_mib(self):

@@ -8,7 +8,7 @@ import threading
 import unittest
 
 import fixtures
-from daemon import Daemon, RpcError, wait_until
+from daemon import RpcError, wait_until
 from fixtures import identity
 from voters import ThreeCase
 
@@ -26,9 +26,7 @@ def ask(daemon, sql, **params):
 class Alone(fixtures.FolderCase):
     def setUp(self):
         super().setUp()
-        self.one = Daemon(self.folder / "one")
-        self.stack.callback(self.one.kill)
-        self.one.start()
+        self.one = self.daemon("one", None)
         self.one.call("channel.create", name="shop", type="sql")
 
     def test_a_transaction_is_whole(self):
@@ -324,9 +322,7 @@ def rows_of(path):
 class Files(fixtures.FolderCase):
     def setUp(self):
         super().setUp()
-        self.one = Daemon(self.folder / "one")
-        self.stack.callback(self.one.kill)
-        self.one.start()
+        self.one = self.daemon("one", None)
         self.one.call("channel.create", name="shop", type="sql")
 
     def test_there_and_back(self):

@@ -70,11 +70,12 @@ class FolderCase(unittest.TestCase):
         self.folder = temporary_folder(self.stack)
 
     def daemon(self, name, kubo, **more):
-        """Started and beside its Kubo; killed at the end."""
+        """Started, and connected to its Kubo unless that is None; killed at the end."""
         daemon = Daemon(self.folder / name, kubo=kubo, **more)
         self.stack.callback(daemon.kill)
         daemon.start()
-        wait_until(lambda: connected(daemon))
+        if kubo is not None:
+            wait_until(lambda: connected(daemon))
         return daemon
 
 
