@@ -126,7 +126,8 @@ struct Encoder {
       list::write_at(w, *op.grant);
     else
       w.null();
-    w.key("known").array(op.known.size());
+    w.key("known").array(op.known.size() + op.horizon_ms.has_value());
+    if (op.horizon_ms) list::write_position(w, {0, *op.horizon_ms});
     for (const list::Position& position : op.known) list::write_position(w, position);
     w.key("since").unsigned_integer(op.since_ms).key("number").unsigned_integer(op.number);
   }
@@ -135,6 +136,12 @@ struct Encoder {
     w.key("rows").array(op.rows.size());
     for (const auto& [key, sum] : op.rows) w.array(2).bytes(key).bytes(sum);
     w.key("number").unsigned_integer(op.number);
+  }
+  void operator()(const PurgeOp& op) {
+    w.map(2).key("op").text("purge").key("before").unsigned_integer(op.before_ms);
+  }
+  void operator()(const TombstonesOp& op) {
+    w.map(2).key("op").text("tombstones").key("keep").unsigned_integer(op.keep_ms);
   }
 };
 
@@ -215,6 +222,10 @@ CompactOp read_compact(ipld::CborReader& r) {
   const size_t known = r.array();
   if (known > kNamesMax) r.fail();
   for (size_t i = 0; i < known && r.ok(); ++i) op.known.push_back(list::read_position(r));
+  if (!op.known.empty() && op.known.front().number == 0) {
+    op.horizon_ms = op.known.front().tag;
+    op.known.erase(op.known.begin());
+  }
   r.expect_key("since");
   op.since_ms = r.unsigned_integer();
   r.expect_key("number");
@@ -245,6 +256,14 @@ ControlOp read_rest(ipld::CborReader& r) {
   if (kind == "keep") return read_keep(r);
   if (kind == "compact") return read_compact(r);
   if (kind == "sums") return read_sums(r);
+  if (kind == "purge") {
+    r.expect_key("before");
+    return PurgeOp{r.unsigned_integer()};
+  }
+  if (kind == "tombstones") {
+    r.expect_key("keep");
+    return TombstonesOp{r.unsigned_integer()};
+  }
   if (kind == "sealed") {
     SealedOp op;
     r.expect_key("key");

@@ -14,8 +14,11 @@
 //   {"op": "compact", "copy": [[list, number, tag]…], "head": CID's bytes, "list": [writer,
 //    incarnation], "time": time of the node `head`, "after"?: like "copy", "grant": [list, number,
 //    tag] or null, "known": [[number, tag]…], "since": ms, "number": of the node `head`}
+//    The first of "known" is [0, horizon in ms], except from releases that write no tombstones.
 //   {"op": "sums", "list": 16 bytes, "rows": [[key, sum]…], "number": N}
-// Versions that do not know one of the latter three take its node for void: so each has one of its
+//   {"op": "purge", "before": ms}
+//   {"op": "tombstones", "keep": ms}
+// Versions that do not know one of the latter five take its node for void: so each has one of its
 // own. Boxes: boxes.h. A predecessor's secret is XChaCha20-Poly1305 under a key derived from the
 // new one, its nonce the first 24 bytes of the predecessor's public key. A sealed operation is a
 // grant of `read`, the revocation of a reader, an invitation, or sums, under a key derived from the
@@ -95,11 +98,20 @@ struct CompactOp {
   std::optional<list::At> grant;  ///< The one that its first node names.
   std::vector<list::At> copy;     ///< Up to here they were written again.
   std::vector<list::At> after;    ///< Up to here stands what took the place of others.
-  /// Some of the nodes before the last one, by which the writer finds out where an older copy of
-  /// its folder went another way.
+  /// Some of the nodes before the last one. They prove which nodes lie on the compacted branch.
   std::vector<list::Position> known;
   uint64_t since_ms = 0;  ///< All that could be seen since then can still be.
+  /// Every later deletion of the list has a tombstone. Unset if the admin's version writes none.
+  std::optional<uint64_t> horizon_ms = {};
   list::Position last() const { return {number, head.tag()}; }
+};
+/// Values that were superseded before this time are erased now, whatever the retention.
+struct PurgeOp {
+  uint64_t before_ms = 0;
+};
+/// How long a deletion's tombstone is kept.
+struct TombstonesOp {
+  uint64_t keep_ms = 365 * 86'400'000ull;
 };
 /// What the operations of a list whose type adds up come to, to this node
 /// (types::CrdtType::add_row).
@@ -110,7 +122,7 @@ struct SumsOp {
   std::vector<std::pair<Bytes, Bytes>> rows;
 };
 using ControlOp = std::variant<GrantOp, RevokeOp, SucceedOp, EpochOp, ShareOp, SealedOp, InviteOp,
-                               KeepOp, CompactOp, SumsOp>;
+                               KeepOp, CompactOp, SumsOp, PurgeOp, TombstonesOp>;
 
 Bytes encode(const ControlOp& op);
 Result<ControlOp> read_control(BytesView op);

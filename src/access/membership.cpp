@@ -277,6 +277,8 @@ void Membership::take_seats() {
   adopting_.clear();
   invites_.clear();
   kept_.reset();
+  tombstones_.reset();
+  purges_.clear();
   compactions_.clear();
   copies_.clear();
   sums_.clear();
@@ -346,6 +348,7 @@ ControlPlace Membership::place_of(const Control& control, size_t index) {
 }
 
 void Membership::take(Control& control, size_t rank, std::vector<size_t>& seats) {
+  const auto order = [](const ControlPlace& its) { return std::tie(its.time, its.at, its.index); };
   for (size_t i = 0; i < control.ops.size(); ++i) {
     const ControlPlace place = place_of(control, i);
     ControlOp& op = control.ops[i];
@@ -380,10 +383,12 @@ void Membership::take(Control& control, size_t rank, std::vector<size_t>& seats)
     } else if (const auto* invite = std::get_if<InviteOp>(&op)) {
       invites_.try_emplace(invite->key, Invite{*invite, control.writer});
     } else if (const auto* keep = std::get_if<KeepOp>(&op)) {
-      const auto order = [](const ControlPlace& its) {
-        return std::tie(its.time, its.at, its.index);
-      };
       if (!kept_ || order(kept_->place) < order(place)) kept_ = {place, *keep};
+    } else if (const auto* tombstones = std::get_if<TombstonesOp>(&op)) {
+      if (!tombstones_ || order(tombstones_->place) < order(place))
+        tombstones_ = {place, *tombstones};
+    } else if (const auto* purge = std::get_if<PurgeOp>(&op)) {
+      purges_.try_emplace(purge->before_ms, control.writer);
     } else if (const auto* compact = std::get_if<CompactOp>(&op)) {
       compactions_.emplace(list::list_id(manifest_.cid, compact->list),
                            Compacted{*compact, place.time >> 16});

@@ -164,6 +164,9 @@ class Membership {
 
   /// How long what is there stays.
   KeepOp kept() const { return kept_ ? kept_->op : KeepOp(); }
+  uint64_t tombstone_ms() const { return (tombstones_ ? tombstones_->op : TombstonesOp()).keep_ms; }
+  /// The time of each purge (PurgeOp::before_ms), and the admin that ordered it.
+  const std::map<uint64_t, PublicKey>& purges() const { return purges_; }
   /// Entries of a `log` from before that are not shown any more.
   uint64_t entries_since_ms(uint64_t wall_ms) const {
     const uint64_t keep_ms = kept().keep_ms;
@@ -300,11 +303,15 @@ class Membership {
   std::multimap<list::At, size_t> grants_at_;
   std::multimap<list::ListId, size_t> adopting_;
   std::map<PublicKey, Invite> invites_;  ///< By the ticket's key.
-  struct Kept {
+  /// The last operation of its kind.
+  template <class Op>
+  struct Setting {
     ControlPlace place;
-    KeepOp op;
+    Op op;
   };
-  std::optional<Kept> kept_;  ///< The last one.
+  std::optional<Setting<KeepOp>> kept_;
+  std::optional<Setting<TombstonesOp>> tombstones_;
+  std::map<uint64_t, PublicKey> purges_;
   std::multimap<list::ListId, Compacted> compactions_;
   std::map<list::ListId, uint64_t> copies_;  ///< Up to where these name copies.
   std::map<std::pair<list::ListId, uint64_t>, std::vector<std::pair<Bytes, Bytes>>> sums_;

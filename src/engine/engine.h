@@ -66,7 +66,7 @@ struct Members {
 
 /// How long a channel keeps what was (access::KeepOp). Nothing: as it is; in a new one, for ever.
 struct Retention {
-  std::optional<uint64_t> history_ms, keep_ms;
+  std::optional<uint64_t> history_ms, keep_ms, tombstone_ms;
 };
 
 /// Members whose daemons may keep what the channel forgets (did:key).
@@ -78,6 +78,21 @@ struct UnreadyMembers {
 struct RetentionResult {
   std::string at;  ///< token
   UnreadyMembers unready;
+};
+
+struct PurgeResult {
+  std::string at;          ///< The position token of the purge.
+  uint64_t before_ms = 0;  ///< Values that were superseded before this time are erased.
+  /// False if this replica was still erasing at the timeout. It continues in the background.
+  bool done = false;
+  UnreadyMembers unready;
+};
+
+/// Writes that arrived after newer deletions had been dropped, and so may have undone them.
+struct LateWrites {
+  uint64_t nodes = 0;
+  list::PublicKey writer;  ///< The writer of the last one.
+  uint64_t seen_ms = 0;    ///< When the last one arrived.
 };
 
 struct ListInfo {
@@ -119,6 +134,7 @@ struct ChannelInfo {
   uint64_t state_bytes = 0, nodes_bytes = 0;  ///< On the disk, about.
   uint64_t kubo_bytes = 0;                    ///< Of the nodes, those that are in Kubo.
   std::vector<RetainedList> staying;          ///< The largest ones.
+  LateWrites late;
   std::string damaged;  ///< What is the matter with its part of the store; empty: nothing.
   bool not_for_older = false;  ///< An older daemon that joins now lacks some of what is shown.
   bool outdated = false;  ///< This version is too old for some or all of what is written there.
@@ -195,6 +211,11 @@ class Engine {
   void settle(const std::string& channel, const std::string& list, uint64_t upto,
               Done<Settled> done);
   void keep(const std::string& channel, const Retention& kept, Done<RetentionResult> done);
+  /// Erases all superseded values on every replica, whatever the retention. Responds when this
+  /// replica has done so, except for the lists in ChannelInfo::staying, or after `timeout_ms`.
+  /// Errors: not_admin, wrong_type (not kv, doc or log), no_read_key, and overloaded during a clock
+  /// jump. Nothing is written then.
+  void purge(const std::string& channel, uint64_t timeout_ms, Done<PurgeResult> done);
   /// A new key for what is written from now on.
   void rekey(const std::string& channel, Done<std::string> done);
   /// Our roles in all channels go over to `next`, a new key of the same owner, in this turn or not

@@ -22,6 +22,12 @@ struct OpId {
   auto operator<=>(const OpId&) const = default;  ///< Orders by (time, list, number, index).
 };
 
+/// Who wrote an operation, besides where.
+struct OpContext {
+  OpId id;
+  list::PublicKey writer;
+};
+
 /// The kinds of argument that can follow an operation's name.
 enum class Item : uint8_t {
   none,

@@ -13,14 +13,9 @@
 #include "base/result.h"
 #include "list/position.h"
 #include "types/operation.h"
+#include "types/retention.h"
 
 namespace ptwop::types {
-
-/// Who wrote an operation, besides where.
-struct OpContext {
-  OpId id;
-  list::PublicKey writer;
-};
 
 /// Two ordered maps from bytes to bytes that belong to one channel: `state` is what reads look at,
 /// `index` is what undo and siblings need (key → the operations that touched it).
@@ -87,27 +82,6 @@ class EphemeralRules {
                                                 std::string_view place,
                                                 const list::PublicKey& holder,
                                                 uint64_t now_ms) const = 0;
-};
-
-/// What of a channel's past somebody may still want to see.
-struct RetentionWindow {
-  uint64_t since_ms = 0;          ///< The channel can be read as it was at any time since then.
-  uint64_t entries_since_ms = 0;  ///< Entries of a `log` from before that are not shown any more.
-  /// Of one list, as CrdtType::superseded_by finds them out: places, and the last known write there
-  /// that replaced those before it. So most are known without a look at the state if the latest
-  /// operations are asked about first.
-  std::map<Bytes, OpId, std::less<>> replaced;
-  list::At end = {};                    ///< That list's last node.
-  std::optional<list::ListId> by = {};  ///< Another one, in which most was replaced.
-  /// Other lists, and from which node on they are known to have seen all of it.
-  std::map<list::ListId, uint64_t> seen_from = {};
-  uint64_t stamp_max = UINT64_MAX;  ///< No operation carries a later one (lww.h).
-
-  bool is_past(const OpId& id) const { return id.time >> 16 < since_ms; }
-  /// Before more is put into `replaced`.
-  void make_room() {
-    if (replaced.size() >= 10'000) replaced.clear();
-  }
 };
 
 /// What an operation may have changed: a row of Space::state, or only a part of what that stands
@@ -197,13 +171,17 @@ class CrdtType : public Type {
   /// `then`, which is empty. False: these are all there are.
   virtual Result<bool> row_as_of(const StateReader& now, const NodeSource& source,
                                  std::string_view row, uint64_t time_ms, State& then) const;
-  /// Has an applied operation had its day? Then clients see the same without it, now and whatever
-  /// comes, but for writes of before `since_ms` that come, or count no more, after that; and this
-  /// is what took its place, or itself where nothing did.
-  virtual Result<std::optional<OpId>> superseded_by(const StateReader&, const NodeSource&,
-                                                    const OpContext& /*at*/, BytesView /*op*/,
-                                                    RetentionWindow&) const {
-    return std::optional<OpId>();
+  /// Returns a judge for one scan, or null if the type's rows are sums. `state` and `source` must
+  /// outlive it. `end` is the last node that the scan covers.
+  virtual std::unique_ptr<Judge> make_judge(const StateReader&, const NodeSource&,
+                                            const RetentionWindow&, const list::At& /*end*/) const {
+    return nullptr;
+  }
+  /// Returns the fingerprint of a row of Space::state at `now_ms`. The default is the stored row.
+  virtual Result<Fingerprint> fingerprint(const StateReader& state, BytesView row,
+                                          uint64_t /*now_ms*/) const {
+    PTWOP_TRY(auto stored, state.get(Space::state, row));
+    return Fingerprint{std::move(stored).value_or(Bytes())};
   }
   /// The rows of Space::index that begin so are about what was overwritten or deleted.
   virtual std::optional<BytesView> past_prefix() const { return std::nullopt; }
