@@ -70,6 +70,8 @@ export interface ChannelInfoResult {
   space: ChannelInfoResultSpace;
   history_ms?: number;
   keep_ms?: number;
+  tombstone_ms?: number;
+  late?: ChannelInfoResultLate;
   older?: Array<string>;
   not_for_older?: boolean;
   damaged?: string;
@@ -105,6 +107,12 @@ export interface ChannelInfoResultSpaceStays {
   writer: string;
   bytes: number;
   why: string;
+}
+
+export interface ChannelInfoResultLate {
+  nodes: number;
+  writer: string;
+  seen_ms: number;
 }
 
 export interface ChannelInviteResult {
@@ -157,6 +165,22 @@ export interface ChannelMembersResultInvitations {
   role: string;
   expires_ms: number;
   once: boolean;
+}
+
+export interface ChannelPurgeResult {
+  at: string;
+  before_ms: number;
+  done: boolean;
+  older?: Array<string>;
+  unheard?: Array<string>;
+  stays?: Array<ChannelPurgeResultStays>;
+}
+
+export interface ChannelPurgeResultStays {
+  list: string;
+  writer: string;
+  bytes: number;
+  why: string;
 }
 
 export interface ChannelRekeyResult {
@@ -848,7 +872,7 @@ export interface Methods {
     /** Get this replica's version vector as position tokens. */
     clock(channel: string): Promise<ChannelClockResult>;
     /** Create a channel. */
-    create(name: string, type: string, more?: { public?: boolean; history_ms?: number; keep_ms?: number }): Promise<ChannelOpened>;
+    create(name: string, type: string, more?: { public?: boolean; history_ms?: number; keep_ms?: number; tombstone_ms?: number }): Promise<ChannelOpened>;
     /** Export a channel to a CAR file. */
     export(channel: string, to: string, more?: { list?: string; since?: string | Array<string> }): Promise<ChannelExportResult>;
     /** Grant a role in a channel. */
@@ -867,6 +891,8 @@ export interface Methods {
     list(): Promise<ChannelListResult>;
     /** List a channel's members and their roles. */
     members(channel: string, more?: { history?: boolean }): Promise<ChannelMembersResult>;
+    /** Erase a channel's overwritten, deleted and expired values now. */
+    purge(channel: string, more?: { timeout_ms?: number }): Promise<ChannelPurgeResult>;
     /** Rotate a channel's encryption key. */
     rekey(channel: string): Promise<ChannelRekeyResult>;
     /** Revert a channel to an earlier point in time. */
@@ -874,7 +900,7 @@ export interface Methods {
     /** Revoke a member's roles, or a ticket. */
     revoke(channel: string, id: string): Promise<ChannelRevokeResult>;
     /** Set a channel's history retention. */
-    set(channel: string, more?: { history_ms?: number; keep_ms?: number }): Promise<ChannelSetResult>;
+    set(channel: string, more?: { history_ms?: number; keep_ms?: number; tombstone_ms?: number }): Promise<ChannelSetResult>;
     /** Resolve a forked list by accepting one branch. */
     settle(channel: string, list: string, more?: { upto?: number }): Promise<ChannelSettleResult>;
     /** Verify a channel's integrity, locally and in Kubo. */

@@ -12,6 +12,7 @@ export const METHODS = {
   "channel.leave": {"given": ["channel"], "reads": false, "once": false},
   "channel.list": {"given": [], "reads": true, "once": false},
   "channel.members": {"given": ["channel"], "reads": true, "once": false},
+  "channel.purge": {"given": ["channel"], "reads": false, "once": false},
   "channel.rekey": {"given": ["channel"], "reads": false, "once": false},
   "channel.revert": {"given": ["channel", "to"], "reads": false, "once": true},
   "channel.revoke": {"given": ["channel", "id"], "reads": false, "once": false},

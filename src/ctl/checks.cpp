@@ -1,17 +1,16 @@
 #include "ctl/checks.h"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <cerrno>
 #include <cstdlib>
 #include <cstring>
-#include <set>
 
 #include "base/limits.h"
 #include "ctl/help.h"
 #include "ctl/render.h"
+#include "ctl/retention_checks.h"
 #include "ctl/text.h"
 #include "ctl/values.h"
 
@@ -346,55 +345,6 @@ void add_contents(const json::Value& channel, std::vector<Finding>& out) {
                : ""});
 }
 
-void add_older(const json::Value& channel, std::vector<Finding>& out) {
-  const bool sums = member_text(channel, "type") == "count";
-  const bool lacks = !sums && member_true(channel, "not_for_older");
-  for (const json::Value& id : member(channel, "older").items)
-    out.push_back(
-        {"peers", Verdict::note,
-         fmt::format("{}: the daemon of {} runs an older version, and may {}{}",
-                     clean(member_text(channel, "name")), clean(id.text),
-                     sums ? "show sums that omit data compacted before it joined"
-                          : "keep and show data that is past the channel's retention",
-                     lacks ? ", and lack data compacted before it joined" : ""),
-         sums ? "Update ptwopd on that machine. It then catches up automatically."
-              : "Update ptwopd on that machine. It then catches up automatically. Until then, this "
-                "replica keeps a whole batch as long as any part of it is needed."});
-}
-
-/// What a channel that forgets is not rid of yet, where that can be helped.
-void add_staying(const json::Value& channel, std::vector<Finding>& out) {
-  constexpr struct {
-    std::string_view why, until, remedy;
-  } kReasons[] = {
-      {"admin_away", "an admin's daemon has been online",
-       "That daemon re-appends their live data. To list the admins: ptwopctl channel members {}"},
-      {"copies_missing", "the copies of their live data have arrived",
-       "An admin's daemon re-appended that data. A replica of {} that has it must be online."},
-      {"future_compaction", "the time of a compaction that is stamped in the future has come",
-       "If this machine's clock is behind, correct it. If it was ahead when {} was compacted, let "
-       "another admin's daemon compact, or leave the channel and join it again. Leaving discards "
-       "the writes that no other member has."},
-      {"unread", "they can be read here",
-       "Update ptwopd if a newer version writes to {}. Otherwise this replica lacks a key, and "
-       "another admin's daemon, if there is one, will compact them."}};
-  const std::string name = clean(member_text(channel, "name"));
-  for (const auto& [why, until, remedy] : kReasons) {
-    int64_t bytes = 0;
-    std::set<std::string> writers;
-    for (const json::Value& list : member(member(channel, "space"), "stays").items)
-      if (member_text(list, "why") == why) {
-        bytes += member_integer(list, "bytes");
-        writers.insert(clean(member_text(list, "writer")));
-      }
-    if (!writers.empty())
-      out.push_back({"channel", Verdict::note,
-                     fmt::format("{}: {} in old lists of {} cannot be reclaimed until {}", name,
-                                 size_text(bytes), fmt::join(writers, ", "), until),
-                     fmt::format(fmt::runtime(remedy), shell_quoted(name))});
-  }
-}
-
 }  // namespace
 
 Finding cannot_connect_finding(const std::vector<Tried>& tried) {
@@ -440,8 +390,7 @@ std::vector<Finding> examine(const Facts& facts) {
       add_access(facts, channel, members, out);
     add_peers(facts, channel, members, out);
     add_contents(channel, out);
-    add_staying(channel, out);
-    add_older(channel, out);
+    add_retention_findings(channel, facts.now_ms, out);
     add_health(facts, channel, out);
     if (i < facts.groups.size()) add_group(channel, facts.groups[i], out);
     if (out.size() == before)

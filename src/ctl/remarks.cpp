@@ -87,6 +87,24 @@ std::string about_migration(const json::Value& result) {
   return out;
 }
 
+/// Names the places where a purge has left values.
+std::string about_purge(const Call& call, const json::Value& result) {
+  std::string out;
+  if (!member_true(result, "done"))
+    out +=
+        "This replica is still erasing, and continues in the background. Run the command again "
+        "to wait for it.\n";
+  if (result.find("stays"))
+    out += fmt::format(
+        "Some lists of {} have to stay, and may still hold purged values. ptwopctl doctor names "
+        "the remedy.\n",
+        clean(member_text(call.params, "channel")));
+  if (result.find("older")) out += "Members with older daemons may keep the values.\n";
+  return out +
+         "Other replicas erase when they hear of the purge. Backups and exports keep the values, "
+         "and so does Kubo until its unpinned blocks are removed or collected (ipfs repo gc).";
+}
+
 }  // namespace
 
 std::string remark(const Call& call, const json::Value& result, Connection& connection) {
@@ -94,6 +112,7 @@ std::string remark(const Call& call, const json::Value& result, Connection& conn
     return fmt::format("The result is incomplete: these partitions are unreachable: {}.",
                        clean_json(to_json(*omitted)));
   if (call.method == "channel.import") return about_import(result);
+  if (call.method == "channel.purge") return about_purge(call, result);
   if (call.method == "sql.migrate") return about_migration(result);
   if (call.method == "channel.export") return about_export(call, connection);
   if (call.method == "channel.invite" || call.method == "channel.grant")

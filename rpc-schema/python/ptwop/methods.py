@@ -82,6 +82,8 @@ class ChannelInfoResult(TypedDict):
     space: ChannelInfoResultSpace
     history_ms: NotRequired[int]
     keep_ms: NotRequired[int]
+    tombstone_ms: NotRequired[int]
+    late: NotRequired[ChannelInfoResultLate]
     older: NotRequired[List[str]]
     not_for_older: NotRequired[bool]
     damaged: NotRequired[str]
@@ -117,6 +119,12 @@ class ChannelInfoResultSpaceStays(TypedDict):
     writer: str
     bytes: int
     why: str
+
+
+class ChannelInfoResultLate(TypedDict):
+    nodes: int
+    writer: str
+    seen_ms: int
 
 
 class ChannelInviteResult(TypedDict):
@@ -169,6 +177,22 @@ class ChannelMembersResultInvitations(TypedDict):
     role: str
     expires_ms: int
     once: bool
+
+
+class ChannelPurgeResult(TypedDict):
+    at: str
+    before_ms: int
+    done: bool
+    older: NotRequired[List[str]]
+    unheard: NotRequired[List[str]]
+    stays: NotRequired[List[ChannelPurgeResultStays]]
+
+
+class ChannelPurgeResultStays(TypedDict):
+    list: str
+    writer: str
+    bytes: int
+    why: str
 
 
 class ChannelRekeyResult(TypedDict):
@@ -859,9 +883,9 @@ class Channel:
         """Get this replica's version vector as position tokens."""
         return cast("ChannelClockResult", self._call("channel.clock", {"channel": channel}))
 
-    def create(self, name: str, type: str, *, public: bool | None = None, history_ms: int | None = None, keep_ms: int | None = None) -> ChannelOpened:
+    def create(self, name: str, type: str, *, public: bool | None = None, history_ms: int | None = None, keep_ms: int | None = None, tombstone_ms: int | None = None) -> ChannelOpened:
         """Create a channel."""
-        return cast("ChannelOpened", self._call("channel.create", {"name": name, "type": type, "public": public, "history_ms": history_ms, "keep_ms": keep_ms}))
+        return cast("ChannelOpened", self._call("channel.create", {"name": name, "type": type, "public": public, "history_ms": history_ms, "keep_ms": keep_ms, "tombstone_ms": tombstone_ms}))
 
     def export(self, channel: str, to: str, *, list: str | None = None, since: str | List[str] | None = None) -> ChannelExportResult:
         """Export a channel to a CAR file."""
@@ -899,6 +923,10 @@ class Channel:
         """List a channel's members and their roles."""
         return cast("ChannelMembersResult", self._call("channel.members", {"channel": channel, "history": history}))
 
+    def purge(self, channel: str, *, timeout_ms: int | None = None) -> ChannelPurgeResult:
+        """Erase a channel's overwritten, deleted and expired values now."""
+        return cast("ChannelPurgeResult", self._call("channel.purge", {"channel": channel, "timeout_ms": timeout_ms}))
+
     def rekey(self, channel: str) -> ChannelRekeyResult:
         """Rotate a channel's encryption key."""
         return cast("ChannelRekeyResult", self._call("channel.rekey", {"channel": channel}))
@@ -911,9 +939,9 @@ class Channel:
         """Revoke a member's roles, or a ticket."""
         return cast("ChannelRevokeResult", self._call("channel.revoke", {"channel": channel, "id": id}))
 
-    def set(self, channel: str, *, history_ms: int | None = None, keep_ms: int | None = None) -> ChannelSetResult:
+    def set(self, channel: str, *, history_ms: int | None = None, keep_ms: int | None = None, tombstone_ms: int | None = None) -> ChannelSetResult:
         """Set a channel's history retention."""
-        return cast("ChannelSetResult", self._call("channel.set", {"channel": channel, "history_ms": history_ms, "keep_ms": keep_ms}))
+        return cast("ChannelSetResult", self._call("channel.set", {"channel": channel, "history_ms": history_ms, "keep_ms": keep_ms, "tombstone_ms": tombstone_ms}))
 
     def settle(self, channel: str, list: str, *, upto: int | None = None) -> ChannelSettleResult:
         """Resolve a forked list by accepting one branch."""
@@ -1259,9 +1287,9 @@ class AsyncChannel:
         """Get this replica's version vector as position tokens."""
         return cast("ChannelClockResult", await self._call("channel.clock", {"channel": channel}))
 
-    async def create(self, name: str, type: str, *, public: bool | None = None, history_ms: int | None = None, keep_ms: int | None = None) -> ChannelOpened:
+    async def create(self, name: str, type: str, *, public: bool | None = None, history_ms: int | None = None, keep_ms: int | None = None, tombstone_ms: int | None = None) -> ChannelOpened:
         """Create a channel."""
-        return cast("ChannelOpened", await self._call("channel.create", {"name": name, "type": type, "public": public, "history_ms": history_ms, "keep_ms": keep_ms}))
+        return cast("ChannelOpened", await self._call("channel.create", {"name": name, "type": type, "public": public, "history_ms": history_ms, "keep_ms": keep_ms, "tombstone_ms": tombstone_ms}))
 
     async def export(self, channel: str, to: str, *, list: str | None = None, since: str | List[str] | None = None) -> ChannelExportResult:
         """Export a channel to a CAR file."""
@@ -1299,6 +1327,10 @@ class AsyncChannel:
         """List a channel's members and their roles."""
         return cast("ChannelMembersResult", await self._call("channel.members", {"channel": channel, "history": history}))
 
+    async def purge(self, channel: str, *, timeout_ms: int | None = None) -> ChannelPurgeResult:
+        """Erase a channel's overwritten, deleted and expired values now."""
+        return cast("ChannelPurgeResult", await self._call("channel.purge", {"channel": channel, "timeout_ms": timeout_ms}))
+
     async def rekey(self, channel: str) -> ChannelRekeyResult:
         """Rotate a channel's encryption key."""
         return cast("ChannelRekeyResult", await self._call("channel.rekey", {"channel": channel}))
@@ -1311,9 +1343,9 @@ class AsyncChannel:
         """Revoke a member's roles, or a ticket."""
         return cast("ChannelRevokeResult", await self._call("channel.revoke", {"channel": channel, "id": id}))
 
-    async def set(self, channel: str, *, history_ms: int | None = None, keep_ms: int | None = None) -> ChannelSetResult:
+    async def set(self, channel: str, *, history_ms: int | None = None, keep_ms: int | None = None, tombstone_ms: int | None = None) -> ChannelSetResult:
         """Set a channel's history retention."""
-        return cast("ChannelSetResult", await self._call("channel.set", {"channel": channel, "history_ms": history_ms, "keep_ms": keep_ms}))
+        return cast("ChannelSetResult", await self._call("channel.set", {"channel": channel, "history_ms": history_ms, "keep_ms": keep_ms, "tombstone_ms": tombstone_ms}))
 
     async def settle(self, channel: str, list: str, *, upto: int | None = None) -> ChannelSettleResult:
         """Resolve a forked list by accepting one branch."""

@@ -30,10 +30,31 @@ void render_ids(json::Writer& w, std::string_view key, const std::vector<std::st
   w.end_array();
 }
 
+void render_unready(json::Writer& w, const engine::UnreadyMembers& unready) {
+  render_ids(w, "older", unready.older);
+  render_ids(w, "unheard", unready.unheard);
+}
+
 void render_set(json::Writer& w, const engine::RetentionResult& set) {
   w.key("at").string(set.at);
-  render_ids(w, "older", set.unready.older);
-  render_ids(w, "unheard", set.unready.unheard);
+  render_unready(w, set.unready);
+}
+
+void render_stays(json::Writer& w, const std::vector<engine::RetainedList>& lists) {
+  if (lists.empty()) return;
+  w.key("stays").array();
+  for (const engine::RetainedList& list : lists) {
+    w.object().key("list").string(list.list).key("writer").string(list.writer);
+    w.key("bytes").number(list.bytes).key("why").string(list.why).end_object();
+  }
+  w.end_array();
+}
+
+void render_late(json::Writer& w, const engine::LateWrites& late) {
+  if (late.nodes == 0) return;
+  w.key("late").object().key("nodes").number(late.nodes);
+  w.key("writer").string(access::did_from(late.writer));
+  w.key("seen_ms").number(late.seen_ms).end_object();
 }
 
 void render_info(json::Writer& w, const engine::ChannelInfo& info) {
@@ -66,17 +87,12 @@ void render_info(json::Writer& w, const engine::ChannelInfo& info) {
   if (info.ticket_expires_ms) w.key("ticket_expires_ms").number(info.ticket_expires_ms);
   w.key("space").object().key("state").number(info.state_bytes);
   w.key("nodes").number(info.nodes_bytes).key("kubo").number(info.kubo_bytes);
-  if (!info.staying.empty()) {
-    w.key("stays").array();
-    for (const engine::RetainedList& list : info.staying) {
-      w.object().key("list").string(list.list).key("writer").string(list.writer);
-      w.key("bytes").number(list.bytes).key("why").string(list.why).end_object();
-    }
-    w.end_array();
-  }
+  render_stays(w, info.staying);
   w.end_object();
   if (info.kept.history_ms) w.key("history_ms").number(*info.kept.history_ms);
   if (info.kept.keep_ms) w.key("keep_ms").number(*info.kept.keep_ms);
+  if (info.kept.tombstone_ms) w.key("tombstone_ms").number(*info.kept.tombstone_ms);
+  render_late(w, info.late);
   render_ids(w, "older", info.older);
   if (info.not_for_older) w.key("not_for_older").boolean(true);
   if (!info.damaged.empty()) w.key("damaged").string(info.damaged);
@@ -117,15 +133,16 @@ auto done_at(const Later& later) {
       [](json::Writer& w, const std::string& at) { w.key("at").string(at); });
 }
 
-/// The two parameters from there on say how long a channel keeps what was.
+/// Reads history_ms, keep_ms and tombstone_ms, which start at the index `first`.
 engine::Retention keeping_of(const Request& request, size_t first) {
   engine::Retention out;
   if (request.has(first)) out.history_ms = wait_of(request, first);
   if (request.has(first + 1)) out.keep_ms = wait_of(request, first + 1);
+  if (request.has(first + 2)) out.tombstone_ms = wait_of(request, first + 2);
   return out;
 }
 
-/// Whether a new channel has retention by default (engine/compaction/README.md, "Design").
+/// Whether a new channel has retention by default (engine/compaction/README.md).
 bool forgets(const types::Type& type) { return type.is_crdt() && !type.is_sum(); }
 
 Result<void> check_keeping(const engine::Retention& kept, const types::Type& type) {
@@ -135,6 +152,8 @@ Result<void> check_keeping(const engine::Retention& kept, const types::Type& typ
   if (kept.keep_ms && type.name() != "log")
     return fail(Code::wrong_type,
                 "\"keep_ms\" applies only to log channels. In kv, set a time to live on each key.");
+  if (kept.tombstone_ms && !forgets(type))
+    return fail(Code::wrong_type, "\"tombstone_ms\" applies only to kv, doc and log channels.");
   return {};
 }
 
@@ -221,13 +240,33 @@ Result<void> channel_create(Request& request) {
 
 Result<void> channel_set(Request& request) {
   const engine::Retention kept = keeping_of(request, 1);
-  if (!kept.history_ms && !kept.keep_ms)
-    return fail(Code::invalid_params, "Nothing to set: pass \"history_ms\" or \"keep_ms\".");
+  if (!kept.history_ms && !kept.keep_ms && !kept.tombstone_ms)
+    return fail(Code::invalid_params,
+                "Nothing to set: pass \"history_ms\", \"keep_ms\" or \"tombstone_ms\".");
   if (const auto channel = request.backend.directory->find(request.text(kChannelParam)))
     if (const types::Type* type = channel->type) PTWOP_CHECK(check_keeping(kept, *type));
   return with_channel(
       request, [kept](engine::Engine& engine, const std::string& channel, const Later& later) {
         engine.keep(channel, kept, later.done<engine::RetentionResult>(render_set));
+      });
+}
+
+Result<void> channel_purge(Request& request) {
+  return with_channel(
+      request, [timeout_ms = wait_of(request, 1), &backend = request.backend](
+                   engine::Engine& engine, const std::string& channel, const Later& later) {
+        engine.purge(channel, timeout_ms, [=, &backend](const Result<engine::PurgeResult>& purge) {
+          if (!purge) return later.fail(purge.error());
+          const auto render = [result = *purge](json::Writer& w, const engine::ChannelInfo& info) {
+            w.key("at").string(result.at).key("before_ms").number(result.before_ms);
+            w.key("done").boolean(result.done);
+            render_unready(w, result.unready);
+            render_stays(w, info.staying);
+          };
+          backend.submit([=](engine::Engine& now) {
+            now.info(channel, later.done<engine::ChannelInfo>(render));
+          });
+        });
       });
 }
 

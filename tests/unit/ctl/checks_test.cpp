@@ -243,7 +243,8 @@ TEST_CASE("what should be gone, and waits for somebody, is told once") {
             R"("}]}})");
     return findings_text(examine(facts), 1000);
   };
-  for (const char* why : {"admin_away", "copies_missing", "unread", "future_compaction"}) {
+  for (const char* why : {"admin_away", "copies_missing", "unread", "future_compaction",
+                          "writer_away", "older_member"}) {
     CAPTURE(why);
     const std::string text = with(why);
     CHECK(text.find("n: 21 MiB in old lists of did:key:a cannot be reclaimed until ") !=
@@ -251,8 +252,27 @@ TEST_CASE("what should be gone, and waits for somebody, is told once") {
     CHECK(problems(facts).empty());
   }
   CHECK(with("admin_away").find("ptwopctl channel members n\n") != std::string::npos);
-  for (const char* for_good : {"fork", "revoked", "many_keys"})
-    CHECK(with(for_good).find("cannot be reclaimed") == std::string::npos);
+  for (const char* no_remedy : {"fork", "revoked", "many_keys", "pending"})
+    CHECK(with(no_remedy).find("in old lists") == std::string::npos);
+  for (const char* why : {"unconfirmed", "sum_differs"}) {
+    CAPTURE(why);
+    CHECK(with(why).find("n: 21 MiB in old lists of did:key:a ") != std::string::npos);
+    CHECK(problems(facts).size() == 1);
+  }
+}
+
+TEST_CASE("late writes are reported for 30 days") {
+  Facts facts = healthy();
+  change(facts, R"({"name":"n","type":"kv","readable":true,"writable":true,
+                    "late":{"nodes":2,"writer":"did:key:a","seen_ms":)" +
+                    std::to_string(facts.now_ms - 30 * 86'400'000ll) +
+                    R"(},"peers":[{"id":"y","last_seen_ms":NOW}]})");
+  const std::string text = findings_text(examine(facts), 1000);
+  CHECK(text.find("n: 2 late writes") != std::string::npos);
+  CHECK(text.find("by did:key:a") != std::string::npos);
+  CHECK(problems(facts).empty());
+  ++facts.now_ms;
+  CHECK(findings_text(examine(facts), 1000).find("late writes") == std::string::npos);
 }
 
 TEST_CASE("a member whose daemon may not forget is named") {
