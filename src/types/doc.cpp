@@ -6,10 +6,9 @@
 #include <ranges>
 
 #include "base/limits.h"
-#include "base/mutant.h"
 #include "ipld/dag_cbor.h"
 #include "types/doc_ephemeral.h"
-#include "types/doc_patches.h"
+#include "types/doc_judge.h"
 #include "types/keys.h"
 
 namespace ptwop::types {
@@ -73,7 +72,7 @@ class Doc final : public CrdtType {
     if (!row || row->last.stamp >> 16 <= time_ms) return false;
     std::vector<std::pair<Rank, DocWord>> all;  // newest first, back to the last `over`
     PTWOP_CHECK(Document::operations(now, id, *row, {}, [&](const Rank& rank, DocWord word) {
-      if (rank.id.time >> 16 > time_ms) return true;
+      if (written_ms(rank) > time_ms) return true;
       all.push_back({rank, word});
       return word != DocWord::over;
     }));
@@ -90,24 +89,27 @@ class Doc final : public CrdtType {
     return true;
   }
 
-  // An operation is superseded by a later `put` or `over`, and a patch also once all its paths were
-  // patched again. The last `over` is kept, because patches based on the old document may still
-  // arrive. Documents that have had holders keep everything: their holders depend on all
-  // operations.
-  Result<std::optional<OpId>> superseded_by(const StateReader& state, const NodeSource& source,
-                                            const OpContext& at, BytesView bytes,
-                                            RetentionWindow& kept) const override {
-    PTWOP_TRY(const Operation op, read(bytes));
-    PTWOP_TRY(const auto row, Document::row(state, op.key));
-    if (!row) return corrupt_state(name());
-    const Rank rank = rank_of(at.id, op.stamp);
-    std::optional<OpId> by;
-    if (row->holds) return by;
-    if (rank < std::max(row->over, row->root) && rank != row->over) {
-      PTWOP_TRY(by, Document::replaced(state, op.key, *row, rank, kept.since_ms));
+  std::unique_ptr<Judge> make_judge(const StateReader& state, const NodeSource& source,
+                                    const RetentionWindow& window, const list::At&) const override {
+    return make_doc_judge(state, source, window);
+  }
+
+  Result<Fingerprint> fingerprint(const StateReader& state, BytesView id,
+                                  uint64_t now_ms) const override {
+    PTWOP_TRY(const auto row, Document::row(state, id));
+    if (!row) return Fingerprint{};
+    Fingerprint out;
+    if (!row->live(now_ms)) {
+      out.expired_ms = row->expiry_ms();
+      out.hidden_stamp =
+          std::max({row->del.stamp, row->over.stamp, out.expired_ms ? row->root.stamp : 0});
+      return out;
     }
-    if (by || op.word != "patch" || PTWOP_MUTANT(patches_stay)) return by;
-    return patch_replaced(state, source, *row, rank, op, kept);
+    append_be64(out.visible, row->version());
+    append_be64(out.visible, row->expires_ms);
+    if (row->holds)
+      for (const list::PublicKey& holder : row->holds->holders) out.visible += holder.view();
+    return out;
   }
 
   std::optional<BytesView> past_prefix() const override { return "o"; }
@@ -124,10 +126,6 @@ class Doc final : public CrdtType {
 const Doc& doc() {
   static const Doc type;
   return type;
-}
-
-Bytes over_op(std::string_view id) {
-  return ipld::CborWriter().array(2).text("over").text(id).take();
 }
 
 Bytes with_upon(const Operation& patch, uint64_t upon) {
@@ -199,6 +197,10 @@ Bytes doc_del_op(std::string_view id) {
   return ipld::CborWriter().array(2).text("del").text(id).take();
 }
 
+Bytes doc_over_op(std::string_view id) {
+  return ipld::CborWriter().array(2).text("over").text(id).take();
+}
+
 Result<std::vector<Bytes>> doc_ops_upon(const StateReader& state, const std::vector<Bytes>& ops,
                                         uint64_t now_ms) {
   using Now = PendingDoc::Now;
@@ -215,10 +217,11 @@ Result<std::vector<Bytes>> doc_ops_upon(const StateReader& state, const std::vec
     PTWOP_TRY(const auto row, Document::row(state, op.key));
     const bool live = row && row->live(now_ms);
     // Restarting a deleted or expired document takes an `over`. One that never existed or has
-    // already ended needs none, unless its holder record must be cleared.
-    if (its.now == Now::deleted ||
-        (its.now == Now::as_stored && row && !live && (row->shown != Rank{} || row->holds))) {
-      out.push_back(over_op(op.key));
+    // already ended needs none, unless its holder record must be cleared. A `del` without content
+    // needs one too: the content was erased here, but other replicas may still have it.
+    if (its.now == Now::deleted || (its.now == Now::as_stored && row && !live &&
+                                    (row->shown != Rank{} || row->del != Rank{} || row->holds))) {
+      out.push_back(doc_over_op(op.key));
       its = {.now = Now::ours};
     }
     const bool stored = its.now == Now::as_stored;
@@ -290,11 +293,15 @@ Result<std::optional<DocChanges>> doc_history(const StateReader& state, const No
   PTWOP_TRY(const auto row, Document::row(state, id));
   if (!row) return std::optional<DocChanges>();
   std::vector<std::pair<Rank, DocWord>> found;
+  bool has_history = after.has_value();
   PTWOP_CHECK(Document::operations(state, id, *row, after ? rank_from(*after) : std::nullopt,
                                    [&](const Rank& rank, DocWord word) {
+                                     if (is_tombstone(rank)) return true;
+                                     has_history = true;
                                      if (word != DocWord::over) found.push_back({rank, word});
                                      return found.size() <= limit;
                                    }));
+  if (!has_history) return std::optional<DocChanges>();
   DocChanges changes;
   size_t bytes = 0;
   for (auto [rank, word] : found) {

@@ -18,6 +18,7 @@ Bytes doc_put_op(std::string_view id, BytesView object, std::optional<uint64_t> 
 /// Encodes a JSON Merge Patch (RFC 7396) of the document.
 Bytes doc_patch_op(std::string_view id, BytesView patch);
 Bytes doc_del_op(std::string_view id);
+Bytes doc_over_op(std::string_view id);
 
 /// Prepares local operations for the current state: inserts an `over` where they recreate a deleted
 /// or expired document, and adds the base stamp (`upon`) to patches. Fails with too_large if a
@@ -59,7 +60,7 @@ struct DocChanges {
   bool more = false;
 };
 /// Returns one page of the document's history, newest first, continuing from the cursor `after`.
-/// Returns nullopt if the document never existed.
+/// Returns nullopt if the document never existed, or only tombstones (lww.h) are left of it.
 Result<std::optional<DocChanges>> doc_history(const StateReader& state, const NodeSource& source,
                                               std::string_view id,
                                               const std::optional<std::string>& after,

@@ -6,6 +6,10 @@
 namespace ptwop::types {
 namespace {
 
+constexpr std::array<std::string_view, 6> kWords = {"put", "patch", "del",
+                                                    // Indexed by DocWord.
+                                                    "over", "!hold", "!free"};
+
 // Most ranks in a row equal `last`, so that case is encoded as a single `true`.
 void write_rank(ipld::CborWriter& out, const Rank& rank, const Rank& last) {
   if (rank == Rank{})
@@ -30,6 +34,10 @@ list::PublicKey read_writer(ipld::CborReader& in) {
 }
 
 }  // namespace
+
+DocWord doc_word(const Operation& op) {
+  return static_cast<DocWord>(std::ranges::find(kWords, op.word) - kWords.begin());
+}
 
 Bytes encode(const DocRow& row) {
   ipld::CborWriter out;

@@ -7,6 +7,7 @@
 namespace ptwop::types {
 
 enum class DocWord : uint8_t { put, patch, del, over, hold, free };
+DocWord doc_word(const Operation& op);
 
 /// In the fields below, a default-constructed Rank means "none".
 struct DocRow {

@@ -1,7 +1,6 @@
 #include "types/document.h"
 
 #include <algorithm>
-#include <array>
 
 #include "base/mutant.h"
 #include "ipld/dag_cbor.h"
@@ -13,17 +12,8 @@ namespace ptwop::types {
 namespace {
 
 constexpr Rank kNone;
-constexpr std::array<std::string_view, 6> kWords = {"put", "patch", "del",
-                                                    // Indexed by DocWord.
-                                                    "over", "!hold", "!free"};
-
-DocWord doc_word(const Operation& op) {
-  return static_cast<DocWord>(std::ranges::find(kWords, op.word) - kWords.begin());
-}
-
 constexpr size_t kFewPlaces = 16;  ///< Larger patches preload all patched paths.
 constexpr size_t kOperationScanMax = 64;
-constexpr size_t kPatchScanMax = 4;  ///< Small, because each needs a node read.
 
 Bytes index_key(char kind, std::string_view id, BytesView rest = {}) {
   Bytes out(1, kind);
@@ -102,51 +92,21 @@ Result<void> Document::operations(const StateReader& state, std::string_view id,
   return damaged ? Result<void>(corrupt_state("doc")) : Result<void>();
 }
 
-Result<std::optional<OpId>> Document::replaced(const StateReader& state, std::string_view id,
-                                               const Row& row, const Rank& rank,
-                                               uint64_t until_ms) {
-  const auto is_past = [&](const Rank& one) { return one.id.time >> 16 < until_ms; };
-  // While the last `over` is inside the retention window it may still be undone. The earlier
-  // history and holders would then matter again, so a `put` supersedes nothing yet.
-  const bool ended = is_past(row.over);
-  const auto replaces = [&](const Rank& one, DocWord word) {
-    return ((word == DocWord::put && ended) || word == DocWord::over) && one > rank && is_past(one);
-  };
-  if (replaces(row.last, row.last_word)) return std::optional(row.last.id);
-  std::optional<OpId> found;
-  size_t left = kOperationScanMax;
+Result<void> Document::operations_after(const StateReader& state, std::string_view id,
+                                        const Row& row, const Rank& after, const Visit& visit) {
+  if (row.last <= after) return {};
+  bool damaged = false, more = true;
   const Bytes prefix = index_key('o', id);
-  PTWOP_CHECK(state.scan(Space::index, prefix + rank_bytes(rank) + '\0', after_prefix(prefix),
+  PTWOP_CHECK(state.scan(Space::index, prefix + rank_bytes(after) + '\0', after_prefix(prefix),
                          false, [&](BytesView key, BytesView word) {
-                           const auto one = rank_from(key.substr(prefix.size()));
-                           if (one && word.size() == 1 &&
-                               replaces(*one, static_cast<DocWord>(word[0])))
-                             found = one->id;
-                           return !found && --left > 0;
+                           const auto rank = rank_from(key.substr(prefix.size()));
+                           damaged = !rank || word.size() != 1;
+                           more = !damaged && visit(*rank, static_cast<DocWord>(word[0]));
+                           return more;
                          }));
-  return found;
-}
-
-Result<std::vector<Rank>> Document::later_patches(const StateReader& state, std::string_view id,
-                                                  const Row& row, const Rank& rank,
-                                                  BytesView path) {
-  std::vector<Rank> out;
-  for (const BytesView place : path_prefixes(path)) {
-    PTWOP_TRY(const Rank by, patched_by(state, id, place));
-    if (by == rank) return std::vector<Rank>();
-    if (by > rank) out.push_back(by);
-  }
-  size_t left = kPatchScanMax;
-  const Bytes prefix = index_key('o', id);
-  PTWOP_CHECK(state.scan(Space::index, prefix + rank_bytes(rank) + '\0', after_prefix(prefix),
-                         false, [&](BytesView key, BytesView word) {
-                           const auto one = rank_from(key.substr(prefix.size()));
-                           if (one && word == Bytes(1, static_cast<char>(DocWord::patch)))
-                             out.push_back(*one);
-                           return --left > 0;
-                         }));
-  if (left > 0 && row.last > rank && row.last_word == DocWord::patch) out.push_back(row.last);
-  return out;
+  if (damaged) return corrupt_state("doc");
+  if (more) visit(row.last, row.last_word);
+  return {};
 }
 
 Result<Document> Document::open(State& state, std::string_view id) {
@@ -411,16 +371,50 @@ Result<void> Document::undo(const OpContext& at, const Operation& op, const Node
     row_.last_writer = node.writer;
   }
   PTWOP_CHECK(state_.erase(Space::index, key('o', rank_bytes(gone))));
-  const DocWord word = doc_word(op);
-  bool mattered = row_.holds              ? true
-                  : word == DocWord::del  ? rank == row_.del
-                  : word == DocWord::over ? rank == row_.over
-                                          : rank > row_.over && rank >= row_.root;
-  if (mattered && !row_.holds && word == DocWord::patch && rank < row_.shown) {
-    PTWOP_TRY(mattered, shows(rank, op));
-  }
+  PTWOP_TRY(const bool mattered, matters(at, op, source));
   if (mattered && !PTWOP_MUTANT(undo_forgets_others)) PTWOP_CHECK(mark());
   return state_.put(Space::state, id_, encode(row_));
+}
+
+// Compaction undoes a long history node by node, so a rebuild for each would be quadratic.
+Result<bool> Document::matters(const OpContext& at, const Operation& op,
+                               const NodeSource& source) const {
+  const Rank rank = rank_of(at.id, op.stamp);
+  const DocWord word = doc_word(op);
+  if (word == DocWord::del) return rank == row_.del;
+  const bool in_effect =
+      rank >= (word == DocWord::over ? row_.over : std::max(row_.over, row_.root));
+  if (word == DocWord::patch && in_effect && rank < row_.shown) return shows(rank, op);
+  if (word == DocWord::patch || !row_.holds) return in_effect;
+  if (rank < row_.over) {
+    PTWOP_TRY(const bool ended, has_explicit_over());
+    if (ended) return false;
+  }
+  if (word != DocWord::hold) return true;
+  PTWOP_TRY(const bool renewed, is_renewed(rank, at.writer, source));
+  return !renewed;
+}
+
+Result<bool> Document::has_explicit_over() const {
+  if (row_.over == row_.last) return row_.last_word == DocWord::over;
+  PTWOP_TRY(const auto word, state_.get(Space::index, key('o', rank_bytes(row_.over))));
+  return word == Bytes(1, static_cast<char>(DocWord::over));
+}
+
+Result<bool> Document::is_renewed(const Rank& hold, const list::PublicKey& writer,
+                                  const NodeSource& source) const {
+  std::vector<OpId> holds;
+  size_t left = kOperationScanMax;
+  PTWOP_CHECK(operations_after(state_, id_, row_, hold, [&](const Rank& rank, DocWord word) {
+    if (word == DocWord::hold) holds.push_back(rank.id);
+    return word != DocWord::free && word != DocWord::put && --left > 0;
+  }));
+  for (const OpId& id : holds) {
+    if (id.list == hold.id.list) return true;
+    PTWOP_TRY(const SourceNode node, source.node(id));
+    if (node.writer == writer) return true;
+  }
+  return false;
 }
 
 /// Deletes all stored state of the document, after its only remaining operation was undone.

@@ -42,16 +42,9 @@ class Document {
   using Visit = std::function<bool(const Rank&, DocWord)>;
   static Result<void> operations(const StateReader& state, std::string_view id, const Row& row,
                                  const std::optional<Rank>& before, const Visit& visit);
-
-  /// Returns a `put` or `over` written before `until_ms` that supersedes the operation at `rank`.
-  /// The search is bounded, so it may miss one.
-  static Result<std::optional<OpId>> replaced(const StateReader& state, std::string_view id,
-                                              const Row& row, const Rank& rank, uint64_t until_ms);
-
-  /// Returns candidates that may supersede the patch at `rank`: the higher-ranked winners at `path`
-  /// and its ancestors, then the next few patches in rank order.
-  static Result<std::vector<Rank>> later_patches(const StateReader& state, std::string_view id,
-                                                 const Row& row, const Rank& rank, BytesView path);
+  /// Like operations(), but lists those that rank above `after`, oldest first.
+  static Result<void> operations_after(const StateReader& state, std::string_view id,
+                                       const Row& row, const Rank& after, const Visit& visit);
 
   static Result<Document> open(State& state, std::string_view id);
   Result<void> apply(const OpContext& at, const Operation& op);
@@ -70,6 +63,14 @@ class Document {
   Result<void> apply_over(const Rank& rank);
   Result<void> apply_free(const Rank& rank, const list::PublicKey& holder);
   bool needs_rebuild(const Rank& rank, DocWord word) const;
+  /// True if undoing the operation may change the row or the patched paths.
+  Result<bool> matters(const OpContext& at, const Operation& op, const NodeSource& source) const;
+  /// True if `over` is an `over` operation, and not the release of the last holder.
+  Result<bool> has_explicit_over() const;
+  /// True if the hold's writer holds the document again before any holder is removed. The search
+  /// is bounded, so it may miss that.
+  Result<bool> is_renewed(const Rank& hold, const list::PublicKey& writer,
+                          const NodeSource& source) const;
   Result<void> clear_content();
   Result<void> forget();
   Result<void> mark();

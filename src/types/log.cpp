@@ -46,6 +46,50 @@ Result<void> show_again(State& state, const OpId& id, const NodeSource& source) 
   return state.put(Space::state, entry, entry_bytes(node.writer, add.value));
 }
 
+class LogJudge final : public Judge {
+ public:
+  LogJudge(const StateReader& state, const RetentionWindow& window)
+      : state_(state), window_(window) {}
+
+  Result<Verdict> judge(const OpContext& at, BytesView bytes) override {
+    PTWOP_TRY(const Operation op, log_type().read(bytes));
+    return op.word == kAdd ? judge_add(at.id) : judge_del(at.id, op.entry, bytes);
+  }
+
+ private:
+  using enum Verdict::Fate;
+
+  bool has_aged_out(const OpId& entry) const {
+    return entry.time >> 16 < window_.entries_since_ms && !PTWOP_MUTANT(old_entries_stay);
+  }
+
+  Result<Verdict> judge_add(const OpId& id) const {
+    if (has_aged_out(id)) return Verdict{.fate = dead, .has_dead_value = true};
+    Verdict verdict;
+    const Bytes prefix = del_key(op_id_bytes(id));
+    PTWOP_CHECK(state_.scan(Space::index, prefix, after_prefix(prefix), false,
+                            [&](BytesView key, BytesView) {
+                              const auto oldest = op_id_from(key.substr(prefix.size()));
+                              if (oldest && oldest->time >> 16 < window_.since_ms)
+                                verdict = {.fate = dead, .by = {*oldest}, .has_dead_value = true};
+                              return false;
+                            }));
+    return verdict;
+  }
+
+  // A tombstone has no time of its own, so the entry's time decides when a deletion is dropped.
+  Result<Verdict> judge_del(const OpId& id, const OpId& entry, BytesView op) const {
+    PTWOP_TRY(const auto here, state_.get(Space::index, hidden_key(op_id_bytes(entry))));
+    if (has_aged_out(entry)) return Verdict{.fate = dead, .hides = here.has_value()};
+    if (id.time >> 16 >= window_.since_ms) return Verdict{};
+    if (!here && entry.time >> 16 < window_.horizon_ms) return Verdict{.fate = dead};
+    return Verdict{.fate = restated, .op = Bytes(op)};
+  }
+
+  const StateReader& state_;
+  const RetentionWindow window_;
+};
+
 class Log final : public CrdtType {
  public:
   std::string_view name() const override { return "log"; }
@@ -88,33 +132,16 @@ class Log final : public CrdtType {
     return here ? show_again(state, op.entry, source) : Result<void>();
   }
 
-  // A deletion is there as long as what it hides.
-  Result<std::optional<OpId>> superseded_by(const StateReader& state, const NodeSource&,
-                                            const OpContext& at, BytesView bytes,
-                                            RetentionWindow& kept) const override {
-    const std::optional<OpId> needed;
-    PTWOP_TRY(const Operation op, read(bytes));
-    const bool is_add = op.word == kAdd;
-    const OpId& id = is_add ? at.id : op.entry;
-    if (id.time >> 16 < kept.entries_since_ms && !PTWOP_MUTANT(old_entries_stay))
-      return std::optional(at.id);
-    const Bytes entry = op_id_bytes(id);
-    PTWOP_TRY(const auto visible, state.get(Space::state, entry));
-    if (visible) return needed;
-    if (!is_add) {
-      PTWOP_TRY(const auto hidden, state.get(Space::index, hidden_key(entry)));
-      const bool gone = !hidden && std::max(at.id.time, op.entry.time) >> 16 < kept.since_ms;
-      return gone ? at.id : needed;
-    }
-    std::optional<OpId> gone;
-    const Bytes prefix = del_key(entry);
-    PTWOP_CHECK(state.scan(Space::index, prefix, after_prefix(prefix), false,
-                           [&](BytesView key, BytesView) {
-                             const auto del = op_id_from(key.substr(prefix.size()));
-                             if (del && del->time >> 16 < kept.since_ms) gone = del;
-                             return !gone;
-                           }));
-    return gone;
+  std::unique_ptr<Judge> make_judge(const StateReader& state, const NodeSource&,
+                                    const RetentionWindow& window, const list::At&) const override {
+    return std::make_unique<LogJudge>(state, window);
+  }
+
+  // An entry never changes, so only its presence matters.
+  Result<Fingerprint> fingerprint(const StateReader& state, BytesView row,
+                                  uint64_t) const override {
+    PTWOP_TRY(const auto stored, state.get(Space::state, row));
+    return Fingerprint{stored ? "1" : ""};
   }
 
   std::optional<BytesView> past_prefix() const override { return ""; }

@@ -40,6 +40,16 @@ inline constexpr size_t kStampBytesMax = 13;
 /// Returns the operation's rank. An explicit stamp is ignored unless it exceeds the node's time.
 Rank rank_of(const OpId& id, uint64_t stamp);
 
+/// True for an operation that compaction wrote in place of a deletion or an expired write. It has
+/// the original's stamp and a node time in 1970, so it ranks just below the original.
+inline bool is_tombstone(const Rank& rank) {
+  return rank.id.time < kTombstoneTimeEnd && rank.stamp != rank.id.time;
+}
+/// Returns the time from which an operation is part of past states.
+inline uint64_t written_ms(const Rank& rank) {
+  return (is_tombstone(rank) ? rank.stamp : rank.id.time) >> 16;
+}
+
 /// Returns a 64-bit hash of the operation id; collisions are very unlikely.
 uint64_t mark_of(const OpId& id);
 /// Maps a sum of mark_of() values to a version number from 1 to 2^53 - 1, the range that JSON

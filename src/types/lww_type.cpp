@@ -16,17 +16,14 @@
 #include <functional>
 #include <set>
 
-#include "base/limits.h"
 #include "base/mutant.h"
 #include "types/keys.h"
+#include "types/lww_index.h"
 
 namespace ptwop::types {
 namespace {
 
 constexpr uint8_t kDeleted = 1, kExpires = 2, kStamped = 4;
-constexpr size_t kPlaceBytes = list::ListId::kSize + 8 + 8 + 4;  // list, time, number, index
-constexpr size_t kStampedPlaceBytes = kPlaceBytes + 8 + 8;
-constexpr size_t kInListMax = 256;  ///< Scan limit; beyond it, one operation is kept.
 
 Bytes winner_bytes(const OpContext& at, const Operation& op) {
   const Rank rank = rank_of(at.id, op.stamp);
@@ -44,44 +41,6 @@ Bytes winner_bytes(const OpContext& at, const Operation& op) {
   out += at.writer.view();
   out += op.value;
   return out;
-}
-
-Bytes index_key(std::string_view key, const Rank& rank) {
-  Bytes out = escaped(key);
-  out += rank.id.list.view();
-  if (rank.stamp != rank.id.time) {
-    append_be64(out, rank.stamp);
-    append_be64(out, 0);
-  }
-  append_be64(out, rank.id.time);
-  append_be64(out, rank.id.number);
-  append_be32(out, rank.id.index);
-  return out;
-}
-
-/// Decodes the part of an index key that follows the escaped key (see index_key()).
-std::optional<Rank> rank_at(BytesView place) {
-  const bool stamped = place.size() == kStampedPlaceBytes;
-  if (!stamped && place.size() != kPlaceBytes) return std::nullopt;
-  Rank rank;
-  rank.id.list = list::ListId::from(place);
-  place.remove_prefix(list::ListId::kSize);
-  rank.stamp = read_be64(place);
-  if (stamped) place.remove_prefix(16);
-  rank.id.time = read_be64(place);
-  rank.id.number = read_be64(place.substr(8));
-  rank.id.index = read_be32(place.substr(16));
-  return rank;
-}
-
-/// Returns the highest node number in `of`'s list that `node`, which contains `by`, had seen. If
-/// the node's version vector is full, the node is assumed to have seen all of its own writer's
-/// earlier lists.
-uint64_t seen_upto(const SourceNode& node, const OpId& by, const OpContext& of) {
-  if (const auto named = node.seen.find(of.id.list); named != node.seen.end())
-    return named->second.number;
-  const bool is_own = node.writer == of.writer && by.time > of.id.time;
-  return is_own && node.seen.size() == limits::kSeenMax ? UINT64_MAX : 0;
 }
 
 }  // namespace
@@ -120,30 +79,6 @@ Result<std::optional<LwwType::Known>> LwwType::known(const StateReader& state,
   const auto winner = winner_from(*stored);
   if (!winner) return corrupt_state(name());
   return std::optional(Known{winner->rank(), winner->expires_ms});
-}
-
-/// Returns each list's highest-ranked operation on `key` up to `upto_ms`, excluding the winner.
-Result<std::vector<Rank>> LwwType::last_by_list(const StateReader& state, std::string_view key,
-                                                uint64_t upto_ms) const {
-  std::vector<Rank> found;
-  const Bytes prefix = escaped(key);
-  Bytes until = after_prefix(prefix);
-  for (bool more = true; more;) {
-    more = false;
-    bool damaged = false;
-    PTWOP_CHECK(state.scan(Space::index, prefix, until, true, [&](BytesView place, BytesView) {
-      const auto rank = rank_at(place.substr(prefix.size()));
-      damaged = !rank;
-      if (damaged) return false;
-      if (rank->id.time >> 16 > upto_ms) return true;
-      found.push_back(*rank);
-      more = true;
-      return false;
-    }));
-    if (damaged) return corrupt_state(name());
-    if (more) until = Bytes(prefix).append(found.back().id.list.view());  // previous list
-  }
-  return found;
 }
 
 Result<Bytes> LwwType::winner_of(const NodeSource& source, const OpId& id,
@@ -213,8 +148,7 @@ Result<std::optional<VisibleValue>> LwwType::show(const StateReader&, BytesView,
                                                   uint64_t now_ms) const {
   const auto winner = winner_from(stored);
   if (!winner) return corrupt_state(name());
-  if (winner->deleted || (winner->expires_ms && winner->expires_ms <= now_ms))
-    return std::optional<VisibleValue>();
+  if (winner->gone_at(now_ms)) return std::optional<VisibleValue>();
   return std::optional(VisibleValue{Bytes(winner->value), winner->at.writer,
                                     winner->at.id.time >> 16, winner->expires_ms});
 }
@@ -237,9 +171,11 @@ Result<std::vector<Bytes>> LwwType::siblings(const StateReader& state, const Nod
   const auto winner = winner_from(*stored);
   if (!winner) return corrupt_state(name());
   const Rank first = winner->rank();
+  if (is_tombstone(first)) return std::vector<Bytes>();
   std::vector<Bytes> out{std::move(*stored)};
   PTWOP_TRY(auto rest, last_by_list(state, key));
-  std::erase_if(rest, [&](const Rank& rank) { return rank.id.list == first.id.list; });
+  std::erase_if(
+      rest, [&](const Rank& rank) { return rank.id.list == first.id.list || is_tombstone(rank); });
   if (rest.empty()) return out;
   std::ranges::sort(rest, std::greater());
   std::map<OpId, SourceNode> nodes;
@@ -267,7 +203,7 @@ Result<bool> LwwType::row_as_of(const StateReader& now, const NodeSource& source
   PTWOP_TRY(const auto winner, known(now, key));
   if (!winner || winner->rank.stamp >> 16 <= time_ms) return false;
   PTWOP_TRY(auto rest, last_by_list(now, key, time_ms));
-  if (winner->rank.id.time >> 16 <= time_ms) rest.push_back(winner->rank);
+  if (written_ms(winner->rank) <= time_ms) rest.push_back(winner->rank);
   if (rest.empty()) return true;
   const Rank first = *std::ranges::max_element(rest);
   for (const Rank& rank : rest)  // siblings() reads the losers from the index
@@ -277,146 +213,14 @@ Result<bool> LwwType::row_as_of(const StateReader& now, const NodeSource& source
   return true;
 }
 
-namespace {
-
-/// Returns the first indexed operation on `key` in [from, until), or the last one if `reverse`.
-Result<std::optional<Rank>> find_rank(const StateReader& state, const Bytes& key, const Bytes& from,
-                                      const Bytes& until, bool reverse = false) {
-  std::optional<Rank> found;
-  PTWOP_CHECK(state.scan(Space::index, from, until, reverse, [&](BytesView place, BytesView) {
-    found = rank_at(place.substr(key.size()));
-    return false;
-  }));
-  return found;
-}
-
-/// Decides whether an operation of another list supersedes a list's last operation on a key.
-class SupersedeCheck {
- public:
-  SupersedeCheck(const StateReader& state, const NodeSource& source, const Bytes& key,
-                 const Rank& rank, const OpContext& at, RetentionWindow& kept)
-      : state_(state), source_(source), key_(key), rank_(rank), at_(at), kept_(kept) {}
-
-  /// True if `other` ranks higher, predates the retention window, and its writer had seen all of
-  /// this list's operations on the key. Concurrent writes stay visible as siblings.
-  Result<bool> is(const std::optional<Rank>& other) {
-    if (!other || *other <= rank_ || !kept_.is_past(other->id)) return false;
-    const bool has_end = kept_.end.list == rank_.id.list;
-    uint64_t& seen_from = kept_.seen_from.try_emplace(other->id.list, UINT64_MAX).first->second;
-    if (has_end && other->id.number >= seen_from) return true;
-    PTWOP_TRY(const SourceNode node, source_.node(other->id));
-    const uint64_t number = seen_upto(node, other->id, at_);
-    if (number < rank_.id.number) return false;
-    if (has_end && number >= kept_.end.position.number) {
-      seen_from = other->id.number;
-      return true;
-    }
-    if (!last_) PTWOP_CHECK(find_last());
-    return number >= *last_;
-  }
-
-  /// Returns the last operation on the key in `list` that predates the retention window. Later
-  /// operations of that list have seen at least as much.
-  Result<std::optional<Rank>> last_past_in(const list::ListId& list) const {
-    const Bytes in_list = Bytes(key_).append(list.view());
-    Bytes until = in_list;
-    append_be64(until, kept_.since_ms << 16);  // a stamp is never earlier than the time
-    return find_rank(state_, key_, in_list, until, true);
-  }
-
- private:
-  Result<void> find_last() {
-    const Bytes in_list = Bytes(key_).append(rank_.id.list.view());
-    last_ = rank_.id.number;
-    size_t left = kInListMax;
-    PTWOP_CHECK(state_.scan(Space::index, in_list, after_prefix(in_list), true,
-                            [&](BytesView place, BytesView) {
-                              const auto one = rank_at(place.substr(key_.size()));
-                              if (one) last_ = std::max(*last_, one->id.number);
-                              return --left > 0;
-                            }));
-    if (left == 0) last_ = UINT64_MAX;
-    return {};
-  }
-
-  const StateReader& state_;
-  const NodeSource& source_;
-  const Bytes& key_;
-  const Rank& rank_;
-  const OpContext& at_;
-  RetentionWindow& kept_;
-  std::optional<uint64_t> last_;  ///< Highest node number among this list's operations on the key.
-};
-
-}  // namespace
-
-// An operation can be dropped once a later one in the same list has overwritten it. A list's last
-// operation can be dropped once another list's has superseded it. A winning deletion or expired
-// write can be dropped once it hides no other operation.
-Result<std::optional<OpId>> LwwType::superseded_by(const StateReader& state,
-                                                   const NodeSource& source, const OpContext& at,
-                                                   BytesView bytes, RetentionWindow& kept) const {
-  PTWOP_TRY(const Operation op, read(bytes));
-  const Rank rank = rank_of(at.id, op.stamp);
-  const auto by = kept.replaced.find(op.key);
-  if (by != kept.replaced.end() && by->second.list == at.id.list && rank < rank_of(by->second, 0))
-    return std::optional(by->second);
-  if (kept.is_past(rank.id)) {
-    kept.make_room();
-    kept.replaced.insert_or_assign(Bytes(op.key), at.id);
-  }
-  const std::optional<OpId> needed;
-  // Usually one seek decides it: the next index entry, wrapping around, is from the list that the
-  // writer used next.
-  const Bytes key = escaped(op.key);
-  SupersedeCheck replacing(state, source, key, rank, at, kept);
-  PTWOP_TRY(auto next, find_rank(state, key, index_key(op.key, rank) + '\0', after_prefix(key)));
-  if (next && next->id.list == at.id.list) return kept.is_past(next->id) ? next->id : needed;
-  if (!next) {
-    PTWOP_TRY(next, find_rank(state, key, key, after_prefix(key)));
-  }
-  // The shortcut needs a stamp above all explicit stamps. Otherwise that list could hold a
-  // higher-ranked operation that had seen less.
-  if (next && next->stamp > kept.stamp_max) {
-    PTWOP_TRY(const bool replaced, replacing.is(next));
-    if (replaced) return std::optional(next->id);
-  }
-
-  PTWOP_TRY(const auto stored, state.get(Space::state, op.key));
-  const auto winner = stored ? winner_from(*stored) : std::nullopt;
+Result<Fingerprint> LwwType::fingerprint(const StateReader& state, BytesView key,
+                                         uint64_t now_ms) const {
+  PTWOP_TRY(const auto stored, state.get(Space::state, key));
+  if (!stored) return Fingerprint{};
+  const auto winner = winner_from(*stored);
   if (!winner) return corrupt_state(name());
-  const Rank first = winner->rank();
-  if (rank == first) {  // keep it while its stamp can still outrank new writes
-    if (!kept.is_past(rank.id)) return needed;
-    const bool gone =
-        (!next || PTWOP_MUTANT(deletion_goes_first)) && rank.stamp >> 16 < kept.since_ms &&
-        (winner->deleted || (winner->expires_ms && winner->expires_ms <= kept.since_ms));
-    return gone ? at.id : needed;
-  }
-  const auto found_in = [&](const list::ListId& list) -> Result<std::optional<OpId>> {
-    std::optional<Rank> other = first;
-    if (list != first.id.list || !kept.is_past(first.id)) {
-      PTWOP_TRY(other, replacing.last_past_in(list));
-    }
-    PTWOP_TRY(const bool replaced, replacing.is(other));
-    return replaced ? std::optional(other->id) : std::nullopt;
-  };
-  if (kept.by && *kept.by != at.id.list && kept.is_past(rank.id)) {
-    PTWOP_TRY(const auto gone, found_in(*kept.by));
-    if (gone) return gone;
-  }
-  if (first.id.list == at.id.list) return kept.is_past(first.id) ? first.id : needed;
-  if (!kept.is_past(rank.id)) return needed;
-  PTWOP_TRY(const auto by_first, found_in(first.id.list));
-  if (by_first) return by_first;
-  PTWOP_TRY(const auto others, last_by_list(state, op.key));
-  for (const Rank& other : others) {
-    if (other.id.list == at.id.list || other.id.list == first.id.list) continue;
-    PTWOP_TRY(const auto gone, found_in(other.id.list));
-    if (gone) kept.by = other.id.list;
-    if (gone) return gone;
-  }
-  return needed;
+  if (!winner->gone_at(now_ms)) return Fingerprint{op_id_bytes(winner->at.id)};
+  return Fingerprint{{}, winner->rank().stamp, winner->expires_ms};
 }
 
 // The index is sorted by rank only within each list, so the lists are merged here.
@@ -429,7 +233,7 @@ Result<std::vector<Rank>> LwwType::operations(const StateReader& state, std::str
     return latest.size() >= most && rank < *latest.rbegin();
   };
   const auto take = [&](const Rank& rank) {
-    if (before && rank >= *before) return;
+    if (is_tombstone(rank) || (before && rank >= *before)) return;
     latest.insert(rank);
     if (latest.size() > most) latest.erase(std::prev(latest.end()));
   };

@@ -1,6 +1,6 @@
 // Base class of last-writer-wins key-value types (lww.h). A subclass only declares its operation
 // forms. Each form has a key, and optionally a value and an expiry time; "del" deletes the key.
-// Deletions are stored as tombstones, and an expired write still hides older ones.
+// A deletion stays in the state, and an expired write still hides older ones.
 #pragma once
 #include "types/lww.h"
 #include "types/type.h"
@@ -17,6 +17,8 @@ struct Winner {
   uint64_t stamp = 0;       ///< Explicit stamp; 0: none.
   BytesView value;          ///< DAG-CBOR; empty if the operation has no value.
   Rank rank() const { return rank_of(at.id, stamp); }
+  /// True if this is a deletion, or has expired by `time_ms`.
+  bool gone_at(uint64_t time_ms) const { return deleted || (expires_ms && expires_ms <= time_ms); }
 };
 /// Decodes a row stored by a LwwType. Returns nullopt if it is malformed.
 std::optional<Winner> winner_from(BytesView stored);
@@ -36,18 +38,20 @@ class LwwType : public CrdtType {
   Result<void> upgrade(State& state) const final;
   Result<bool> row_as_of(const StateReader& now, const NodeSource& source, std::string_view key,
                          uint64_t time_ms, State& then) const final;
-  Result<std::optional<OpId>> superseded_by(const StateReader& state, const NodeSource& source,
-                                            const OpContext& at, BytesView op,
-                                            RetentionWindow& kept) const final;
+  std::unique_ptr<Judge> make_judge(const StateReader& state, const NodeSource& source,
+                                    const RetentionWindow& window, const list::At& end) const final;
+  Result<Fingerprint> fingerprint(const StateReader& state, BytesView key,
+                                  uint64_t now_ms) const final;
   std::optional<BytesView> past_prefix() const final { return ""; }
 
   /// Returns the winner, followed by the concurrent writes that lost, each encoded as a stored row.
   /// These are the last operations on `key` of the other lists, except those that the node of
-  /// another such operation, or of the winner, had seen.
+  /// another such operation, or of the winner, had seen. Tombstones are omitted, and hide no
+  /// sibling. If the winner is one, the result is empty.
   Result<std::vector<Bytes>> siblings(const StateReader& state, const NodeSource& source,
                                       std::string_view key) const;
   /// Returns up to `most` operations on `key`, newest first. If `before` is set, only lower-ranked
-  /// operations are returned.
+  /// operations are returned. Tombstones are omitted.
   Result<std::vector<Rank>> operations(const StateReader& state, std::string_view key,
                                        const std::optional<Rank>& before, size_t most) const;
   /// Reads the operation `id` from its node and encodes it as a stored row (see winner_from()).
@@ -59,8 +63,6 @@ class LwwType : public CrdtType {
     uint64_t expires_ms;
   };
   Result<std::optional<Known>> known(const StateReader& state, std::string_view key) const;
-  Result<std::vector<Rank>> last_by_list(const StateReader& state, std::string_view key,
-                                         uint64_t upto_ms = UINT64_MAX) const;
 };
 
 }  // namespace ptwop::types

@@ -179,6 +179,11 @@ std::vector<BytesView> path_prefixes(BytesView path) {
   return way;
 }
 
+Path member_path(Path path, std::string_view name) {
+  append_name(path, name);
+  return path;
+}
+
 Bytes apply_paths(BytesView document, const std::vector<PatchedPlace>& places) {
   ipld::CborWriter out;
   Tree tree = tree_of({}, document, places, 0);

@@ -30,6 +30,8 @@ bool has_short_paths(BytesView patch);
 std::optional<Bytes> patch_between(BytesView from, BytesView to);
 /// Returns the ancestors of `path`, starting at the root, followed by `path` itself.
 std::vector<BytesView> path_prefixes(BytesView path);
+/// Returns the path of the member `name` of the object at `path`.
+Path member_path(Path path, std::string_view name);
 
 struct PatchedPlace {
   Path path;
