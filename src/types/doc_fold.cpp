@@ -64,7 +64,7 @@ Result<void> DocFold::fold(const NodeSource& source, const Rank& rank, DocWord w
     del = last_del = rank;
     return {};
   }
-  change_stamp_ = rank.stamp;
+  if (first_change_.stamp != rank.stamp) first_change_ = rank;
   if (word == DocWord::patch) return fold_patch(source, rank);
   if (word == DocWord::hold) {
     PTWOP_TRY(const SourceNode node, source.node(rank.id));
@@ -81,6 +81,7 @@ Result<void> DocFold::fold(const NodeSource& source, const Rank& rank, DocWord w
 }
 
 Result<void> DocFold::fold_patch(const NodeSource& source, const Rank& rank) {
+  patch_stamp_ = rank.stamp;
   Bytes bytes;
   PTWOP_TRY(const Operation patch, read_into(bytes, source, rank));
   if (patch.upon && *patch.upon < over.stamp) return {};
@@ -102,7 +103,8 @@ Result<void> DocFold::fold_free(const NodeSource& source, const Rank& rank) {
   if (holders.empty()) {
     end_document(rank);
     freed = true;
-    free_tied = change_stamp_ == rank.stamp;
+    replaceable = first_change_.stamp == rank.stamp ? first_change_ : rank;
+    if (patch_stamp_ == rank.stamp) replaceable = {};
     return {};
   }
   removers.insert(rank);

@@ -31,7 +31,9 @@ class DocFold {
   Rank last_del;                ///< The last `del`, whether or not it is in effect.
   uint64_t root_expires_ms = 0;
   bool freed = false;      ///< `over` is the `!free` of the last holder.
-  bool free_tied = false;  ///< That `!free` has the same stamp as the change below it.
+  /// If `freed`, the last operation that an `over` tombstone can replace. It is below the `!free`
+  /// if changes have the same stamp, because the tombstone does not hide those.
+  Rank replaceable;
   bool has_real = false;   ///< The document has an operation that is not a tombstone.
 
   std::map<list::PublicKey, Rank> holders;  ///< Each holder's last `!hold`.
@@ -58,7 +60,8 @@ class DocFold {
 
   std::map<Path, Rank> winners_;  ///< The winning patch of each path.
   Rank cursor_;                   ///< The last operation that was visited.
-  uint64_t change_stamp_ = 0;     ///< Of the last `put`, `!hold` or patch, even a void one.
+  Rank first_change_;  ///< The first `put`, `!hold` or patch among those with the latest stamp.
+  uint64_t patch_stamp_ = 0;  ///< Of the last patch, even a void one.
   /// The earliest time at which a `put` or `over` above `end` has replaced the document.
   uint64_t replaced_ms_ = UINT64_MAX;
   bool complete_ = false;

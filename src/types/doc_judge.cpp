@@ -114,16 +114,19 @@ class DocJudge final : public Judge {
     Verdict verdict{.fate = restated, .op = std::move(tombstone)};
     verdict.has_dead_value = holds_data(subject);
     if (is_tombstone(rank)) return verdict;
-    // The tombstone would rank below other operations with the same stamp, so those go first.
+    // The tombstone would rank below other operations with the same stamp. Those must go first, or
+    // together with this one.
+    const bool revived =
+        subject.word == DocWord::del && (fold.patched_later || fold.holders_change_later);
     bool tied = false;
-    PTWOP_CHECK(Document::operations(state_, subject.op.key, subject.row, rank,
-                                     [&](const Rank& lower, DocWord word) {
-                                       if (lower.stamp != rank.stamp || is_tombstone(lower))
-                                         return false;
-                                       tied = lower.id.list != rank.id.list;
-                                       verdict.hides |= has_value(word);
-                                       return !tied && !verdict.hides;
-                                     }));
+    PTWOP_CHECK(Document::operations(
+        state_, subject.op.key, subject.row, rank, [&](const Rank& lower, DocWord word) {
+          if (lower.stamp != rank.stamp || is_tombstone(lower)) return false;
+          verdict.hides |= has_value(word);
+          tied = lower.id.list != rank.id.list ||
+                 (has_value(word) && (revived || keeps_holders_right(lower, fold)));
+          return !tied;
+        }));
     return tied && !PTWOP_MUTANT(deletion_goes_first) ? needed_unread(subject) : verdict;
   }
 
@@ -133,7 +136,7 @@ class DocJudge final : public Judge {
     if (fold.freed) {
       // A `!free` ends the document only together with the earlier holds and releases. So whichever
       // of them goes first must leave an `over` in its place.
-      if (can_restate(fold.over) && !fold.free_tied)
+      if (can_restate(fold.over) && subject.rank <= fold.replaceable)
         return Verdict{.fate = restated,
                        .op = with_stamp(over, fold.over.stamp),
                        .has_dead_value = holds_data(subject)};
@@ -169,7 +172,7 @@ class DocJudge final : public Judge {
     if (rank == fold.root && expired && !deleted)
       return restate(subject, fold,
                      with_stamp(doc_put_op(subject.op.key, empty_object(), 1), rank.stamp));
-    if (keeps_holders_right(subject, fold) && (deleted || rank != fold.root))
+    if (keeps_holders_right(rank, fold) && (deleted || rank != fold.root))
       return needed_unread(subject);
     if (deleted) return dead_by(subject, fold.del);
     if (expired) {  // without its last patch, an overridden `del` would take effect again
@@ -191,9 +194,9 @@ class DocJudge final : public Judge {
 
   /// True if, without this operation, a removed holder would return or a `!free` would end the
   /// document. The latter is harmless unless it voids a patch or outranks the `del`.
-  static bool keeps_holders_right(const Subject& subject, const DocFold& fold) {
-    if (fold.removers.contains(subject.rank)) return true;
-    const auto bridge = fold.bridges.find(subject.rank);
+  static bool keeps_holders_right(const Rank& rank, const DocFold& fold) {
+    if (fold.removers.contains(rank)) return true;
+    const auto bridge = fold.bridges.find(rank);
     return bridge != fold.bridges.end() &&
            (bridge->second > fold.oldest_upon ||
             (fold.del != Rank{} && bridge->second >= fold.del.stamp));

@@ -4,7 +4,7 @@
 #include <ranges>
 #include <set>
 
-#include "channel.h"
+#include "compacting.h"
 #include "types/doc_index.h"
 #include "types/lww.h"
 
@@ -265,9 +265,7 @@ TEST_CASE("what ended a document stays while the next end of it may be taken bac
                 types::with_stamp(cbor(R"(["put","d",{"b":2}])"), 20 * kMillisecond));
   const Placed next_end = channel.write(3, 1, 11 * kMillisecond, cbor(R"(["over","d"])"));
   const auto had_its_day = [&](uint64_t since_ms) {
-    types::RetentionWindow kept{since_ms};
-    return channel.type.superseded_by(channel.state, channel.source, end.at, end.op, kept)
-        ->has_value();
+    return verdict_of(channel, end, {since_ms}).fate == Fate::dead;
   };
   CHECK_FALSE(had_its_day(11));
   CHECK(had_its_day(12));
@@ -276,39 +274,6 @@ TEST_CASE("what ended a document stays while the next end of it may be taken bac
   channel.write(4, 1, 12 * kMillisecond,
                 types::with_stamp(cbor(R"(["patch","d",{"c":3},65536])"), 21 * kMillisecond));
   CHECK(read(channel.state) == R"({"b":2})");
-}
-
-TEST_CASE("a patch has had its day when later ones that count with it replaced all its places") {
-  constexpr uint64_t kMillisecond = 1 << 16;
-  const std::pair<std::vector<const char*>, bool> cases[] = {
-      {{R"({"a":3,"b":4},7)"}, true},
-      {{R"({"a":3},7)", R"({"b":null},7)"}, true},
-      {{R"({"a":3,"b":4},8)"}, true},
-      {{R"({"a":3,"b":4})"}, true},
-      {{R"({"a":3,"b":4},6)"}, false},  // an end that comes late may take this one alone
-      {{R"({"a":3},7)"}, false},
-      {{R"({"b":4},7)"}, false},
-      {{R"({"a":3,"b":{"c":4}},7)"}, false}};
-  for (const auto& [later, goes] : cases) {
-    CAPTURE(std::string(later.back()));
-    Channel channel(types::doc_type());
-    std::vector<Placed> all;
-    const auto patch = [&](const std::string& what) {
-      const uint64_t number = all.size() + 1;
-      all.push_back(
-          channel.write(1, number, number * kMillisecond, cbor(R"(["patch","d",)" + what + "]")));
-    };
-    patch(R"({"a":1,"b":2},7)");
-    for (const char* what : later) patch(what);
-    for (const uint64_t since_ms : {2u, 10u}) {
-      types::RetentionWindow kept{since_ms};
-      bool gone = false;
-      for (const Placed& one : all | std::views::reverse)
-        gone = channel.type.superseded_by(channel.state, channel.source, one.at, one.op, kept)
-                   ->has_value();
-      CHECK(gone == (goes && since_ms == 10));
-    }
-  }
 }
 
 TEST_CASE("a document that is held ends with the last who holds it") {

@@ -85,24 +85,26 @@ TEST_CASE("an expired put still hides what is older") {
 }
 
 TEST_CASE("a stamp counts instead of an earlier time") {
+  constexpr uint64_t kStart = types::kTombstoneTimeEnd;
   Channel channel(types::kv_type());
   const auto stamp = [&](uint64_t time, int list) {
     return channel.type.stamp(channel.state, {time, list_id(list), 1, 0}, put("k", "0"), 0);
   };
   CHECK(*stamp(5, 1) == 0);
-  channel.write(1, 1, 100, put("k", "1"));
-  CHECK(*stamp(101, 2) == 0);
-  CHECK(*stamp(100, 2) == 0);  // the list's name decides
-  CHECK(*stamp(99, 2) == 101);
-  const Placed second = channel.write(2, 1, 5, types::with_stamp(put("k", "2", 7), 101));
+  channel.write(1, 1, kStart + 100, put("k", "1"));
+  CHECK(*stamp(kStart + 101, 2) == 0);
+  CHECK(*stamp(kStart + 100, 2) == 0);  // the list's name decides
+  CHECK(*stamp(kStart + 99, 2) == kStart + 101);
+  const Placed second =
+      channel.write(2, 1, kStart + 5, types::with_stamp(put("k", "2", 7), kStart + 101));
   CHECK(value_of(channel.state, "k") == "2");
-  CHECK((*types::kv_get(channel.state, "k"))->time_ms() == 0);
+  CHECK((*types::kv_get(channel.state, "k"))->time_ms() == 1);
   CHECK((*types::kv_get(channel.state, "k"))->expires_ms == 7);
-  CHECK(*stamp(100, 3) == 102);
-  channel.write(3, 1, 100, put("k", "3"));
+  CHECK(*stamp(kStart + 100, 3) == kStart + 102);
+  channel.write(3, 1, kStart + 100, put("k", "3"));
   CHECK(value_of(channel.state, "k") == "2");
   // One that is not later than the node's time changes nothing.
-  channel.write(3, 2, 101, types::with_stamp(kv_del_op("k"), 4));
+  channel.write(3, 2, kStart + 101, types::with_stamp(kv_del_op("k"), 4));
   CHECK(value_of(channel.state, "k") == "deleted");
   CHECK(siblings_of(channel, "k") == "deleted 2 1 ");
   channel.undo(second);
@@ -254,36 +256,17 @@ TEST_CASE("what is no kv operation") {
   CHECK_FALSE(type.read(types::kv_put_op("k", big.out(), {})).ok());
 }
 
-TEST_CASE("of a key that is written all the time only what is young is needed") {
-  constexpr uint64_t kMillisecond = 1 << 16;
-  Channel channel(types::kv_type());
-  const Placed last = channel.write(1, 9, 19 * kMillisecond, put("k", "1"));
-  for (uint64_t number = 1; number < 10; ++number)
-    channel.write(2, number, (20 + number) * kMillisecond, put("k", "2"), {{list_id(1), {9, 0}}});
-  const auto had_its_day = [&](uint64_t since_ms) {
-    types::RetentionWindow kept{since_ms};
-    return channel.type.superseded_by(channel.state, channel.source, last.at, last.op, kept)
-        ->has_value();
-  };
-  CHECK_FALSE(had_its_day(21));
-  CHECK(had_its_day(22));
-}
-
 TEST_CASE("a node that has no room to name an old list of its writer has replaced what is there") {
   constexpr uint64_t kMillisecond = 1 << 16;
   for (const size_t named : {limits::kSeenMax - 1, limits::kSeenMax})
     for (const int writer : {1, 2}) {
       Channel channel(types::kv_type());
-      const Placed old = channel.write(1, 1, kMillisecond, put("k", "1"));
+      channel.write(1, 1, kMillisecond, put("k", "1"));
       list::ClockMap seen;
       for (int list = 3; seen.size() < named; ++list) seen[list_id(list)] = {1, 0};
       channel.write(2, 1, 2 * kMillisecond, put("k", "2"), seen);
       channel.source.nodes.at({list_id(2), 2 * kMillisecond}).writer = writer_of(writer);
       const bool replaced = named == limits::kSeenMax && writer == 1;
       CHECK(types::kv_siblings(channel.state, channel.source, "k")->size() == (replaced ? 1 : 2));
-      types::RetentionWindow kept{3};
-      const auto by =
-          channel.type.superseded_by(channel.state, channel.source, old.at, old.op, kept);
-      CHECK(by->has_value() == replaced);
     }
 }

@@ -3,8 +3,9 @@
 #include <random>
 #include <set>
 
-#include "channel.h"
+#include "compacting.h"
 #include "support/operations.h"
+#include "types/document.h"
 #include "types/keys.h"
 #include "types/kv.h"
 #include "types/log.h"
@@ -102,8 +103,10 @@ std::vector<Placed> random_channel(Channel& channel, Random& random, uint64_t ti
   return all;
 }
 
-/// All that clients can see there at any of these times.
-std::string seen_by_clients(const Channel& channel, const std::set<Bytes>& rows, uint64_t from_ms) {
+/// All that clients can see there at any of these times, except the siblings of the rows in
+/// `ended`.
+std::string seen_by_clients(const Channel& channel, const std::set<Bytes>& rows, uint64_t from_ms,
+                            const std::set<Bytes>& ended) {
   std::string out;
   size_t place_number = 0;
   for (const Bytes& row : rows) {
@@ -113,7 +116,7 @@ std::string seen_by_clients(const Channel& channel, const std::set<Bytes>& rows,
       if (const auto place = *channel.type.show(channel.state, row, *stored, now_ms))
         out += std::to_string(place_number) + "=" + shown(place->value) + "@" +
                std::to_string(place->time_ms) + "<" + std::to_string(place->expires_ms) + " ";
-    if (channel.type.name() != "kv") continue;
+    if (channel.type.name() != "kv" || ended.contains(row)) continue;
     const auto siblings = types::kv_siblings(channel.state, channel.source, row);
     REQUIRE(siblings.ok());
     for (const types::KvEntry& one : *siblings)
@@ -190,7 +193,9 @@ TEST_CASE("what has had its day can go: nobody sees a difference, whatever comes
       Random random(seed);
       Channel whole(*type);
       const std::vector<Placed> all = random_channel(whole, random, kMillisecond, seed >= 1000);
-      Channel lean = whole;
+      Compacting lean(*type);
+      lean.source = whole.source;
+      if (!type->make_judge(lean.state, lean.source, {}, {})) break;
       const uint64_t since_ms = 1 + random() % 12;
       const int lists = static_cast<int>(random() % (kLists + 1));  // that are compacted
       const auto is_compacted = [&](const Placed& one) { return one.at.id.list <= list_id(lists); };
@@ -203,48 +208,44 @@ TEST_CASE("what has had its day can go: nobody sees a difference, whatever comes
           continue;
         }
         whole.apply(one);
-        lean.apply(one);
+        lean.add(one);
         if (!is_compacted(one) && one.at.id.time >> 16 >= since_ms && random() % 3 == 0)
           taken_back.push_back(&one);
       }
-      std::map<std::string_view, uint64_t> stamp_max;  // each key as if it were alone
-      for (const Placed& one : all) {
-        const auto op = type->read(one.op);
-        stamp_max[op->key] = std::max(stamp_max[op->key], op->stamp);
+      types::RetentionWindow window{.since_ms = since_ms, .stamp_max = 0};
+      for (const Placed& one : all)
+        window.stamp_max = std::max(window.stamp_max, type->read(one.op)->stamp);
+      if (lists > 1) window.stamp_max = std::max(window.stamp_max, at_ms(since_ms));  // tombstones
+      // A deletion or expiry before the window also ends the writes that were concurrent with it.
+      std::set<Bytes> ended;
+      for (const Bytes& row : rows) {
+        const auto entry = type->name() == "kv" ? *types::kv_get(whole.state, row) : std::nullopt;
+        if (entry && entry->time_ms() < since_ms && !entry->live(since_ms)) ended.insert(row);
       }
-      const std::string before = seen_by_clients(whole, rows, since_ms);
-      for (int list = 1; list <= lists; ++list) {
-        types::RetentionWindow kept{since_ms};
-        if (random() % 2) kept.by = list_id(static_cast<int>(1 + random() % kLists));
-        if (random() % 2)
-          for (const Placed& one : all)  // they are in order
-            if (one.at.id.list == list_id(list))
-              kept.end = {list_id(list), {std::max(one.at.id.number, kept.end.position.number), 0}};
-        std::vector<const Placed*> outlived;
-        for (size_t n = 0; n < all.size(); ++n) {
-          const Placed& one = all[seed % 2 ? n : all.size() - 1 - n];  // the engine: latest first
-          if (one.at.id.list != list_id(list)) continue;
-          kept.stamp_max = stamp_max[type->read(one.op)->key];
-          const auto ok = type->superseded_by(lean.state, lean.source, one.at, one.op, kept);
-          REQUIRE(ok.ok());
-          if (*ok) outlived.push_back(&one);
-        }
-        for (const Placed* one : outlived) {
-          lean.undo(*one);
-          REQUIRE(seen_by_clients(lean, rows, since_ms) == before);
-        }
-        gone += outlived.size();
-      }
+      const std::string before = seen_by_clients(whole, rows, since_ms, ended);
+      for (int list = 1; list <= lists; ++list)
+        lean.compact(list_id(list), window,
+                     [&] { REQUIRE(seen_by_clients(lean, rows, since_ms, ended) == before); });
+      gone += lean.fates[Fate::dead];
+      // A patch that revives a deleted document finds only the content that was not erased.
+      if (type->name() == "doc")
+        std::erase_if(rows, [&](const Bytes& row) {
+          const auto stored = *types::Document::row(lean.state, row);
+          return stored && stored->del != types::Rank{} &&
+                 types::written_ms(stored->del) < since_ms;
+        });
       for (const Placed* one : late) {
         whole.apply(*one);
         lean.apply(*one);
       }
-      REQUIRE(seen_by_clients(lean, rows, since_ms) == seen_by_clients(whole, rows, since_ms));
+      REQUIRE(seen_by_clients(lean, rows, since_ms, ended) ==
+              seen_by_clients(whole, rows, since_ms, ended));
       for (const Placed* one : taken_back) {
         whole.undo(*one);
         lean.undo(*one);
       }
-      REQUIRE(seen_by_clients(lean, rows, since_ms) == seen_by_clients(whole, rows, since_ms));
+      REQUIRE(seen_by_clients(lean, rows, since_ms, ended) ==
+              seen_by_clients(whole, rows, since_ms, ended));
     }
     CHECK((gone > 0) == (type->name() != "count"));  // all that was added counts
   }
