@@ -11,7 +11,6 @@
 namespace ptwop::access {
 namespace {
 
-constexpr size_t kNamesMax = 4096;  // of lists, and of epochs
 constexpr size_t kMacBytes = crypto_aead_xchacha20poly1305_ietf_ABYTES;
 
 constexpr std::array<std::pair<Role, std::string_view>, 5> kRoles = {{{Role::none, "none"},

@@ -35,6 +35,9 @@
 
 namespace ptwop::access {
 
+/// One operation names at most this many lists, positions or epochs.
+inline constexpr size_t kNamesMax = 4096;
+
 enum class Role : uint8_t { none, read, send, write, admin };
 std::string_view role_name(Role role);
 std::optional<Role> role_from(std::string_view name);

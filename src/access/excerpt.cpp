@@ -8,12 +8,16 @@ Repeated make_excerpt(const list::Node& node, const std::vector<Bytes>& ops,
                       std::span<const uint32_t> needed, BytesView epoch_secret, const Identity& me,
                       Entropy& entropy) {
   std::vector<Bytes> kept(std::ranges::max(needed) + size_t{1}, Bytes(kLeftOut));
-  for (const uint32_t index : needed) kept[index] = ops[index];
-  size_t plain_bytes = 0;
+  size_t kept_bytes = 0, plain_bytes = 0;
+  for (const uint32_t index : needed) {
+    kept[index] = ops[index];
+    kept_bytes += ops[index].size();
+  }
   for (const Bytes& op : ops) plain_bytes += op.size();
 
   list::Node out = node;
-  out.excerpt = needed.size();
+  // It must rank below the form that it is made from, so that it applies only once that is erased.
+  out.excerpt = node.excerpt ? std::min<uint64_t>(kept_bytes, node.excerpt - 1) : kept_bytes;
   // Compress only if the original was: only then are the operations known to come from one client.
   out.body = frame_ops(kept, node.body.size() < plain_bytes);
   if (out.epoch) {

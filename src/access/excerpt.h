@@ -23,9 +23,10 @@ inline bool may_carry_excerpts(const list::ListName& list) {
   return !list.control && list.incarnation.view().starts_with(kExcerptList);
 }
 
-/// Builds and signs an excerpt of our own `node`. `ops` are the node's operations, and `needed`
-/// lists the indices to keep (at least one). `epoch_secret` is the secret of the node's epoch; it
-/// is unused if the node is not encrypted.
+/// Builds and signs an excerpt of our own `node`, which may itself be an excerpt of a rank above 1.
+/// `ops` are the node's operations, some perhaps reduced, and `needed` lists the indices to keep
+/// (at least one). `epoch_secret` is the secret of the node's epoch; it is unused if the node is
+/// not encrypted.
 Repeated make_excerpt(const list::Node& node, const std::vector<Bytes>& ops,
                       std::span<const uint32_t> needed, BytesView epoch_secret, const Identity& me,
                       Entropy& entropy);

@@ -13,11 +13,11 @@ constexpr size_t kReadMax = 8 << 20;      ///< Maximum bytes of nodes scanned fo
 constexpr size_t kNodeBytes = 512;        ///< Fixed cost per node, charged against kReadMax.
 constexpr uint64_t kClockSkewMs = 1'000;  ///< Tolerated clock skew between two daemons.
 
-/// An order-independent digest of the dropped lists, without those that `except` names.
+/// An order-independent digest of the dropped lists, without side lists and those in `except`.
 uint64_t digest_of_gone(const DroppedLists& gone, const list::ClockMap& except = {}) {
   uint64_t digest = 0;
   for (const auto& [id, said_ms] : gone)
-    if (!except.contains(id)) digest += read_be64(id.view()) ^ said_ms;
+    if (said_ms && !except.contains(id)) digest += read_be64(id.view()) ^ said_ms;
   return digest;
 }
 

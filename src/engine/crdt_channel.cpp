@@ -5,12 +5,16 @@
 #include "base/limits.h"
 #include "base/log.h"
 #include "base/mutant.h"
+#include "engine/blocks/archive.h"
+#include "engine/compaction/schedule.h"
+#include "engine/lists/side_list.h"
 
 namespace ptwop::engine {
 namespace {
 
 constexpr uint64_t kWaitingTickMs = 250;
 constexpr uint64_t kChannelRetryMs = 250;
+constexpr uint64_t kExcerptWaitMs = 15'000;
 
 }  // namespace
 
@@ -23,6 +27,11 @@ Result<void> CrdtChannel::load() {
   PTWOP_CHECK(core_.lists.load());
   PTWOP_CHECK(core_.again.load());
   PTWOP_CHECK(applier_.load());
+  PTWOP_TRY(const auto marks,
+            core_.world.ports.store.get(Table::meta, meta_key('o', core_.number)));
+  if (marks) {
+    PTWOP_TRY(core_.marks, decode_marks(*marks));
+  }
   for (const auto& [id, state] : core_.lists.all()) {
     stamps_.note_time(state.record.time);
     fork_recovery_.note_cut(id, state);
@@ -32,7 +41,8 @@ Result<void> CrdtChannel::load() {
   PTWOP_TRY(const bool known, stamps_.load());
   if (!known) PTWOP_CHECK(applier_.apply_unread());
   if (!stamps_.upgraded()) PTWOP_CHECK(applier_.upgrade());
-  if (core_.membership) compaction_.look();
+  PTWOP_CHECK(applier_.restore_partly_undone());
+  if (core_.membership) eraser_.look();
   applier_.set_behind(core_.membership && !core_.lists.unapplied().empty());
   show();
   return {};
@@ -52,7 +62,7 @@ void CrdtChannel::apply() {
     apply_all();
     const bool changed = roles_.changed();
     if (changed) {
-      compaction_.look();
+      eraser_.look();
       compactor_.look_again();
     }
     if (changed || core_.world.now_ms() >= retry_at_ms_) {
@@ -72,15 +82,14 @@ void CrdtChannel::apply() {
 
 void CrdtChannel::compact() {
   World& world = core_.world;
-  uint64_t began_ms = world.now_ms();
+  const uint64_t began_ms = world.now_ms();
+  eraser_.advance();
+  fork_recovery_.skip_erased();
+  rescue_.advance();
   compactor_.advance();
-  uint64_t took_ms = world.now_ms() - began_ms;
-  apply_all();
-  began_ms = world.now_ms();
-  compaction_.advance();
-  applier_.finish_drops();
-  took_ms += world.now_ms() - began_ms;
-  world.stats.compaction_ms_max = std::max(world.stats.compaction_ms_max, took_ms);
+  world.stats.compaction_ms_max =
+      std::max(world.stats.compaction_ms_max, world.now_ms() - began_ms);
+  if (!applier_.behind()) apply_all();
 }
 
 void CrdtChannel::apply_all() {
@@ -134,7 +143,8 @@ void CrdtChannel::follow_events() {
       roles_.invalidate();
     replicator.on_held(id, state->record.name.writer == core_.world.me.key(), now);
     ephemerals_.on_grown(state->record.name.writer);
-    compaction_.note_grown(id);
+    eraser_.note_changed(id);
+    if (is_side_list(state->record)) compactor_.look_again();
   }
   for (const list::At& at : events.claims) replicator.on_claim(at, now);
   for (const list::At& at : events.branches) replicator.on_branch(at, now);
@@ -144,7 +154,7 @@ void CrdtChannel::show() {
   core_.lists.end_turn();
   const bool readable = core_.membership && core_.membership->readable();
   core_.view->nodes = core_.lists.count(readable);
-  core_.view->since_ms = compaction_.since_ms();
+  core_.view->since_ms = eraser_.since_ms();
   core_.view->traceless_ms = applier_.traceless_ms();
   core_.view->keep_ms = core_.membership ? core_.membership->kept().keep_ms : 0;
   if (core_.membership) {
@@ -168,6 +178,7 @@ void CrdtChannel::publish() {
                             core_.record.cid, list);
     return root ? std::move(*root) : Bytes{};
   });
+  rescue_.publish();
 }
 
 uint64_t CrdtChannel::due_ms() const {
@@ -181,7 +192,7 @@ uint64_t CrdtChannel::due_ms() const {
       roles_.repair_due_ms() <= now ? now + kWaitingTickMs : roles_.repair_due_ms();
   const uint64_t soon = std::min({waits ? now + kWaitingTickMs : UINT64_MAX, bulk_due_ms,
                                   repair_due_ms, invitations_.due_ms(), ephemerals_.due_ms(),
-                                  compactor_.due_ms(), compaction_.due_ms()});
+                                  compactor_.due_ms(), eraser_.due_ms(), rescue_.due_ms()});
   if (!core_.talk.online()) return soon;
   return std::min(soon, core_.talk.replicator().next_tick_ms());
 }
@@ -217,7 +228,14 @@ Result<void> CrdtChannel::arrange(const std::function<Result<void>(types::State&
 }
 
 Imported CrdtChannel::import_blocks(std::vector<Bytes> blocks) {
+  const auto orphans = std::ranges::stable_partition(
+      blocks, [](const Bytes& block) { return !unwrap_orphan(block); });
+  const std::vector<Bytes> kept(std::make_move_iterator(orphans.begin()),
+                                std::make_move_iterator(orphans.end()));
+  blocks.erase(orphans.begin(), orphans.end());
   Imported out = arrivals_.import_blocks(std::move(blocks), [this] { apply_all(); });
+  if (!kept.empty()) apply_all();
+  for (const Bytes& block : kept) out.refused += !rescue_.on_imported(*unwrap_orphan(block));
   out.behind = applier_.behind();
   return out;
 }
@@ -226,6 +244,19 @@ std::unique_ptr<History> CrdtChannel::make_history() const {
   return std::make_unique<History>(core_.world.ports.store.as_now(), *core_.view,
                                    core_.membership ? core_.membership->epochs() : Epochs{},
                                    first_shown(*core_.view, core_.world.wall_ms()));
+}
+
+// Nodes from a member whose clock is ahead are covered too.
+uint64_t CrdtChannel::purge_time_ms() const {
+  const uint64_t wall_ms = core_.world.wall_ms();
+  return std::clamp(stamps_.time_max() >> 16, wall_ms, wall_ms + limits::kFutureMs) + 1;
+}
+
+// Writers that are online need a moment for their excerpts.
+bool CrdtChannel::is_purged(uint64_t before_ms) const {
+  return compactor_.has_swept(before_ms) &&
+         (core_.world.wall_ms() >= before_ms + kExcerptWaitMs ||
+          std::ranges::count(staying(), "writer_away", &RetainedList::why) == 0);
 }
 
 void CrdtChannel::add_to(EngineStats& stats) const {

@@ -4,8 +4,8 @@
 #include "engine/channel/arrivals.h"
 #include "engine/channel/channel.h"
 #include "engine/channel/ephemerals.h"
-#include "engine/compaction/compaction.h"
 #include "engine/compaction/compactor.h"
+#include "engine/compaction/rescue.h"
 
 namespace ptwop::engine {
 
@@ -64,11 +64,15 @@ class CrdtChannel : public Channel {
   }
   std::unique_ptr<History> make_history() const override;
   std::vector<RetainedList> staying() const override { return compactor_.staying(); }
+  uint64_t purge_time_ms() const override;
+  bool is_purged(uint64_t before_ms) const override;
   void add_to(EngineStats& stats) const override;
 
  protected:
   /// Handles a message that a member addressed to this daemon only.
-  virtual void on_direct(const list::PublicKey& /*from*/, BytesView /*bytes*/) {}
+  virtual void on_direct(const list::PublicKey& from, BytesView bytes) {
+    rescue_.on_message(from, bytes);
+  }
 
  private:
   void apply_all();
@@ -81,9 +85,9 @@ class CrdtChannel : public Channel {
   Writer writer_{core_, roles_, stamps_, applier_};
   ForkRecovery fork_recovery_{core_, stamps_, applier_, writer_};
   Ephemerals ephemerals_{core_, applier_, writer_};
-  Compaction compaction_{core_,   stamps_,        applier_,
-                         writer_, fork_recovery_, [this] { return compactor_.waiting(); }};
-  Compactor compactor_{core_, stamps_, applier_, writer_, compaction_};
+  Eraser eraser_{core_, stamps_, applier_, writer_};
+  Rescue rescue_{core_, stamps_, applier_, writer_, eraser_};
+  Compactor compactor_{core_, stamps_, applier_, writer_, eraser_};
   Invitations invitations_{core_, roles_, writer_};
   Arrivals arrivals_{
       core_,        roles_,

@@ -106,6 +106,7 @@ void Engine::create(std::string name, std::string type, bool is_public, Done<Cha
   }
   if (const access::KeepOp op{kept.history_ms, kept.keep_ms.value_or(0)}; op.forgets())
     channel.govern({access::encode(op)});
+  if (kept.tombstone_ms) channel.govern({access::encode(access::TombstonesOp{*kept.tombstone_ms})});
   world.turn.reply<ChannelRef>(std::move(done), channel.view());
 }
 
@@ -235,9 +236,9 @@ void Engine::leave(const std::string& name, Done<uint64_t> done) {
     for (const Table table : {Table::nodes, Table::state, Table::index, Table::outbox})
       if (!PTWOP_MUTANT(leave_keeps_nodes) || table != Table::nodes)
         world.turn.txn.erase_prefix(table, channel_prefix(its));
-    for (const char kind : {'a', 'k', 'l', 'f', 'm', 'r', 't', 'u'})
+    for (const char kind : {'a', 'k', 'l', 'f', 'm', 'q', 'r', 't', 'u'})
       world.turn.txn.erase_prefix(Table::meta, meta_key(kind, its));
-    for (const char kind : {'c', 'd', 'e', 'g', 's', 'y', 'z'})
+    for (const char kind : {'c', 'd', 'e', 'g', 'o', 's', 'y', 'z'})
       world.turn.txn.erase(Table::meta, meta_key(kind, its));
   }
   world.turn.sync_with_commit();

@@ -106,10 +106,10 @@ struct ListInfo {
 };
 /// A list that is over, and takes room all the same.
 struct RetainedList {
-  std::string list;      ///< the list's id, hex
-  std::string writer;    ///< did:key
-  uint64_t bytes = 0;    ///< On the disk, about.
-  std::string_view why;  ///< As in channel.info.
+  std::string list;    ///< the list's id, hex
+  std::string writer;  ///< did:key
+  uint64_t bytes = 0;  ///< On the disk, about.
+  std::string why;     ///< As in channel.info.
 };
 struct PeerInfo {
   std::string id;

@@ -129,11 +129,52 @@ void Engine::keep(const std::string& name, const Retention& kept, Done<Retention
   access::KeepOp op = (*channel)->membership()->kept();
   if (kept.history_ms) op.history_ms = kept.history_ms;
   op.keep_ms = kept.keep_ms.value_or(op.keep_ms);
+  std::vector<Bytes> ops{access::encode(op)};
+  // Each goes into a node of its own, because a version that does not know one skips its node.
+  if (kept.tombstone_ms) {
+    if (kept.history_ms || kept.keep_ms) e.touch(**channel).govern(ops);
+    ops = {access::encode(access::TombstonesOp{*kept.tombstone_ms})};
+  }
   e.govern(
-      **channel, std::vector{access::encode(op)},
+      **channel, ops,
       [unready = (*channel)->unready(), done = std::move(done)](const Result<std::string>& at) {
         done(at ? Result<RetentionResult>({*at, unready}) : at.error());
       });
+}
+
+void Engine::purge(const std::string& name, uint64_t timeout_ms, Done<PurgeResult> done) {
+  Impl& e = *impl_;
+  const auto found = e.governed(name);
+  if (!found) return e.refuse(done, found.error());
+  Channel& channel = **found;
+  const types::Type* type = channel.view()->type;
+  if (!type || !type->is_crdt() || type->is_sum())
+    return e.refuse(done, fail(Code::wrong_type,
+                               "only kv, doc and log channels can be purged: nothing was written"));
+  if (!channel.membership()->readable())
+    return e.refuse(done, fail(Code::no_read_key,
+                               "the channel's key has not arrived yet: nothing was written, so try "
+                               "again later"));
+  if (e.world.trusted_clock.jump())
+    return e.refuse(done, fail(Code::overloaded,
+                               "this machine's clock has jumped forward, and the new time is not "
+                               "confirmed yet: nothing was written; see ptwopctl doctor"));
+  PurgeResult result{.before_ms = channel.purge_time_ms(), .unready = channel.unready()};
+  const auto wait = [&e, number = channel.view()->number, timeout_ms, result,
+                     done = std::move(done)](const Result<std::string>& at) mutable {
+    const Channel* purged = e.channels.at(number);
+    if (!at) return done(at.error());
+    result.at = *at;
+    if (!purged) return done(result);
+    e.waiters.add(
+        *purged, [ms = result.before_ms](const Channel& now) { return now.is_purged(ms); },
+        timeout_ms,
+        [result, done](const Result<bool>& finished) mutable {
+          result.done = finished.ok();
+          done(result);
+        });
+  };
+  e.govern(channel, std::vector{access::encode(access::PurgeOp{result.before_ms})}, wait);
 }
 
 void Engine::rekey(const std::string& name, Done<std::string> done) {

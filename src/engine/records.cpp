@@ -123,6 +123,44 @@ Result<std::map<list::ListId, ListRecord>> read_lists(const StateStore& store, u
   return lists;
 }
 
+Bytes encode(const RetentionMarks& marks) {
+  ipld::CborWriter w;
+  w.array(7).unsigned_integer(marks.skipped_ms).unsigned_integer(marks.dropped_stamp);
+  w.unsigned_integer(marks.erased_bytes).unsigned_integer(marks.reclaimed_ms);
+  w.unsigned_integer(marks.late_nodes).unsigned_integer(marks.late_seen_ms);
+  return w.bytes(marks.late_writer.view()).take();
+}
+
+Result<RetentionMarks> decode_marks(BytesView bytes) {
+  ipld::CborReader r(bytes);
+  RetentionMarks marks;
+  r.array(7);
+  for (uint64_t* field : {&marks.skipped_ms, &marks.dropped_stamp, &marks.erased_bytes,
+                          &marks.reclaimed_ms, &marks.late_nodes, &marks.late_seen_ms})
+    *field = r.unsigned_integer();
+  marks.late_writer = list::read_octets<list::PublicKey>(r);
+  if (!r.finish("retention record")) return fail(Code::corrupt, "a retention record is damaged");
+  return marks;
+}
+
+Bytes encode(const ScanRecord& record) {
+  ipld::CborWriter w;
+  w.array(5).unsigned_integer(record.number).unsigned_integer(record.swept_ms);
+  w.unsigned_integer(record.next_ms).unsigned_integer(record.interval_ms);
+  return w.text(record.why).take();
+}
+
+Result<ScanRecord> decode_scan(BytesView bytes) {
+  ipld::CborReader r(bytes);
+  ScanRecord record;
+  r.array(5);
+  for (uint64_t* field : {&record.number, &record.swept_ms, &record.next_ms, &record.interval_ms})
+    *field = r.unsigned_integer();
+  record.why = r.text();
+  if (!r.finish("scan record")) return fail(Code::corrupt, "a scan record is damaged");
+  return record;
+}
+
 Bytes encode(const PartitionRecord& record) {
   CborWriter w;
   w.array(3).unsigned_integer(record.number).unsigned_integer(record.state);

@@ -14,9 +14,8 @@
 //                                             → a node's block: the node that the latter two name
 //                                               wrote it again (lists/again.h). Of an excerpt
 //                                               its rank (40) stands before the digest
-//           "d" channel                       → of a node that goes in parts the first operation
-//                                               that still counts, and a bit for each that stays
-//                                               (channel/applier.h)
+//           "d" channel                       → only from older versions: a partly erased node
+//                                               (Applier::restore_partly_undone)
 //           "e" channel                       → what others saw until then (wall, 8 bytes) may have
 //                                               gone without a trace
 //           "g" channel                       → what is decided of one order (consensus/group.cpp)
@@ -24,7 +23,9 @@
 //                                               in `state`; empty: it was deleted
 //           "m" channel list                  → up to where a list that began anew had been
 //                                               compacted (8 bytes)
+//           "o" channel                       → RetentionMarks
 //           "p" channel                       → CIDs of the blocks that may be pinned, newest last
+//           "q" channel list                  → ScanRecord
 //           "r" channel sha256(request)[0:16] → RequestRecord
 //           "s" channel                       → the last stamp that an operation carries (8 bytes),
 //                                               and the state's version (1; channel/stamps.cpp)
@@ -88,7 +89,7 @@ struct ListRecord {
   uint64_t limit = UINT64_MAX;    ///< Up to which number it counts, by the channel's membership.
   std::optional<list::At> grant;  ///< The one that its first node names.
   /// Up to here the store has none of its nodes: what anybody can see of them counts where it was
-  /// written again (compaction/compaction.h).
+  /// written again (compaction/eraser.h).
   list::Position compacted;
 
   /// A fork or the channel's membership ends it before that node.
@@ -104,6 +105,29 @@ Bytes encode(const ListRecord& record);
 Result<ListRecord> decode_list(BytesView bytes);
 /// All lists of a channel.
 Result<std::map<list::ListId, ListRecord>> read_lists(const StateStore& store, uint32_t channel);
+
+/// What this replica remembers of the lists that it has erased (compaction/README.md).
+struct RetentionMarks {
+  uint64_t skipped_ms = 0;     ///< Deletions before this time may never have arrived here.
+  uint64_t dropped_stamp = 0;  ///< The latest deletion that was erased without a tombstone.
+  uint64_t erased_bytes = 0;   ///< Erased since the store was last asked to rewrite its files...
+  uint64_t reclaimed_ms = 0;   ///< ...which was at this time.
+  uint64_t late_nodes = 0, late_seen_ms = 0;  ///< See LateWrites.
+  list::PublicKey late_writer;
+};
+Bytes encode(const RetentionMarks& marks);
+Result<RetentionMarks> decode_marks(BytesView bytes);
+
+/// The outcome of the last scan of a list (compaction/compactor.h).
+struct ScanRecord {
+  uint64_t number = 0;       ///< The last node that was scanned.
+  uint64_t swept_ms = 0;     ///< The cutoff of the last sweep.
+  uint64_t next_ms = 0;      ///< No other scan is due before this time, except for a new cutoff.
+  uint64_t interval_ms = 0;  ///< The wait that led to `next_ms`.
+  std::string why;           ///< Why dead values stayed, as in RetainedList. Empty if none did.
+};
+Bytes encode(const ScanRecord& record);
+Result<ScanRecord> decode_scan(BytesView bytes);
 
 /// Of a partition with an order of its own; of the channel's order where its state was moved.
 struct PartitionRecord {

@@ -16,9 +16,14 @@ void Waiters::add(const Channel& channel, std::vector<list::At> tokens, std::str
                       ask_at, std::move(done), std::move(left)});
 }
 
+void Waiters::add(const Channel& channel, Condition holds, uint64_t timeout_ms, Done<bool> done) {
+  add(channel, {}, {}, timeout_ms, std::move(done), nullptr);
+  waiters_.back().holds = std::move(holds);
+}
+
 Result<bool> Waiters::reached(Waiter& waiter) const {
   const Channel* channel = channels_.at(waiter.channel);
-  Result<bool> all = channel != nullptr;
+  Result<bool> all = channel && (!waiter.holds || waiter.holds(*channel));
   // A token that was reached is not checked again.
   while (all && *all && !waiter.tokens.empty()) {
     const list::At& at = waiter.tokens.back();

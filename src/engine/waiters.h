@@ -19,6 +19,9 @@ class Waiters {
   /// The wait times out early once `left` returns true. `left` may be null.
   void add(const Channel& channel, std::vector<list::At> tokens, std::string peer,
            uint64_t timeout_ms, Done<bool> done, std::function<bool()> left);
+  /// Waits until `holds` returns true, instead of for tokens.
+  using Condition = std::function<bool(const Channel&)>;
+  void add(const Channel& channel, Condition holds, uint64_t timeout_ms, Done<bool> done);
   /// Completes the requests whose tokens are reached or whose timeout has expired. Checks only
   /// requests that are new, are due, or belong to a channel in `changed`.
   void check(const std::set<uint32_t>& changed);
@@ -41,6 +44,7 @@ class Waiters {
     std::function<bool()> left;
     bool fresh = true;               ///< True until the first check.
     uint64_t ask_again_ms = kAskMs;  ///< Backoff before the poll after that.
+    Condition holds = nullptr;
   };
   Result<bool> reached(Waiter& waiter) const;
 

@@ -38,8 +38,8 @@ struct Node {
   Bytes key;        ///< X25519, 32 bytes: its writer does not hold the epoch's key; else empty.
   Bytes body;       ///< See access/body.h. At most kBodyBytesMax.
   Signature signature;
-  /// Not 0: it is an excerpt of the node at its place, with so many of its operations
-  /// (access/excerpt.h).
+  /// Not 0: it is an excerpt of the node at its place (access/excerpt.h). Of several excerpts, the
+  /// one with the largest value here applies.
   uint64_t excerpt = 0;
 
   // Not part of the encoding:
@@ -61,6 +61,11 @@ Bytes encode(const Node& node);
 /// Reads a block strictly: canonical form, kind, version, limits, prev/number and grant/number
 /// agreement. Does not check the signature.
 Result<Node> decode(BytesView block);
+/// About the size of the node's block, without encoding it.
+inline size_t approximate_size(const Node& node) {
+  constexpr size_t kHeaderBytes = 380, kSeenBytes = 30;
+  return node.body.size() + kHeaderBytes + kSeenBytes * node.seen.size();
+}
 /// The same for what is written again, which may be an excerpt: no list has one among its nodes.
 Result<Node> decode_copy(BytesView block);
 

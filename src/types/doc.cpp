@@ -53,6 +53,10 @@ class Doc final : public CrdtType {
     return Document::rebuild(state, source, [this](BytesView op) { return read(op); });
   }
 
+  Result<void> finish_row(State& state, const NodeSource& source, BytesView id) const override {
+    return Document::rebuild(state, id, source, [this](BytesView op) { return read(op); });
+  }
+
   const EphemeralRules* ephemeral_rules() const override { return &doc_ephemeral_rules(); }
   std::string_view place_word() const override { return "id"; }
   Result<std::optional<VisibleValue>> show(const StateReader& state, BytesView id, BytesView stored,

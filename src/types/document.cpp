@@ -443,11 +443,16 @@ Result<void> Document::rebuild(State& state, const NodeSource& source, const Rea
     marked.emplace_back(key.substr(index_key('m', {}).size()));
     return true;
   }));
-  for (const std::string& id : marked) {
-    PTWOP_TRY(Document document, open(state, id));
-    PTWOP_CHECK(document.replay(source, read));
-  }
+  for (const std::string& id : marked) PTWOP_CHECK(rebuild(state, id, source, read));
   return {};
+}
+
+Result<void> Document::rebuild(State& state, std::string_view id, const NodeSource& source,
+                               const Read& read) {
+  PTWOP_TRY(const auto marked, state.get(Space::index, index_key('m', id)));
+  if (!marked) return {};
+  PTWOP_TRY(Document document, open(state, id));
+  return document.replay(source, read);
 }
 
 Result<void> Document::replay(const NodeSource& source, const Read& read) {

@@ -54,6 +54,9 @@ class Document {
   static Result<bool> any_marked(const StateReader& state);
   using Read = std::function<Result<Operation>(BytesView op)>;
   static Result<void> rebuild(State& state, const NodeSource& source, const Read& read);
+  /// Rebuilds one document, if it is marked.
+  static Result<void> rebuild(State& state, std::string_view id, const NodeSource& source,
+                              const Read& read);
 
  private:
   Document(State& state, std::string_view id) : state_(state), id_(id) {}

@@ -15,9 +15,9 @@ inline constexpr uint64_t kTombstoneTimeEnd = 1 << 16;
 
 /// The times by which operations are judged. Each marks the start of something that must stay.
 struct RetentionWindow {
-  uint64_t since_ms = 0;          ///< Reads as of this time or later must not change.
-  uint64_t entries_since_ms = 0;  ///< Older entries of a `log` are no longer shown.
-  uint64_t horizon_ms = 0;        ///< Older deletions need no tombstone.
+  uint64_t since_ms = 0;            ///< Reads as of this time or later must not change.
+  uint64_t entries_since_ms = 0;    ///< Older entries of a `log` are no longer shown.
+  uint64_t horizon_ms = 0;          ///< Older deletions need no tombstone.
   uint64_t stamp_max = UINT64_MAX;  ///< No operation has a later explicit stamp (lww.h).
 };
 
@@ -32,7 +32,7 @@ struct Verdict {
   };
   Fate fate = Fate::needed;
   Bytes op = {};
-  std::vector<OpId> by = {};  ///< The writes that a replica must have before it acts on this.
+  std::vector<OpId> by = {};    ///< The writes that a replica must have before it acts on this.
   bool has_dead_value = false;  ///< The operation holds user data that no read can return.
   /// The operation is a deletion that may go only together with the older operations of its list.
   bool hides = false;

@@ -159,6 +159,8 @@ class CrdtType : public Type {
   virtual Result<bool> unfinished(const StateReader&) const { return false; }
   /// …which this does.
   virtual Result<void> finish(State&, const NodeSource&) const { return {}; }
+  /// The same for one row of Space::state, without a search.
+  virtual Result<void> finish_row(State&, const NodeSource&, BytesView /*row*/) const { return {}; }
 
   /// The row of Space::state that an operation is about, and what clients call that place.
   virtual Bytes row_of(const OpId& /*id*/, const Operation& op) const { return Bytes(op.key); }

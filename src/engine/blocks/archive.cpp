@@ -4,7 +4,9 @@
 
 #include <algorithm>
 
+#include "engine/lists/again.h"
 #include "engine/records.h"
+#include "ipld/dag_cbor.h"
 
 namespace ptwop::engine {
 namespace {
@@ -31,6 +33,7 @@ class Archive {
       for (const auto& [id, list] : lists)
         if (list.name.control == control && (control || !of_.only || *of_.only == id))
           PTWOP_CHECK(read_list(id, list));
+    PTWOP_CHECK(read_orphans());
     return done_;
   }
 
@@ -65,6 +68,18 @@ class Archive {
     return take_(*other);
   }
 
+  Result<void> read_orphans() {
+    PTWOP_TRY(const auto keys, Again::orphan_keys(store_, channel_.number));
+    const Bytes prefix = meta_key('a', channel_.number, of_.only ? of_.only->view() : BytesView());
+    for (const Bytes& key : keys) {
+      PTWOP_TRY(const auto block, store_.get(Table::meta, key));
+      if (!block || !key.starts_with(prefix)) continue;
+      ++done_.nodes;
+      PTWOP_CHECK(take_(wrap_orphan(*block)));
+    }
+    return {};
+  }
+
   const StateStore& store_;
   const ChannelView& channel_;
   const ArchiveOf& of_;
@@ -73,6 +88,18 @@ class Archive {
 };
 
 }  // namespace
+
+Bytes wrap_orphan(BytesView block) {
+  return ipld::CborWriter().array(2).text("kept").bytes(block).take();
+}
+
+std::optional<BytesView> unwrap_orphan(BytesView wrapped) {
+  ipld::CborReader in(wrapped);
+  in.array(2);
+  if (in.text() != "kept") return std::nullopt;
+  const BytesView block = in.bytes();
+  return in.ok() && in.at_end() ? std::optional(block) : std::nullopt;
+}
 
 Result<ArchiveDone> read_archive(const StateStore& store, const ChannelView& channel,
                                  const ArchiveOf& of,

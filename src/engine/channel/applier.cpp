@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/mutant.h"
 #include "engine/channel/source.h"
+#include "engine/lists/side_list.h"
 #include "types/keys.h"
 #include "types/lww.h"
 
@@ -88,34 +89,34 @@ bool Applier::dependencies_met(const list::Node& node) {
 bool Applier::apply_node(const list::Node& node, ListState& state) {
   const auto ops = open_ops(node);
   if (!ops) return false;
-  if (access::is_again(*ops) || again_.any(node.id))
-    return apply_contested(node, state, *ops) && !turn_.broken;
-  apply_ops(node, *ops);
-  lists_.set_applied(state, node.id, node.position());
+  if (access::is_again(*ops)) return apply_contested(node, state, *ops) && !turn_.broken;
+  const auto apply = [&] {
+    if (again_.any(node.id)) return void(apply_contested(node, state, *ops));
+    apply_ops(node, *ops);
+    lists_.set_applied(state, node.id, node.position());
+  };
+  if (is_side_list(node.list, node.time)) {
+    if (const auto ok = apply_observed(node, *ops, apply); !ok) core_.break_turn(ok.error());
+  } else {
+    if (!node.list.control && node.time < core_.marks.dropped_stamp) note_late(node);
+    apply();
+  }
   return !turn_.broken;
 }
 
 std::optional<std::vector<Bytes>> Applier::open_ops(const list::Node& node) const {
-  Opened all;
-  open(node, all, SIZE_MAX);
-  return std::move(all.ops);
-}
-
-bool Applier::open(const list::Node& node, Opened& opened, size_t most) const {
-  if (opened.node != node.cid) opened = {node.cid, decrypt(node)};
-  auto& ops = opened.ops;
-  if (!ops || node.list.control || access::is_again(*ops)) return true;
+  auto ops = decrypt(node);
+  if (!ops || node.list.control || access::is_again(*ops)) return ops;
   const types::CrdtType& type = *core_.type();
-  for (; opened.checked < ops->size(); ++opened.checked) {
-    if (most-- == 0) return false;
-    const Bytes& op = (*ops)[opened.checked];
-    if (is_sound(type, op, node.list.incarnation) ||
-        type.unknown(op) == types::CrdtType::Unknown::passed_over || PTWOP_MUTANT(trust_operations))
-      continue;
+  const auto is_valid = [&](const Bytes& op) {
+    return is_sound(type, op, node.list.incarnation) ||
+           type.unknown(op) == types::CrdtType::Unknown::passed_over;
+  };
+  if (!std::ranges::all_of(*ops, is_valid) && !PTWOP_MUTANT(trust_operations)) {
     world_.refuse("void");
     ops->clear();
   }
-  return true;
+  return ops;
 }
 
 // Decrypts and unframes a node. Makes every check except the validation of single operations.
@@ -154,6 +155,7 @@ void Applier::apply_ops(const list::Node& node, const std::vector<Bytes>& ops) {
   if (node.list.control) return roles_.apply(node);
   const types::CrdtType& type = *core_.type();
   ChannelState state = this->state();
+  unfinished_ |= !quiet_;
   stamps_.note(ops);
   core_.note_added(ops);
   for (int times = PTWOP_MUTANT(apply_twice) ? 2 : 1; times > 0; --times)
@@ -162,116 +164,84 @@ void Applier::apply_ops(const list::Node& node, const std::vector<Bytes>& ops) {
       const types::OpContext at{{node.time, node.id, node.number, index}, node.list.writer};
       if (const auto ok = type.apply(state, at, ops[index]); !ok)
         return core_.break_turn(ok.error());
-      core_.note_change(type, at.id, ops[index]);
+      if (!quiet_) core_.note_change(type, at.id, ops[index]);
     }
 }
 
-Result<bool> Applier::add_up(const list::Node& node, Opened& opened, types::State& sums) const {
-  const types::CrdtType& type = *core_.type();
-  open(node, opened, SIZE_MAX);
-  const auto& ops = opened.ops;
-  if (!ops || access::is_again(*ops)) return false;
-  for (uint32_t i = 0; i < ops->size(); ++i) {
-    if (type.unknown((*ops)[i]) != types::CrdtType::Unknown::no) return false;
-    const types::OpContext at{{node.time, node.id, node.number, i}, node.list.writer};
-    PTWOP_CHECK(type.apply(sums, at, (*ops)[i]));
-  }
-  return true;
-}
-
-bool Applier::has(const Indices& indices, size_t index) {
-  return index / 8 < indices.size() && (static_cast<uint8_t>(indices[index / 8]) >> index % 8 & 1);
-}
-
-bool Applier::undo_ops(const list::Node& node, const std::vector<Bytes>& ops, size_t& left,
-                       const Indices& stay) {
-  if (access::is_again(ops) || PTWOP_MUTANT(no_undo)) return true;
-  const auto is_going = [&] { return partial_undo_ && Place(partial_undo_->next) == Place(node); };
-  if (is_going() && partial_undo_->stay != stay && !PTWOP_MUTANT(going_ignores_excerpt))
-    reapply_undone(node, ops);
+void Applier::undo_ops(const list::Node& node, const std::vector<Bytes>& ops) {
+  if (ops.empty() || access::is_again(ops) || PTWOP_MUTANT(no_undo)) return;
   const types::CrdtType& type = *core_.type();
   ChannelState state = this->state();
   const auto source = make_source(nullptr);
-  types::OpContext at{{node.time, node.id, node.number, 0}, node.list.writer};
-  const bool resumes = is_going();
-  if (resumes) at.id.index = partial_undo_->next.index;
+  unfinished_ |= !quiet_;
   undoing_ = &node;
-  for (; at.id.index < ops.size() && left > 0 && !turn_.broken; ++at.id.index) {
-    const Bytes& op = ops[at.id.index];
-    if (has(stay, at.id.index) || type.unknown(op) != types::CrdtType::Unknown::no) continue;
-    --left;
-    const auto ok = dropping_ ? undo_dropped(at, op, *source) : type.undo(state, at, op, *source);
-    if (!ok) core_.break_turn(ok.error());
-    if (dropping_) continue;
+  for (uint32_t index = 0; index < ops.size() && !turn_.broken; ++index) {
+    const Bytes& op = ops[index];
+    if (type.unknown(op) != types::CrdtType::Unknown::no) continue;
+    const types::OpContext at{{node.time, node.id, node.number, index}, node.list.writer};
+    if (const auto ok = type.undo(state, at, op, *source); !ok) core_.break_turn(ok.error());
+    if (quiet_) continue;
     core_.note_change(type, at.id, op);
     if (const uint64_t expired_ms = type.expires_ms(op); expired_ms <= world_.wall_ms())
       note_traceless(expired_ms);
   }
   undoing_ = nullptr;
-  if (turn_.broken) return false;
-  const bool done = at.id.index == ops.size();
-  // Only one partial undo is tracked, so cancel that of any other node.
-  if (!done && !resumes) this->stay();
-  if (!done || resumes)
-    set_partial_undo(done ? std::nullopt : std::optional(PartialUndo{at.id, stay}));
-  return done;
 }
 
-bool Applier::replace(const list::Node& node, const std::vector<Bytes>& ops,
-                      const std::optional<list::Node>& other, size_t& left) {
+void Applier::replace(const list::Node& node, std::vector<Bytes> ops,
+                      const std::optional<list::Node>& other) {
   auto others = other ? open_ops(*other) : std::nullopt;
-  if (!others || access::is_again(*others)) return undo_ops(node, ops, left);
-  Indices stay(others->size() / 8 + 1, '\0');
+  if (!others || access::is_again(*others)) return undo_ops(node, ops);
+  if (access::is_again(ops)) ops.clear();
   for (size_t index = 0; index < std::min(ops.size(), others->size()); ++index)
-    if (ops[index] == (*others)[index] && !access::is_again(ops)) {
-      stay[index / 8] = static_cast<char>(stay[index / 8] | 1 << index % 8);
+    if (ops[index] == (*others)[index]) {
       (*others)[index] = access::kLeftOut;
+      if (!PTWOP_MUTANT(excerpt_never_counts)) ops[index] = access::kLeftOut;
     }
-  if (PTWOP_MUTANT(excerpt_never_counts)) stay.clear();
-  if (!undo_ops(node, ops, left, stay)) return false;
+  undo_ops(node, ops);
   if (std::ranges::count(*others, access::kLeftOut) < std::ssize(*others))
     apply_ops(*other, *others);
-  return true;
-}
-
-void Applier::set_partial_undo(std::optional<PartialUndo> going) {
-  partial_undo_ = std::move(going);
-  const Bytes key = meta_key('d', core_.number);
-  if (partial_undo_)
-    turn_.txn.put(Table::meta, key, types::op_id_bytes(partial_undo_->next) + partial_undo_->stay);
-  else
-    turn_.txn.erase(Table::meta, key);
 }
 
 Result<void> Applier::load() {
-  PTWOP_TRY(const auto row, world_.ports.store.get(Table::meta, meta_key('d', core_.number)));
-  if (const auto next = row ? types::op_id_from(row->substr(0, types::kOpIdBytes)) : std::nullopt)
-    partial_undo_ = {*next, row->substr(types::kOpIdBytes)};
   PTWOP_TRY(const auto until, world_.ports.store.get(Table::meta, meta_key('e', core_.number)));
   if (until && until->size() == 8) traceless_ms_ = read_be64(*until);
   return {};
 }
 
-void Applier::stay() {
-  if (!partial_undo_) return;
-  const auto node = core_.counted(Place(partial_undo_->next));
-  if (!node) return core_.break_turn(node.error());
-  if (auto ops = *node ? open_ops(**node) : std::nullopt) return reapply_undone(**node, *ops);
-  set_partial_undo({});
+// The row names the first operation that was not undone. A bitmap of those that stayed follows.
+Result<void> Applier::restore_partly_undone() {
+  const Bytes key = meta_key('d', core_.number);
+  PTWOP_TRY(const auto row, world_.ports.store.get(Table::meta, key));
+  const auto next = row ? types::op_id_from(row->substr(0, types::kOpIdBytes)) : std::nullopt;
+  if (!next || !membership_) return {};
+  turn_.txn.erase(Table::meta, key);
+  PTWOP_TRY(const auto node, core_.counted(Place(*next)));
+  auto ops = node ? open_ops(*node) : std::nullopt;
+  if (!ops) return {};
+  const BytesView stayed = BytesView(*row).substr(types::kOpIdBytes);
+  ops->resize(std::min<size_t>(ops->size(), next->index));
+  for (size_t index = 0; index < std::min(ops->size(), 8 * stayed.size()); ++index)
+    if (static_cast<uint8_t>(stayed[index / 8]) >> index % 8 & 1) (*ops)[index] = access::kLeftOut;
+  apply_ops(*node, *ops);
+  finish();
+  if (turn_.broken) return *std::exchange(turn_.broken, {});
+  return {};
 }
 
-void Applier::reapply_undone(const list::Node& node, std::vector<Bytes> ops) {
-  ops.resize(std::min<size_t>(ops.size(), partial_undo_->next.index));
-  for (size_t index = 0; index < ops.size(); ++index)
-    if (has(partial_undo_->stay, index) && !PTWOP_MUTANT(excerpt_applied_twice))
-      ops[index] = access::kLeftOut;
-  set_partial_undo({});
-  apply_ops(node, ops);
+// Every overwritten, deleted or expiring value has an index row.
+bool Applier::may_have_dead_data() const {
+  bool any = membership_->kept().keep_ms > 0;
+  const auto scanned = state().scan(types::Space::index, {}, {}, false, [&](BytesView, BytesView) {
+    any = true;
+    return false;
+  });
+  return any || !scanned;
 }
 
 void Applier::finish() {
   const types::CrdtType* type = core_.type();
-  if (!type || turn_.broken) return;
+  if (!type || turn_.broken || !std::exchange(unfinished_, false)) return;
   ChannelState state = this->state();
   const auto unfinished = type->unfinished(state);
   if (!unfinished) return core_.break_turn(unfinished.error());

@@ -31,6 +31,7 @@ class Applier : ChannelPart {
   bool behind() const { return behind_; }
   void set_behind(bool behind) { behind_ = behind; }
   void end_turn() { applied_bytes_ = applied_ops_ = core_.added_ops = core_.added_bytes = 0; }
+  Result<void> load();
   /// Call after a run of applies and undos. See CrdtType::finish.
   void finish();
   /// Maintains a Bloom filter of keys while a bulk fetch fills an initially empty state. The filter
@@ -41,26 +42,19 @@ class Applier : ChannelPart {
   /// Returns the node's operations, or an empty vector if the node is void (invalid, so without
   /// effect). Returns nullopt if its key is missing or this version cannot interpret it.
   std::optional<std::vector<Bytes>> open_ops(const list::Node& node) const;
-  /// Progress of `open`, the incremental form of `open_ops`.
-  struct Opened {
-    ipld::Cid node{};
-    std::optional<std::vector<Bytes>> ops{};
-    size_t checked = 0;
-  };
-  /// Decrypts `node` into `opened` and validates up to `most` operations. Returns false if more
-  /// remain; call it again to continue.
-  bool open(const list::Node& node, Opened& opened, size_t most = kOpenedOps) const;
-  /// Adds the node's increments to `sums`, for a type whose rows are sums. Returns false if the
-  /// node contains anything other than increments, or if its key is missing.
-  Result<bool> add_up(const list::Node& node, Opened& opened, types::State& sums) const;
   /// The channel's state, including this turn's uncommitted changes.
   ChannelState state() const { return {turn_.txn, core_.number, keys_.get()}; }
+  /// False if nothing in the channel is overwritten, deleted or due to expire.
+  bool may_have_dead_data() const;
   /// Returns a reader of accepted nodes, decrypted. It reads from `store`, or from the current turn
   /// if `store` is null.
   std::unique_ptr<types::NodeSource> make_source(std::shared_ptr<const StoreReader> store) const;
   /// One-time migration. Applies operations with explicit timestamps (stamps.h), which an older
   /// version treated as invalid and skipped.
   Result<void> apply_unread();
+  /// One-time migration. Older versions erased a node over several turns. If one stopped halfway,
+  /// this applies the node in full again.
+  Result<void> restore_partly_undone();
   /// One-time migration. Builds the state that older versions did not store, and applies the
   /// excerpts that they skipped.
   Result<void> upgrade();
@@ -72,21 +66,23 @@ class Applier : ChannelPart {
   Result<std::vector<access::Repeated>> repeated(const list::Node& node,
                                                  const std::vector<Bytes>& ops) const;
   bool apply_again(const list::Node& node, const std::vector<Bytes>& ops);
-  /// Undoes an applied node, unless an identical copy was re-appended, then calls `drop` to delete
-  /// it from its list. Spends at most `left` operations. Returns false if it must be called again
-  /// in the next turn.
-  bool forget(const list::Node& node, Opened& opened, size_t& left,
-              const std::function<void()>& drop);
-  /// Like `forget`, for the orphans of a dropped list: nodes that are still in effect although no
-  /// valid node re-appends them.
-  bool forget_orphans(const list::ListId& list, size_t& left);
-  /// Keeps the effect of `node` after its list is dropped, by storing it as an orphan.
-  Result<void> keep(const list::Node& node);
-  /// True while a node is partly undone.
-  bool is_going() const { return partial_undo_.has_value(); }
-  /// Cancels a partial undo by reapplying the operations that were undone.
-  void stay();
-  Result<void> load();
+  /// A plain node, or one node in a carrier.
+  struct Part {
+    list::Node node;
+    std::vector<Bytes> ops;
+  };
+  /// Returns the parts of a node whose operations are `ops`. Fails with `no_read_key` if one of
+  /// them cannot be read.
+  Result<std::vector<Part>> parts_of(const list::Node& node, const std::vector<Bytes>& ops) const;
+
+  // Steps for compaction/node_check.h. They tell followers nothing, and the caller must finish the
+  // affected rows (CrdtType::finish_row).
+  /// Runs `change`, which may alter which node applies at the position of `node`, and updates the
+  /// state to match.
+  void recount_quietly(const list::Node& node, const std::function<void()>& change);
+  /// Replaces an applied plain node with its copy, if any, and calls `erase` to delete it.
+  void undo_quietly(const list::Node& node, const std::vector<Bytes>& ops,
+                    const std::function<void()>& erase);
 
   // Changes that the change feed cannot read from the lists, defined in applier_feed.cpp.
   /// Wall-clock time up to which changes may have been dropped with their list, leaving no record
@@ -95,8 +91,8 @@ class Applier : ChannelPart {
   void note_traceless(uint64_t until_ms);
   /// Resets every follower.
   void reset_followers() { note_traceless(world_.wall_ms() + 1); }
-  /// Call after a run of `forget` and `forget_orphans`, in place of `finish`.
-  void finish_drops();
+  /// Reports a write that is older than a deletion which was dropped without a tombstone.
+  void note_late(const list::Node& node);
 
   /// Stops waiting for a list if the awaited node has been applied or was cut off by a fork.
   void forget_awaited(const list::ListId& id, const ListRecord& record);
@@ -109,48 +105,27 @@ class Applier : ChannelPart {
     uint64_t since_ms = 0;  ///< Monotonic time.
     uint64_t number = 0;
   };
-  /// Operations that `open` validates per turn.
-  static constexpr size_t kOpenedOps = 4'096;
   std::optional<std::vector<Bytes>> decrypt(const list::Node& node) const;
   bool apply_next(const list::ListId& id, ListState& state);
   bool apply_node(const list::Node& node, ListState& state);
   bool dependencies_met(const list::Node& node);
-  /// A bitmap over the operations of one node.
-  using Indices = Bytes;
-  /// Progress of undoing a node over several turns. `next` is the first operation not yet undone,
-  /// and `stay` marks the operations to keep.
-  struct PartialUndo {
-    types::OpId next;
-    Indices stay;
-  };
-  /// Undoes the node's operations in order, except those in `stay`. Spends at most `left`
-  /// operations, and returns false if more remain.
-  bool undo_ops(const list::Node& node, const std::vector<Bytes>& ops, size_t& left,
-                const Indices& stay = {});
+  /// Undoes the node's operations in order.
+  void undo_ops(const list::Node& node, const std::vector<Bytes>& ops);
   /// Replaces the effect of `node` with that of `other`, if given. Operations common to both are
-  /// left untouched. Returns false if `left` ran out, in which case `other` is not applied yet.
-  bool replace(const list::Node& node, const std::vector<Bytes>& ops,
-               const std::optional<list::Node>& other, size_t& left);
-  void set_partial_undo(std::optional<PartialUndo> going);
-  /// Reapplies the undone operations of the partly undone node.
-  void reapply_undone(const list::Node& node, std::vector<Bytes> ops);
-  static bool has(const Indices& indices, size_t index);
+  /// left untouched.
+  void replace(const list::Node& node, std::vector<Bytes> ops,
+               const std::optional<list::Node>& other);
   Result<void> apply_unread_excerpts();
-  template <class Change>
-  bool recount(const list::Node& node, size_t& left, Change change);
-  template <class Change>
-  void recount(const list::Node& node, Change change) {
-    size_t all = SIZE_MAX;
-    recount(node, all, change);
-  }
+  /// Runs `change`, which may alter which node applies at the position of `node`, and updates the
+  /// state to match. Returns true if a different data node applies afterwards.
+  bool recount(const list::Node& node, const std::function<void()>& change);
   /// True if the node's effect is already included in the sum of its compacted list.
   bool is_summed(const list::Node& node) const;
   bool apply_contested(const list::Node& node, ListState& state, const std::vector<Bytes>& ops);
-  bool undo_again(const list::Node& node, const std::vector<Bytes>& ops, size_t& left,
-                  bool for_good);
-  /// Undoes an operation of a node that is being dropped. Notes any change that clients can see.
-  Result<void> undo_dropped(const types::OpContext& at, BytesView op,
-                            const types::NodeSource& source);
+  void undo_again(const list::Node& node, const std::vector<Bytes>& ops);
+  /// Runs `apply`, and resets the followers if it changes a value that `ops` touch.
+  Result<void> apply_observed(const list::Node& node, const std::vector<Bytes>& ops,
+                              const std::function<void()>& apply);
   /// Resets the followers if another branch was re-appended at the position of `node`, which is
   /// about to be dropped. The feed would then mistake that copy for a repetition.
   void note_other_branch(const list::Node& node);
@@ -165,10 +140,9 @@ class Applier : ChannelPart {
   uint64_t traceless_ms_ = 0;
   size_t applied_bytes_ = 0, applied_ops_ = 0;  ///< Applied in the current turn.
   bool behind_ = false;
-  bool dropping_ = false;  ///< Inside `forget` or `forget_orphans`.
-  bool dropped_ = false;   ///< `finish_drops` may have work to do.
+  bool quiet_ = false;       ///< Followers are not told of the current change.
+  bool unfinished_ = false;  ///< `finish` may have work to do.
   const list::Node* undoing_ = nullptr;
-  std::optional<PartialUndo> partial_undo_;
 };
 
 }  // namespace ptwop::engine

@@ -7,6 +7,7 @@
 #include "access/excerpt.h"
 #include "base/limits.h"
 #include "base/mutant.h"
+#include "engine/lists/side_list.h"
 
 namespace ptwop::engine {
 
@@ -80,7 +81,7 @@ bool Channel::differs(const list::ClockMap& since) const {
     const auto then = since.find(item.first);
     const uint64_t before = then == since.end() ? 0 : then->second.number;
     const ListRecord& record = item.second.record;
-    if (core_.gone->contains(item.first)) return false;
+    if (core_.gone->contains(item.first) || is_side_list(record)) return false;
     // A position in `since` that has not arrived here yet is not a change.
     return before != record.applied.number &&
            before <= std::max(record.held.number, record.applied.number);
@@ -89,7 +90,11 @@ bool Channel::differs(const list::ClockMap& since) const {
 
 WatchView Channel::follow() const {
   WatchView out{{}, core_.gone, make_history()};
-  for (const list::At& at : clock()) out.clock[at.list] = at.position;
+  for (const list::At& at : clock()) {
+    const auto list = core_.lists.all().find(at.list);
+    if (list == core_.lists.all().end() || !is_side_list(list->second.record))
+      out.clock[at.list] = at.position;
+  }
   return out;
 }
 
@@ -206,9 +211,11 @@ ChannelInfo Channel::info() const {
   if (core_.membership) {
     const access::KeepOp kept = core_.membership->kept();
     out.kept = {kept.history_ms, kept.keep_ms ? std::optional(kept.keep_ms) : std::nullopt};
+    if (kept.forgets() && !core_.is_sum()) out.kept.tombstone_ms = core_.membership->tombstone_ms();
     if (kept.forgets()) out.older = unready().older;
     out.not_for_older = has_new_forms();
   }
+  out.late = {core_.marks.late_nodes, core_.marks.late_writer, core_.marks.late_seen_ms};
   out.missing = core_.talk.replicator().missing();
   out.only_here = only_here();
   out.listening = core_.reach.topics.listens(core_.record.cid);

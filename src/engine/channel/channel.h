@@ -125,6 +125,10 @@ class Channel {
   bool has_new_forms() const;
   /// With retention enabled, returns the lists that are due for removal but cannot be removed yet.
   virtual std::vector<RetainedList> staying() const { return {}; }
+  /// Returns the time for a purge that covers every write on this replica.
+  virtual uint64_t purge_time_ms() const = 0;
+  /// True once this replica has done all that it can for the purge at `before_ms`.
+  virtual bool is_purged(uint64_t before_ms) const = 0;
 
  protected:
   Channel(const Shared& shared, uint32_t number, ChannelRecord record)

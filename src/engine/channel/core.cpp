@@ -27,6 +27,10 @@ void ChannelCore::save_record() {
   world.turn.txn.put(Table::meta, meta_key('c', number), encode(record));
 }
 
+void ChannelCore::save_marks() {
+  world.turn.txn.put(Table::meta, meta_key('o', number), encode(marks));
+}
+
 void ChannelCore::break_turn(const Error& error) {
   if (world.turn.broken) return;
   world.turn.broken = error;

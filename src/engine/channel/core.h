@@ -54,8 +54,9 @@ struct ChannelCore {
   std::optional<access::Ticket> ticket;
   std::vector<access::Identity> former;  ///< This daemon's previous keys, oldest first.
   Lists lists;
-  /// The lists that compaction has dropped.
+  /// The lists that compaction has erased. The time of a side list is 0.
   std::shared_ptr<const DroppedLists> gone = std::make_shared<DroppedLists>();
+  RetentionMarks marks;
   Again again;
   Talk talk;
   Bulk bulk;
@@ -71,6 +72,7 @@ struct ChannelCore {
   void note_added(const std::vector<Bytes>& ops);
   void note_change(const types::CrdtType& type, const types::OpId& id, BytesView op);
   void save_record();
+  void save_marks();
   /// Records a store failure, which discards the current turn.
   void break_turn(const Error& error);
   /// The CRDT rules for the channel's data (types::crdt_of). Null if the manifest has not arrived

@@ -29,7 +29,7 @@ void ForkRecovery::note_cut(const list::ListId& id, const ListState& state) {
 
 void ForkRecovery::take(list::Node stray) {
   std::deque<list::Node>& strays = strays_[stray.list.control];
-  if (strays.size() < kStraysMax)
+  if (strays.size() < kStraysMax && follows(stray.id))
     // If the queue is full, the node is requested again later.
     strays.push_back(std::move(stray));
 }
@@ -69,7 +69,7 @@ void ForkRecovery::repeat(bool control) {
     bytes += node.body.size();
     // A node that cannot be re-appended yet is requested again later: its key may be in a later
     // node.
-    if (!was_compacted(node) && !repeat(node, nodes)) continue;
+    if (!repeat(node, nodes)) continue;
     OwnCut& cut = own_cuts_.at(node.id);
     if (cut.done.size() < kDoneMax) cut.done[node.position()] = node.prev ? node.prev.tag() : 0;
     cut.seek_from = std::max(cut.seek_from, node.number + 1);
@@ -81,15 +81,14 @@ void ForkRecovery::repeat(bool control) {
   writer_.write_again(nodes);
 }
 
-// A compacted node need not be re-appended: its live data was copied, and the rest may have been
-// deleted since. Sums are exempt, because a forked list is never replaced by a sum.
-bool ForkRecovery::was_compacted(const list::Node& stray) const {
-  const types::CrdtType* type = core_.type();
-  const uint64_t ours = lists_.find(stray.id)->record.time;
-  const auto [first, last] = membership_->compactions().equal_range(stray.id);
-  return type && !type->is_sum() && std::any_of(first, last, [&](const auto& entry) {
-           return ours > entry.second.op.time && is_covered(stray, entry.second.op);
-         });
+// The eraser has checked the nodes that it erased, and compaction ends a fork within its range.
+void ForkRecovery::skip_erased() {
+  std::erase_if(own_cuts_, [this](const auto& item) {
+    const ListState* list = lists_.find(item.first);
+    return !list || list->record.cut <= list->record.compacted.number;
+  });
+  for (std::deque<list::Node>& strays : strays_)
+    std::erase_if(strays, [this](const list::Node& node) { return !own_cuts_.contains(node.id); });
 }
 
 // Only this daemon's own copies are permanent. A copy made by an admin is lost if that admin is
@@ -129,7 +128,7 @@ bool ForkRecovery::repeat(const list::Node& node, std::vector<access::Repeated>&
 Result<Settled> ForkRecovery::settle(const list::ListId& id, uint64_t upto) {
   writer_.close_node();
   const ListState* state = lists_.find(id);
-  if (!state || !state->record.cut || upto < state->record.cut)
+  if (!state || state->record.cut <= state->record.compacted.number || upto < state->record.cut)
     return fail(Code::not_found,
                 "this replica has no list with that id that is forked at or before that number");
   const ListRecord record = state->record;

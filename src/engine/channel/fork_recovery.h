@@ -27,9 +27,8 @@ class ForkRecovery : ChannelPart {
   /// Re-appends the available control or data nodes, up to the turn's budget. Call it for control
   /// nodes first, because they can change this daemon's read and write access.
   void repeat(bool control);
-  /// Adds to `out` the entries needed to re-append `node`. Returns false if that is not possible
-  /// yet.
-  bool repeat(const list::Node& node, std::vector<access::Repeated>& out);
+  /// Call after the eraser has run. Ends the recovery of forks whose nodes it has erased.
+  void skip_erased();
   /// Requests the other branches of this daemon's forked lists from peers that hold them.
   void seek();
   size_t strays() const { return strays_[false].size() + strays_[true].size(); }
@@ -51,8 +50,9 @@ class ForkRecovery : ChannelPart {
     std::map<list::Position, uint64_t> done;
   };
   bool may_write(bool control) const;
-  /// True if compaction covered the stray's branch rather than the local one.
-  bool was_compacted(const list::Node& stray) const;
+  /// Adds to `out` the entries needed to re-append `node`. Returns false if that is not possible
+  /// yet.
+  bool repeat(const list::Node& node, std::vector<access::Repeated>& out);
   Result<bool> repeated_by_us(const list::At& at) const;
   Result<uint64_t> lacking(const list::ListId& list, const ListRecord& record,
                            list::Position end) const;

@@ -1,6 +1,7 @@
 #include "engine/channel/history.h"
 
 #include "access/again.h"
+#include "engine/lists/side_list.h"
 #include "engine/records.h"
 
 namespace ptwop::engine {
@@ -11,7 +12,7 @@ Result<std::optional<History::Written>> History::node(const list::ListId& list,
   if (!block) return std::optional<Written>();
   PTWOP_TRY(const list::Node node, list::decode(*block));
   Written out{node.list.writer, node.time >> 16, {}, block->size()};
-  PTWOP_CHECK(add_touched(node, out));
+  if (!is_side_list(node.list, node.time)) PTWOP_CHECK(add_touched(node, out));
   return std::optional(std::move(out));
 }
 

@@ -188,6 +188,9 @@ list::ClockMap Roles::accepted_of(const list::PublicKey& writer) const {
         state.record.name.writer == writer && number > 0) {
       if (const auto last = lists_.position(id, state, number)) out[id] = *last;
     }
+  // A revocation that names too many lists is void. Erased lists stay valid without being named.
+  for (auto at = out.begin(); at != out.end() && out.size() > access::kNamesMax;)
+    at = lists_.find(at->first)->record.is_gone() ? out.erase(at) : std::next(at);
   return out;
 }
 

@@ -41,6 +41,7 @@ class Stamps : ChannelPart {
   /// The latest timestamp of any node or operation on this replica.
   uint64_t latest() const { return std::max(time_max_, stamp_max_); }
   uint64_t stamp_max() const { return stamp_max_; }
+  uint64_t time_max() const { return time_max_; }
   /// Records that a list is being dropped. It may contain deletions that other replicas still hold.
   void note_compacted(const access::CompactOp& op);
   /// Returns a timestamp that new writes must exceed although the state does not show it. It covers

@@ -12,6 +12,7 @@ Writer::Writer(ChannelCore& core, Roles& roles, Stamps& stamps, Applier& applier
     : ChannelPart(core), roles_(roles), stamps_(stamps), applier_(applier) {
   for (const bool control : {false, true})
     own_[control].id = list::list_id(record_.cid, core.own_list(control));
+  own_[false].bytes = lists_.stored_bytes(own_[false].id);
 }
 
 void Writer::write(Write&& write) {
@@ -186,7 +187,6 @@ void Writer::close_node() {
       turn_.txn.put(Table::meta, pending.request,
                     encode(RequestRecord{world_.trusted_clock.latest_ms(), {at, pending.result}}));
   core_.note_added(open.ops);
-  turn_.writers += open.pending.size();
   turn_.replies.push_back([at = std::move(at), all = std::move(open.pending)](const Error* failed) {
     for (const Pending& pending : all) {
       const Result<Written> outcome =
@@ -239,7 +239,7 @@ list::At Writer::write_control(const std::vector<Bytes>& ops) {
   return node.at();
 }
 
-std::vector<list::At> Writer::write_again(const std::vector<access::Repeated>& nodes) {
+std::vector<list::At> Writer::reappend(const std::vector<access::Repeated>& nodes, bool to_side) {
   std::vector<list::At> out;
   std::set<ipld::Cid> known;  // one may be given more than once
   enum class Kind : uint8_t { ours, others, excerpt };
@@ -255,9 +255,11 @@ std::vector<list::At> Writer::write_again(const std::vector<access::Repeated>& n
     size_t bytes = 0;
     const auto flush = [&, kind = kind] {
       if (ops.empty() || turn_.broken) return;
-      if (kind == Kind::others) prepare_to_settle();
-      out.push_back(nodes[0].node.list.control ? write_control(ops)
-                                               : append_again(ops, kind == Kind::excerpt));
+      if (kind == Kind::others && !to_side) prepare_to_settle();
+      std::optional<Side> side;
+      if (to_side || kind == Kind::excerpt)
+        side = kind == Kind::excerpt ? Side::excerpts : Side::copies;
+      out.push_back(nodes[0].node.list.control ? write_control(ops) : append(ops, side));
       ops.clear();
       bytes = 0;
     };
@@ -273,16 +275,25 @@ std::vector<list::At> Writer::write_again(const std::vector<access::Repeated>& n
   return out;
 }
 
-list::At Writer::append_again(const std::vector<Bytes>& ops, bool excerpts) {
-  if (excerpts) {
+list::At Writer::write_tombstones(const std::vector<Bytes>& ops) {
+  return append(ops, Side::tombstones);
+}
+
+list::At Writer::append(const std::vector<Bytes>& ops, std::optional<Side> side) {
+  if (side) {
     close_node();
-    const list::ListName name = excerpt_list();
-    open_ = next_data_node(name, list::list_id(record_.cid, name));
+    SideList& list = side_list(*side);
+    for (const Bytes& op : ops) list.bytes += op.size();
+    open_ = next_data_node(list.name, list.id);
+    if (side == Side::tombstones) open_->node.time = open_->node.number;
   }
   open_node();
   OpenNode open = *std::exchange(open_, std::nullopt);
   finish_node(open.node, ops, false, open.key);
-  applier_.apply_again(open.node, ops);
+  if (access::is_again(ops))
+    applier_.apply_again(open.node, ops);
+  else
+    applier_.apply_ops(open.node, ops);
   return open.node.at();
 }
 

@@ -1,6 +1,7 @@
 // Appends local writes to this daemon's lists in a channel. A turn's writes are batched in an open
 // node, which is signed and stored when it is closed.
 #pragma once
+#include <map>
 #include <span>
 
 #include "engine/channel/applier.h"
@@ -22,9 +23,17 @@ class Writer : ChannelPart {
   /// Re-appends `nodes`, packing as many as fit into each new node, and returns the new nodes'
   /// positions. `nodes` must be all data nodes (own or, for an admin, anyone's) or all own control
   /// nodes.
-  std::vector<list::At> write_again(const std::vector<access::Repeated>& nodes);
-  /// Makes the next excerpt start a new list.
-  void end_excerpts() { excerpts_.reset(); }
+  std::vector<list::At> write_again(const std::vector<access::Repeated>& nodes) {
+    return reappend(nodes, false);
+  }
+  /// Like `write_again` for data nodes and excerpts, but into side lists (lists/side_list.h).
+  std::vector<list::At> write_copies(const std::vector<access::Repeated>& nodes) {
+    return reappend(nodes, true);
+  }
+  /// Appends and applies one node of tombstones, in a side list.
+  list::At write_tombstones(const std::vector<Bytes>& ops);
+  /// Makes sure that this daemon appends nothing more to the list.
+  void end_list(const list::ListId& id);
 
   /// Ends this daemon's data list and control list, and starts new ones.
   void begin_anew();
@@ -62,9 +71,16 @@ class Writer : ChannelPart {
     list::ListId id;
     /// True if the list was created since startup, so that no peer can hold more of it.
     bool begun = false;
-    size_t bytes = 0;  ///< Bytes of operations appended to it since startup.
+    size_t bytes = 0;  ///< Its approximate size.
     /// The causal dependencies of the list's last node. Unset until loaded.
     std::optional<std::vector<list::At>> seen = {};
+  };
+
+  enum class Side : uint8_t { copies, excerpts, tombstones };
+  struct SideList {
+    list::ListName name;
+    list::ListId id;
+    size_t bytes = 0;
   };
 
   Done<Written> held_by(const ClosedFlag& keeper, const types::CrdtType& type,
@@ -81,10 +97,12 @@ class Writer : ChannelPart {
   std::vector<list::At> seen_by(const list::ListId& own, bool control) const;
   void finish_node(list::Node& node, const std::vector<Bytes>& ops, bool one_client,
                    const std::optional<access::Secret>& key);
-  list::At append_again(const std::vector<Bytes>& ops, bool excerpts);
-  /// Returns the list for excerpts. Starts a new one unless the current one, created since startup,
-  /// can be continued.
-  list::ListName excerpt_list();
+  std::vector<list::At> reappend(const std::vector<access::Repeated>& nodes, bool to_side);
+  /// Appends and applies one node, in a side list or else in the data list.
+  list::At append(const std::vector<Bytes>& ops, std::optional<Side> side);
+  /// Returns the side list of this kind. Starts a new one unless the current one, created since
+  /// startup, can be continued.
+  SideList& side_list(Side kind);
   /// True if this daemon may append to `list`.
   bool can_continue(const ListRecord& list) const;
   /// Starts a new data list unless the current one was opened under this daemon's admin grant.
@@ -92,6 +110,8 @@ class Writer : ChannelPart {
   void check_own(bool control);
   /// True if the data list is large enough to be ended, so that it can be compacted.
   bool is_full(const ListRecord& list) const;
+  /// True if the data list is from an earlier period, and a sweep may have to compact it.
+  bool is_from_earlier_period(const ListRecord& list) const;
   Result<void> find_seen();
   void renew_own(bool control, bool stamped = false);
 
@@ -100,7 +120,7 @@ class Writer : ChannelPart {
   Applier& applier_;
   std::optional<OpenNode> open_;
   Own own_[2];  ///< This daemon's current lists: [0] data, [1] control.
-  std::optional<list::ListName> excerpts_;
+  std::map<Side, SideList> sides_;
   std::vector<Bytes> fresh_;
 };
 

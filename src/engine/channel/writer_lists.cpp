@@ -8,6 +8,8 @@
 
 #include "access/excerpt.h"
 #include "base/mutant.h"
+#include "engine/compaction/schedule.h"
+#include "engine/lists/side_list.h"
 #include "types/lww.h"
 
 namespace ptwop::engine {
@@ -43,24 +45,41 @@ void Writer::check_own(bool control) {
   if (!control && !own.begun && membership_->kept().forgets() && core_.is_sum())
     return renew_own(control);
   if (!state || PTWOP_MUTANT(continue_cut_list)) return;
-  // Full lists are ended because only a finished list can be compacted.
-  if (!can_continue(state->record) || (!control && is_full(state->record))) renew_own(control);
+  // Only a list that has ended can be compacted.
+  const ListRecord& list = state->record;
+  if (!can_continue(list) || membership_->compactions().contains(own.id) ||
+      (!control && (is_full(list) || is_from_earlier_period(list))))
+    renew_own(control);
 }
 
-list::ListName Writer::excerpt_list() {
-  const auto find = [this] { return lists_.find(list::list_id(record_.cid, *excerpts_)); };
+Writer::SideList& Writer::side_list(Side kind) {
+  SideList& side = sides_[kind];
   const list::PublicKey& me = world_.me.key();
-  if (const ListState* state = excerpts_ ? find() : nullptr;
-      state && can_continue(state->record) &&
+  if (const ListState* state = lists_.find(side.id);
+      state && can_continue(state->record) && !membership_->compactions().contains(side.id) &&
+      side.bytes < kFullBytes && state->record.held.number < kFullNodes &&
       membership_->settles(me, state->record.grant) == membership_->is_admin(me))
-    return *excerpts_;
-  excerpts_ = core_.own_list(false);
-  do
-    excerpts_->incarnation = list::Incarnation::from(
-        Bytes(access::kExcerptList) +
-        world_.ports.entropy.bytes(list::Incarnation::kSize - access::kExcerptList.size()));
-  while (find());
-  return *excerpts_;
+    return side;
+  Bytes prefix(kind == Side::copies ? kCopyList : access::kExcerptList);
+  if (kind == Side::tombstones) prefix.assign(kStampedList.begin(), kStampedList.end());
+  side = {core_.own_list(false)};
+  do {
+    side.name.incarnation = list::Incarnation::from(
+        prefix + world_.ports.entropy.bytes(list::Incarnation::kSize - prefix.size()));
+    side.id = list::list_id(record_.cid, side.name);
+  } while (lists_.find(side.id));
+  return side;
+}
+
+void Writer::end_list(const list::ListId& id) {
+  close_node();
+  note_came({id});
+  std::erase_if(sides_, [&](const auto& side) { return side.second.id == id; });
+}
+
+bool Writer::is_from_earlier_period(const ListRecord& list) const {
+  return !core_.is_sum() && list.time >> 16 < period_start_ms(*membership_, world_.wall_ms()) &&
+         (!membership_->readable() || applier_.may_have_dead_data());
 }
 
 // Every node references the other lists, so the size limit grows with the history to keep lists
@@ -103,7 +122,8 @@ void Writer::renew_own(bool control, bool stamped) {
     list::ListName name = core_.own_list(control);
     world_.ports.entropy.fill(name.incarnation.raw.data(), list::Incarnation::kSize);
     if (stamped) std::ranges::copy(kStampedList, name.incarnation.raw.begin());
-    if (!stamped && may_carry_stamps(name.incarnation)) continue;
+    if ((!stamped && may_carry_stamps(name.incarnation)) || is_side_list(name, UINT64_MAX))
+      continue;
     found.emplace(read_be64(list::list_id(record_.cid, name).view()) - last, name);
   }
   const list::ListName& next = found.begin()->second;

@@ -1,363 +1,300 @@
 #include "engine/compaction/compactor.h"
 
 #include <algorithm>
-#include <functional>
+#include <ranges>
 #include <set>
 
-#include "access/excerpt.h"
-#include "base/limits.h"
 #include "base/log.h"
 #include "base/mutant.h"
-#include "engine/directory.h"
+#include "engine/compaction/schedule.h"
+#include "engine/lists/side_list.h"
 
 namespace ptwop::engine {
 namespace {
 
-/// Until a list is looked for again: a tenth of the time that history is kept.
-constexpr uint64_t kIdleMsMin = 5'000, kIdleMsMax = 3'600'000;
-constexpr uint64_t kEachAdminMs = 600'000;         ///< So long each lets those before it do it.
-constexpr uint64_t kEndedMs = 30 * 86'400'000ull;  ///< Who writes nothing for so long has ended.
-constexpr uint64_t kLaterMs = 30'000, kLaterDoublings = 12;
-/// After a start: how long others are awaited, and for how long nothing may be missing.
-constexpr uint64_t kAloneMs = 300'000, kLevelMs = 5'000, kLevelLookMs = 1'000;
-constexpr uint64_t kAnswerMs = 2'000;  ///< Others have that long to say what they hold.
-constexpr size_t kBytesMin = 8 << 10;  ///< To say that a list was compacted takes a tenth of it.
-constexpr size_t kWorthIt = 3;         ///< It is compacted if it has so many times what is needed.
-/// The store says only about how large a list is: of less than that it may know nothing.
-constexpr size_t kSizeKnown = 1 << 20;
-constexpr size_t kWrittenBytes = 32 << 10;  ///< Of nodes that are written again in one slice.
-constexpr size_t kStayingMax = 10;
-constexpr size_t kExcerptListsMax = 100;  ///< That one `compact` names for older daemons alone.
+constexpr uint64_t kRescanMsMin = 30'000;  ///< The wait doubles, up to a quarter of a period.
+constexpr uint64_t kAdminRetryMsMax = 3'600'000;
+constexpr uint64_t kResponseMs = 2'000;  ///< Members have this long to say what they hold.
+/// A smaller list is not compacted for its space alone, because `compact` takes up to 1 KiB.
+constexpr size_t kListBytesMin = 8 << 10, kSumBytesMin = 2 << 10;
+/// Each side list enlarges later nodes, so a sweep merges small ones if there are more than these.
+constexpr size_t kSideListsMax = 8, kSmallSideBytes = 256 << 10;
+constexpr uint64_t kCheckpoints = 32;
 
 }  // namespace
 
-bool Compactor::takes_part() const {
-  if (!membership_) return false;
-  if (is_admin()) return membership_->kept().forgets() || again_.has_orphans();
-  const types::CrdtType* type = core_.type();
-  return membership_->kept().forgets() && membership_->readable() && type && !type->is_sum() &&
-         membership_->may_write(world_.me.key()) && !PTWOP_MUTANT(only_admins_excerpt);
+uint64_t Compactor::due_ms() const {
+  return takes_part() && !eraser_.is_busy() ? throttle_.due_ms() : UINT64_MAX;
 }
-
-uint64_t Compactor::due_ms() const { return takes_part() ? pace_.due_ms() : UINT64_MAX; }
 
 void Compactor::advance() {
-  if (!takes_part() || turn_.broken || !membership_->readable()) return;
-  size_t slices = pace_.take_slices();
-  if (slices == 0 || applier_.is_going()) return;  // then not all that counts is in the state
-  if (!catch_up() && !PTWOP_MUTANT(old_image_compacts)) return pace_.rest(kLevelLookMs);
+  if (!takes_part() || turn_.broken) return;
+  if (!job_ && world_.wall_ms() > rests_until_ms_) throttle_.wake();
+  // A scan would rely on nodes that the eraser is about to remove.
+  if (eraser_.is_busy() || !throttle_.begin()) return;
   // What is written now may be stamped in the future, where other replicas cannot see it.
-  if (world_.trusted_clock.in_new_jump()) return pace_.rest(kIdleMsMin);
-  if (is_admin()) adopt();
-  if (job_ && !unchanged(*job_)) job_.reset();
-  if (!job_) job_ = choose();
-  if (!job_) return pace_.rest(std::clamp(kept_ms() / 10, kIdleMsMin, kIdleMsMax));
-  do {
-    if (job_->step == Step::weigh)
-      weigh(*job_);
-    else
-      write_again(*job_);
-  } while (--slices > 0 && job_ && !turn_.broken && pace_.has_time());
-}
-
-// This folder may be an old image. What is alive in it may have been deleted since, and the
-// deletion forgotten: to write it again would bring it back.
-bool Compactor::catch_up() {
-  const uint64_t now = world_.now_ms();
-  if (now >= std::min(level_ms_, world_.started_ms + kAloneMs)) return true;
-  const auto is_me = [this](const access::Member& member) { return member.id == world_.me.key(); };
-  if (membership_->manifest().created_ms >= world_.boot ||
-      std::ranges::all_of(membership_->members(), is_me))
-    return true;
-  const auto said_clock = [](const auto& peer) {
-    return peer.second.member && peer.second.clock_boot != 0;
-  };
-  const bool level = std::ranges::any_of(talk_.replicator().peers(), said_clock) &&
-                     talk_.replicator().missing() == 0 && !applier_.behind();
-  level_ms_ = level ? std::min(level_ms_, now + kLevelMs) : UINT64_MAX;
-  return false;
-}
-
-size_t Compactor::waiting() const {
-  if (!takes_part() || !is_admin()) return compaction_.waiting();
-  const auto waits = [this](const list::ListId& id) {
-    const ListRecord& list = lists_.find(id)->record;
-    return can_be_compacted(id, list) && !membership_->is_compacted({id, list.held});
-  };
-  return compaction_.waiting() +
-         static_cast<size_t>(std::ranges::count_if(lists_.present(), waits));
-}
-
-bool Compactor::unchanged(const Job& job) const {
-  const ListState* state = lists_.find(job.id);
-  return state && state->record.held == job.list.held && state->record.cut == 0 &&
-         state->record.limit == job.list.limit && state->record.compacted == job.list.compacted &&
-         (job.step != Step::write_copies || is_admin()) && job.since_ms <= world_.trusted_ms() &&
-         !compaction_.any_in_future();
-}
-
-// Its writer has gone on in another one, or is gone, or may write no more.
-bool Compactor::has_ended(const list::ListId& id, const ListRecord& list) const {
-  if (id == list::list_id(record_.cid, core_.own_list(false))) return false;
-  if (PTWOP_MUTANT(others_lists_stay) && list.name.writer != world_.me.key()) return false;
-  if (list.limit != UINT64_MAX && !PTWOP_MUTANT(revoked_lists_stay)) return true;
-  return access::may_carry_excerpts(list.name) ||
-         (list.time >> 16) + kEndedMs < world_.trusted_ms() ||
-         std::ranges::any_of(lists_.all(), [&](const auto& item) {
-           const ListRecord& other = item.second.record;
-           return other.name.writer == list.name.writer && !other.name.control &&
-                  other.time > list.time && !access::may_carry_excerpts(other.name);
-         });
-}
-
-uint64_t Compactor::kept_ms() const {
-  if (PTWOP_MUTANT(history_not_kept)) return 0;
-  return std::max(membership_->kept().window_ms(), limits::kSeenWaitMs);
-}
-
-bool Compactor::is_old(const ListRecord& list, uint64_t age_ms) const {
-  return !list.name.control && !list.is_gone() && (list.time >> 16) + age_ms < world_.trusted_ms();
-}
-
-std::string_view Compactor::obstacle(const list::ListId& id, const ListRecord& list) const {
-  if (list.cut) return "fork";
-  if (list.limit != UINT64_MAX && list.limit != list.held.number) return "revoked";
-  if (compaction_.any_in_future()) return "future_compaction";
-  if (!is_admin()) return heard_admin(list) ? "" : "admin_away";
-  if (list.applied != list.held) return "unread";
-  const auto later = later_ms_.find(id);
-  if (later == later_ms_.end() || later->second != UINT64_MAX) return "";
-  return core_.is_sum() ? "many_keys" : "unread";
-}
-
-bool Compactor::heard_admin(const ListRecord& list) const {
-  // Who was heard a moment ago may not have looked yet.
-  const uint64_t since_ms = std::min((list.time >> 16) + kept_ms(), world_.wall_ms() - kIdleMsMax);
-  return std::ranges::any_of(talk_.replicator().peers(), [&](const auto& peer) {
-    return peer.second.last_seen_wall_ms >= since_ms && membership_->is_admin(peer.first);
-  });
-}
-
-size_t Compactor::bytes_of(const list::ListId& id) const {
-  const Bytes nodes = channel_prefix(core_.number) + Bytes(id.view());
-  return world_.ports.store.bytes_in(Table::nodes, nodes, after_prefix(nodes));
-}
-
-std::vector<RetainedList> Compactor::staying() const {
-  std::vector<RetainedList> out;
-  if (!membership_ || !membership_->kept().forgets() || applier_.behind()) return out;
-  for (const auto& [id, state] : lists_.all()) {
-    const ListRecord& list = state.record;
-    if (!is_old(list, kept_ms())) continue;
-    const uint64_t bytes = bytes_of(id);
-    if (bytes < kBytesMin || !has_ended(id, list)) continue;
-    const auto goes = compaction_.can_go(id);
-    if (goes && *goes) continue;
-    // Who may not read any more shows what is in it.
-    if (!membership_->readable() && list.applied.number > list.compacted.number) continue;
-    const std::string_view why = goes && !list.cut ? "copies_missing" : obstacle(id, list);
-    if (!why.empty())
-      out.push_back({hex(id.view()), access::did_from(list.name.writer), bytes, why});
+  if (world_.trusted_clock.in_new_jump()) {
+    job_.reset();
+    return rest();
   }
-  std::ranges::sort(out, std::greater(), &RetainedList::bytes);
-  if (out.size() > kStayingMax) out.resize(kStayingMax);
-  return out;
-}
-
-bool Compactor::has_ours(const list::ListId& id, const ListRecord& list) const {
-  return list.name.writer == world_.me.key() ||
-         std::ranges::any_of(again_.carried_by(id), [this](const list::ListId& carried) {
-           const ListState* state = lists_.find(carried);
-           return state && state->record.name.writer == world_.me.key();
-         });
-}
-
-// Older daemons could not read them, and an admin's would forget what hides their values. And who
-// is behind may take for needed what was deleted, and forgotten: an excerpt would bring that back.
-bool Compactor::may_write_excerpts(const Job& job) const {
-  const sync::Replicator& replicator = talk_.replicator();
-  bool answered = is_admin() || PTWOP_MUTANT(excerpts_while_away);
-  for (const access::Member& member : membership_->members()) {
-    const auto peer = replicator.peers().find(member.id);
-    const bool admin = member.id != world_.me.key() && membership_->is_admin(member.id);
-    const bool known = peer != replicator.peers().end();
-    if ((known ? peer->second.older : admin) && !PTWOP_MUTANT(excerpts_beside_older)) return false;
-    answered |= admin && known && peer->second.last_seen_ms >= job.asked_ms;
-  }
-  return answered && replicator.missing() == 0 && !applier_.behind() &&
-         !membership_->is_compacted({job.id, job.list.held});
-}
-
-// Most often the first admin's daemon leaves nothing to do for the others.
-bool Compactor::can_be_compacted(const list::ListId& id, const ListRecord& list) const {
-  const uint64_t wait_ms =
-      is_admin() ? membership_->rank(world_.me.key()) * kEachAdminMs : kLaterMs;
-  const auto later = later_ms_.find(id);
-  return is_old(list, kept_ms() + wait_ms) &&
-         (later == later_ms_.end() || world_.now_ms() >= later->second) &&
-         (is_admin() || (list.applied == list.held && has_ours(id, list))) &&
-         obstacle(id, list).empty() && has_ended(id, list);
-}
-
-// The oldest first: what replaced it is still here.
-std::optional<Compactor::Job> Compactor::choose() {
-  const uint64_t wall = world_.trusted_ms();
-  std::set<std::pair<uint64_t, list::ListId>> by_time;
-  for (const list::ListId& id : lists_.present()) by_time.emplace(lists_.find(id)->record.time, id);
-  for (const auto& [time, id] : by_time) {
-    const ListRecord& list = lists_.find(id)->record;
-    if (!can_be_compacted(id, list)) continue;
-    if (!compaction_.can_go(id).value_or(false)) {  // else it only waits for its turn
-      const types::RetentionWindow kept{.since_ms = wall - std::min(wall, kept_ms()),
-                                        .entries_since_ms = membership_->entries_since_ms(wall),
-                                        .end = {id, list.held},
-                                        .stamp_max = stamps_.stamp_max()};
-      auto weighing = std::make_unique<LivenessScan>(core_, applier_, ahead_, list, kept,
-                                                     std::max(bytes_of(id) / kWorthIt, kSizeKnown));
-      if (!core_.is_sum() || weighing->begin_sums())
-        return Job{id, list, kept.since_ms, std::move(weighing)};
+  const auto ok = [this]() -> Result<void> {
+    if (job_ && !is_valid(*job_)) job_.reset();
+    if (!job_) {
+      PTWOP_TRY(job_, choose());
     }
-    later_ms_[id] = world_.now_ms() + kLaterMs;
+    if (!job_) {
+      rest();
+      return {};
+    }
+    if (job_->step == Step::scan) PTWOP_CHECK(scan(*job_));
+    if (job_ && job_->step == Step::write_excerpts) return write_excerpts(*job_);
+    if (job_ && job_->step == Step::write_copies) return write_copies(*job_);
+    return {};
+  }();
+  if (!ok) core_.break_turn(ok.error());
+}
+
+bool Compactor::is_valid(const Job& job) const {
+  const ListState* state = lists_.find(job.end.list);
+  return state && state->record.applied.number >= job.end.position.number &&
+         state->record.cut == job.list.cut && state->record.limit == job.list.limit &&
+         state->record.compacted == job.list.compacted && !state->frozen &&
+         (job.step != Step::write_copies || is_admin()) &&
+         job.window.since_ms <= world_.trusted_ms() && !eraser_.pending().any_in_future();
+}
+
+Result<void> Compactor::scan(Job& job) {
+  if (core_.is_sum() && !job.totals)
+    job.totals = std::make_unique<ListTotals>(core_, applier_, job.end.list,
+                                              job.list.compacted.number, job.end.position.number);
+  if (!core_.is_sum() && !job.scan)
+    job.scan = std::make_unique<LivenessScan>(core_, applier_, job.end, job.window);
+  const auto done = job.scan ? job.scan->advance(throttle_) : job.totals->advance(throttle_);
+  if (!done && done.error().code != Code::no_read_key) return done.error();
+  if (!done) {
+    finish(job.totals && job.totals->size() > access::kSumsMax ? "many_keys" : "unread");
+  } else if (*done && job.scan) {
+    return decide(job);
+  } else if (*done) {
+    size_t bytes = 0;
+    for (const auto& [row, sum] : job.totals->rows()) bytes += row.size() + sum.size();
+    if (job.totals->bytes() >= std::max(kSumBytesMin, 2 * bytes)) return write_compact(job);
+    finish({});
   }
-  return std::nullopt;
+  return {};
 }
 
-void Compactor::put_off(uint64_t ms) {
-  later_ms_[job_->id] = ms == UINT64_MAX ? ms : world_.now_ms() + ms;
-  job_.reset();
-}
-
-void Compactor::try_again() { put_off(kLaterMs << std::min(tries_[job_->id]++, kLaterDoublings)); }
-
-void Compactor::weigh(Job& job) {
-  const auto through = job.weighing->advance();
-  if (!through && through.error().code == Code::no_read_key) return put_off(UINT64_MAX);
-  if (!through) return core_.break_turn(through.error());
-  if (!*through) return;
-  Liveness& weight = job.weighing->liveness();
-  if (weight.given_up || weight.bytes < kBytesMin || weight.least > weight.bytes / kWorthIt) {
-    // The older a list, the less it changes.
-    put_off(std::max(kLaterMs, world_.trusted_ms() - (job.list.time >> 16)));
-  } else if (weight.whole > weight.bytes / kWorthIt) {
-    for (auto& [number, parts] : weight.needed)
-      std::erase_if(parts, [](const auto& part) { return part.second.empty(); });
-    std::erase_if(weight.needed, [](const auto& node) { return node.second.empty(); });
-    if (weight.needed.empty()) return try_again();  // it waits for the excerpts of others
+Result<void> Compactor::decide(Job& job) {
+  const Liveness& found = job.scan->result();
+  const bool sweeps = job.pass != Pass::space;
+  const auto halves = [&](size_t remaining) {
+    return found.bytes >= kListBytesMin && remaining <= found.bytes / 2;
+  };
+  const auto side_lists = std::ranges::count_if(lists_.present(), [this](const list::ListId& id) {
+    return is_side_list(lists_.find(id)->record);
+  });
+  const bool merges =
+      is_side_list(job.list) &&
+      found.bytes<kSmallSideBytes&& static_cast<size_t>(side_lists)> kSideListsMax &&
+      job.scans.swept_ms && job.scans.swept_ms < job.window.since_ms;
+  const bool worth_it =
+      halves(found.remaining) || (sweeps && (found.frees_values || found.remaining == 0 || merges));
+  // Older versions cannot read excerpts, so they are written only where whole nodes will not do.
+  if (!found.excerpts.empty() &&
+      ((sweeps && !found.lingering.empty()) || (!worth_it && halves(found.least)))) {
     job.step = Step::write_excerpts;
     job.asked_ms = world_.now_ms();
     talk_.replicator().ask(job.asked_ms);
-    writer_.end_excerpts();
-  } else if (is_admin()) {
+  } else if (worth_it && is_admin()) {
     job.step = Step::write_copies;
-    job.copy = weight.excerpts;
-    writer_.end_excerpts();
-    if (weight.needed.empty()) say_so(job);
   } else {
-    try_again();
-  }
-}
-
-access::Repeated Compactor::make_excerpt(const list::Node& part,
-                                         const std::vector<uint32_t>& indices) const {
-  const auto ops = applier_.open_ops(part);
-  const access::Epoch* epoch = membership_->epoch(part.epoch);
-  return access::make_excerpt(part, *ops, indices, epoch ? BytesView(epoch->secret) : "", world_.me,
-                              world_.ports.entropy);
-}
-
-void Compactor::write_again(Job& job) {
-  if (job.step == Step::write_excerpts && job.copy.empty()) {
-    if (world_.now_ms() < job.asked_ms + kAnswerMs) return pace_.rest(kAnswerMs / 4);
-    if (!may_write_excerpts(job)) return try_again();
-  }
-  auto& needed = job.weighing->liveness().needed;
-  std::vector<access::Repeated> copies;
-  const uint64_t stamp = stamps_.next_time(0);
-  for (size_t bytes = 0; bytes < kWrittenBytes && !needed.empty(); needed.pop_front()) {
-    const auto& [number, its] = needed.front();
-    const auto node = lists_.node(job.id, number);
-    if (!node) return core_.break_turn(node.error());
-    const auto ops = open_in_parts(applier_, *node, job.opened);
-    if (ops && !*ops) break;  // it goes on in the next turn
-    bytes += node->body.size();
-    auto parts = ops ? parts_of(core_, applier_, *node, **ops) : ops.error();
-    if (!parts || node->time >= stamp) return job_.reset();
-    for (access::Repeated& part : *parts)
-      if (const auto found = its.find(part.node.cid); found != its.end())
-        copies.push_back(job.step == Step::write_copies ? std::move(part)
-                                                        : make_excerpt(part.node, found->second));
-  }
-  for (const list::At& at : writer_.write_again(copies)) job.copy[at.list] = at.position.number;
-  if (!needed.empty() || turn_.broken) return;
-  if (job.step == Step::write_copies) return say_so(job);
-  log::info("engine", "wrote excerpts of a list",
-            {{"channel", core_.view->address}, {"list", hex(job.id.view())}});
-  put_off(is_admin() ? 0 : kLaterMs);
-}
-
-// Each admin lets those before it do it.
-void Compactor::adopt() {
-  const uint64_t now = world_.now_ms();
-  if (!again_.has_orphans()) adopts_ms_ = 0;
-  if (!again_.has_orphans() || !membership_->may_write(world_.me.key())) return;
-  if (!adopts_ms_) adopts_ms_ = now + (1 + membership_->rank(world_.me.key())) * kLaterMs;
-  if (now < adopts_ms_) return;
-  auto orphans = again_.orphans(kWrittenBytes);
-  if (!orphans) return core_.break_turn(orphans.error());
-  const uint64_t stamp = stamps_.next_time(0);
-  // What a revocation ended with its list goes with that (compaction.h).
-  const auto is_revoked = [this](const list::Node& node) {
-    const ListState* list = lists_.find(node.id);
-    return list && list->record.limit < list->record.compacted.number &&
-           !membership_->is_compacted({node.id, list->record.compacted});
-  };
-  std::erase_if(*orphans,
-                [&](const auto& one) { return one.node.time >= stamp || is_revoked(one.node); });
-  if (!PTWOP_MUTANT(orphans_not_adopted)) writer_.write_again(*orphans);
-}
-
-void Compactor::say_so(Job& job) {
-  const Liveness& weight = job.weighing->liveness();
-  access::CompactOp op{
-      job.list.name, job.list.held.number, job.list.head, job.list.time, job.list.grant, {}, {}, {},
-      job.since_ms};
-  const auto name = [this](const auto& numbers, std::vector<list::At>& to) -> Result<void> {
-    for (const auto& [list, number] : numbers)
-      if (const ListState* state = lists_.find(list)) {
-        PTWOP_TRY(const auto at,
-                  lists_.position(list, *state, std::max(number, state->record.compacted.number)));
-        to.push_back({list, at});
-      }
+    if (access::may_carry_excerpts(job.list.name) && job.scans.number != job.end.position.number)
+      PTWOP_CHECK(retry_lingering());
+    finish(sweeps && is_admin() ? found.lingering : "");
     return {};
+  }
+  writer_.end_list(job.end.list);
+  return {};
+}
+
+// A replica that is behind may take a value for needed whose tombstone is gone already. Its excerpt
+// would bring that value back.
+std::string_view Compactor::excerpt_obstacle(const Job& job) const {
+  const sync::Replicator& replicator = talk_.replicator();
+  bool admin_responded = is_admin() || PTWOP_MUTANT(excerpts_while_away);
+  for (const auto& [key, peer] : replicator.peers()) {
+    if (peer.older && core_.is_member(key) && !replicator.peer_has(key, job.end) &&
+        !PTWOP_MUTANT(excerpts_beside_older))
+      return "older_member";
+    admin_responded |= peer.last_seen_ms >= job.asked_ms && membership_->is_admin(key);
+  }
+  if (!admin_responded) return "admin_away";
+  return !is_admin() && (replicator.missing() > 0 || applier_.behind()) ? "pending" : "";
+}
+
+template <class T, class Make>
+Result<bool> Compactor::reappend(Job& job, Liveness::Parts<T>& parts, Make make) {
+  std::vector<access::Repeated> nodes;
+  const uint64_t time = stamps_.next_time(0);
+  while (!parts.empty() && throttle_.has_budget()) {
+    const uint64_t number = parts.begin()->first.first;
+    PTWOP_TRY(const list::Node node, lists_.node(job.end.list, number));
+    if (node.time >= time) break;  // A carrier must be later than its parts, so wait for the clock.
+    const auto ops = applier_.open_ops(node);
+    if (!ops) return fail(Code::corrupt, "a node that was just scanned cannot be read");
+    PTWOP_TRY(auto all, applier_.parts_of(node, *ops));
+    for (Applier::Part& part : all)
+      if (const auto found = parts.find({number, part.node.cid}); found != parts.end())
+        nodes.push_back(make(part, found->second));
+    parts.erase(parts.begin(), parts.lower_bound({number + 1, {}}));
+    throttle_.spend(ops->size(), 2 * list::approximate_size(node));
+  }
+  for (const list::At& at : writer_.write_copies(nodes)) job.written[at.list] = at.position.number;
+  return parts.empty();
+}
+
+Result<void> Compactor::write_excerpts(Job& job) {
+  if (job.written.empty()) {
+    const std::string_view why = excerpt_obstacle(job);
+    if (!why.empty()) {
+      if (world_.now_ms() < job.asked_ms + kResponseMs)
+        throttle_.rest(kResponseMs / 20);
+      else if (job.pass != Pass::space && is_admin() && job.scan->result().frees_values)
+        job.step = Step::write_copies;
+      else
+        finish(job.pass == Pass::space ? "" : why);
+      return {};
+    }
+  }
+  const auto make = [this](Applier::Part& part, const Liveness::Excerpt& excerpt) {
+    for (const auto& [index, op] : excerpt.reduced) part.ops[index] = op;
+    const access::Epoch* epoch = membership_->epoch(part.node.epoch);
+    return access::make_excerpt(part.node, part.ops, excerpt.needed,
+                                epoch ? BytesView(epoch->secret) : "", world_.me,
+                                world_.ports.entropy);
   };
-  // Daemons that cannot read excerpts keep what these are of, and must keep what hides that, too.
-  auto after = weight.after;
-  for (const list::ListId& id : lists_.present())
-    if (const ListRecord& list = lists_.find(id)->record;
-        access::may_carry_excerpts(list.name) && weight.forgets_hiding && id != job.id &&
-        list.countable() > 0 && after.size() < kExcerptListsMax)
-      after.try_emplace(id, 1);
-  for (const auto& named : {name(job.copy, op.copy), name(after, op.after)})
-    if (!named) return core_.break_turn(named.error());
-  for (uint64_t back = 1; op.number > job.list.compacted.number + back; back *= 2) {
-    const auto node = lists_.node(job.id, op.number - back);
-    if (!node) return core_.break_turn(node.error());
-    op.known.push_back(node->position());
+  PTWOP_TRY(const bool done, reappend(job, job.scan->result().excerpts, make));
+  if (!done) return {};
+  log::info("engine", "wrote excerpts of a list",
+            {{"channel", core_.view->address}, {"list", hex(job.end.list.view())}});
+  // An admin scans the list again, and checks its own excerpts like any others.
+  if (is_admin())
+    job_.reset();
+  else
+    finish({});
+  return {};
+}
+
+Result<void> Compactor::write_copies(Job& job) {
+  Liveness& found = job.scan->result();
+  const auto copy = [](Applier::Part& part, size_t) {
+    Bytes block = list::encode(part.node);
+    return access::Repeated{std::move(part.node), std::move(block)};
+  };
+  PTWOP_TRY(const bool copied, reappend(job, found.copies, copy));
+  if (PTWOP_MUTANT(no_tombstone)) found.tombstones.clear();
+  while (!found.tombstones.empty() && throttle_.has_budget()) {
+    std::vector<Bytes> ops;
+    size_t bytes = 0;
+    while (!found.tombstones.empty() &&
+           bytes + found.tombstones.begin()->size() <= kOpsBytesTarget) {
+      ops.push_back(std::move(found.tombstones.extract(found.tombstones.begin()).value()));
+      bytes += ops.back().size();
+    }
+    const list::At at = writer_.write_tombstones(ops);
+    job.written[at.list] = at.position.number;
+    throttle_.spend(ops.size(), bytes);
   }
-  std::vector<Bytes> ops{access::encode(op)};
-  if (!weight.sums.all().empty()) {
-    access::SumsOp sums{job.id, op.number, {}};
-    for (const auto& [row, sum] : weight.sums.all()) sums.rows.emplace_back(row.second, sum);
-    ops.push_back(access::make_sums(*membership_, sums, world_.ports.entropy));
+  return copied && found.tombstones.empty() && !turn_.broken ? write_compact(job) : Result<void>();
+}
+
+// A member that went offline holds the list up to the position that it last reported.
+Result<std::vector<list::Position>> Compactor::checkpoints(const Job& job) const {
+  const uint64_t first = job.list.compacted.number, last = job.end.position.number;
+  const uint64_t step = (last - first + kCheckpoints - 1) / kCheckpoints;
+  std::set<uint64_t> numbers;
+  for (uint64_t number = first + step; number < last; number += step) numbers.insert(number);
+  for (const auto& [key, peer] : talk_.replicator().peers())
+    if (const auto entry = peer.clock.find(job.end.list);
+        entry != peer.clock.end() && peer.member && numbers.size() < 2 * kCheckpoints)
+      numbers.insert(entry->second.at.position.number);
+  std::vector<list::Position> out;
+  for (const uint64_t number : numbers | std::views::reverse) {
+    if (number <= first || number >= last) continue;
+    PTWOP_TRY(const list::Node node, lists_.node(job.end.list, number));
+    out.push_back(node.position());
   }
+  return out;
+}
+
+Result<void> Compactor::write_compact(Job& job) {
+  PTWOP_TRY(const list::Node last, lists_.node(job.end.list, job.end.position.number));
+  access::CompactOp op{.list = job.list.name,
+                       .number = last.number,
+                       .head = last.cid,
+                       .time = last.time,
+                       .grant = job.list.grant,
+                       .since_ms = job.window.since_ms,
+                       .horizon_ms = job.window.horizon_ms};
+  const auto name = [this](const auto& numbers, std::vector<list::At>& to) -> Result<bool> {
+    for (const auto& [id, number] : numbers) {
+      const ListState* list = lists_.find(id);
+      if (!list || list->record.applied.number < number) return false;
+      PTWOP_TRY(const auto at,
+                lists_.position(id, *list, std::max(number, list->record.compacted.number)));
+      to.push_back({id, at});
+    }
+    return true;
+  };
+  std::vector<Bytes> ops;
+  if (job.scan) {
+    const Liveness& found = job.scan->result();
+    for (const auto& [id, number] : found.carriers)
+      job.written[id] = std::max(job.written[id], number);
+    PTWOP_TRY(const bool has_copies, name(job.written, op.copy));
+    PTWOP_TRY(const bool has_writes, name(found.after, op.after));
+    // A fork or revocation during the job has invalidated something that it relied on.
+    if (!has_copies || !has_writes) {
+      job_.reset();
+      return {};
+    }
+    PTWOP_TRY(op.known, checkpoints(job));
+  } else {
+    ops.push_back(access::make_sums(*membership_, {job.end.list, op.number, job.totals->rows()},
+                                    world_.ports.entropy));
+  }
+  ops.insert(ops.begin(), access::encode(op));
   if (!PTWOP_MUTANT(compact_never_said)) writer_.write_control(ops);
   log::info("engine", "compacted a list",
             {{"channel", core_.view->address},
-             {"list", hex(job.id.view())},
-             {"nodes", job.list.held.number},
-             {"bytes", weight.bytes},
-             {"needed", weight.whole}});
-  try_again();  // it goes within a moment; else, some time, that is needed
+             {"list", hex(job.end.list.view())},
+             {"nodes", op.number - job.list.compacted.number}});
+  if (job.pass == Pass::sweep) PTWOP_CHECK(retry_lingering());
+  finish({});
+  return {};
+}
+
+void Compactor::finish(std::string_view why) {
+  ScanRecord& scans = job_->scans;
+  if (job_->pass == Pass::sweep) scans.interval_ms = 0;
+  if (job_->pass != Pass::space) scans.swept_ms = job_->window.since_ms;
+  const uint64_t most_ms = why == "admin_away" ? kAdminRetryMsMax : period_ms(*membership_) / 4;
+  scans.interval_ms = std::clamp(2 * scans.interval_ms, kRescanMsMin, most_ms);
+  scans.next_ms = world_.trusted_ms() + scans.interval_ms;
+  scans.number = job_->end.position.number;
+  scans.why = why;
+  turn_.txn.put(Table::meta, meta_key('q', core_.number, job_->end.list.view()), encode(scans));
+  job_.reset();
+}
+
+Result<void> Compactor::retry_lingering() {
+  for (const list::ListId& id : lists_.present()) {
+    PTWOP_TRY(ScanRecord scans, scans_of(id));
+    if (scans.why.empty() || !scans.next_ms) continue;
+    scans.next_ms = 0;
+    turn_.txn.put(Table::meta, meta_key('q', core_.number, id.view()), encode(scans));
+  }
+  return {};
 }
 
 }  // namespace ptwop::engine

@@ -1,89 +1,89 @@
-// What of one list somebody may still want to see: found out in slices, from its last node on,
-// since most was replaced in its own list.
+// Finds what one list still needs, over several turns. It reads the list newest first, because most
+// operations are superseded within their own list.
 #pragma once
-#include <deque>
 #include <map>
+#include <set>
 
-#include "engine/compaction/prefetcher.h"
-#include "types/memory_rows.h"
+#include "engine/channel/applier.h"
+#include "engine/compaction/throttle.h"
 
 namespace ptwop::engine {
 
-/// What of a node may be needed: itself, or the nodes that it writes again and nobody else has.
-Result<std::vector<access::Repeated>> parts_of(ChannelCore& core, const Applier& applier,
-                                               const list::Node& node,
-                                               const std::vector<Bytes>& ops);
-/// Nothing: it has more operations than one turn looks at. Error no_read_key.
-Result<std::optional<std::vector<Bytes>>> open_in_parts(const Applier& applier,
-                                                        const list::Node& node,
-                                                        Applier::Opened& opened);
-
-/// What was found out.
+/// What it takes to compact a list.
 struct Liveness {
-  /// Parts of a node of the list. Of ours of which an excerpt would be smaller, and there is none:
-  /// the indices of the operations that it needs.
-  using Parts = std::map<ipld::Cid, std::vector<uint32_t>>;
-  std::deque<std::pair<uint64_t, Parts>> needed;  ///< By number: these have to be written again.
-  types::MemoryRows sums;                         ///< Instead, of a type whose rows are sums.
-  std::map<list::ListId, uint64_t> excerpts;      ///< Up to there stand excerpts of the others.
-  std::map<list::ListId, uint64_t> after;         ///< Up to there stands what replaced the rest.
-  bool forgets_hiding = false;  ///< Something goes of which nothing took the place.
-  bool given_up = false;        ///< Too much is needed: the rest was not looked at.
-  size_t bytes = 0;             ///< Of all nodes.
-  size_t whole = 0;             ///< Of what has to be written again…
-  size_t least = 0;             ///< …and of that as excerpts.
+  /// Parts, by the number of the list's node that holds them.
+  template <class T>
+  using Parts = std::map<std::pair<uint64_t, ipld::Cid>, T>;
+  struct Excerpt {
+    std::vector<uint32_t> needed;       ///< The indices of the operations to keep.
+    std::map<uint32_t, Bytes> reduced;  ///< Smaller forms of some of them.
+  };
+
+  Parts<size_t> copies;     ///< The parts to re-append whole, and their sizes.
+  Parts<Excerpt> excerpts;  ///< Those of `copies` that this daemon can replace with excerpts.
+  std::set<Bytes> tombstones;
+  /// Up to which node other lists hold copies or excerpts, and superseding writes.
+  std::map<list::ListId, uint64_t> carriers, after;
+
+  size_t bytes = 0;           ///< Of the list.
+  size_t remaining = 0;       ///< Of the copies and tombstones...
+  size_t least = 0;           ///< ...and the same if all writers made excerpts.
+  bool frees_values = false;  ///< Compaction would erase some dead value.
+  /// Why dead values would stay, as in RetainedList. Empty if none would.
+  std::string_view lingering;
 };
 
 class LivenessScan : ChannelPart {
  public:
-  /// `most`: it gives up once more than so many bytes are needed.
-  LivenessScan(ChannelCore& core, const Applier& applier, Prefetcher& ahead, const ListRecord& list,
-               types::RetentionWindow kept, size_t most);
-  /// Of a type whose rows are sums, first. False: it is not known what the nodes came to that are
-  /// gone.
-  bool begin_sums();
-  /// One slice. True: it is through, or gave up. Error no_read_key: this list is not ours to judge.
-  Result<bool> advance();
-  Liveness& liveness() { return weight_; }
+  /// Scans the list up to `end`, which must be applied.
+  LivenessScan(ChannelCore& core, const Applier& applier, const list::At& end,
+               const types::RetentionWindow& window);
+  /// Returns true when it is done. Fails with `no_read_key` if a node cannot be read.
+  Result<bool> advance(Throttle& throttle);
+  Liveness& result() { return result_; }
 
  private:
-  /// Weighs nodes that are like most, on the other thread.
-  Prefetcher::Scan make_scan() const;
-  /// These go on with the next node, for `left` operations at most.
-  Result<void> add_up(Prefetcher::Read& read, size_t& left);
-  Result<void> weigh(Prefetcher::Read& read, size_t& left);
-  /// False: not all of its operations are weighed yet.
-  Result<bool> weigh_part(const list::Node& part, const Prefetcher::Replacements* known,
-                          size_t& left);
-  /// A part that was written again stays whatever is in it.
-  Result<bool> stays_whole(const list::Node& part) const;
-  /// That took the place of what is compacted. False: too many lists would have to be named.
-  Result<bool> note_after(const types::OpId& by);
-  /// All operations of this part are weighed, and some are needed.
-  Result<void> take_needed(const list::Node& part);
-  /// That excerpt has what is needed of the part. False: it has not, or may go itself.
-  Result<bool> note_excerpt(const list::Node& excerpt);
-  /// Of the last part.
-  size_t whole_bytes() const;
-  /// That is needed: whole, or an excerpt of about so many bytes would do.
-  void add(size_t least = SIZE_MAX, std::vector<uint32_t> indices = {});
+  /// The verdicts on the operations of one part.
+  struct Findings {
+    Liveness::Excerpt excerpt;
+    std::vector<Bytes> tombstones;
+    std::set<uint32_t> dead;         ///< The operations that are not needed, or not in full...
+    std::set<uint32_t> dead_values;  ///< ...and those that hold dead values.
+    bool hides = false;
+  };
+
+  /// Judges the last of `parts_`. Returns false if it must be called again.
+  Result<bool> judge_part(Throttle& throttle);
+  /// False if the part must be copied whatever it holds.
+  Result<bool> can_judge(const list::Node& part) const;
+  /// Records that erasing relies on `write`. Returns false if `compact` cannot name it.
+  Result<bool> rely_on(const types::OpId& write);
+  /// Decides what becomes of the judged part.
+  Result<void> conclude(const Applier::Part& part);
+  /// Returns the operations of `excerpt` if it has all that `part` needs.
+  Result<std::optional<std::vector<Bytes>>> check_excerpt(const Applier::Part& part,
+                                                          const list::Node& excerpt);
+  /// Names a carrier of `copy` in another list. Returns false if there is no usable one.
+  Result<bool> use_carrier(const list::Node& copy);
+  /// Records the dead operations that survive in `ops`, a form of the judged part.
+  void note_survivors(const std::vector<Bytes>& ops, std::string_view why);
+  void copy_whole(const list::Node& part, size_t least);
 
   const Applier& applier_;
-  Prefetcher& ahead_;
-  const types::CrdtType& type_;
-  const list::ListId id_;
-  const uint64_t first_;
-  const size_t most_;
-  types::RetentionWindow kept_;
+  const list::At end_;
+  const ChannelState state_;
   const std::unique_ptr<types::NodeSource> source_;
-  Liveness weight_;
-  uint64_t next_;                        ///< The node that is looked at…
-  std::vector<access::Repeated> parts_;  ///< …its parts, of the last of which…
-  std::vector<Bytes> ops_;               ///< …these are the operations:
-  size_t unweighed_ = 0;                 ///< so many at their start are still to be weighed,
-  std::vector<uint32_t> needed_;         ///< and these of the others are needed.
-  Applier::Opened opened_;
-  std::optional<Place> noted_;  ///< The last one that note_after took.
+  const std::unique_ptr<types::Judge> judge_;
+  Liveness result_;
+  /// Parts with deletions that must stay if a dead operation survives, because they may hide it.
+  Liveness::Parts<size_t> deletions_;
+  bool dead_survives_ = false;
+
+  uint64_t number_;                   ///< The node that is being scanned...
+  std::vector<Applier::Part> parts_;  ///< ...and its remaining parts.
+  size_t judged_ = 0;                 ///< Of the last part's operations, counted from its end.
+  Findings findings_;
+  std::optional<Place> relied_on_;  ///< The last node that `rely_on` recorded.
 };
 
 }  // namespace ptwop::engine

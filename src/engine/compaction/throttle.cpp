@@ -5,43 +5,38 @@
 namespace ptwop::engine {
 namespace {
 
-constexpr uint64_t kSlicePauseMs = 10, kSlicesMs = 10;
-constexpr size_t kSlices = 4;
-/// While so many clients write at once, so many lists (of 16 MiB each) wait until it is quiet.
-constexpr size_t kManyWriters = 16, kPutOffLists = 16;
-constexpr uint64_t kPutOffMs = 1'000;
-/// Beyond that a turn takes away so many times what it adds, and no more slices than these.
-constexpr size_t kCatchUp = 3, kSlicesMax = 128;
-/// Where so many wait all the same, the disk would fill up: a turn takes as long as it must.
-constexpr size_t kHurryLists = 2 * kPutOffLists;
+constexpr uint64_t kPauseMs = 10, kWorkMsMax = 50;
+constexpr int64_t kIdleBudget = 1'024, kBudgetMax = 32'768;
+/// Each write adds this many times its own cost to the budget.
+constexpr int64_t kCatchUp = 4;
+constexpr size_t kBytesPerOp = 256;
+
+int64_t cost_of(size_t ops, size_t bytes) {
+  return static_cast<int64_t>(ops + bytes / kBytesPerOp);
+}
 
 }  // namespace
 
-size_t Throttle::take_slices() {
-  const uint64_t now = began_ms_ = world_.now_ms();
-  if (core_.added_ops > 0 && now >= count_ms_) {
-    behind_ = waiting_();
-    count_ms_ = now + kPutOffMs;
-  }
-  if (behind_ >= kPutOffLists && core_.added_ops > 0) {
-    due_ms_ = now + kSlicePauseMs;
-    const size_t slices = std::max(kCatchUp * core_.added_ops / kSliceOps,
-                                   kCatchUp * core_.added_bytes / kSliceBytes);
-    return std::min(slices + 1, kSlicesMax);
-  }
-  if (now < due_ms_) return 0;
-  const bool put_off = turn_.writers >= kManyWriters;
-  due_ms_ = now + (put_off ? kPutOffMs : kSlicePauseMs);
-  return put_off ? 0 : kSlices;
+bool Throttle::begin() {
+  if (!resting_) budget_ += kCatchUp * cost_of(core_.added_ops, core_.added_bytes);
+  began_ms_ = world_.now_ms();
+  if (began_ms_ < due_ms_) return false;
+  due_ms_ = began_ms_ + kPauseMs;
+  budget_ = std::clamp(budget_, kIdleBudget, kBudgetMax);
+  resting_ = false;
+  return true;
 }
 
-bool Throttle::has_time() const { return is_urgent() || world_.now_ms() < began_ms_ + kSlicesMs; }
+void Throttle::spend(size_t ops, size_t bytes) { budget_ -= cost_of(ops, bytes); }
 
-bool Throttle::is_urgent() const { return behind_ >= kHurryLists && core_.added_ops > 0; }
+bool Throttle::has_budget() const {
+  return budget_ > 0 && !turn_.broken && world_.now_ms() < began_ms_ + kWorkMsMax;
+}
 
 void Throttle::rest(uint64_t ms) {
-  behind_ = 0;
-  due_ms_ = count_ms_ = world_.now_ms() + ms;
+  budget_ = 0;
+  resting_ = true;
+  due_ms_ = world_.now_ms() + ms;
 }
 
 }  // namespace ptwop::engine

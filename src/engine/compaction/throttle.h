@@ -1,39 +1,29 @@
-// How much a turn does of the work on lists that are compacted. It comes in small slices, with
-// pauses, and who writes goes first; but where too many lists wait it keeps up with the writers,
-// who wait for it: briefly, unless that does not do.
+// Limits the compaction work in one turn. The work grows with the writes, so that compaction keeps
+// up with them, but a turn never spends long on it.
 #pragma once
-#include <functional>
-
 #include "engine/channel/core.h"
 
 namespace ptwop::engine {
 
 class Throttle : ChannelPart {
  public:
-  /// How many lists wait.
-  using Backlog = std::function<size_t()>;
-  Throttle(ChannelCore& core, Backlog waiting) : ChannelPart(core), waiting_(std::move(waiting)) {}
+  explicit Throttle(ChannelCore& core) : ChannelPart(core) {}
 
-  /// How many slices this turn does. Asked once in each.
-  size_t take_slices();
-  /// This turn may do another one.
-  bool has_time() const;
-  /// This turn does them however long that takes, and even if it has to wait for the disk.
-  bool is_urgent() const;
-  /// There is nothing to do for so long.
+  /// Call once per turn while there is work. Returns true if this turn may do some.
+  bool begin();
+  /// Accounts for work on this many operations and bytes.
+  void spend(size_t ops, size_t bytes);
+  /// True if this turn may do more.
+  bool has_budget() const;
+  /// There is nothing to do for this long.
   void rest(uint64_t ms);
-  void wake() { due_ms_ = count_ms_ = 0; }
-  uint64_t due_ms() const { return due_ms_; }  ///< mono
+  void wake() { due_ms_ = 0; }
+  uint64_t due_ms() const { return due_ms_; }  ///< Monotonic time.
 
  private:
-  const Backlog waiting_;
-  size_t behind_ = 0;  ///< So many lists waited when they were last counted.
-  uint64_t began_ms_ = 0;
-  uint64_t due_ms_ = 0;
-  uint64_t count_ms_ = 0;  ///< The lists are not counted again before that.
+  int64_t budget_ = 0;  ///< In operations. Negative after a large node.
+  uint64_t began_ms_ = 0, due_ms_ = 0;
+  bool resting_ = true;
 };
-
-/// Of a list that goes one slice has so many operations and bytes at most.
-inline constexpr size_t kSliceOps = 64, kSliceBytes = 16 << 10;
 
 }  // namespace ptwop::engine

@@ -18,6 +18,10 @@ list::At writer_in(BytesView key) {
   return {list::ListId::from(key), {read_be64(key.substr(list::ListId::kSize)), 0}};
 }
 
+list::ListId list_in(BytesView key) {
+  return list::ListId::from(key.substr(meta_key(kKind, 0).size()));
+}
+
 }  // namespace
 
 Bytes Again::place_key(uint32_t channel, const Place& place) {
@@ -33,12 +37,14 @@ Result<void> Again::load() {
   orphans_.clear();
   const Bytes prefix = meta_key(kKind, channel_);
   return world_.ports.store.scan(
-      Table::meta, prefix, after_prefix(prefix), false, [&](BytesView key, BytesView) {
+      Table::meta, prefix, after_prefix(prefix), false, [&](BytesView key, BytesView block) {
         if (key.size() < prefix.size() + list::ListId::kSize + kNobody.size()) return true;
         const auto list = list::ListId::from(key.substr(prefix.size()));
         lists_.insert(list);
         carried_.emplace(writer_in(key).list, list);
-        if (key.ends_with(kNobody)) orphans_.emplace(key);
+        if (!key.ends_with(kNobody)) return true;
+        const auto node = list::decode_copy(block);
+        orphans_[Bytes(key)] = {node ? node->list.writer : list::PublicKey(), block.size()};
         return true;
       });
 }
@@ -87,36 +93,52 @@ Result<void> Again::orphan(const access::Repeated& node, const list::At& by) {
   if (others) return {};
   lists_.insert(node.node.id);
   world_.turn.txn.put(Table::meta, key(node.node, {}), node.block);
-  orphans_.insert(key(node.node, {}));
+  orphans_[key(node.node, {})] = {node.node.list.writer, node.block.size()};
   return {};
 }
 
-Result<std::vector<access::Repeated>> Again::orphans(size_t bytes_max) const {
-  return orphans(BytesView(), bytes_max);
+Result<std::vector<access::Repeated>> Again::orphans(Bytes& cursor, size_t bytes_max) const {
+  std::vector<access::Repeated> out;
+  size_t bytes = 0;
+  auto next = orphans_.lower_bound(cursor);
+  for (; next != orphans_.end(); ++next) {
+    bytes += next->second.bytes;
+    if (!out.empty() && (bytes > bytes_max || list_in(next->first) != out.front().node.id)) break;
+    PTWOP_TRY(auto block, world_.turn.txn.get(Table::meta, next->first));
+    if (!block) return fail(Code::corrupt, "an expected node is missing from the store");
+    PTWOP_TRY(list::Node node, list::decode_copy(*block));
+    out.push_back({std::move(node), std::move(*block)});
+  }
+  cursor = next == orphans_.end() ? Bytes() : next->first;
+  return out;
 }
 
 Result<std::vector<access::Repeated>> Again::orphans(const list::ListId& list) const {
-  return orphans(meta_key(kKind, channel_, list.view()), SIZE_MAX);
+  Bytes cursor = meta_key(kKind, channel_, list.view());
+  const auto first = orphans_.lower_bound(cursor);
+  if (first == orphans_.end() || list_in(first->first) != list)
+    return std::vector<access::Repeated>();
+  return orphans(cursor, SIZE_MAX);
 }
 
-bool Again::has_orphans(const list::ListId& list) const {
-  const Bytes prefix = meta_key(kKind, channel_, list.view());
-  const auto first = orphans_.lower_bound(prefix);
-  return first != orphans_.end() && first->starts_with(prefix);
-}
-
-Result<std::vector<access::Repeated>> Again::orphans(BytesView prefix, size_t bytes_max) const {
-  std::vector<access::Repeated> out;
-  size_t bytes = 0;
-  for (auto key = orphans_.lower_bound(Bytes(prefix));
-       key != orphans_.end() && key->starts_with(prefix) && bytes < bytes_max; ++key) {
-    PTWOP_TRY(const auto block, world_.turn.txn.get(Table::meta, *key));
-    if (!block) return fail(Code::corrupt, "an expected node is missing from the store");
-    PTWOP_TRY(list::Node node, list::decode_copy(*block));
-    bytes += block->size();
-    out.push_back({std::move(node), *block});
+std::map<list::ListId, Again::OrphanSize> Again::orphan_sizes() const {
+  std::map<list::ListId, OrphanSize> out;
+  for (const auto& [key, size] : orphans_) {
+    OrphanSize& sum = out[list_in(key)];
+    sum = {size.writer, sum.bytes + size.bytes};
   }
   return out;
+}
+
+Result<std::vector<Bytes>> Again::orphan_keys(const StoreReader& store, uint32_t channel) {
+  std::vector<Bytes> keys;
+  const Bytes prefix = meta_key(kKind, channel);
+  PTWOP_CHECK(
+      store.scan(Table::meta, prefix, after_prefix(prefix), false, [&](BytesView key, BytesView) {
+        if (key.ends_with(kNobody)) keys.emplace_back(key);
+        return true;
+      }));
+  return keys;
 }
 
 void Again::remove(const list::Node& node, const list::At& by) {

@@ -2,12 +2,13 @@
 // they are found.
 //
 // A place is (list, number, time). A node that is accepted where it stands counts at its place;
-// else one that applied nodes write again for that place: a whole one, else the excerpt with the
-// most operations; of equals the one with the smallest CID. So what counts is a function of the set
+// else one that applied nodes write again for that place: a whole one, else the largest
+// excerpt; of equals the one with the smallest CID. So what counts is a function of the set
 // of nodes held, whatever came first. (Two whole ones at one place need one list to have made two
 // nodes with one number and one stamp: malice, or two copies of a folder that wrote in the same
 // millisecond.)
 #pragma once
+#include <map>
 #include <optional>
 #include <set>
 
@@ -46,11 +47,19 @@ class Again {
   void remove(const list::Node& node, const list::At& by);
   /// `by` counts no more, and the node is nowhere else: if no other writes it again it counts on.
   Result<void> orphan(const access::Repeated& node, const list::At& by);
-  bool has_orphans() const { return !orphans_.empty(); }
-  /// Some of them, or (given a list) all of that.
-  Result<std::vector<access::Repeated>> orphans(size_t bytes_max) const;
+  size_t orphan_count() const { return orphans_.size(); }
+  bool is_orphan(const list::Node& node) const { return orphans_.contains(key(node, {})); }
+  /// Returns about `bytes_max` of the orphans of one list, from `cursor` on, and advances it. The
+  /// cursor is empty at the start and after the last orphan.
+  Result<std::vector<access::Repeated>> orphans(Bytes& cursor, size_t bytes_max) const;
   Result<std::vector<access::Repeated>> orphans(const list::ListId& list) const;
-  bool has_orphans(const list::ListId& list) const;
+  struct OrphanSize {
+    list::PublicKey writer;
+    size_t bytes = 0;
+  };
+  std::map<list::ListId, OrphanSize> orphan_sizes() const;
+  /// Returns the keys in Table::meta of a channel's orphans.
+  static Result<std::vector<Bytes>> orphan_keys(const StoreReader& store, uint32_t channel);
 
   /// The one that counts of those at this place, or would without `but`.
   Result<std::optional<list::Node>> at(const Place& place, const ipld::Cid& but = {}) const {
@@ -74,7 +83,6 @@ class Again {
                     const std::function<void(list::Node)>& use) const;
 
  private:
-  Result<std::vector<access::Repeated>> orphans(BytesView prefix, size_t bytes_max) const;
   Result<void> each_under(const Bytes& prefix, const list::ListId& list,
                           const std::function<void(list::Node)>& use) const;
   static Bytes place_key(uint32_t channel, const Place& place);
@@ -84,7 +92,7 @@ class Again {
   uint32_t channel_;
   std::set<list::ListId> lists_;
   std::set<std::pair<list::ListId, list::ListId>> carried_;  ///< By which list, and of which.
-  std::set<Bytes> orphans_;                                  ///< Keys.
+  std::map<Bytes, OrphanSize> orphans_;                      ///< By key.
 };
 
 template <class Reader>

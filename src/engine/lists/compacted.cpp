@@ -1,4 +1,4 @@
-// The part of Lists that drops nodes, or whole lists, after compaction (compaction/compaction.h).
+// The part of Lists that drops nodes, or whole lists, after compaction (compaction/eraser.h).
 #include "engine/lists/lists.h"
 
 #include <algorithm>
@@ -19,8 +19,10 @@ void Lists::drop_from(ListState& state, const list::Node& node, uint64_t time) {
   for (uint64_t number = node.number; number <= record.held.number; ++number)
     world_.turn.txn.erase(Table::nodes, node_key(channel_, node.id, number));
   record.held = {node.number - 1, node.prev ? node.prev.tag() : 0};
+  if (record.applied.number > record.held.number) record.applied = record.held;
   record.head = node.prev;
   record.time = time;
+  state.frozen = true;
   // After a read error, the advertised position is corrected at the next start.
   (void)tell(node.id, state);
   note_changed(node.id);
@@ -36,24 +38,30 @@ void Lists::tell_compacted(const list::ListId& id, const ListState& state) {
 void Lists::take_compacted(const access::CompactOp& op, const access::Membership& membership,
                            bool counts) {
   const list::ListId id = list::list_id(cid_, op.list);
-  const ListState* known = find(id);
-  ListRecord& record = (known ? lists_[id] : begin(id, op.list, op.grant, membership)).record;
+  ListState& state = find(id) ? lists_[id] : begin(id, op.list, op.grant, membership);
+  ListRecord& record = state.record;
+  const bool has_tail = record.held.number > op.number;
+  state.frozen = false;
   record.compacted = op.last();
   if (counts && record.applied.number <= op.number) record.applied = op.last();
-  tell_compacted(id, lists_.at(id));
-  if (record.held.number < op.number ||
-      (record.held.number == op.number && record.time != op.time)) {
+  if (record.cut && (record.cut <= op.number || !has_tail)) {
+    record.cut = 0;
+    world_.turn.txn.erase(Table::meta, meta_key('f', channel_, id.view()));
+    unapplied_.insert(id);
+    events_.grown.insert(id);
+  }
+  if (!has_tail && record.held != op.last()) {
     // Peers will be told that this replica holds the position.
     world_.turn.sync_before_sending();
     record.held = op.last();
     record.head = op.head;
     record.time = op.time;
-    sync::Held& held = holdings_[id];
-    held.position = op.last();
-    held.cut = record.cut;
-    if (waits(id)) drain(id, membership);
     events_.grown.insert(id);
   }
+  // After a read error, the advertised position is corrected at the next start.
+  (void)tell(id, state);
+  if (waits(id)) drain(id, membership);
+  world_.turn.txn.erase(Table::meta, meta_key('q', channel_, id.view()));
   note_changed(id);
   to_pack_.try_emplace(id, UINT64_MAX);
 }
@@ -68,7 +76,7 @@ void Lists::forget(const list::ListId& id, bool copied) {
   }
   const Bytes nodes = channel_prefix(channel_) + Bytes(id.view());
   world_.turn.txn.erase_prefix(Table::nodes, nodes);
-  for (const char kind : {'l', 'f'})
+  for (const char kind : {'l', 'f', 'q'})
     world_.turn.txn.erase(Table::meta, meta_key(kind, channel_, id.view()));
   lists_.erase(id);
   present_.erase(id);
@@ -100,6 +108,11 @@ uint64_t Lists::count(bool readable) const {
   uint64_t sum = *gone;
   for (const list::ListId& id : present_) sum += nodes(lists_.at(id).record);
   return sum;
+}
+
+size_t Lists::stored_bytes(const list::ListId& id) const {
+  const Bytes nodes = channel_prefix(channel_) + Bytes(id.view());
+  return world_.ports.store.bytes_in(Table::nodes, nodes, after_prefix(nodes));
 }
 
 bool Lists::went(const list::ListId& id, uint64_t number) const {

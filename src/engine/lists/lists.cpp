@@ -286,7 +286,7 @@ void Lists::drain(const list::ListId& id, const access::Membership& membership) 
 bool Lists::drain_run(const list::ListId& id, const access::Membership& membership) {
   if (!waits(id)) return false;
   ListState* state = find(id);
-  if (!state && !open_list(id, membership)) return false;
+  if (state ? state->frozen : !open_list(id, membership)) return false;
   const ListRecord before = state ? state->record : ListRecord{};
   PendingNodes::Nodes* nodes = waiting_.find(id);
   for (; nodes && nodes->begin()->first <= before.held.number; nodes = waiting_.find(id))

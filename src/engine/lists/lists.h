@@ -18,6 +18,7 @@ namespace ptwop::engine {
 struct ListState {
   ListRecord record;
   bool revoked = false;  ///< It is a revocation that limits it.
+  bool frozen = false;   ///< Its last nodes are being erased, so it accepts no new ones.
 
   /// The number up to which nodes are held. Of control lists some more than count: they name the
   /// keys of what others wrote before they knew that the role was revoked. Branches that differ
@@ -88,9 +89,10 @@ class Lists {
 
   /// The first node that is left of this list goes, and with it what it says.
   void drop_first(ListState& state, const list::Node& node);
-  /// This node goes, and all after it; none of them is applied. `time`: of the one before it.
+  /// This node goes, and all after it, and the list is frozen. `time`: of the one before it.
   void drop_from(ListState& state, const list::Node& node, uint64_t time);
-  /// As if all of it had been here up to where it was compacted. Nothing is left here of that.
+  /// As if all of it had been here up to where it was compacted. Nothing is left here of that, so
+  /// a fork within that range no longer matters.
   /// `counts`: the state has what it comes to.
   void take_compacted(const access::CompactOp& op, const access::Membership& membership,
                       bool counts);
@@ -98,6 +100,8 @@ class Lists {
   /// As if it had never been here: who has it tells it anew. `copied`: what counts of it stands
   /// elsewhere, too.
   void forget(const list::ListId& id, bool copied);
+  /// About how much of the disk the list's nodes take.
+  size_t stored_bytes(const list::ListId& id) const;
   /// That node was compacted, and is not here again.
   bool went(const list::ListId& id, uint64_t number) const;
 

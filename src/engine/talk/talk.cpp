@@ -218,6 +218,13 @@ bool Talk::direct(const list::PublicKey& to, Bytes bytes) {
   return name.has_value();
 }
 
+void Talk::send_signed(const list::PublicKey& to, Bytes bytes) {
+  if (!reach_.lane.reaches(to, channel_))
+    direct(to, std::move(bytes));
+  else if (reach_.lane.room(to, channel_))
+    tell(to, sync::Direct{to, std::move(bytes)}, false);
+}
+
 void Talk::tell_twin(Bytes note) {
   if (!topic()) return;
   const access::Alias* alias = aliases_.own();

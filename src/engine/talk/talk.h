@@ -58,6 +58,9 @@ class Talk {
   /// To this member alone: over its stream as it is, else on the topic. False: neither is there.
   bool direct(const list::PublicKey& to, Bytes bytes);
 
+  /// Like `direct`, but as a signed message on a stream too. A stream without room drops it.
+  void send_signed(const list::PublicKey& to, Bytes bytes);
+
   /// Publishes a note for a second daemon with our identity (turn/twin_detector.h).
   void tell_twin(Bytes note);
 

@@ -24,7 +24,6 @@ struct Turn {
   std::optional<uint32_t> damaged;
   /// Callbacks run after the commit. The argument is null on success, and the error otherwise.
   std::vector<std::function<void(const Error*)>> replies;
-  size_t writers = 0;  ///< The number of client writes that `replies` will acknowledge.
 
   /// The changes must be durable before a reply or message reveals them. Readers may see them
   /// earlier, and during a bulk fetch several turns may share one sync.
@@ -40,7 +39,6 @@ struct Turn {
   void reset() {
     txn.clear();
     broken.reset();
-    writers = 0;
     durability_ = Durability::none;
   }
 

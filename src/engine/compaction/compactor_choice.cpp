@@ -1,0 +1,212 @@
+// The part of Compactor that decides which list is scanned next, and reports those that cannot go.
+#include "engine/compaction/compactor.h"
+
+#include <algorithm>
+#include <functional>
+
+#include "base/limits.h"
+#include "base/mutant.h"
+#include "engine/compaction/schedule.h"
+#include "engine/lists/side_list.h"
+
+namespace ptwop::engine {
+namespace {
+
+/// An admin waits this long per senior admin, and this long per admin before another's purge.
+constexpr uint64_t kPerAdminMs = 600'000, kPerAdminPurgeMs = 5'000;
+/// Other writers wait this long before they scan for space, because the admin may not need them.
+constexpr uint64_t kWriterWaitMs = 30'000;
+constexpr uint64_t kIdleMsMin = 5'000, kIdleMsMax = 60'000;
+constexpr uint64_t kAdminAwayMs = 3'600'000;
+/// Where rows are sums, lists do not end by period. One ends after this long without a write.
+constexpr uint64_t kSilentMs = 30 * 86'400'000ull;
+constexpr size_t kStayingMax = 10;
+
+}  // namespace
+
+bool Compactor::takes_part() const {
+  if (!membership_ || !core_.type() || !membership_->readable()) return false;
+  if (!membership_->kept().forgets() && membership_->purges().empty()) return false;
+  return is_admin() || (!core_.is_sum() && membership_->may_write(world_.me.key()) &&
+                        !PTWOP_MUTANT(only_admins_excerpt));
+}
+
+uint64_t Compactor::window_ms() const {
+  if (PTWOP_MUTANT(history_not_kept)) return 0;
+  return std::max(membership_->kept().window_ms(), limits::kSeenWaitMs);
+}
+
+uint64_t Compactor::due_purge_ms() const {
+  const uint64_t now_ms = world_.trusted_ms(), last_ms = last_purge_ms(*membership_, now_ms);
+  const list::PublicKey& me = world_.me.key();
+  if (!last_ms || !is_admin() || membership_->purges().at(last_ms) == me) return last_ms;
+  return last_purge_ms(*membership_,
+                       earlier_by(now_ms, (1 + membership_->rank(me)) * kPerAdminPurgeMs));
+}
+
+uint64_t Compactor::cutoff_ms() const {
+  if (core_.is_sum() || PTWOP_MUTANT(never_sweep)) return 0;
+  const uint64_t wait_ms = is_admin() ? membership_->rank(world_.me.key()) * kPerAdminMs : 0;
+  return std::max(due_boundary_ms(*membership_, earlier_by(world_.trusted_ms(), wait_ms)),
+                  due_purge_ms());
+}
+
+// Times in the future stem from a clock that has since been set back.
+Result<ScanRecord> Compactor::scans_of(const list::ListId& id) const {
+  PTWOP_TRY(const auto row, turn_.txn.get(Table::meta, meta_key('q', core_.number, id.view())));
+  if (!row) return ScanRecord{};
+  PTWOP_TRY(ScanRecord scans, decode_scan(*row));
+  const uint64_t now_ms = world_.trusted_ms();
+  if (scans.swept_ms > now_ms || scans.next_ms > now_ms + scans.interval_ms) return ScanRecord{};
+  return scans;
+}
+
+bool Compactor::is_over(const list::ListId& id, const ListRecord& list, uint64_t age_ms) const {
+  const uint64_t now_ms = world_.trusted_ms(), last_ms = list.time >> 16;
+  if (last_ms + age_ms >= now_ms) return false;
+  if (PTWOP_MUTANT(others_lists_stay) && list.name.writer != world_.me.key()) return false;
+  if (is_side_list(list) || (list.limit != UINT64_MAX && !PTWOP_MUTANT(revoked_lists_stay)))
+    return true;
+  if (!core_.is_sum() && last_ms < period_start_ms(*membership_, now_ms)) return true;
+  if (id == list::list_id(record_.cid, core_.own_list(false))) return false;
+  return last_ms + kSilentMs < now_ms || std::ranges::any_of(lists_.all(), [&](const auto& item) {
+           const ListRecord& other = item.second.record;
+           return other.name.writer == list.name.writer && !other.name.control &&
+                  other.time > list.time && !is_side_list(other);
+         });
+}
+
+bool Compactor::has_own_nodes(const list::ListId& id, const ListRecord& list) const {
+  return list.name.writer == world_.me.key() ||
+         std::ranges::any_of(again_.carried_by(id), [this](const list::ListId& carried) {
+           const ListState* state = lists_.find(carried);
+           return state && state->record.name.writer == world_.me.key();
+         });
+}
+
+std::string_view Compactor::obstacle(const ListRecord& list) const {
+  if (eraser_.pending().any_in_future()) return "future_compaction";
+  if (!is_admin()) {
+    const uint64_t since_ms = earlier_by(world_.wall_ms(), std::max(kAdminAwayMs, window_ms() / 4));
+    const bool heard = std::ranges::any_of(talk_.replicator().peers(), [&](const auto& peer) {
+      return peer.second.last_seen_wall_ms >= since_ms && membership_->is_admin(peer.first);
+    });
+    if (!heard) return "admin_away";
+  }
+  return membership_->readable() && list.applied.number < list.countable() ? "unread" : "";
+}
+
+std::optional<Compactor::Pass> Compactor::due_pass(const list::ListId& id, const ListRecord& list,
+                                                   const ScanRecord& scans) const {
+  const uint64_t cutoff = cutoff_ms();
+  const bool waits = world_.trusted_ms() < scans.next_ms;
+  // The content of a side list is old, however recent its nodes are.
+  const bool due = is_side_list(list)
+                       ? scans.swept_ms < cutoff || scans.number != list.applied.number
+                       : (scans.swept_ms < cutoff && list.time >> 16 < cutoff) ||
+                             scans.swept_ms < due_purge_ms();
+  if (due && cutoff > membership_->manifest().created_ms) return Pass::sweep;
+  if (waits) return std::nullopt;
+  if (scans.swept_ms && !scans.why.empty()) return Pass::sweep_again;
+  const uint64_t wait_ms =
+      is_admin() ? membership_->rank(world_.me.key()) * kPerAdminMs : kWriterWaitMs;
+  if (membership_->kept().forgets() && is_over(id, list, window_ms() + wait_ms)) return Pass::space;
+  return std::nullopt;
+}
+
+// Older lists go first, because a deletion stays as long as it hides something. Side lists go last,
+// because compacting the others adds to them.
+Result<std::optional<Compactor::Job>> Compactor::choose() {
+  std::optional<Job> next;
+  const auto order = [](const Job& job) {
+    return std::tuple(job.pass, is_side_list(job.list), job.list.time);
+  };
+  for (const list::ListId& id : lists_.present()) {
+    const ListRecord& list = lists_.find(id)->record;
+    if (list.name.control || list.applied.number <= list.compacted.number ||
+        list.time >> 16 > world_.wall_ms() + limits::kFutureMs ||
+        (core_.is_sum() && (is_side_list(list) || list.applied != list.held)) ||
+        !(is_admin() || has_own_nodes(id, list)))
+      continue;
+    PTWOP_TRY(ScanRecord scans, scans_of(id));
+    const auto pass = due_pass(id, list, scans);
+    if (!pass || !obstacle(list).empty()) continue;
+    // An admin compacts a list again if the copies of an earlier compaction do not arrive.
+    if (const auto pending = eraser_.obstacle(id);
+        pending &&
+        (!is_admin() || *pending != "copies_missing" || world_.trusted_ms() < scans.next_ms))
+      continue;
+    Job job{{id, list.applied}, list, *pass, std::move(scans)};
+    if (!next || order(job) < order(*next)) next = std::move(job);
+  }
+  if (!next || next->pass == Pass::space) swept_ms_ = cutoff_ms();
+  if (!next) return next;
+
+  // All members judge a sweep by the same times, so that the admin can use the writers' excerpts.
+  const uint64_t now_ms = world_.trusted_ms(), cutoff = cutoff_ms();
+  types::RetentionWindow& window = next->window;
+  if (next->pass == Pass::space) {
+    window = {std::max(cutoff, earlier_by(now_ms, window_ms())),
+              membership_->entries_since_ms(now_ms)};
+  } else {
+    const uint64_t due_ms = cutoff == due_purge_ms() ? cutoff : cutoff + window_ms();
+    window = {cutoff, membership_->entries_since_ms(due_ms)};
+  }
+  if (!core_.is_sum())
+    window.horizon_ms = std::min(window.since_ms, earlier_by(now_ms, membership_->tombstone_ms()));
+  window.stamp_max = stamps_.stamp_max();
+  return next;
+}
+
+void Compactor::rest() {
+  uint64_t ms = std::clamp(window_ms() / 10, kIdleMsMin, kIdleMsMax);
+  if (!membership_->purges().empty())
+    if (const uint64_t purge_ms = membership_->purges().rbegin()->first; purge_ms > due_purge_ms())
+      ms = std::clamp(earlier_by(purge_ms, world_.trusted_ms()), kIdleMsMin / 20, ms);
+  throttle_.rest(ms);
+  rests_until_ms_ = world_.wall_ms() + ms;
+}
+
+std::vector<RetainedList> Compactor::staying() const {
+  std::vector<RetainedList> out;
+  if (!membership_ || applier_.behind()) return out;
+  const auto add = [&](const list::ListId& id, const list::PublicKey& writer, size_t bytes,
+                       std::string_view why) {
+    if (!why.empty())
+      out.push_back({hex(id.view()), access::did_from(writer), bytes, std::string(why)});
+  };
+  for (const auto& [id, size] : again_.orphan_sizes())
+    add(id, size.writer, size.bytes, "unconfirmed");
+  const bool forgets = membership_->kept().forgets();
+  const uint64_t purge_ms = last_purge_ms(*membership_, world_.trusted_ms());
+  const bool may_have_dead_data =
+      (forgets || purge_ms) &&
+      (core_.is_sum() || !membership_->readable() || applier_.may_have_dead_data());
+  for (const list::ListId& id : lists_.present()) {
+    const ListRecord& list = lists_.find(id)->record;
+    // A member that has lost its key keeps what it shows.
+    if (list.name.control || list.is_gone() ||
+        (!membership_->readable() && list.applied.number > list.compacted.number))
+      continue;
+    const auto scans = scans_of(id);
+    std::string_view why = scans ? std::string_view(scans->why) : "";
+    if (const auto pending = eraser_.obstacle(id)) {
+      why = *pending;
+    } else if (list.time >> 16 < purge_ms || (forgets && is_over(id, list, window_ms()))) {
+      if (list.cut || list.limit < list.held.number)
+        why = list.cut ? "fork" : "revoked";
+      else if (const std::string_view other = obstacle(list);
+               !other.empty() && (may_have_dead_data || other == "unread"))
+        why = other;
+    }
+    if (!why.empty()) add(id, list.name.writer, lists_.stored_bytes(id), why);
+  }
+  // Writes that exist only here matter more than space.
+  std::ranges::sort(out, std::greater(), [](const RetainedList& list) {
+    return std::pair(list.why == "unconfirmed", list.bytes);
+  });
+  if (out.size() > kStayingMax) out.resize(kStayingMax);
+  return out;
+}
+
+}  // namespace ptwop::engine

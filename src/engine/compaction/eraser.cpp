@@ -1,0 +1,402 @@
+#include "engine/compaction/eraser.h"
+
+#include <algorithm>
+#include <functional>
+
+#include "base/limits.h"
+#include "base/mutant.h"
+#include "engine/compaction/schedule.h"
+#include "engine/lists/side_list.h"
+
+namespace ptwop::engine {
+namespace {
+
+/// Followers have read past an erased list this long after its compaction.
+constexpr uint64_t kFollowersMs = 2 * limits::kFutureMs;
+/// A `compact` that only a fork has cut off is re-appended within this time.
+constexpr uint64_t kTakeBackMs = 30'000;
+constexpr uint64_t kRecheckMs = 1'000, kJumpRecheckMs = 5'000, kReclaimCheckMs = 10'000;
+constexpr size_t kRowBytes =
+    64;                          ///< What an operation takes in the state or index, besides itself.
+constexpr size_t kListCost = 4;  ///< For the throttle, in operations.
+constexpr std::string_view kUnconfirmed = "unconfirmed";
+
+}  // namespace
+
+void Eraser::look() {
+  pending_.refresh();
+  job_.reset();
+  stalls_.clear();
+  busy_ = !pending_.all().empty();
+  throttle_.wake();
+  gone_at_ms_ = 0;
+  since_ms_ = last_purge_ms(*membership_, world_.wall_ms() + limits::kFutureMs);
+  for (const auto& [id, compacted] : membership_->compactions()) {
+    const access::CompactOp& op = compacted.op;
+    const ListState* list = lists_.find(id);
+    const bool erased = list && list->record.compacted.number >= op.number;
+    if (erased) stamps_.note_compacted(op);
+    if (erased || op.since_ms <= world_.wall_ms()) since_ms_ = std::max(since_ms_, op.since_ms);
+  }
+  auto before = std::exchange(invalid_since_ms_, {});
+  for (const auto& [id, state] : lists_.all()) {
+    if (state.frozen && !membership_->compactions().contains(id)) lists_.find(id)->frozen = false;
+    if (must_take_back(id, state.record) && !PTWOP_MUTANT(compact_never_undone))
+      invalid_since_ms_[id] = before.try_emplace(id, world_.now_ms()).first->second;
+  }
+  note_gone();
+}
+
+void Eraser::note_changed(const list::ListId& id) {
+  if (core_.gone->contains(id)) gone_at_ms_ = 0;
+  if (job_ && job_->entry.list == id) job_.reset();
+  stalls_.erase(id);
+}
+
+uint64_t Eraser::due_ms() const {
+  uint64_t due_ms = core_.marks.erased_bytes ? reclaim_at_ms_ : UINT64_MAX;
+  if (!pending_.all().empty())
+    due_ms = std::min(due_ms, busy_ || has_news_ ? throttle_.due_ms() : ready_at_ms_);
+  for (const auto& [id, since_ms] : invalid_since_ms_)
+    due_ms = std::min(due_ms, std::max(throttle_.due_ms(), since_ms + kTakeBackMs));
+  return due_ms;
+}
+
+void Eraser::advance() {
+  note_gone();
+  reclaim();
+  has_news_ = true;
+  const auto invalid = std::ranges::find_if(invalid_since_ms_, [this](const auto& list) {
+    return world_.now_ms() >= list.second + kTakeBackMs;
+  });
+  const bool takes_back = invalid != invalid_since_ms_.end();
+  if (turn_.broken || (!takes_back && pending_.all().empty()) || !throttle_.begin()) return;
+  if (!takes_back) {
+    if (const auto ok = erase_ready(); !ok) core_.break_turn(ok.error());
+  } else if (const auto done = take_back(invalid->first); !done) {
+    core_.break_turn(done.error());
+  } else if (*done) {
+    look();
+  }
+}
+
+// If this replica's clock is behind the admin's, less has expired here.
+bool Eraser::is_ready(const Entry& entry, const PendingCompactions::Covered& covered) const {
+  if (entry.op.since_ms > pending_.erase_time_ms() || PTWOP_MUTANT(list_never_erased)) return false;
+  if (core_.is_sum()) return sums_.is_ready(entry.op, entry.list);
+  // A replica that has lost its key keeps what it shows.
+  const ListState* list = lists_.find(entry.list);
+  if (list && !membership_->readable() &&
+      list->record.applied.number > list->record.compacted.number)
+    return false;
+  return pending_.has_replacements(entry.op, covered) || PTWOP_MUTANT(compacted_too_early);
+}
+
+std::optional<std::string_view> Eraser::obstacle(const list::ListId& id) const {
+  if (const auto stall = stalls_.find(id); stall != stalls_.end()) return stall->second.why;
+  if (std::ranges::count(pending_.all(), id, &Entry::list) == 0) return std::nullopt;
+  const auto covered = pending_.find_covered();
+  const bool ready = std::ranges::any_of(pending_.all(), [&](const Entry& entry) {
+    return entry.list == id && is_ready(entry, covered);
+  });
+  return ready ? "" : "copies_missing";
+}
+
+Result<void> Eraser::erase_ready() {
+  const auto covered = pending_.find_covered();
+  // Before anything is erased: a list that will never arrive in full may hold deletions.
+  for (const Entry& entry : pending_.all()) {
+    const ListState* list = lists_.find(entry.list);
+    if (entry.op.since_ms <= core_.marks.skipped_ms || !covered.contains(entry.list) ||
+        entry.op.since_ms > pending_.erase_time_ms() ||
+        (list && list->record.applied.number >= entry.op.number))
+      continue;
+    core_.marks.skipped_ms = entry.op.since_ms;
+    core_.save_marks();
+  }
+  std::set<list::ListId> erased;
+  busy_ = false;
+  for (const Entry& entry : pending_.all()) {
+    if (stalls_.contains(entry.list) || erased.contains(entry.list) || !is_ready(entry, covered))
+      continue;
+    if (!job_ || job_->entry.list != entry.list || job_->entry.op.last() != entry.op.last()) {
+      PTWOP_TRY(job_, begin(entry));
+    }
+    PTWOP_TRY(const bool done, erase_list(*job_));
+    if (done) erased.insert(entry.list);
+    busy_ = !throttle_.has_budget();
+    if (busy_) break;
+  }
+  if (!erased.empty())
+    look();
+  else if (!busy_)
+    wait();
+  return {};
+}
+
+// Waits for nodes, receipts or the clock.
+void Eraser::wait() {
+  const uint64_t now = world_.now_ms(), time_ms = pending_.erase_time_ms();
+  throttle_.rest(kRecheckMs);
+  ready_at_ms_ = world_.trusted_clock.jump() ? now + kJumpRecheckMs : UINT64_MAX;
+  for (const Entry& entry : pending_.all())
+    if (entry.op.since_ms > time_ms)
+      ready_at_ms_ = std::min(ready_at_ms_, now + (entry.op.since_ms - time_ms));
+  has_news_ = false;
+}
+
+Result<Eraser::Job> Eraser::begin(const Entry& entry) {
+  const access::CompactOp& op = entry.op;
+  since_ms_ = std::max(since_ms_, op.since_ms);
+  stamps_.note_compacted(op);
+  sums_.restart();
+  Job job{entry};
+  const ListState* list = lists_.find(entry.list);
+  // Followers can have read exactly the compacted nodes only if those are all applied here.
+  bool applied = false;
+  if (list) {
+    const ListRecord& record = list->record;
+    job.proven = record.compacted.number;
+    std::set<list::Position, std::greater<>> named(op.known.begin(), op.known.end());
+    named.insert(op.last());
+    bool differs = false;
+    for (const list::Position& there : named) {
+      if (there.number > std::min(record.held.number, op.number)) continue;
+      if (there.number < record.compacted.number) break;
+      PTWOP_TRY(const list::Position here, lists_.position(entry.list, *list, there.number));
+      differs |= here != there;
+      if (here != there) continue;
+      job.proven = there.number;
+      job.has_end = there == op.last();
+      break;
+    }
+    // An admin that writes no tombstones gives this replica nothing to judge by. And no replica
+    // could tell whether such a node is in the sum.
+    job.proven_by_time =
+        core_.is_sum() || (!op.horizon_ms && !differs) || PTWOP_MUTANT(trust_unproven);
+    if (!record.is_gone()) {
+      PTWOP_TRY(const bool lost, pending_.lost_replacements(entry));
+      job.trusted = !lost;
+      job.horizon_ms = pending_.horizon_ms();
+    }
+    applied = job.has_end && record.applied.number >= op.number;
+  }
+  job.resets_followers = !applied && !is_side_list(op.list, op.time);
+  return job;
+}
+
+Result<bool> Eraser::erase_list(const Job& job) {
+  const list::ListId& id = job.entry.list;
+  const access::CompactOp& op = job.entry.op;
+  ListState* const list = lists_.find(id);
+  const bool had_nodes = list && !list->record.is_gone();
+  if (list) {
+    PTWOP_TRY(const bool done, erase_unproven(job, *list));
+    if (!done) return false;
+  }
+  if (core_.is_sum()) {
+    PTWOP_TRY(const Sums::Progress progress, sums_.replace(op, id, job.has_end, throttle_));
+    if (progress == Sums::Progress::differs) stalls_[id] = {"sum_differs"};
+    if (progress != Sums::Progress::done) return false;
+  } else if (list) {
+    PTWOP_TRY(const bool done, erase_proven(job, *list));
+    if (!done) return false;
+  }
+  // The store soon frees the space of a range that is erased as a whole.
+  if (had_nodes && list->record.held.number <= op.number)
+    turn_.txn.erase_prefix(Table::nodes, channel_prefix(core_.number) + Bytes(id.view()));
+  if (had_nodes && membership_->purges().contains(op.since_ms)) core_.marks.reclaimed_ms = 0;
+  if (had_nodes) core_.save_marks();
+  if (job.resets_followers) applier_.reset_followers();
+  lists_.take_compacted(op, *membership_, !core_.is_sum() || membership_->readable());
+  applier_.forget_awaited(id, lists_.find(id)->record);
+  if (!lists_.unapplied().empty()) applier_.set_behind(true);  // They may have waited for this one.
+  ++world_.stats.lists_compacted;
+  throttle_.spend(kListCost, 0);
+  return true;
+}
+
+// Newest first, so that what stays is still a valid list.
+Result<bool> Eraser::erase_unproven(const Job& job, ListState& state) {
+  const ListRecord& list = state.record;
+  while (!job.has_end && list.held.number > job.proven && !PTWOP_MUTANT(other_branch_stays)) {
+    PTWOP_TRY(const list::Node node, lists_.node(job.entry.list, list.held.number));
+    if (job.proven_by_time && is_covered(node, job.entry.op)) break;
+    if (!throttle_.has_budget()) return false;
+    uint64_t time_before = job.entry.op.time;
+    if (node.number - 1 > list.compacted.number) {
+      PTWOP_TRY(const list::Node before, lists_.node(node.id, node.number - 1));
+      time_before = before.time;
+    }
+    PTWOP_TRY(const bool done,
+              retire(job, list, node, false, [&] { lists_.drop_from(state, node, time_before); }));
+    if (!done) stalls_[node.id] = {kUnconfirmed, node.number, job.proven + 1};
+    if (!done) return false;
+  }
+  return true;
+}
+
+// Oldest first, so that a deletion outlasts what it hides.
+Result<bool> Eraser::erase_proven(const Job& job, ListState& state) {
+  const ListRecord& list = state.record;
+  const uint64_t last = std::min(list.held.number, job.entry.op.number);
+  while (list.compacted.number < last) {
+    if (!throttle_.has_budget()) return false;
+    PTWOP_TRY(const list::Node node, lists_.node(job.entry.list, list.compacted.number + 1));
+    PTWOP_TRY(const bool done,
+              retire(job, list, node, true, [&] { lists_.drop_first(state, node); }));
+    if (!done) stalls_[node.id] = {kUnconfirmed, node.number, last};
+    if (!done) return false;
+  }
+  return true;
+}
+
+Result<bool> Eraser::retire(const Job& job, const ListRecord& list, const list::Node& node,
+                            bool proven, const std::function<void()>& erase) {
+  const bool applied = node.number <= list.applied.number;
+  auto ops = applied || membership_->readable() ? applier_.open_ops(node) : std::nullopt;
+  if (ops && !applied && !applier_.parts_of(node, *ops)) ops.reset();  // A part's key is missing.
+  // A revocation covers only the branch that its admin held.
+  const bool invalid = proven ? node.number > list.limit : list.limit != UINT64_MAX;
+  const bool trusted = proven && job.trusted;
+  if (!ops && !invalid && !trusted && !confirmed_.erase(node.cid)) return false;
+
+  const uint64_t keep_from_ms = invalid   ? UINT64_MAX
+                                : trusted ? std::min(job.horizon_ms, core_.marks.skipped_ms)
+                                          : 0;
+  NodeCheck check(core_, applier_, job.horizon_ms,
+                  std::max(world_.trusted_ms(), job.entry.said_ms));
+  if (ops && applied) {
+    PTWOP_CHECK(check.remove(node, *ops, keep_from_ms, erase));
+  } else {
+    if (ops && !invalid) PTWOP_CHECK(check.add(node, *ops, keep_from_ms));
+    erase();
+  }
+  // After a restart, nothing would show any more that this node was here.
+  if (job.resets_followers) applier_.reset_followers();
+  core_.outbox.on_dropped(node);
+  const size_t count = ops ? ops->size() : 0, bytes = list::approximate_size(node);
+  if (core_.marks.erased_bytes == 0) reclaim_at_ms_ = world_.now_ms() + kReclaimCheckMs;
+  core_.marks.erased_bytes += bytes + count * kRowBytes;
+  throttle_.spend(count, bytes);
+  return true;
+}
+
+std::vector<list::ListId> Eraser::unconfirmed_lists() const {
+  std::vector<list::ListId> out;
+  for (const auto& [id, stall] : stalls_)
+    if (stall.why == kUnconfirmed) out.push_back(id);
+  return out;
+}
+
+Result<std::vector<access::Repeated>> Eraser::unconfirmed_nodes(const list::ListId& id,
+                                                                size_t bytes_max) const {
+  const Stall& stall = stalls_.at(id);
+  std::vector<access::Repeated> out;
+  size_t bytes = 0;
+  for (uint64_t number = stall.next;; number < stall.last ? ++number : --number) {
+    PTWOP_TRY(list::Node node, lists_.node(id, number));
+    Bytes block = list::encode(node);
+    bytes += block.size();
+    if (bytes > bytes_max && !out.empty()) return out;
+    out.push_back({std::move(node), std::move(block)});
+    if (number == stall.last) return out;
+  }
+}
+
+void Eraser::confirm(const std::vector<access::Repeated>& nodes) {
+  confirmed_.clear();
+  for (const access::Repeated& one : nodes) confirmed_.insert(one.node.cid);
+  stalls_.erase(nodes.front().node.id);
+  busy_ = !pending_.all().empty();
+  throttle_.wake();
+}
+
+// A sum stays correct whoever wrote it. But a value that only an invalid write had overwritten is
+// nowhere else on this replica. A revoked member receives nothing more, so it keeps what it shows.
+// A writer may still have to re-append what a fork cut off.
+bool Eraser::must_take_back(const list::ListId& id, const ListRecord& list) const {
+  const access::PublicKey& me = world_.me.key();
+  if (!list.compacted.number || membership_->is_compacted({id, list.compacted}) ||
+      (core_.is_sum() && Sums::summed(list) && !membership_->sums_once(id, Sums::summed(list))) ||
+      (list.cut && list.name.writer == me))
+    return false;
+  if (list.limit < list.compacted.number) return list.limit == 0 || !membership_->revoked(me);
+  return !core_.is_sum() && !list.cut && list.applied.number >= list.countable() &&
+         (membership_->readable() || (list.is_gone() && !membership_->revoked(me)));
+}
+
+Result<bool> Eraser::take_back(const list::ListId& id) {
+  ListState& state = *lists_.find(id);
+  const ListRecord& list = state.record;
+  if (!must_take_back(id, list)) return true;
+  const bool valid = !core_.is_sum() && list.limit >= list.compacted.number;
+  NodeCheck check(core_, applier_, pending_.horizon_ms(), world_.trusted_ms());
+  if (core_.is_sum() && Sums::summed(list)) {
+    PTWOP_CHECK(sums_.take_back(id, Sums::summed(list)));
+  } else if (!valid) {
+    PTWOP_TRY(const auto orphans, again_.orphans(id));
+    for (const access::Repeated& orphan : orphans) PTWOP_CHECK(check.remove_orphan(orphan, false));
+  }
+  // The rest of the list stays in effect as orphans until it has been fetched again.
+  while (valid && !list.is_gone()) {
+    if (!throttle_.has_budget()) return false;
+    PTWOP_TRY(const list::Node node, lists_.node(id, list.compacted.number + 1));
+    const auto erase = [&] { lists_.drop_first(state, node); };
+    const auto ops = node.number <= list.applied.number ? applier_.open_ops(node) : std::nullopt;
+    if (ops)
+      PTWOP_CHECK(check.remove(node, *ops, 0, erase));
+    else
+      erase();
+    throttle_.spend(ops ? ops->size() : 0, list::approximate_size(node));
+  }
+  lists_.forget(id, valid);
+  applier_.reset_followers();
+  writer_.end_list(id);
+  return true;
+}
+
+void Eraser::note_gone() {
+  const uint64_t wall = world_.wall_ms();
+  if (wall < gone_at_ms_) return;
+  gone_at_ms_ = UINT64_MAX;
+  auto gone = std::make_shared<DroppedLists>();
+  for (const auto& [id, compacted] : membership_->compactions()) {
+    const ListState* state = lists_.find(id);
+    if (!state || !state->record.is_gone()) continue;
+    if (wall < compacted.said_ms + kFollowersMs)
+      gone_at_ms_ = std::min(gone_at_ms_, compacted.said_ms + kFollowersMs);
+    else
+      (*gone)[id] = is_side_list(state->record) ? 0 : std::max((*gone)[id], compacted.said_ms);
+  }
+  core_.gone = std::move(gone);
+}
+
+// The store keeps erased rows in its files until more is written near them. To remove them it must
+// rewrite all the other rows. So it is asked to once half as much has been erased, or once the
+// deadline for dead values is near.
+void Eraser::reclaim() {
+  RetentionMarks& marks = core_.marks;
+  const uint64_t now = world_.now_ms(), wall = world_.wall_ms();
+  if (!marks.erased_bytes || (now < reclaim_at_ms_ && (marks.reclaimed_ms || busy_))) return;
+  reclaim_at_ms_ = now + (busy_ ? kReclaimCheckMs : 6 * kReclaimCheckMs);
+  StateStore& store = world_.ports.store;
+  const std::pair<Table, Bytes> rows[] = {{Table::state, channel_prefix(core_.number)},
+                                          {Table::index, channel_prefix(core_.number)},
+                                          {Table::meta, again_.prefix()}};
+  uint64_t bytes = 0;
+  for (const auto& [table, prefix] : rows)
+    bytes += store.bytes_in(table, prefix, after_prefix(prefix));
+  const bool overdue = wall - marks.reclaimed_ms >= period_ms(*membership_) / 2;
+  if (!overdue && (marks.erased_bytes < bytes / 2 || busy_)) return;
+  marks.erased_bytes = 0;
+  marks.reclaimed_ms = wall;
+  core_.save_marks();
+  for (const auto& [table, prefix] : rows) store.reclaim(table, prefix);
+  store.reclaim(Table::outbox, channel_prefix(core_.number));  // Roots hold their last nodes.
+  for (const list::ListId& id : lists_.present())
+    if (lists_.find(id)->record.compacted.number)  // It has a tail.
+      store.reclaim(Table::nodes, channel_prefix(core_.number) + Bytes(id.view()));
+}
+
+}  // namespace ptwop::engine

@@ -1,0 +1,104 @@
+// Erases the lists that an admin has compacted, a few nodes per turn. Runs on every replica. See
+// "The check before erasing" in README.md.
+#pragma once
+#include <map>
+#include <optional>
+#include <set>
+
+#include "engine/channel/writer.h"
+#include "engine/compaction/node_check.h"
+#include "engine/compaction/pending_compactions.h"
+#include "engine/compaction/sums.h"
+
+namespace ptwop::engine {
+
+class Eraser : ChannelPart {
+ public:
+  Eraser(ChannelCore& core, Stamps& stamps, Applier& applier, Writer& writer)
+      : ChannelPart(core), stamps_(stamps), applier_(applier), writer_(writer) {}
+
+  /// Call when the control lists have changed.
+  void look();
+  /// Call when a list has new nodes, or its valid range has changed.
+  void note_changed(const list::ListId& id);
+  void advance();
+  uint64_t due_ms() const;  ///< Monotonic time.
+
+  const PendingCompactions& pending() const { return pending_; }
+  /// True while a list is being erased, or is about to be.
+  bool is_busy() const { return busy_; }
+  /// The channel can be read as of this time or later.
+  uint64_t since_ms() const { return since_ms_; }
+  /// Nullopt if no compaction of the list is pending. Otherwise why the list cannot be erased now,
+  /// as in RetainedList, or "" if it can.
+  std::optional<std::string_view> obstacle(const list::ListId& id) const;
+
+  /// The lists whose next node is neither proven nor readable, and so needs a receipt.
+  std::vector<list::ListId> unconfirmed_lists() const;
+  /// Returns about `bytes_max` of the nodes that such a list would lose next.
+  Result<std::vector<access::Repeated>> unconfirmed_nodes(const list::ListId& id,
+                                                          size_t bytes_max) const;
+  /// Call when a receipt has arrived for these nodes.
+  void confirm(const std::vector<access::Repeated>& nodes);
+
+ private:
+  using Entry = PendingCompactions::Entry;
+  /// What is known about the list that is being erased.
+  struct Job {
+    Entry entry;
+    uint64_t proven = 0;   ///< The nodes up to this one lie on the compacted branch.
+    bool has_end = false;  ///< The compacted end is here, so any later nodes are a tail.
+    /// Further nodes count as proven if they are not later than the compacted end.
+    bool proven_by_time = false;
+    bool trusted = false;  ///< The admin's judgement of proven nodes still holds.
+    bool resets_followers = false;
+    uint64_t horizon_ms = 0;
+  };
+  /// Why a list cannot be erased further, and the numbers of the nodes that are next, in order.
+  struct Stall {
+    std::string_view why;
+    uint64_t next = 0, last = 0;
+  };
+
+  bool is_ready(const Entry& entry, const PendingCompactions::Covered& covered) const;
+  Result<void> erase_ready();
+  Result<Job> begin(const Entry& entry);
+  /// These return true when they are done, and false if they have stalled or run out of budget.
+  Result<bool> erase_list(const Job& job);
+  Result<bool> erase_unproven(const Job& job, ListState& list);
+  Result<bool> erase_proven(const Job& job, ListState& list);
+  /// Checks one node and calls `erase`, unless it needs a receipt: then it returns false.
+  Result<bool> retire(const Job& job, const ListRecord& list, const list::Node& node, bool proven,
+                      const std::function<void()>& erase);
+  void wait();
+
+  /// True if the list was erased by a `compact` that is no longer valid.
+  bool must_take_back(const list::ListId& id, const ListRecord& list) const;
+  /// Forgets the list, so that it is fetched again. Returns false if it must be called again.
+  Result<bool> take_back(const list::ListId& id);
+
+  /// Updates ChannelCore::gone.
+  void note_gone();
+  /// Asks the store to rewrite its files without the erased rows, if that is due.
+  void reclaim();
+
+  Stamps& stamps_;
+  Applier& applier_;
+  Writer& writer_;
+  PendingCompactions pending_{core_};
+  Sums sums_{core_, applier_};
+  Throttle throttle_{core_};
+  std::optional<Job> job_;
+  std::map<list::ListId, Stall> stalls_;
+  std::set<ipld::Cid> confirmed_;
+  /// Lists to take back, and since when (monotonic time).
+  std::map<list::ListId, uint64_t> invalid_since_ms_;
+  bool busy_ = false;
+  bool has_news_ = true;  ///< Something may have arrived since readiness was last checked.
+  uint64_t since_ms_ = 0;
+  uint64_t ready_at_ms_ = 0;    ///< A compaction waits for the clock until this monotonic time.
+  uint64_t reclaim_at_ms_ = 0;  ///< Monotonic time.
+  uint64_t gone_at_ms_ = 0;     ///< Wall-clock time of the next change to ChannelCore::gone.
+};
+
+}  // namespace ptwop::engine

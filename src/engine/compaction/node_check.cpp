@@ -1,0 +1,94 @@
+#include "engine/compaction/node_check.h"
+
+#include "base/mutant.h"
+#include "engine/directory.h"
+
+namespace ptwop::engine {
+
+Result<RowChanges> NodeCheck::observe(const list::Node& part, const std::vector<Bytes>& ops,
+                                      const Step& step) {
+  RowSnapshot::Options options{world_.trusted_ms()};
+  if (const uint64_t since_ms = membership_->entries_since_ms(entries_at_ms_))
+    append_be64(options.first_row, since_ms << 16);
+  // An excerpt may hold reduced operations, which have the same IDs as the whole ones.
+  if (again_.any(part.id)) {
+    PTWOP_TRY(const auto other, again_.at(Place(part), part.cid));
+    options.with_values = other && other->excerpt;
+  }
+  ChannelState state = applier_.state();
+  PTWOP_TRY(const RowSnapshot before,
+            RowSnapshot::take(*core_.type(), state, part, ops, std::move(options)));
+  step();
+  if (turn_.broken) return *turn_.broken;
+  return before.compare(state, *applier_.make_source(nullptr));
+}
+
+bool NodeCheck::matters(const RowChanges& changes) const {
+  return changes.visible || (changes.deletion_stamp && changes.deletion_stamp >> 16 >= horizon_ms_);
+}
+
+void NodeCheck::set_orphan(const list::Node& part, bool orphan) {
+  applier_.recount_quietly(part, [&] {
+    if (!orphan) return again_.remove(part, {});
+    if (const auto ok = again_.orphan({part, list::encode(part)}, {}); !ok)
+      core_.break_turn(ok.error());
+  });
+}
+
+Result<bool> NodeCheck::remove_part(const list::Node& part, const std::vector<Bytes>& ops,
+                                    bool keep, const Step& undo) {
+  PTWOP_TRY(const RowChanges changes, observe(part, ops, undo));
+  if (keep && matters(changes) && !PTWOP_MUTANT(skip_self_check)) {
+    PTWOP_CHECK(observe(part, ops, [&] { set_orphan(part, true); }));
+    return true;
+  }
+  if (changes.visible) applier_.reset_followers();
+  applier_.note_traceless(changes.expired_ms);
+  if (changes.deletion_stamp > core_.marks.dropped_stamp) {
+    core_.marks.dropped_stamp = changes.deletion_stamp;
+    core_.save_marks();
+  }
+  return false;
+}
+
+Result<void> NodeCheck::remove(const list::Node& node, const std::vector<Bytes>& ops,
+                               uint64_t keep_from_ms, const Step& erase) {
+  if (!access::is_again(ops)) {
+    PTWOP_CHECK(remove_part(node, ops, node.time_ms() >= keep_from_ms,
+                            [&] { applier_.undo_quietly(node, ops, erase); }));
+    return {};
+  }
+  PTWOP_TRY(const auto parts, applier_.parts_of(node, ops));
+  for (const Applier::Part& part : parts)
+    PTWOP_CHECK(remove_part(part.node, part.ops, part.node.time_ms() >= keep_from_ms, [&] {
+      applier_.recount_quietly(part.node, [&] { again_.remove(part.node, node.at()); });
+    }));
+  erase();
+  return {};
+}
+
+Result<bool> NodeCheck::remove_orphan(const access::Repeated& orphan, bool keep) {
+  const auto ops = applier_.open_ops(orphan.node);
+  if (!ops) return true;
+  return remove_part(orphan.node, *ops, keep, [&] { set_orphan(orphan.node, false); });
+}
+
+Result<bool> NodeCheck::add(const list::Node& node, const std::vector<Bytes>& ops,
+                            uint64_t keep_from_ms) {
+  PTWOP_TRY(const auto parts, applier_.parts_of(node, ops));
+  bool all = true;
+  for (const Applier::Part& part : parts) {
+    if (again_.is_orphan(part.node)) continue;
+    PTWOP_TRY(const RowChanges changes,
+              observe(part.node, part.ops, [&] { set_orphan(part.node, true); }));
+    if (matters(changes) && part.node.time_ms() >= keep_from_ms) {
+      applier_.reset_followers();
+      continue;
+    }
+    all &= !matters(changes);
+    PTWOP_CHECK(observe(part.node, part.ops, [&] { set_orphan(part.node, false); }));
+  }
+  return all;
+}
+
+}  // namespace ptwop::engine

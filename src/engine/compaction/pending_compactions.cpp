@@ -1,0 +1,112 @@
+#include "engine/compaction/pending_compactions.h"
+
+#include <algorithm>
+
+#include "base/limits.h"
+#include "base/mutant.h"
+
+namespace ptwop::engine {
+
+// If admins compacted different branches, the higher end wins everywhere. The sum of a list that
+// was erased without a key is still to be applied.
+void PendingCompactions::refresh() {
+  all_.clear();
+  latest_ms_ = 0;
+  for (const auto& [id, compacted] : membership_->compactions()) {
+    const ListState* state = lists_.find(id);
+    const ListRecord list = state ? state->record : ListRecord{};
+    const list::Position end = compacted.op.last();
+    if (list.compacted < end || (list.compacted == end && list.applied.number < end.number))
+      all_.push_back({compacted, id});
+    latest_ms_ = std::max(latest_ms_, compacted.said_ms);
+  }
+  std::ranges::stable_sort(all_, {}, [](const Entry& entry) { return entry.op.since_ms; });
+}
+
+// A replica without a key cannot apply nodes, so holding them is enough there.
+bool PendingCompactions::is_applied(const list::At& at) const {
+  const ListState* list = lists_.find(at.list);
+  return list && list->record.countable() >= at.position.number &&
+         (!membership_->readable() || list->record.applied.number >= at.position.number);
+}
+
+bool PendingCompactions::is_lost(const list::At& at) const {
+  const ListState* list = lists_.find(at.list);
+  return list && at.position.number > list->record.compacted.number &&
+         list->record.ends_before(at.position.number);
+}
+
+bool PendingCompactions::has_replacements(const access::CompactOp& op,
+                                          const Covered& covered) const {
+  const auto has_copy = [&](const list::At& at) {
+    const auto found = covered.find(at.list);
+    return is_applied(at) || is_lost(at) ||
+           (found != covered.end() && found->second >= at.position.number);
+  };
+  // A write in the tail of a compacted list arrives only after that list's own compaction, which
+  // may in turn be waiting for this one.
+  const auto has_write = [&](const list::At& at) {
+    return has_copy(at) || covered.contains(at.list);
+  };
+  return std::ranges::all_of(op.copy, has_copy) && std::ranges::all_of(op.after, has_write);
+}
+
+// Lists replace each other in chains as long as the channel is old, or in circles. So this assumes
+// that all are covered, and strikes out those that lack something until none does.
+PendingCompactions::Covered PendingCompactions::find_covered() const {
+  std::vector<const Entry*> left;
+  left.reserve(all_.size());
+  for (const Entry& entry : all_) left.push_back(&entry);
+  for (Covered covered;; covered.clear()) {
+    std::map<list::ListId, size_t> entries;
+    for (const Entry* entry : left) {
+      covered[entry->list] = std::max(covered[entry->list], entry->op.number);
+      ++entries[entry->list];
+    }
+    std::ranges::reverse(left);  // Mostly, older ones need newer ones.
+    const size_t struck = std::erase_if(left, [&](const Entry* entry) {
+      if (has_replacements(entry->op, covered)) return false;
+      if (--entries[entry->list] == 0) covered.erase(entry->list);
+      return true;
+    });
+    if (struck == 0) return covered;
+  }
+}
+
+// The replacements may have been compacted in turn, so later compactions matter too.
+Result<bool> PendingCompactions::lost_replacements(const Entry& entry) const {
+  if (PTWOP_MUTANT(lost_copy_trusted)) return false;
+  const auto lost = [this](const list::At& at) { return is_lost(at); };
+  for (const auto& [id, other] : membership_->compactions())
+    if (other.said_ms >= entry.said_ms &&
+        (std::ranges::any_of(other.op.copy, lost) || std::ranges::any_of(other.op.after, lost)))
+      return true;
+  for (const auto* named : {&entry.op.copy, &entry.op.after})
+    for (const list::At& at : *named) {
+      const ListState* list = lists_.find(at.list);
+      if (!is_applied(at) || at.position.number < list->record.compacted.number) continue;
+      PTWOP_TRY(const list::Position here, lists_.position(at.list, *list, at.position.number));
+      if (here != at.position) return true;  // This replica holds another branch.
+    }
+  return false;
+}
+
+// A sum loses nothing, and totals are wrong until it is applied, so it need not wait for a jump.
+uint64_t PendingCompactions::erase_time_ms() const {
+  return core_.is_sum() ? world_.wall_ms() : world_.trusted_ms();
+}
+
+uint64_t PendingCompactions::horizon_ms() const {
+  const uint64_t now_ms = erase_time_ms();
+  uint64_t latest_ms = 0;
+  for (const auto& [id, compacted] : membership_->compactions())
+    if (const access::CompactOp& op = compacted.op; op.since_ms <= now_ms)
+      latest_ms = std::max(latest_ms, std::min(op.since_ms, op.horizon_ms.value_or(UINT64_MAX)));
+  return latest_ms;
+}
+
+bool PendingCompactions::any_in_future() const {
+  return latest_ms_ > world_.wall_ms() + limits::kFutureMs;
+}
+
+}  // namespace ptwop::engine

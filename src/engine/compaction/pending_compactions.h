@@ -1,0 +1,47 @@
+// The `compact` operations that this replica has not carried out yet, and whether everything that
+// they rely on has arrived.
+#pragma once
+#include <map>
+#include <vector>
+
+#include "engine/channel/core.h"
+
+namespace ptwop::engine {
+
+class PendingCompactions : ChannelPart {
+ public:
+  struct Entry : access::Membership::Compacted {
+    list::ListId list;
+  };
+  /// Compacted lists whose replacements are all here, and up to which node.
+  using Covered = std::map<list::ListId, uint64_t>;
+
+  explicit PendingCompactions(ChannelCore& core) : ChannelPart(core) {}
+
+  /// Call when the control lists have changed, or a compaction was carried out.
+  void refresh();
+  /// The oldest first.
+  const std::vector<Entry>& all() const { return all_; }
+  Covered find_covered() const;
+  /// True if the copies and superseding writes that `op` names are here, or never will be valid.
+  bool has_replacements(const access::CompactOp& op, const Covered& covered) const;
+  /// True if a replacement was invalidated, so that the admin's judgement may no longer hold.
+  Result<bool> lost_replacements(const Entry& entry) const;
+
+  /// The time that decides whether a compaction may be carried out.
+  uint64_t erase_time_ms() const;
+  /// The channel's horizon (README.md).
+  uint64_t horizon_ms() const;
+  /// True if a compaction is stamped in the future. Other replicas have not seen it or its copies,
+  /// so a compaction that relied on this replica's state would make them lose data.
+  bool any_in_future() const;
+
+ private:
+  bool is_applied(const list::At& at) const;
+  bool is_lost(const list::At& at) const;
+
+  std::vector<Entry> all_;
+  uint64_t latest_ms_ = 0;  ///< The timestamp of the latest compaction, pending or not.
+};
+
+}  // namespace ptwop::engine

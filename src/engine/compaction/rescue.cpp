@@ -1,0 +1,270 @@
+#include "engine/compaction/rescue.h"
+
+#include <algorithm>
+
+#include "base/limits.h"
+#include "base/log.h"
+#include "base/mutant.h"
+#include "ipld/dag_cbor.h"
+
+namespace ptwop::engine {
+namespace {
+
+/// An offer holds one piece of nodes, or a single node of up to 1 MiB.
+constexpr size_t kPieceSize = 256 << 10, kPiecesMax = 5;
+constexpr size_t kOffersMax = 4;  ///< Being received at once.
+constexpr uint64_t kRoundMsMin = 2'000, kRoundMsMax = 60'000;
+constexpr uint64_t kSeniorAdminMs = 30'000;  ///< An admin waits this long per senior admin.
+constexpr uint64_t kHeardMs = 600'000;       ///< A member that is silent for longer gets no offers.
+
+}  // namespace
+
+NodeCheck Rescue::make_check() const {
+  return {core_, applier_, eraser_.pending().horizon_ms(), world_.trusted_ms()};
+}
+
+bool Rescue::has_work() const {
+  return (again_.orphan_count() > 0 && membership_->readable()) ||
+         !eraser_.unconfirmed_lists().empty();
+}
+
+uint64_t Rescue::due_ms() const {
+  if (!membership_ || eraser_.is_busy()) return UINT64_MAX;
+  const auto complete = [](const auto& offer) { return offer.second.is_complete(); };
+  return std::ranges::any_of(received_, complete) ? 0 : has_work() ? next_round_ms_ : UINT64_MAX;
+}
+
+// It waits for the eraser, because the order of erasure can make a node look needed for a moment.
+void Rescue::advance() {
+  if (eraser_.is_busy() || turn_.broken) return;
+  std::erase_if(received_, [this](const auto& offer) {
+    if (!offer.second.is_complete()) return false;
+    if (const auto ok = take_offer(offer.first, offer.second); !ok) core_.break_turn(ok.error());
+    return true;
+  });
+  const uint64_t now = world_.now_ms();
+  if (known_orphans_ == 0) waiting_since_ms_ = now;
+  if (!has_work() || again_.orphan_count() != known_orphans_) next_round_ms_ = interval_ms_ = 0;
+  known_orphans_ = again_.orphan_count();
+  if (!has_work() || now < next_round_ms_ || turn_.broken) return;
+  if (const auto ok = run_round(); !ok) core_.break_turn(ok.error());
+  interval_ms_ = std::clamp(2 * interval_ms_, kRoundMsMin, kRoundMsMax);
+  next_round_ms_ = again_.orphan_count() == known_orphans_ ? now + interval_ms_ : now;
+}
+
+Result<void> Rescue::run_round() {
+  ++rounds_;
+  const auto lists = eraser_.unconfirmed_lists();
+  const bool has_orphans = again_.orphan_count() > 0 && membership_->readable();
+  if (!lists.empty() && (!has_orphans || rounds_ % 2)) {
+    PTWOP_TRY(Nodes nodes,
+              eraser_.unconfirmed_nodes(lists[rounds_ / 2 % lists.size()], kPieceSize));
+    offer(std::move(nodes));
+    return {};
+  }
+  Nodes batch, needed;
+  while (batch.empty()) {
+    PTWOP_TRY(batch, again_.orphans(cursor_, kPieceSize));
+  }
+  NodeCheck check = make_check();
+  for (access::Repeated& orphan : batch) {
+    PTWOP_TRY(const bool stays, check.remove_orphan(orphan, true));
+    if (stays) needed.push_back(std::move(orphan));
+  }
+  const size_t rank = membership_->rank(world_.me.key());
+  reappend(needed,
+           rank != SIZE_MAX && world_.now_ms() >= waiting_since_ms_ + rank * kSeniorAdminMs);
+  if (!needed.empty() && rank == SIZE_MAX) offer(std::move(needed));
+  return {};
+}
+
+void Rescue::reappend(Nodes& orphans, bool as_admin) {
+  if (!membership_->may_write(world_.me.key()) || PTWOP_MUTANT(orphans_not_adopted)) return;
+  const uint64_t time = stamps_.next_time(0);
+  const auto rest = std::ranges::stable_partition(orphans, [&](const access::Repeated& orphan) {
+    const list::Node& node = orphan.node;
+    // The eraser is about to take back a revoked list, and its orphans with it.
+    const ListState* list = lists_.find(node.id);
+    const bool revoked = list && list->record.limit < list->record.compacted.number &&
+                         !membership_->is_compacted({node.id, list->record.compacted});
+    return revoked || node.time >= time || !(as_admin || node.list.writer == world_.me.key());
+  });
+  const Nodes ours(std::make_move_iterator(rest.begin()), std::make_move_iterator(rest.end()));
+  orphans.erase(rest.begin(), rest.end());
+  if (ours.empty()) return;
+  log::warn("engine", "re-appending writes that a compaction did not cover",
+            {{"channel", core_.view->address},
+             {"list", hex(ours.front().node.id.view())},
+             {"nodes", ours.size()}});
+  for (const access::Repeated& orphan : ours)
+    if (orphan.node.time < core_.marks.dropped_stamp) applier_.note_late(orphan.node);
+  writer_.write_copies(ours);
+}
+
+// Successive rounds try different members.
+void Rescue::offer(Nodes nodes) {
+  const list::Node& first = nodes.front().node;
+  std::vector<list::PublicKey> members;
+  for (const auto& [key, peer] : talk_.replicator().peers())
+    if (key != world_.me.key() &&
+        (membership_->is_admin(key) || (key == first.list.writer && membership_->may_write(key))) &&
+        (core_.reaches(key) || world_.now_ms() < peer.last_seen_ms + kHeardMs))
+      members.push_back(key);
+  if (members.empty() || !membership_->compactions().contains(first.id) ||
+      PTWOP_MUTANT(kept_not_offered))
+    return;
+  const list::PublicKey& to = members[read_be64(world_.ports.entropy.bytes(8)) % members.size()];
+  ipld::CborWriter blocks;
+  blocks.array(nodes.size());
+  for (const access::Repeated& one : nodes) blocks.bytes(one.block);
+  const BytesView all = blocks.out();
+  offer_id_ = read_be64(ipld::sha256(all));
+  offered_ = std::move(nodes);
+  const size_t count = (all.size() + kPieceSize - 1) / kPieceSize;
+  for (size_t index = 0; index < count; ++index) {
+    ipld::CborWriter message;
+    message.array(5).text("offer").unsigned_integer(offer_id_);
+    message.unsigned_integer(index).unsigned_integer(count);
+    outgoing_.emplace_back(to, message.bytes(all.substr(index * kPieceSize, kPieceSize)).take());
+  }
+}
+
+void Rescue::on_message(const list::PublicKey& from, BytesView bytes) {
+  if (!membership_ || !core_.type()) return;
+  ipld::CborReader in(bytes);
+  in.array();
+  const std::string_view kind = in.text();
+  const uint64_t id = in.unsigned_integer();
+  if (kind == "receipt") {
+    std::vector<list::At> copies;
+    for (size_t left = in.array(); left > 0 && in.ok(); --left) copies.push_back(list::read_at(in));
+    if (!in.finish("receipt")) return world_.refuse("malformed_message");
+    if (offered_.empty() || id != offer_id_) return;
+    if (!membership_->is_admin(from) &&
+        !(from == offered_.front().node.list.writer && membership_->may_write(from)))
+      return;
+    if (const auto ok = take_receipt(copies); !ok) core_.break_turn(ok.error());
+    return;
+  }
+  const uint64_t index = in.unsigned_integer(), count = in.unsigned_integer();
+  const BytesView piece = in.bytes();
+  if (kind != "offer" || !in.finish("offer") || index >= count || count > kPiecesMax ||
+      piece.size() > kPieceSize)
+    return world_.refuse("malformed_message");
+  if (!membership_->readable() || !membership_->may_write(world_.me.key())) return;
+  // Only a member may displace an offer that is still incomplete.
+  if (received_.size() >= kOffersMax && !received_.contains(from)) {
+    if (!core_.is_member(from)) return;
+    received_.erase(received_.begin());
+  }
+  Offer& offer = received_[from];
+  if (offer.id != id || offer.pieces.size() != count) offer = {id, std::vector<Bytes>(count)};
+  offer.pieces[index] = piece;
+}
+
+bool Rescue::is_suspect(const list::Node& node) const {
+  const auto compacted = membership_->compactions().find(node.id);
+  return compacted == membership_->compactions().end() ||
+         node.time_ms() < eraser_.pending().horizon_ms() ||
+         lists_.limit(node.id, node.list, compacted->second.op.grant, *membership_).number !=
+             UINT64_MAX;
+}
+
+Result<bool> Rescue::take_node(BytesView block, bool from_writer, Nodes& parts) {
+  const auto node = list::decode_copy(block);
+  if (!node || node->channel != record_.cid || node->list.control || !signature_ok(*node) ||
+      node->time_ms() > world_.wall_ms() + limits::kFutureMs) {
+    world_.refuse("forged");
+    return false;
+  }
+  const auto [first, last] = membership_->compactions().equal_range(node->id);
+  if (first == last) return false;
+  const auto covers = [&](const auto& entry) { return is_covered(*node, entry.second.op); };
+  if (core_.is_sum() && std::any_of(first, last, covers)) return true;
+  const auto ops = applier_.open_ops(*node);
+  if (!ops) return false;
+  auto opened = applier_.parts_of(*node, *ops);
+  if (!opened) return false;
+  // A member that may write gains nothing from a replay: it could write the value anyway.
+  const bool discard = !from_writer && is_suspect(*node) && !PTWOP_MUTANT(old_offer_accepted);
+  PTWOP_TRY(const bool all, make_check().add(*node, *ops, discard ? UINT64_MAX : 0));
+  if (!all) applier_.note_late(*node);
+  for (Applier::Part& part : *opened) {
+    Bytes encoded = list::encode(part.node);
+    parts.push_back({std::move(part.node), std::move(encoded)});
+  }
+  return true;
+}
+
+bool Rescue::on_imported(BytesView block) {
+  if (!membership_->readable() || !core_.type()) return true;
+  Nodes parts;
+  const auto taken = take_node(block, false, parts);
+  if (!taken) core_.break_turn(taken.error());
+  return taken && *taken;
+}
+
+Result<void> Rescue::take_offer(const list::PublicKey& from, const Offer& offer) {
+  if (!membership_->readable()) return {};
+  Bytes all;
+  for (const Bytes& piece : offer.pieces) all += piece;
+  ipld::CborReader in(all);
+  Nodes parts, needed;
+  bool settled = true;
+  for (size_t left = in.array(); left > 0 && settled; --left) {
+    PTWOP_TRY(settled, take_node(in.bytes(), membership_->may_write(from), parts));
+  }
+  // Later nodes of the offer may have superseded earlier ones.
+  NodeCheck check = make_check();
+  for (const access::Repeated& part : parts) {
+    if (!again_.is_orphan(part.node)) continue;
+    PTWOP_TRY(const bool stays, check.remove_orphan(part, true));
+    if (stays) needed.push_back(part);
+  }
+  if (!PTWOP_MUTANT(receipt_without_copy)) reappend(needed, membership_->is_admin(world_.me.key()));
+  if (!settled || !in.finish("offer") || (!needed.empty() && !PTWOP_MUTANT(receipt_without_copy)))
+    return {};
+  std::map<list::ListId, uint64_t> copies;
+  for (const access::Repeated& part : parts) {
+    PTWOP_TRY(const auto carriers, again_.writers(part.node));
+    if (carriers.empty()) continue;
+    uint64_t& number = copies[carriers.back().list];
+    number = std::max(number, carriers.back().position.number);
+  }
+  ipld::CborWriter receipt;
+  receipt.array(3).text("receipt").unsigned_integer(offer.id).array(copies.size());
+  for (const auto& [list, number] : copies) list::write_at(receipt, {list, {number, 0}});
+  outgoing_.emplace_back(from, receipt.take());
+  return {};
+}
+
+// The receiver's disk may be rolled back too, so this replica first waits for the copies.
+Result<void> Rescue::take_receipt(const std::vector<list::At>& copies) {
+  for (const list::At& at : copies)
+    if (const ListState* list = lists_.find(at.list);
+        !list || list->record.countable() < at.position.number)
+      return {};
+  const Nodes nodes = std::exchange(offered_, {});
+  if (std::ranges::count(eraser_.unconfirmed_lists(), nodes.front().node.id)) {
+    eraser_.confirm(nodes);
+    next_round_ms_ = interval_ms_ = 0;
+  }
+  // An orphan normally ends when its copy or a superseding write arrives. Neither will if the
+  // receiver has discarded it.
+  if (membership_->may_write(world_.me.key())) return {};
+  writer_.close_node();
+  NodeCheck check = make_check();
+  for (const access::Repeated& one : nodes) {
+    if (!again_.is_orphan(one.node) || !is_suspect(one.node)) continue;
+    PTWOP_CHECK(check.remove_orphan(one, false));
+    applier_.note_late(one.node);
+  }
+  return {};
+}
+
+void Rescue::publish() {
+  for (auto& [to, message] : std::exchange(outgoing_, {}))
+    talk_.send_signed(to, std::move(message));
+}
+
+}  // namespace ptwop::engine

@@ -1,0 +1,67 @@
+// Gets the nodes re-appended that the eraser kept. See "Rescue" in README.md.
+//
+// Messages are the `bytes` of a signed `direct` message, in DAG-CBOR:
+//   ["offer", id, index, count, bytes]   One of `count` pieces. Joined, they are [block...].
+//   ["receipt", id, [position...]]       All nodes of that offer are dealt with. Their copies, if
+//                                        any, are at or before these positions.
+#pragma once
+#include <map>
+#include <vector>
+
+#include "engine/compaction/eraser.h"
+
+namespace ptwop::engine {
+
+class Rescue : ChannelPart {
+ public:
+  Rescue(ChannelCore& core, Stamps& stamps, Applier& applier, Writer& writer, Eraser& eraser)
+      : ChannelPart(core), stamps_(stamps), applier_(applier), writer_(writer), eraser_(eraser) {}
+
+  void on_message(const list::PublicKey& from, BytesView bytes);
+  /// Treats an orphan from an exported file like an offer. Returns false if it is invalid.
+  bool on_imported(BytesView block);
+  void advance();
+  uint64_t due_ms() const;  ///< Monotonic time.
+  /// Call once the turn is durable. Sends the queued messages.
+  void publish();
+
+ private:
+  using Nodes = std::vector<access::Repeated>;
+  struct Offer {
+    uint64_t id = 0;
+    std::vector<Bytes> pieces;
+    bool is_complete() const { return std::ranges::none_of(pieces, &Bytes::empty); }
+  };
+
+  NodeCheck make_check() const;
+  bool has_work() const;
+  /// Checks one batch of nodes again, and re-appends or offers those that are still needed.
+  Result<void> run_round();
+  /// Re-appends the orphans that this daemon may, and removes them from `orphans`. `as_admin` also
+  /// covers those of other writers.
+  void reappend(Nodes& orphans, bool as_admin);
+  void offer(Nodes nodes);
+  Result<void> take_offer(const list::PublicKey& from, const Offer& offer);
+  /// Keeps the needed parts of an offered node, and adds all its parts to `parts`. Returns false if
+  /// the node is invalid, or cannot be judged here.
+  Result<bool> take_node(BytesView block, bool from_writer, Nodes& parts);
+  Result<void> take_receipt(const std::vector<list::At>& copies);
+  /// True if a node could be a replay of deleted data, or a forgery by a revoked writer.
+  bool is_suspect(const list::Node& node) const;
+
+  Stamps& stamps_;
+  Applier& applier_;
+  Writer& writer_;
+  Eraser& eraser_;
+  Bytes cursor_;  ///< The next orphan to check.
+  uint64_t rounds_ = 0;
+  uint64_t next_round_ms_ = 0, interval_ms_ = 0;
+  uint64_t waiting_since_ms_ = 0;  ///< Since when there have been orphans (monotonic time).
+  size_t known_orphans_ = 0;
+  Nodes offered_;          ///< The nodes of the last offer...
+  uint64_t offer_id_ = 0;  ///< ...and its ID.
+  std::map<list::PublicKey, Offer> received_;
+  std::vector<std::pair<list::PublicKey, Bytes>> outgoing_;
+};
+
+}  // namespace ptwop::engine
