@@ -25,6 +25,13 @@ Bytes again_op(BytesView block) { return op_of(kAgain, block); }
 Bytes settle_op(BytesView block) { return op_of(kSettle, block); }
 Bytes excerpt_op(BytesView block) { return op_of(kExcerpt, block); }
 
+BytesView block_of(BytesView op) {
+  ipld::CborReader in(op);
+  in.array(2);
+  in.text();
+  return in.bytes();
+}
+
 bool is_again(const std::vector<Bytes>& ops) {
   return starts_with(ops, kAgain) || starts_with(ops, kSettle) || starts_with(ops, kExcerpt);
 }

@@ -23,6 +23,8 @@ namespace ptwop::access {
 Bytes again_op(BytesView block);
 Bytes settle_op(BytesView block);
 Bytes excerpt_op(BytesView block);
+/// The block in one of these operations.
+BytesView block_of(BytesView op);
 /// A node of these operations writes others again (read_again says whether it may).
 bool is_again(const std::vector<Bytes>& ops);
 

@@ -1,6 +1,6 @@
 engine_lib = static_library('engine',
   'turn/transaction.cpp', 'turn/trusted_clock.cpp', 'turn/twin_detector.cpp',
-  'lists/again.cpp', 'lists/compacted.cpp', 'lists/lists.cpp', 'lists/pending_nodes.cpp',
+  'lists/again.cpp', 'lists/carrier_reader.cpp', 'lists/compacted.cpp', 'lists/lists.cpp', 'lists/pending_nodes.cpp',
   'talk/aliases.cpp', 'talk/lane.cpp', 'talk/talk.cpp', 'talk/topics.cpp',
   'blocks/archive.cpp', 'blocks/bulk.cpp', 'blocks/garbage_collector.cpp', 'blocks/outbox.cpp', 'blocks/pack_items.cpp',
   'blocks/pins.cpp', 'blocks/verify.cpp',

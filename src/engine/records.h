@@ -13,7 +13,9 @@
 //           "a" channel list number(8) time(8) digest(32) list number(8)
 //                                             → a node's block: the node that the latter two name
 //                                               wrote it again (lists/again.h). Of an excerpt
-//                                               its rank (40) stands before the digest
+//                                               its rank (40) stands before the digest. If that
+//                                               carrier is in a side list, only the node's index
+//                                               in it (4 bytes)
 //           "d" channel                       → only from older versions: a partly erased node
 //                                               (Applier::restore_partly_undone)
 //           "e" channel                       → what others saw until then (wall, 8 bytes) may have

@@ -21,6 +21,10 @@ namespace {
 constexpr size_t kFileBytesMax = 1 << 20;
 constexpr std::string_view kFormatLine = "ptwopdb data ";
 
+std::string format_text() {
+  return fmt::format("{}{}\nmade by ptwopd {}\n", kFormatLine, kFormatVersion, PTWOP_VERSION);
+}
+
 /// The version of a `FORMAT` file; nothing if it is not one.
 std::optional<int> format_from(std::string_view text) {
   if (!text.starts_with(kFormatLine)) return std::nullopt;
@@ -97,8 +101,7 @@ Result<void> DataFolder::check_format() const {
                     fmt::format("the data folder {} contains {} but no FORMAT file: restore the "
                                 "whole folder from a backup; nothing was changed",
                                 path_, name));
-    return write("FORMAT", fmt::format("{}{}\nmade by ptwopd {}\n", kFormatLine, kFormatVersion,
-                                       PTWOP_VERSION));
+    return write("FORMAT", format_text());
   }
   const auto version = format_from(*text);
   if (!version)
@@ -106,13 +109,16 @@ Result<void> DataFolder::check_format() const {
         Code::corrupt,
         fmt::format("{} is damaged: restore the whole folder from a backup; nothing was changed",
                     in("FORMAT")));
-  if (*version != kFormatVersion)
+  if (*version < kOldestFormatVersion || *version > kFormatVersion)
     return fail(Code::corrupt,
                 fmt::format("the data folder {} has format {} ({}), and this ptwopd {} reads "
                             "format {}: run the version that made it, or name another folder with "
                             "--data; nothing was changed",
                             path_, *version, maker_from(*text), PTWOP_VERSION, kFormatVersion));
-  return {};
+  if (*version == kFormatVersion) return {};
+  // A full disk must not keep the data from being read. The next start tries again.
+  const auto raised = write("FORMAT", format_text());
+  return raised || raised.error().code == Code::disk_full ? Result<void>() : raised;
 }
 
 Result<std::optional<Bytes>> DataFolder::read(std::string_view name) const {

@@ -14,7 +14,10 @@ namespace ptwop::store {
 
 /// What this program reads and writes below the data folder. A change of any stored structure
 /// raises it.
-inline constexpr int kFormatVersion = 3;
+inline constexpr int kFormatVersion = 4;
+/// Data of this format needs no conversion. Opening it only raises the version, because older
+/// daemons cannot read the copies that compaction writes from then on.
+inline constexpr int kOldestFormatVersion = 3;
 /// A folder with links to the database's files, while a backup is made.
 inline constexpr const char* kSnapshot = "snapshot";
 /// There while a restore is under way, or was when it ended.

@@ -119,6 +119,10 @@ bool Database::reclaim(BytesView note, std::atomic<bool>& cancel) const {
       .ok();
 }
 
+rocksdb::Status Database::remember(BytesView note) const {
+  return db_->Put(rocksdb::WriteOptions(), families_[0], slice(note), {});
+}
+
 rocksdb::Status Database::forget(const std::vector<Bytes>& notes) const {
   rocksdb::WriteBatch batch;
   for (const Bytes& note : notes)

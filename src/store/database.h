@@ -44,6 +44,8 @@ class Database {
   /// Compacts the key range of `note` to free its disk space. Returns false if the compaction
   /// failed or `cancel` became true.
   bool reclaim(BytesView note, std::atomic<bool>& cancel) const;
+  /// Stores a note, so that its range is reclaimed even after a restart.
+  rocksdb::Status remember(BytesView note) const;
   /// Deletes these notes from the database.
   rocksdb::Status forget(const std::vector<Bytes>& notes) const;
 

@@ -300,8 +300,14 @@ class RocksStore::Impl {
   }
 
   void ask_to_reclaim(Table table, BytesView prefix) {
-    const std::lock_guard lock(asked_mutex_);
-    asked_.insert(Database::note_of(table, prefix));
+    const std::lock_guard lock(commit_mutex_);
+    if (written_.valid()) written_.wait();  // how it ended is for the next commit to hear
+    if (failed_) return;
+    const Bytes note = Database::note_of(table, prefix);
+    mark_ = files_->log_mark();
+    if (const auto status = database_->remember(note); !status.ok())
+      return void(give_up(error_from(status, "write")));
+    asked_.insert(note);
     reclaimer_.wake();
   }
 
@@ -412,14 +418,12 @@ class RocksStore::Impl {
   void reclaim() {
     std::vector<Bytes> notes;
     {
+      const std::lock_guard lock(commit_mutex_);
+      asked_.clear();
+    }
+    {
       const std::shared_lock reading(database_mutex_);
       if (!database_ || !writable_) return;
-      std::unique_lock asking(asked_mutex_);
-      const auto asked = std::exchange(asked_, {});
-      asking.unlock();
-      if (const auto ahead = this->ahead()) ahead->over.wait(false);  // it may hold the deletions
-      for (const Bytes& note : asked) database_->reclaim(note, cancel_reclaim_);
-      if (!asked.empty()) (void)flush();  // lets RocksDB delete its write-ahead log
       notes = database_->erased();
       for (const Bytes& note : notes)
         if (!database_->reclaim(note, cancel_reclaim_)) return;
@@ -429,6 +433,7 @@ class RocksStore::Impl {
       const std::lock_guard lock(commit_mutex_);
       if (written_.valid()) written_.wait();  // how it ended is for the next commit to hear
       if (failed_) return;
+      std::erase_if(notes, [this](const Bytes& note) { return asked_.contains(note); });
       mark_ = files_->log_mark();
       if (const auto status = database_->forget(notes); !status.ok())
         return void(give_up(error_from(status, "write")));
@@ -578,8 +583,8 @@ class RocksStore::Impl {
   bool space_ = false;
   std::atomic<bool> writable_ = true;
 
-  std::mutex asked_mutex_;
-  std::set<Bytes> asked_;  ///< Prefixes to be reclaimed that the database has no note of.
+  /// Notes that were written since the current run of `reclaim` began. Guarded by commit_mutex_.
+  std::set<Bytes> asked_;
   std::atomic<bool> cancel_reclaim_ = false;
   Reclaimer reclaimer_{[this] { reclaim(); }};  ///< Last: it uses the rest.
 };

@@ -30,11 +30,11 @@ class DocFold {
   Rank over, root, del, shown;  ///< As in DocRow.
   Rank last_del;                ///< The last `del`, whether or not it is in effect.
   uint64_t root_expires_ms = 0;
-  bool freed = false;      ///< `over` is the `!free` of the last holder.
+  bool freed = false;  ///< `over` is the `!free` of the last holder.
   /// If `freed`, the last operation that an `over` tombstone can replace. It is below the `!free`
   /// if changes have the same stamp, because the tombstone does not hide those.
   Rank replaceable;
-  bool has_real = false;   ///< The document has an operation that is not a tombstone.
+  bool has_real = false;  ///< The document has an operation that is not a tombstone.
 
   std::map<list::PublicKey, Rank> holders;  ///< Each holder's last `!hold`.
   std::set<Rank> removers;                  ///< Each `!free` and `put` that removed a holder.

@@ -278,7 +278,8 @@ void Applier::watch_keys() {
 
 std::unique_ptr<types::NodeSource> Applier::make_source(
     std::shared_ptr<const StoreReader> store) const {
-  DecryptingSource::Load load = [this](const Place& place) -> Result<std::optional<list::Node>> {
+  DecryptingSource::Load load = [this](const Place& place,
+                                       const Epochs&) -> Result<std::optional<list::Node>> {
     if (undoing_ && place == Place(*undoing_)) return std::optional(*undoing_);
     return core_.counted(place);
   };

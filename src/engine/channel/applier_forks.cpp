@@ -112,9 +112,13 @@ bool Applier::apply_again(const list::Node& node, const std::vector<Bytes>& ops)
   for (const access::Repeated& inner : *all)
     if (!open_ops(inner.node)) return false;
   const list::At by = PTWOP_MUTANT(again_by_one) ? list::At{} : node.at();
-  for (const access::Repeated& inner : *all)
-    if (recount(inner.node, [&] { again_.add(inner, by); }) && is_side_list(node.list, node.time))
-      reset_followers();
+  const bool side = is_side_list(node.list, node.time);
+  for (uint32_t index = 0; index < all->size(); ++index) {
+    const access::Repeated& inner = (*all)[index];
+    // Most live data ends up in side lists, so it is not stored twice there.
+    const auto stored = side && !core_.is_sum() ? std::optional(index) : std::nullopt;
+    if (recount(inner.node, [&] { again_.add(inner, by, stored); }) && side) reset_followers();
+  }
   return true;
 }
 

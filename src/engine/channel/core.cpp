@@ -13,7 +13,7 @@ ChannelCore::ChannelCore(const Shared& shared, uint32_t its_number, ChannelRecor
       record(std::move(its_record)),
       view(std::make_shared<ChannelView>()),
       lists(world, number, record.cid),
-      again(world, number),
+      again(world, number, membership),
       talk(world, reach, record.cid, lists.holdings(), membership,
            read_be64(world.ports.entropy.bytes(8))),
       bulk(world, shared.bulk, record.cid, lists) {

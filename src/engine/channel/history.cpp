@@ -57,6 +57,7 @@ Result<void> History::add_touched(const list::Node& node, Written& out) const {
   if (access::is_again(*ops)) {
     const auto all = access::read_again(node, *ops, true);
     if (!all) return {};
+    CarrierReader carriers;
     for (const access::Repeated& inner : *all) {
       PTWOP_CHECK(add_touched(inner.node, out));
       // The copy may have displaced another node at the same log position, so include that node's
@@ -64,7 +65,7 @@ Result<void> History::add_touched(const list::Node& node, Written& out) const {
       const Place place(inner.node);
       PTWOP_TRY(const auto block,
                 store_->get(Table::nodes, node_key(channel_, place.list, place.number)));
-      PTWOP_TRY(const auto again, Again::at(*store_, channel_, place));
+      PTWOP_TRY(const auto again, Again::at(*store_, channel_, place, epochs_, carriers));
       std::optional<list::Node> held;
       if (block) {
         PTWOP_TRY(held, list::decode(*block));

@@ -79,9 +79,10 @@ Result<void> Roles::evaluate() {
   PTWOP_CHECK(read_controls());
   // Includes lists of which only re-appended copies exist here.
   for (const list::ListId& id : again_.lists()) {
+    PTWOP_TRY(const bool control, again_.is_control(id));
+    if (!control) continue;
     Result<void> result;
     PTWOP_CHECK(again_.each(id, [&](const list::Node& node) {
-      if (!node.list.control) return;
       const auto ops = access::unframe_ops(node.body);
       const auto writers = again_.writers(node);
       if (!writers) result = writers.error();

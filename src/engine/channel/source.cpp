@@ -1,6 +1,5 @@
 #include "engine/channel/source.h"
 
-#include "access/body.h"
 #include "base/mutant.h"
 
 namespace ptwop::engine {
@@ -12,7 +11,8 @@ constexpr size_t kSeenKept = 16'384;
 
 DecryptingSource::Load load_from(std::shared_ptr<const StoreReader> store, uint32_t channel) {
   return
-      [channel, store = std::move(store)](const Place& place) -> Result<std::optional<list::Node>> {
+      [channel, store = std::move(store), carriers = CarrierReader()](
+          const Place& place, const Epochs& epochs) mutable -> Result<std::optional<list::Node>> {
         PTWOP_TRY(const auto record,
                   store->get(Table::meta, meta_key('l', channel, place.list.view())));
         PTWOP_TRY(const auto block,
@@ -24,22 +24,13 @@ DecryptingSource::Load load_from(std::shared_ptr<const StoreReader> store, uint3
             return std::optional(std::move(node));
         }
         if (PTWOP_MUTANT(readers_miss_again)) return std::optional<list::Node>();
-        return Again::at(*store, channel, place);
+        return Again::at(*store, channel, place, epochs, carriers);
       };
-}
-
-Result<std::vector<Bytes>> open_operations(const list::Node& node, const Epochs& epochs) {
-  if (!node.epoch) return access::unframe_ops(node.body);
-  const auto epoch = epochs.find(node.epoch);
-  if (epoch == epochs.end() || epoch->second.secret.empty())
-    return fail(Code::no_read_key, "this replica lacks the key of an older node");
-  PTWOP_TRY(const Bytes framed, access::open_body(node, epoch->second.key, epoch->second.secret));
-  return access::unframe_ops(framed);
 }
 
 Result<DecryptingSource::Opened*> DecryptingSource::open(const types::OpId& id) const {
   if (last_ && Place(last_->node) == Place(id)) return &*last_;
-  PTWOP_TRY(auto found, load_(Place(id)));
+  PTWOP_TRY(auto found, load_(Place(id), epochs_));
   if (!found) return fail(Code::corrupt, "an expected node is missing from the store");
   return &last_.emplace(Opened{std::move(*found), {}});
 }

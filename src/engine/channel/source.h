@@ -16,11 +16,9 @@ inline bool is_copy_of(const list::Node& copy, const list::Node& node) {
   return copy.excerpt ? Place(copy) == Place(node) : copy.cid == node.cid;
 }
 
-using Epochs = std::map<ipld::Cid, access::Epoch>;
-
 class DecryptingSource : public types::NodeSource {
  public:
-  using Load = std::function<Result<std::optional<list::Node>>(const Place&)>;
+  using Load = std::function<Result<std::optional<list::Node>>(const Place&, const Epochs&)>;
   DecryptingSource(Load load, Epochs epochs) : load_(std::move(load)), epochs_(std::move(epochs)) {}
 
   Result<types::SourceNode> node(const types::OpId& id) const override;
@@ -45,9 +43,5 @@ class DecryptingSource : public types::NodeSource {
 
 /// Returns a loader that uses only `store`, so that it can run outside the engine thread.
 DecryptingSource::Load load_from(std::shared_ptr<const StoreReader> store, uint32_t channel);
-
-/// Returns the decrypted operations of an accepted node. Fails with `no_read_key` if its key is
-/// missing.
-Result<std::vector<Bytes>> open_operations(const list::Node& node, const Epochs& epochs);
 
 }  // namespace ptwop::engine

@@ -12,17 +12,21 @@ constexpr size_t kDigestBytes = 32;
 /// How the key of an orphan ends, in place of who wrote it again.
 const Bytes kNobody(list::ListId::kSize + 8, '\0');
 
-/// Who wrote it again, without the tag.
-list::At writer_in(BytesView key) {
-  key.remove_prefix(key.size() - kNobody.size());
-  return {list::ListId::from(key), {read_be64(key.substr(list::ListId::kSize)), 0}};
-}
-
 list::ListId list_in(BytesView key) {
   return list::ListId::from(key.substr(meta_key(kKind, 0).size()));
 }
 
 }  // namespace
+
+list::At Again::writer_in(BytesView key) {
+  key.remove_prefix(key.size() - kNobody.size());
+  return {list::ListId::from(key), {read_be64(key.substr(list::ListId::kSize)), 0}};
+}
+
+bool Again::is_key_of(BytesView key, const ipld::Cid& cid) {
+  key.remove_suffix(kNobody.size());
+  return key.ends_with(cid.bytes().substr(kCidHeadBytes));
+}
 
 Bytes Again::place_key(uint32_t channel, const Place& place) {
   Bytes key = meta_key(kKind, channel, place.list.view());
@@ -80,10 +84,12 @@ Bytes Again::key(const list::Node& node, const list::At& by) const {
   return key;
 }
 
-void Again::add(const access::Repeated& node, const list::At& by) {
+void Again::add(const access::Repeated& node, const list::At& by, std::optional<uint32_t> index) {
   lists_.insert(node.node.id);
   carried_.emplace(by.list, node.node.id);
-  world_.turn.txn.put(Table::meta, key(node.node, by), node.block);
+  Bytes value = index ? Bytes() : node.block;
+  if (index) append_be32(value, *index);
+  world_.turn.txn.put(Table::meta, key(node.node, by), std::move(value));
   if (orphans_.erase(key(node.node, {}))) remove(node.node, {});
 }
 
@@ -211,20 +217,33 @@ Result<void> Again::each(const list::ListId& list, uint64_t number,
   return each_under(prefix, list, use);
 }
 
+Result<bool> Again::is_control(const list::ListId& list) const {
+  bool control = false;
+  const Bytes prefix = meta_key(kKind, channel_, list.view());
+  PTWOP_CHECK(world_.turn.txn.scan(Table::meta, prefix, after_prefix(prefix), false,
+                                   [&](BytesView, BytesView value) {
+                                     const auto node = list::decode_copy(value);
+                                     control = node && node->list.control;
+                                     return false;
+                                   }));
+  return control;
+}
+
 Result<void> Again::each_under(const Bytes& prefix, const list::ListId& list,
                                const std::function<void(list::Node)>& use) const {
   if (!any(list)) return {};
-  Result<void> decoded;
+  std::vector<std::pair<Bytes, Bytes>> rows;
   PTWOP_CHECK(world_.turn.txn.scan(Table::meta, prefix, after_prefix(prefix), false,
-                                   [&](BytesView, BytesView block) {
-                                     auto node = list::decode_copy(block);
-                                     if (node)
-                                       use(std::move(*node));
-                                     else
-                                       decoded = node.error();
-                                     return decoded.ok();
+                                   [&](BytesView key, BytesView value) {
+                                     rows.emplace_back(key, value);
+                                     return true;
                                    }));
-  return decoded;
+  for (const auto& [key, value] : rows) {
+    PTWOP_TRY(list::Node node,
+              read(world_.turn.txn, channel_, key, value, membership_->epochs(), carriers_));
+    use(std::move(node));
+  }
+  return {};
 }
 
 }  // namespace ptwop::engine

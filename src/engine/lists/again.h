@@ -14,6 +14,7 @@
 
 #include "access/again.h"
 #include "base/mutant.h"
+#include "engine/lists/carrier_reader.h"
 #include "engine/records.h"
 #include "engine/turn/world.h"
 
@@ -30,7 +31,9 @@ struct Place {
 
 class Again {
  public:
-  Again(World& world, uint32_t channel) : world_(world), channel_(channel) {}
+  /// `membership` supplies the keys, and must outlive this object.
+  Again(World& world, uint32_t channel, const std::optional<access::Membership>& membership)
+      : world_(world), channel_(channel), membership_(membership) {}
   Result<void> load();
 
   /// False: nothing of this list was written again, so nobody has to look.
@@ -42,8 +45,9 @@ class Again {
   Bytes prefix() const;
   /// Makes `any` false where all that was written again of this list has gone since.
   Result<void> refresh(const list::ListId& list);
-  /// `by`: the node that writes it again.
-  void add(const access::Repeated& node, const list::At& by);
+  /// `by`: the node that writes it again. If the node's `index` in `by` is given, only that is
+  /// stored, which saves a copy of its block but makes reading it slower.
+  void add(const access::Repeated& node, const list::At& by, std::optional<uint32_t> index = {});
   void remove(const list::Node& node, const list::At& by);
   /// `by` counts no more, and the node is nowhere else: if no other writes it again it counts on.
   Result<void> orphan(const access::Repeated& node, const list::At& by);
@@ -63,12 +67,13 @@ class Again {
 
   /// The one that counts of those at this place, or would without `but`.
   Result<std::optional<list::Node>> at(const Place& place, const ipld::Cid& but = {}) const {
-    return at(world_.turn.txn, channel_, place, but);
+    return at(world_.turn.txn, channel_, place, membership_->epochs(), carriers_, but);
   }
   /// As `reader` (a store, or a transaction over it) has it.
   template <class Reader>
   static Result<std::optional<list::Node>> at(const Reader& reader, uint32_t channel,
-                                              const Place& place, const ipld::Cid& but = {});
+                                              const Place& place, const Epochs& epochs,
+                                              CarrierReader& carriers, const ipld::Cid& but = {});
   Result<bool> has(const list::At& at) const;
   Result<std::optional<list::Node>> node(const list::At& at) const;
   /// Where what counts there was written again (without the tag: 0), if somewhere.
@@ -79,35 +84,58 @@ class Again {
   Result<std::vector<list::At>> writers(const list::Node& node) const;
   /// All nodes of a list that were written again; one that several wrote again more than once.
   Result<void> each(const list::ListId& list, const std::function<void(list::Node)>& use) const;
+  /// True if the list is a control list. Reads no node, so it needs no key.
+  Result<bool> is_control(const list::ListId& list) const;
   Result<void> each(const list::ListId& list, uint64_t number,
                     const std::function<void(list::Node)>& use) const;
 
  private:
   Result<void> each_under(const Bytes& prefix, const list::ListId& list,
                           const std::function<void(list::Node)>& use) const;
+  /// Returns the node of a row.
+  template <class Reader>
+  static Result<list::Node> read(const Reader& reader, uint32_t channel, BytesView key,
+                                 BytesView value, const Epochs& epochs, CarrierReader& carriers);
+  /// The carrier that a row's key names, without the tag.
+  static list::At writer_in(BytesView key);
+  static bool is_key_of(BytesView key, const ipld::Cid& cid);
+  static constexpr size_t kIndexBytes = 4;
   static Bytes place_key(uint32_t channel, const Place& place);
   Bytes key(const list::Node& node, const list::At& by) const;
 
   World& world_;
   uint32_t channel_;
+  const std::optional<access::Membership>& membership_;
+  mutable CarrierReader carriers_;
   std::set<list::ListId> lists_;
   std::set<std::pair<list::ListId, list::ListId>> carried_;  ///< By which list, and of which.
   std::map<Bytes, OrphanSize> orphans_;                      ///< By key.
 };
 
 template <class Reader>
+Result<list::Node> Again::read(const Reader& reader, uint32_t channel, BytesView key,
+                               BytesView value, const Epochs& epochs, CarrierReader& carriers) {
+  if (value.size() != kIndexBytes) return list::decode_copy(value);
+  const list::At by = writer_in(key);
+  PTWOP_TRY(auto carrier, reader.get(Table::nodes, node_key(channel, by.list, by.position.number)));
+  if (!carrier) return fail(Code::corrupt, "an expected node is missing from the store");
+  return carriers.read(std::move(*carrier), read_be32(value), epochs);
+}
+
+template <class Reader>
 Result<std::optional<list::Node>> Again::at(const Reader& reader, uint32_t channel,
-                                            const Place& place, const ipld::Cid& but) {
-  std::optional<Bytes> first;
+                                            const Place& place, const Epochs& epochs,
+                                            CarrierReader& carriers, const ipld::Cid& but) {
+  std::optional<std::pair<Bytes, Bytes>> first;
   const Bytes prefix = place_key(channel, place);
   PTWOP_CHECK(reader.scan(Table::meta, prefix, after_prefix(prefix), false,
-                          [&](BytesView, BytesView block) {
-                            if (but && ipld::Cid::of(block) == but) return true;
-                            first = Bytes(block);
+                          [&](BytesView key, BytesView value) {
+                            if (but && is_key_of(key, but)) return true;
+                            first.emplace(key, value);
                             return PTWOP_MUTANT(again_biggest);
                           }));
   if (!first) return std::optional<list::Node>();
-  PTWOP_TRY(list::Node node, list::decode_copy(*first));
+  PTWOP_TRY(list::Node node, read(reader, channel, first->first, first->second, epochs, carriers));
   return std::optional(std::move(node));
 }
 
