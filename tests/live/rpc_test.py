@@ -193,6 +193,7 @@ class Methods(OfflineCase):
         special = {
             ("channel.create", "wrong_type"): {"name": "w", "type": "raft", "history_ms": 1},
             ("channel.set", "wrong_type"): {"channel": "raft", "history_ms": 1},
+            ("channel.purge", "wrong_type"): {"channel": "raft"},
             ("channel.export", "wrong_type"): {"channel": "raft", "to": str(self.folder / "raft.car")},
             ("raft.txn", "too_large"): {"channel": "raft", "if": [], "then": [{"get": {"key": "k" * 1025}}]},
             ("raft.lock", "too_large"): {"channel": "raft", "name": "k" * 1025, "ttl_ms": 1000},
