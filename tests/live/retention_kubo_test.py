@@ -55,7 +55,7 @@ class Online(RetentionCase):
 
     def test_the_deadline_reaches_a_members_batch_and_the_pins(self):
         secret = self.delete_from_a_batch()
-        self.set_day(60)
+        self.restart_on_day(60)
         self.assert_gone(secret)
 
     def test_a_reader_offers_the_writes_that_an_old_image_lost(self):

@@ -1,6 +1,7 @@
 """Deleted values are erased on time or by a purge, and live ones never. These daemons exchange files."""
 
 import contextlib
+import json
 
 from daemon import RpcError, wait_until
 from fixtures import identity
@@ -73,11 +74,11 @@ class Erasure(RetentionCase):
         self.one.call("channel.create", name="cache", type="kv", public=True, history_ms=0)
         self.one.call("kv.put", channel="cache", key="k", value=cached.value)
         self.one.call("kv.del", channel="cache", key="k")
-        self.set_day(1)
+        self.restart_on_day(1)
         self.wait_erased(self.one, "cache", cached)
         self.assertEqual(self.one.call("kv.get", channel="kv", key="batched", as_of=then_ms)["value"], secrets["kv"]["batched"].value)
 
-        self.set_day(60)
+        self.restart_on_day(60)
         with contextlib.suppress(AssertionError):
             wait_until(lambda: not self.held(secrets), interval_s=0.1)
         self.assertEqual(self.held(secrets), [])
@@ -113,7 +114,7 @@ class Erasure(RetentionCase):
         self.assertGreater(folder_bytes(), empty_bytes + len(secret.bytes))
         purged = self.one.ctl("channel", "purge", "c")
         self.assertEqual(purged.returncode, 0, purged.stderr)
-        self.assertRegex(purged.stdout, r"done +(yes|true)")
+        self.assertTrue(json.loads(purged.stdout)["done"])
         self.assertIn("Backups and exports keep", purged.stderr)
         wait_until(lambda: folder_bytes() < empty_bytes + len(secret.bytes))
 
@@ -121,21 +122,20 @@ class Erasure(RetentionCase):
         old, recent = Secret(), Secret()
         self.one.call("channel.create", name="c", type="log", public=True, history_ms=0, keep_ms=7 * DAY_MS)
         self.one.call("log.add", channel="c", value=old.value)
-        self.set_day(2)
+        self.restart_on_day(2)
         self.one.call("log.add", channel="c", value=recent.value)
         self.assertTrue(self.holds(self.one, "c", old))
-        self.set_day(8)
+        self.restart_on_day(8)
         self.wait_erased(self.one, "c", old)
         self.assertEqual([one["value"] for one in self.one.call("log.list", channel="c")["entries"]], [recent.value])
 
     def test_restarts_do_not_defeat_the_space_bound(self):
         self.one.call("channel.create", name="c", type="kv", history_ms=0)
         for day in range(1, 9):
-            self.one.restart()
             live = Secret(100_000)
             for value in (Secret(100_000).value, live.value):
                 self.one.call("kv.put", channel="c", key="k", value=value)
-            self.set_day(day)
+            self.restart_on_day(day)
         wait_until(lambda: self.one.call("channel.verify", channel="c")["bytes"] < 2 * len(live.bytes), interval_s=0.1)
         self.assertEqual(self.values(self.one, "c"), {"k": live.value})
 
@@ -176,13 +176,13 @@ class Members(RetentionCase):
         self.office.call("kv.put", channel="c", key="mallory", value=secret.value)
         self.carry("c", self.office, self.laptop)
         self.laptop.call("kv.put", channel="c", key="mallory", value="edited")
-        self.set_day(1)
+        self.restart_on_day(1)
         self.office.call("kv.del", channel="c", key="mallory")
         for day in (50, 100):  # The second round erases whatever the first has copied.
             filler = Secret()
             for value in (filler.value, day):
                 self.office.call("kv.put", channel="c", key="day", value=value)
-            self.set_day(day)
+            self.restart_on_day(day)
             self.wait_erased(self.office, "c", secret, filler)
         self.carry("c", self.laptop, self.office)
         self.carry("c", self.office, self.laptop)
@@ -234,8 +234,8 @@ class Members(RetentionCase):
         with self.assertRaises(RpcError) as caught:
             self.laptop.call("channel.purge", channel="c")
         self.assertEqual(caught.exception.data["kind"], "not_admin")
-        purge = self.office.call("channel.purge", channel="c", timeout_ms=80_000)
-        self.assertIn((identity(self.laptop), "writer_away"), [(one["writer"], one["why"]) for one in purge["stays"]])
+        stays = wait_until(lambda: self.office.call("channel.purge", channel="c", timeout_ms=300).get("stays"))
+        self.assertIn((identity(self.laptop), "writer_away"), [(one["writer"], one["why"]) for one in stays])
         self.assertTrue(self.holds(self.office, "c", secret))
         self.assertIn("separated dead values", self.findings(self.office, "note"))
 

@@ -24,14 +24,23 @@ class Secret:
 
 
 class RetentionCase(FolderCase):
-    def machine(self, name, kubo=None):
-        return self.daemon(name, kubo, extra=["--trust-clock-after", "0"], environment={
-            "LD_PRELOAD": str(BUILD / "tests/live/libwrong_clock.so"), "PTWOP_WRONG_CLOCK": str(self.folder / "clock")})
+    def setUp(self):
+        super().setUp()
+        self.machines = []
 
-    def set_day(self, day):
-        fresh = self.folder / "fresh.clock"
-        fresh.write_text(str(int(day * DAY_MS / 1000)))
-        fresh.replace(self.folder / "clock")
+    def machine(self, name, kubo=None):
+        daemon = self.daemon(name, kubo, extra=["--trust-clock-after", "0"], environment={
+            "LD_PRELOAD": str(BUILD / "tests/live/libwrong_clock.so"), "PTWOP_WRONG_CLOCK": str(self.folder / "clock")})
+        self.machines.append(daemon)
+        return daemon
+
+    def restart_on_day(self, day):
+        """Without the restart, an idle daemon would take up to a minute to notice the new time."""
+        for daemon in self.machines:
+            daemon.stop()
+        (self.folder / "clock").write_text(str(day * DAY_MS // 1000))
+        for daemon in self.machines:
+            daemon.start()
 
     def export(self, daemon, channel):
         path = self.folder / "export.car"
