@@ -7,17 +7,36 @@ import daemon as ptwop
 
 LOOK_S = 0.005
 BATCH = 500
+TOMBSTONE_BYTES = 100  # the allowance for one with a short key, in the state and in its node
+
+
+def fill(connection, count, value_of):
+    for first in range(0, count, BATCH):
+        ops = [{"put": {"key": f"key-{key:08}", "value": value_of(key)}} for key in range(first, first + BATCH)]
+        connection.call("kv.batch", channel="bench", ops=ops)
 
 
 def thin_out(one, count, value_of):
     """Writes so many keys, and deletes nine in ten of each batch."""
     with one.connect(validate=False) as connection:
-        for first in range(0, count, BATCH):
-            ops = [{"put": {"key": f"key-{key:08}", "value": value_of(key)}} for key in range(first, first + BATCH)]
-            connection.call("kv.batch", channel="bench", ops=ops)
+        fill(connection, count, value_of)
         for first in range(0, count, BATCH):
             ops = [{"del": {"key": f"key-{key:08}"}} for key in range(first, first + BATCH) if key % 10]
             connection.call("kv.batch", channel="bench", ops=ops)
+
+
+def purge_few(one, count, value_of):
+    """Writes so many keys, deletes one of each batch, and purges: every list is rewritten, although most of it is live."""
+    with one.connect(validate=False) as connection:
+        fill(connection, count, value_of)
+        connection.call("kv.batch", channel="bench", ops=[{"del": {"key": f"key-{key:08}"}} for key in range(0, count, BATCH)])
+        connection.call("channel.purge", channel="bench", timeout_ms=1)
+
+
+def with_restarts(one, runs, write):
+    for _ in range(runs):
+        write(one)
+        one.restart()
 
 
 def folder_bytes(folder):
