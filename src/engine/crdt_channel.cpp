@@ -43,6 +43,7 @@ Result<void> CrdtChannel::load() {
   if (!stamps_.upgraded()) PTWOP_CHECK(applier_.upgrade());
   PTWOP_CHECK(applier_.restore_partly_undone());
   if (core_.membership) eraser_.look();
+  compactor_.start();
   applier_.set_behind(core_.membership && !core_.lists.unapplied().empty());
   show();
   return {};

@@ -237,6 +237,8 @@ class LwwJudge final : public Judge {
           (!loser || assumed_seen(*loser, rank.id, other.id) >= other.id.number))
         return Verdict{};
     }
+    // What it hides may outlast it in a copy, so it then needs a tombstone whatever its age.
+    alone &= !verdict.hides;
     verdict.fate = alone && rank.stamp >> 16 < window_.horizon_ms ? dead : restated;
     if (verdict.fate == restated)
       verdict.op =

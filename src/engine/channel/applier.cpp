@@ -98,6 +98,7 @@ bool Applier::apply_node(const list::Node& node, ListState& state) {
   if (is_side_list(node.list, node.time)) {
     if (const auto ok = apply_observed(node, *ops, apply); !ok) core_.break_turn(ok.error());
   } else {
+    if (!node.list.control) core_.note_arrival(node);
     if (!node.list.control && node.time < core_.marks.dropped_stamp) note_late(node);
     apply();
   }

@@ -28,7 +28,9 @@ Result<void> Applier::apply_observed(const list::Node& node, const std::vector<B
             RowSnapshot::take(*core_.type(), rows, node, ops, {world_.wall_ms()}));
   apply();
   PTWOP_TRY(const RowChanges changes, before.compare(rows, *make_source(nullptr)));
-  if (changes.visible) reset_followers();
+  if (!changes.visible) return {};
+  reset_followers();
+  core_.note_arrival(node);
   return {};
 }
 

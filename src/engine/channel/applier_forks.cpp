@@ -117,7 +117,12 @@ bool Applier::apply_again(const list::Node& node, const std::vector<Bytes>& ops)
     const access::Repeated& inner = (*all)[index];
     // Most live data ends up in side lists, so it is not stored twice there.
     const auto stored = side && !core_.is_sum() ? std::optional(index) : std::nullopt;
-    if (recount(inner.node, [&] { again_.add(inner, by, stored); }) && side) reset_followers();
+    if (!recount(inner.node, [&] { again_.add(inner, by, stored); })) continue;
+    if (side) reset_followers();
+    core_.note_arrival(inner.node);
+    if (inner.node.time < core_.marks.dropped_stamp &&
+        lists_.went(inner.node.id, inner.node.number))
+      note_late(inner.node);
   }
   return true;
 }

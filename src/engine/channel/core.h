@@ -67,9 +67,14 @@ struct ChannelCore {
   std::set<std::string> changed_places;
   /// The whole state was replaced while `places_watched` was set.
   bool all_places_changed = false;
+  /// The time of the oldest write that has taken effect since the compactor last looked.
+  uint64_t oldest_arrival_ms = UINT64_MAX;
   size_t added_ops = 0, added_bytes = 0;  ///< Data operations added in this turn.
 
   void note_added(const std::vector<Bytes>& ops);
+  void note_arrival(const list::Node& node) {
+    oldest_arrival_ms = std::min(oldest_arrival_ms, node.time_ms());
+  }
   void note_change(const types::CrdtType& type, const types::OpId& id, BytesView op);
   void save_record();
   void save_marks();

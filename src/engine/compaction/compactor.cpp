@@ -29,11 +29,12 @@ uint64_t Compactor::due_ms() const {
 
 void Compactor::advance() {
   if (!takes_part() || turn_.broken) return;
+  if (std::exchange(core_.oldest_arrival_ms, UINT64_MAX) < due_purge_ms()) sweep_anew();
   if (!job_ && world_.wall_ms() > rests_until_ms_) throttle_.wake();
   // A scan would rely on nodes that the eraser is about to remove.
-  if (eraser_.is_busy() || !throttle_.begin()) return;
+  if (eraser_.is_busy() || applier_.behind() || !throttle_.begin()) return;
   // What is written now may be stamped in the future, where other replicas cannot see it.
-  if (world_.trusted_clock.in_new_jump()) {
+  if (world_.trusted_clock.in_new_jump() || is_catching_up()) {
     job_.reset();
     return rest();
   }
@@ -285,6 +286,15 @@ void Compactor::finish(std::string_view why) {
   scans.why = why;
   turn_.txn.put(Table::meta, meta_key('q', core_.number, job_->end.list.view()), encode(scans));
   job_.reset();
+}
+
+// No later cutoff may follow a purge, so a write that it covers must not wait for one.
+void Compactor::sweep_anew() {
+  for (const list::ListId& id : lists_.present())
+    turn_.txn.erase(Table::meta, meta_key('q', core_.number, id.view()));
+  job_.reset();
+  swept_ms_ = 0;
+  throttle_.wake();
 }
 
 Result<void> Compactor::retry_lingering() {

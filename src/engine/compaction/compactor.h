@@ -17,6 +17,8 @@ class Compactor : ChannelPart {
       : ChannelPart(core), stamps_(stamps), applier_(applier), writer_(writer), eraser_(eraser) {}
 
   void advance();
+  /// Call once the channel is loaded.
+  void start() { last_write_ms_ = stamps_.time_max() >> 16; }
   /// Call when the settings or a side list have changed.
   void look_again() {
     if (!job_) throttle_.wake();
@@ -49,6 +51,8 @@ class Compactor : ChannelPart {
   bool takes_part() const;
   /// The history window, or the time that a node may wait for its dependencies if that is longer.
   uint64_t window_ms() const;
+  /// True for a while after a start, if this replica was away for long.
+  bool is_catching_up() const;
   /// The last purge that this daemon should act on by now, or 0.
   uint64_t due_purge_ms() const;
   uint64_t cutoff_ms() const;
@@ -80,6 +84,8 @@ class Compactor : ChannelPart {
   Result<std::vector<list::Position>> checkpoints(const Job& job) const;
   /// Ends the job, and records when the list is due again. `why` is as in ScanRecord.
   void finish(std::string_view why);
+  /// Makes every list due for a sweep.
+  void sweep_anew();
   /// Makes the lists in which dead values stayed due again.
   Result<void> retry_lingering();
 
@@ -90,6 +96,7 @@ class Compactor : ChannelPart {
   Throttle throttle_{core_};
   std::optional<Job> job_;
   uint64_t swept_ms_ = 0;
+  std::optional<uint64_t> last_write_ms_;  ///< The latest node that was stored at the start.
   uint64_t rests_until_ms_ = 0;  ///< By the wall clock, which may jump ahead of the throttle's.
 };
 

@@ -17,6 +17,7 @@ constexpr uint64_t kPerAdminMs = 600'000, kPerAdminPurgeMs = 5'000;
 /// Other writers wait this long before they scan for space, because the admin may not need them.
 constexpr uint64_t kWriterWaitMs = 30'000;
 constexpr uint64_t kIdleMsMin = 5'000, kIdleMsMax = 60'000;
+constexpr uint64_t kCatchUpMs = 300'000;
 constexpr uint64_t kAdminAwayMs = 3'600'000;
 /// Where rows are sums, lists do not end by period. One ends after this long without a write.
 constexpr uint64_t kSilentMs = 30 * 86'400'000ull;
@@ -34,6 +35,16 @@ bool Compactor::takes_part() const {
 uint64_t Compactor::window_ms() const {
   if (PTWOP_MUTANT(history_not_kept)) return 0;
   return std::max(membership_->kept().window_ms(), limits::kSeenWaitMs);
+}
+
+// A value that is live here may have been deleted meanwhile, and the tombstone dropped. A copy
+// would bring it back. The wait is short, because no other member may be online.
+bool Compactor::is_catching_up() const {
+  if (!last_write_ms_ || *last_write_ms_ + std::max(window_ms(), kCatchUpMs) > world_.wall_ms())
+    return false;
+  const uint64_t uptime_ms = world_.now_ms() - world_.started_ms;
+  return uptime_ms < kCatchUpMs && (talk_.replicator().missing() > 0 ||
+                                    (uptime_ms < kIdleMsMin && membership_->members().size() > 1));
 }
 
 uint64_t Compactor::due_purge_ms() const {
@@ -160,6 +171,7 @@ Result<std::optional<Compactor::Job>> Compactor::choose() {
 
 void Compactor::rest() {
   uint64_t ms = std::clamp(window_ms() / 10, kIdleMsMin, kIdleMsMax);
+  if (is_catching_up()) ms = kIdleMsMin / 5;
   if (!membership_->purges().empty())
     if (const uint64_t purge_ms = membership_->purges().rbegin()->first; purge_ms > due_purge_ms())
       ms = std::clamp(earlier_by(purge_ms, world_.trusted_ms()), kIdleMsMin / 20, ms);

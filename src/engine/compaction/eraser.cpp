@@ -117,7 +117,10 @@ Result<void> Eraser::erase_ready() {
   std::set<list::ListId> erased;
   busy_ = false;
   for (const Entry& entry : pending_.all()) {
-    if (stalls_.contains(entry.list) || erased.contains(entry.list) || !is_ready(entry, covered))
+    // Another compaction of the same list may have gone past this one's end.
+    const ListState* list = lists_.find(entry.list);
+    if (stalls_.contains(entry.list) || erased.contains(entry.list) ||
+        (list && list->record.compacted > entry.op.last()) || !is_ready(entry, covered))
       continue;
     if (!job_ || job_->entry.list != entry.list || job_->entry.op.last() != entry.op.last()) {
       PTWOP_TRY(job_, begin(entry));

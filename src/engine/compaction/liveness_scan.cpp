@@ -63,9 +63,22 @@ Result<bool> LivenessScan::advance(Throttle& throttle) {
     result_.bytes += list::approximate_size(node);
     throttle.spend(0, list::approximate_size(node));
   }
-  for (const auto& [part, size] : std::exchange(deletions_, {}))
-    if (dead_survives_ && result_.copies.emplace(part, size).second) result_.remaining += size;
+  keep_hiding_deletions();
   return true;
+}
+
+// Oldest first, because the dead operations of a copied part survive in turn.
+void LivenessScan::keep_hiding_deletions() {
+  for (const auto& [part, deletion] : std::exchange(deletions_, {})) {
+    const auto survives = [this](size_t row) { return surviving_rows_.contains(row); };
+    if (std::ranges::none_of(deletion.rows, survives)) {
+      result_.frees_values |= deletion.frees_values;
+      continue;
+    }
+    surviving_rows_.insert(deletion.rows.begin(), deletion.rows.end());
+    if (result_.copies.emplace(part, deletion.size).second) result_.remaining += deletion.size;
+    if (deletion.frees_values && result_.lingering.empty()) result_.lingering = "pending";
+  }
 }
 
 Result<bool> LivenessScan::can_judge(const list::Node& part) const {
@@ -157,8 +170,14 @@ Result<void> LivenessScan::conclude(const Applier::Part& part) {
     PTWOP_TRY(goes, use_carrier(*next));
   }
   if (goes) {
-    note_survivors(next_ops.value_or(std::vector<Bytes>()), {});
-    if (findings_.hides) deletions_[{number_, node.cid}] = list::approximate_size(node);
+    const bool frees_values = note_survivors(next_ops.value_or(std::vector<Bytes>()), {});
+    if (findings_.hides) {
+      Deletion& deletion = deletions_[{number_, node.cid}];
+      deletion = {list::approximate_size(node), frees_values};
+      for (const uint32_t index : findings_.dead) deletion.rows.push_back(row_hash(index));
+    } else {
+      result_.frees_values |= frees_values;
+    }
     for (Bytes& tombstone : findings_.tombstones) {
       const size_t size = tombstone.size();
       if (!result_.tombstones.insert(std::move(tombstone)).second) continue;
@@ -223,17 +242,26 @@ Result<bool> LivenessScan::use_carrier(const list::Node& copy) {
   return false;
 }
 
-void LivenessScan::note_survivors(const std::vector<Bytes>& ops, std::string_view why) {
+bool LivenessScan::note_survivors(const std::vector<Bytes>& ops, std::string_view why) {
+  bool frees_values = false;
   for (const uint32_t index : findings_.dead) {
     const auto reduced = findings_.excerpt.reduced.find(index);
     const bool survives =
         index < ops.size() && ops[index] != access::kLeftOut &&
         (reduced == findings_.excerpt.reduced.end() || ops[index] != reduced->second);
-    dead_survives_ |= survives;
+    if (survives) surviving_rows_.insert(row_hash(index));
     if (!findings_.dead_values.contains(index)) continue;
-    if (!survives || ops[index] != parts_.back().ops[index]) result_.frees_values = true;
+    frees_values |= !survives || ops[index] != parts_.back().ops[index];
     if (survives && !why.empty()) result_.lingering = why;
   }
+  return frees_values;
+}
+
+size_t LivenessScan::row_hash(uint32_t index) const {
+  const auto& [node, ops] = parts_.back();
+  const auto op = core_.type()->read(ops[index]);
+  if (!op) return 0;
+  return std::hash<Bytes>()(core_.type()->row_of({node.time, node.id, node.number, index}, *op));
 }
 
 void LivenessScan::copy_whole(const list::Node& part, size_t least) {

@@ -65,8 +65,13 @@ class LivenessScan : ChannelPart {
                                                           const list::Node& excerpt);
   /// Names a carrier of `copy` in another list. Returns false if there is no usable one.
   Result<bool> use_carrier(const list::Node& copy);
-  /// Records the dead operations that survive in `ops`, a form of the judged part.
-  void note_survivors(const std::vector<Bytes>& ops, std::string_view why);
+  /// Records the dead operations that survive in `ops`, a form of the judged part. Returns true if
+  /// some dead value does not.
+  bool note_survivors(const std::vector<Bytes>& ops, std::string_view why);
+  /// A hash of the row that an operation of the judged part touches.
+  size_t row_hash(uint32_t index) const;
+  /// Copies the deletions that hide a dead operation which survives.
+  void keep_hiding_deletions();
   void copy_whole(const list::Node& part, size_t least);
 
   const Applier& applier_;
@@ -75,9 +80,14 @@ class LivenessScan : ChannelPart {
   const std::unique_ptr<types::NodeSource> source_;
   const std::unique_ptr<types::Judge> judge_;
   Liveness result_;
-  /// Parts with deletions that must stay if a dead operation survives, because they may hide it.
-  Liveness::Parts<size_t> deletions_;
-  bool dead_survives_ = false;
+  /// A part that can go, unless a dead operation on one of its rows survives.
+  struct Deletion {
+    size_t size = 0;
+    bool frees_values = false;
+    std::vector<size_t> rows = {};
+  };
+  Liveness::Parts<Deletion> deletions_;
+  std::set<size_t> surviving_rows_;
 
   uint64_t number_;                   ///< The node that is being scanned...
   std::vector<Applier::Part> parts_;  ///< ...and its remaining parts.

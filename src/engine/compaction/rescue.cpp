@@ -186,8 +186,11 @@ Result<bool> Rescue::take_node(BytesView block, bool from_writer, Nodes& parts) 
   auto opened = applier_.parts_of(*node, *ops);
   if (!opened) return false;
   // A member that may write gains nothing from a replay: it could write the value anyway.
-  const bool discard = !from_writer && is_suspect(*node) && !PTWOP_MUTANT(old_offer_accepted);
-  PTWOP_TRY(const bool all, make_check().add(*node, *ops, discard ? UINT64_MAX : 0));
+  NodeCheck check = make_check();
+  const uint64_t keep_from_ms = from_writer || PTWOP_MUTANT(old_offer_accepted) ? 0
+                                : is_suspect(*node)                             ? UINT64_MAX
+                                                    : check.horizon_ms();
+  PTWOP_TRY(const bool all, check.add(*node, *ops, keep_from_ms));
   if (!all) applier_.note_late(*node);
   for (Applier::Part& part : *opened) {
     Bytes encoded = list::encode(part.node);
