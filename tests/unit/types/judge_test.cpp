@@ -77,7 +77,7 @@ TEST_CASE("kv: a deletion or expired write outlasts what it hides, and then beco
     c.erase(other);
     CHECK(judged(c, end, 5) == "needed");
     CHECK(judged(c, end, 6, 5) == R"(restated ["del","k"]@5)" + value + " +hides");
-    CHECK(judged(c, end, 6, 6) == "dead" + value + " +hides");
+    CHECK(judged(c, end, 6, 6) == R"(restated ["del","k"]@5)" + value + " +hides");
     c.erase(own);
     CHECK(judged(c, end, 6, 6) == "dead" + value);
   }
