@@ -43,7 +43,10 @@ std::vector<ControlOp> one_of_each() {
                             {{list_of('3'), {5, 2}}},
                             {{6, 1}, {3, 2}},
                             5},
-          access::SumsOp{list_of('1'), 7, {{"key", "sum"}, {"", "more"}}}};
+          access::SumsOp{list_of('1'), 7, {{"key", "sum"}, {"", "more"}}},
+          access::PurgeOp{1'700'000'000'000},
+          access::TombstonesOp{},
+          access::TombstonesOp{0}};
 }
 
 bool refused(const std::function<void(ipld::CborWriter&)>& write) {
@@ -94,6 +97,44 @@ TEST_CASE("every control operation comes back as it was") {
   CHECK(compact.copy.size() == 2);
   CHECK(compact.known == std::vector<list::Position>{{6, 1}, {3, 2}});
   CHECK(std::pair(compact.time, compact.since_ms) == std::pair<uint64_t, uint64_t>(9, 5));
+}
+
+TEST_CASE("purge and tombstones have the documented encodings") {
+  ipld::CborWriter purge, tombstones;
+  purge.map(2).key("op").text("purge").key("before").unsigned_integer(1'700'000'000'000);
+  tombstones.map(2).key("op").text("tombstones").key("keep").unsigned_integer(60'000);
+  CHECK(access::encode(access::PurgeOp{1'700'000'000'000}) == purge.out());
+  CHECK(access::encode(access::TombstonesOp{60'000}) == tombstones.out());
+  CHECK(std::get<access::PurgeOp>(*access::read_control(purge.out())).before_ms ==
+        1'700'000'000'000);
+  CHECK(std::get<access::TombstonesOp>(*access::read_control(tombstones.out())).keep_ms == 60'000);
+  for (const auto& [op, key] : {std::pair("purge", "before"), {"tombstones", "keep"}}) {
+    const auto start = [op = op](ipld::CborWriter& w, size_t size) -> ipld::CborWriter& {
+      return w.map(size).key("op").text(op);
+    };
+    CHECK(refused([&](auto& w) { start(w, 1); }));
+    CHECK(refused([&, key = key](auto& w) { start(w, 2).key(key).null(); }));
+    CHECK(refused([&](auto& w) { start(w, 2).key("other").unsigned_integer(1); }));
+  }
+}
+
+// Released versions read strictly, so the horizon must look like something that they know.
+TEST_CASE("the horizon of a compaction is encoded as a position with the number 0") {
+  auto released = std::get<access::CompactOp>(one_of_each()[11]);
+  const auto read = [](const access::CompactOp& op) {
+    return std::get<access::CompactOp>(*access::read_control(access::encode(op)));
+  };
+  CHECK_FALSE(read(released).horizon_ms.has_value());
+  for (const uint64_t horizon_ms : {uint64_t{0}, uint64_t{1'700'000'000'000}})
+    for (const auto& known : {released.known, std::vector<list::Position>()}) {
+      access::CompactOp op = released, as_position = released;
+      op.horizon_ms = horizon_ms;
+      op.known = as_position.known = known;
+      as_position.known.insert(as_position.known.begin(), {0, horizon_ms});
+      CHECK(access::encode(op) == access::encode(as_position));
+      CHECK(read(op).horizon_ms == horizon_ms);
+      CHECK(read(op).known == known);
+    }
 }
 
 TEST_CASE("what is cut off, longer or another is no control operation, or not the same one") {

@@ -1524,3 +1524,27 @@ TEST_CASE("a thousand members: what a grant and a revocation take") {
   for (const Bytes& op : out) bytes += op.size();
   CHECK(bytes < 200 << 10);
 }
+
+TEST_CASE("purges add up, the last tombstone window wins, and both end with their admin") {
+  constexpr uint64_t kYearMs = 365 * 86'400'000ull;
+  using Purges = std::map<uint64_t, access::PublicKey>;
+  World w;
+  w.grant('c', 'a', Role::admin);
+  w.grant('c', 'w', Role::write);
+  CHECK(w.of('c').tombstone_ms() == kYearMs);
+  w.say('c', {access::encode(access::TombstonesOp{5})});
+  w.say('c', {access::encode(access::PurgeOp{10})});
+  w.hear_all();
+  w.say('a', {access::encode(access::TombstonesOp{7})});
+  w.say('a', {access::encode(access::PurgeOp{20})});
+  w.say('w', {access::encode(access::TombstonesOp{9})});  // It is no admin.
+  w.say('w', {access::encode(access::PurgeOp{30})});
+  w.hear_all("x");
+  CHECK(w.of('x').tombstone_ms() == 7);
+  CHECK(w.of('x').purges() == Purges{{10, w.key('c')}, {20, w.key('a')}});
+  CHECK_FALSE(w.of('x').kept().forgets());
+  w.revoke('c', 'a');
+  w.hear_all("x");
+  CHECK(w.of('x').tombstone_ms() == 5);
+  CHECK(w.of('x').purges() == Purges{{10, w.key('c')}});
+}
