@@ -135,6 +135,31 @@ TEST_CASE("feed: a current follower sees nothing of compaction, nor of copies be
   }
 }
 
+TEST_CASE("feed: sweeps, purges and tombstones neither reset a follower nor repeat a change") {
+  for (const std::string type : {"log", "kv", "doc"})
+    for (const bool purges : {false, true}) {
+      CAPTURE(type);
+      CAPTURE(purges);
+      FeedNetwork net(2, type);
+      net.keep_tombstones(2 * kOneDayMs);
+      net.put(1, "kept");
+      const engine::Written deleted = net.put(1, "deleted");
+      net.apply(1, {type == "log"   ? *types::log_del_op(*deleted.result.id)
+                    : type == "doc" ? types::doc_del_op("deleted")
+                                    : types::kv_del_op("deleted")});
+      net.run_ms(1'000);
+      FeedClient on_admin(net[0]), on_writer(net[1]), resumed(net[1]);
+      if (purges) REQUIRE(net.purge(0)->done);
+      for (int step = 0; step < 16; ++step) {
+        net.pass(kOneDayMs / 4, 1);
+        on_admin.poll();
+        on_writer.poll();
+      }
+      REQUIRE(net[1]->stats().lists_compacted >= 2);  // The list, and then its tombstones.
+      for (FeedClient* client : {&on_admin, &on_writer, &resumed}) check_undisturbed(*client);
+    }
+}
+
 TEST_CASE("feed: excerpts are not reported as changes") {
   FeedNetwork net(1, "kv");
   std::vector<Bytes> puts, deletions;
@@ -248,20 +273,23 @@ TEST_CASE("feed: the expiry of an overwritten value resets no follower") {
   check_undisturbed(client);
 }
 
-TEST_CASE("feed: a value that a dropped deletion had hidden is not missed") {
+TEST_CASE("feed: a value that the admin does not know stays hidden by an erased deletion") {
   FeedNetwork net(2, "kv");
+  SUBCASE("through its tombstone") {}
+  SUBCASE("through the check before erasing") { net.keep_tombstones(0); }
   net[1].unheard_by = {0};
   net.apply(1, {put_op(77, "unknown to the admin")});
   net.run_ms(1'000);
   net.apply(0, {put_op(77, "deleted")});
   net.apply(0, {types::kv_del_op("k77")});
   FeedClient client(net[1]);
-  for (int round = 0; round < 2; ++round) {  // The first copies the deletion; the second drops it.
+  for (int round = 0; round < 2; ++round) {
     net.end_list(0);
     net.await_drop(1, &client);
   }
-  REQUIRE(shown(net[1]).find("k77") != std::string::npos);
+  CHECK(shown(net[1]).find("k77") == std::string::npos);
   CHECK(client.is_correct());
+  CHECK(client.resets == 0);
 }
 
 TEST_CASE("feed: writes of an old disk image to a dropped list are not mistaken for copies") {

@@ -10,6 +10,7 @@
 #include "base/mutant.h"
 #include "engine/blocks/archive.h"
 #include "engine/change_feed.h"
+#include "engine/turn/transaction.h"
 #include "ipld/dag_json.h"
 #include "messages.h"
 #include "replicas.h"
@@ -17,6 +18,7 @@
 #include "seeds.h"
 #include "types/count.h"
 #include "types/doc.h"
+#include "types/keys.h"
 #include "types/kv.h"
 #include "types/log.h"
 #include "types/past.h"
@@ -48,18 +50,18 @@ TEST_CASE("what was overwritten goes from every replica, and all else stays as i
   }
 }
 
-TEST_CASE("a list waits while many clients write at once, and goes when they pause") {
+TEST_CASE("a list is erased while many clients write at once") {
   Forgetful net(1, 1);
   net.write(0, 40, "a");
   begin_anew(net[0]);
   net.write(0, 1, "b");
-  net.run_ms(45'000);
-  const size_t before = nodes(net[0]);
-  for (const uint64_t end = net.now_ms + 30'000; net.now_ms < end; net.run_ms(5))
+  net.run_ms(kOneMinuteMs - 2'000);
+  REQUIRE(net[0]->stats().lists_compacted == 0);
+  for (const uint64_t end = net.now_ms + 15'000; !net[0]->stats().lists_compacted; net.run_ms(5)) {
+    REQUIRE(net.now_ms < end);
     for (int client = 0; client < 16; ++client)
       net[0]->write("c", types::kv_type(), {put_op(client, "c")}, "", [](const auto&) {});
-  CHECK(nodes(net[0]) >= before);
-  CHECK(becomes(net, 10'000, [&] { return nodes(net[0]) < before - 300; }));
+  }
 }
 
 TEST_CASE("where too many lists wait, they go at the pace of those who write") {
@@ -236,7 +238,7 @@ TEST_CASE("what was overwritten takes the room of the history, not of what is th
   CHECK(net[0].info("c").nodes_bytes > once.nodes_bytes * 10);
 }
 
-TEST_CASE("the store is asked for the space of rows that went, unless it has far more that stay") {
+TEST_CASE("the store is asked for the space of rows that went, but later if far more stay") {
   Forgetful net(1, 1);
   bool many_stay = false;
   SUBCASE("few stay") {}
@@ -244,12 +246,20 @@ TEST_CASE("the store is asked for the space of rows that went, unless it has far
   for (int key = 10; many_stay && key < 1'010; ++key)
     REQUIRE(net[0].write("c", types::kv_type(), {put_op(key, net.filled(""))}).ok());
   begin_anew(net[0]);
-  net.write(0, 40, "a");
-  begin_anew(net[0]);
-  net.write(0, 1, "b");
-  net.run_ms(2 * kOneMinuteMs);
-  REQUIRE(net[0]->stats().lists_compacted == 1);
-  CHECK(std::ranges::count(net[0].store().reclaimed, engine::Table::state) == !many_stay);
+  const auto requests = [&] {
+    return std::ranges::count(net[0].store().reclaimed, engine::Table::state);
+  };
+  for (int round = 0; round < 2; ++round) {  // The first request never waits.
+    net.write(0, 20, "a");
+    begin_anew(net[0]);
+    net.write(0, 1, "b");
+    net.run_ms(2 * kOneMinuteMs);
+    REQUIRE(net[0]->stats().lists_compacted == 1);
+  }
+  CHECK(requests() == (many_stay ? 1 : 2));
+  net[0].restart();
+  net.pass(kOneDayMs / 4, 1);
+  CHECK(requests() == 2);
 }
 
 TEST_CASE("nodes that are blocks of their own leave Kubo with their list") {
@@ -446,41 +456,57 @@ TEST_CASE("what only a revoked admin had overwritten is there again, though its 
     CHECK(becomes(net, kOneMinuteMs, [&] { return shown(net[i]) == before; }));
 }
 
-TEST_CASE(
-    "a node with thousands of operations goes in parts, also when its replica dies between them") {
+TEST_CASE("a list of large nodes is erased over several turns, also across a crash") {
   Forgetful net(2, 2);
-  net.write_many(1, "a");
+  for (const char* value : {"a", "b", "c"}) net.write_many(1, value);
   begin_anew(net[1]);
-  net.write_many(1, "b");
+  net.write_many(1, "d");
   const std::string before = shown(net[1]);
-  REQUIRE(net.run_until(3 * kOneMinuteMs, [&] { return net.goes(0); }));
-  CHECK(net.overwritten(0) < net.kMany);
-  CHECK(net.overwritten(0) > 0);
+  net.run_ms(kOneMinuteMs - 1'000);
+  const auto erased_some = [&, all = nodes(net[0])] { return nodes(net[0]) < all; };
+  REQUIRE(net.run_until(kOneMinuteMs, erased_some));
+  CHECK(net.overwritten(0) == net.kMany);  // The `compact` took the place of one node.
   CHECK(shown(net[0]) == before);
   net[0].restart();
   for (size_t i = 0; i < 2; ++i) {
     CHECK(becomes(net, 30'000, [&] { return net.overwritten(i) == 0; }));
     CHECK(shown(net[i]) == before);
-    CHECK(!net.goes(i));
   }
 }
 
-TEST_CASE("a node that was going counts in full where nobody says any more that it may go") {
-  Forgetful net(4, 4);
-  REQUIRE(net[0].grant("c", net[1].did(), "admin").ok());
-  net.run_ms(1'000);
-  net[0].set_online(false);  // so the next admin says it
-  net.write_many(2, "a");
-  begin_anew(net[2]);
-  net.write_many(2, "b");
-  REQUIRE(net.run_until(15 * kOneMinuteMs, [&] { return net.goes(3); }));
-  SUBCASE("") {}
-  SUBCASE("after a start") { net[3].restart(); }
-  net[0]->revoke("c", net[1].did(), [](const auto& at) { CHECK(at.ok()); });
-  net[0]->turn();
-  net.hear_admin(3);
-  CHECK(!net.goes(3));
-  CHECK(net.overwritten(3) == net.kMany);
+TEST_CASE("a node that an older version had partly erased applies in full again") {
+  Forgetful net(1, 1);
+  std::vector<Bytes> ops;
+  for (int key = 0; key < 20; ++key) ops.push_back(put_op(key, "a"));
+  const auto at = *list::At::from_token(net[0].write("c", types::kv_type(), ops)->at);
+  for (int key = 0; key < 20; ++key)
+    if (key != 3) REQUIRE(net[0].write("c", types::kv_type(), {put_op(key, "b")}).ok());
+  test::MemoryStore& store = net[0].store();
+  const uint32_t number = net.channel->number;
+  const auto rows = [&] {
+    return std::pair(store.dump(engine::Table::state, number),
+                     store.dump(engine::Table::index, number));
+  };
+  const auto before = rows();
+
+  // It had undone the first ten operations, except the one that an excerpt keeps.
+  const list::Node node =
+      *list::decode(**store.get(engine::Table::nodes, engine::node_key(number, at.list, 1)));
+  engine::Transaction txn(store);
+  engine::ChannelState state(txn, number);
+  const auto source = net[0]->source(net.channel, nullptr);
+  types::OpContext next{{node.time, node.id, node.number, 0}, node.list.writer};
+  for (; next.id.index < 10; ++next.id.index)
+    if (next.id.index != 3)
+      REQUIRE(types::kv_type().undo(state, next, ops[next.id.index], *source).ok());
+  const Bytes key = engine::meta_key('d', number);
+  txn.put(engine::Table::meta, key, types::op_id_bytes(next.id) + "\x08");
+  REQUIRE(store.commit(txn.take(), true).ok());
+  REQUIRE(rows() != before);
+
+  net[0].restart();
+  CHECK(rows() == before);
+  CHECK_FALSE(store.get(engine::Table::meta, key)->has_value());
 }
 
 TEST_CASE("a list goes of which all was overwritten by nodes that a fork cut off") {
@@ -959,13 +985,13 @@ TEST_CASE("what a fork cut off, and was deleted since, is not written again at t
   CHECK(net[0].store().dump(engine::Table::state, net.channel->number).empty());
 }
 
-TEST_CASE("an admin who hears nobody after a start compacts all the same, later") {
+TEST_CASE("an admin who hears nobody after a start compacts all the same") {
   Forgetful net(2, 2);
   net[1].set_online(false);
   net.write(0, 40, "a");
   begin_anew(net[0]);
   net.write(0, 1, "b");
-  CHECK(becomes(net, 6 * kOneMinuteMs, [&] { return nodes(net[0]) < 40; }));
+  CHECK(becomes(net, 2 * kOneMinuteMs, [&] { return nodes(net[0]) < 40; }));
 }
 
 TEST_CASE("who follows a counter is told of a sum that is added long after its list went") {
@@ -1190,7 +1216,6 @@ TEST_CASE("each step of compaction that is dropped fails one of these tests") {
   const std::pair<const char*, const char*> mutants[] = {
       {"list_never_full", "lists grow with the history"},
       {"history_not_kept", "nothing goes that is younger"},
-      {"old_image_compacts", "an old backup"},
       {"others_lists_stay", "what was overwritten goes"},
       {"compacts_too_much", "whatever happens meanwhile"},
       {"deletion_goes_first", "a deletion stays"},
@@ -1204,9 +1229,7 @@ TEST_CASE("each step of compaction that is dropped fails one of these tests") {
       {"compacted_too_early", "a list stays where"},
       {"list_never_erased", "what was overwritten goes"},
       {"sum_counts_twice", "who comes later to a counter"},
-      {"own_branch_lost", "an old copy of the writer"},
       {"other_branch_stays", "what an old image wrote"},
-      {"backup_written_again", "an old backup"},
       {"compact_never_undone", "what only a revoked admin"},
       {"orphans_not_adopted", "what an admin wrote again"},
       {"fork_copies_go", "what a fork cut off"},
@@ -1214,14 +1237,18 @@ TEST_CASE("each step of compaction that is dropped fails one of these tests") {
       {"excerpt_never_counts", "batches of which most was deleted"},
       {"excerpt_unchecked", "an excerpt that lacks"},
       {"least_excerpt_counts", "of several excerpts"},
-      {"excerpt_applied_twice", "a large node gives way"},
-      {"going_ignores_excerpt", "a large node gives way"},
       {"excerpts_beside_older", "no excerpts are written"},
       {"excerpts_while_away", "no excerpts are written"},
-      {"copied_for_ever", "excerpts of which all is needed"},
       {"named_excerpts_revoked", "excerpts that an admin named"},
-      {"copy_of_copy_unasked", "a list stays whose copies"},
-      {"void_excerpts_stay", "excerpts that an older version"}};
+      {"void_excerpts_stay", "excerpts that an older version"},
+      {"never_sweep", "sweep: a dead value is gone by the deadline"},
+      {"no_tombstone", "tombstones: a write from before a deletion"},
+      {"skip_self_check", "rescue: writes and deletions"},
+      {"trust_unproven", "rescue: writes and deletions"},
+      {"kept_not_offered", "rescue: writes and deletions"},
+      {"receipt_without_copy", "rescue: malformed and forged offers"},
+      {"old_offer_accepted", "rescue: a reader cannot bring deleted data back"},
+      {"lost_copy_trusted", "rescue: a replica without a key keeps a list"}};
   for (const auto& [mutant, test] : mutants) {
     const std::string command =
         fmt::format("PTWOP_MUTANT={} /proc/{}/exe -aa=1 -tc='{}*' 2>&1 | grep -q 'Status: FAILURE'",

@@ -134,6 +134,7 @@ TEST_CASE("batches of which most was deleted shrink to what is left of them") {
 
 TEST_CASE("a list of deletions that has excerpts is weighed with few reads in each turn") {
   Thinned net(1, 1);
+  net.keep_tombstones(0);  // They would take as much space as the deletions.
   constexpr int kKeys = 2'000, kBatch = 500;
   std::vector<std::string> keys(kKeys);
   for (std::string& key : keys) key = net.filled("").substr(0, 40);
@@ -199,7 +200,7 @@ TEST_CASE("a writer makes excerpts of its nodes that an admin wrote again") {
   CHECK(shown(net[0]).substr(0, 20) == left.substr(0, 20));
 }
 
-TEST_CASE("a large node gives way to its excerpt in parts") {
+TEST_CASE("a large node gives way to its excerpt") {
   constexpr int kLarge = 2'000;
   Thinned net(2, 2, "kv", true);
   net.import(1, kLarge, kLarge);
@@ -207,17 +208,18 @@ TEST_CASE("a large node gives way to its excerpt in parts") {
   net.keep_one_in(1, 10, kLarge);
   net.run_ms(1'000);
   const auto before = net.rows(0);
-  REQUIRE(net.run_until(4 * kOneMinuteMs, [&] { return net.goes(0); }));
+  REQUIRE(net.run_until(4 * kOneMinuteMs, [&] { return excerpts(net[0]) > 0; }));
+  REQUIRE(net.gone(0) == 0);
   REQUIRE(net.rows(0).first == before.first);
   size_t overwritten = 0;
-  SUBCASE("its replica dies between them") { net[0].restart(); }
-  SUBCASE("a fuller one comes between them") {
+  SUBCASE("its replica dies first") { net[0].restart(); }
+  SUBCASE("a fuller one comes first") {
     std::vector<uint32_t> indices{1};
     for (uint32_t index = 0; index < kLarge; index += 10) indices.push_back(index);
     net.write_by_hand(1, large, net.excerpt_by_hand(1, large, indices));
     overwritten = 1;
   }
-  CHECK(net.run_until(5'000, [&] { return net.gone(0) == 1; }));
+  CHECK(becomes(net, 2 * kOneMinuteMs, [&] { return net.gone(0) == 1; }));
   CHECK(net.rows(0).first == before.first);
   CHECK(net.overwritten(0) == overwritten);
 }
@@ -285,27 +287,6 @@ TEST_CASE("a list stays whose copies went, and theirs were cut off") {
   for (int look = 0; look < 100; ++look, net.run_ms(1'000)) REQUIRE(shown(net[0]) == left);
 }
 
-TEST_CASE("a list whose deletions are forgotten names the excerpts, for who cannot read them") {
-  Thinned net(1, 1, "kv", true);
-  net.import(0);
-  std::vector<Bytes> ops;
-  while (ops.size() < 100) ops.push_back(put_op(1, net.filled("")));
-  REQUIRE(net[0].write("c", types::kv_type(), ops).ok());
-  net.keep_one_in(0, 10);
-  begin_anew(net[0]);
-  REQUIRE(net[0].write("c", types::kv_type(), {put_op(-1, "")}).ok());
-  REQUIRE(becomes(net, 4 * kOneMinuteMs, [&] { return net.gone(0) == 2; }));
-  std::vector<access::CompactOp> said;
-  for (const auto& [key, block] : net[0].store().dump(engine::Table::nodes, net.channel->number))
-    if (const auto node = list::decode(block); node->list.control) {
-      const auto op = access::read_control(access::unframe_ops(node->body)->at(0));
-      if (const auto* compact = std::get_if<access::CompactOp>(&*op)) said.push_back(*compact);
-    }
-  REQUIRE(said.size() == 2);
-  std::ranges::sort(said, {}, &access::CompactOp::time);
-  CHECK(std::ranges::count(said[1].after, said[0].copy.at(0).list, &list::At::list) == 1);
-}
-
 TEST_CASE("no excerpts are written") {
   Thinned net(2, 2);
   net.import(1);
@@ -319,15 +300,23 @@ TEST_CASE("no excerpts are written") {
   REQUIRE(net[0].grant("c", access::did_from(other.key()), "write").ok());
   net.run_ms(1'000);
   SUBCASE("while a member has an older daemon") { hear(1, (uint64_t{1} << 48) + 1); }
-  SUBCASE("while an admin's was not heard") {
-    REQUIRE(net[0].grant("c", access::did_from(other.key()), "admin").ok());
-  }
   SUBCASE("while their writer hears no admin") { net[1].set_online(false); }
   net.run_ms(5 * kOneMinuteMs);
   CHECK(excerpts(net[1]) == 0);
   net[1].set_online(true);
   hear(2, sync::kFirstCount + 1);
   CHECK(becomes(net, 10 * kOneMinuteMs, [&] { return net.gone(1) > 0; }));
+}
+
+TEST_CASE("an admin that is never online does not hold up excerpts") {
+  Thinned net(2, 2);
+  const auto other = std::move(*access::Identity::from_seed(Bytes(32, 'o')));
+  REQUIRE(net[0].grant("c", access::did_from(other.key()), "admin").ok());
+  net.import(1);
+  const std::string left = net.keep_one_in(1, 10);
+  CHECK(becomes(net, 4 * kOneMinuteMs, [&] { return net.gone(1) > 0; }));
+  CHECK(excerpts(net[0]) == net.kKeys / net.kBatch);
+  CHECK(net.all_show(left));
 }
 
 TEST_CASE("excerpts that an older version took for void count after the update") {

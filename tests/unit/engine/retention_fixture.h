@@ -9,7 +9,7 @@
 
 namespace ptwop::test::forgetful {
 
-inline constexpr uint64_t kOneMinuteMs = 60'000;
+inline constexpr uint64_t kOneMinuteMs = 60'000, kOneDayMs = 24 * kHourMs;
 
 inline Bytes put_op(int key, const std::string& value) {
   return types::kv_put_op("k" + std::to_string(key), ipld::CborWriter().text(value).out(), {});
@@ -33,8 +33,10 @@ inline size_t nodes(Replica& replica) {
 inline size_t excerpts(Replica& replica, const char* channel = "c") {
   const Bytes prefix = engine::meta_key('a', replica->directory().find(channel)->number);
   size_t count = 0;
-  const auto add = [&](BytesView, BytesView block) {
-    count += list::decode_copy(block)->excerpt > 0;
+  // A place, a digest and a carrier (engine/records.h). The key of an excerpt also has its rank.
+  constexpr size_t kWholeBytes = (16 + 8 + 8) + 32 + (16 + 8);
+  const auto add = [&](BytesView key, BytesView) {
+    count += key.size() > prefix.size() + kWholeBytes;
     return true;
   };
   REQUIRE(replica.store()
@@ -60,11 +62,12 @@ inline bool becomes(Network& net, uint64_t ms, const std::function<bool()>& done
 struct Forgetful : Network {
   static constexpr int kMany = 3'000;
   engine::ChannelRef channel;
-  explicit Forgetful(size_t size, size_t members, const char* type = "kv", bool is_public = false)
-      : Network(size, 1) {
+  explicit Forgetful(size_t size, size_t members, const char* type = "kv", bool is_public = false,
+                     std::optional<uint64_t> history_ms = kOneMinuteMs, bool streams = false)
+      : Network(size, 1, {}, streams) {
     channel = (*this)[0].create("c", type, is_public);
     for (size_t i = 1; i < members; ++i) let_in(i);
-    keep(kOneMinuteMs);
+    if (history_ms) keep(*history_ms);
   }
   void let_in(size_t i) {
     (*this)[i].join(channel->address, "c");
@@ -76,6 +79,23 @@ struct Forgetful : Network {
     (*this)[0]->keep("c", {history_ms, {}}, [&](const auto& at) { kept = at.ok(); });
     (*this)[0]->turn();
     REQUIRE(kept == true);
+  }
+  void keep_tombstones(uint64_t ms) {
+    (*this)[0]->keep("c", {{}, {}, ms}, [](const auto& at) { CHECK(at.ok()); });
+    (*this)[0]->turn();
+  }
+  /// Lets a long time pass in `steps` jumps. The replicas run for a few seconds after each.
+  void pass(uint64_t ms, uint64_t steps = 12) {
+    constexpr uint64_t kRunMs = 8'000;
+    for (uint64_t step = 0; step < steps; ++step, run_ms(kRunMs)) now_ms += ms / steps - kRunMs;
+  }
+  /// Runs until replica `i` responds.
+  Result<engine::PurgeResult> purge(size_t i, uint64_t timeout_ms = kOneMinuteMs) {
+    std::optional<Result<engine::PurgeResult>> result;
+    (*this)[i]->purge("c", timeout_ms, [&](auto purged) { result = std::move(purged); });
+    (*this)[i]->turn();
+    REQUIRE(run_until(timeout_ms + 1'000, [&] { return result.has_value(); }));
+    return *result;
   }
   /// With values that do not get smaller.
   std::string filled(std::string value) {
@@ -108,17 +128,12 @@ struct Forgetful : Network {
       if (!becomes(*this, 30'000, [&] { return shown((*this)[i]) == what; })) return false;
     return true;
   }
-  /// More in one node than goes in one turn.
+  /// One node that exceeds a turn's budget for compaction.
   void write_many(size_t i, const std::string& what) {
     std::vector<Bytes> ops;
     for (int key = 0; key < kMany; ++key)
       ops.push_back(put_op(key, what + std::to_string(random())));
     REQUIRE((*this)[i].write("c", types::kv_type(), ops).ok());
-  }
-  /// A part of it went there.
-  bool goes(size_t i) {
-    const uint32_t number = (*this)[i]->directory().find("c")->number;
-    return (*this)[i].store().get(engine::Table::meta, engine::meta_key('d', number))->has_value();
   }
   size_t overwritten(size_t i) {
     const uint32_t number = (*this)[i]->directory().find("c")->number;
