@@ -30,7 +30,8 @@ uint64_t Compactor::due_ms() const {
 void Compactor::advance() {
   if (!takes_part() || turn_.broken) return;
   if (std::exchange(core_.oldest_arrival_ms, UINT64_MAX) < due_purge_ms()) sweep_anew();
-  if (!job_ && world_.wall_ms() > rests_until_ms_) throttle_.wake();
+  if (!job_ && (world_.wall_ms() > rests_until_ms_ || (awaits_admin_ && !is_admin_away())))
+    throttle_.wake();
   // A scan would rely on nodes that the eraser is about to remove.
   if (eraser_.is_busy() || applier_.behind() || !throttle_.begin()) return;
   // What is written now may be stamped in the future, where other replicas cannot see it.

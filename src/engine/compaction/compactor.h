@@ -61,6 +61,8 @@ class Compactor : ChannelPart {
   bool is_over(const list::ListId& id, const ListRecord& list, uint64_t age_ms) const;
   /// True if the list has nodes of this daemon, or copies of some.
   bool has_own_nodes(const list::ListId& id, const ListRecord& list) const;
+  /// True if this daemon is no admin, and has not heard from one for a long time.
+  bool is_admin_away() const;
   /// Why the list cannot be scanned here, as in RetainedList. Empty if it can.
   std::string_view obstacle(const ListRecord& list) const;
   std::optional<Pass> due_pass(const list::ListId& id, const ListRecord& list,
@@ -98,6 +100,7 @@ class Compactor : ChannelPart {
   uint64_t swept_ms_ = 0;
   std::optional<uint64_t> last_write_ms_;  ///< The latest node that was stored at the start.
   uint64_t rests_until_ms_ = 0;  ///< By the wall clock, which may jump ahead of the throttle's.
+  bool awaits_admin_ = false;    ///< The rest ends when an admin is heard.
 };
 
 }  // namespace ptwop::engine

@@ -95,15 +95,16 @@ bool Compactor::has_own_nodes(const list::ListId& id, const ListRecord& list) co
          });
 }
 
+bool Compactor::is_admin_away() const {
+  const uint64_t since_ms = earlier_by(world_.wall_ms(), std::max(kAdminAwayMs, window_ms() / 4));
+  return !is_admin() && std::ranges::none_of(talk_.replicator().peers(), [&](const auto& peer) {
+    return peer.second.last_seen_wall_ms >= since_ms && membership_->is_admin(peer.first);
+  });
+}
+
 std::string_view Compactor::obstacle(const ListRecord& list) const {
   if (eraser_.pending().any_in_future()) return "future_compaction";
-  if (!is_admin()) {
-    const uint64_t since_ms = earlier_by(world_.wall_ms(), std::max(kAdminAwayMs, window_ms() / 4));
-    const bool heard = std::ranges::any_of(talk_.replicator().peers(), [&](const auto& peer) {
-      return peer.second.last_seen_wall_ms >= since_ms && membership_->is_admin(peer.first);
-    });
-    if (!heard) return "admin_away";
-  }
+  if (is_admin_away()) return "admin_away";
   return membership_->readable() && list.applied.number < list.countable() ? "unread" : "";
 }
 
@@ -177,6 +178,7 @@ void Compactor::rest() {
       ms = std::clamp(earlier_by(purge_ms, world_.trusted_ms()), kIdleMsMin / 20, ms);
   throttle_.rest(ms);
   rests_until_ms_ = world_.wall_ms() + ms;
+  awaits_admin_ = is_admin_away();
 }
 
 std::vector<RetainedList> Compactor::staying() const {
