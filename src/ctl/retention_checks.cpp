@@ -21,12 +21,12 @@ constexpr struct {
   std::string_view text, remedy;
 } kStayReasons[] = {
     {"unconfirmed", Verdict::problem,
-     "hold writes that a compaction did not cover, and that other replicas may lack",
+     "is kept because a compaction did not cover it, so other replicas may lack those writes",
      "This replica keeps them until their writer or an admin has re-appended or confirmed them. "
      "Bring one of those daemons online, or run ptwopctl channel export {0} FILE here and ptwopctl "
      "channel import FILE there. Do not leave the channel before that."},
     {"sum_differs", Verdict::problem,
-     "add up to other totals than the admin's compaction states, so replicas may show different "
+     "adds up to other totals than the admin's compaction states, so replicas may show different "
      "sums",
      "This replica keeps those lists. Compare ptwopctl count list {0} with an admin's replica, and "
      "run ptwopctl channel verify {0} on both."},
@@ -64,10 +64,11 @@ void add_staying(const json::Value& channel, std::vector<Finding>& out) {
         writers.insert(clean(member_text(list, "writer")));
       }
     if (!writers.empty())
-      out.push_back({"channel", verdict,
-                     fmt::format("{}: {} in old lists of {} {}", name, size_text(bytes),
-                                 fmt::join(writers, ", "), text),
-                     fmt::format(fmt::runtime(remedy), shell_quoted(name))});
+      out.push_back(
+          {"channel", verdict,
+           fmt::format("{}: {} in old lists of {} {}", name,
+                       bytes < 1024 ? "data" : size_text(bytes), fmt::join(writers, ", "), text),
+           fmt::format(fmt::runtime(remedy), shell_quoted(name))});
   }
 }
 

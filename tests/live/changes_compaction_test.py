@@ -92,7 +92,7 @@ class Compaction(FolderCase):
         lines = self.watch(self.laptop, "prefix=mallory")
         wait_until(lines)
         self.office.call("kv.del", channel="c", key="mallory")
-        for lists in (1, 2):  # The first round copies the deletion, and the second drops it.
+        for lists in (1, 2):  # No round after the first has the original deletion.
             self.end_list("kv")
             self.compact(lists)
         self.learn_late(2)

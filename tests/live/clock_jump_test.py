@@ -62,6 +62,7 @@ class ClockJump(FolderCase):
         wait_until(lambda: self.jump(admin)["uptime_left_ms"] < (DAY_S - 1) * 1000)
         self.assertEqual(admin.call("log.list", channel="audit")["entries"], [])
         self.assertRegex(self.clock_notes(admin), r"erasure is held back: the clock is 182\d days ahead")
+        self.assertEqual(admin.refusal("channel.purge", channel="audit").data["kind"], "overloaded")
         self.set_days(admin, 0)
         self.assertEqual(len(admin.call("log.list", channel="audit")["entries"]), ENTRIES)
         self.assertNotIn("held back", self.clock_notes(admin))

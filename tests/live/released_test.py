@@ -50,6 +50,16 @@ class Released(fixtures.FolderCase):
         for folder, expected in self.unpacked():
             self.shows_and_writes_on(self.started(folder), expected)
 
+    def test_a_purge_changes_no_current_value(self):
+        for folder, expected in self.unpacked():
+            daemon = Daemon(folder, extra=["--trust-clock-after", "0"])
+            self.stack.callback(daemon.kill)
+            daemon.start()
+            for name, before in expected["channels"].items():
+                if before["type"] in ("kv", "doc", "log"):
+                    self.assertTrue(daemon.call("channel.purge", channel=name, timeout_ms=80_000)["done"], name)
+                    self.same(released.show(daemon, name)["entries"], before["entries"])
+
     def test_backup(self):
         for folder, expected in self.unpacked():
             (folder / "data").rename(folder / "not this one")
