@@ -26,15 +26,15 @@ class Withdrawal : public std::enable_shared_from_this<Withdrawal> {
 
  private:
   std::string risk() const {
-    constexpr size_t kNamesMax = 10;
+    constexpr size_t kNamesShown = 10;
     if (failures_.empty()) return "";
     std::vector<std::string> names;
     for (const auto& [partition, reason] : failures_)
-      if (names.size() < kNamesMax)
+      if (names.size() < kNamesShown)
         names.push_back(partition.empty() ? "the channel"
                                           : fmt::format("partition \"{}\"", partition));
-    if (failures_.size() > kNamesMax)
-      names.push_back(fmt::format("{} more partitions", failures_.size() - kNamesMax));
+    if (failures_.size() > kNamesShown)
+      names.push_back(fmt::format("{} more partitions", failures_.size() - kNamesShown));
     return fmt::format(
         "This daemon is still a voter of {} ({}). Without it, writes need a quorum of the other "
         "voters, and an admin should then remove it with raft.remove (sql.place for a partition). "
