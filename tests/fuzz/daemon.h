@@ -6,13 +6,16 @@
 
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/post.hpp>
+#include <map>
 #include <memory>
 
 #include "engine/engine.h"
 #include "fuzz.h"
 #include "memory_store.h"
 #include "ports.h"
+#include "query/cursors.h"
 #include "rpc/server.h"
+#include "sqldb/databases.h"
 
 namespace ptwop::fuzz {
 
@@ -20,6 +23,9 @@ namespace ptwop::fuzz {
 struct Daemon {
   Ports ports;
   test::MemoryStore store;
+  std::unique_ptr<sqldb::Databases> databases;
+  std::unique_ptr<query::Cursors> cursors;
+  std::multimap<uint64_t, std::function<void()>> timers;  ///< By due time on `ports.mono`.
   engine::Engine engine{{store, ports, ports, ports, ports},
                         std::move(*access::Identity::from_seed(Bytes(32, 'm')))};
   boost::asio::io_context loop;
@@ -36,6 +42,9 @@ struct Daemon {
     for (const types::Type* type : types::crdt_types())
       engine.create(std::string(type->name()), std::string(type->name()), false,
                     [](Result<engine::ChannelRef>) {});
+    // The examples in rpc-schema/, which seed the `request` target, use these names.
+    engine.create("seats", "raft", false, [](Result<engine::ChannelRef>) {});
+    engine.create("shop", "sql", false, [](Result<engine::ChannelRef>) {});
     engine.turn();
     backend.phase = rpc::Phase::ready;
     backend.reason = "";
@@ -54,6 +63,14 @@ struct Daemon {
       backend.read(std::move(job));
       return true;
     };
+    const auto after = [this](uint64_t ms, std::function<void()> job) {
+      timers.emplace(ports.mono + ms, std::move(job));
+    };
+    databases = std::make_unique<sqldb::Databases>(sqldb::SqlPorts{
+        ports, ports, store, backend.submit, backend.read, backend.read, [](bool) {}, after});
+    cursors = std::make_unique<query::Cursors>(databases->ports());
+    backend.databases = databases.get();
+    backend.cursors = cursors.get();
     backend.ending = [] { return false; };
     backend.work = [](const std::function<void()>&) {};  // files anywhere are not for a fuzzer
     backend.stop = [] {};
@@ -87,6 +104,8 @@ struct Daemon {
       } else if (!std::exchange(ended, true)) {
         shutdown(fd, SHUT_WR);
       }
+      while (!timers.empty() && timers.begin()->first <= ports.mono)
+        backend.read(std::move(timers.extract(timers.begin()).mapped()));
       const size_t ran = loop.poll();
       loop.restart();
       char buffer[65536];
