@@ -108,6 +108,7 @@ class Fuzz(unittest.TestCase):
         for target in TARGETS:
             (cls.corpus / target).mkdir(exist_ok=True)
         cls.more_seeds()
+        cls.consensus_seeds()
 
     @classmethod
     def more_seeds(cls):
@@ -132,6 +133,39 @@ class Fuzz(unittest.TestCase):
                 "kubo='/ip4/127.0.0.1/tcp/5001'\n[section]\nx=1\n", "bearer:secret\n", "basic:user:password\n",
                 'clients = ["uid:1001=read", "gid:100=write"]\n', "clients = 'uid:7=admin,gid:8=read'\n")):
             (cls.corpus / "config" / f"text-{number}").write_text(text)
+
+    @classmethod
+    def consensus_seeds(cls):
+        """Valid sequences, because mutation alone rarely produces one. Each target frames its items differently."""
+        def write(target, name, items, prefix):
+            (cls.corpus / target / name).write_bytes(b"".join(prefix(len(item)) + item for item in map(encode, items)))
+
+        voters = [bytes([number]) + bytes(31) for number in (1, 2, 3)]
+        first, second = b"1" * 16, b"2" * 16
+
+        def pages(partition, base, id, ranges, part=0, more=False, request=b""):
+            return ["pages", request, partition, base, id, part, more, 0, 2, ranges, [["t", 1]], b"what", "{}"]
+
+        txn = ["txn", b"r", [["k", 0]], [["put", "k", {"a": 1}, 500], ["get", "k"]], [["del", "k"]]]
+        lock = ["lock", b"r", "l", 5000, True]
+        for name, ops in {
+            "txn": [txn, txn, ["expire", [[0, "k", 1]]], ["roles", b"node"]],
+            "lock": [lock, ["renew", "l", 1, 0], lock, ["unlock", "l", 1], lock, ["expire", [[1, "l", 1]]]],
+            "place": [["place", "p", 0, voters[:2], 9, False, []], ["place", "p", 1, voters[:2], 9, True, voters[1:]],
+                      ["place", "p", 2, [], 0, False, []]],
+            "parts": [pages("main", b"", first, [[1, 0, b"a"]], more=True), pages("main", b"", first, [[2, 9, b"b"]], 1, request=b"r")],
+            "staging": [pages("sqlite_passing_a", b"", first, [[1, 0, b"a"]]), pages("main", b"", first, "sqlite_passing_a"),
+                        pages("sqlite_passing_b", b"", second, [[1, 0, b"b"]])],
+        }.items():
+            write("commands", name, ops, lambda length: bytes([length]))
+            write("pages", name, ops, lambda length: struct.pack(">H", length))
+        for kind in range(10):  # of raft::Message, after an append that commits two entries
+            write("order", f"kind-{kind}", [
+                [0, 1, [0, 0], 2, 0, 0, b"", [[1, 1, b"a"], [1, 2, b"".join(voters[:2]), voters[2]]]],
+                [kind, 2, [1, 2], 2, 0, 1, voters[1], []],
+            ], lambda length: bytes([0, length]))
+        write("sql_values", "table", [[[["id", "INT", "binary"], ["name", "TEXT", "nocase"]], "rowid", ["id"]]], lambda _: b"")
+        write("sql_values", "row", [None, -1, 1.5, "a", b"b", [b"\xff"], [True]], lambda _: b"")
 
     def fuzz(self, target):
         folder = self.corpus / target

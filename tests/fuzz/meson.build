@@ -5,6 +5,7 @@ foreach name, rooms : {
   'car': [ipld_dep],
   'changes': [rpc_dep, engine_dep],
   'cid': [ipld_dep],
+  'commands': [types_dep],
   'config': [app_dep],
   'dag_cbor': [ipld_dep],
   'dag_json': [ipld_dep],
@@ -20,6 +21,7 @@ foreach name, rooms : {
   'replica': [engine_dep],
   'request': [rpc_dep, engine_dep],
   'session': [lane_dep],
+  'sql_values': [sqldb_dep],
   'ticket': [access_dep],
 }
   fuzz_targets += executable('fuzz_' + name, name + '.cpp', dependencies: rooms,

@@ -1,0 +1,33 @@
+// Arbitrary bytes as a table definition and as SQL values from another daemon. Whatever is accepted
+// survives being encoded and decoded again.
+#include "fuzz.h"
+#include "sqldb/table_kind.h"
+#include "sqldb/value.h"
+
+using namespace ptwop;
+
+int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+  ipld::CborReader definition(fuzz::view(data, size));
+  std::set<std::string> indexed;
+  const auto kind = sqldb::read_kind(definition, indexed);
+  if (definition.ok()) {
+    ipld::CborWriter out;
+    sqldb::write_kind(out, kind, indexed);
+    ipld::CborReader in(out.out());
+    std::set<std::string> indexed_again;
+    fuzz::expect(sqldb::read_kind(in, indexed_again) == kind && in.ok() && indexed_again == indexed,
+                 "a table definition is decoded as it was encoded");
+  }
+  for (ipld::CborReader values(fuzz::view(data, size)); !values.at_end();) {
+    const auto value = sqldb::Value::read(values);
+    if (!values.ok()) break;
+    ipld::CborWriter out;
+    value.write(out);
+    ipld::CborReader in(out.out());
+    const auto again = sqldb::Value::read(in);
+    fuzz::expect(in.ok() && again.type == value.type && again.integer == value.integer &&
+                     again.real == value.real && again.bytes == value.bytes,
+                 "a value is decoded as it was encoded");
+  }
+  return 0;
+}
