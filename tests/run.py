@@ -242,6 +242,8 @@ def main():
         return 0
 
     environment = os.environ | {"PTWOP_BUILD": str(build), "PYTHONDONTWRITEBYTECODE": "1"}
+    # By default the undefined behaviour sanitizer only prints its report, and the suite passes.
+    environment.setdefault("UBSAN_OPTIONS", "halt_on_error=1:print_stacktrace=1")
     if not arguments.all:
         environment.setdefault("PTWOP_KILLS", QUICK_KILLS)
     runner = Runner(environment)
