@@ -256,7 +256,7 @@ uint64_t CrdtChannel::purge_time_ms() const {
 // Writers that are online need a moment for their excerpts.
 bool CrdtChannel::is_purged(uint64_t before_ms) const {
   return compactor_.has_swept(before_ms) &&
-         (core_.world.wall_ms() >= before_ms + kExcerptWaitMs ||
+         (!core_.talk.online() || core_.world.wall_ms() >= before_ms + kExcerptWaitMs ||
           std::ranges::count(staying(), "writer_away", &RetainedList::why) == 0);
 }
 
