@@ -108,7 +108,7 @@ Result<ListRecord> decode_list(BytesView bytes);
 /// All lists of a channel.
 Result<std::map<list::ListId, ListRecord>> read_lists(const StateStore& store, uint32_t channel);
 
-/// What this replica remembers of the lists that it has erased (compaction/README.md).
+/// What this replica remembers of the lists that it has erased (engine/compaction/README.md).
 struct RetentionMarks {
   uint64_t skipped_ms = 0;     ///< Deletions before this time may never have arrived here.
   uint64_t dropped_stamp = 0;  ///< The latest deletion that was erased without a tombstone.

@@ -15,7 +15,8 @@ struct ArchiveOf {
   std::optional<list::ListId> only;  ///< Of the data lists only this one.
   list::ClockMap since;              ///< Only what comes after these positions.
 };
-/// Orphans (compaction/README.md) follow the lists, each as the block ["kept", node's block].
+/// Orphans (engine/compaction/README.md) follow the lists, each as the block ["kept", node's
+/// block].
 Bytes wrap_orphan(BytesView block);
 std::optional<BytesView> unwrap_orphan(BytesView wrapped);
 

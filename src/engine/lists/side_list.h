@@ -1,5 +1,5 @@
 // Side lists hold what compaction writes: copies, excerpts or tombstones. They restate other lists,
-// so the change feed ignores them (compaction/README.md).
+// so the change feed ignores them (engine/compaction/README.md).
 #pragma once
 #include "access/excerpt.h"
 #include "engine/records.h"
