@@ -63,6 +63,21 @@ class Forgetting(TrioCase):
         self.assertEqual(self.a.call("channel.set", channel=self.name, history_ms=0)["older"], [identity(self.b)])
         self.assertIn(f"the daemon of {identity(self.b)} runs an older version", " ".join(self.a.ctl("doctor").stdout.split()))
 
+    def test_an_older_daemon_keeps_syncing_after_a_purge(self):
+        def keys(daemon):
+            return [one["key"] for one in daemon.call("kv.list", channel=self.name)["entries"]]
+
+        share(self.name, "kv", self.a, self.b)
+        for key in ("live", "password"):
+            wait_for(self.a, self.name, self.b.call("kv.put", channel=self.name, key=key, value="hunter2")["at"])
+        wait_for(self.b, self.name, self.a.call("kv.del", channel=self.name, key="password")["at"])
+        purge = self.a.call("channel.purge", channel=self.name, timeout_ms=80_000)
+        self.assertEqual((purge["done"], purge["older"]), (True, [identity(self.b)]))
+        self.assertNotIn("hunter2", self.a.ctl("kv", "history", self.name, "password").stdout)
+        for key, writer, reader in (("from a", self.a, self.b), ("from b", self.b, self.a)):
+            wait_for(reader, self.name, writer.call("kv.put", channel=self.name, key=key, value=1)["at"])
+        self.assertEqual([keys(self.a), keys(self.b)], [["from a", "from b", "live"]] * 2)
+
     def test_who_invites_is_told_once_an_older_daemon_would_lack_something(self):
         def invite():
             return self.a.ctl("channel", "invite", self.name, "read", "--raw")

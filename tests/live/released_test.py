@@ -51,14 +51,14 @@ class Released(fixtures.FolderCase):
             self.shows_and_writes_on(self.started(folder), expected)
 
     def test_a_purge_changes_no_current_value(self):
-        for folder, expected in self.unpacked():
-            daemon = Daemon(folder, extra=["--trust-clock-after", "0"])
-            self.stack.callback(daemon.kill)
-            daemon.start()
-            for name, before in expected["channels"].items():
-                if before["type"] in ("kv", "doc", "log"):
-                    self.assertTrue(daemon.call("channel.purge", channel=name, timeout_ms=80_000)["done"], name)
-                    self.same(released.show(daemon, name)["entries"], before["entries"])
+        # They start together, because each first waits a few seconds for the other members.
+        daemons = [(self.daemon(folder.name, None, extra=["--trust-clock-after", "0"]), expected) for folder, expected in self.unpacked()]
+        for daemon, expected in daemons:
+            names = [name for name, before in expected["channels"].items() if before["type"] in ("kv", "doc", "log")]
+            purges = daemon.pipeline([("channel.purge", {"channel": name, "timeout_ms": 80_000}) for name in names])
+            for name, purge in zip(names, purges):
+                self.assertTrue(purge["done"], name)
+                self.same(released.show(daemon, name)["entries"], expected["channels"][name]["entries"])
 
     def test_backup(self):
         for folder, expected in self.unpacked():

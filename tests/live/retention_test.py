@@ -178,12 +178,11 @@ class Members(RetentionCase):
         self.laptop.call("kv.put", channel="c", key="mallory", value="edited")
         self.restart_on_day(1)
         self.office.call("kv.del", channel="c", key="mallory")
-        for day in (50, 100):  # The second round erases whatever the first has copied.
-            filler = Secret()
-            for value in (filler.value, day):
-                self.office.call("kv.put", channel="c", key="day", value=value)
-            self.restart_on_day(day)
-            self.wait_erased(self.office, "c", secret, filler)
+        self.office.call("kv.put", channel="c", key="day", value=1)
+        self.restart_on_day(100)
+        self.wait_erased(self.office, "c", secret)
+        self.office.call("kv.put", channel="c", key="day", value=100)
+        self.office.call("channel.purge", channel="c", timeout_ms=80_000)  # compacts the first compaction's copies
         self.carry("c", self.laptop, self.office)
         self.carry("c", self.office, self.laptop)
         self.wait_erased(self.laptop, "c", secret)
@@ -234,7 +233,7 @@ class Members(RetentionCase):
         with self.assertRaises(RpcError) as caught:
             self.laptop.call("channel.purge", channel="c")
         self.assertEqual(caught.exception.data["kind"], "not_admin")
-        stays = wait_until(lambda: self.office.call("channel.purge", channel="c", timeout_ms=300).get("stays"))
+        stays = self.office.call("channel.purge", channel="c", timeout_ms=80_000)["stays"]
         self.assertIn((identity(self.laptop), "writer_away"), [(one["writer"], one["why"]) for one in stays])
         self.assertTrue(self.holds(self.office, "c", secret))
         self.assertIn("separated dead values", self.findings(self.office, "note"))
