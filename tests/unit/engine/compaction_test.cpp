@@ -117,6 +117,7 @@ TEST_CASE("a deletion stays as long as what it hides") {
   net.run_ms(1'000);
   REQUIRE(net[0].write("c", types::kv_type(), {types::kv_del_op("k77")}).ok());
   CHECK(net.all_show(net.compact(0)));
+  CHECK(copies(net[0]) == 1);  // A tombstone would not do: some released versions cannot read it.
 }
 
 TEST_CASE("a list of which nothing is left is not named by lists that begin later") {
@@ -331,6 +332,7 @@ TEST_CASE("a list stays where what took its place is not here yet") {
   net.hear_admin(2);
   net.run_ms(30'000);
   CHECK(shown(net[2]) == before);
+  CHECK(nodes(net[2]) > 400);
   net[2].set_online(true);
   CHECK(net.all_show(shown(net[1])));
   CHECK(becomes(net, kOneMinuteMs, [&] { return nodes(net[2]) < 40; }));
@@ -368,6 +370,7 @@ TEST_CASE("what has expired for an admin whose clock is ahead stays until it has
 
 TEST_CASE("a write replaces what its writer forgot before its clock was set back") {
   Forgetful net(2, 2);
+  net.keep_tombstones(0);
   net[0].clock_offset_ms = 4 * kOneMinuteMs;  // so the other one keeps the list for longer
   const Bytes expired = types::kv_put_op("k77", ipld::CborWriter().text("first").out(), 1);
   REQUIRE(net[0].write("c", types::kv_type(), {expired}).ok());
@@ -957,6 +960,7 @@ TEST_CASE("an old backup does not bring back what was deleted since") {
 
 TEST_CASE("what a fork cut off, and was deleted since, is not written again at the next start") {
   Forgetful net(2, 2, "log");
+  net.keep_tombstones(0);
   const auto add = [&] {
     const Bytes op = types::log_add_op(ipld::CborWriter().text(net.filled("")).out());
     return *net[1].write("c", types::log_type(), {op})->result.id;
@@ -1217,7 +1221,7 @@ TEST_CASE("each step of compaction that is dropped fails one of these tests") {
       {"list_never_full", "lists grow with the history"},
       {"history_not_kept", "nothing goes that is younger"},
       {"others_lists_stay", "what was overwritten goes"},
-      {"compacts_too_much", "whatever happens meanwhile"},
+      {"compacts_too_much", "a list that is mostly needed"},
       {"deletion_goes_first", "a deletion stays"},
       {"below_forgotten", "a write replaces what its writer forgot"},
       {"patches_stay", "patches go"},
@@ -1242,7 +1246,7 @@ TEST_CASE("each step of compaction that is dropped fails one of these tests") {
       {"named_excerpts_revoked", "excerpts that an admin named"},
       {"void_excerpts_stay", "excerpts that an older version"},
       {"never_sweep", "sweep: a dead value is gone by the deadline"},
-      {"no_tombstone", "tombstones: a write from before a deletion"},
+      {"no_tombstone", "tombstones: a deletion is kept"},
       {"skip_self_check", "rescue: writes and deletions"},
       {"trust_unproven", "rescue: writes and deletions"},
       {"kept_not_offered", "rescue: writes and deletions"},

@@ -66,17 +66,6 @@ inline std::string reasons(Replica& replica) {
   return out;
 }
 
-/// The number of copies, excerpts and orphans that the replica stores.
-inline size_t copies(Replica& replica) {
-  const Bytes prefix = engine::meta_key('a', replica->directory().find("c")->number);
-  size_t count = 0;
-  const auto add = [&](BytesView, BytesView) { return ++count > 0; };
-  REQUIRE(replica.store()
-              .scan(engine::Table::meta, prefix, engine::after_prefix(prefix), false, add)
-              .ok());
-  return count;
-}
-
 struct Erasing : Forgetful {
   using Forgetful::Forgetful;
 

@@ -233,6 +233,19 @@ TEST_CASE("an excerpt that lacks what is needed is not believed") {
   net.write_by_hand(1, all[0], net.excerpt_by_hand(1, all[0], {1, 2, 3, 4, 5, 6}));
   CHECK(becomes(net, 4 * kOneMinuteMs, [&] { return net.gone(0) > 0; }));
   CHECK(net.all_show(left));
+  // The compaction itself names the admin's copy of the whole node, so nothing needed a rescue.
+  const std::vector<list::Node> now = net.data_nodes(0);
+  const auto copy = std::ranges::find_if(
+      now, [&](const list::Node& node) { return node.list.writer == net[0]->identity().key(); });
+  REQUIRE(copy != now.end());
+  size_t named = 0;
+  for (const auto& [key, block] : net[0].store().dump(engine::Table::nodes, net.channel->number))
+    if (const auto node = list::decode(block); node->list.control) {
+      const auto op = access::read_control(access::unframe_ops(node->body)->at(0));
+      if (const auto* compact = std::get_if<access::CompactOp>(&*op))
+        named += std::ranges::count(compact->copy, copy->id, &list::At::list);
+    }
+  CHECK(named == 1);
 }
 
 TEST_CASE("excerpts of which all is needed stay where they are, however small") {
@@ -265,6 +278,9 @@ TEST_CASE("excerpts that an admin named count when another one revokes their wri
   net.let_in(3);
   for (const size_t i : {0u, 2u, 3u})
     CHECK(becomes(net, kOneMinuteMs, [&] { return shown(net[i]) == left; }));
+  // No admin had to re-append them.
+  for (const list::Node& node : net.data_nodes(0))
+    CHECK(node.list.writer == net[1]->identity().key());
 }
 
 TEST_CASE("a list stays whose copies went, and theirs were cut off") {
@@ -334,6 +350,7 @@ TEST_CASE("excerpts that an older version took for void count after the update")
                       true)
               .ok());
   net[1].restart();
+  CHECK(excerpts(net[1]) > 0);
   CHECK(becomes(net, kOneMinuteMs, [&] { return net.gone(1) == 1; }));
   CHECK(shown(net[1]) == left);
 }

@@ -75,9 +75,14 @@ Bytes receipt_of(uint64_t id, const std::vector<list::At>& copies) {
   return out.take();
 }
 
-/// The ID in the last published message of this kind, if there is one.
-std::optional<uint64_t> last_published(const test::Network& net, std::string_view kind) {
-  std::optional<uint64_t> id;
+struct Published {
+  uint64_t id = 0;
+  Bytes bytes;
+};
+
+/// The last published offer or receipt, if there is one.
+std::optional<Published> last_published(const test::Network& net, std::string_view kind) {
+  std::optional<Published> last;
   for (const auto& [channel, bytes] : net.published) {
     Bytes covered;
     const auto message = sync::decode(bytes, covered);
@@ -85,9 +90,9 @@ std::optional<uint64_t> last_published(const test::Network& net, std::string_vie
     if (!direct) continue;
     ipld::CborReader in(direct->bytes);
     in.array();
-    if (in.text() == kind) id = in.unsigned_integer();
+    if (in.text() == kind) last = {in.unsigned_integer(), direct->bytes};
   }
-  return id;
+  return last;
 }
 
 /// A public channel in which a puppet's list of three nodes was swept.
@@ -135,12 +140,14 @@ TEST_CASE("rescue: kept nodes are reported, and outlast a restart") {
 }
 
 TEST_CASE("rescue: a node that is larger than one message is offered in pieces") {
-  for (const std::string role : {"read", ""}) {
-    CAPTURE(role);
-    Rollback net(role);
-    net.lose_branch(400 << 10);
-    net.reconnect_and_check();
-  }
+  for (const std::string role : {"read", ""})
+    for (const bool streams : {false, true}) {
+      CAPTURE(role);
+      CAPTURE(streams);
+      Rollback net(role, streams);
+      net.lose_branch(400 << 10);
+      net.reconnect_and_check();
+    }
 }
 
 TEST_CASE("rescue: an export carries the kept nodes to the admin") {
@@ -162,7 +169,7 @@ TEST_CASE("rescue: a replica without a key erases only on an admin's receipt for
   net[1].unheard_by = {0, 2};
   net[1].set_side(1);
   REQUIRE(becomes(net, kOneMinuteMs, [&] { return last_published(net, "offer").has_value(); }));
-  const uint64_t id = *last_published(net, "offer");
+  const uint64_t id = last_published(net, "offer")->id;
   stranger.send(1, receipt_of(id, {}));
   writer.send(1, receipt_of(id, {}));
   admin.send(1, receipt_of(id + 1, {}));
@@ -232,7 +239,9 @@ TEST_CASE_FIXTURE(SweptPuppet, "rescue: malformed and forged offers change nothi
   CHECK(nodes((*this)[0]) == before);
 
   reader.send(0, good);
-  CHECK(last_published(*this, "receipt").has_value());
+  const auto receipt = last_published(*this, "receipt");
+  REQUIRE(receipt.has_value());
+  CHECK(receipt->bytes.size() > receipt_of(1, {}).size());  // It names the copy.
   CHECK(shows((*this)[1], kOnlyThere));
 }
 
@@ -384,6 +393,26 @@ TEST_CASE("rescue: a replica that holds only the start of a list brings no delet
         if (late) CHECK(net[0].info("c").late.nodes > 0);
         if (!role.empty()) CHECK(net.values(1) == net.values(0));
       }
+}
+
+TEST_CASE("an admin that returns after the tombstone window copies no deleted value") {
+  Erasing net(2, 2, "kv", true);
+  net.make_admin(1);
+  net.keep_tombstones(kOneMinuteMs);
+  net.apply(1, {put_op(1, kSecret)});
+  net.apply(1, {put_op(2, "dead")});
+  net.apply(1, {put_op(2, "live")});
+  test::MemoryStore switched_off;
+  switched_off.copy_from(net[1].store());
+  net[1].set_online(false);
+  net.apply(0, {del_op(1)});
+  net.pass(2 * kOneDayMs, 6);
+  REQUIRE(places_of(net[0], kSecret) == "");
+  net[1].restart_from(switched_off);
+  net[1].set_online(true);
+  net.run_ms(kOneMinuteMs);
+  CHECK(net.holders() == "");
+  for (size_t i = 0; i < net.size(); ++i) CHECK(net.values(i).size() == 1);
 }
 
 TEST_CASE("a writer with more lists than one revocation can name is revoked all the same") {

@@ -29,20 +29,25 @@ inline size_t nodes(Replica& replica) {
   return replica.store().dump(engine::Table::nodes, replica->directory().find("c")->number).size();
 }
 
-/// How many count, or wait to, at that replica.
-inline size_t excerpts(Replica& replica, const char* channel = "c") {
+/// The number of copies, excerpts and orphans that the replica stores. Counts only those whose key
+/// has more than `key_bytes` after the prefix.
+inline size_t copies(Replica& replica, const char* channel = "c", size_t key_bytes = 0) {
   const Bytes prefix = engine::meta_key('a', replica->directory().find(channel)->number);
   size_t count = 0;
-  // A place, a digest and a carrier (engine/records.h). The key of an excerpt also has its rank.
-  constexpr size_t kWholeBytes = (16 + 8 + 8) + 32 + (16 + 8);
   const auto add = [&](BytesView key, BytesView) {
-    count += key.size() > prefix.size() + kWholeBytes;
+    count += key.size() > prefix.size() + key_bytes;
     return true;
   };
   REQUIRE(replica.store()
               .scan(engine::Table::meta, prefix, engine::after_prefix(prefix), false, add)
               .ok());
   return count;
+}
+
+/// How many count, or wait to, at that replica.
+inline size_t excerpts(Replica& replica, const char* channel = "c") {
+  // A place, a digest and a carrier (engine/records.h). The key of an excerpt also has its rank.
+  return copies(replica, channel, (16 + 8 + 8) + 32 + (16 + 8));
 }
 
 /// Its lists end where they are.

@@ -401,6 +401,21 @@ TEST_CASE("purge: it names the batch of a writer that is offline, and finishes l
   CHECK(reasons(net[0]) == "");
 }
 
+TEST_CASE("purge: it also covers earlier writes that arrive after it") {
+  Erasing net(2, 2, "kv", true, std::nullopt);
+  size_t writer = 1;
+  SUBCASE("the value arrives late") {}
+  SUBCASE("its deletion arrives late") { writer = 0; }
+  net[1].set_online(writer == 0);
+  net.apply(writer, {put_op(1, kSecret)});
+  net[1].set_online(false);
+  net.apply(1, {del_op(1)});
+  REQUIRE(net.purge(0)->done);
+  net.pass(kOneDayMs, 2);
+  net[1].set_online(true);
+  CHECK(becomes(net, 2 * kOneMinuteMs, [&] { return net.holders().empty(); }));
+}
+
 TEST_CASE("purge: it is refused without writing anything") {
   const auto check_refused = [](Erasing& net, size_t i, Code code) {
     const size_t before = nodes(net[i]);
