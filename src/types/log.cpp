@@ -141,7 +141,10 @@ class Log final : public CrdtType {
   Result<Fingerprint> fingerprint(const StateReader& state, BytesView row,
                                   uint64_t) const override {
     PTWOP_TRY(const auto stored, state.get(Space::state, row));
-    return Fingerprint{stored ? "1" : ""};
+    if (stored) return Fingerprint{"1"};
+    // A deletion matters without its entry too, because the entry may still arrive.
+    PTWOP_TRY(const bool deleted, has_del(state, row));
+    return Fingerprint{{}, deleted ? read_be64(row) : 0};
   }
 
   std::optional<BytesView> past_prefix() const override { return ""; }
