@@ -187,11 +187,9 @@ ChannelInfo Channel::info() const {
       if (r.name.control != control || (count == 0 && !*cut)) continue;
       out.nodes += count;
       ipld::Cid head = count ? r.head : core_.record.cid;
+      // The node itself may have been erased.
       if (count && count != r.held.number)
-        if (const auto node = core_.lists.node(id, count)) head = node->cid;
-      if (core_.membership && count && count == r.compacted.number)
-        for (auto [one, end] = core_.membership->compactions().equal_range(id); one != end; ++one)
-          if (one->second.op.last() == r.compacted) head = one->second.op.head;
+        if (const auto next = core_.lists.node(id, count + 1)) head = next->prev;
       const auto told = core_.lists.holdings().find(id);
       const ipld::Cid root = told == core_.lists.holdings().end() ? ipld::Cid{} : told->second.root;
       out.lists.push_back({hex(id.view()), access::did_from(r.name.writer), control, count,
