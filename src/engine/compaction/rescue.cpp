@@ -15,7 +15,7 @@ constexpr size_t kPieceSize = 256 << 10, kPiecesMax = 5;
 constexpr size_t kOffersMax = 4;  ///< Being received at once.
 constexpr uint64_t kRoundMsMin = 2'000, kRoundMsMax = 60'000;
 constexpr uint64_t kSeniorAdminMs = 30'000;  ///< An admin waits this long per senior admin.
-constexpr uint64_t kHeardMs = 600'000;       ///< A member that is silent for longer gets no offers.
+constexpr uint64_t kSilentMsMax = 600'000;   ///< A member that is silent for longer gets no offers.
 
 }  // namespace
 
@@ -108,7 +108,7 @@ void Rescue::offer(Nodes nodes) {
   for (const auto& [key, peer] : talk_.replicator().peers())
     if (key != world_.me.key() &&
         (membership_->is_admin(key) || (key == first.list.writer && membership_->may_write(key))) &&
-        (core_.reaches(key) || world_.now_ms() < peer.last_seen_ms + kHeardMs))
+        (core_.reaches(key) || world_.now_ms() < peer.last_seen_ms + kSilentMsMax))
       members.push_back(key);
   if (members.empty() || !membership_->compactions().contains(first.id) ||
       PTWOP_MUTANT(kept_not_offered))
