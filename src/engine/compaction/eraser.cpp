@@ -301,10 +301,13 @@ Result<std::vector<access::Repeated>> Eraser::unconfirmed_nodes(const list::List
     PTWOP_TRY(list::Node node, lists_.node(id, number));
     Bytes block = list::encode(node);
     bytes += block.size();
-    if (bytes > bytes_max && !out.empty()) return out;
+    if (bytes > bytes_max && !out.empty()) break;
     out.push_back({std::move(node), std::move(block)});
-    if (number == stall.last) return out;
+    if (number == stall.last) break;
   }
+  // Oldest first, because an old deletion matters only once the value that it hides is there.
+  if (stall.next > stall.last) std::ranges::reverse(out);
+  return out;
 }
 
 void Eraser::confirm(const std::vector<access::Repeated>& nodes) {
@@ -339,7 +342,8 @@ Result<bool> Eraser::take_back(const list::ListId& id) {
     PTWOP_CHECK(sums_.take_back(id, Sums::summed(list)));
   } else if (!valid) {
     PTWOP_TRY(const auto orphans, again_.orphans(id));
-    for (const access::Repeated& orphan : orphans) PTWOP_CHECK(check.remove_orphan(orphan, false));
+    for (const access::Repeated& orphan : orphans)
+      if (orphan.node.number > list.limit) PTWOP_CHECK(check.remove_orphan(orphan, false));
   }
   // The rest of the list stays in effect as orphans until it has been fetched again.
   while (valid && !list.is_gone()) {
@@ -366,7 +370,9 @@ void Eraser::note_gone() {
   auto gone = std::make_shared<DroppedLists>();
   for (const auto& [id, compacted] : membership_->compactions()) {
     const ListState* state = lists_.find(id);
-    if (!state || !state->record.is_gone()) continue;
+    // Followers may not have read a tail that was erased later.
+    if (!state || !state->record.is_gone() || compacted.op.number < state->record.compacted.number)
+      continue;
     if (wall < compacted.said_ms + kFollowersMs)
       gone_at_ms_ = std::min(gone_at_ms_, compacted.said_ms + kFollowersMs);
     else
