@@ -124,10 +124,10 @@ Bytes World::make_operation(const ChannelPlan& channel, size_t number, Random& r
       .key = key,
       .value = encoded.take(),
       .integer = random.percent(50) ? static_cast<int64_t>(value) : -static_cast<int64_t>(value),
-      .time_ms = kWallStartMs + random.below(600'000)};
+      .time_ms = kWallStartMs + skipped_ms_ + random.below(600'000)};
   items.object = make_object(random, items.value);
   items.holder = random.pick(replicas_)->identity().key();
-  items.upon = random.percent(50) ? 0 : (kWallStartMs + random.below(600'000)) << 16;
+  items.upon = random.percent(50) ? 0 : (kWallStartMs + skipped_ms_ + random.below(600'000)) << 16;
   std::vector<types::OpId> entries;
   for (const auto& [c, id] : entries_)
     if (c == number) entries.push_back(id);
@@ -204,9 +204,12 @@ void World::submit(size_t number) {
   if (write.answered && write.token.empty()) return;  // it was refused: that is an answer
   if (write.submitted && write.left) return;          // requests are forgotten with the channel
   const bool first = !write.submitted;
+  Replica& replica = *replicas_[write.replica];
+  if (first) write.submitted_ms = replica.trusted_max_ms();
+  // Idempotency keys last for a day.
+  if (!first && replica.trusted_ever_ms() > write.submitted_ms + kDayMs / 2) return;
   write.submitted = true;
   ++write.pending;
-  Replica& replica = *replicas_[write.replica];
   const auto done = [this, number, first](Result<engine::Written> result) {
     on_answer(number, first, std::move(result));
   };
@@ -376,11 +379,21 @@ void World::govern(const Action& action) {
 
 void World::keep(const Action& action) {
   at(now_ms_, action.who, [this, action] {
-    const bool entries = plan_.channels[action.channel].type == "log";
+    const ChannelPlan& channel = plan_.channels[action.channel];
+    const bool entries = channel.type == "log" && action.salt >> 32 & 1;
     replicas_[action.who]->engine()->keep(
         channel_name(action.channel),
-        {action.b, entries ? std::optional<uint64_t>(1 + action.salt % 20'000) : std::nullopt},
+        {action.b, entries ? std::optional<uint64_t>(1 + action.salt % 20'000) : std::nullopt,
+         channel.type == "count" ? std::nullopt : channel.tombstone_ms},
         [](const auto&) {});
+    replicas_[action.who]->touch();
+  });
+}
+
+void World::purge(const Action& action) {
+  at(now_ms_, action.who, [this, action] {
+    replicas_[action.who]->engine()->purge(channel_name(action.channel), kWaitMsMax,
+                                           [](const auto&) {});
     replicas_[action.who]->touch();
   });
 }
@@ -566,6 +579,13 @@ void World::act(const Action& action) {
       return choose_branch(action);
     case Act::keep:
       return keep(action);
+    case Act::purge:
+      return purge(action);
+    case Act::time_passes:
+      skipped_ms_ += static_cast<uint64_t>(action.a);
+      return;
+    case Act::wrong_year:
+      return replica->set_wrong_year(action.a);
     case Act::hostile:
       return hostile_->act(action);
   }

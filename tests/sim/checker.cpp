@@ -9,12 +9,15 @@
 #include "engine/blocks/outbox.h"
 #include "engine/blocks/pins.h"
 #include "engine/lists/lists.h"
+#include "engine/lists/side_list.h"
 #include "sync/message.h"
 
 namespace ptwop::sim {
 namespace {
 
 constexpr uint64_t kSeenWaitMs = 10'000;
+/// How the key of an orphan's row ends.
+const Bytes kNoCarrier(list::ListId::kSize + 8, '\0');
 
 /// A replica's state as it is on its disk: no fault comes between.
 class RawState : public types::StateReader {
@@ -771,21 +774,8 @@ std::string Checker::not_again(const std::vector<size_t>& connected) const {
           made && (made->node.time_ms() > subjects_[r].wall_ms() + limits::kOwnLeadMs ||
                    stuck(*mirror, *made, connected)))
         continue;
-      // It was, or stood there still, and went with that list: what is shown is looked at
-      // elsewhere.
-      if (record != mirror->lists.end() &&
-          record->second.compacted.number >= ack.at.position.number && holds(*mirror, ack.at) &&
-          holds(*mirror, {ack.at.list, record->second.compacted}))
-        continue;
-      const Made* lost = find(ack.at);
-      if (lost && std::ranges::any_of(made_, [&](const auto& item) {
-            const Made& outer = item.second;
-            const auto list = mirror->lists.find(outer.node.id);
-            return list != mirror->lists.end() &&
-                   outer.node.number <= list->second.compacted.number &&
-                   std::ranges::count(outer.again, lost->node.cid) > 0;
-          }))
-        continue;
+      // check_survivors covers the nodes whose list or copy was compacted.
+      if (const Made* made = find(ack.at); made && made->was_erased) continue;
       const bool there = std::any_of(connected.begin(), connected.end(), [&](size_t other) {
         const Mirror* its = mirror_of(other, ack.channel);
         return its && holds(*its, ack.at);
@@ -805,6 +795,7 @@ void Checker::on_commit(size_t replica, const engine::Changes& changes) {
   ReplicaFacts& facts = replicas_[replica];
   applied_now_.clear();
   taken_now_.clear();
+  grown_now_.clear();
   forgotten_now_.clear();
   new_epochs_.clear();
   for (auto& [number, mirror] : facts.mirrors) mirror.members_before.reset();
@@ -839,9 +830,9 @@ void Checker::on_commit(size_t replica, const engine::Changes& changes) {
         if (const auto mirror = facts.mirrors.find(read_be32(BytesView(change.key).substr(1)));
             mirror != facts.mirrors.end()) {
           const auto id = list::ListId::from(BytesView(change.key).substr(5));
-          if (take_other_branch(replica, mirror->second, id, *record, steps[mirror->first]))
+          if (take_dropped_end(replica, mirror->second, id, *record, steps[mirror->first]))
             shortened[mirror->first].push_back(id);
-          take_compacted(mirror->second, id, *record, steps[mirror->first]);
+          take_compacted(replica, mirror->second, id, *record, steps[mirror->first]);
         }
   std::map<uint32_t, std::vector<list::At>> forgotten;
   for (const Change& change : changes)
@@ -880,6 +871,10 @@ void Checker::on_commit(size_t replica, const engine::Changes& changes) {
                   *record, steps[number]);
       if (failure_) return;
     }
+  for (const Change& change : changes)  // orphans come and go without any change of a list
+    if (change.table == Table::meta && change.key[0] == 'a' && change.key.ends_with(kNoCarrier) &&
+        facts.mirrors.contains(read_be32(BytesView(change.key).substr(1))))
+      steps.try_emplace(read_be32(BytesView(change.key).substr(1)));
   const auto mirror_of_node = [&](const Change& change) {
     return facts.mirrors.find(read_be32(change.key));
   };
@@ -898,9 +893,8 @@ void Checker::on_commit(size_t replica, const engine::Changes& changes) {
         return fail("forgotten", fmt::format("{} begins list {} anew, though nobody took back that "
                                              "it was compacted",
                                              name(replica), short_list(at.list)));
-    const auto before = shown_by(replica, mirror, taken);
     check_steps(replica, number, mirror, taken, spots);
-    check_shown(replica, mirror, taken, before);
+    check_erasures(replica, mirror, taken);
     // What waits may have to wait for what was taken back.
     if (std::any_of(taken.begin(), taken.end(), [](const Step& step) { return step.undone; }))
       note_unapplied(replica, mirror);
@@ -916,7 +910,8 @@ void Checker::on_commit(size_t replica, const engine::Changes& changes) {
       return fail("authority",
                   fmt::format("{} holds {}, which nobody allowed", name(replica), where(made)));
     // Of a list that is about to go what had been written again there is so once more.
-    const bool moves = mirror->second.members && mirror->second.members->kept().forgets();
+    const auto& members = mirror->second.members;
+    const bool moves = members && (members->kept().forgets() || !members->purges().empty());
     for (const ipld::Cid& cid : made.again)
       if (fresh && !moves && times_repeated(replica, mirror->second, cid) > 1)
         return fail("once", fmt::format("{} wrote {} again a second time: {}", name(replica),
@@ -959,8 +954,9 @@ void Checker::take_node(size_t replica, Mirror& mirror, BytesView key, const lis
                                             name(replica), number, short_list(id)));
     made = learn(*node, false);
     made->fresh = !reopened;
+    if (trace) trace(fmt::format("{} writes {}:{}", replica, where(*made), content(*made)));
     if (!reopened) check_own(replica, mirror, *made);
-    if (node->list.control) note_compactions(mirror, *node);
+    if (node->list.control) check_horizon(replica, *made);
     for (const Operation& op : made->operations)
       if (replicas_[replica].refused.contains(op.encoded))
         return fail("refused", fmt::format("{} answered a write with an error and then made it: {}",
@@ -994,7 +990,10 @@ void Checker::take_node(size_t replica, Mirror& mirror, BytesView key, const lis
     return fail("time", fmt::format("{} holds {}, whose time is more than five minutes ahead",
                                     name(replica), where(*made)));
   chain.push_back(made->node.cid);
-  if (!made->node.list.control) note_unmet(replica, mirror, *made);
+  grown_now_.insert(id);
+  if (made->node.list.control) return;
+  mirror.ever_stored.insert(made->node.cid);
+  note_unmet(replica, mirror, *made);
 }
 
 // Nothing is left of that list, and the node before did not name it.
@@ -1004,6 +1003,8 @@ bool Checker::may_leave_out(const Mirror& mirror, const list::Node& node,
     return made_.at(spot.second.begin()->first).node.id == id;
   };
   if (!mirror.lists.at(id).is_gone() || std::ranges::any_of(mirror.again, is_of_it)) return false;
+  // Siblings go by the last write of each list, and a side list has none.
+  if (engine::is_side_list(node.list, node.time)) return true;
   return !node.prev || !std::ranges::count(made_.at(node.prev).node.seen, id, &list::At::list);
 }
 
@@ -1088,89 +1089,29 @@ void Checker::note_unapplied(size_t replica, Mirror& mirror) {
     }
 }
 
-// What clients see of what goes in this commit: of a `kv` in which nobody was revoked, nor a list
-// forked.
-Checker::Shown Checker::shown_by(size_t replica, const Mirror& mirror,
-                                 const std::vector<Step>& steps) const {
-  Shown out;
-  const ChannelFacts& facts = channels_.at(mirror.channel);
-  const auto goes = [](const Step& step) { return step.compacted; };
-  if (!facts.revoked.empty() || !std::ranges::all_of(steps, goes) ||
-      std::ranges::any_of(mirror.lists, [](const auto& list) { return list.second.cut > 0; }))
-    return out;
-  const auto add = [&](const Made& made) {
-    for (const Operation& op : made.operations)
-      out[op.key] = mirror.model.shown_at(op.key, subjects_[replica].wall_ms());
-  };
-  for (const Step& step : steps) {
-    add(*step.made);
-    for (const ipld::Cid& cid : step.made->again) add(made_.at(cid));
-  }
-  return out;
-}
-
-void Checker::note_compactions(const Mirror& mirror, const list::Node& node) {
-  const auto ops = access::unframe_ops(node.body);
-  if (!ops) return;
-  for (const Bytes& bytes : *ops) {
-    const auto op = access::read_control(bytes);
-    const auto* compact = op ? std::get_if<access::CompactOp>(&*op) : nullptr;
-    if (!compact) continue;
-    list::ClockMap applied;
-    for (const auto& [id, record] : mirror.lists) applied[id] = record.applied;
-    channels_.at(mirror.channel)
-        .compacted_after.emplace(list::list_id(mirror.channel, compact->list), std::move(applied));
-  }
-}
-
-// Nothing changes for clients. But a deletion goes once it hides nothing that its admin has: an
-// earlier write that came later is shown then.
-void Checker::check_shown(size_t replica, const Mirror& mirror, const std::vector<Step>& steps,
-                          const Shown& before) {
-  const auto& compacted_after = channels_.at(mirror.channel).compacted_after;
-  const auto came_late = [&](const Place& write) {
-    return std::ranges::any_of(steps, [&](const Step& step) {
-      const auto [first, last] = compacted_after.equal_range(step.made->node.id);
-      return std::any_of(first, last, [&](const auto& said) {
-        const auto had = said.second.find(write.list);
-        return had == said.second.end() || had->second.number < write.number;
-      });
-    });
-  };
-  const auto text = [](const std::optional<Place>& write) {
-    return write ? fmt::format("what node {} of list {} wrote", write->number,
-                               short_list(write->list))
-                 : "nothing";
-  };
-  for (const auto& [key, now] : shown_by(replica, mirror, steps))
-    if (const auto& was = before.at(key); was != now && (was || !came_late(*now)))
-      return fail("forgotten",
-                  fmt::format("{} showed {}, and then {}, as it dropped a compacted list",
-                              name(replica), text(was), text(now)));
-}
-
 // Of these it is enough to know what lists come to.
 bool Checker::sums(const Mirror& mirror) const {
   return types::find_type(channels_.at(mirror.channel).type)->is_sum();
 }
 
-// Of a list that has branches the last nodes went: those that do not lead to where it ends now.
-bool Checker::take_other_branch(size_t replica, Mirror& mirror, const list::ListId& id,
-                                const engine::ListRecord& record, std::vector<Step>& steps) {
-  if (!forks_.contains(id) || !mirror.lists.contains(id)) return false;
+// Removes the last nodes of a list that do not lead to its new end. Returns true if there were any.
+bool Checker::take_dropped_end(size_t replica, Mirror& mirror, const list::ListId& id,
+                               const engine::ListRecord& record, std::vector<Step>& steps) {
+  if (!mirror.lists.contains(id)) return false;
   engine::ListRecord& here = mirror.lists.at(id);
   auto& chain = mirror.chains[id];
   if (record.held.number >= chain.size() && record.compacted == here.compacted) return false;
-  const Made* end = find({id, record.held});
+  const list::At end{id, record.held};
+  if (record.held.number && !find(end)) return false;
   bool went = false;
-  for (; end && chain.size() > here.compacted.number && forked(id, chain.size());
-       chain.pop_back()) {
-    while (end->node.number > chain.size()) end = &made_.at(end->node.prev);
+  for (; !chain.empty() && !leads_to(made_.at(chain.back()), end); chain.pop_back()) {
     const Made& last = made_.at(chain.back());
-    if (end == &last) break;
+    const bool stored = last.node.number > here.compacted.number;
     here.held = {last.node.number - 1, last.node.prev ? last.node.prev.tag() : 0};
+    if (!stored) here.compacted = here.held;
+    if (stored && !record.ends_before(last.node.number)) mirror.erased.push_back({&last, true});
     if (here.applied.number > here.held.number) {
-      steps.push_back({&last, true});
+      if (stored || sums(mirror)) steps.push_back({&last, true, true});
       here.applied = here.held;
     }
     went = true;
@@ -1180,7 +1121,7 @@ bool Checker::take_other_branch(size_t replica, Mirror& mirror, const list::List
 }
 
 // The first nodes of a list went, or never came: what is needed of them was written again.
-void Checker::take_compacted(Mirror& mirror, const list::ListId& id,
+void Checker::take_compacted(size_t replica, Mirror& mirror, const list::ListId& id,
                              const engine::ListRecord& record, std::vector<Step>& steps) {
   const uint64_t last = record.compacted.number;
   if (last == 0) return;
@@ -1189,8 +1130,12 @@ void Checker::take_compacted(Mirror& mirror, const list::ListId& id,
   if (here.compacted.number == last && (!adds || here.applied.number >= last)) return;
   compacted_ += last - here.compacted.number;
   auto& chain = mirror.chains[id];
-  for (uint64_t n = std::min(here.applied.number, last); n > here.compacted.number && !adds; --n)
-    steps.push_back({&made_.at(chain[n - 1]), true, true});
+  for (uint64_t n = std::min<uint64_t>(chain.size(), last); n > here.compacted.number; --n) {
+    const Made& erased = made_.at(chain[n - 1]);
+    mirror.erased.push_back({&erased, true});
+    if (n <= here.applied.number && !adds) steps.push_back({&erased, true, true});
+  }
+  if (here.applied.number < last) replicas_[replica].skipped.insert(mirror.channel);
   chain.resize(std::max<size_t>(chain.size(), last));
   const Made* made = find({id, record.compacted});
   for (uint64_t n = last; n > 0 && made; --n) {
@@ -1236,7 +1181,7 @@ void Checker::take_record(size_t replica, Mirror& mirror, const list::ListId& id
   if (record.held.number != chain.size() ||
       (!chain.empty() && (record.head != chain.back() || record.held.tag != chain.back().tag())))
     return fail("records", what + ": the record names another node than the one that is held");
-  if (before.cut && (!record.cut || record.cut > before.cut))
+  if (before.cut > record.compacted.number && (!record.cut || record.cut > before.cut))
     return fail("clock", what + ": a cut was forgotten");
   if (record.cut && record.cut != before.cut && at_[{id, record.cut}].size() < 2)
     return fail("fork", fmt::format("{}: cut at {} without a fork", what, record.cut));
@@ -1299,8 +1244,9 @@ void Checker::check_seen(size_t replica, const Mirror& mirror, const Made& made)
   if (made.node.list.writer == subjects_[replica].key) return;
   for (const list::At& at : made.node.seen) {
     const auto other = mirror.lists.find(at.list);
-    const bool lacks =
-        other == mirror.lists.end() || other->second.held.number < at.position.number;
+    // It may have arrived later in the same turn.
+    const bool lacks = other == mirror.lists.end() || grown_now_.contains(at.list) ||
+                       other->second.held.number < at.position.number;
     if (lacks && mirror.members && mirror.members->is_compacted(at)) continue;
     // A list begins anew at the end of a turn.
     if (const auto was = forgotten_now_.find(at.list);
@@ -1357,11 +1303,10 @@ std::set<Checker::Spot> Checker::note_again(Mirror& mirror, const std::vector<St
         by[cid].erase(step.made->node.cid);
       else
         by[cid].insert(step.made->node.cid);
-      // What is nowhere else any more stays until an admin has written it again.
-      if (!step.undone) by[cid].erase(ipld::Cid());
-      if (step.undone && !step.compacted && by[cid].empty() && list != mirror.lists.end() &&
+      // A copy that becomes invalid must leave an orphan, if the original is gone.
+      if (step.undone && !step.compacted && list != mirror.lists.end() &&
           inner.number <= list->second.compacted.number)
-        by[cid].insert(ipld::Cid());
+        mirror.erased.push_back({&made_.at(cid), false});
       if (by[cid].empty()) by.erase(cid);
       if (by.empty()) mirror.again.erase(spot_of(inner));
       if (!inner.list.control) spots.insert(spot_of(inner));
@@ -1370,25 +1315,32 @@ std::set<Checker::Spot> Checker::note_again(Mirror& mirror, const std::vector<St
   return spots;
 }
 
-// Nodes of lists that are gone whose copy counts no more: which of them are still kept only the
-// replica knows. In the end all have to keep the same.
+// Reads the orphans from the disk. check_erasures tells whether they are the right ones.
 void Checker::find_orphans(size_t replica, uint32_t number, Mirror& mirror, std::set<Spot>& spots) {
-  if (!mirror.members || !mirror.members->kept().forgets()) return;
   const auto& meta = subjects_[replica].disk->table(engine::Table::meta);
-  const Bytes prefix = engine::meta_key('a', number), nobody(list::ListId::kSize + 8, '\0');
-  std::set<ipld::Cid> orphans;
+  const Bytes prefix = engine::meta_key('a', number);
+  std::set<ipld::Cid> gone = std::exchange(mirror.orphans, {});
   for (auto row = meta.lower_bound(prefix); row != meta.end() && row->first.starts_with(prefix);
-       ++row)
-    if (const auto node = list::decode_copy(row->first.ends_with(nobody) ? row->second : "")) {
-      orphans.insert(node->cid);
-      if (mirror.again[spot_of(*node)][node->cid].insert(ipld::Cid()).second)
-        spots.insert(spot_of(*node));
-    }
-  for (auto spot = mirror.again.begin(); spot != mirror.again.end();) {
-    for (auto& [cid, by] : spot->second)
-      if (!orphans.contains(cid) && by.erase(ipld::Cid())) spots.insert(spot->first);
-    std::erase_if(spot->second, [](const auto& item) { return item.second.empty(); });
-    spot = spot->second.empty() ? mirror.again.erase(spot) : std::next(spot);
+       ++row) {
+    if (!row->first.ends_with(kNoCarrier)) continue;
+    const Made* made = find(ipld::Cid::of(row->second));
+    if (!made) return fail("forgery", name(replica) + " keeps an orphan that nobody made");
+    const ipld::Cid& cid = made->node.cid;
+    mirror.orphans.insert(cid);
+    if (gone.erase(cid)) continue;
+    if (trace) trace(fmt::format("{} keeps {} as an orphan", replica, where(*made)));
+    mirror.ever_stored.insert(cid);
+    mirror.again[spot_of(made->node)][cid].insert(ipld::Cid());
+    spots.insert(spot_of(made->node));
+  }
+  for (const ipld::Cid& cid : gone) {
+    const Spot spot = spot_of(made_.at(cid).node);
+    auto& nodes = mirror.again.at(spot);
+    nodes.at(cid).erase(ipld::Cid());
+    if (nodes.at(cid).empty()) nodes.erase(cid);
+    if (nodes.empty()) mirror.again.erase(spot);
+    spots.insert(spot);
+    mirror.erased.push_back({&made_.at(cid), false});
   }
 }
 
@@ -1498,6 +1450,8 @@ void Checker::on_published(size_t replica, const ipld::Cid& channel, BytesView b
                                            name(replica), where(it->second)));
       it->second.exposed = true;
     }
+  } else if (const auto* direct = std::get_if<sync::Direct>(&message->body)) {
+    on_direct(replica, *mirror, direct->bytes);
   } else if (const auto* clock = std::get_if<sync::ClockMessage>(&message->body)) {
     for (const sync::ClockEntry& entry : clock->entries) {
       const auto here = mirror->lists.find(entry.at.list);
@@ -1753,10 +1707,8 @@ void Checker::on_opened(size_t replica, Reopened how) {
   using engine::Table;
   ReplicaFacts& facts = replicas_[replica];
   const Disk& disk = *subjects_[replica].disk;
-  std::map<ipld::Cid, decltype(Mirror::forgotten)> forgotten;
-  for (auto& [number, mirror] : facts.mirrors)
-    forgotten[mirror.channel] = std::move(mirror.forgotten);
-  facts.mirrors.clear();
+  std::map<uint32_t, Mirror> before = std::exchange(facts.mirrors, {});
+  const std::set<ipld::Cid> skipped = facts.skipped;
   on_fault(replica);
   const bool older = how != Reopened::after_a_crash;
   facts.restored |= older;
@@ -1770,14 +1722,17 @@ void Checker::on_opened(size_t replica, Reopened how) {
     Mirror& mirror = facts.mirrors.try_emplace(number, record->cid, channels_.at(record->cid).type)
                          .first->second;
     mirror.has_manifest = !record->manifest.empty();
-    mirror.forgotten = std::move(forgotten[record->cid]);
+    const auto previous = std::ranges::find(before, record->cid,
+                                            [](const auto& item) { return item.second.channel; });
+    if (previous != before.end()) mirror.forgotten = previous->second.forgotten;
     const Bytes prefix = engine::channel_prefix(number);
     const auto& nodes = disk.table(Table::nodes);
     std::vector<Step> steps;
     const Bytes lists = engine::meta_key('l', number);
     for (auto at = meta.lower_bound(lists); at != meta.end() && at->first.starts_with(lists); ++at)
       if (const auto list = engine::decode_list(at->second))
-        take_compacted(mirror, list::ListId::from(BytesView(at->first).substr(5)), *list, steps);
+        take_compacted(replica, mirror, list::ListId::from(BytesView(at->first).substr(5)), *list,
+                       steps);
     // Control lists first: they say who was allowed to open the others.
     for (const bool control : {true, false})
       for (auto at = nodes.lower_bound(prefix); at != nodes.end() && at->first.starts_with(prefix);
@@ -1797,8 +1752,10 @@ void Checker::on_opened(size_t replica, Reopened how) {
     }
     std::set<const Made*> changed;
     std::set<Spot> spots = note_again(mirror, steps);
-    refresh_members(replica, mirror);  // first: they say whether the channel forgets
+    refresh_members(replica, mirror);
     find_orphans(replica, number, mirror, spots);
+    if (previous != before.end() && !older)
+      remember_erased(replica, previous->second, mirror, skipped.contains(mirror.channel));
     check_limits(replica, mirror);
     if (!count(replica, mirror, spots, changed)) return;
     mirror.unmet.clear();
@@ -1907,13 +1864,6 @@ uint64_t Checker::since_max_ms() const {
   return latest;
 }
 
-bool Checker::has_orphans(const Mirror& mirror) {
-  return std::ranges::any_of(mirror.again, [](const auto& spot) {
-    return std::ranges::any_of(spot.second,
-                               [](const auto& node) { return node.second.contains(ipld::Cid()); });
-  });
-}
-
 std::string Checker::difference(const std::vector<size_t>& connected) const {
   for (const auto& [cid, facts] : channels_) {
     const Mirror *first = nullptr, *first_reader = nullptr;
@@ -1931,8 +1881,9 @@ std::string Checker::difference(const std::vector<size_t>& connected) const {
       const bool reader =
           reads(r, *mirror) &&
           (facts.is_public || access::reads(mirror->members->role(subjects_[r].key)));
-      if (reader && mirror->members->is_admin(subjects_[r].key) && has_orphans(*mirror))
-        return fmt::format("{} has not written again what nobody else does", name(r));
+      if (const auto admin = admin_among(cid, connected);
+          admin && !mirror->orphans.empty() && is_member(r, *mirror_of(*admin, cid)))
+        return fmt::format("{} still has the orphan {}", name(r), shown(*mirror->orphans.begin()));
       const auto is_stuck = [&](const Mirror& m, const list::ListId& id) {
         return stuck(m, id, connected);
       };
@@ -1954,25 +1905,26 @@ std::string Checker::difference(const std::vector<size_t>& connected) const {
             const auto goes = [&](const Mirror& m) {
               return m.members && m.members->compactions().contains(id);
             };
-            // Who lacks a key for good does not get what took its place; nor does, until the next
-            // admin's turn, who had not dropped it when that turned out to be cut off. And who
-            // counted some of it and cannot read any more keeps it.
+            // Who lacks a key for good does not get what took its place. And who counted some of it
+            // and cannot read any more keeps it.
             const bool knows = it != b->lists.end();
             const bool behind = knows && record.compacted.number < it->second.compacted.number;
             const Mirror& late = behind ? *a : *b;
-            const auto is_lost = [&](const list::At& at) {
-              const auto copy = late.lists.find(at.list);
-              return copy != late.lists.end() &&
-                     (copy->second.ends_before(at.position.number) || is_stuck(late, at.list));
+            const auto lacks_key = [&](const list::At& at) {
+              return late.lists.contains(at.list) && is_stuck(late, at.list);
             };
             const auto cannot_drop = [&](const list::ListId& compacted) {
               const auto [from, to] = late.members->compactions().equal_range(compacted);
               return std::any_of(from, to, [&](const auto& said) {
-                return std::ranges::any_of(said.second.op.copy, is_lost) ||
-                       std::ranges::any_of(said.second.op.after, is_lost);
+                return std::ranges::any_of(said.second.op.copy, lacks_key) ||
+                       std::ranges::any_of(said.second.op.after, lacks_key);
               });
             };
             if (!knows && record.is_gone() && late.members && cannot_drop(id)) continue;
+            // A revoked member does not take back a list whose `compact` has become invalid.
+            if (!knows && record.compacted.number && a->members->revoked(subjects_[ra].key) &&
+                !a->members->is_compacted({id, record.compacted}))
+              continue;
             if (!knows)
               return fmt::format("{} knows nothing of list {}, {} does", name(rb), short_list(id),
                                  name(ra));
@@ -1997,13 +1949,7 @@ std::string Checker::difference(const std::vector<size_t>& connected) const {
             const auto cut = [end](const engine::ListRecord& l) {
               return l.cut <= end ? l.cut : 0;
             };
-            // Who has dropped a list has nothing to hold against another branch.
-            const auto missed = [&](const engine::ListRecord& l,
-                                    const engine::ListRecord& knows_it) {
-              return cut(knows_it) && cut(knows_it) <= l.compacted.number;
-            };
-            if (cut(record) != cut(it->second) && !missed(record, it->second) &&
-                !missed(it->second, record))
+            if (cut(record) != cut(it->second))
               return fmt::format("list {} is cut at {} by {}, at {} by {}", short_list(id),
                                  record.cut, name(ra), it->second.cut, name(rb));
             const uint64_t ha = std::min(record.held.number, end),
@@ -2053,7 +1999,7 @@ std::string Checker::not_let_in(const std::vector<size_t>& connected,
         const access::Invite* invite = members.invite(ticket.key());
         if (invite && !(ticket.once && members.used(ticket.key())) && !members.was_revoked(guest) &&
             access::both(now, ticket.role) != now &&
-            ticket.expires_ms > subjects_[r].wall_ms() + kFutureMs)
+            ticket.expires_ms > subjects_[r].trusted_ever_ms() + kFutureMs)
           return fmt::format("{} has a good ticket, and {} has not let it in", name(r), name(a));
       }
     }
@@ -2172,6 +2118,10 @@ std::string Checker::rows(size_t replica) const {
   if (there['e'] > expected['c']) return "the meta table knows of channels that are none";
   there.erase('e');  // only where something went
   there.erase('m');  // only of lists that began anew
+  if (there['q'] > expected['l'] || there['o'] > expected['c'])
+    return "the meta table has compaction records of lists or channels that do not exist";
+  there.erase('q');
+  there.erase('o');
   std::erase_if(expected, [](const auto& item) { return item.second == 0; });
   if (there != expected) {
     std::string out = "the meta table has";
@@ -2230,6 +2180,7 @@ void Checker::check_all(const std::vector<size_t>& connected) {
             return stuck(mirror, item.first, connected);
           }))
         continue;
+      check_survivors(r, mirror, connected);
       std::map<Bytes, Bytes> dump;
       const Bytes prefix = engine::channel_prefix(number);
       for (const engine::Table table : {engine::Table::state, engine::Table::index})

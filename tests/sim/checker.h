@@ -22,6 +22,7 @@
 #include "list/node.h"
 #include "list/pack.h"
 #include "model.h"
+#include "rows.h"
 
 namespace ptwop::sim {
 
@@ -39,6 +40,8 @@ struct Subject {
   const access::Identity* identity = nullptr;
   list::PublicKey key;
   std::function<uint64_t()> mono_ms, wall_ms;
+  /// The latest time by which it may erase anything now, and the maximum of that so far.
+  std::function<uint64_t()> trusted_ms, trusted_ever_ms;
 };
 
 enum class Reopened { after_a_crash, from_an_old_copy, from_a_backup };
@@ -55,6 +58,9 @@ struct Made {
   std::vector<Operation> operations;
   std::vector<ipld::Cid> again;  ///< Nodes of forked lists that it writes again…
   bool twice = false;            ///< …one of them more than once.
+  bool was_erased = false;       ///< By compaction on some replica, or a copy of it was.
+  bool has_receipt = false;      ///< A replica that can read it has checked it for another.
+  bool discarded = false;        ///< It was offered and refused, as a possible replay.
 };
 
 class Checker {
@@ -64,6 +70,8 @@ class Checker {
 
   const std::optional<Failure>& failure() const { return failure_; }
   void fail(std::string kind, std::string text);
+  /// If set, is told what replicas write, erase and keep.
+  std::function<void(const std::string&)> trace;
 
   /// A node that an enemy made with a key of its own.
   void on_hostile_node(const Bytes& block);
@@ -125,6 +133,14 @@ class Checker {
   /// After convergence: everything once more, in full.
   void check_all(const std::vector<size_t>& connected);
 
+  /// One of these replicas that is an admin of the channel and can read it.
+  std::optional<size_t> admin_among(const ipld::Cid& channel,
+                                    const std::vector<size_t>& connected) const;
+  /// Describes a value that was superseded before `before_ms`, and that the replica stores outside
+  /// the lists `staying`. Empty if there is none.
+  std::string superseded_value(size_t replica, const ipld::Cid& channel, uint64_t before_ms,
+                               const std::set<std::string>& staying) const;
+
   // --- what enemies and the end of a run need to know ---
   /// As the enemy would have it who heard of everything and is bound by nothing.
   const access::Membership& enemys(const ipld::Cid& channel) const;
@@ -180,8 +196,9 @@ class Checker {
     /// Whom honest admins let in by which one-use tickets, or (nothing) otherwise.
     std::map<list::PublicKey, std::set<std::optional<list::PublicKey>>> let_in;
     std::map<list::ListId, ipld::Cid> last;  ///< Of honest lists.
-    /// By a compacted list: what its admin had applied by then.
-    std::multimap<list::ListId, list::ClockMap> compacted_after;
+    uint64_t tombstone_ms = access::TombstonesOp().keep_ms;  ///< The shortest that was ever set.
+    uint64_t horizon_ms = 0;                                 ///< The latest of any `compact`.
+    ReadTime erased_by;  ///< The latest time by which any replica has erased a node.
   };
   struct Unmet {
     uint64_t since_ms = 0;
@@ -193,6 +210,14 @@ class Checker {
   /// given), or it only gives its keys.
   enum class Feed : uint8_t { counts, again, keys };
   using Fed = std::tuple<Feed, ipld::Cid, list::At>;
+  struct Offer {
+    std::vector<Bytes> pieces;
+    std::set<size_t> senders;
+  };
+  struct Erased {
+    const Made* made;
+    bool from_list;  ///< Otherwise it was an orphan, or should have become one.
+  };
   /// One channel of one replica, as its commits made it.
   struct Mirror {
     Mirror(const ipld::Cid& cid, const std::string& type) : channel(cid), model(type) {}
@@ -207,6 +232,10 @@ class Checker {
     /// What applied nodes write again, and which of them do.
     std::map<Spot, std::map<ipld::Cid, std::set<ipld::Cid>>> again;
     std::map<Spot, ipld::Cid> counted;  ///< Whose operations the model has.
+    std::set<ipld::Cid> orphans;
+    std::vector<Erased> erased;  ///< By the present commit.
+    /// The data nodes and orphans that this folder holds or has erased.
+    std::set<ipld::Cid> ever_stored;
     // Who is in it: from the control nodes that count, apart from what the engine keeps.
     std::optional<access::Membership> members;
     std::optional<access::Membership> members_before;  ///< The present commit, if it changed them.
@@ -231,6 +260,7 @@ class Checker {
         told_now;  ///< …and in the present turn, perhaps after its node was opened.
     std::set<Bytes> refused;
     std::set<ipld::Cid> left;
+    std::set<ipld::Cid> skipped;  ///< Channels with a compacted list that it never applied.
     std::map<ipld::Cid, access::Ticket> tickets;  ///< By channel: that it asks to be let in by.
     bool restored = false;                        ///< From an old copy or from a backup…
     bool copied = false;  ///< …from a copy, of which the engine was not told.
@@ -276,15 +306,10 @@ class Checker {
   void take_record(size_t replica, Mirror& mirror, const list::ListId& id,
                    const engine::ListRecord& record, std::vector<Step>& steps);
   bool sums(const Mirror& mirror) const;
-  using Shown = std::map<std::string, std::optional<Place>>;
-  Shown shown_by(size_t replica, const Mirror& mirror, const std::vector<Step>& steps) const;
-  void check_shown(size_t replica, const Mirror& mirror, const std::vector<Step>& steps,
-                   const Shown& before);
-  void note_compactions(const Mirror& mirror, const list::Node& node);
-  bool take_other_branch(size_t replica, Mirror& mirror, const list::ListId& id,
-                         const engine::ListRecord& record, std::vector<Step>& steps);
-  void take_compacted(Mirror& mirror, const list::ListId& id, const engine::ListRecord& record,
-                      std::vector<Step>& steps);
+  bool take_dropped_end(size_t replica, Mirror& mirror, const list::ListId& id,
+                        const engine::ListRecord& record, std::vector<Step>& steps);
+  void take_compacted(size_t replica, Mirror& mirror, const list::ListId& id,
+                      const engine::ListRecord& record, std::vector<Step>& steps);
   list::At take_forgotten(size_t replica, Mirror& mirror, const list::ListId& id,
                           std::vector<Step>& steps);
   void check_steps(size_t replica, uint32_t number, Mirror& mirror, const std::vector<Step>& steps,
@@ -293,7 +318,6 @@ class Checker {
   bool replay(size_t replica, Mirror& mirror, const Made& made, bool undo);
   const Made* what_counts(const Mirror& mirror, const Spot& spot) const;
   std::set<Spot> note_again(Mirror& mirror, const std::vector<Step>& steps);
-  static bool has_orphans(const Mirror& mirror);
   void find_orphans(size_t replica, uint32_t number, Mirror& mirror, std::set<Spot>& spots);
   bool count(size_t replica, Mirror& mirror, const std::set<Spot>& spots,
              std::set<const Made*>& changed);
@@ -328,7 +352,31 @@ class Checker {
   std::string name(size_t replica) const;
   std::string where(const Made& made) const;
 
+  // erasures.cpp
+  /// The nodes that `made` re-appends, or itself.
+  std::vector<const Made*> parts_of(const Made& made) const;
+  /// Whether the node at `at` is `made` or descends from it.
+  bool leads_to(const Made& made, const list::At& at) const;
+  bool is_proven(const Mirror& mirror, const Made& made) const;
+  static bool is_revoked(const Mirror& mirror, const list::Node& node);
+  bool has_skipped(size_t replica, const Mirror& mirror) const;
+  uint64_t horizon_ms(size_t replica, const Mirror& mirror) const;
+  ReadTime erasure_time(size_t replica, const Mirror& mirror);
+  /// Describes what a node holds, for the trace.
+  std::string content(const Made& made) const;
+  void check_horizon(size_t replica, const Made& made);
+  void check_summed(size_t replica, const Mirror& mirror, const std::vector<Erased>& erased);
+  void check_erasures(size_t replica, Mirror& mirror, const std::vector<Step>& steps);
+  void on_direct(size_t replica, const Mirror& mirror, BytesView bytes);
+  void check_receipt(size_t replica, const Mirror& mirror, Made& made, bool from_writers);
+  void remember_erased(size_t replica, const Mirror& before, Mirror& mirror, bool had_skipped);
+  std::set<const Made*> surviving(const Mirror& mirror,
+                                  const std::vector<const Mirror*>& holders) const;
+  void check_survivors(size_t replica, const Mirror& mirror, const std::vector<size_t>& connected);
+  bool is_member(size_t replica, const Mirror& mirror) const;
+
   std::map<list::ListId, uint64_t> applied_now_;  ///< As the commit under way leaves it.
+  std::set<list::ListId> grown_now_;              ///< It adds nodes to these lists.
   std::set<list::ListId> taken_now_;  ///< In it lists that were compacted came to count.
   std::map<list::ListId, uint64_t> forgotten_now_;  ///< These began anew, and were applied so far.
   size_t keys_ = 0;
@@ -342,6 +390,7 @@ class Checker {
   std::map<std::pair<list::ListId, uint64_t>, std::vector<ipld::Cid>>
       at_;                                  ///< All that were made for one place.
   std::map<list::ListId, uint64_t> forks_;  ///< The lowest place with two of them.
+  std::map<uint64_t, Offer> offers_;        ///< By ID.
   std::optional<Failure> failure_;
   uint64_t time_max_ms_ = 0;
   size_t acknowledged_ = 0, compacted_ = 0, excerpts_ = 0;

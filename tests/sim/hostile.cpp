@@ -127,7 +127,7 @@ list::Node Hostile::next(List& list, Random& random) {
   node.list = list.name;
   node.id = list::list_id(node.channel, list.name);
   node.number = list.nodes.size() + 1;
-  node.time = (kWallStartMs + world_.now_ms_) << 16 | random.below(3);
+  node.time = world_.wall_ms() << 16 | random.below(3);
   const auto& heads = world_.checker_->heads(node.channel);
   if (!heads.empty() && random.percent(30))  // the very stamp of another's: ties are to be broken
     node.time = world_.checker_->find(random.pick(heads))->node.time;
@@ -287,7 +287,7 @@ void Hostile::flood(Random& random) {
         node.list = {who.key(), octets<list::Incarnation>(random), false};
         node.number = 2;
         node.prev = ipld::Cid::of("the first");
-        node.time = (kWallStartMs + world_.now_ms_) << 16;
+        node.time = world_.wall_ms() << 16;
         nodes.nodes.push_back(seal(node, who, {operation(random, true)}));
       }
       return say(who, std::move(nodes));
@@ -356,7 +356,7 @@ void Hostile::forge(Random& random) {
   const auto& heads = world_.checker_->heads(world_.channels_[channel_]);
   list::Node node;
   node.channel = world_.channels_[channel_];
-  node.time = (kWallStartMs + world_.now_ms_) << 16;
+  node.time = world_.wall_ms() << 16;
   const uint64_t kind = random.below(5);
   if (kind <= 1 && !heads.empty()) {  // the next of an honest list, or in the place of its last
     const list::Node& last = world_.checker_->find(random.pick(heads))->node;
@@ -425,7 +425,7 @@ void Hostile::roots(Random& random, uint64_t kind) {
     node.channel = channel;
     node.list = name;
     node.number = 1;
-    node.time = (kWallStartMs + world_.now_ms_) << 16;
+    node.time = world_.wall_ms() << 16;
     node.grant = world_.checker_->grant_of(channel, name.writer);
     at.list = list::list_id(channel, name);
     at.position = {count, 1};
@@ -486,7 +486,7 @@ void Hostile::roots(Random& random, uint64_t kind) {
       if (random.percent(50)) at.position.number += 100;
   }
   sync::ClockMessage clock;
-  clock.wall_ms = kWallStartMs + world_.now_ms_;
+  clock.wall_ms = world_.wall_ms();
   clock.has_manifest = true;
   clock.entries.push_back({at, 0, at.position.number, root});
   if (kind >= 4) clock.entries.back().root_number = lie.position.number;

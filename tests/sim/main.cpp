@@ -49,7 +49,7 @@ struct Options {
   std::vector<size_t> only;
   std::string mutant, mutants, write;
   size_t some = 0;
-  bool forgetting = false, trace = false, log = false;
+  bool forgetting = false, brief = false, trace = false, log = false;
 };
 
 constexpr uint64_t kTwiceEvery =
@@ -117,7 +117,8 @@ int replay(const Options& options) {
       outcome.messages, static_cast<double>(outcome.settle_ms) / 1000, outcome.digest);
   if (options.trace) fmt::print("{}", trace_of(outcome, SIZE_MAX));
   if (outcome.failure) fmt::print("{}", failure_of(options, plan, outcome));
-  if (outcome.failure && options.only.empty()) fmt::print("{}", explain(options, plan, outcome));
+  if (outcome.failure && options.only.empty() && !options.brief)
+    fmt::print("{}", explain(options, plan, outcome));
   fmt::print("[suite] {} passed, {} failed, 0 skipped\n", outcome.failure ? 0 : 1,
              outcome.failure ? 1 : 0);
   return outcome.failure ? 1 : 0;
@@ -141,7 +142,7 @@ SeedResult run_seed(const Options& options, uint64_t seed, bool explained) {
     out.failed = true;
     out.text = fmt::format("seed {} FAILED: two runs of it differ\n", seed);
   }
-  if (outcome.failure && explained) {
+  if (outcome.failure && explained && !options.brief) {
     ::alarm(kSeedSecondsMax);
     out.text += explain(options, plan, outcome);
   }
@@ -284,6 +285,7 @@ int main(int argc, char** argv) {
 #endif
   app.add_flag("--forgetting", options.forgetting,
                "of these seeds only those with a channel that forgets");
+  app.add_flag("--brief", options.brief, "do not minimize the schedules that fail");
   app.add_flag("--trace", options.trace, "print all that happens");
   app.add_flag("--log", options.log, "let the engines log");
   CLI11_PARSE(app, argc, argv);

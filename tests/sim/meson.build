@@ -1,5 +1,5 @@
-sim = executable('sim', 'main.cpp', 'actions.cpp', 'checker.cpp', 'disk.cpp', 'hostile.cpp', 'minimise.cpp', 'model.cpp', 'plan.cpp',
-  'pool.cpp', 'random.cpp', 'signatures.cpp', 'streams.cpp', 'world.cpp',
+sim = executable('sim', 'main.cpp', 'actions.cpp', 'checker.cpp', 'disk.cpp', 'erasures.cpp', 'hostile.cpp', 'minimise.cpp', 'model.cpp', 'plan.cpp',
+  'pool.cpp', 'purges.cpp', 'random.cpp', 'retention_plan.cpp', 'rows.cpp', 'signatures.cpp', 'streams.cpp', 'world.cpp',
   include_directories: include_directories('../support'),
   dependencies: [engine_dep, cli11_dep, sodium_dep, threads_dep, cpp.find_library('dl', required: false)])
 

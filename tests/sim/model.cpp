@@ -21,6 +21,11 @@ bool known(std::string_view type) { return type == "kv" || type == "count" || ty
 
 bool key_ok(std::string_view key) { return !key.empty() && key.size() <= 1024; }
 
+/// A tombstone restates an old deletion with its stamp, in a node that is dated 1970.
+bool is_tombstone(const Place& place, const Operation& op) {
+  return place.time >> 16 == 0 && op.stamp > place.time;
+}
+
 types::OpId op_id(const Place& place) {
   return {place.time, place.list, place.number, place.index};
 }
@@ -37,7 +42,8 @@ std::optional<Operation> read_operation(std::string_view type, BytesView encoded
   Operation op;
   op.encoded = Bytes(encoded);
   const size_t items = in.array();
-  const std::string word(in.text());
+  op.word = in.text();
+  const std::string& word = op.word;
   const types::CrdtType& its_type = types::crdt_of(*types::find_type(type));
   if (its_type.is_lww() && word == "at" && items == 3) {
     const uint64_t stamp = in.unsigned_integer();
@@ -71,8 +77,11 @@ std::optional<Operation> read_operation(std::string_view type, BytesView encoded
     if (in.ok())
       op.target = {read_be64(id), list::ListId::from(id.substr(8)), read_be64(id.substr(24)),
                    read_be32(id.substr(32))};
-  } else if (!known(type) && its_type.read(encoded)) {
+  } else if (const auto read = its_type.read(encoded); read && !known(type)) {
     op.kind = Operation::Kind::other;
+    op.key = read->key;
+    op.value = read->value;
+    op.expires_ms = read->time_ms;
     return op;
   } else {
     return std::nullopt;
@@ -87,25 +96,33 @@ Model::Rank Model::rank(const Place& place, const Operation& operation) {
 
 std::string Model::not_replaced(const Operation& operation, const Place& place) const {
   const auto known = by_key_.find(operation.key);
-  if (type_ != "kv" || known == by_key_.end()) return {};
+  if (type_ != "kv" || known == by_key_.end() || is_tombstone(place, operation)) return {};
   const Rank& last = known->second.rbegin()->first;
   return last < rank(place, operation) ? "" : shown(last.second);
 }
 
-std::optional<Place> Model::shown_at(const std::string& key, uint64_t now_ms) const {
-  const auto known = by_key_.find(key);
-  if (type_ != "kv" || known == by_key_.end()) return {};
-  const auto& [last, written] = *known->second.rbegin();
-  const Operation& op = written->operation;
-  const bool live = op.kind == Operation::Kind::put && (!op.expires_ms || now_ms < op.expires_ms);
-  return live ? std::optional(last.second) : std::nullopt;
+std::vector<RowWrite> Model::row_of(const RowWrite& write) const {
+  std::vector<RowWrite> out;
+  const auto add = [&](const Place& place) {
+    if (const auto it = all_.find(place); it != all_.end())
+      out.push_back({place, &it->second.operation, it->second.node});
+  };
+  if (const auto key = by_key_.find(write.operation->key); key != by_key_.end())
+    for (const auto& [rank, written] : key->second) add(rank.second);
+  if (type_ != "log") return out;
+  const bool deletes = write.operation->kind == Operation::Kind::hide;
+  const Place& entry = deletes ? write.operation->target : write.place;
+  add(entry);
+  if (!out.empty() && out[0].operation->kind != Operation::Kind::add) out.clear();
+  if (const auto deletions = hidden_by_.find(entry); deletions != hidden_by_.end())
+    for (const Place& place : deletions->second) add(place);
+  return out;
 }
 
 bool Model::apply(const list::Node& node, uint32_t index, const Operation& operation) {
   const Place place{node.time, node.id, node.number, index};
   const auto [it, fresh] = all_.try_emplace(place, Written{operation, &node});
   if (!fresh) return false;
-  if (operation.kind == Operation::Kind::other) return true;
   if (type_ != "log")
     by_key_[operation.key][rank(place, operation)] = &it->second;
   else if (operation.kind == Operation::Kind::hide)
@@ -115,7 +132,6 @@ bool Model::apply(const list::Node& node, uint32_t index, const Operation& opera
 
 bool Model::undo(const Place& place, const Operation& operation) {
   if (all_.erase(place) == 0) return false;
-  if (operation.kind == Operation::Kind::other) return true;
   if (type_ != "log") {
     const auto key = by_key_.find(operation.key);
     key->second.erase(rank(place, operation));
@@ -292,6 +308,11 @@ std::string Model::compare_siblings(const types::StateReader& state,
                                     const types::NodeSource& source, const std::string& key) const {
   std::map<list::ListId, std::pair<Rank, const Written*>> last;
   for (const auto& [rank, written] : by_key_.at(key)) last[rank.second.list] = {rank, written};
+  const auto restates = [](const auto& item) {
+    return is_tombstone(item.first.second, item.second->operation);
+  };
+  if (restates(*by_key_.at(key).rbegin())) last.clear();
+  std::erase_if(last, [&](const auto& item) { return restates(item.second); });
   const auto seen = [&](const Place& place) {
     return std::any_of(last.begin(), last.end(), [&](const auto& item) {
       const list::Node& node = *item.second.second->node;
@@ -349,7 +370,8 @@ std::string Model::compare_past(const types::StateReader& state, const types::No
   test::MemoryState expected;
   for (const auto& [place, written] : all_) {
     const auto& [op, node] = written;
-    if (place.time >> 16 > time_ms || op.key != key) continue;
+    const uint64_t written_ms = (is_tombstone(place, op) ? op.stamp : place.time) >> 16;
+    if (written_ms > time_ms || op.key != key) continue;
     const Bytes encoded = op.stamp ? types::with_stamp(op.encoded, op.stamp) : op.encoded;
     const auto applied = type.apply(expected, {op_id(place), node->list.writer}, encoded);
     if (!applied) return applied.error().message;

@@ -28,6 +28,7 @@ struct Place {
 
 struct Operation {
   enum class Kind { put, del, inc, add, hide, other, left_out } kind = Kind::put;
+  std::string word;
   std::string key;
   Bytes value;
   int64_t by = 0;
@@ -35,6 +36,17 @@ struct Operation {
   uint64_t stamp = 0;  ///< That it carries; 0: none.
   Place target;        ///< hide
   Bytes encoded;       ///< Without its stamp.
+};
+
+/// An operation and where it stands.
+struct RowWrite {
+  Place place;
+  const Operation* operation;
+  const list::Node* node;
+  /// Of the writes to one key, the one with the highest rank wins.
+  std::pair<uint64_t, Place> rank() const {
+    return {std::max(place.time, operation->stamp), place};
+  }
 };
 
 /// An operation of a channel of this type; nothing if it is none.
@@ -67,8 +79,8 @@ class Model {
   /// What reads show at the key of this operation, which is about to be written at `place`, and
   /// would go on showing after it; empty: nothing.
   std::string not_replaced(const Operation& operation, const Place& place) const;
-  /// Of `kv`: which write reads show at that key.
-  std::optional<Place> shown_at(const std::string& key, uint64_t now_ms) const;
+  /// Returns the applied writes to the row that `write` changes.
+  std::vector<RowWrite> row_of(const RowWrite& write) const;
 
  private:
   struct Written {
@@ -104,7 +116,7 @@ class Model {
   /// Of several writes to one key that of the latest stamp counts, and of equal ones the last.
   using Rank = std::pair<uint64_t, Place>;
   static Rank rank(const Place& place, const Operation& operation);
-  std::map<std::string, std::map<Rank, const Written*>> by_key_;   ///< kv and count
+  std::map<std::string, std::map<Rank, const Written*>> by_key_;   ///< All but log
   std::map<Place, std::set<Place>> hidden_by_;                     ///< log
 };
 

@@ -31,7 +31,6 @@ using StartDaemon = decltype(&start_daemon);
 constexpr uint64_t kStepMs = 20, kFaultsMs = 150'000, kAwayMsMax = 60'000, kSettleMs = 300'000;
 constexpr uint64_t kWriteEveryMs = 200, kFaultEveryMs = 5'000, kLookMs = 10'000;
 constexpr size_t kKeys = 6, kKeyBytes = 400;  ///< Of a count: a short list is not compacted.
-constexpr size_t kOnTheirWay = 20;            ///< Of the last writes so many may be.
 constexpr unsigned kSeedSecondsMax = 100;
 
 struct Machine {
@@ -47,8 +46,6 @@ struct Write {
   std::string key;
   int64_t value;
   bool sure;  ///< Else it may count or not.
-  /// It may reach the admin, or once more, when its deletion is forgotten there.
-  bool late = false;
 };
 
 class Mixed {
@@ -153,22 +150,11 @@ class Mixed {
     say(who, fmt::format("writes {:.4} = {}", write.key, write.value));
     result_.acknowledged += acknowledged;
     write.sure = acknowledged && !machines_[who].revoked;
-    write.late = !is_there(who) || !is_there(0);
     writes_.push_back(std::move(write));
   }
 
   void may_be_lost(size_t who, size_t from) {
     for (size_t i = from; i < writes_.size(); ++i) writes_[i].sure &= writes_[i].by != who;
-  }
-
-  void may_be_late(size_t who, size_t from) {
-    for (size_t i = from; i < writes_.size(); ++i)
-      writes_[i].late |= who == 0 || writes_[i].by == who;
-  }
-
-  /// That value is shown, whether it was deleted or not.
-  bool came_late(int64_t value) const {
-    return type_ != "count" && value && writes_.at(static_cast<size_t>(value - 1)).late;
   }
 
   void update(size_t who) {
@@ -190,7 +176,6 @@ class Mixed {
     } else if (what < 75) {
       machine.away_until_ms = around_.now_ms + random_.below(kAwayMsMax);
       say(who, fmt::format("is away until {}", machine.away_until_ms));
-      may_be_late(who, writes_.size() - std::min(writes_.size(), kOnTheirWay));
     } else if (what < 77) {
       update(who);
     } else if (what < 80 && who > 1 && !machine.restored && !machines_[0].restored) {
@@ -204,7 +189,6 @@ class Mixed {
       start(who, *std::exchange(machine.image, {}));
       machine.restored = true;
       may_be_lost(who, machine.image_writes);
-      may_be_late(who, 0);
     } else if (has_images_) {
       say(who, "is copied to an image");
       machine.image = machine.daemon->folder();
@@ -228,7 +212,7 @@ class Mixed {
       const auto [least, most] = totals[key];
       if (type_ == "count" && (value < least || value > most))
         fail(fmt::format("{:.4} is {}, not from {} to {}", key, value, least, most));
-      if (type_ != "count" && !values.contains(value) && !(values.contains(0) && came_late(value)))
+      if (type_ != "count" && !values.contains(value))
         fail(fmt::format("{} is {}, not one of {}", key, value, values));
     }
   }
@@ -248,7 +232,7 @@ class Mixed {
       Shown ours = machine.daemon->shown(), admins = first;
       for (const auto& [key, value] : first) ours.try_emplace(key, 0);
       for (const auto& [key, value] : ours)
-        if (value != admins[key] && !(machine.is_older && !value && came_late(admins[key])))
+        if (value != admins[key])
           fail(fmt::format("{:.4} is {} at {}, and {} at 0", key, value, name(i), admins[key]));
     }
   }

@@ -6,6 +6,7 @@
 
 #include "access/control.h"
 #include "base/limits.h"
+#include "retention_plan.h"
 #include "types/type.h"
 
 namespace ptwop::sim {
@@ -18,7 +19,8 @@ constexpr const char* kNames[] = {
     "clock drift", "loss",        "duplicate",    "delay",        "partition",   "kubo down",
     "pubsub off",  "kubo errors", "kubo slow",    "kubo twice",   "kubo lies",   "kubo hangs",
     "withholds",   "garbage",     "loses blocks", "admit",        "revoke",      "rekey",
-    "invite",      "redeem",      "settle",       "keep",         "hostile"};
+    "invite",      "redeem",      "settle",       "keep",         "purge",       "time passes",
+    "wrong year",  "hostile"};
 
 constexpr uint64_t kSetUpMs = 300;
 constexpr int64_t kMinuteMs = 60'000;
@@ -62,6 +64,7 @@ class Planner {
     settles();
     random_ = Random(mix(plan_.seed, 0x666f72676574));
     forgets();
+    add_retention_events(plan_, admins_);
     std::stable_sort(plan_.actions.begin(), plan_.actions.end(),
                      [](const Action& a, const Action& b) { return a.at_ms < b.at_ms; });
     return std::move(plan_);

@@ -1,6 +1,7 @@
 // A schedule: who takes part, and what happens when. It is made from a seed in full before anything
 // runs, so that a failing one can be made smaller by leaving actions out.
 #pragma once
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -59,6 +60,10 @@ enum class Act : uint8_t {
   redeem,  ///< `who` asks to be let in by such a ticket
   settle,  ///< of a forked list the branch that `a` holds counts
   keep,    ///< the channel keeps its history for `b` ms
+  // retention_plan.h
+  purge,        ///< `who` purges the channel
+  time_passes,  ///< all wall clocks advance by `a` ms
+  wrong_year,   ///< the wall clock of `who` is off by `a` ms from now on
   // enemies
   hostile,  ///< what: see Hostile; `a` is its kind
 };
@@ -83,6 +88,7 @@ struct ChannelPlan {
   std::vector<Membership> members;  ///< By replica.
   bool hostile_member = false;
   bool forgets = false;
+  std::optional<uint64_t> tombstone_ms;  ///< Unset: the default.
 };
 
 struct Plan {
@@ -90,6 +96,8 @@ struct Plan {
   uint64_t length_ms = 60'000;  ///< Until the faults end.
   size_t replicas = 3;
   uint64_t latency_ms_max = 5;
+  uint64_t trust_clock_after_ms = 0;
+  bool ends_with_purge = false;   ///< Of each channel with retention, once all replicas are equal.
   std::vector<uint64_t> turn_ms;  ///< By replica: how long one turn takes.
   std::vector<size_t> topics;     ///< By replica: so many are listened to at a time.
   std::vector<ChannelPlan> channels;

@@ -65,7 +65,7 @@ void Replica::open(Reopened how, bool first) {
   mono_base_ms_ = entropy_.below(1'000'000);
   if (!first) world_.checker_->on_opened(index_, how);
   engine::Ports ports{disk_, *this, *this, *this, *this, this};
-  ports.trust_clock_after_ms = 0;  // the world skips time by moving the wall clocks
+  ports.trust_clock_after_ms = world_.plan_.trust_clock_after_ms;
   ports.aside = [this](std::function<void()> reading) {
     world_.at(world_.now_ms_ + kReadingMs, index_, std::move(reading));
   };
@@ -199,23 +199,47 @@ void Replica::drop(const list::PublicKey& peer) {
 
 uint64_t Replica::mono_ms() const { return mono_base_ms_ + world_.now_ms_; }
 
-uint64_t Replica::wall_ms() const {
-  const int64_t drifted =
-      static_cast<int64_t>(world_.now_ms_ - drift_since_ms_) * drift_ppm_ / 1'000'000;
-  return static_cast<uint64_t>(static_cast<int64_t>(kWallStartMs + world_.now_ms_) + offset_ms_ +
-                               drifted);
+int64_t Replica::lead_ms() const {
+  return offset_ms_ +
+         static_cast<int64_t>(world_.now_ms_ - drift_since_ms_) * drift_ppm_ / 1'000'000;
 }
 
-void Replica::jump_clock(int64_t ms) { offset_ms_ += ms; }
+uint64_t Replica::wall_ms() const {
+  return static_cast<uint64_t>(static_cast<int64_t>(world_.wall_ms()) + lead_ms() + years_ms_);
+}
+
+// During a jump, the trusted clock continues from the last reading that a member confirmed.
+uint64_t Replica::trusted_max_ms() const {
+  if (years_ms_ <= 0 || world_.plan_.trust_clock_after_ms == 0) return wall_ms();
+  return world_.wall_ms() + static_cast<uint64_t>(std::max(lead_max_ms_, lead_ms()));
+}
+
+void Replica::note_clock() {
+  lead_max_ms_ = std::max(lead_max_ms_, lead_ms());
+  trusted_ever_ms_ = trusted_ever_ms();
+}
+
+void Replica::jump_clock(int64_t ms) {
+  note_clock();
+  offset_ms_ += ms;
+}
+
+void Replica::set_wrong_year(int64_t ms) {
+  note_clock();
+  years_ms_ = ms;
+}
 
 void Replica::drift_clock(int64_t ppm) {
-  offset_ms_ =
-      static_cast<int64_t>(wall_ms()) - static_cast<int64_t>(kWallStartMs + world_.now_ms_);
+  note_clock();
+  offset_ms_ = lead_ms();
   drift_ppm_ = ppm;
   drift_since_ms_ = world_.now_ms_;
 }
 
-void Replica::set_clock_right() { offset_ms_ = drift_ppm_ = 0; }
+void Replica::set_clock_right() {
+  note_clock();
+  offset_ms_ = drift_ppm_ = years_ms_ = 0;
+}
 
 void Replica::subscribe(const ipld::Cid& channel) {
   if (disk_.dead()) return;
@@ -355,7 +379,9 @@ World::World(const Plan& plan, bool tracing)
     Replica* replica = replicas_.back().get();
     subjects.push_back({&replica->disk(), &replica->identity(), replica->identity().key(),
                         [replica] { return replica->mono_ms(); },
-                        [replica] { return replica->wall_ms(); }});
+                        [replica] { return replica->wall_ms(); },
+                        [replica] { return replica->trusted_max_ms(); },
+                        [replica] { return replica->trusted_ever_ms(); }});
     replica->disk().committed = [this, i](const engine::Changes& changes) {
       stir(mix(i, changes.size()));
       checker_->on_commit(i, changes);
@@ -363,10 +389,16 @@ World::World(const Plan& plan, bool tracing)
   }
   hostile_ = std::make_unique<Hostile>(*this, mix(plan.seed, 99));
   checker_ = std::make_unique<Checker>(std::move(subjects), hostile_->member());
+  if (tracing)
+    checker_->trace = [this](const std::string& text) {
+      trace([&] { return stamp() + " " + text; });
+    };
   streams_ = std::make_unique<Streams>(*this, plan.replicas, mix(plan.seed, 98));
 }
 
 World::~World() = default;
+
+uint64_t World::wall_ms() const { return kWallStartMs + now_ms_ + skipped_ms_; }
 
 std::string World::stamp() const {
   return fmt::format("{:10.3f}", static_cast<double>(now_ms_) / 1000);
@@ -545,7 +577,12 @@ void World::follow(size_t who, size_t channel, const engine::ChannelRef& ref, Ra
     const uint64_t wall_ms = replica.wall_ms();
     const Follower anew{engine::FeedCursor::nothing(*now, wall_ms), {}};
     Follower& follower = followers_.try_emplace({who, channel}, anew).first->second;
-    if (follower.at.lost(*now, *ref, wall_ms)) follower = anew;
+    const bool lost = follower.at.lost(*now, *ref, wall_ms);
+    trace([&] {
+      return fmt::format("{} {} is followed in channel {}{}", stamp(), who, channel,
+                         lost ? ", from the start" : "");
+    });
+    if (lost) follower = anew;
     Follower fresh = anew;
     for (Follower* one : {&follower, &fresh})
       for (Result<bool> all = false; all && !*all;) {
@@ -556,10 +593,13 @@ void World::follow(size_t who, size_t channel, const engine::ChannelRef& ref, Ra
     if (plan_.channels[channel].forgets && plan_.channels[channel].type == "log")
       std::erase_if(follower.copy,
                     [&](const auto& one) { return !fresh.copy.contains(one.first); });
-    if (follower.copy != fresh.copy)
-      checker_->fail("changes", fmt::format("who follows channel {} at replica {} has {} places of "
-                                            "{}, or others",
-                                            channel, who, follower.copy.size(), fresh.copy.size()));
+    decltype(fresh.copy) wrong;
+    std::ranges::set_symmetric_difference(follower.copy, fresh.copy,
+                                          std::inserter(wrong, wrong.end()));
+    if (!wrong.empty())
+      checker_->fail("changes", fmt::format("a follower of channel {} at replica {} has missed a "
+                                            "change of '{:.40}'",
+                                            channel, who, wrong.begin()->first));
   };
   replicas_[who]->engine()->follow(ref->name, {}, {}, 0, on_followed);
 }
@@ -613,14 +653,13 @@ void World::settle() {
   // Nodes whose writer's clock ran ahead count when their time has come, and so does what an admin
   // said of old lists; what was written behind them, and is still to come, is a little later.
   constexpr uint64_t kBehindMs = 1'000;
-  const uint64_t wall_ms = kWallStartMs + now_ms_;
   const uint64_t latest_ms =
       std::max(checker_->time_max_ms() - std::min(checker_->time_max_ms(), kFutureMs),
                checker_->since_max_ms());
-  uint64_t future = latest_ms > wall_ms ? latest_ms - wall_ms + kBehindMs : 0;
+  uint64_t future = latest_ms > wall_ms() ? latest_ms - wall_ms() + kBehindMs : 0;
   if (future > kPassedOverMs) {  // for everybody
     trace([&] { return fmt::format("{} -- {} min go by", stamp(), future / 60'000); });
-    for (const auto& replica : replicas_) replica->jump_clock(static_cast<int64_t>(future));
+    skipped_ms_ += future;
     future = 0;
   }
   // A list is not stored in Kubo while it is being fetched, and its nodes are not in the outbox
@@ -661,6 +700,11 @@ void World::settle() {
       latest = std::max(latest, static_cast<uint64_t>(a.a));
   until_equal(future + kSettleMs + latest);
   settle_ms_ = now_ms_ - started;
+  if (plan_.ends_with_purge) {
+    for (size_t c = 0; c < channels_.size() && !failed(); ++c)
+      if (plan_.channels[c].forgets) check_purge(c, connected);
+    until_equal(kSettleMs);
+  }
   if (failed()) return;
 
   std::vector<uint64_t> sent;
@@ -815,6 +859,8 @@ std::string World::shown(BytesView bytes) const {
           fmt::format(" {}:{}{}{}", hex(entry.at.list.view()).substr(0, 8),
                       entry.at.position.number, entry.cut ? fmt::format(" cut {}", entry.cut) : "",
                       entry.root ? fmt::format(" root {}", entry.root_number) : "");
+  } else if (const auto* direct = std::get_if<sync::Direct>(&message->body)) {
+    out = BytesView(direct->bytes).substr(2).starts_with("offer") ? "an offer" : "a receipt";
   } else if (const auto* want = std::get_if<sync::Want>(&message->body)) {
     out = "it wants";
     for (const auto& range : want->ranges)

@@ -70,9 +70,17 @@ class Replica : engine::Gossip, engine::BlockStore, engine::PeerStream, Clock, E
   std::set<ipld::Cid> removed;  ///< …and was told to remove.
   void jump_clock(int64_t ms);
   void drift_clock(int64_t ppm);
+  void set_wrong_year(int64_t ms);
   void set_clock_right();
+  /// The latest time by which the replica may erase anything now, and the maximum of that so far.
+  uint64_t trusted_max_ms() const;
+  uint64_t trusted_ever_ms() const { return std::max(trusted_ever_ms_, trusted_max_ms()); }
 
  private:
+  /// How far the wall clock is ahead, not counting a wrong year.
+  int64_t lead_ms() const;
+  /// Updates the maxima. Call it before each change of the clock.
+  void note_clock();
   void fill(unsigned char* out, size_t size) override { entropy_.fill(out, size); }
   void subscribe(const ipld::Cid& channel) override;
   void unsubscribe(const ipld::Cid& channel) override;
@@ -111,7 +119,8 @@ class Replica : engine::Gossip, engine::BlockStore, engine::PeerStream, Clock, E
   engine::KuboState kubo_state_;
   uint64_t kubo_starts_ = 0;
   uint64_t last_said_ = 0;  ///< Hash of the message that was last sent over a stream.
-  int64_t offset_ms_ = 0, drift_ppm_ = 0;
+  int64_t offset_ms_ = 0, drift_ppm_ = 0, years_ms_ = 0, lead_max_ms_ = 0;
+  uint64_t trusted_ever_ms_ = 0;
   uint64_t drift_since_ms_ = 0;
   uint64_t mono_base_ms_;
 };
@@ -165,12 +174,15 @@ class World {
     bool submitted = false, answered = false;
     bool left = false;   ///< Its channel was left since.
     size_t pending = 0;  ///< Submissions without an answer.
+    uint64_t submitted_ms = 0;  ///< The replica's time at the first submission.
   };
 
   void at(uint64_t at_ms, std::function<void()> run) { at(at_ms, kNobody, std::move(run)); }
   void at(uint64_t at_ms, size_t replica, std::function<void()> run);
   void run_until(uint64_t until_ms);
   void step(uint64_t to_ms);
+  /// The true time.
+  uint64_t wall_ms() const;
   bool hostile() const { return with_enemies_; }
   bool failed() const { return checker_->failure().has_value(); }
 
@@ -179,6 +191,7 @@ class World {
   void settle();
   /// What is held though all connections have ended, as far as somebody could know.
   std::string still_held(const std::vector<size_t>& connected);
+  void check_purge(size_t channel, const std::vector<size_t>& connected);  // purges.cpp
   void died(size_t who);
   void check_bounds();
   void look(size_t who, size_t channel, Random* random);
@@ -211,6 +224,7 @@ class World {
   void govern(const Action& action);
   void redeem(const Action& action);
   void keep(const Action& action);
+  void purge(const Action& action);
   void choose_branch(const Action& action);
   void carry(const Action& action);
   void stop(size_t who, uint64_t down_ms, bool power);
@@ -238,11 +252,12 @@ class World {
   std::string shown(BytesView message) const;
   void stir(uint64_t value) { digest_ = mix(digest_, value); }
 
-  static constexpr size_t kTraceMax = 4000;
+  static constexpr size_t kTraceMax = 40'000;
   const Plan plan_;
   const bool tracing_;
   const bool with_enemies_;
   uint64_t now_ms_ = 0;
+  uint64_t skipped_ms_ = 0;  ///< Time that has passed on the wall clocks only.
   uint64_t order_ = 0;
   uint64_t digest_ = 0;
   std::priority_queue<Event, std::vector<Event>, std::greater<>> events_;

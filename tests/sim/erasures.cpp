@@ -1,0 +1,356 @@
+// The part of the checker for the first rule of compaction: no live write is lost
+// (src/engine/compaction/README.md). Each erasure is checked at its commit. At the end, each reader
+// is compared with a reference that has forgotten nothing.
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "checker.h"
+#include "ipld/dag_cbor.h"
+
+namespace ptwop::sim {
+namespace {
+
+using Writes = std::vector<RowWrite>;
+using Rows = std::map<std::string, Writes>;
+
+void add_writes(const Made& made, Rows& rows) {
+  for (const RowWrite& write : writes_of(made.node, made.operations))
+    rows[row_name(write)].push_back(write);
+}
+
+/// A whole node ranks above all of its excerpts.
+uint64_t form_rank(const list::Node& node) { return node.excerpt ? node.excerpt : UINT64_MAX; }
+
+/// Adds the writes of `more` to `row`. Of two forms of one write, the larger is used.
+Writes joined(Writes row, const Writes& more) {
+  for (const RowWrite& write : more) {
+    const auto same = std::ranges::find(row, write.place, &RowWrite::place);
+    if (same == row.end())
+      row.push_back(write);
+    else if (form_rank(*write.node) > form_rank(*same->node))
+      *same = write;
+  }
+  return row;
+}
+
+/// Whether `writes` make no difference in a row that has `others`.
+bool are_dead(std::string_view type, const Writes& writes, const Writes& others, ReadTime time,
+              uint64_t horizon_ms) {
+  const ShownRow with = show_row(type, joined(others, writes), time),
+                 without = show_row(type, others, time);
+  return with.visible == without.visible &&
+         (with.deleted_ms <= without.deleted_ms || with.deleted_ms < horizon_ms);
+}
+
+std::string described(const ShownRow& row) {
+  if (!row.visible.empty()) return row.visible;
+  return row.deleted_ms ? fmt::format("a deletion of {}", row.deleted_ms) : "nothing";
+}
+
+}  // namespace
+
+std::vector<const Made*> Checker::parts_of(const Made& made) const {
+  std::vector<const Made*> parts;
+  parts.reserve(made.again.size() + 1);
+  for (const ipld::Cid& cid : made.again) parts.push_back(&made_.at(cid));
+  if (parts.empty()) parts.push_back(&made);
+  return parts;
+}
+
+std::string Checker::content(const Made& made) const {
+  std::string out;
+  for (const Operation& op : made.operations)
+    out += fmt::format(" {}{} {:.8};", op.word, op.expires_ms ? " (expires)" : "", op.key);
+  for (const ipld::Cid& cid : made.again)
+    out += fmt::format(" {}{};", made_.at(cid).node.excerpt ? "an excerpt of " : "", shown(cid));
+  const auto ops = access::unframe_ops(made.node.body);
+  if (!made.node.list.control || !ops) return out;
+  for (const Bytes& bytes : *ops)
+    if (const auto op = access::read_control(bytes); op)
+      if (const auto* compact = std::get_if<access::CompactOp>(&*op))
+        out += fmt::format(" compact {} since {} horizon {};", shown(compact->head),
+                           compact->since_ms, compact->horizon_ms.value_or(0));
+  return out;
+}
+
+bool Checker::leads_to(const Made& made, const list::At& at) const {
+  const Made* later = find(at);
+  while (later && later->node.number > made.node.number) later = find(later->node.prev);
+  return later == &made;
+}
+
+bool Checker::is_proven(const Mirror& mirror, const Made& made) const {
+  const list::ListId& id = made.node.id;
+  for (const auto* members : {&mirror.members, &mirror.members_before}) {
+    if (!*members) continue;
+    for (auto [it, end] = (*members)->compactions().equal_range(id); it != end; ++it) {
+      const access::CompactOp& op = it->second.op;
+      const auto proves = [&](const list::Position& p) { return leads_to(made, {id, p}); };
+      if (proves(op.last()) || std::ranges::any_of(op.known, proves)) return true;
+    }
+  }
+  return false;
+}
+
+bool Checker::is_member(size_t replica, const Mirror& mirror) const {
+  return mirror.members->role(subjects_[replica].key) != access::Role::none;
+}
+
+bool Checker::is_revoked(const Mirror& mirror, const list::Node& node) {
+  const auto limit = mirror.limits.find(node.id);
+  return limit != mirror.limits.end() && node.number > limit->second.number;
+}
+
+uint64_t Checker::horizon_ms(size_t replica, const Mirror& mirror) const {
+  uint64_t horizon = 0;
+  for (const auto& [id, compacted] : mirror.members->compactions())
+    if (compacted.op.since_ms <= subjects_[replica].trusted_ever_ms())
+      horizon = std::max(horizon, compacted.op.horizon_ms.value_or(0));
+  return horizon;
+}
+
+// The age of a log entry may be measured by the clock of an admin that is slightly ahead.
+ReadTime Checker::erasure_time(size_t replica, const Mirror& mirror) {
+  const uint64_t now_ms = subjects_[replica].trusted_ms();
+  uint64_t latest_ms = now_ms;
+  for (const auto& [id, compacted] : mirror.members->compactions())
+    latest_ms = std::max(latest_ms, std::min(compacted.said_ms, now_ms + kFutureMs));
+  const ReadTime time{now_ms, mirror.members->entries_since_ms(latest_ms)};
+  ReadTime& latest = channels_.at(mirror.channel).erased_by;
+  latest = {std::max(latest.now_ms, time.now_ms),
+            std::max(latest.entries_since_ms, time.entries_since_ms)};
+  return time;
+}
+
+// Whether some compacted list, which may have deleted any old value, was never applied here.
+bool Checker::has_skipped(size_t replica, const Mirror& mirror) const {
+  return replicas_[replica].skipped.contains(mirror.channel) ||
+         std::ranges::any_of(mirror.members->compactions(), [&](const auto& item) {
+           const list::At end{item.first, item.second.op.last()};
+           return !holds(mirror, end) ||
+                  mirror.lists.at(end.list).applied.number < end.position.number;
+         });
+}
+
+void Checker::check_horizon(size_t replica, const Made& made) {
+  const auto ops = access::unframe_ops(made.node.body);
+  if (!ops) return;
+  ChannelFacts& facts = channels_.at(made.node.channel);
+  for (const Bytes& bytes : *ops) {
+    const auto op = access::read_control(bytes);
+    if (const auto* tombstones = op ? std::get_if<access::TombstonesOp>(&*op) : nullptr)
+      facts.tombstone_ms = std::min(facts.tombstone_ms, tombstones->keep_ms);
+    const auto* compact = op ? std::get_if<access::CompactOp>(&*op) : nullptr;
+    if (!compact || !compact->horizon_ms) continue;
+    facts.horizon_ms = std::max(facts.horizon_ms, *compact->horizon_ms);
+    if (*compact->horizon_ms + facts.tombstone_ms > subjects_[replica].trusted_ever_ms())
+      fail("erased",
+           fmt::format("{} drops tombstones too early in {}", name(replica), where(made)));
+  }
+}
+
+// A sum cannot show which nodes it includes, so only a node that is later than the compacted end is
+// known to be missing from it.
+void Checker::check_summed(size_t replica, const Mirror& mirror,
+                           const std::vector<Erased>& erased) {
+  for (const auto& [made, from_list] : erased) {
+    const list::Node& node = made->node;
+    const auto [first, last] = mirror.members->compactions().equal_range(node.id);
+    const auto covers = [&](const auto& item) {
+      return node.number <= item.second.op.number && node.time <= item.second.op.time;
+    };
+    if (!from_list || made->operations.empty() || made->has_receipt || is_revoked(mirror, node) ||
+        std::any_of(first, last, covers) || counts(mirror, node.at()))
+      continue;
+    return fail("erased",
+                fmt::format("{} erased {}, which is in no sum", name(replica), where(*made)));
+  }
+}
+
+// The model is already in the state after the commit. The erased writes are put back into their
+// rows, and must make no difference there. A commit does not record the order of its steps, so it
+// is enough that they make none with or without the writes that it removed for other reasons.
+void Checker::check_erasures(size_t replica, Mirror& mirror, const std::vector<Step>& steps) {
+  const std::vector<Erased> erased = std::exchange(mirror.erased, {});
+  for (const Erased& one : erased) {
+    if (trace)
+      trace(fmt::format("{} erases {}{}", replica, one.from_list ? "" : "the orphan ",
+                        where(*one.made)));
+    made_.at(one.made->node.cid).was_erased = true;
+    for (const ipld::Cid& cid : one.made->again) made_.at(cid).was_erased = true;
+  }
+  if (erased.empty() || failure_) return;
+  if (sums(mirror)) return check_summed(replica, mirror, erased);
+  const uint64_t horizon = horizon_ms(replica, mirror);
+  const ReadTime time = erasure_time(replica, mirror);
+  const bool skipped = has_skipped(replica, mirror);
+  Rows checked, trusted, undone;
+  for (const auto& [made, from_list] : erased) {
+    if (is_revoked(mirror, made->node)) continue;
+    const bool proven = from_list && is_proven(mirror, *made);
+    if (from_list && (!reads(replica, mirror) || !opens(mirror, *made))) {
+      if (proven || made->has_receipt) continue;
+      if (mirror.members_before && mirror.members_before->readable() && opens(mirror, *made))
+        continue;
+      return fail("erased", fmt::format("{} erased {}, which is unreadable and unproven",
+                                        name(replica), where(*made)));
+    }
+    open(made_.at(made->node.cid), channels_.at(mirror.channel));
+    for (const Made* part : parts_of(*made)) {
+      const bool on_trust = proven && skipped && part->node.time_ms() < horizon;
+      add_writes(*part, on_trust || part->discarded ? trusted : checked);
+    }
+  }
+  for (const Step& step : steps)
+    if (step.undone && !step.compacted && !step.made->node.list.control)
+      for (const Made* part : parts_of(*step.made)) add_writes(*part, undone);
+  const std::string& type = channels_.at(mirror.channel).type;
+  for (const auto& [row, writes] : checked) {
+    const Writes left = mirror.model.row_of(writes[0]);
+    const auto is_dead = [&, &writes = writes](const Writes& others) {
+      return are_dead(type, writes, others, time, horizon);
+    };
+    const Writes with_trusted = joined(left, trusted[row]);
+    if (is_dead(left) || is_dead(with_trusted) || is_dead(joined(left, undone[row])) ||
+        is_dead(joined(with_trusted, undone[row])))
+      continue;
+    return fail("erased", fmt::format("{} erased {}: '{:.40}' showed {}, and now shows {}",
+                                      name(replica), where(made_.at(writes[0].node->cid)), row,
+                                      described(show_row(type, joined(left, writes), time)),
+                                      described(show_row(type, left, time))));
+  }
+}
+
+// The messages are defined in engine/compaction/rescue.h.
+void Checker::on_direct(size_t replica, const Mirror& mirror, BytesView bytes) {
+  ipld::CborReader in(bytes);
+  in.array();
+  const bool is_offer = in.text() == "offer";
+  Offer& offer = offers_[in.unsigned_integer()];
+  if (is_offer) {
+    const uint64_t index = in.unsigned_integer();
+    offer.pieces.resize(in.unsigned_integer());
+    offer.pieces.at(index) = in.bytes();
+    offer.senders.insert(replica);
+    return;
+  }
+  const bool from_writers = std::ranges::all_of(
+      offer.senders, [&](size_t r) { return mirror.members->may_write(subjects_[r].key); });
+  Bytes all;
+  for (const Bytes& piece : offer.pieces) all += piece;
+  ipld::CborReader blocks(all);
+  for (size_t left = blocks.array(); left > 0; --left)
+    check_receipt(replica, mirror, made_.at(ipld::Cid::of(blocks.bytes())), from_writers);
+}
+
+// The sender of a receipt has each write of the node that matters, unless it may discard the node.
+void Checker::check_receipt(size_t replica, const Mirror& mirror, Made& made, bool from_writers) {
+  const uint64_t horizon = horizon_ms(replica, mirror);
+  const auto limit = mirror.limits.find(made.node.id);
+  const bool role_ended = limit != mirror.limits.end() && limit->second.number != UINT64_MAX;
+  made.has_receipt = true;
+  Rows rows;
+  for (const Made* part : parts_of(made)) {
+    if (!from_writers && (role_ended || made.node.time_ms() < horizon))
+      made_.at(part->node.cid).discarded = true;
+    else if (!sums(mirror))
+      add_writes(*part, rows);
+  }
+  const ReadTime time = erasure_time(replica, mirror);
+  for (const auto& [row, writes] : rows)
+    if (!are_dead(channels_.at(mirror.channel).type, writes, mirror.model.row_of(writes[0]), time,
+                  horizon))
+      return fail("erased",
+                  fmt::format("{} sends a receipt for {}, and lacks its write to '{:.40}'",
+                              name(replica), where(made), row));
+}
+
+// After a restart. The nodes that were stored before it may have been lost with the crash.
+void Checker::remember_erased(size_t replica, const Mirror& before, Mirror& mirror,
+                              bool had_skipped) {
+  for (const ipld::Cid& cid : before.ever_stored) {
+    const list::Node& node = made_.at(cid).node;
+    const bool in_list =
+        holds(before, node.at()) && node.number > before.lists.at(node.id).compacted.number;
+    if (!in_list && !before.orphans.contains(cid)) mirror.ever_stored.insert(cid);
+  }
+  const auto is_unchanged = [&](const auto& list) {
+    const auto known = before.lists.find(list.first);
+    return list.second.compacted ==
+           (known == before.lists.end() ? list::Position() : known->second.compacted);
+  };
+  if (!had_skipped && std::ranges::all_of(mirror.lists, is_unchanged))
+    replicas_[replica].skipped.erase(mirror.channel);
+}
+
+// --- the end -------------------------------------------------------------------------------------
+
+// The nodes that are valid for `mirror`, and that one of `holders` has stored or has erased.
+std::set<const Made*> Checker::surviving(const Mirror& mirror,
+                                         const std::vector<const Mirror*>& holders) const {
+  const auto is_cut = [&](const list::Node& node) {
+    return std::ranges::any_of(holders, [&](const Mirror* holder) {
+      const auto list = holder->lists.find(node.id);
+      return list != holder->lists.end() && list->second.cut && list->second.cut <= node.number;
+    });
+  };
+  std::set<const Made*> out;
+  for (const auto& [spot, cid] : mirror.counted) out.insert(&made_.at(cid));
+  for (const Mirror* holder : holders)
+    for (const ipld::Cid& cid : holder->ever_stored) {
+      const Made& made = made_.at(cid);
+      if (made.hostile || !mirror.limits.contains(made.node.id) || is_revoked(mirror, made.node) ||
+          is_cut(made.node) || !opens(mirror, made))
+        continue;
+      for (const Made* part : parts_of(made))
+        if (!part->discarded) out.insert(part);
+    }
+  return out;
+}
+
+void Checker::check_survivors(size_t replica, const Mirror& mirror,
+                              const std::vector<size_t>& connected) {
+  ChannelFacts& facts = channels_.at(mirror.channel);
+  if (sums(mirror) || !facts.erased_by.now_ms) return;
+  // Only an admin is sure to re-append what other members have kept.
+  std::vector<const Mirror*> holders{&mirror};
+  if (const auto admin = admin_among(mirror.channel, connected))
+    for (const size_t r : connected)
+      if (const Mirror* other = mirror_of(r, mirror.channel);
+          other && is_member(r, *mirror_of(*admin, mirror.channel)))
+        holders.push_back(other);
+  const std::set<const Made*> valid = surviving(mirror, holders);
+  std::set<Spot> whole;
+  for (const Made* made : valid)
+    if (!made->node.excerpt) whole.insert(spot_of(made->node));
+  Rows reference, vanished;
+  for (auto& [cid, made] : made_) {
+    if (made.node.channel != mirror.channel) continue;
+    open(made, facts);
+    if (valid.contains(&made))
+      add_writes(made, reference);
+    else if (made.holders && !whole.contains(spot_of(made.node)))
+      add_writes(made, vanished);
+  }
+  const ReadTime time{std::max(facts.erased_by.now_ms, subjects_[replica].wall_ms()),
+                      facts.erased_by.entries_since_ms};
+  for (const auto& [row, forms] : reference) {
+    const Writes writes = joined({}, forms);
+    const ShownRow expected = show_row(facts.type, writes, time),
+                   is = show_row(facts.type, mirror.model.row_of(writes[0]), time);
+    if (expected.visible == is.visible || may_revive(facts.type, writes)) continue;
+    if (expected.deleted_ms && expected.deleted_ms < facts.horizon_ms) continue;
+    // A value stays erased if the write that superseded it was revoked, cut off or lost afterwards.
+    const auto winner = std::ranges::max(writes, {}, &RowWrite::rank).rank();
+    if (std::ranges::any_of(vanished[row], [&](const RowWrite& write) {
+          return facts.type != "kv" || write.rank() > winner;
+        }))
+      continue;
+    return fail(expected.visible.empty() ? "undeleted" : "lost",
+                fmt::format("{} shows {} at '{:.40}'; without compaction it would show {}",
+                            name(replica), described(is), row, described(expected)));
+  }
+}
+
+}  // namespace ptwop::sim

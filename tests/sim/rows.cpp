@@ -1,0 +1,100 @@
+#include "rows.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "memory_state.h"
+#include "types/doc.h"
+#include "types/lww.h"
+
+namespace ptwop::sim {
+namespace {
+
+using Kind = Operation::Kind;
+
+bool has_expired(const Operation& op, uint64_t now_ms) {
+  return op.expires_ms && op.expires_ms <= now_ms;
+}
+
+ShownRow show_key(const RowWrite& winner, uint64_t now_ms) {
+  if (winner.operation->kind == Kind::put && !has_expired(*winner.operation, now_ms))
+    return {place_name(winner.place)};
+  return {{}, winner.rank().first >> 16};
+}
+
+ShownRow show_entry(const std::vector<RowWrite>& writes, uint64_t since_ms) {
+  const auto deletion = std::ranges::find(writes, Kind::hide,
+                                          [](const RowWrite& one) { return one.operation->kind; });
+  const Place& entry = deletion == writes.end() ? writes[0].place : deletion->operation->target;
+  if (entry.time >> 16 < since_ms) return {};
+  return deletion == writes.end() ? ShownRow{"the entry"} : ShownRow{{}, entry.time >> 16};
+}
+
+// In rank order, the type needs neither undo nor a rebuild.
+ShownRow show_document(const std::vector<RowWrite>& writes, uint64_t now_ms) {
+  const types::CrdtType& type = types::doc_type();
+  test::MemoryState state;
+  ShownRow out;
+  for (const auto& [place, op, node] : writes) {
+    const types::OpId id{place.time, place.list, place.number, place.index};
+    const Bytes encoded = op->stamp ? types::with_stamp(op->encoded, op->stamp) : op->encoded;
+    if (const auto applied = type.apply(state, {id, node->list.writer}, encoded); !applied)
+      return {applied.error().message};
+  }
+  if (const Operation& last = *writes.back().operation;
+      last.word == "del" || last.word == "over" || (last.word == "put" && last.expires_ms))
+    out.deleted_ms = writes.back().rank().first >> 16;
+  const auto document = types::doc_get(state, writes[0].operation->key, now_ms);
+  if (!document) return {document.error().message};
+  if (!*document) return out;
+  const types::DocEntry& entry = **document;
+  out = {fmt::format("version {} of {} (content {:x}, expires {})", entry.version, entry.time_ms,
+                     std::hash<Bytes>()(entry.value), entry.expires_ms)};
+  (void)type.ephemeral_rules()->each(state, [&](const list::PublicKey& holder, std::string_view) {
+    out.visible += " held by " + hex(holder.view()).substr(0, 8);
+    return true;
+  });
+  return out;
+}
+
+}  // namespace
+
+std::string place_name(const Place& place) {
+  return fmt::format("write {} of node {} of list {} at {}.{}", place.index, place.number,
+                     hex(place.list.view()).substr(0, 8), place.time >> 16, place.time & 0xffff);
+}
+
+std::vector<RowWrite> writes_of(const list::Node& node, const std::vector<Operation>& operations) {
+  std::vector<RowWrite> writes;
+  for (uint32_t i = 0; i < operations.size(); ++i)
+    if (operations[i].kind != Kind::left_out)
+      writes.push_back({{node.time, node.id, node.number, i}, &operations[i], &node});
+  return writes;
+}
+
+std::string row_name(const RowWrite& write) {
+  const Operation& op = *write.operation;
+  if (op.kind == Kind::add) return place_name(write.place);
+  return op.kind == Kind::hide ? place_name(op.target) : op.key;
+}
+
+ShownRow show_row(std::string_view type, std::vector<RowWrite> writes, ReadTime time) {
+  if (writes.empty()) return {};
+  std::ranges::sort(writes, {}, &RowWrite::rank);
+  if (type == "kv") return show_key(writes.back(), time.now_ms);
+  return type == "log" ? show_entry(writes, time.entries_since_ms)
+                       : show_document(writes, time.now_ms);
+}
+
+bool may_revive(std::string_view type, const std::vector<RowWrite>& writes) {
+  if (type != "doc" || writes.empty()) return false;
+  const std::string& last = std::ranges::max(writes, {}, &RowWrite::rank).operation->word;
+  if (last == "put" || last == "del" || last == "over") return false;
+  return std::ranges::any_of(writes, [](const RowWrite& write) {
+    const Operation& op = *write.operation;
+    return op.expires_ms || (op.word != "put" && op.word != "patch");
+  });
+}
+
+}  // namespace ptwop::sim
