@@ -257,7 +257,7 @@ TEST_CASE("what should be gone, and waits for somebody, is told once") {
   for (const char* why : {"unconfirmed", "sum_differs"}) {
     CAPTURE(why);
     CHECK(with(why).find("n: 21 MiB in old lists of did:key:a ") != std::string::npos);
-    CHECK(problems(facts).size() == 1);
+    CHECK(count_problems(examine(facts)) == 1);
   }
 }
 
