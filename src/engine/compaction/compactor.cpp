@@ -18,7 +18,8 @@ constexpr uint64_t kResponseMs = 2'000;  ///< Members have this long to say what
 /// A smaller list is not compacted for its space alone, because `compact` takes up to 1 KiB.
 constexpr size_t kListBytesMin = 8 << 10, kSumBytesMin = 2 << 10;
 /// Each side list enlarges later nodes, so a sweep merges small ones if there are more than these.
-constexpr size_t kSideListsMax = 8, kSmallSideBytes = 256 << 10;
+constexpr ptrdiff_t kSideListsMax = 8;
+constexpr size_t kSmallSideBytes = 256 << 10;
 constexpr uint64_t kCheckpoints = 32;
 
 }  // namespace
@@ -39,21 +40,19 @@ void Compactor::advance() {
     job_.reset();
     return rest();
   }
-  const auto ok = [this]() -> Result<void> {
-    if (job_ && !is_valid(*job_)) job_.reset();
-    if (!job_) {
-      PTWOP_TRY(job_, choose());
-    }
-    if (!job_) {
-      rest();
-      return {};
-    }
-    if (job_->step == Step::scan) PTWOP_CHECK(scan(*job_));
-    if (job_ && job_->step == Step::write_excerpts) return write_excerpts(*job_);
-    if (job_ && job_->step == Step::write_copies) return write_copies(*job_);
-    return {};
-  }();
-  if (!ok) core_.break_turn(ok.error());
+  if (const auto ok = work(); !ok) core_.break_turn(ok.error());
+}
+
+Result<void> Compactor::work() {
+  if (job_ && !is_valid(*job_)) job_.reset();
+  if (!job_) {
+    PTWOP_TRY(job_, choose());
+  }
+  if (!job_) rest();
+  if (job_ && job_->step == Step::scan) PTWOP_CHECK(scan(*job_));
+  if (job_ && job_->step == Step::write_excerpts) return write_excerpts(*job_);
+  if (job_ && job_->step == Step::write_copies) return write_copies(*job_);
+  return {};
 }
 
 bool Compactor::is_valid(const Job& job) const {
@@ -95,10 +94,9 @@ Result<void> Compactor::decide(Job& job) {
   const auto side_lists = std::ranges::count_if(lists_.present(), [this](const list::ListId& id) {
     return is_side_list(lists_.find(id)->record);
   });
-  const bool merges =
-      is_side_list(job.list) &&
-      found.bytes<kSmallSideBytes&& static_cast<size_t>(side_lists)> kSideListsMax &&
-      job.scans.swept_ms && job.scans.swept_ms < job.window.since_ms;
+  const bool is_old_and_small = found.bytes < kSmallSideBytes && job.scans.swept_ms &&
+                                job.scans.swept_ms < job.window.since_ms;
+  const bool merges = is_side_list(job.list) && is_old_and_small && side_lists > kSideListsMax;
   const bool worth_it =
       halves(found.remaining) || (sweeps && (found.frees_values || found.remaining == 0 || merges));
   // Older versions cannot read excerpts, so they are written only where whole nodes will not do.

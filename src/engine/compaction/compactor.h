@@ -71,6 +71,7 @@ class Compactor : ChannelPart {
   void rest();
 
   // Working on one list.
+  Result<void> work();
   bool is_valid(const Job& job) const;
   Result<void> scan(Job& job);
   Result<void> decide(Job& job);
