@@ -363,7 +363,6 @@ void Daemon::open_engine() {
         engine::Ports{*store_, adapter_, adapter_, clock_, entropy_, &adapter_,
                       [this](const auto& answering) { server_.together(answering); },
                       [this](const engine::IncomingRequest& call) { sql_.serve(call); },
-                      [this](auto reading) { reader_worker_.run(std::move(reading)); },
                       SystemClock::id(), config_.trust_clock_after_ms},
         std::move(*identity_), files_.topics(config_.topics));
     const bool restored = folder_.has(store::kRestored);

@@ -158,7 +158,8 @@ void Engine::purge(const std::string& name, uint64_t timeout_ms, Done<PurgeResul
   if (e.world.trusted_clock.jump())
     return e.refuse(done, fail(Code::overloaded,
                                "this machine's clock has jumped forward, and the new time is not "
-                               "confirmed yet: nothing was written; see ptwopctl doctor"));
+                               "confirmed yet: nothing was written. If the clock is right, restart "
+                               "ptwopd with --trust-clock-after 0 and try again"));
   PurgeResult result{.before_ms = channel.purge_time_ms(), .unready = channel.unready()};
   const auto wait = [&e, number = channel.view()->number, timeout_ms, result,
                      done = std::move(done)](const Result<std::string>& at) mutable {

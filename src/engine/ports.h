@@ -174,8 +174,6 @@ struct Ports {
   /// A member's daemon asks something (forwarding.h): returns at once, and Engine::answer follows.
   /// None: nobody is answered here.
   std::function<void(const IncomingRequest&)> called = nullptr;
-  /// Runs what only reads the store, perhaps on another thread, and until the store is gone.
-  std::function<void(std::function<void()> reading)> aside = [](const auto& reading) { reading(); };
   /// Identifies the clock behind `clock.mono_ms()`. Readings of different processes are comparable
   /// if their ids are equal and not empty.
   Bytes clock_id = {};

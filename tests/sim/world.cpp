@@ -18,7 +18,7 @@ constexpr uint64_t kQuietMs = 10'000;
 constexpr uint64_t kFreedMs =
     kHeldMsMax + 100'000;  ///< When all is quiet nobody holds anything after this.
 constexpr uint64_t kLookMs = 250;
-constexpr uint64_t kReadingMs = 15;  ///< What the engine has another thread read takes so long.
+
 constexpr uint64_t kBoundsMs = 1'000;
 /// Until what nobody has is not looked for any more, by a root and then by asking twelve times: now
 /// and then we look that long.
@@ -66,9 +66,6 @@ void Replica::open(Reopened how, bool first) {
   if (!first) world_.checker_->on_opened(index_, how);
   engine::Ports ports{disk_, *this, *this, *this, *this, this};
   ports.trust_clock_after_ms = world_.plan_.trust_clock_after_ms;
-  ports.aside = [this](std::function<void()> reading) {
-    world_.at(world_.now_ms_ + kReadingMs, index_, std::move(reading));
-  };
   engine_ = std::make_unique<engine::Engine>(
       std::move(ports), std::move(*access::Identity::from_seed(identity_.seed())),
       world_.plan_.topics[index_]);

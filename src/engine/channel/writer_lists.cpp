@@ -8,7 +8,7 @@
 
 #include "access/excerpt.h"
 #include "base/mutant.h"
-#include "engine/compaction/schedule.h"
+#include "engine/lists/periods.h"
 #include "engine/lists/side_list.h"
 #include "types/lww.h"
 

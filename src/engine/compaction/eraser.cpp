@@ -5,7 +5,7 @@
 
 #include "base/limits.h"
 #include "base/mutant.h"
-#include "engine/compaction/schedule.h"
+#include "engine/lists/periods.h"
 #include "engine/lists/side_list.h"
 
 namespace ptwop::engine {

@@ -1,4 +1,4 @@
-#include "engine/compaction/schedule.h"
+#include "engine/lists/periods.h"
 
 #include "base/limits.h"
 

@@ -1,5 +1,6 @@
 // The times at which lists end and are swept. They follow from the channel's settings alone, so all
-// members agree on them without a message. README.md defines the terms.
+// members agree on them without a message.
+// engine/compaction/README.md defines the terms.
 #pragma once
 #include "access/membership.h"
 
