@@ -112,11 +112,13 @@ std::optional<Compactor::Pass> Compactor::due_pass(const list::ListId& id, const
                                                    const ScanRecord& scans) const {
   const uint64_t cutoff = cutoff_ms();
   const bool waits = world_.trusted_ms() < scans.next_ms;
-  // The content of a side list is old, however recent its nodes are.
-  const bool due = is_side_list(list)
-                       ? scans.swept_ms < cutoff || scans.number != list.applied.number
-                       : (scans.swept_ms < cutoff && list.time >> 16 < cutoff) ||
-                             scans.swept_ms < due_purge_ms();
+  // The content of a side list is old, however recent its nodes are. New copies may hold dead
+  // values, but new tombstones never do.
+  const bool has_new_copies =
+      scans.number != list.applied.number && list.time >= types::kTombstoneTimeEnd;
+  const bool due = is_side_list(list) ? scans.swept_ms < cutoff || has_new_copies
+                                      : (scans.swept_ms < cutoff && list.time >> 16 < cutoff) ||
+                                            scans.swept_ms < due_purge_ms();
   if (due && cutoff > membership_->manifest().created_ms) return Pass::sweep;
   if (waits) return std::nullopt;
   if (scans.swept_ms && !scans.why.empty()) return Pass::sweep_again;
