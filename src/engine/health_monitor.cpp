@@ -10,7 +10,7 @@ namespace ptwop::engine {
 namespace {
 
 /// The pause between the checks that slow requests cause.
-constexpr uint64_t kRecheckMs = 1'000;
+constexpr uint64_t kReportAgeMs = 1'000;
 
 HealthProblem twin_problem() {
   return {.kind = HealthProblem::Kind::duplicate_identity,
@@ -79,7 +79,7 @@ void HealthMonitor::advance(std::set<uint32_t>& touched) {
   if (now >= world_.twins.due_ms()) send_twin_note();
   for (const uint32_t number : std::exchange(world_.slow_channels, {}))
     if (!jobs_.contains({number, ""}) &&
-        now >= world_.voter_reports[number].checked_ms + kRecheckMs)
+        now >= world_.voter_reports[number].checked_ms + kReportAgeMs)
       check(number, "", [](const Result<ChannelHealth>&) {});
   if (jobs_.empty()) return;
   for (auto& [key, job] : jobs_) advance(key, job, touched);

@@ -18,7 +18,7 @@ constexpr size_t kBatchMax = 64;
 constexpr unsigned kAttemptsMax = 6;
 /// To remove a block, Kubo scans everything that is pinned and blocks adds and pins meanwhile. That
 /// takes seconds in a large repository, so removals are limited to a small share of the time.
-constexpr uint64_t kBusyMs = 1'000, kPauseTimes = 100, kPauseMs = 10'000;
+constexpr uint64_t kBusyMs = 1'000, kPauseTimes = 100, kPauseMsMin = 10'000;
 
 // Row format: "x" + CID → wall-clock time at which the block was queued (8 bytes).
 Bytes replaced_key(const ipld::Cid& cid) { return "x" + Bytes(cid.bytes()); }
@@ -90,7 +90,7 @@ void GarbageCollector::send() {
 void GarbageCollector::on_removed(const std::vector<ipld::Cid>& gone) {
   if (removing_.empty()) return;  // Kubo disconnected while the request was in flight.
   const uint64_t now = world_.now_ms(), took = now - sent_ms_;
-  next_ms_ = now + std::max(kPauseMs, took * kPauseTimes);
+  next_ms_ = now + std::max(kPauseMsMin, took * kPauseTimes);
   const uint64_t each = std::max<uint64_t>(1, took / removing_.size());
   batch_size_ = std::clamp<size_t>(kBusyMs / each, 1, kBatchMax);
   for (const ipld::Cid& cid : gone)

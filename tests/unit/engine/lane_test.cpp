@@ -9,7 +9,7 @@ namespace {
 
 const Bytes kBinding(32, 'b');
 
-Bytes put_op(const std::string& key) { return types::kv_put_op(key, Bytes("\x01", 1), {}); }
+Bytes put_one(const std::string& key) { return types::kv_put_op(key, Bytes("\x01", 1), {}); }
 
 struct Streaming : Alone {
   Streaming() {
@@ -89,7 +89,7 @@ TEST_CASE_FIXTURE(Streaming, "beside pubsub only what is for one goes over its s
   CHECK(streamed[0].message == hello(true, our_tag()));
   clock("12D3Koo1", true);
   CHECK(info().peers.at(0).stream);
-  deliver(std::vector<list::Node>{node({put_op("k")})});
+  deliver(std::vector<list::Node>{node({put_one("k")})});
   run_ms(2'000);
   CHECK(said<sync::ClockMessage>().empty());
   CHECK(published.size() >= 2);
@@ -150,7 +150,7 @@ TEST_CASE_FIXTURE(Streaming, "whose topic is closed is told over the stream unti
   streamed.clear();
   list::Node last;
   const auto told = [&](int i) {
-    last = node({put_op("k" + std::to_string(i))}, last.number > 0 ? &last : nullptr);
+    last = node({put_one("k" + std::to_string(i))}, last.number > 0 ? &last : nullptr);
     deliver(std::vector<list::Node>{last});
     engine->on_published(manifest.cid, true);
     run_ms(4'000);
