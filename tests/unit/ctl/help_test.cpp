@@ -54,11 +54,11 @@ TEST_CASE("the overview starts with ten commands for a new user") {
   const std::string all = *help_text({}), first = section("Getting started");
   CHECK(all.find(":\n") + 1 == all.find(first));
   CHECK(std::ranges::count(first, '\n') == 10);
-  using Words = std::vector<std::string_view>;
-  for (const Words& words :
-       {Words{"status"}, Words{"channel", "create"}, Words{"channel", "list"}, Words{"kv", "put"},
-        Words{"kv", "get"}, Words{"kv", "list"}, Words{"sql"}, Words{"channel", "invite"},
-        Words{"channel", "join"}, Words{"doctor"}}) {
+  using Views = std::vector<std::string_view>;
+  for (const Views& words :
+       {Views{"status"}, Views{"channel", "create"}, Views{"channel", "list"}, Views{"kv", "put"},
+        Views{"kv", "get"}, Views{"kv", "list"}, Views{"sql"}, Views{"channel", "invite"},
+        Views{"channel", "join"}, Views{"doctor"}}) {
     std::string row = "\n  ";
     for (const std::string_view word : words) row += std::string(word) + ' ';
     CAPTURE(row);
