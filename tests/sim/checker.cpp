@@ -1922,9 +1922,13 @@ std::string Checker::difference(const std::vector<size_t>& connected) const {
             };
             if (!knows && record.is_gone() && late.members && cannot_drop(id)) continue;
             // A revoked member does not take back a list whose `compact` has become invalid.
-            if (!knows && record.compacted.number && a->members->revoked(subjects_[ra].key) &&
-                !a->members->is_compacted({id, record.compacted}))
-              continue;
+            const auto keeps_erased = [&, &id = id](size_t who, const Mirror& m) {
+              const auto list = m.lists.find(id);
+              return list != m.lists.end() && list->second.compacted.number &&
+                     m.members->revoked(subjects_[who].key) &&
+                     !m.members->is_compacted({id, list->second.compacted});
+            };
+            if (keeps_erased(ra, *a) || keeps_erased(rb, *b)) continue;
             if (!knows)
               return fmt::format("{} knows nothing of list {}, {} does", name(rb), short_list(id),
                                  name(ra));
@@ -2216,6 +2220,8 @@ void Checker::check_all(const std::vector<size_t>& connected) {
       if ((held || (mirror && mirror->forgotten.contains(ack.at.list))) &&
           excused(r, *mirror, ack.at))
         continue;
+      // The list was taken back, and nobody had it any more. check_survivors covers its writes.
+      if (mirror && mirror->forgotten.contains(ack.at.list) && find(ack.at)->was_erased) continue;
       // Who may not read any more need not show it.
       if (!held || (mirror->lists.at(ack.at.list).applied.number < ack.at.position.number &&
                     (reads(r, *mirror) || mirror->lists.at(ack.at.list).name.control) &&

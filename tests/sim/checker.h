@@ -368,7 +368,8 @@ class Checker {
   void check_summed(size_t replica, const Mirror& mirror, const std::vector<Erased>& erased);
   void check_erasures(size_t replica, Mirror& mirror, const std::vector<Step>& steps);
   void on_direct(size_t replica, const Mirror& mirror, BytesView bytes);
-  void check_receipt(size_t replica, const Mirror& mirror, Made& made, bool from_writers);
+  void check_receipt(size_t replica, const Mirror& mirror, const std::vector<Made*>& nodes,
+                     bool from_writers);
   void remember_erased(size_t replica, const Mirror& before, Mirror& mirror, bool had_skipped);
   std::set<const Made*> surviving(const Mirror& mirror,
                                   const std::vector<const Mirror*>& holders) const;

@@ -240,30 +240,34 @@ void Checker::on_direct(size_t replica, const Mirror& mirror, BytesView bytes) {
   Bytes all;
   for (const Bytes& piece : offer.pieces) all += piece;
   ipld::CborReader blocks(all);
+  std::vector<Made*> nodes;
   for (size_t left = blocks.array(); left > 0; --left)
-    check_receipt(replica, mirror, made_.at(ipld::Cid::of(blocks.bytes())), from_writers);
+    nodes.push_back(&made_.at(ipld::Cid::of(blocks.bytes())));
+  check_receipt(replica, mirror, nodes, from_writers);
 }
 
-// The sender of a receipt has each write of the node that matters, unless it may discard the node.
-void Checker::check_receipt(size_t replica, const Mirror& mirror, Made& made, bool from_writers) {
+// The sender of a receipt has each offered write that matters, unless it may discard the node.
+void Checker::check_receipt(size_t replica, const Mirror& mirror, const std::vector<Made*>& nodes,
+                            bool from_writers) {
   const uint64_t horizon = horizon_ms(replica, mirror);
-  const auto limit = mirror.limits.find(made.node.id);
-  const bool role_ended = limit != mirror.limits.end() && limit->second.number != UINT64_MAX;
-  made.has_receipt = true;
   Rows rows;
-  for (const Made* part : parts_of(made)) {
-    if (!from_writers && (role_ended || made.node.time_ms() < horizon))
-      made_.at(part->node.cid).discarded = true;
-    else if (!sums(mirror))
-      add_writes(*part, rows);
+  for (Made* made : nodes) {
+    const auto limit = mirror.limits.find(made->node.id);
+    const bool role_ended = limit != mirror.limits.end() && limit->second.number != UINT64_MAX;
+    made->has_receipt = true;
+    for (const Made* part : parts_of(*made)) {
+      if (!from_writers && (role_ended || made->node.time_ms() < horizon))
+        made_.at(part->node.cid).discarded = true;
+      else if (!sums(mirror))
+        add_writes(*part, rows);
+    }
   }
   const ReadTime time = erasure_time(replica, mirror);
   for (const auto& [row, writes] : rows)
     if (!are_dead(channels_.at(mirror.channel).type, writes, mirror.model.row_of(writes[0]), time,
                   horizon))
-      return fail("erased",
-                  fmt::format("{} sends a receipt for {}, and lacks its write to '{:.40}'",
-                              name(replica), where(made), row));
+      return fail("erased", fmt::format("{} sends a receipt, and lacks {}", name(replica),
+                                        place_name(writes[0].place)));
 }
 
 // After a restart. The nodes that were stored before it may have been lost with the crash.

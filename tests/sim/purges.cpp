@@ -17,11 +17,13 @@ constexpr size_t kValueBytesMin = 8;  ///< An empty object or a few nulls are no
 
 /// Whether no read can return `write` any more, because of `later`. This leaves out the cases that
 /// take more to decide, such as overwritten fields.
-bool supersedes(const RowWrite& later, const RowWrite& write) {
+bool supersedes(const RowWrite& later, const RowWrite& write, bool later_wins) {
   const Operation& op = *later.operation;
   if (op.kind == Operation::Kind::hide) return write.operation->kind == Operation::Kind::add;
   if (later.rank() <= write.rank()) return false;
   if (op.kind == Operation::Kind::other) return op.word == "put" || op.word == "over";
+  // A tombstone does not tell what its original had seen.
+  if (later.node->time_ms() == 0) return later_wins;
   // Otherwise it is a sibling.
   const auto seen = std::ranges::find(later.node->seen, write.place.list, &list::At::list);
   return later.place.list == write.place.list ||
@@ -46,16 +48,19 @@ std::string Checker::superseded_value(size_t replica, const ipld::Cid& channel, 
     const std::vector<RowWrite> row = mirror.model.row_of(write);
     if (write.operation->value.size() < kValueBytesMin) return false;
     return std::ranges::any_of(row, [&](const RowWrite& later) {
-      return later.rank().first >> 16 < before_ms && supersedes(later, write);
+      const bool wins = later.rank() == std::ranges::max(row, {}, &RowWrite::rank).rank();
+      return later.rank().first >> 16 < before_ms && supersedes(later, write, wins);
     });
   };
   for (const auto& [id, record] : mirror.lists) {
     if (record.name.control || staying.contains(hex(id.view()))) continue;
     for (uint64_t n = record.compacted.number; n < record.applied.number; ++n) {
       const Made& made = made_.at(mirror.chains.at(id)[n]);
+      // An excerpt is judged only once it applies. Until then, the list of the larger form is
+      // named.
       for (const Made* part : parts_of(made))
         for (const RowWrite& write : writes_of(part->node, part->operations))
-          if (is_superseded(write))
+          if (what_counts(mirror, spot_of(part->node)) == part && is_superseded(write))
             return fmt::format("{} still stores {} in {}", name(replica), place_name(write.place),
                                where(made));
     }

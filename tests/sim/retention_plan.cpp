@@ -2,8 +2,12 @@
 
 #include <algorithm>
 
+#include "access/control.h"
+
 namespace ptwop::sim {
 namespace {
+
+using access::Role;
 
 constexpr uint64_t kHourMs = 3'600'000, kWrongYearMs = 365 * 24 * kHourMs;
 constexpr uint64_t kFirstEventMs = 2'000;  ///< Members have joined by then.
@@ -21,7 +25,7 @@ class RetentionPlanner {
       if (random_.percent(channel.forgets ? 60 : 30)) purges(admins[c]);
       if (!channel.forgets) continue;
       if (random_.percent(60)) channel.tombstone_ms = random_.percent(50) ? 0 : 15'000;
-      if (random_.percent(40)) roll_back(channel.creator);
+      if (random_.percent(50)) roll_back(channel.creator);
       if (random_.percent(25)) wrong_year(random_.percent(70) ? random_.pick(admins[c]) : anyone());
       if (random_.percent(20)) restarts(random_.percent(50) ? channel.creator : anyone());
     }
@@ -63,6 +67,13 @@ class RetentionPlanner {
     const uint64_t copied_ms = random_.between(kFirstEventMs, plan_.length_ms / 2),
                    branch_ms = random_.between(1'500, 6'000), restored_ms = copied_ms + branch_ms,
                    away_ms = random_.between(10'000, plan_.length_ms / 2);
+    // A holder with the role `send` cannot read a private channel.
+    const auto role = random_.pick<Role>({Role::write, Role::read, Role::send});
+    std::erase_if(plan_.actions, [&](const Action& a) {
+      return a.act == Act::grant && a.who == holder && a.channel == channel_;
+    });
+    add(1, Act::admit, holder, static_cast<int64_t>(admin), static_cast<uint64_t>(role));
+    add(1, Act::join, holder);
     writes(admin, copied_ms - 1'000, 900);
     add(copied_ms, Act::copy, admin);
     isolate(copied_ms, branch_ms, int64_t{1} << admin | int64_t{1} << holder);
@@ -71,7 +82,7 @@ class RetentionPlanner {
     add(restored_ms, Act::restore, admin, 0, 100).salt |= 1;  // the engine is not told
     writes(admin, restored_ms + 200, 3'000);
     if (random_.percent(30)) writes(holder, restored_ms, away_ms);
-    if (random_.percent(70))
+    if (random_.percent(80))
       add(restored_ms + 3'500, Act::purge, admin);
     else
       pass_time(restored_ms + 3'500);

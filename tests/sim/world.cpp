@@ -750,10 +750,12 @@ void World::settle() {
     const bool revoked = plan_.seed % kPatientEvery &&
                          std::any_of(plan_.actions.begin(), plan_.actions.end(),
                                      [](const Action& a) { return a.act == Act::revoke; });
+    // So is a list in Kubo whose grant was lost.
+    const bool grant_lost = loses && plan_.seed % kPatientEvery;
     // Nor is what a clock stamped that ran ahead written again before its time.
     const bool ahead = checker_->time_max_ms() > replica.wall_ms() + limits::kOwnLeadMs;
     if ((stats.strays && !ahead) || stats.awaited > checker_->unmet(i) || (late && stats.waiters) ||
-        (!claims && !revoked && (stats.fetching || stats.bulk_jobs)) ||
+        (!claims && !revoked && !grant_lost && (stats.fetching || stats.bulk_jobs)) ||
         (!claims && !loses && !revoked && stats.waiting_nodes))
       checker_->fail(
           "growth",
