@@ -778,7 +778,9 @@ std::string Checker::not_again(const std::vector<size_t>& connected) const {
       if (const Made* made = find(ack.at); made && made->was_erased) continue;
       const bool there = std::any_of(connected.begin(), connected.end(), [&](size_t other) {
         const Mirror* its = mirror_of(other, ack.channel);
-        return its && holds(*its, ack.at);
+        // No fork can be proven in a list that is erased.
+        const bool erased = record != mirror->lists.end() && record->second.compacted.number;
+        return its && holds(*its, ack.at) && (!erased || can_offer(other, *mirror));
       });
       if (there)
         return fmt::format("{} has not written number {} of list {} again", name(r),
@@ -1882,7 +1884,7 @@ std::string Checker::difference(const std::vector<size_t>& connected) const {
           reads(r, *mirror) &&
           (facts.is_public || access::reads(mirror->members->role(subjects_[r].key)));
       if (const auto admin = admin_among(cid, connected);
-          admin && !mirror->orphans.empty() && is_member(r, *mirror_of(*admin, cid)))
+          admin && !mirror->orphans.empty() && can_offer(r, *mirror_of(*admin, cid)))
         return fmt::format("{} still has the orphan {}", name(r), shown(*mirror->orphans.begin()));
       const auto is_stuck = [&](const Mirror& m, const list::ListId& id) {
         return stuck(m, id, connected);

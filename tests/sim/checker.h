@@ -374,7 +374,8 @@ class Checker {
   std::set<const Made*> surviving(const Mirror& mirror,
                                   const std::vector<const Mirror*>& holders) const;
   void check_survivors(size_t replica, const Mirror& mirror, const std::vector<size_t>& connected);
-  bool is_member(size_t replica, const Mirror& mirror) const;
+  /// Whether the replica offers the nodes that it keeps to `admin`.
+  bool can_offer(size_t replica, const Mirror& admin) const;
 
   std::map<list::ListId, uint64_t> applied_now_;  ///< As the commit under way leaves it.
   std::set<list::ListId> grown_now_;              ///< It adds nodes to these lists.

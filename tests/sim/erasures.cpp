@@ -93,8 +93,11 @@ bool Checker::is_proven(const Mirror& mirror, const Made& made) const {
   return false;
 }
 
-bool Checker::is_member(size_t replica, const Mirror& mirror) const {
-  return mirror.members->role(subjects_[replica].key) != access::Role::none;
+// A replica that has lost its key keeps what it shows, and offers nothing.
+bool Checker::can_offer(size_t replica, const Mirror& admin) const {
+  const Mirror* mirror = mirror_of(replica, admin.channel);
+  return mirror && admin.members->role(subjects_[replica].key) != access::Role::none &&
+         (reads(replica, *mirror) || mirror->counted.empty());
 }
 
 bool Checker::is_revoked(const Mirror& mirror, const list::Node& node) {
@@ -321,9 +324,8 @@ void Checker::check_survivors(size_t replica, const Mirror& mirror,
   std::vector<const Mirror*> holders{&mirror};
   if (const auto admin = admin_among(mirror.channel, connected))
     for (const size_t r : connected)
-      if (const Mirror* other = mirror_of(r, mirror.channel);
-          other && is_member(r, *mirror_of(*admin, mirror.channel)))
-        holders.push_back(other);
+      if (can_offer(r, *mirror_of(*admin, mirror.channel)))
+        holders.push_back(mirror_of(r, mirror.channel));
   const std::set<const Made*> valid = surviving(mirror, holders);
   std::set<Spot> whole;
   for (const Made* made : valid)
