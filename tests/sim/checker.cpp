@@ -1183,7 +1183,9 @@ void Checker::take_record(size_t replica, Mirror& mirror, const list::ListId& id
   if (record.held.number != chain.size() ||
       (!chain.empty() && (record.head != chain.back() || record.held.tag != chain.back().tag())))
     return fail("records", what + ": the record names another node than the one that is held");
-  if (before.cut > record.compacted.number && (!record.cut || record.cut > before.cut))
+  // A fork ends when its nodes are erased.
+  const bool fork_erased = record.compacted.number >= before.cut || record.is_gone();
+  if (!fork_erased && (!record.cut || record.cut > before.cut))
     return fail("clock", what + ": a cut was forgotten");
   if (record.cut && record.cut != before.cut && at_[{id, record.cut}].size() < 2)
     return fail("fork", fmt::format("{}: cut at {} without a fork", what, record.cut));

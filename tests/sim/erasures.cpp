@@ -259,7 +259,7 @@ void Checker::check_receipt(size_t replica, const Mirror& mirror, const std::vec
     const bool role_ended = limit != mirror.limits.end() && limit->second.number != UINT64_MAX;
     made->has_receipt = true;
     for (const Made* part : parts_of(*made)) {
-      if (!from_writers && (role_ended || made->node.time_ms() < horizon))
+      if (!from_writers && (role_ended || part->node.time_ms() < horizon))
         made_.at(part->node.cid).discarded = true;
       else if (!sums(mirror))
         add_writes(*part, rows);

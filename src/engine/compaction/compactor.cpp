@@ -110,7 +110,7 @@ Result<void> Compactor::decide(Job& job) {
   } else {
     if (access::may_carry_excerpts(job.list.name) && job.scans.number != job.end.position.number)
       PTWOP_CHECK(retry_lingering());
-    finish(sweeps && is_admin() ? found.lingering : "");
+    finish(sweeps ? found.lingering : "");
     return {};
   }
   writer_.end_list(job.end.list);
@@ -269,7 +269,7 @@ Result<void> Compactor::write_compact(Job& job) {
             {{"channel", core_.view->address},
              {"list", hex(job.end.list.view())},
              {"nodes", op.number - job.list.compacted.number}});
-  if (job.pass == Pass::sweep) PTWOP_CHECK(retry_lingering());
+  if (job.pass != Pass::space) PTWOP_CHECK(retry_lingering());
   finish({});
   return {};
 }

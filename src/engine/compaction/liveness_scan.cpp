@@ -93,6 +93,8 @@ Result<bool> LivenessScan::judge_part(Throttle& throttle) {
   // Asked in each turn, because another form of the node may have arrived.
   PTWOP_TRY(const bool applied, can_judge(node));
   if (!applied) {
+    // It may hold dead values once the larger form of the node is erased.
+    if (result_.lingering.empty()) result_.lingering = "pending";
     copy_whole(node, SIZE_MAX);
     return true;
   }

@@ -138,12 +138,15 @@ void Rescue::on_message(const list::PublicKey& from, BytesView bytes) {
   if (kind == "receipt") {
     std::vector<list::At> copies;
     for (size_t left = in.array(); left > 0 && in.ok(); --left) copies.push_back(list::read_at(in));
+    std::vector<uint64_t> discarded;
+    for (size_t left = in.array(); left > 0 && in.ok(); --left)
+      discarded.push_back(in.unsigned_integer());
     if (!in.finish("receipt")) return world_.refuse("malformed_message");
     if (offered_.empty() || id != offer_id_) return;
     if (!membership_->is_admin(from) &&
         !(from == offered_.front().node.list.writer && membership_->may_write(from)))
       return;
-    if (const auto ok = take_receipt(copies); !ok) core_.break_turn(ok.error());
+    if (const auto ok = take_receipt(copies, discarded); !ok) core_.break_turn(ok.error());
     return;
   }
   const uint64_t index = in.unsigned_integer(), count = in.unsigned_integer();
@@ -170,21 +173,21 @@ bool Rescue::is_suspect(const list::Node& node) const {
              UINT64_MAX;
 }
 
-Result<bool> Rescue::take_node(BytesView block, bool from_writer, Nodes& parts) {
+Result<Rescue::Taken> Rescue::take_node(BytesView block, bool from_writer, Nodes& parts) {
   const auto node = list::decode_copy(block);
   if (!node || node->channel != record_.cid || node->list.control || !signature_ok(*node) ||
       node->time_ms() > world_.wall_ms() + limits::kFutureMs) {
     world_.refuse("forged");
-    return false;
+    return Taken::refused;
   }
   const auto [first, last] = membership_->compactions().equal_range(node->id);
-  if (first == last) return false;
+  if (first == last) return Taken::refused;
   const auto covers = [&](const auto& entry) { return is_covered(*node, entry.second.op); };
-  if (core_.is_sum() && std::any_of(first, last, covers)) return true;
+  if (core_.is_sum() && std::any_of(first, last, covers)) return Taken::accepted;
   const auto ops = applier_.open_ops(*node);
-  if (!ops) return false;
+  if (!ops) return Taken::refused;
   auto opened = applier_.parts_of(*node, *ops);
-  if (!opened) return false;
+  if (!opened) return Taken::refused;
   // A member that may write gains nothing from a replay: it could write the value anyway.
   NodeCheck check = make_check();
   const uint64_t keep_from_ms = from_writer || PTWOP_MUTANT(old_offer_accepted) ? 0
@@ -196,7 +199,7 @@ Result<bool> Rescue::take_node(BytesView block, bool from_writer, Nodes& parts) 
     Bytes encoded = list::encode(part.node);
     parts.push_back({std::move(part.node), std::move(encoded)});
   }
-  return true;
+  return all ? Taken::accepted : Taken::discarded;
 }
 
 bool Rescue::on_imported(BytesView block) {
@@ -204,7 +207,7 @@ bool Rescue::on_imported(BytesView block) {
   Nodes parts;
   const auto taken = take_node(block, false, parts);
   if (!taken) core_.break_turn(taken.error());
-  return taken && *taken;
+  return taken && *taken != Taken::refused;
 }
 
 Result<void> Rescue::take_offer(const list::PublicKey& from, const Offer& offer) {
@@ -214,8 +217,11 @@ Result<void> Rescue::take_offer(const list::PublicKey& from, const Offer& offer)
   ipld::CborReader in(all);
   Nodes parts, needed;
   bool settled = true;
-  for (size_t left = in.array(); left > 0 && settled; --left) {
-    PTWOP_TRY(settled, take_node(in.bytes(), membership_->may_write(from), parts));
+  std::vector<uint64_t> discarded;
+  for (size_t index = 0, count = in.array(); index < count && settled; ++index) {
+    PTWOP_TRY(const Taken taken, take_node(in.bytes(), membership_->may_write(from), parts));
+    settled = taken != Taken::refused;
+    if (taken == Taken::discarded) discarded.push_back(index);
   }
   // Later nodes of the offer may have superseded earlier ones.
   NodeCheck check = make_check();
@@ -235,14 +241,17 @@ Result<void> Rescue::take_offer(const list::PublicKey& from, const Offer& offer)
     number = std::max(number, carriers.back().position.number);
   }
   ipld::CborWriter receipt;
-  receipt.array(3).text("receipt").unsigned_integer(offer.id).array(copies.size());
+  receipt.array(4).text("receipt").unsigned_integer(offer.id).array(copies.size());
   for (const auto& [list, number] : copies) list::write_at(receipt, {list, {number, 0}});
+  receipt.array(discarded.size());
+  for (const uint64_t index : discarded) receipt.unsigned_integer(index);
   outgoing_.emplace_back(from, receipt.take());
   return {};
 }
 
 // The receiver's disk may be rolled back too, so this replica first waits for the copies.
-Result<void> Rescue::take_receipt(const std::vector<list::At>& copies) {
+Result<void> Rescue::take_receipt(const std::vector<list::At>& copies,
+                                  const std::vector<uint64_t>& discarded) {
   for (const list::At& at : copies)
     if (const ListState* list = lists_.find(at.list);
         !list || list->record.countable() < at.position.number)
@@ -257,7 +266,9 @@ Result<void> Rescue::take_receipt(const std::vector<list::At>& copies) {
   if (membership_->may_write(world_.me.key())) return {};
   writer_.close_node();
   NodeCheck check = make_check();
-  for (const access::Repeated& one : nodes) {
+  for (const uint64_t index : discarded) {
+    if (index >= nodes.size()) continue;
+    const access::Repeated& one = nodes[index];
     if (!again_.is_orphan(one.node) || !is_suspect(one.node)) continue;
     PTWOP_CHECK(check.remove_orphan(one, false));
     applier_.note_late(one.node);

@@ -1,9 +1,11 @@
 // Gets the nodes re-appended that the eraser kept. See "Rescue" in README.md.
 //
 // Messages are the `bytes` of a signed `direct` message, in DAG-CBOR:
-//   ["offer", id, index, count, bytes]   One of `count` pieces. Joined, they are [block...].
-//   ["receipt", id, [position...]]       All nodes of that offer are dealt with. Their copies, if
-//                                        any, are at or before these positions.
+//   ["offer", id, index, count, bytes]
+//       One of `count` pieces. Joined, they are [block...].
+//   ["receipt", id, [position...], [index...]]
+//       All nodes of that offer are dealt with. Their copies, if any, are at or before these
+//       positions. The nodes with these indices were needed, but were discarded.
 #pragma once
 #include <map>
 #include <vector>
@@ -42,10 +44,12 @@ class Rescue : ChannelPart {
   void reappend(Nodes& orphans, bool as_admin);
   void offer(Nodes nodes);
   Result<void> take_offer(const list::PublicKey& from, const Offer& offer);
-  /// Keeps the needed parts of an offered node, and adds all its parts to `parts`. Returns false if
-  /// the node is invalid, or cannot be judged here.
-  Result<bool> take_node(BytesView block, bool from_writer, Nodes& parts);
-  Result<void> take_receipt(const std::vector<list::At>& copies);
+  /// `refused`: the node is invalid, or cannot be judged here.
+  enum class Taken : uint8_t { refused, accepted, discarded };
+  /// Keeps the needed parts of an offered node, and adds all its parts to `parts`.
+  Result<Taken> take_node(BytesView block, bool from_writer, Nodes& parts);
+  Result<void> take_receipt(const std::vector<list::At>& copies,
+                            const std::vector<uint64_t>& discarded);
   /// True if a node could be a replay of deleted data, or a forgery by a revoked writer.
   bool is_suspect(const list::Node& node) const;
 

@@ -70,9 +70,9 @@ Bytes offer_of(const list::Node& node) {
 
 Bytes receipt_of(uint64_t id, const std::vector<list::At>& copies) {
   ipld::CborWriter out;
-  out.array(3).text("receipt").unsigned_integer(id).array(copies.size());
+  out.array(4).text("receipt").unsigned_integer(id).array(copies.size());
   for (const list::At& at : copies) list::write_at(out, at);
-  return out.take();
+  return out.array(0).take();
 }
 
 struct Published {
