@@ -50,7 +50,6 @@ ListTotals::Rows ListTotals::rows() const {
 bool Sums::is_ready(const access::CompactOp& op, const list::ListId& id) const {
   const ListState* state = lists_.find(id);
   const ListRecord list = state ? state->record : ListRecord{};
-  if (list.cut) return false;
   if (!membership_->readable() || PTWOP_MUTANT(sum_never_added)) {
     const auto [first, last] = membership_->compactions().equal_range(id);
     const bool at_a_sum = std::any_of(
