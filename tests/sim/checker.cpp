@@ -1772,6 +1772,9 @@ void Checker::on_opened(size_t replica, Reopened how) {
   for (Acknowledged& ack : facts.acknowledged) {
     const Mirror* mirror = mirror_of(replica, ack.channel);
     if (mirror && (holds(*mirror, ack.at) || mirror->forgotten.contains(ack.at.list))) continue;
+    // check_erasures has judged a node that was erased with its branch.
+    if (const Made* made = find(ack.at); made && made->was_erased && forks_.contains(ack.at.list))
+      continue;
     if (older) ack.may_be_lost = true;
     if (!ack.may_be_lost)
       return fail("lost",
@@ -2202,6 +2205,8 @@ void Checker::check_all(const std::vector<size_t>& connected) {
           append_be64(gone, record.compacted.number);
           alike.insert(gone);
         }
+      // `difference` rejects orphans wherever an admin can re-append them.
+      for (const ipld::Cid& cid : mirror.orphans) alike.emplace(cid.bytes());
       const auto [it, fresh] = dumps.try_emplace({mirror.channel, alike}, r, dump);
       if (fresh || it->second.second == dump) continue;
       const auto differs = std::ranges::mismatch(dump, it->second.second);

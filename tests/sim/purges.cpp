@@ -13,6 +13,7 @@ namespace {
 /// started waits as long for missing nodes.
 constexpr uint64_t kPurgeMs = 2 * kFutureMs + 120'000;
 constexpr uint64_t kPurgeLookMs = 1'000;
+constexpr size_t kStayingMax = 10;
 constexpr size_t kValueBytesMin = 8;  ///< An empty object or a few nulls are no user data.
 
 /// Whether no read can return `write` any more, because of `later`. This leaves out the cases that
@@ -89,6 +90,7 @@ void World::check_purge(size_t channel, const std::vector<size_t>& connected) {
     run_until(now_ms_ + kPurgeLookMs);
     // An admin that is alone cannot confirm the time that the world has skipped.
     if (*refused) return;
+    if (staying->size() >= kStayingMax) return;  // More lists may stay than channel.info names.
     stored = checker_->superseded_value(*admin, cid, before_ms, *staying);
     if (stored.empty()) return;
   }

@@ -327,9 +327,10 @@ bool Eraser::must_take_back(const list::ListId& id, const ListRecord& list) cons
       (core_.is_sum() && Sums::summed(list) && !membership_->sums_once(id, Sums::summed(list))) ||
       (list.cut && list.name.writer == me))
     return false;
-  if (list.limit < list.compacted.number) return list.limit == 0 || !membership_->revoked(me);
+  const bool receives = membership_->readable() || !membership_->revoked(me);
+  if (list.limit < list.compacted.number) return list.limit == 0 || receives;
   return !core_.is_sum() && !list.cut && list.applied.number >= list.countable() &&
-         (membership_->readable() || (list.is_gone() && !membership_->revoked(me)));
+         receives && (membership_->readable() || list.is_gone());
 }
 
 Result<bool> Eraser::take_back(const list::ListId& id) {
