@@ -1946,7 +1946,11 @@ std::string Checker::difference(const std::vector<size_t>& connected) const {
                                 !early.members->is_compacted({id, early.lists.at(id).compacted});
             const engine::ListRecord& own = behind ? record : it->second;
             const bool counted = own.applied.number > (sums(late) ? 0 : own.compacted.number);
-            const bool keeps = (counted && !reads(behind ? ra : rb, late)) ||
+            // Nobody can confirm an enemy's node that is under a key of its own.
+            const bool unconfirmed = !own.is_gone() && own.held.number > 0 &&
+                                     made_.at(own.head).hostile && !reads(behind ? ra : rb, late) &&
+                                     !is_proven(late, made_.at(own.head));
+            const bool keeps = unconfirmed || (counted && !reads(behind ? ra : rb, late)) ||
                                (!sums(late) && late.members && cannot_drop(id));
             if (record.compacted != it->second.compacted && (keeps || unsaid)) continue;
             if (record.compacted != it->second.compacted && (goes(*a) || goes(*b)))

@@ -90,6 +90,8 @@ void World::check_purge(size_t channel, const std::vector<size_t>& connected) {
     run_until(now_ms_ + kPurgeLookMs);
     // An admin that is alone cannot confirm the time that the world has skipped.
     if (*refused) return;
+    // Its purge may have revealed a fork that cost it its role.
+    if (!checker_->admin_among(cid, {*admin})) return;
     if (staying->size() >= kStayingMax) return;  // More lists may stay than channel.info names.
     stored = checker_->superseded_value(*admin, cid, before_ms, *staying);
     if (stored.empty()) return;

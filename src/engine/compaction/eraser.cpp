@@ -89,7 +89,7 @@ bool Eraser::is_ready(const Entry& entry, const PendingCompactions::Covered& cov
   if (list && !membership_->readable() &&
       list->record.applied.number > list->record.compacted.number)
     return false;
-  return pending_.has_replacements(entry.op, covered) || PTWOP_MUTANT(compacted_too_early);
+  return pending_.has_replacements(entry, covered) || PTWOP_MUTANT(compacted_too_early);
 }
 
 std::optional<std::string_view> Eraser::obstacle(const list::ListId& id) const {
@@ -329,8 +329,8 @@ bool Eraser::must_take_back(const list::ListId& id, const ListRecord& list) cons
     return false;
   const bool receives = membership_->readable() || !membership_->revoked(me);
   if (list.limit < list.compacted.number) return list.limit == 0 || receives;
-  return !core_.is_sum() && !list.cut && list.applied.number >= list.countable() &&
-         receives && (membership_->readable() || list.is_gone());
+  return !core_.is_sum() && !list.cut && list.applied.number >= list.countable() && receives &&
+         (membership_->readable() || list.is_gone());
 }
 
 Result<bool> Eraser::take_back(const list::ListId& id) {

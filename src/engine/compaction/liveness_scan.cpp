@@ -172,7 +172,9 @@ Result<void> LivenessScan::conclude(const Applier::Part& part) {
     PTWOP_TRY(goes, use_carrier(*next));
   }
   if (goes) {
-    const bool frees_values = note_survivors(next_ops.value_or(std::vector<Bytes>()), {});
+    // If a dead value survives in the excerpt, its writer can shrink that once it applies.
+    note_survivors(next_ops.value_or(std::vector<Bytes>()), {});
+    const bool frees_values = !findings_.dead_values.empty();
     if (findings_.hides) {
       Deletion& deletion = deletions_[{number_, node.cid}];
       deletion = {list::approximate_size(node), frees_values};
@@ -244,19 +246,16 @@ Result<bool> LivenessScan::use_carrier(const list::Node& copy) {
   return false;
 }
 
-bool LivenessScan::note_survivors(const std::vector<Bytes>& ops, std::string_view why) {
-  bool frees_values = false;
+void LivenessScan::note_survivors(const std::vector<Bytes>& ops, std::string_view why) {
   for (const uint32_t index : findings_.dead) {
     const auto reduced = findings_.excerpt.reduced.find(index);
     const bool survives =
         index < ops.size() && ops[index] != access::kLeftOut &&
         (reduced == findings_.excerpt.reduced.end() || ops[index] != reduced->second);
-    if (survives) surviving_rows_.insert(row_hash(index));
-    if (!findings_.dead_values.contains(index)) continue;
-    frees_values |= !survives || ops[index] != parts_.back().ops[index];
-    if (survives && !why.empty()) result_.lingering = why;
+    if (!survives) continue;
+    surviving_rows_.insert(row_hash(index));
+    if (!why.empty() && findings_.dead_values.contains(index)) result_.lingering = why;
   }
-  return frees_values;
 }
 
 size_t LivenessScan::row_hash(uint32_t index) const {

@@ -28,7 +28,7 @@ struct Liveness {
   size_t bytes = 0;           ///< Of the list.
   size_t remaining = 0;       ///< Of the copies and tombstones...
   size_t least = 0;           ///< ...and the same if all writers made excerpts.
-  bool frees_values = false;  ///< Compaction would erase some dead value.
+  bool frees_values = false;  ///< Compaction would erase a node that holds a dead value.
   /// Why dead values would stay, as in RetainedList. Empty if none would.
   std::string_view lingering;
 };
@@ -65,9 +65,8 @@ class LivenessScan : ChannelPart {
                                                           const list::Node& excerpt);
   /// Names a carrier of `copy` in another list. Returns false if there is no usable one.
   Result<bool> use_carrier(const list::Node& copy);
-  /// Records the dead operations that survive in `ops`, a form of the judged part. Returns true if
-  /// some dead value does not.
-  bool note_survivors(const std::vector<Bytes>& ops, std::string_view why);
+  /// Records the dead operations that survive in `ops`, a form of the judged part.
+  void note_survivors(const std::vector<Bytes>& ops, std::string_view why);
   /// A hash of the row that an operation of the judged part touches.
   size_t row_hash(uint32_t index) const;
   /// Copies the deletions that hide a dead operation which survives.

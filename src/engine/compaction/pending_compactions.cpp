@@ -6,18 +6,24 @@
 #include "base/mutant.h"
 
 namespace ptwop::engine {
+namespace {
+
+constexpr uint64_t kUnavailableMs = 60'000;
+
+}  // namespace
 
 // If admins compacted different branches, the higher end wins everywhere. The sum of a list that
 // was erased without a key is still to be applied.
 void PendingCompactions::refresh() {
-  all_.clear();
+  std::map<list::ListId, uint64_t> since_ms;
+  for (const Entry& entry : std::exchange(all_, {})) since_ms[entry.list] = entry.pending_since_ms;
   latest_ms_ = 0;
   for (const auto& [id, compacted] : membership_->compactions()) {
     const ListState* state = lists_.find(id);
     const ListRecord list = state ? state->record : ListRecord{};
     const list::Position end = compacted.op.last();
     if (list.compacted < end || (list.compacted == end && list.applied.number < end.number))
-      all_.push_back({compacted, id});
+      all_.push_back({compacted, id, since_ms.try_emplace(id, world_.now_ms()).first->second});
     latest_ms_ = std::max(latest_ms_, compacted.said_ms);
   }
   std::ranges::stable_sort(all_, {}, [](const Entry& entry) { return entry.op.since_ms; });
@@ -36,8 +42,22 @@ bool PendingCompactions::is_lost(const list::At& at) const {
          list->record.ends_before(at.position.number);
 }
 
-bool PendingCompactions::has_replacements(const access::CompactOp& op,
-                                          const Covered& covered) const {
+// Its list may have been revoked as a whole, so that nobody sends it, or lost with a disk.
+bool PendingCompactions::is_unavailable(const Entry& entry, const list::At& write) const {
+  const ListState* list = lists_.find(write.list);
+  if (list && list->record.held.number >= write.position.number) return false;
+  bool heard = false;
+  for (const auto& [key, peer] : talk_.replicator().peers()) {
+    if (!peer.member || !peer.clock_boot ||
+        peer.last_seen_ms < entry.pending_since_ms + kUnavailableMs)
+      continue;
+    if (talk_.replicator().peer_has(key, {write.list, {write.position.number, 0}})) return false;
+    heard = true;
+  }
+  return heard;
+}
+
+bool PendingCompactions::has_replacements(const Entry& entry, const Covered& covered) const {
   const auto has_copy = [&](const list::At& at) {
     const auto found = covered.find(at.list);
     return is_applied(at) || is_lost(at) ||
@@ -46,9 +66,10 @@ bool PendingCompactions::has_replacements(const access::CompactOp& op,
   // A write in the tail of a compacted list arrives only after that list's own compaction, which
   // may in turn be waiting for this one.
   const auto has_write = [&](const list::At& at) {
-    return has_copy(at) || covered.contains(at.list);
+    return has_copy(at) || covered.contains(at.list) || is_unavailable(entry, at);
   };
-  return std::ranges::all_of(op.copy, has_copy) && std::ranges::all_of(op.after, has_write);
+  return std::ranges::all_of(entry.op.copy, has_copy) &&
+         std::ranges::all_of(entry.op.after, has_write);
 }
 
 // Lists replace each other in chains as long as the channel is old, or in circles. So this assumes
@@ -65,7 +86,7 @@ PendingCompactions::Covered PendingCompactions::find_covered() const {
     }
     std::ranges::reverse(left);  // Mostly, older ones need newer ones.
     const size_t struck = std::erase_if(left, [&](const Entry* entry) {
-      if (has_replacements(entry->op, covered)) return false;
+      if (has_replacements(*entry, covered)) return false;
       if (--entries[entry->list] == 0) covered.erase(entry->list);
       return true;
     });
@@ -84,6 +105,7 @@ Result<bool> PendingCompactions::lost_replacements(const Entry& entry) const {
   for (const auto* named : {&entry.op.copy, &entry.op.after})
     for (const list::At& at : *named) {
       const ListState* list = lists_.find(at.list);
+      if (!membership_->is_compacted(at) && is_unavailable(entry, at)) return true;
       if (!is_applied(at) || at.position.number < list->record.compacted.number) continue;
       PTWOP_TRY(const list::Position here, lists_.position(at.list, *list, at.position.number));
       if (here != at.position) return true;  // This replica holds another branch.

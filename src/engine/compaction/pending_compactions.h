@@ -12,6 +12,7 @@ class PendingCompactions : ChannelPart {
  public:
   struct Entry : access::Membership::Compacted {
     list::ListId list;
+    uint64_t pending_since_ms = 0;  ///< Monotonic time.
   };
   /// Compacted lists whose replacements are all here, and up to which node.
   using Covered = std::map<list::ListId, uint64_t>;
@@ -23,8 +24,8 @@ class PendingCompactions : ChannelPart {
   /// The oldest first.
   const std::vector<Entry>& all() const { return all_; }
   Covered find_covered() const;
-  /// True if the copies and superseding writes that `op` names are here, or never will be valid.
-  bool has_replacements(const access::CompactOp& op, const Covered& covered) const;
+  /// True if the copies and superseding writes that it names are here, or never will be.
+  bool has_replacements(const Entry& entry, const Covered& covered) const;
   /// True if a replacement was invalidated, so that the admin's judgement may no longer hold.
   Result<bool> lost_replacements(const Entry& entry) const;
 
@@ -39,6 +40,8 @@ class PendingCompactions : ChannelPart {
  private:
   bool is_applied(const list::At& at) const;
   bool is_lost(const list::At& at) const;
+  /// True if the entry has waited long for a write that no member reports holding.
+  bool is_unavailable(const Entry& entry, const list::At& write) const;
 
   std::vector<Entry> all_;
   uint64_t latest_ms_ = 0;  ///< The timestamp of the latest compaction, pending or not.
