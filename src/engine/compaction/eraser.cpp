@@ -48,7 +48,10 @@ void Eraser::look() {
 }
 
 void Eraser::note_changed(const list::ListId& id) {
-  if (core_.gone->contains(id)) gone_at_ms_ = 0;
+  if (core_.gone->contains(id)) {
+    gone_at_ms_ = 0;
+    note_gone();
+  }
   if (job_ && job_->entry.list == id) job_.reset();
   stalls_.erase(id);
 }
@@ -272,7 +275,10 @@ Result<bool> Eraser::retire(const Job& job, const ListRecord& list, const list::
   if (ops && applied) {
     PTWOP_CHECK(check.remove(node, *ops, keep_from_ms, erase));
   } else {
-    if (ops && !invalid) PTWOP_CHECK(check.add(node, *ops, keep_from_ms));
+    // Unproven nodes come newest first, and one may matter only together with an older one. Rescue
+    // checks them once all apply.
+    if (ops && !invalid && proven) PTWOP_CHECK(check.add(node, *ops, keep_from_ms));
+    if (ops && !invalid && !proven) PTWOP_CHECK(check.add_unchecked(node, *ops));
     erase();
   }
   // After a restart, nothing would show any more that this node was here.

@@ -91,4 +91,14 @@ Result<bool> NodeCheck::add(const list::Node& node, const std::vector<Bytes>& op
   return all;
 }
 
+Result<void> NodeCheck::add_unchecked(const list::Node& node, const std::vector<Bytes>& ops) {
+  PTWOP_TRY(const auto parts, applier_.parts_of(node, ops));
+  for (const Applier::Part& part : parts) {
+    PTWOP_TRY(const RowChanges changes,
+              observe(part.node, part.ops, [&] { set_orphan(part.node, true); }));
+    if (changes.visible) applier_.reset_followers();
+  }
+  return {};
+}
+
 }  // namespace ptwop::engine

@@ -27,6 +27,8 @@ class NodeCheck : ChannelPart {
   /// For a node that is not applied here: keeps its needed parts, except those written before
   /// `keep_from_ms`. Returns false if that excluded a needed part.
   Result<bool> add(const list::Node& node, const std::vector<Bytes>& ops, uint64_t keep_from_ms);
+  /// Keeps all parts of a node that is not applied here, without a check.
+  Result<void> add_unchecked(const list::Node& node, const std::vector<Bytes>& ops);
 
  private:
   using Step = std::function<void()>;
