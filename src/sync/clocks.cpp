@@ -91,6 +91,14 @@ void Replicator::on_clock(const Message& message, bool member, uint64_t now_ms, 
     for (const auto& [list, held] : holdings_)
       if (!named.contains(list)) lacking.insert(part_of(list));
   }
+  // A peer stops announcing a list that a revocation has voided.
+  if (!overtaken)
+    std::erase_if(peer.clock, [&](const auto& known) {
+      const auto is_it = [&](const ClockEntry& entry) { return entry.at.list == known.first; };
+      return !holdings_.contains(known.first) &&
+             !(clock.digest && lacking.contains(part_of(known.first))) &&
+             std::ranges::none_of(clock.entries, is_it);
+    });
   if (overtaken && !clock.ask) return;
   if (lacking.empty() || took || clock.ask) {
     peer.stuck_ms = 0;

@@ -492,6 +492,15 @@ TEST_CASE_FIXTURE(Stage, "what a peer said it holds is remembered, and only grow
   CHECK(r.peer_has(key(2), {id(1), {4, 4}}));
 }
 
+TEST_CASE_FIXTURE(Stage, "a missing list that a peer no longer announces is forgotten") {
+  holdings[id(1)] = {{9, 9}, 0};
+  clock(2, {{{id(1), {9, 9}}, 0}, {{id(2), {5, 5}}, 0}});
+  CHECK(r.peer_has(key(2), {id(2), {5, 0}}));
+  clock(2, {{{id(1), {9, 9}}, 0}});
+  CHECK_FALSE(r.peer_has(key(2), {id(2), {5, 0}}));
+  CHECK(r.peer_has(key(2), {id(1), {9, 0}}));
+}
+
 TEST_CASE_FIXTURE(
     Stage, "of many peers the silent strangers are forgotten first, members only for members") {
   holdings[id(1)] = {{9, 9}, 0};
