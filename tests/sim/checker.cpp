@@ -1166,6 +1166,12 @@ list::At Checker::take_forgotten(size_t replica, Mirror& mirror, const list::Lis
   forgotten_now_[id] = record.applied.number;
   for (uint64_t n = record.applied.number; n > 0 && sums(mirror); --n)
     steps.push_back({&made_.at(mirror.chains.at(id)[n - 1]), true, true});
+  // A tail that was still applied has gone in the same commit.
+  for (uint64_t n = record.applied.number; n > record.compacted.number && !sums(mirror); --n) {
+    const Made& erased = made_.at(mirror.chains.at(id)[n - 1]);
+    mirror.erased.push_back({&erased, true});
+    steps.push_back({&erased, true, true});
+  }
   mirror.lists.erase(list);
   mirror.chains.erase(id);
   replicas_[replica].promised.erase({mirror.channel, id});

@@ -526,7 +526,12 @@ void World::look(size_t who, size_t channel, Random* random) {
     if (shown(*members) != shown(expected))
       wrong(fmt::format("its members are{} they have to be{}", shown(*members), shown(expected)));
   });
-  engine.info(ref->name, [this, who, cid, wrong, expected = checker_->lists(who, cid),
+  // The response comes at the end of the turn, when a list that was gone may have got a tail.
+  auto held = checker_->lists(who, cid);
+  std::set<std::string> gone;
+  for (const auto& [id, list] : held)
+    if (checker_->is_gone(who, cid, id)) gone.insert(id);
+  engine.info(ref->name, [wrong, gone, expected = std::move(held),
                           generation = checker_->generation(who, cid)](const auto& info) mutable {
     if (!info) return;
     if (info->epoch != generation)
@@ -543,7 +548,7 @@ void World::look(size_t who, size_t channel, Random* random) {
     };
     // Lists that are gone are named for some minutes more.
     std::erase_if(expected, [&](const auto& list) {
-      return !lists.contains(list.first) && checker_->is_gone(who, cid, list.first);
+      return !lists.contains(list.first) && gone.contains(list.first);
     });
     if (lists != expected)
       wrong(fmt::format("its lists are{} they have to be{}", shown(lists), shown(expected)));
