@@ -58,15 +58,19 @@ bool PendingCompactions::is_unavailable(const Entry& entry, const list::At& writ
 }
 
 bool PendingCompactions::has_replacements(const Entry& entry, const Covered& covered) const {
-  const auto has_copy = [&](const list::At& at) {
+  const auto is_settled = [&](const list::At& at) {
     const auto found = covered.find(at.list);
     return is_applied(at) || is_lost(at) ||
            (found != covered.end() && found->second >= at.position.number);
   };
-  // A write in the tail of a compacted list arrives only after that list's own compaction, which
-  // may in turn be waiting for this one.
+  // The tail of a compacted list arrives only after that list's own compaction, which may in turn
+  // be waiting for this one. A copy is worth waiting for until that is likely.
+  const bool waited = world_.now_ms() >= entry.pending_since_ms + kUnavailableMs;
+  const auto has_copy = [&](const list::At& at) {
+    return is_settled(at) || (waited && covered.contains(at.list));
+  };
   const auto has_write = [&](const list::At& at) {
-    return has_copy(at) || covered.contains(at.list) || is_unavailable(entry, at);
+    return is_settled(at) || covered.contains(at.list) || is_unavailable(entry, at);
   };
   return std::ranges::all_of(entry.op.copy, has_copy) &&
          std::ranges::all_of(entry.op.after, has_write);
@@ -102,6 +106,10 @@ Result<bool> PendingCompactions::lost_replacements(const Entry& entry) const {
     if (other.said_ms >= entry.said_ms &&
         (std::ranges::any_of(other.op.copy, lost) || std::ranges::any_of(other.op.after, lost)))
       return true;
+  const auto is_to_come = [this](const list::At& at) {
+    return !is_applied(at) && !membership_->is_compacted(at);
+  };
+  if (std::ranges::any_of(entry.op.copy, is_to_come)) return true;
   for (const auto* named : {&entry.op.copy, &entry.op.after})
     for (const list::At& at : *named) {
       const ListState* list = lists_.find(at.list);
