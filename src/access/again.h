@@ -33,6 +33,10 @@ struct Repeated {
   list::Node node;
   Bytes block;
 };
+inline Repeated with_block(list::Node node) {
+  Bytes block = list::encode(node);
+  return {std::move(node), std::move(block)};
+}
 
 /// What `ops` of `outer` write again. Errors (the outer node is void): an operation of another
 /// kind, a node of another channel or sort, of another writer (`settle`: of the same), of the same

@@ -6,7 +6,6 @@
 #include "base/log.h"
 #include "base/mutant.h"
 #include "engine/blocks/archive.h"
-#include "engine/lists/periods.h"
 #include "engine/lists/side_list.h"
 
 namespace ptwop::engine {
@@ -72,7 +71,7 @@ void CrdtChannel::apply() {
       if (!PTWOP_MUTANT(no_retry)) core_.lists.retry(*core_.membership);
       if (waited) apply_all();
     }
-    for (const bool control : {true, false}) fork_recovery_.repeat(control);
+    fork_recovery_.repeat(false);
     if (const auto ops = roles_.repair_keys(); !ops.empty()) writer_.write_control(ops);
     invitations_.grant();
     compact();
@@ -97,8 +96,10 @@ void CrdtChannel::apply_all() {
   applier_.set_behind(false);
   bool progress = true;
   while (progress && !core_.world.turn.broken) {
+    // A fork of this daemon's control list voids grants and revocations until they are re-appended.
+    // Nothing may be applied, written or erased under those roles.
     do follow_events();
-    while (roles_.refresh());
+    while (roles_.refresh() || fork_recovery_.repeat(true));
     progress = false;
     for (const bool control : {true, false}) {
       // Control lists go first: roles and keys must be known before data nodes are applied.

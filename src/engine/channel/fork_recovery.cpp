@@ -48,8 +48,8 @@ bool ForkRecovery::waits() const {
          });
 }
 
-void ForkRecovery::repeat(bool control) {
-  if (own_cuts_.empty() || PTWOP_MUTANT(never_again)) return;
+bool ForkRecovery::repeat(bool control) {
+  if (own_cuts_.empty() || PTWOP_MUTANT(never_again)) return false;
   size_t bytes = 0;
   std::vector<access::Repeated> nodes;
   for (auto& [id, cut] : own_cuts_) {
@@ -57,7 +57,8 @@ void ForkRecovery::repeat(bool control) {
     if (record.name.control != control || !may_write(control)) continue;
     for (; cut.next <= record.held.number && bytes < kRepeatBytesMax; ++cut.next) {
       const auto node = lists_.node(id, cut.next);
-      if (!node) return core_.break_turn(node.error());
+      if (!node) core_.break_turn(node.error());
+      if (!node) return false;
       bytes += node->body.size();
       if (!repeat(*node, nodes)) break;
     }
@@ -75,10 +76,11 @@ void ForkRecovery::repeat(bool control) {
     cut.seek_from = std::max(cut.seek_from, node.number + 1);
     cut.seek_after_ms = 0;
   }
-  if (nodes.empty() || turn_.broken) return;
+  if (nodes.empty() || turn_.broken) return false;
   log::info("engine", "re-appending nodes cut off by a fork of this daemon's list",
             {{"channel", core_.view->address}, {"nodes", nodes.size()}, {"control", control}});
   writer_.write_again(nodes);
+  return !turn_.broken;
 }
 
 // The eraser has checked the nodes that it erased, and compaction ends a fork within its range.
@@ -110,7 +112,7 @@ bool ForkRecovery::repeat(const list::Node& node, std::vector<access::Repeated>&
   if (access::is_again(*ops)) {
     if (auto nodes = applier_.repeated(node, *ops)) inner = std::move(*nodes);
   } else {
-    inner.push_back({node, list::encode(node)});
+    inner.push_back(access::with_block(node));
   }
   const uint64_t stamp = stamps_.next_time(0);
   for (const access::Repeated& one : inner) {
@@ -152,8 +154,7 @@ Result<Settled> ForkRecovery::settle(const list::ListId& id, uint64_t upto) {
       auto inner = applier_.repeated(node, *ops);
       for (size_t i = 0; inner && i < inner->size(); ++i) branch.push_back(std::move((*inner)[i]));
     } else {
-      Bytes block = list::encode(node);
-      branch.push_back({std::move(node), std::move(block)});
+      branch.push_back(access::with_block(std::move(node)));
     }
   }
   std::erase_if(branch, [&](const auto& one) { return one.node.list.writer == world_.me.key(); });
