@@ -39,11 +39,14 @@ Result<bool> has_channels(const StateStore& store) {
   return found;
 }
 
-// The rows of a `log` begin with the time at which they were written.
 Bytes first_shown(const ChannelView& channel, uint64_t wall_ms) {
+  return first_shown(channel.keep_ms, wall_ms);
+}
+
+// The rows of a `log` begin with the time at which they were written.
+Bytes first_shown(uint64_t keep_ms, uint64_t wall_ms) {
   Bytes row;
-  if (const uint64_t keep_ms = channel.keep_ms; keep_ms && keep_ms < wall_ms)
-    append_be64(row, (wall_ms - keep_ms) << 16);
+  if (keep_ms && keep_ms < wall_ms) append_be64(row, (wall_ms - keep_ms) << 16);
   return row;
 }
 

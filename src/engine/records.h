@@ -149,6 +149,9 @@ Result<RequestRecord> decode_request(BytesView bytes);
 Bytes channel_prefix(uint32_t channel);
 Bytes node_key(uint32_t channel, const list::ListId& list, uint64_t number);
 Bytes meta_key(char kind, uint32_t channel, BytesView rest = {});
+inline Bytes scan_key(uint32_t channel, const list::ListId& list) {
+  return meta_key('q', channel, list.view());
+}
 
 /// The first key after all that start with `prefix`; empty when there is none.
 Bytes after_prefix(BytesView prefix);

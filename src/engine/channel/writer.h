@@ -104,7 +104,7 @@ class Writer : ChannelPart {
   /// startup, can be continued.
   SideList& side_list(Side kind);
   /// True if this daemon may append to `list`.
-  bool can_continue(const ListRecord& list) const;
+  bool can_continue(const list::ListId& id, const ListRecord& list) const;
   /// Starts a new data list unless the current one was opened under this daemon's admin grant.
   void prepare_to_settle();
   void check_own(bool control);

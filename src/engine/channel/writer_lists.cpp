@@ -27,9 +27,10 @@ constexpr size_t kIdsTried = 64;
 // A list cannot be continued if it is forked, compacted or limited by a revocation; if it has nodes
 // that are not applied yet (this data folder is an older copy); or if its timestamps are so far in
 // the future (the clock was once wrong) that peers would delay every new node.
-bool Writer::can_continue(const ListRecord& list) const {
+bool Writer::can_continue(const list::ListId& id, const ListRecord& list) const {
   const bool behind = membership_->readable() && list.applied.number < list.held.number;
-  return !list.cut && !list.compacted.number && list.limit == UINT64_MAX && !behind &&
+  const bool compacted = list.compacted.number || membership_->compactions().contains(id);
+  return !list.cut && !compacted && list.limit == UINT64_MAX && !behind &&
          (list.time >> 16) <= world_.wall_ms() + limits::kFutureMs;
 }
 
@@ -47,8 +48,7 @@ void Writer::check_own(bool control) {
   if (!state || PTWOP_MUTANT(continue_cut_list)) return;
   // Only a list that has ended can be compacted.
   const ListRecord& list = state->record;
-  if (!can_continue(list) || membership_->compactions().contains(own.id) ||
-      (!control && (is_full(list) || is_from_earlier_period(list))))
+  if (!can_continue(own.id, list) || (!control && (is_full(list) || is_from_earlier_period(list))))
     renew_own(control);
 }
 
@@ -56,8 +56,8 @@ Writer::SideList& Writer::side_list(Side kind) {
   SideList& side = sides_[kind];
   const list::PublicKey& me = world_.me.key();
   if (const ListState* state = lists_.find(side.id);
-      state && can_continue(state->record) && !membership_->compactions().contains(side.id) &&
-      side.bytes < kFullBytes && state->record.held.number < kFullNodes &&
+      state && can_continue(side.id, state->record) && side.bytes < kFullBytes &&
+      state->record.held.number < kFullNodes &&
       membership_->settles(me, state->record.grant) == membership_->is_admin(me))
     return side;
   Bytes prefix(kind == Side::copies ? kCopyList : access::kExcerptList);

@@ -188,8 +188,7 @@ Result<void> Compactor::write_excerpts(Job& job) {
 Result<void> Compactor::write_copies(Job& job) {
   Liveness& found = job.scan->result();
   const auto copy = [](Applier::Part& part, size_t) {
-    Bytes block = list::encode(part.node);
-    return access::Repeated{std::move(part.node), std::move(block)};
+    return access::with_block(std::move(part.node));
   };
   PTWOP_TRY(const bool copied, reappend(job, found.copies, copy));
   if (PTWOP_MUTANT(no_tombstone)) found.tombstones.clear();
@@ -283,14 +282,14 @@ void Compactor::finish(std::string_view why) {
   scans.next_ms = world_.trusted_ms() + scans.interval_ms;
   scans.number = job_->end.position.number;
   scans.why = why;
-  turn_.txn.put(Table::meta, meta_key('q', core_.number, job_->end.list.view()), encode(scans));
+  turn_.txn.put(Table::meta, scan_key(core_.number, job_->end.list), encode(scans));
   job_.reset();
 }
 
 // No later cutoff may follow a purge, so a write that it covers must not wait for one.
 void Compactor::sweep_anew() {
   for (const list::ListId& id : lists_.present())
-    turn_.txn.erase(Table::meta, meta_key('q', core_.number, id.view()));
+    turn_.txn.erase(Table::meta, scan_key(core_.number, id));
   job_.reset();
   swept_ms_ = 0;
   throttle_.wake();
@@ -301,7 +300,7 @@ Result<void> Compactor::retry_lingering() {
     PTWOP_TRY(ScanRecord scans, scans_of(id));
     if (scans.why.empty() || !scans.next_ms) continue;
     scans.next_ms = 0;
-    turn_.txn.put(Table::meta, meta_key('q', core_.number, id.view()), encode(scans));
+    turn_.txn.put(Table::meta, scan_key(core_.number, id), encode(scans));
   }
   return {};
 }

@@ -64,7 +64,7 @@ uint64_t Compactor::cutoff_ms() const {
 
 // Times in the future stem from a clock that has since been set back.
 Result<ScanRecord> Compactor::scans_of(const list::ListId& id) const {
-  PTWOP_TRY(const auto row, turn_.txn.get(Table::meta, meta_key('q', core_.number, id.view())));
+  PTWOP_TRY(const auto row, turn_.txn.get(Table::meta, scan_key(core_.number, id)));
   if (!row) return ScanRecord{};
   PTWOP_TRY(ScanRecord scans, decode_scan(*row));
   const uint64_t now_ms = world_.trusted_ms();

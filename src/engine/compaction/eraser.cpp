@@ -13,11 +13,7 @@ namespace {
 
 /// Followers have read past an erased list this long after its compaction.
 constexpr uint64_t kFollowersMs = 2 * limits::kFutureMs;
-/// A `compact` that only a fork has cut off is re-appended within this time.
-constexpr uint64_t kTakeBackMs = 30'000;
-constexpr uint64_t kRecheckMs = 1'000, kJumpRecheckMs = 5'000, kReclaimCheckMs = 10'000;
-constexpr size_t kRowBytes =
-    64;                          ///< What an operation takes in the state or index, besides itself.
+constexpr uint64_t kRecheckMs = 1'000, kJumpRecheckMs = 5'000;
 constexpr size_t kListCost = 4;  ///< For the throttle, in operations.
 constexpr std::string_view kUnconfirmed = "unconfirmed";
 
@@ -38,12 +34,9 @@ void Eraser::look() {
     if (erased) stamps_.note_compacted(op);
     if (erased || op.since_ms <= world_.wall_ms()) since_ms_ = std::max(since_ms_, op.since_ms);
   }
-  auto before = std::exchange(invalid_since_ms_, {});
-  for (const auto& [id, state] : lists_.all()) {
+  for (const auto& [id, state] : lists_.all())
     if (state.frozen && !membership_->compactions().contains(id)) lists_.find(id)->frozen = false;
-    if (must_take_back(id, state.record) && !PTWOP_MUTANT(compact_never_undone))
-      invalid_since_ms_[id] = before.try_emplace(id, world_.now_ms()).first->second;
-  }
+  invalid_.look();
   note_gone();
 }
 
@@ -57,26 +50,21 @@ void Eraser::note_changed(const list::ListId& id) {
 }
 
 uint64_t Eraser::due_ms() const {
-  uint64_t due_ms = core_.marks.erased_bytes ? reclaim_at_ms_ : UINT64_MAX;
+  uint64_t due_ms = std::min(disk_space_.due_ms(), std::max(throttle_.due_ms(), invalid_.due_ms()));
   if (!pending_.all().empty())
     due_ms = std::min(due_ms, busy_ || has_news_ ? throttle_.due_ms() : ready_at_ms_);
-  for (const auto& [id, since_ms] : invalid_since_ms_)
-    due_ms = std::min(due_ms, std::max(throttle_.due_ms(), since_ms + kTakeBackMs));
   return due_ms;
 }
 
 void Eraser::advance() {
   note_gone();
-  reclaim();
+  disk_space_.reclaim(busy_);
   has_news_ = true;
-  const auto invalid = std::ranges::find_if(invalid_since_ms_, [this](const auto& list) {
-    return world_.now_ms() >= list.second + kTakeBackMs;
-  });
-  const bool takes_back = invalid != invalid_since_ms_.end();
+  const bool takes_back = world_.now_ms() >= invalid_.due_ms();
   if (turn_.broken || (!takes_back && pending_.all().empty()) || !throttle_.begin()) return;
   if (!takes_back) {
     if (const auto ok = erase_ready(); !ok) core_.break_turn(ok.error());
-  } else if (const auto done = take_back(invalid->first); !done) {
+  } else if (const auto done = invalid_.take_back(pending_.horizon_ms(), throttle_); !done) {
     core_.break_turn(done.error());
   } else if (*done) {
     look();
@@ -261,7 +249,8 @@ Result<bool> Eraser::retire(const Job& job, const ListRecord& list, const list::
                             bool proven, const std::function<void()>& erase) {
   const bool applied = node.number <= list.applied.number;
   auto ops = applied || membership_->readable() ? applier_.open_ops(node) : std::nullopt;
-  if (ops && !applied && !applier_.parts_of(node, *ops)) ops.reset();  // A part's key is missing.
+  const auto parts = ops && !applied ? applier_.parts_of(node, *ops) : NodeCheck::Parts{};
+  if (!parts) ops.reset();  // A part's key is missing.
   // A revocation covers only the branch that its admin held.
   const bool invalid = proven ? node.number > list.limit : list.limit != UINT64_MAX;
   const bool trusted = proven && job.trusted;
@@ -277,16 +266,15 @@ Result<bool> Eraser::retire(const Job& job, const ListRecord& list, const list::
   } else {
     // Unproven nodes come newest first, and one may matter only together with an older one. Rescue
     // checks them once all apply.
-    if (ops && !invalid && proven) PTWOP_CHECK(check.add(node, *ops, keep_from_ms));
-    if (ops && !invalid && !proven) PTWOP_CHECK(check.add_unchecked(node, *ops));
+    if (ops && !invalid && proven) PTWOP_CHECK(check.add(*parts, keep_from_ms));
+    if (ops && !invalid && !proven) PTWOP_CHECK(check.add_unchecked(*parts));
     erase();
   }
   // After a restart, nothing would show any more that this node was here.
   if (job.resets_followers) applier_.reset_followers();
   core_.outbox.on_dropped(node);
   const size_t count = ops ? ops->size() : 0, bytes = list::approximate_size(node);
-  if (core_.marks.erased_bytes == 0) reclaim_at_ms_ = world_.now_ms() + kReclaimCheckMs;
-  core_.marks.erased_bytes += bytes + count * kRowBytes;
+  disk_space_.note_erased(count, bytes);
   throttle_.spend(count, bytes);
   return true;
 }
@@ -305,10 +293,10 @@ Result<std::vector<access::Repeated>> Eraser::unconfirmed_nodes(const list::List
   size_t bytes = 0;
   for (uint64_t number = stall.next;; number < stall.last ? ++number : --number) {
     PTWOP_TRY(list::Node node, lists_.node(id, number));
-    Bytes block = list::encode(node);
-    bytes += block.size();
+    access::Repeated next = access::with_block(std::move(node));
+    bytes += next.block.size();
     if (bytes > bytes_max && !out.empty()) break;
-    out.push_back({std::move(node), std::move(block)});
+    out.push_back(std::move(next));
     if (number == stall.last) break;
   }
   // Oldest first, because an old deletion matters only once the value that it hides is there.
@@ -322,52 +310,6 @@ void Eraser::confirm(const std::vector<access::Repeated>& nodes) {
   stalls_.erase(nodes.front().node.id);
   busy_ = !pending_.all().empty();
   throttle_.wake();
-}
-
-// A sum stays correct whoever wrote it. But a value that only an invalid write had overwritten is
-// nowhere else on this replica. A revoked member receives nothing more, so it keeps what it shows.
-// A writer may still have to re-append what a fork cut off.
-bool Eraser::must_take_back(const list::ListId& id, const ListRecord& list) const {
-  const access::PublicKey& me = world_.me.key();
-  if (!list.compacted.number || membership_->is_compacted({id, list.compacted}) ||
-      (core_.is_sum() && Sums::summed(list) && !membership_->sums_once(id, Sums::summed(list))) ||
-      (list.cut && list.name.writer == me))
-    return false;
-  const bool receives = membership_->readable() || !membership_->revoked(me);
-  if (list.limit < list.compacted.number) return list.limit == 0 || receives;
-  return !core_.is_sum() && !list.cut && list.applied.number >= list.countable() && receives &&
-         (membership_->readable() || list.is_gone());
-}
-
-Result<bool> Eraser::take_back(const list::ListId& id) {
-  ListState& state = *lists_.find(id);
-  const ListRecord& list = state.record;
-  if (!must_take_back(id, list)) return true;
-  const bool valid = !core_.is_sum() && list.limit >= list.compacted.number;
-  NodeCheck check(core_, applier_, pending_.horizon_ms(), world_.trusted_ms());
-  if (core_.is_sum() && Sums::summed(list)) {
-    PTWOP_CHECK(sums_.take_back(id, Sums::summed(list)));
-  } else if (!valid) {
-    PTWOP_TRY(const auto orphans, again_.orphans(id));
-    for (const access::Repeated& orphan : orphans)
-      if (orphan.node.number > list.limit) PTWOP_CHECK(check.remove_orphan(orphan, false));
-  }
-  // The rest of the list stays in effect as orphans until it has been fetched again.
-  while (valid && !list.is_gone()) {
-    if (!throttle_.has_budget()) return false;
-    PTWOP_TRY(const list::Node node, lists_.node(id, list.compacted.number + 1));
-    const auto erase = [&] { lists_.drop_first(state, node); };
-    const auto ops = node.number <= list.applied.number ? applier_.open_ops(node) : std::nullopt;
-    if (ops)
-      PTWOP_CHECK(check.remove(node, *ops, 0, erase));
-    else
-      erase();
-    throttle_.spend(ops ? ops->size() : 0, list::approximate_size(node));
-  }
-  lists_.forget(id, valid);
-  applier_.reset_followers();
-  writer_.end_list(id);
-  return true;
 }
 
 void Eraser::note_gone() {
@@ -386,33 +328,6 @@ void Eraser::note_gone() {
       (*gone)[id] = is_side_list(state->record) ? 0 : std::max((*gone)[id], compacted.said_ms);
   }
   core_.gone = std::move(gone);
-}
-
-// The store keeps erased rows in its files until more is written near them. To remove them it must
-// rewrite all the other rows. So it is asked to once half as much has been erased, or once the
-// deadline for dead values is near.
-void Eraser::reclaim() {
-  RetentionMarks& marks = core_.marks;
-  const uint64_t now = world_.now_ms(), wall = world_.wall_ms();
-  if (!marks.erased_bytes || (now < reclaim_at_ms_ && (marks.reclaimed_ms || busy_))) return;
-  reclaim_at_ms_ = now + (busy_ ? kReclaimCheckMs : 6 * kReclaimCheckMs);
-  StateStore& store = world_.ports.store;
-  const std::pair<Table, Bytes> rows[] = {{Table::state, channel_prefix(core_.number)},
-                                          {Table::index, channel_prefix(core_.number)},
-                                          {Table::meta, again_.prefix()}};
-  uint64_t bytes = 0;
-  for (const auto& [table, prefix] : rows)
-    bytes += store.bytes_in(table, prefix, after_prefix(prefix));
-  const bool overdue = wall - marks.reclaimed_ms >= period_ms(*membership_) / 2;
-  if (!overdue && (marks.erased_bytes < bytes / 2 || busy_)) return;
-  marks.erased_bytes = 0;
-  marks.reclaimed_ms = wall;
-  core_.save_marks();
-  for (const auto& [table, prefix] : rows) store.reclaim(table, prefix);
-  store.reclaim(Table::outbox, channel_prefix(core_.number));  // Roots hold their last nodes.
-  for (const list::ListId& id : lists_.present())
-    if (lists_.find(id)->record.compacted.number)  // It has a tail.
-      store.reclaim(Table::nodes, channel_prefix(core_.number) + Bytes(id.view()));
 }
 
 }  // namespace ptwop::engine

@@ -5,7 +5,8 @@
 #include <optional>
 #include <set>
 
-#include "engine/channel/writer.h"
+#include "engine/compaction/disk_space.h"
+#include "engine/compaction/invalid_compactions.h"
 #include "engine/compaction/node_check.h"
 #include "engine/compaction/pending_compactions.h"
 #include "engine/compaction/sums.h"
@@ -15,7 +16,10 @@ namespace ptwop::engine {
 class Eraser : ChannelPart {
  public:
   Eraser(ChannelCore& core, Stamps& stamps, Applier& applier, Writer& writer)
-      : ChannelPart(core), stamps_(stamps), applier_(applier), writer_(writer) {}
+      : ChannelPart(core),
+        stamps_(stamps),
+        applier_(applier),
+        invalid_(core, applier, writer, sums_) {}
 
   /// Call when the control lists have changed.
   void look();
@@ -72,32 +76,23 @@ class Eraser : ChannelPart {
                       const std::function<void()>& erase);
   void wait();
 
-  /// True if the list was erased by a `compact` that is no longer valid.
-  bool must_take_back(const list::ListId& id, const ListRecord& list) const;
-  /// Forgets the list, so that it is fetched again. Returns false if it must be called again.
-  Result<bool> take_back(const list::ListId& id);
-
   /// Updates ChannelCore::gone.
   void note_gone();
-  /// Asks the store to rewrite its files without the erased rows, if that is due.
-  void reclaim();
 
   Stamps& stamps_;
   Applier& applier_;
-  Writer& writer_;
   PendingCompactions pending_{core_};
   Sums sums_{core_, applier_};
+  InvalidCompactions invalid_;
+  DiskSpace disk_space_{core_};
   Throttle throttle_{core_};
   std::optional<Job> job_;
   std::map<list::ListId, Stall> stalls_;
   std::set<ipld::Cid> confirmed_;
-  /// Lists to take back, and since when (monotonic time).
-  std::map<list::ListId, uint64_t> invalid_since_ms_;
   bool busy_ = false;
   bool has_news_ = true;  ///< Something may have arrived since readiness was last checked.
   uint64_t since_ms_ = 0;
   uint64_t ready_at_ms_ = 0;    ///< A compaction waits for the clock until this monotonic time.
-  uint64_t reclaim_at_ms_ = 0;  ///< Monotonic time.
   uint64_t gone_at_ms_ = 0;     ///< Wall-clock time of the next change to ChannelCore::gone.
 };
 

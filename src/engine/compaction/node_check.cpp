@@ -8,8 +8,7 @@ namespace ptwop::engine {
 Result<RowChanges> NodeCheck::observe(const list::Node& part, const std::vector<Bytes>& ops,
                                       const Step& step) {
   RowSnapshot::Options options{world_.trusted_ms()};
-  if (const uint64_t since_ms = membership_->entries_since_ms(entries_at_ms_))
-    append_be64(options.first_row, since_ms << 16);
+  options.first_row = first_shown(membership_->kept().keep_ms, entries_at_ms_);
   // An excerpt may hold reduced operations, which have the same IDs as the whole ones.
   if (again_.any(part.id)) {
     PTWOP_TRY(const auto other, again_.at(Place(part), part.cid));
@@ -30,7 +29,7 @@ bool NodeCheck::matters(const RowChanges& changes) const {
 void NodeCheck::set_orphan(const list::Node& part, bool orphan) {
   applier_.recount_quietly(part, [&] {
     if (!orphan) return again_.remove(part, {});
-    if (const auto ok = again_.orphan({part, list::encode(part)}, {}); !ok)
+    if (const auto ok = again_.orphan(access::with_block(part), {}); !ok)
       core_.break_turn(ok.error());
   });
 }
@@ -73,9 +72,7 @@ Result<bool> NodeCheck::remove_orphan(const access::Repeated& orphan, bool keep)
   return remove_part(orphan.node, *ops, keep, [&] { set_orphan(orphan.node, false); });
 }
 
-Result<bool> NodeCheck::add(const list::Node& node, const std::vector<Bytes>& ops,
-                            uint64_t keep_from_ms) {
-  PTWOP_TRY(const auto parts, applier_.parts_of(node, ops));
+Result<bool> NodeCheck::add(const Parts& parts, uint64_t keep_from_ms) {
   bool all = true;
   for (const Applier::Part& part : parts) {
     if (again_.is_orphan(part.node)) continue;
@@ -91,8 +88,7 @@ Result<bool> NodeCheck::add(const list::Node& node, const std::vector<Bytes>& op
   return all;
 }
 
-Result<void> NodeCheck::add_unchecked(const list::Node& node, const std::vector<Bytes>& ops) {
-  PTWOP_TRY(const auto parts, applier_.parts_of(node, ops));
+Result<void> NodeCheck::add_unchecked(const Parts& parts) {
   for (const Applier::Part& part : parts) {
     PTWOP_TRY(const RowChanges changes,
               observe(part.node, part.ops, [&] { set_orphan(part.node, true); }));

@@ -8,6 +8,8 @@ namespace ptwop::engine {
 
 class NodeCheck : ChannelPart {
  public:
+  using Parts = std::vector<Applier::Part>;
+
   /// Deletions before `horizon_ms` may go. So may `log` entries that are too old at
   /// `entries_at_ms`.
   NodeCheck(ChannelCore& core, Applier& applier, uint64_t horizon_ms, uint64_t entries_at_ms)
@@ -26,9 +28,9 @@ class NodeCheck : ChannelPart {
   Result<bool> remove_orphan(const access::Repeated& orphan, bool keep);
   /// For a node that is not applied here: keeps its needed parts, except those written before
   /// `keep_from_ms`. Returns false if that excluded a needed part.
-  Result<bool> add(const list::Node& node, const std::vector<Bytes>& ops, uint64_t keep_from_ms);
+  Result<bool> add(const Parts& parts, uint64_t keep_from_ms);
   /// Keeps all parts of a node that is not applied here, without a check.
-  Result<void> add_unchecked(const list::Node& node, const std::vector<Bytes>& ops);
+  Result<void> add_unchecked(const Parts& parts);
 
  private:
   using Step = std::function<void()>;

@@ -193,12 +193,9 @@ Result<Rescue::Taken> Rescue::take_node(BytesView block, bool from_writer, Nodes
   const uint64_t keep_from_ms = from_writer || PTWOP_MUTANT(old_offer_accepted) ? 0
                                 : is_suspect(*node)                             ? UINT64_MAX
                                                     : check.horizon_ms();
-  PTWOP_TRY(const bool all, check.add(*node, *ops, keep_from_ms));
+  PTWOP_TRY(const bool all, check.add(*opened, keep_from_ms));
   if (!all) applier_.note_late(*node);
-  for (Applier::Part& part : *opened) {
-    Bytes encoded = list::encode(part.node);
-    parts.push_back({std::move(part.node), std::move(encoded)});
-  }
+  for (Applier::Part& part : *opened) parts.push_back(access::with_block(std::move(part.node)));
   return all ? Taken::accepted : Taken::discarded;
 }
 

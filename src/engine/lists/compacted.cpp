@@ -61,7 +61,7 @@ void Lists::take_compacted(const access::CompactOp& op, const access::Membership
   // After a read error, the advertised position is corrected at the next start.
   (void)tell(id, state);
   if (waits(id)) drain(id, membership);
-  world_.turn.txn.erase(Table::meta, meta_key('q', channel_, id.view()));
+  world_.turn.txn.erase(Table::meta, scan_key(channel_, id));
   note_changed(id);
   to_pack_.try_emplace(id, UINT64_MAX);
 }

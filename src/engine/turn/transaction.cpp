@@ -16,7 +16,6 @@ Result<std::optional<Bytes>> Transaction::get(Table table, BytesView key) const 
   const Pending& pending = pending_[index(table)];
   if (const auto it = pending.find(key); it != pending.end()) return it->second;
   if (is_hidden(table, key)) return std::optional<Bytes>();
-  ++reads_;
   return store_.get(table, key);
 }
 
@@ -36,7 +35,6 @@ Result<void> Transaction::scan_stored(Table table, BytesView from, BytesView unt
 
 Result<void> Transaction::scan(Table table, BytesView from, BytesView until, bool reverse,
                                const StateStore::Visit& visit) const {
-  ++reads_;
   const Pending& pending = pending_[index(table)];
   auto first = pending.lower_bound(from);
   auto last = until.empty() ? pending.end() : pending.lower_bound(until);

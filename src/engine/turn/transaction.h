@@ -26,8 +26,6 @@ class Transaction {
   /// Like erase_prefix(), but reads in the same turn no longer find the stored rows.
   void erase_prefix_now(Table table, BytesView prefix);
 
-  /// How often the store was asked.
-  uint64_t reads() const { return reads_; }
   bool empty() const;
   void clear();
   /// Moves it all out: what is left is empty.
@@ -44,7 +42,6 @@ class Transaction {
   std::array<Pending, kTables> pending_;
   Changes prefixes_;
   std::vector<std::pair<Table, Bytes>> hidden_;  ///< The prefixes of erase_prefix_now().
-  mutable uint64_t reads_ = 0;
 };
 
 /// One channel's state within a transaction, as its type sees it. `keys`: of all that it was given

@@ -1,0 +1,43 @@
+#include "engine/compaction/disk_space.h"
+
+#include "engine/lists/periods.h"
+
+namespace ptwop::engine {
+namespace {
+
+constexpr uint64_t kReclaimCheckMs = 10'000;
+/// What an operation takes in the state or index, besides itself.
+constexpr size_t kRowBytes = 64;
+
+}  // namespace
+
+void DiskSpace::note_erased(size_t ops, size_t bytes) {
+  if (core_.marks.erased_bytes == 0) check_at_ms_ = world_.now_ms() + kReclaimCheckMs;
+  core_.marks.erased_bytes += bytes + ops * kRowBytes;
+}
+
+void DiskSpace::reclaim(bool erasing) {
+  RetentionMarks& marks = core_.marks;
+  const uint64_t now = world_.now_ms(), wall = world_.wall_ms();
+  if (!marks.erased_bytes || (now < check_at_ms_ && (marks.reclaimed_ms || erasing))) return;
+  check_at_ms_ = now + (erasing ? kReclaimCheckMs : 6 * kReclaimCheckMs);
+  StateStore& store = world_.ports.store;
+  const std::pair<Table, Bytes> rows[] = {{Table::state, channel_prefix(core_.number)},
+                                          {Table::index, channel_prefix(core_.number)},
+                                          {Table::meta, again_.prefix()}};
+  uint64_t bytes = 0;
+  for (const auto& [table, prefix] : rows)
+    bytes += store.bytes_in(table, prefix, after_prefix(prefix));
+  const bool overdue = wall - marks.reclaimed_ms >= period_ms(*membership_) / 2;
+  if (!overdue && (marks.erased_bytes < bytes / 2 || erasing)) return;
+  marks.erased_bytes = 0;
+  marks.reclaimed_ms = wall;
+  core_.save_marks();
+  for (const auto& [table, prefix] : rows) store.reclaim(table, prefix);
+  store.reclaim(Table::outbox, channel_prefix(core_.number));  // Roots hold their last nodes.
+  for (const list::ListId& id : lists_.present())
+    if (lists_.find(id)->record.compacted.number)  // It has a tail.
+      store.reclaim(Table::nodes, channel_prefix(core_.number) + Bytes(id.view()));
+}
+
+}  // namespace ptwop::engine

@@ -1,0 +1,78 @@
+#include "engine/compaction/invalid_compactions.h"
+
+#include <algorithm>
+
+#include "base/mutant.h"
+#include "engine/compaction/node_check.h"
+
+namespace ptwop::engine {
+namespace {
+
+/// A `compact` that only a fork has cut off is re-appended within this time.
+constexpr uint64_t kTakeBackMs = 30'000;
+
+}  // namespace
+
+void InvalidCompactions::look() {
+  auto before = std::exchange(since_ms_, {});
+  for (const auto& [id, state] : lists_.all())
+    if (must_take_back(id, state.record) && !PTWOP_MUTANT(compact_never_undone))
+      since_ms_[id] = before.try_emplace(id, world_.now_ms()).first->second;
+}
+
+InvalidCompactions::Times::const_iterator InvalidCompactions::oldest() const {
+  return std::ranges::min_element(since_ms_, {}, &Times::value_type::second);
+}
+
+uint64_t InvalidCompactions::due_ms() const {
+  return since_ms_.empty() ? UINT64_MAX : oldest()->second + kTakeBackMs;
+}
+
+// A sum stays correct whoever wrote it. But a value that only an invalid write had overwritten is
+// nowhere else on this replica. A revoked member receives nothing more, so it keeps what it shows.
+// A writer may still have to re-append what a fork cut off.
+bool InvalidCompactions::must_take_back(const list::ListId& id, const ListRecord& list) const {
+  const access::PublicKey& me = world_.me.key();
+  if (!list.compacted.number || membership_->is_compacted({id, list.compacted}) ||
+      (core_.is_sum() && Sums::summed(list) && !membership_->sums_once(id, Sums::summed(list))) ||
+      (list.cut && list.name.writer == me))
+    return false;
+  const bool receives = membership_->readable() || !membership_->revoked(me);
+  if (list.limit < list.compacted.number) return list.limit == 0 || receives;
+  return !core_.is_sum() && !list.cut && list.applied.number >= list.countable() && receives &&
+         (membership_->readable() || list.is_gone());
+}
+
+Result<bool> InvalidCompactions::take_back(uint64_t horizon_ms, Throttle& throttle) {
+  const list::ListId id = oldest()->first;
+  ListState& state = *lists_.find(id);
+  const ListRecord& list = state.record;
+  if (!must_take_back(id, list)) return true;
+  const bool valid = !core_.is_sum() && list.limit >= list.compacted.number;
+  NodeCheck check(core_, applier_, horizon_ms, world_.trusted_ms());
+  if (core_.is_sum() && Sums::summed(list)) {
+    PTWOP_CHECK(sums_.take_back(id, Sums::summed(list)));
+  } else if (!valid) {
+    PTWOP_TRY(const auto orphans, again_.orphans(id));
+    for (const access::Repeated& orphan : orphans)
+      if (orphan.node.number > list.limit) PTWOP_CHECK(check.remove_orphan(orphan, false));
+  }
+  // The rest of the list stays in effect as orphans until it has been fetched again.
+  while (valid && !list.is_gone()) {
+    if (!throttle.has_budget()) return false;
+    PTWOP_TRY(const list::Node node, lists_.node(id, list.compacted.number + 1));
+    const auto erase = [&] { lists_.drop_first(state, node); };
+    const auto ops = node.number <= list.applied.number ? applier_.open_ops(node) : std::nullopt;
+    if (ops)
+      PTWOP_CHECK(check.remove(node, *ops, 0, erase));
+    else
+      erase();
+    throttle.spend(ops ? ops->size() : 0, list::approximate_size(node));
+  }
+  lists_.forget(id, valid);
+  applier_.reset_followers();
+  writer_.end_list(id);
+  return true;
+}
+
+}  // namespace ptwop::engine

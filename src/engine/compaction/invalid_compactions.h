@@ -1,0 +1,33 @@
+// Takes back the erasure of a list whose `compact` is no longer valid. See "Recovery" in README.md.
+#pragma once
+#include <map>
+
+#include "engine/channel/writer.h"
+#include "engine/compaction/sums.h"
+
+namespace ptwop::engine {
+
+class InvalidCompactions : ChannelPart {
+ public:
+  InvalidCompactions(ChannelCore& core, Applier& applier, Writer& writer, Sums& sums)
+      : ChannelPart(core), applier_(applier), writer_(writer), sums_(sums) {}
+
+  /// Call when the control lists have changed, and after `take_back` has returned true.
+  void look();
+  /// When `take_back` is due (monotonic time), or UINT64_MAX.
+  uint64_t due_ms() const;
+  /// Forgets one list, so that it is fetched again. Returns false if it must be called again.
+  Result<bool> take_back(uint64_t horizon_ms, Throttle& throttle);
+
+ private:
+  using Times = std::map<list::ListId, uint64_t>;
+  bool must_take_back(const list::ListId& id, const ListRecord& list) const;
+  Times::const_iterator oldest() const;
+
+  Applier& applier_;
+  Writer& writer_;
+  Sums& sums_;
+  Times since_ms_;  ///< The lists to take back, and since when (monotonic time).
+};
+
+}  // namespace ptwop::engine
