@@ -361,8 +361,10 @@ class Bench:
             writer.call("channel.create", name="bench", type=kind, history_ms=0)
             if kind == "kv" and not tombstones:
                 writer.call("channel.set", channel="bench", tombstone_ms=0)
+            started = time.monotonic()
             written = write(writer)
-            waited_ms = space.settle(writer, quiet_s)
+            # A list that was found live is scanned again after as long as it has existed.
+            waited_ms = space.settle(writer, quiet_s + time.monotonic() - started)
             disk = space.folder_bytes(writer.data)
             blocks = space.kubo_bytes(source, writer)
             turn_ms = writer.call("system.stats")["compaction"]["longest_ms"]
