@@ -254,11 +254,14 @@ uint64_t CrdtChannel::purge_time_ms() const {
   return std::clamp(stamps_.time_max() >> 16, wall_ms, wall_ms + limits::kFutureMs) + 1;
 }
 
-// Writers that are online need a moment for their excerpts.
+// Writers that are online need a moment for their excerpts, which are then scanned in turn.
 bool CrdtChannel::is_purged(uint64_t before_ms) const {
+  const auto goes_soon = [](const RetainedList& list) {
+    return list.why == "writer_away" || list.why == "pending";
+  };
   return compactor_.has_swept(before_ms) &&
          (!core_.talk.online() || core_.world.wall_ms() >= before_ms + kExcerptWaitMs ||
-          std::ranges::count(staying(), "writer_away", &RetainedList::why) == 0);
+          std::ranges::none_of(staying(), goes_soon));
 }
 
 void CrdtChannel::add_to(EngineStats& stats) const {
