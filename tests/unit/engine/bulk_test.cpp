@@ -69,9 +69,11 @@ struct Bulk : Alone {
     clock.wall_ms = wall;
     clock.entries.push_back({{list, {number, 1}}, 0, number, root});
     clock.roots = std::move(blocks);
-    engine->on_message(
-        manifest.cid, "other",
-        test::signed_message(by ? *by : creator, manifest.cid, 7, ++said_, std::move(clock)));
+    send(std::move(clock), by ? *by : creator);
+  }
+  void send(sync::ClockMessage clock, const access::Identity& by) {
+    engine->on_message(manifest.cid, "other",
+                       test::signed_message(by, manifest.cid, 7, ++said_, std::move(clock)));
   }
 
   /// The second one may write too.
@@ -378,11 +380,15 @@ TEST_CASE_FIXTURE(Bulk, "one who lies, or names what nobody has, keeps no other 
 
 TEST_CASE_FIXTURE(Bulk, "one who names many roots of which nothing comes leaves room for others") {
   admit_second();
+  sync::ClockMessage clock;
+  clock.wall_ms = wall;
   for (uint8_t i = 0; i < 100; ++i) {
     list::ListId list;
     list.raw.fill(i);
-    name(list, 1'000, ipld::Cid::of(Bytes(1, static_cast<char>(i))), &second);
+    const auto root = ipld::Cid::of(Bytes(1, static_cast<char>(i)));
+    clock.entries.push_back({{list, {1'000, 1}}, 0, 1'000, root});
   }
+  send(std::move(clock), second);
   serve(1'000);
   CHECK(jobs_max >= 4);
   const auto nodes = chain(300);
