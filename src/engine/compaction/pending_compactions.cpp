@@ -46,7 +46,9 @@ bool PendingCompactions::is_lost(const list::At& at) const {
 bool PendingCompactions::is_unavailable(const Entry& entry, const list::At& write) const {
   const ListState* list = lists_.find(write.list);
   if (list && list->record.held.number >= write.position.number) return false;
-  bool heard = false;
+  // The only member has nobody to hear from.
+  bool heard = membership_->members().size() == 1 &&
+               world_.now_ms() >= entry.pending_since_ms + kUnavailableMs;
   for (const auto& [key, peer] : talk_.replicator().peers()) {
     if (!peer.member || !peer.clock_boot ||
         peer.last_seen_ms < entry.pending_since_ms + kUnavailableMs)
