@@ -46,7 +46,9 @@ void Replicator::on_clock(const Message& message, bool member, uint64_t now_ms, 
   std::set<size_t> lacking;  // parts in which they have less than we do, or other branches
   const bool first = peer.clock.empty();
   bool took = false;  // some of what they lacked
+  std::set<list::ListId> named;
   for (const ClockEntry& theirs : clock.entries) {
+    named.insert(theirs.at.list);
     const auto mine = holdings_.find(theirs.at.list);
     // A few of them may be on their way; of many, the first are not, nor is anything that was
     // written before we joined.
@@ -86,18 +88,14 @@ void Replicator::on_clock(const Message& message, bool member, uint64_t now_ms, 
     all_same = compare(*clock.digest, member, peer, lacking);
   } else if (clock.entries.size() < holdings_.size()) {
     // All that they have is in their entries.
-    std::set<list::ListId> named;
-    for (const ClockEntry& theirs : clock.entries) named.insert(theirs.at.list);
     for (const auto& [list, held] : holdings_)
       if (!named.contains(list)) lacking.insert(part_of(list));
   }
   // A peer stops announcing a list that a revocation has voided.
   if (!overtaken)
     std::erase_if(peer.clock, [&](const auto& known) {
-      const auto is_it = [&](const ClockEntry& entry) { return entry.at.list == known.first; };
-      return !holdings_.contains(known.first) &&
-             !(clock.digest && lacking.contains(part_of(known.first))) &&
-             std::ranges::none_of(clock.entries, is_it);
+      return !holdings_.contains(known.first) && !named.contains(known.first) &&
+             !(clock.digest && lacking.contains(part_of(known.first)));
     });
   if (overtaken && !clock.ask) return;
   if (lacking.empty() || took || clock.ask) {
