@@ -51,36 +51,50 @@ Result<bool> History::is_redundant(const list::Node& copy,
   return held && copy.number <= list.applied.number && is_copy_of(copy, *held);
 }
 
+void History::add_rows(const list::Node& node, const std::vector<Bytes>& ops, Written& out) const {
+  if (node.list.control || access::is_again(ops))
+    return;  // A carrier has no effect within another.
+  for (uint32_t i = 0; i < ops.size(); ++i)
+    type_.add_touched({node.time, node.id, node.number, i}, ops[i], out.touched);
+}
+
+// It does not recurse, because forked carriers can hold copies of each other's positions.
+void History::add_parts(const list::Node& node, Written& out) const {
+  const auto ops = open_operations(node, epochs_);
+  if (!ops) return;
+  if (!access::is_again(*ops)) return add_rows(node, *ops, out);
+  if (const auto all = access::read_again(node, *ops, true))
+    for (const access::Repeated& inner : *all)
+      if (const auto its = open_operations(inner.node, epochs_)) add_rows(inner.node, *its, out);
+}
+
 Result<void> History::add_touched(const list::Node& node, Written& out) const {
   const auto ops = open_operations(node, epochs_);
   if (!ops) return {};  // The node is void, or this replica could never decrypt it.
-  if (access::is_again(*ops)) {
-    const auto all = access::read_again(node, *ops, true);
-    if (!all) return {};
-    CarrierReader carriers;
-    for (const access::Repeated& inner : *all) {
-      PTWOP_CHECK(add_touched(inner.node, out));
-      // The copy may have displaced another node at the same log position, so include that node's
-      // rows.
-      const Place place(inner.node);
-      PTWOP_TRY(const auto block,
-                store_->get(Table::nodes, node_key(channel_, place.list, place.number)));
-      PTWOP_TRY(const auto again, Again::at(*store_, channel_, place, epochs_, carriers));
-      std::optional<list::Node> held;
-      if (block) {
-        PTWOP_TRY(held, list::decode(*block));
-        if (!inner.node.excerpt && held->cid != inner.node.cid)
-          PTWOP_CHECK(add_touched(*held, out));
-      }
-      if (again && again->cid != inner.node.cid) PTWOP_CHECK(add_touched(*again, out));
-      PTWOP_TRY(const bool redundant, is_redundant(inner.node, held));
-      out.redundant.resize(out.touched.size(), redundant);
-    }
+  if (!access::is_again(*ops)) {
+    add_rows(node, *ops, out);
     return {};
   }
-  if (node.list.control) return {};
-  for (uint32_t i = 0; i < ops->size(); ++i)
-    type_.add_touched({node.time, node.id, node.number, i}, (*ops)[i], out.touched);
+  const auto all = access::read_again(node, *ops, true);
+  if (!all) return {};
+  CarrierReader carriers;
+  for (const access::Repeated& inner : *all) {
+    add_parts(inner.node, out);
+    // The copy may have displaced another node at the same log position, so include that node's
+    // rows.
+    const Place place(inner.node);
+    PTWOP_TRY(const auto block,
+              store_->get(Table::nodes, node_key(channel_, place.list, place.number)));
+    PTWOP_TRY(const auto again, Again::at(*store_, channel_, place, epochs_, carriers));
+    std::optional<list::Node> held;
+    if (block) {
+      PTWOP_TRY(held, list::decode(*block));
+      if (!inner.node.excerpt && held->cid != inner.node.cid) add_parts(*held, out);
+    }
+    if (again && again->cid != inner.node.cid) add_parts(*again, out);
+    PTWOP_TRY(const bool redundant, is_redundant(inner.node, held));
+    out.redundant.resize(out.touched.size(), redundant);
+  }
   return {};
 }
 

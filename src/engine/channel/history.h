@@ -61,6 +61,10 @@ class History {
   const Epochs epochs_;
 
  private:
+  /// Adds the rows of a plain node with the operations `ops`.
+  void add_rows(const list::Node& node, const std::vector<Bytes>& ops, Written& out) const;
+  /// Adds the rows of a plain node, or of the nodes that a carrier re-appends.
+  void add_parts(const list::Node& node, Written& out) const;
   Result<bool> is_redundant(const list::Node& copy, const std::optional<list::Node>& held) const;
 
   const uint64_t traceless_ms_;
