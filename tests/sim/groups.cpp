@@ -101,12 +101,13 @@ class Group {
     const uint64_t before = committed_.size();
     calm([this] { propose(); });
     if (failure_.empty() && committed_.size() == before) fail("nothing is committed any more");
-    for (size_t i = 0; i < replicas_.size(); ++i)
-      if (failure_.empty() && replicas_[i].core->votes(id_of(i)) &&
-          replicas_[i].now.applied + 20 < committed_.size())
+    // A run that ended early may have left replicas stopped.
+    const bool ended_early = !failure_.empty() || excused_;
+    for (size_t i = 0; i < replicas_.size() && !ended_early; ++i)
+      if (replicas_[i].core->votes(id_of(i)) && replicas_[i].now.applied + 20 < committed_.size())
         fail(fmt::format("{} stays behind: {} of {}", i, replicas_[i].now.applied,
                          committed_.size()));
-    for (size_t i = 0; i < replicas_.size(); ++i)
+    for (size_t i = 0; i < replicas_.size() && !ended_early; ++i)
       if (replicas_[i].core->votes(id_of(i)) && replicas_[i].core->lost_log())
         fail(fmt::format("{} never recovers", i));
     if (trace_)
@@ -130,6 +131,7 @@ class Group {
   }
 
   void describe(size_t i) const {
+    if (!replicas_[i].core) return say(fmt::format("{}: stopped", i));
     const Core& core = *replicas_[i].core;
     const auto numbers = [](const std::vector<Id>& ids) {
       std::string out;

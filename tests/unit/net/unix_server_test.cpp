@@ -17,6 +17,7 @@
 #include <fstream>
 #include <vector>
 
+#include "support/seeds.h"
 #include "support/temp_folder.h"
 
 using namespace ptwop;
@@ -223,6 +224,8 @@ TEST_CASE_FIXTURE(Fixture, "a socket that was passed in is used, and its file st
   CHECK(!server.adopt(open("/proc/self/status", O_RDONLY)).ok());
 }
 
+// The sanitizer's check of virtual calls opens a pipe, and reports an error if it cannot.
+#ifndef PTWOP_SANITIZED
 TEST_CASE_FIXTURE(Fixture, "out of descriptors it waits, and goes on when there are some") {
   const std::string path = folder + "/rpc.sock";
   net::UnixServer server(loop, collect());
@@ -244,3 +247,4 @@ TEST_CASE_FIXTURE(Fixture, "out of descriptors it waits, and goes on when there 
   CHECK(run_until_accepted(1));
   close(client);
 }
+#endif
