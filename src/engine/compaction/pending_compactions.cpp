@@ -43,9 +43,9 @@ bool PendingCompactions::is_lost(const list::At& at) const {
 }
 
 // Its list may have been revoked as a whole, so that nobody sends it, or lost with a disk.
-bool PendingCompactions::is_unavailable(const Entry& entry, const list::At& write) const {
-  const ListState* list = lists_.find(write.list);
-  if (list && list->record.held.number >= write.position.number) return false;
+bool PendingCompactions::is_unavailable(const Entry& entry, const list::At& at) const {
+  const ListState* list = lists_.find(at.list);
+  if (list && list->record.held.number >= at.position.number) return false;
   // The only member has nobody to hear from.
   bool heard = membership_->members().size() == 1 &&
                world_.now_ms() >= entry.pending_since_ms + kUnavailableMs;
@@ -53,7 +53,7 @@ bool PendingCompactions::is_unavailable(const Entry& entry, const list::At& writ
     if (!peer.member || !peer.clock_boot ||
         peer.last_seen_ms < entry.pending_since_ms + kUnavailableMs)
       continue;
-    if (talk_.replicator().peer_has(key, {write.list, {write.position.number, 0}})) return false;
+    if (talk_.replicator().peer_has(key, {at.list, {at.position.number, 0}})) return false;
     heard = true;
   }
   return heard;
@@ -68,8 +68,12 @@ bool PendingCompactions::has_replacements(const Entry& entry, const Covered& cov
   // The tail of a compacted list arrives only after that list's own compaction, which may in turn
   // be waiting for this one. A copy is worth waiting for until that is likely.
   const bool waited = world_.now_ms() >= entry.pending_since_ms + kUnavailableMs;
+  // With the whole list, this replica can do without copies. With less, it would lack live data.
+  const ListState* list = lists_.find(entry.list);
+  const bool whole = list && list->record.held.number >= entry.op.number;
   const auto has_copy = [&](const list::At& at) {
-    return is_settled(at) || (waited && covered.contains(at.list));
+    return is_settled(at) || (waited && covered.contains(at.list)) ||
+           (whole && is_unavailable(entry, at));
   };
   const auto has_write = [&](const list::At& at) {
     return is_settled(at) || covered.contains(at.list) || is_unavailable(entry, at);

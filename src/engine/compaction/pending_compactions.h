@@ -40,8 +40,8 @@ class PendingCompactions : ChannelPart {
  private:
   bool is_applied(const list::At& at) const;
   bool is_lost(const list::At& at) const;
-  /// True if the entry has waited long for a write that no member reports holding.
-  bool is_unavailable(const Entry& entry, const list::At& write) const;
+  /// True if the entry has waited long for a node that no member reports holding.
+  bool is_unavailable(const Entry& entry, const list::At& at) const;
 
   std::vector<Entry> all_;
   uint64_t latest_ms_ = 0;  ///< The timestamp of the latest compaction, pending or not.

@@ -296,6 +296,24 @@ TEST_CASE("rescue: an admin's compaction that omits live data erases none of it"
   CHECK(net.all_show(before));
 }
 
+TEST_CASE("rescue: a replica that holds the whole list does not wait for copies that nobody has") {
+  Erasing net(3, 2, "kv", true);
+  net.join_as(2, "");
+  Puppet admin(net, 'a', "admin");
+  const list::Node first = net.node_of(1, net.apply(1, {put_op(1, kSecret)}));
+  const list::Node last = net.node_of(1, net.apply(1, {put_op(1, "live")}));
+  const std::string before = shown(net[0]);
+  access::CompactOp compaction = admin.compaction(first, last);
+  compaction.copy = {admin.node({put_op(1, "never sent")}, nullptr).at()};
+  admin.govern({access::encode(compaction)});
+  net.run_ms(1'000);
+  net[0].set_online(false);
+  CHECK(reasons(net[2]).find("copies_missing") != std::string::npos);
+  CHECK(becomes(net, 5 * kOneMinuteMs, [&] { return net.erased(2) && reasons(net[2]).empty(); }));
+  CHECK(shown(net[2]) == before);
+  CHECK(places_of(net[2], kSecret).find("table") == std::string::npos);
+}
+
 TEST_CASE("rescue: a wrong sum does not replace the list of a replica that holds all of it") {
   Erasing net(2, 2, "count", true);
   Puppet admin(net, 'a', "admin");
