@@ -44,26 +44,35 @@ uint64_t seen_upto(const SourceNode& node, const OpId& by, const OpContext& of) 
   return is_own && node.seen.size() == limits::kSeenMax ? UINT64_MAX : 0;
 }
 
-Result<std::vector<Rank>> last_by_list(const StateReader& state, std::string_view key,
-                                       uint64_t upto_ms) {
-  std::vector<Rank> found;
+Result<void> scan_backwards(const StateReader& state, std::string_view key,
+                            const std::function<SkipBelow(const Rank&)>& visit) {
   const Bytes prefix = escaped(key);
-  Bytes until = after_prefix(prefix);
-  for (bool more = true; more;) {
-    more = false;
+  for (std::optional<Bytes> next = after_prefix(prefix); next;) {
+    const Bytes until = *std::exchange(next, std::nullopt);
     bool damaged = false;
     PTWOP_CHECK(state.scan(Space::index, prefix, until, true, [&](BytesView place, BytesView) {
       const auto rank = rank_at(place.substr(prefix.size()));
       damaged = !rank;
       if (damaged) return false;
-      if (written_ms(*rank) > upto_ms) return true;
-      found.push_back(*rank);
-      more = true;
+      const SkipBelow below = visit(*rank);
+      if (!below) return true;
+      next = Bytes(prefix).append(rank->id.list.view());
+      if (*below) append_be64(*next, *below);
       return false;
     }));
     if (damaged) return corrupt_state("kv");
-    if (more) until = Bytes(prefix).append(found.back().id.list.view());  // previous list
   }
+  return {};
+}
+
+Result<std::vector<Rank>> last_by_list(const StateReader& state, std::string_view key,
+                                       uint64_t upto_ms) {
+  std::vector<Rank> found;
+  PTWOP_CHECK(scan_backwards(state, key, [&](const Rank& rank) -> SkipBelow {
+    if (written_ms(rank) > upto_ms) return std::nullopt;
+    found.push_back(rank);
+    return 0;
+  }));
   return found;
 }
 

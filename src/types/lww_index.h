@@ -1,5 +1,7 @@
 // The keys of a LwwType's index, and searches in it. lww_type.cpp describes the layout.
 #pragma once
+#include <functional>
+
 #include "types/lww.h"
 
 namespace ptwop::types {
@@ -7,6 +9,13 @@ namespace ptwop::types {
 Bytes index_key(std::string_view key, const Rank& rank);
 /// Decodes the part of an index key that follows the escaped key.
 std::optional<Rank> rank_at(BytesView place);
+
+/// How scan_backwards() goes on: with the next operation, or with the highest one of this list
+/// whose stamp is below the given one. 0 skips the rest of the list.
+using SkipBelow = std::optional<uint64_t>;
+/// Visits the operations on `key` list by list, and the highest rank of each list first.
+Result<void> scan_backwards(const StateReader& state, std::string_view key,
+                            const std::function<SkipBelow(const Rank&)>& visit);
 
 /// Returns each list's highest-ranked operation on `key` up to `upto_ms`, excluding the winner.
 Result<std::vector<Rank>> last_by_list(const StateReader& state, std::string_view key,

@@ -238,24 +238,12 @@ Result<std::vector<Rank>> LwwType::operations(const StateReader& state, std::str
     if (latest.size() > most) latest.erase(std::prev(latest.end()));
   };
   if (winner) take(winner->rank);
-  const Bytes prefix = escaped(key);
-  Bytes until = after_prefix(prefix);
-  for (bool more = true; more;) {
-    more = false;
-    bool damaged = false;
-    PTWOP_CHECK(state.scan(Space::index, prefix, until, true, [&](BytesView place, BytesView) {
-      const auto rank = rank_at(place.substr(prefix.size()));
-      damaged = !rank;
-      if (damaged) return false;
-      const bool later = before && rank->stamp > before->stamp;
-      more = later || is_full_at(*rank);
-      if (!more) take(*rank);
-      if (more) until = Bytes(prefix).append(rank->id.list.view());  // previous list
-      if (later) append_be64(until, before->stamp + 1);              // or earlier in this list
-      return !more;
-    }));
-    if (damaged) return corrupt_state(name());
-  }
+  PTWOP_CHECK(scan_backwards(state, key, [&](const Rank& rank) -> SkipBelow {
+    if (before && rank.stamp > before->stamp) return before->stamp + 1;
+    if (is_full_at(rank)) return 0;
+    take(rank);
+    return std::nullopt;
+  }));
   return std::vector<Rank>(latest.begin(), latest.end());
 }
 

@@ -24,7 +24,7 @@ class ForkRecovery : ChannelPart {
   bool follows(const list::ListId& id) const { return own_cuts_.contains(id); }
   /// True if nodes are waiting to be re-appended.
   bool waits() const;
-  /// Re-appends the available control or data nodes, up to the turn's budget, and returns true if
+  /// Re-appends the available control or data nodes, up to a byte limit, and returns true if
   /// there were any. Control nodes go first, because they can change this daemon's access.
   bool repeat(bool control);
   /// Call after the eraser has run. Ends the recovery of forks whose nodes it has erased.
