@@ -143,7 +143,7 @@ SeedResult run_seed(const Options& options, uint64_t seed, bool explained) {
     out.text = fmt::format("seed {} FAILED: two runs of it differ\n", seed);
   }
   if (outcome.failure && explained && !options.brief) {
-    ::alarm(kSeedSecondsMax);
+    limit_processor_time(kSeedSecondsMax);
     out.text += explain(options, plan, outcome);
   }
   return out;

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 #include <poll.h>
+#include <sys/time.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -55,7 +56,7 @@ SeedResult result_of(const Child& child, int status) {
     const int signal = WIFSIGNALED(status) ? WTERMSIG(status) : 0;
     out.text = fmt::format(
         "seed {} FAILED: it {}\n", child.seed,
-        signal == SIGALRM ? std::string("does not come to an end")
+        signal == SIGPROF ? std::string("does not come to an end")
         : signal
             ? fmt::format("ended by signal {}: an assertion, or worse; --seed {} --log shows it",
                           signal, child.seed)
@@ -66,6 +67,11 @@ SeedResult result_of(const Child& child, int status) {
 }
 
 }  // namespace
+
+void limit_processor_time(unsigned seconds) {
+  const itimerval once{{}, {seconds, 0}};
+  ::setitimer(ITIMER_PROF, &once, nullptr);
+}
 
 void Pool::run(const std::function<bool(uint64_t& seed)>& next,
                const std::function<SeedResult(uint64_t seed)>& work,
@@ -80,7 +86,7 @@ void Pool::run(const std::function<bool(uint64_t& seed)>& next,
       const pid_t process = ::fork();
       if (process == 0) {
         ::close(ends[0]);
-        ::alarm(seconds_max_);
+        limit_processor_time(seconds_max_);
         const SeedResult result = work(seed);
         const Numbers numbers{result.failed,       result.virtual_ms, result.settle_ms,
                               result.acknowledged, result.messages,   result.fetched,

@@ -17,6 +17,9 @@ struct SeedResult {
   std::string text;  ///< What to print: empty if all is well.
 };
 
+/// Ends this process after that much more processor time, which a busy machine does not use up.
+void limit_processor_time(unsigned seconds);
+
 class Pool {
  public:
   explicit Pool(size_t jobs, unsigned seconds_max) : jobs_(jobs), seconds_max_(seconds_max) {}
