@@ -38,6 +38,10 @@ namespace {
 
 namespace asio = boost::asio;
 
+/// A turn takes no further requests after this time. Its changes are held in memory until the
+/// commit, and a single request can change 100,000 rows.
+constexpr uint64_t kTurnMsMax = 50;
+
 // Rules for others are worth nothing where only we reach the socket. (systemd's has no path here:
 // who reaches that is said in its unit.)
 void check_way_in(const Config& config) {
@@ -94,6 +98,7 @@ class Daemon {
   std::unique_ptr<store::RocksStore> store_;
   std::unique_ptr<engine::Engine> engine_;  ///< Used by the engine's thread only.
   uint64_t tick_at_ms_ = 0;
+  std::optional<uint64_t> turn_began_ms_;
   std::atomic<bool> engine_beat_ = true;  ///< It went round since it was last asked to.
   std::vector<EngineJob> engine_jobs_;    ///< Not handed over yet.
   Inbox inbox_;
@@ -162,12 +167,17 @@ void Daemon::hand_over() {
   if (engine_jobs_.empty()) return;
   engine_worker_.run([this, jobs = std::exchange(engine_jobs_, {})] {
     if (!engine_) return;
-    for (const EngineJob& job : jobs) job(*engine_);
+    for (const EngineJob& job : jobs) {
+      if (!turn_began_ms_) turn_began_ms_ = app::mono_ms();
+      job(*engine_);
+      if (app::mono_ms() - *turn_began_ms_ >= kTurnMsMax) engine_turn();
+    }
   });
 }
 
 uint64_t Daemon::engine_turn() {
   if (!engine_) return 0;
+  turn_began_ms_.reset();
   if (app::mono_ms() >= tick_at_ms_) engine_->tick();
   tick_at_ms_ = std::max(engine_->turn(), app::mono_ms() + 1);
   return tick_at_ms_;

@@ -7,9 +7,11 @@
 #include <charconv>
 #include <cstring>
 #include <iterator>
-#include <set>
+#include <numeric>
+#include <span>
 
 #include "base/bytes.h"
+#include "base/json_text.h"
 
 namespace ptwop::json {
 namespace {
@@ -80,32 +82,32 @@ std::string_view trimmed(std::string_view token) {
   return token;
 }
 
-bool unique_names(const std::vector<Member>& members) {
-  if (members.size() <= kCompareAllMax) {
-    for (size_t i = 1; i < members.size(); ++i)
+/// The index of the first name that an earlier member has too, or `names.size()`.
+size_t repeated_name(std::span<const std::string_view> names) {
+  if (names.size() <= kCompareAllMax) {
+    for (size_t i = 1; i < names.size(); ++i)
       for (size_t j = 0; j < i; ++j)
-        if (members[i].name == members[j].name) return false;
-    return true;
+        if (names[i] == names[j]) return i;
+    return names.size();
   }
-  std::vector<std::string_view> names;
-  names.reserve(members.size());
-  for (const auto& [name, value] : members) names.emplace_back(name);
-  std::sort(names.begin(), names.end());
-  return std::adjacent_find(names.begin(), names.end()) == names.end();
-}
-
-/// The place of the first name that an earlier member has, too.
-size_t repeated_name(const std::vector<Member>& members) {
-  std::set<std::string_view> names;
-  size_t at = 0;
-  while (at < members.size() && names.insert(members[at].name).second) ++at;
-  return at;
+  std::vector<uint32_t> order(names.size());
+  std::iota(order.begin(), order.end(), 0);
+  std::ranges::stable_sort(order, {}, [&](uint32_t index) { return names[index]; });
+  size_t first = names.size();
+  for (size_t i = 1; i < order.size(); ++i)
+    if (names[order[i - 1]] == names[order[i]]) first = std::min<size_t>(first, order[i]);
+  return first;
 }
 
 /// Copies one document into Values. On-demand checks only what is read: so everything is.
 class Reader {
  public:
-  explicit Reader(size_t depth_max) : depth_max_(depth_max) {}
+  /// Unless `keep` is set, the document is only validated, and the Value is meaningless. `names` is
+  /// scratch space.
+  Reader(size_t depth_max, bool keep, std::vector<std::string_view>& names)
+      : depth_max_(depth_max), keep_(keep), names_(names) {
+    names_.clear();
+  }
 
   /// Where the mistake is, unless that is where the document's iterator stands.
   const char* mistake() const { return mistake_; }
@@ -134,21 +136,30 @@ class Reader {
     out.kind = Kind::object;
     ondemand::object object;
     if (auto error = source.get_object().get(object)) return refuse(error);
+    const size_t outer_names = names_.size();
     for (auto field : object) {
       std::string_view name;
       if (auto error = field.unescaped_key().get(name)) return refuse(error);
       ondemand::value value;
       if (auto error = field.value().get(value)) return refuse(error);
+      names_.push_back(name);
+      if (!keep_) {
+        PTWOP_CHECK(read(value, out, depth));
+        continue;
+      }
       if (out.members.empty()) out.members.reserve(kMembersUsual);
       Member& member = out.members.emplace_back();
       member.name = name;
       PTWOP_CHECK(read(value, member.value, depth));
     }
-    return unique_names(out.members) ? Result<void>() : refuse_repeated(object, out.members);
+    const size_t repeated = repeated_name(std::span(names_).subspan(outer_names));
+    if (outer_names + repeated < names_.size()) return refuse_repeated(object, repeated);
+    names_.resize(outer_names);
+    return {};
   }
 
-  Error refuse_repeated(ondemand::object& object, const std::vector<Member>& members) {
-    size_t left = repeated_name(members);
+  Error refuse_repeated(ondemand::object& object, size_t index) {
+    size_t left = index;
     if (!object.reset().error())
       for (auto field : object) {
         if (left-- > 0) continue;
@@ -167,7 +178,7 @@ class Reader {
     for (auto item : array) {
       ondemand::value value;
       if (auto error = item.get(value)) return refuse(error);
-      PTWOP_CHECK(read(value, out.items.emplace_back(), depth));
+      PTWOP_CHECK(read(value, keep_ ? out.items.emplace_back() : out, depth));
     }
     return {};
   }
@@ -179,7 +190,7 @@ class Reader {
       mistake_ = token.data();
       return refuse("invalid escape sequence in a string");
     }
-    out.text = text;
+    if (keep_) out.text = text;
     return {};
   }
 
@@ -195,13 +206,14 @@ class Reader {
     return {};
   }
 
-  static Result<void> read_number(ondemand::value source, std::string_view token, Value& out) {
+  Result<void> read_number(ondemand::value source, std::string_view token, Value& out) const {
     const NumberForm form = number_form(token);
     if (!form.valid)
       return refuse(token.empty() || token.front() == ',' || token.front() == ']' ||
                             token.front() == '}'
                         ? "missing value or extra comma"
                         : "expected a value or a quoted string");
+    if (!keep_) return {};
     out.text = token;
     if (form.integer) {
       const auto parsed = std::from_chars(token.data(), token.data() + token.size(), out.integer);
@@ -213,6 +225,8 @@ class Reader {
   }
 
   size_t depth_max_;
+  bool keep_;
+  std::vector<std::string_view>& names_;  ///< Of the members of all open objects.
   const char* mistake_ = nullptr;
 };
 
@@ -255,8 +269,9 @@ Error with_place(const Error& error, std::string_view text, size_t at, size_t fi
 struct Workspace {
   ondemand::parser parser;
   std::string buffer;
+  std::vector<std::string_view> names;
 
-  Result<Value> parse(std::string_view text, size_t depth_max, size_t first_line) {
+  Result<Value> parse(std::string_view text, size_t depth_max, size_t first_line, bool keep) {
     // Within an array of one, a document that is a single scalar, is empty, or has something after
     // it needs no rules of its own.
     buffer.clear();
@@ -271,7 +286,7 @@ struct Workspace {
     const simdjson::padded_string_view padded(buffer.data(), size, buffer.size());
     if (auto error = parser.iterate(padded).get(document))
       return with_place(refuse(error), text, broken_string(text), first_line);
-    Reader reader(depth_max);
+    Reader reader(depth_max, keep, names);
     auto value = read(document, reader);
     if (value) return value;
     const char* mistake = reader.mistake();
@@ -300,6 +315,12 @@ struct Workspace {
   }
 };
 
+Result<Value> read_document(std::string_view text, size_t depth_max, size_t first_line, bool keep) {
+  if (text.size() > kKeptBytesMax) return Workspace().parse(text, depth_max, first_line, keep);
+  static thread_local Workspace workspace;
+  return workspace.parse(text, depth_max, first_line, keep);
+}
+
 }  // namespace
 
 const Value* Value::find(std::string_view name) const {
@@ -309,10 +330,12 @@ const Value* Value::find(std::string_view name) const {
 }
 
 Result<Value> parse(std::string_view text, size_t depth_max, size_t first_line) {
-  depth_max = std::min(depth_max, kDepthMax);
-  if (text.size() > kKeptBytesMax) return Workspace().parse(text, depth_max, first_line);
-  static thread_local Workspace workspace;
-  return workspace.parse(text, depth_max, first_line);
+  return read_document(text, std::min(depth_max, kDepthMax), first_line, true);
+}
+
+Result<void> validate(std::string_view text) {
+  PTWOP_CHECK(read_document(text, limits::kRequestDepthMax, 1, false));
+  return {};
 }
 
 namespace {
@@ -375,7 +398,7 @@ bool valid(std::string_view text) {
   simdjson::dom::parser parser;
   const simdjson::error_code error = parser.parse(simdjson::padded_string(text)).error();
   // That parser refuses numbers that are out of range, such as SQL's infinity.
-  return error == simdjson::NUMBER_ERROR ? parse(text, kDepthMax).ok() : !error;
+  return error == simdjson::NUMBER_ERROR ? read_document(text, kDepthMax, 1, false).ok() : !error;
 }
 
 void append_string(std::string& out, std::string_view text) {
@@ -415,6 +438,7 @@ void append(std::string& out, const Value& value) {
       append_string(out, value.text);
       break;
     case Kind::array:
+      if (!value.text.empty()) return append_compact(out, value.text);  // folded: json_lazy.h
       out += '[';
       for (size_t i = 0; i < value.items.size(); ++i) {
         if (i > 0) out += ',';
@@ -423,6 +447,7 @@ void append(std::string& out, const Value& value) {
       out += ']';
       break;
     case Kind::object:
+      if (!value.text.empty()) return append_compact(out, value.text);
       out += '{';
       for (size_t i = 0; i < value.members.size(); ++i) {
         if (i > 0) out += ',';

@@ -4,7 +4,13 @@
 #include <string_view>
 #include <vector>
 
+#include "base/result.h"
+
 namespace ptwop::json {
+
+/// Returns the error that parse() would return for any `text`, without building a tree. It is
+/// defined beside parse().
+Result<void> validate(std::string_view text);
 
 /// Returns the JSON text of each element of `array`.
 std::vector<std::string_view> element_texts(std::string_view array);
@@ -14,5 +20,8 @@ std::string_view member_text(std::string_view object, std::string_view name);
 
 /// Decodes a JSON string literal.
 std::string characters(std::string_view string);
+
+/// Appends what json::append would write for the parsed `text`.
+void append_compact(std::string& out, std::string_view text);
 
 }  // namespace ptwop::json

@@ -6,6 +6,7 @@
 #include <charconv>
 
 #include "base/bytes.h"
+#include "base/json_lazy.h"
 #include "base/json_value.h"
 #include "http/fields.h"
 #include "http/unsupported.h"
@@ -59,7 +60,7 @@ Result<json::Value> param_from(const rpc::Param& param, const std::string& text)
 }
 
 Result<json::Value> json_from(const std::string& body) {
-  auto value = json::parse(body);
+  auto value = json::parse_lazy(body);
   if (!value) return bad("Invalid request body: " + value.error().message);
   return value;
 }

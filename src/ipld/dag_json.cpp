@@ -7,6 +7,7 @@
 #include <cmath>
 #include <iterator>
 
+#include "base/json_lazy.h"
 #include "base/limits.h"
 #include "ipld/dag_cbor.h"
 
@@ -20,32 +21,38 @@ constexpr std::string_view kReserved = "/";
 
 Error refuse(std::string message) { return fail(Code::invalid_params, std::move(message)); }
 
+Error reserved_name() { return refuse("The name \"/\" is reserved for links and bytes."); }
+Error too_deep() { return refuse("The value is nested too deeply."); }
+
 Result<void> write_value(CborWriter& out, const Value& value, size_t depth);
 
 /// `{"/": …}`: a link or bytes.
 Result<void> write_reserved(CborWriter& out, const Value& object) {
-  const Value& content = object.members[0].value;
-  if (object.members.size() == 1 && content.is(Kind::string)) {
+  if (object.members.size() != 1) return reserved_name();
+  // Inside a lazily parsed document, `{"bytes": …}` may be folded.
+  const Value& given = object.members[0].value;
+  const Value unfolded = json::folded(given) ? json::outline(given.text) : Value();
+  const Value& content = json::folded(given) ? unfolded : given;
+  if (content.is(Kind::string)) {
     PTWOP_TRY(const Bytes cid, cid_bytes_from_text(content.text));
     out.link_bytes(cid);
     return {};
   }
-  if (object.members.size() == 1 && content.is(Kind::object) && content.members.size() == 1 &&
+  if (content.is(Kind::object) && content.members.size() == 1 &&
       content.members[0].name == "bytes" && content.members[0].value.is(Kind::string)) {
     const auto bytes = from_base64(content.members[0].value.text);
     if (!bytes) return refuse("Bytes must be base64 without padding.");
     out.bytes(*bytes);
     return {};
   }
-  return refuse("The name \"/\" is reserved for links and bytes.");
+  return reserved_name();
 }
 
 Result<void> write_object(CborWriter& out, const Value& object, size_t depth) {
   std::vector<const json::Member*> sorted;
   sorted.reserve(object.members.size());
   for (const auto& member : object.members) {
-    if (member.name == kReserved && object.members.size() > 1)
-      return refuse("The name \"/\" is reserved for links and bytes.");
+    if (member.name == kReserved && object.members.size() > 1) return reserved_name();
     sorted.push_back(&member);
   }
   std::sort(sorted.begin(), sorted.end(),
@@ -59,7 +66,96 @@ Result<void> write_object(CborWriter& out, const Value& object, size_t depth) {
   return {};
 }
 
+/// Encodes a folded value from its text, in one pass and without a tree.
+class TextEncoder {
+ public:
+  explicit TextEncoder(std::string_view text) : in_(text) {}
+  Bytes take() { return std::move(out_); }
+
+  Result<void> encode(size_t depth) {
+    const char first = in_.peek();
+    if (first != '[' && first != '{') return encode_leaf(in_.scalar());
+    json::Scanner ahead = in_;
+    if (ahead.take('{') && ahead.more() && ahead.name() == kReserved) {
+      CborWriter leaf;
+      PTWOP_CHECK(write_reserved(leaf, json::outline(in_.value())));
+      out_ += leaf.out();
+      return {};
+    }
+    if (depth == limits::kIpldDepthMax) return too_deep();
+    in_.take(first);
+    return first == '[' ? encode_array(depth + 1) : encode_object(depth + 1);
+  }
+
+ private:
+  static constexpr char kArrayType = '\x80', kMapType = '\xa0';  // RFC 8949, 3.1
+
+  Result<void> encode_leaf(const Value& scalar) {
+    CborWriter leaf;
+    PTWOP_CHECK(write_value(leaf, scalar, 0));
+    out_ += leaf.out();
+    return {};
+  }
+
+  Result<void> encode_array(size_t depth) {
+    const size_t start = out_.size();
+    size_t items = 0;
+    for (; in_.more(); ++items) PTWOP_CHECK(encode(depth));
+    insert_head(start, kArrayType, items);
+    return {};
+  }
+
+  Result<void> encode_object(size_t depth) {
+    const size_t start = out_.size();
+    std::vector<Extent> members;
+    while (in_.more()) {
+      const std::string name = in_.name();
+      if (name == kReserved) return reserved_name();
+      const size_t at = out_.size();
+      out_ += CborWriter().text(name).out();
+      PTWOP_CHECK(encode(depth));
+      members.push_back({at, out_.size() - at});
+    }
+    sort_members(start, members);
+    insert_head(start, kMapType, members.size());
+    return {};
+  }
+
+  struct Extent {
+    size_t at, size;
+  };
+  /// Names are unique and begin with their length, so the canonical order of the members is the
+  /// byte order of their encodings.
+  void sort_members(size_t start, std::vector<Extent>& members) {
+    const auto bytes = [this](const Extent& one) {
+      return BytesView(out_).substr(one.at, one.size);
+    };
+    if (std::ranges::is_sorted(members, {}, bytes)) return;
+    std::ranges::sort(members, {}, bytes);
+    Bytes sorted;
+    sorted.reserve(out_.size() - start);
+    for (const Extent& member : members) sorted += bytes(member);
+    out_.replace(start, sorted.size(), sorted);
+  }
+
+  /// The head of an array or map is that of an unsigned integer, with another major type.
+  void insert_head(size_t at, char major_type, size_t count) {
+    Bytes head = CborWriter().unsigned_integer(count).take();
+    head[0] = static_cast<char>(head[0] | major_type);
+    out_.insert(at, head);
+  }
+
+  json::Scanner in_;
+  Bytes out_;
+};
+
 Result<void> write_value(CborWriter& out, const Value& value, size_t depth) {
+  if (json::folded(value)) {
+    TextEncoder encoder(value.text);
+    PTWOP_CHECK(encoder.encode(depth));
+    out.raw(encoder.take());
+    return {};
+  }
   switch (value.kind) {
     case Kind::null:
       out.null();
@@ -86,7 +182,7 @@ Result<void> write_value(CborWriter& out, const Value& value, size_t depth) {
   }
   if (value.is(Kind::object) && value.members.size() == 1 && value.members[0].name == kReserved)
     return write_reserved(out, value);
-  if (depth == limits::kIpldDepthMax) return refuse("The value is nested too deeply.");
+  if (depth == limits::kIpldDepthMax) return too_deep();
   if (value.is(Kind::object)) return write_object(out, value, depth + 1);
   out.array(value.items.size());
   for (const Value& item : value.items) PTWOP_CHECK(write_value(out, item, depth + 1));

@@ -40,16 +40,20 @@ struct UnixStream::Io {
   }
 
   void make_room() {
-    if (begin == end) {
-      begin = end = 0;
-      if (capacity > kInputBytesKept) reallocate(kInputBytesStart);
-    }
+    if (begin == end) begin = end = 0;
     if (capacity - end >= kInputBytesStart / 2) return;
     if (begin > 0) {
       std::memmove(in.get(), in.get() + begin, end - begin);
       end -= std::exchange(begin, 0);
     }
     if (capacity - end < kInputBytesStart / 2) reallocate(std::max(kInputBytesStart, capacity * 2));
+  }
+
+  /// Releases the memory of a large request once it has been consumed.
+  void shrink() {
+    if (capacity <= kInputBytesKept || end - begin > capacity / 4 || (begin == 0 && end > 0))
+      return;
+    reallocate(std::max(kInputBytesStart, 2 * (end - begin)));
   }
 
   void reallocate(size_t size) {
@@ -61,7 +65,9 @@ struct UnixStream::Io {
   }
 
   void read() {
-    if (reading || ended || closed || (paused && stream.open_)) return;
+    if (reading || ended || closed) return;
+    shrink();
+    if (paused && stream.open_) return;
     reading = true;
     make_room();
     socket.async_read_some(asio::buffer(in.get() + end, capacity - end),

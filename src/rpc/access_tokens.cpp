@@ -12,8 +12,7 @@ namespace ptwop::rpc {
 namespace {
 
 constexpr size_t kSecretBytes = 32;
-constexpr std::string_view kPrefix = "ptwop_";  ///< Makes a leaked token easy to recognize.
-constexpr size_t kFileBytesMax = 1 << 20;
+constexpr std::string_view kPrefix = "ptwop_";        ///< Makes a leaked token easy to recognize.
 constexpr uint64_t kSessionMs = 12ull * 3600 * 1000;  ///< Lifetime of a browser session.
 
 Bytes hash_of(std::string_view secret) {
@@ -52,7 +51,7 @@ Result<void> AccessTokens::open(std::string path) {
   auto file = files::Input::open(path_);
   if (!file && file.error().code == Code::not_found) return {};
   if (!file) return file.error();
-  std::string text(kFileBytesMax, '\0');
+  std::string text(file->size(), '\0');
   PTWOP_TRY(const size_t size, file->read(text.data(), text.size()));
   text.resize(size);
   const auto all = json::parse(text);

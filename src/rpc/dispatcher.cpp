@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "base/json_lazy.h"
 #include "base/log.h"
 #include "rpc/handler.h"
 #include "rpc/methods/channels.h"
@@ -38,6 +39,16 @@ Envelope open(const json::Value& request) {
   return out;
 }
 
+/// Returns a folded request without the members that JSON-RPC does not define.
+json::Value known_members(const json::Value& request) {
+  json::Value out;
+  out.kind = Kind::object;
+  for (const json::Member& member : json::Members(request))
+    for (const std::string_view known : {"jsonrpc", "method", "params", "id"})
+      if (member.name == known) out.members.push_back(member);
+  return out;
+}
+
 /// What is wrong with it as a request, or nothing.
 std::string_view fault(const Envelope& envelope, bool usable_id) {
   if (!envelope.version || !envelope.version->is(Kind::string) || envelope.version->text != "2.0")
@@ -65,6 +76,8 @@ void Dispatcher::refuse(Code code, std::string message, std::string& out) {
 Dispatcher::Outcome Dispatcher::start(const json::Value& request, std::string_view source,
                                       const std::shared_ptr<Caller>& caller, uint64_t tag,
                                       std::string& out) {
+  if (request.is(Kind::object) && json::folded(request))
+    return start(known_members(request), source, caller, tag, out);
   ++stats_.requests;
   if (!request.is(Kind::object)) {
     refuse(Code::invalid_request, "A request must be an object.", out);
@@ -110,6 +123,11 @@ Dispatcher::Outcome Dispatcher::run(const Method& method, const json::Value* par
                          "`clients` setting assigns roles.",
                          method.name, role_name(method.role), role_name(caller->role()))),
         id, out);
+  json::Value positional;
+  if (params && params->is(Kind::array) && json::count(*params) <= method.params.size()) {
+    positional = json::with_items(*params);
+    params = &positional;
+  }
   const auto bound = bind_params(method, params);
   if (!bound.ok()) return refused(bound.error(), id, out);
   const MethodHandler& handler = handler_of(method);

@@ -5,6 +5,7 @@
 #include <atomic>
 #include <charconv>
 
+#include "base/json_lazy.h"
 #include "rpc/reply.h"
 
 namespace ptwop::rpc {
@@ -61,7 +62,7 @@ bool fits(ParamType type, const json::Value& value) {
   }
   if (value.is(Kind::string)) return true;
   if (!value.is(Kind::array)) return false;
-  for (const json::Value& item : value.items)
+  for (const json::Value& item : json::Items(value))
     if (!item.is(Kind::string)) return false;
   return true;
 }
@@ -77,12 +78,14 @@ size_t index_of(const Method& method, std::string_view name) {
 Result<Bound> bind_params(const Method& method, const json::Value* params) {
   Bound bound{};
   if (params && params->is(Kind::array)) {
-    if (params->items.size() > method.params.size())
+    if (json::count(*params) > method.params.size())
       return fail(Code::invalid_params, fmt::format("{} takes at most {} parameters.", method.name,
                                                     method.params.size()));
     for (size_t i = 0; i < params->items.size(); ++i) bound[i] = &params->items[i];
   } else if (params) {
-    for (const auto& [name, value] : params->members) {
+    // A folded object has more members than any method has parameters, so it is always refused.
+    static_assert(kParamsMax <= json::kUnfoldedMembersMax);
+    for (const auto& [name, value] : json::Members(*params)) {
       const size_t index = index_of(method, name);
       if (index == method.params.size())
         return fail(Code::invalid_params,

@@ -35,7 +35,7 @@ struct Server::Impl : std::enable_shared_from_this<Impl> {
 
   void accept(int fd, const net::Peer& peer) {
     auto connection = std::make_shared<UnixConnection>(
-        loop, fd, peer, SessionPart{dispatcher, stats, pending_of_all});
+        loop, fd, peer, SessionPart{dispatcher, stats, pending_of_all, budget->started}, budget);
     if (!admit(*connection)) return;
     if (connections.size() >= connections_max) return turn_away(*connection);
     UnixConnection* key = connection.get();
@@ -118,6 +118,7 @@ struct Server::Impl : std::enable_shared_from_this<Impl> {
   Stats stats;
   std::shared_ptr<Mailbox> mailbox;
   Dispatcher dispatcher;
+  const std::shared_ptr<InputBudget> budget = std::make_shared<InputBudget>(loop);
   std::unordered_set<std::shared_ptr<UnixConnection>> connections;
   const std::function<size_t()> pending_of_all = [this] {
     size_t sum = 0;

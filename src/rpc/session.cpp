@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "base/json_lazy.h"
 #include "base/json_text.h"
 
 namespace ptwop::rpc {
@@ -19,11 +20,37 @@ constexpr size_t kWaitingFree = 16;  ///< So many that wait do not count as in f
 // A client that leaves at most this much unread is always served, also when the answers of all
 // clients together have reached their bound.
 constexpr size_t kUnreadFloorBytes = 64 << 10;
+/// Requests up to this size are bounded by their number alone.
+constexpr size_t kUncountedRequestBytes = 2 << 10;
 
 }  // namespace
 
+/// Counts a request's bytes for as long as it exists. It may be destroyed on any thread.
+class Session::StartedRequest {
+ public:
+  StartedRequest(std::shared_ptr<Session> session, size_t bytes)
+      : session_(std::move(session)), bytes_(bytes) {
+    session_->started_bytes_ += bytes_;
+    *session_->part_.started_of_all += bytes_;
+  }
+  ~StartedRequest() {
+    session_->started_bytes_ -= bytes_;
+    *session_->part_.started_of_all -= bytes_;
+  }
+  StartedRequest(const StartedRequest&) = delete;
+  StartedRequest& operator=(const StartedRequest&) = delete;
+
+ private:
+  std::shared_ptr<Session> session_;
+  size_t bytes_;
+};
+
 /// Answers under way keep the connection, of which this is a part.
-std::shared_ptr<Caller> Session::caller() { return {connection_.shared_from_this(), this}; }
+std::shared_ptr<Caller> Session::caller(size_t request_bytes) {
+  std::shared_ptr<Session> self(connection_.shared_from_this(), this);
+  if (request_bytes <= kUncountedRequestBytes) return self;
+  return {std::make_shared<StartedRequest>(std::move(self), request_bytes), this};
+}
 
 void Session::refuse(Code code, std::string message) {
   if (!connection_.open()) return;
@@ -82,16 +109,17 @@ bool Session::room_for(const Batch& batch) {
 }
 
 void Session::start(std::string_view source) {
-  auto document = json::parse(source);
+  auto document = json::parse_lazy(source);
   std::string& out = answer_out();
   if (!document.ok()) {
     part_.dispatcher.refuse(document.error().code, document.error().message, out);
     out += '\n';
     return;
   }
-  if (document->is(json::Kind::array)) return start_batch(std::move(*document), source);
+  if (document->is(json::Kind::array)) return start_batch(*document, source);
   const size_t mark = out.size();
-  if (!took(part_.dispatcher.start(*document, source, caller(), 0, out)) && out.size() > mark)
+  if (!took(part_.dispatcher.start(*document, source, caller(source.size()), 0, out)) &&
+      out.size() > mark)
     out += '\n';
 }
 
@@ -107,8 +135,8 @@ bool Session::took(Dispatcher::Outcome outcome) {
   return true;
 }
 
-void Session::start_batch(json::Value document, std::string_view source) {
-  const size_t size = document.items.size();
+void Session::start_batch(const json::Value& document, std::string_view source) {
+  const size_t size = json::count(document);
   if (size == 0 || size > limits::kBatchRequestsMax) {
     part_.dispatcher.refuse(
         Code::invalid_request,
@@ -119,20 +147,20 @@ void Session::start_batch(json::Value document, std::string_view source) {
   }
   ++part_.stats.batches;
   Batch& batch = batches_[++last_batch_];
-  batch.document = std::move(document);
-  if (source.find('\\') != std::string_view::npos)
-    for (const std::string_view text : json::element_texts(source))
-      batch.sources.emplace_back(text);
+  for (const std::string_view text : json::element_texts(source)) {
+    batch.sources.emplace_back(text);
+    unstarted_bytes_ += text.size();
+  }
 }
 
 void Session::start_next_of_batch() {
   const auto at = std::prev(batches_.end());
   Batch& batch = at->second;
-  const size_t index = batch.next++;
-  const std::string_view source = batch.sources.empty() ? std::string_view() : batch.sources[index];
-  const json::Value request = std::move(batch.document.items[index]);  // gone as soon as it began
+  const std::string source = std::move(batch.sources[batch.next++]);
+  unstarted_bytes_ -= source.size();
+  const json::Value request = json::outline(source);
   std::string answer;
-  if (took(part_.dispatcher.start(request, source, caller(), at->first, answer))) {
+  if (took(part_.dispatcher.start(request, source, caller(source.size()), at->first, answer))) {
     ++batch.waiting;
   } else {
     add_to_batch(at, answer);

@@ -20,6 +20,8 @@ struct SessionPart {
   Dispatcher& dispatcher;
   Stats& stats;
   const std::function<size_t()>& pending_of_all;  ///< Sum of pending() over the sessions.
+  /// Sum of started_bytes() over the sessions.
+  std::shared_ptr<std::atomic<size_t>> started_of_all = std::make_shared<std::atomic<size_t>>(0);
 };
 
 /// A member of its connection, which a shared_ptr holds. Ask `ready` again at `on_room`.
@@ -37,6 +39,10 @@ class Session final : public Caller {
   /// Bytes of answers that are made and not sent, and of pages that are being made.
   size_t pending() const { return unread() + large_in_flight_ * limits::kPageBytesMax; }
   size_t unread() const { return connection_.unsent() + held_.size() + kept_; }
+  /// Bytes of requests that have no response yet. Small requests are not counted.
+  size_t started_bytes() const { return started_bytes_; }
+  /// Bytes of a batch's requests that are not started yet.
+  size_t unstarted_bytes() const { return unstarted_bytes_; }
   /// Gives one error of the protocol and ends the connection.
   void refuse(Code code, std::string message);
   /// A batch has elements that were not started yet.
@@ -48,13 +54,12 @@ class Session final : public Caller {
  private:
   /// A batch under way. Its elements start in order; its answers come as they finish.
   struct Batch {
-    json::Value document;
-    std::vector<std::string> sources;  ///< The elements' texts, where needed for their ids.
+    std::vector<std::string> sources;  ///< The elements' texts. Each is parsed when it starts.
     size_t next = 0;                   ///< The first element that was not started.
     size_t waiting = 0;                ///< Started and not answered.
     std::string answers;               ///< Those not handed on yet.
     bool streaming = false;            ///< Its first answers are on their way already.
-    bool exhausted() const { return next == document.items.size(); }
+    bool exhausted() const { return next == sources.size(); }
   };
   using Batches = std::map<uint64_t, Batch>;
 
@@ -65,7 +70,7 @@ class Session final : public Caller {
   bool behind() const override { return behind_; }
 
   bool took(Dispatcher::Outcome outcome);
-  void start_batch(json::Value document, std::string_view source);
+  void start_batch(const json::Value& document, std::string_view source);
   void start_next_of_batch();
 
   bool has_room() const;  ///< Not so much is unread that nothing more is to be made for it.
@@ -77,13 +82,16 @@ class Session final : public Caller {
   void add_to_batch(Batches::iterator batch, std::string_view answer);
   void stream(Batches::iterator batch);
   void end_batch_if_done(Batches::iterator batch);
-  std::shared_ptr<Caller> caller();
+  class StartedRequest;
+  std::shared_ptr<Caller> caller(size_t request_bytes);
 
   net::Connection& connection_;
   SessionPart part_;
   size_t in_flight_ = 0;
   size_t waiting_ = 0;
   size_t large_in_flight_ = 0;  ///< Those of them whose answers may be large.
+  std::atomic<size_t> started_bytes_ = 0;
+  size_t unstarted_bytes_ = 0;
   Batches batches_;
   size_t kept_ = 0;          ///< Bytes of `answers` of all batches.
   uint64_t last_batch_ = 0;  ///< Tags of batches count from 1; 0 is a request of its own.

@@ -18,6 +18,7 @@ void UnixConnection::on_end() {
 }
 
 void UnixConnection::on_closed() {
+  may_read(false);
   if (on_gone) std::exchange(on_gone, nullptr)();
 }
 
@@ -34,11 +35,38 @@ void UnixConnection::on_room() {
     if (unsent() >= kEarlyBytes) flush();
     ready = session.ready();
   }
+  const bool reads = may_read(ready && !ended_);
   if (ended_ && input().empty() && session.idle()) return finish();
   // A client that closed its socket gets no responses, but every request that it sent is started.
   if (ended_ && input().empty() && session.hung_up() && !session.batch_left()) return close();
-  if (ended_ || !ready) watch_for_hang_up();  // no read is pending to detect it
-  pause_reading(!ready);
+  if (!reads) watch_for_hang_up();  // no read is pending to detect it
+  pause_reading(!reads);
+}
+
+/// Reports the connection's memory use to the budget. Returns true if it is `ready` and may read.
+bool UnixConnection::may_read(bool ready) {
+  const auto budget = budget_.lock();
+  if (!budget) return ready;
+  if (!open()) return budget->may_read(*this, {});
+  return budget->may_read(*this, {.buffered = input().size() + session.unstarted_bytes(),
+                                  .started = session.started_bytes(),
+                                  .wants_more = ready});
+}
+
+void UnixConnection::retry_reading() {
+  const auto self = shared_from_this();
+  on_room();
+  flush();
+}
+
+void UnixConnection::on_stalled() {
+  const auto self = shared_from_this();
+  session.refuse(
+      Code::overloaded,
+      fmt::format("The rest of a request did not arrive within {} s, while other "
+                  "clients waited for memory. It was not run. Connect and send it again.",
+                  InputBudget::kStallMax.count()));
+  may_read(false);
 }
 
 bool UnixConnection::start_next_line() {

@@ -5,14 +5,19 @@
 #include "net/unix_server.h"
 #include "net/unix_stream.h"
 #include "rpc/framing.h"
+#include "rpc/input_budget.h"
 #include "rpc/session.h"
 
 namespace ptwop::rpc {
 
-class UnixConnection final : public net::UnixStream {
+class UnixConnection final : public net::UnixStream, private InputBudget::Client {
  public:
-  UnixConnection(boost::asio::io_context& loop, int fd, net::Peer who, const SessionPart& part)
-      : UnixStream(loop, fd), peer(std::move(who)), session(*this, part) {}
+  UnixConnection(boost::asio::io_context& loop, int fd, net::Peer who, const SessionPart& part,
+                 std::weak_ptr<InputBudget> budget)
+      : UnixStream(loop, fd),
+        peer(std::move(who)),
+        session(*this, part),
+        budget_(std::move(budget)) {}
 
   const net::Peer peer;
   Session session;
@@ -25,8 +30,12 @@ class UnixConnection final : public net::UnixStream {
   void on_room() override;
   void on_closed() override;
   void on_hang_up() override;
+  void retry_reading() override;
+  void on_stalled() override;
   bool start_next_line();
+  bool may_read(bool ready);
 
+  std::weak_ptr<InputBudget> budget_;  ///< Weak, because a connection may outlive the server.
   Framing framing_;
   bool ended_ = false;  ///< The input has reached end of file.
 };

@@ -6,7 +6,9 @@
 #include <algorithm>
 #include <cmath>
 #include <limits>
+#include <set>
 
+#include "base/json_lazy.h"
 #include "ipld/dag_cbor.h"
 #include "ipld/dag_json.h"
 
@@ -222,25 +224,29 @@ Result<Statement> prepare(sqlite3* connection, std::string_view sql) {
 Result<void> bind(sqlite3_stmt* statement, const json::Value* args, bool exact) {
   const int wanted = sqlite3_bind_parameter_count(statement);
   if (!args || !args->is(json::Kind::object)) {
-    const size_t given = args ? args->items.size() : 0;
+    const size_t given = args ? json::count(*args) : 0;
     if (given != static_cast<size_t>(wanted))
       return fail(
           Code::invalid_params,
           fmt::format("\"args\" has {} values, and the statement takes {}.", given, wanted));
-    for (int i = 0; i < wanted; ++i)
-      PTWOP_CHECK(bind(statement, i + 1, args->items[static_cast<size_t>(i)], exact));
+    int index = 0;
+    if (args)
+      for (const json::Value& value : json::Items(*args))
+        PTWOP_CHECK(bind(statement, ++index, value, exact));
     return {};
   }
-  for (const auto& [name, value] : args->members) {
+  std::set<std::string, std::less<>> names;
+  for (const auto& [name, value] : json::Members(*args)) {
     const int index = sqlite3_bind_parameter_index(statement, (":" + name).c_str());
     if (index == 0)
       return fail(Code::invalid_params,
                   fmt::format("The statement has no parameter :{}.", name.substr(0, 64)));
     PTWOP_CHECK(bind(statement, index, value, exact));
+    names.insert(name);
   }
   for (int i = 1; exact && i <= wanted; ++i) {
     const char* const name = sqlite3_bind_parameter_name(statement, i);
-    if (!name || !args->find(name + 1))
+    if (!name || !names.contains(name + 1))
       return fail(Code::invalid_params,
                   fmt::format("\"args\" has no value for {}.", name ? name : "?"));
   }

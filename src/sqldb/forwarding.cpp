@@ -4,6 +4,7 @@
 #include <array>
 
 #include "base/json.h"
+#include "base/json_lazy.h"
 #include "base/limits.h"
 #include "engine/engine.h"
 #include "ipld/dag_cbor.h"
@@ -71,15 +72,16 @@ Result<std::string> text_from(BytesView bytes) {
 }
 
 Result<void> check_statements(std::string_view text) {
-  PTWOP_TRY(const json::Value statements, json::parse(text));
+  PTWOP_TRY(const json::Value statements, json::parse_lazy(text));
   const auto good = [](const json::Value& one) {
     const json::Value *const sql = one.find("sql"), *const args = one.find("args");
     return sql && sql->is(json::Kind::string) &&
            (!args || args->is(json::Kind::null) || args->is(json::Kind::array) ||
             args->is(json::Kind::object));
   };
-  const auto& all = statements.items;
-  if (all.empty() || all.size() > kStatementsServedMax || !std::ranges::all_of(all, good))
+  const size_t count = statements.is(json::Kind::array) ? json::count(statements) : 0;
+  if (count == 0 || count > kStatementsServedMax ||
+      !std::ranges::all_of(json::with_items(statements).items, good))
     return fail(Code::invalid_params, "The forwarded request has an invalid list of statements.");
   return {};
 }

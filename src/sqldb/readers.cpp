@@ -4,6 +4,8 @@
 
 #include <algorithm>
 
+#include "base/json_lazy.h"
+
 namespace ptwop::sqldb {
 namespace {
 
@@ -46,7 +48,7 @@ std::optional<Result<std::string>> Readers::query_cached(const SqlTask& task) {
 
 Result<std::string> Readers::run_on(Reader reader, std::shared_ptr<const StoredPages> pages,
                                     const SqlTask& task) {
-  PTWOP_TRY(const json::Value statements, json::parse(task.statements));
+  PTWOP_TRY(const json::Value statements, json::parse_list(task.statements));
   const json::Value& one = statements.items.front();
   const sql::Bounds bounds{task.rows, kResponseBytesMax, task.until_ms, task.abandoned};
   const Bytes last = pages->head().id;

@@ -6,6 +6,7 @@
 #include <ranges>
 
 #include "base/json.h"
+#include "base/json_lazy.h"
 #include "base/limits.h"
 #include "base/mutant.h"
 #include "engine/engine.h"
@@ -14,6 +15,7 @@ namespace ptwop::sqldb {
 namespace {
 
 constexpr size_t kRowsMax = 100'000, kAnswerBytesMax = 4 << 20;
+constexpr size_t kAllResultsBytesMax = 16 << 20;  ///< Of all statements in one request.
 /// An interactive transaction is rolled back after kOpenMsMax. If other tasks are waiting, it is
 /// rolled back after kOpenMs, or after kIdleMs without a statement. kPollMs is the check interval.
 /// For a bulk transaction, kBulkMs replaces both kOpenMsMax and kOpenMs.
@@ -420,7 +422,7 @@ Result<std::string> Writer::run_statements(const SqlTask& task, sql::Changes& ch
 /// Sets `out` to the response, without its closing brace.
 Result<void> Writer::run_all(const SqlTask& task, std::string& out) {
   const sql::Bounds bounds = bounds_of(task);
-  PTWOP_TRY(const json::Value statements, json::parse(task.statements));
+  PTWOP_TRY(const json::Value statements, json::parse_list(task.statements));
   const json::Value* const session =
       statements.items.empty() ? nullptr : statements.items.front().find("session");
   if (session && connection_.in_transaction()) connection_.resume(*session);
@@ -429,8 +431,12 @@ Result<void> Writer::run_all(const SqlTask& task, std::string& out) {
     const json::Value& statement = statements.items[i];
     const json::Value* const args = statement.find("args");
     if (i > 0) out += ',';
-    const auto done =
-        connection_.run(without_vacuum(statement.find("sql")->text), args, bounds, out);
+    const Result<void> done =
+        out.size() > kAllResultsBytesMax
+            ? fail(Code::too_large,
+                   "The earlier statements returned more than 16 MiB, so this one was not run. "
+                   "Select fewer rows, or use sql.query.")
+            : connection_.run(without_vacuum(statement.find("sql")->text), args, bounds, out);
     if (!done) {
       Error error = done.error();
       if (statements.items.size() > 1)

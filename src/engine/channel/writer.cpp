@@ -26,7 +26,7 @@ void Writer::write(Write&& write) {
   const auto refuse = [&](const Error& error) { turn_.reply<Written>(std::move(done), error); };
   ChannelState state = applier_.state();
   const bool reads = membership_->readable();  // else it takes effect where it can be read
-  if (admit && reads)
+  if (admit && (reads || ops.empty()))  // an oversized write has no operations, only its error
     if (const auto ok = admit(state, ops); !ok) return refuse(ok.error());
   if (ops.empty()) return refuse(fail(Code::not_found, "the write contains no operations"));
   if (keeper && ops.size() > 1)  // it begins anew: who held it before holds it no more

@@ -4,7 +4,9 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
+#include <set>
 
+#include "base/json_lazy.h"
 #include "base/limits.h"
 #include "rpc/reply.h"
 
@@ -26,7 +28,8 @@ Result<Members> members(const json::Value& object, std::initializer_list<std::st
   if (!object.is(json::Kind::object))
     return fail(Code::invalid_params, "An operation and its arguments must be objects.");
   Members out(names.size());
-  for (const auto& [name, value] : object.members) {
+  // A folded object has more members than `names`, so it is always refused.
+  for (const auto& [name, value] : json::Members(object)) {
     const auto place = std::ranges::find(names, name);
     if (place == names.end())
       return fail(Code::invalid_params,
@@ -65,7 +68,9 @@ Result<void> submit_if(Request& request, Write write, VersionAt version_at) {
   write.admit = [expected = std::move(write.expected), then = std::move(write.admit), version_at,
                  &clock = *request.backend.clock](const types::StateReader& state,
                                                   std::vector<Bytes>& ops) -> Result<void> {
+    std::set<std::pair<std::string_view, uint64_t>> checked;  // a check may read a large value
     for (const auto& [key, version] : expected) {
+      if (!checked.emplace(key, version).second) continue;
       PTWOP_TRY(const uint64_t there, version_at(state, key, clock.wall_ms()));
       if (there == version) continue;
       Error error =
@@ -82,9 +87,10 @@ Result<void> submit_if(Request& request, Write write, VersionAt version_at) {
 
 Result<void> read_ops(const Request& request, Write& write, AppendOp append) {
   const json::Value& ops = request.value(1);
-  if (ops.items.empty())
+  for (const json::Value& op : json::Items(ops))
+    PTWOP_CHECK(append(write, *request.backend.clock, op));
+  if (write.ops.empty())
     return fail(Code::invalid_params, "\"ops\" must have at least one operation.");
-  for (const json::Value& op : ops.items) PTWOP_CHECK(append(write, *request.backend.clock, op));
   size_t bytes = 0;
   for (const Bytes& op : write.ops) bytes += op.size();
   if (write.size.ok() && bytes > limits::kBatchBytesMax)

@@ -3,6 +3,7 @@
 
 #include "access/identity.h"
 #include "access/ticket.h"
+#include "base/json_lazy.h"
 #include "list/position.h"
 #include "rpc/methods/channels.h"
 #include "rpc/reply.h"
@@ -399,7 +400,7 @@ Result<void> channel_wait(Request& request) {
   std::vector<std::string> tokens;
   const json::Value& at = request.value(1);
   if (at.is(json::Kind::string)) tokens.push_back(at.text);
-  for (const json::Value& item : at.items) tokens.push_back(item.text);
+  for (const json::Value& item : json::Items(at)) tokens.push_back(item.text);
   PTWOP_CHECK(tokens_from(at));
   int64_t timeout_ms = request.integer(2);
   if (timeout_ms < 0) return fail(Code::invalid_params, "\"timeout_ms\" must not be negative.");

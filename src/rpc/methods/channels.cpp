@@ -5,6 +5,7 @@
 #include <unordered_map>
 
 #include "access/identity.h"
+#include "base/json_lazy.h"
 #include "base/limits.h"
 #include "rpc/reply.h"
 
@@ -50,7 +51,8 @@ Result<void> check_channel(std::string_view channel) {
 
 Error no_channel(std::string_view channel) {
   return fail(Code::no_channel,
-              fmt::format("There is no channel \"{}\" here: create or join it first.", channel));
+              fmt::format("There is no channel \"{}\" here: create or join it first.",
+                          channel.substr(0, 2 * limits::kNameBytesMax)));
 }
 
 Result<std::vector<list::At>> tokens_from(const json::Value& value) {
@@ -65,7 +67,7 @@ Result<std::vector<list::At>> tokens_from(const json::Value& value) {
     return {};
   };
   if (value.is(json::Kind::string)) PTWOP_CHECK(add(value.text));
-  for (const json::Value& item : value.items) PTWOP_CHECK(add(item.text));
+  for (const json::Value& item : json::Items(value)) PTWOP_CHECK(add(item.text));
   return out;
 }
 
@@ -207,6 +209,11 @@ Result<void> submit_write(Request& request, Write write) {
     w.key("at").string(written.at);
   };
   auto done = request.later().done<engine::Written>(answer);
+  // The engine reports the size, because a missing channel or role takes precedence.
+  if (!write.size.ok()) {
+    write.ops = std::vector<Bytes>();
+    write.keeper = nullptr;
+  }
   request.backend.submit(
       [write = std::move(write), done = std::move(done)](engine::Engine& engine) mutable {
         engine::Engine::Admit admit = std::move(write.admit);

@@ -1,5 +1,6 @@
 #include <fmt/format.h>
 
+#include "base/json_lazy.h"
 #include "base/json_value.h"
 #include "query/cursors.h"
 #include "query/query.h"
@@ -62,13 +63,12 @@ Result<void> query_run(Request& request) {
       !request.value(1).is(json::Kind::object))
     return fail(Code::invalid_params,
                 "\"args\" must be an array, or an object for :name parameters.");
-  // Queued as JSON text, because a parsed array of numbers takes fifty times the memory.
   std::string args = "null";
   if (request.has(1)) args = json::to_json(request.value(1));
   const auto open = [&backend = request.backend, token = request.token(),
                      sql = std::string(request.text(0)),
                      args = std::move(args)](const query::Bounds& bounds) {
-    const auto given = json::parse(args);
+    const auto given = json::parse_lazy(args);
     const json::Value* const its = given && !given->is(json::Kind::null) ? &*given : nullptr;
     return query::open_query(readable(backend, token), sql, its, bounds, *backend.clock);
   };

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "base/json_lazy.h"
 #include "base/limits.h"
 #include "ipld/dag_json.h"
 #include "rpc/methods/batch.h"
@@ -96,7 +97,7 @@ Result<RaftStep> step_from(const json::Value& step) {
 
 Result<std::vector<RaftStep>> steps_from(const json::Value& steps) {
   std::vector<RaftStep> out;
-  for (const json::Value& step : steps.items) {
+  for (const json::Value& step : json::Items(steps)) {
     PTWOP_TRY(out.emplace_back(), step_from(step));
   }
   return out;
@@ -303,7 +304,7 @@ Result<void> raft_txn(Request& request) {
   PTWOP_CHECK(check_channel(request.text(kChannelParam)));
   PTWOP_CHECK(check_request_id(request, 4));
   types::RaftTxn txn;
-  for (const json::Value& condition : request.value(1).items) {
+  for (const json::Value& condition : json::Items(request.value(1))) {
     PTWOP_TRY(const auto its, members(condition, {"key", "version"}));
     PTWOP_TRY(const auto key, op_key("key", its[0]));
     if (!its[1] || !its[1]->is(json::Kind::integer) || its[1]->integer < 0)

@@ -6,6 +6,7 @@
 #include <cstring>
 #include <mutex>
 
+#include "base/json_lazy.h"
 #include "base/json_value.h"
 #include "query/query.h"
 #include "rpc/methods/batch.h"
@@ -54,10 +55,10 @@ Result<const json::Value*> sql_session_of(const Request& request, size_t param) 
 /// form. `session` is added to the first statement.
 Result<std::string> statements_of(const json::Value& statements,
                                   const json::Value* session = nullptr) {
-  if (statements.items.empty() || statements.items.size() > kStatementsMax)
+  if (const size_t count = json::count(statements); count == 0 || count > kStatementsMax)
     return fail(Code::invalid_params,
                 fmt::format("The number of \"statements\" must be from 1 to {}.", kStatementsMax));
-  for (const json::Value& statement : statements.items) {
+  for (const json::Value& statement : json::Items(statements)) {
     PTWOP_TRY(const auto its, members(statement, {"sql", "args"}));
     if (!its[0] || !its[0]->is(json::Kind::string))
       return fail(Code::invalid_params, "Each statement must have a string \"sql\".");
@@ -123,7 +124,7 @@ void catch_up_all(Backend& backend, const engine::ChannelRef& channel, uint64_t 
 void query_all(Backend& backend, const SqlTask& task, uint64_t timeout_ms) {
   const auto answer = [&backend, task](const std::string& at) -> Result<std::string> {
     const sql::Bounds bounds{task.rows, kSqlAnswerMax, task.until_ms, task.abandoned};
-    PTWOP_TRY(const json::Value statements, json::parse(task.statements));
+    PTWOP_TRY(const json::Value statements, json::parse_list(task.statements));
     const json::Value& one = statements.items.front();
     std::string out;
     PTWOP_CHECK(query::query_partitions(backend.store->as_now(), &backend.databases->forwarding(),

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <thread>
 
+#include "base/json_lazy.h"
 #include "engine/engine.h"
 #include "rpc/methods/channels.h"
 #include "rpc/methods/partition.h"
@@ -164,7 +165,7 @@ Result<void> sql_place(Request& request) {
   const uint64_t timeout_ms = wait_of(request, 4);
   std::vector<std::string> voters;
   if (request.has(2))
-    for (const json::Value& voter : request.value(2).items) voters.push_back(voter.text);
+    for (const json::Value& voter : json::Items(request.value(2))) voters.push_back(voter.text);
   Backend& backend = request.backend;
   const Later later = request.later();
   const auto answer = [later](const Result<std::string>& at) {

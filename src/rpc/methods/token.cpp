@@ -1,11 +1,11 @@
 // The token.* methods, which manage access tokens for the HTTP server.
-#include "rpc/access_tokens.h"
-
 #include <fmt/format.h>
 
 #include <algorithm>
 
+#include "base/json_lazy.h"
 #include "base/limits.h"
+#include "rpc/access_tokens.h"
 #include "rpc/methods/channels.h"
 
 namespace ptwop::rpc {
@@ -14,13 +14,13 @@ namespace {
 /// Resolves a non-empty list of channel names or addresses to the addresses that a token stores.
 Result<std::vector<std::string>> addresses(const Request& request, const json::Value& channels) {
   std::vector<std::string> out;
-  for (const json::Value& channel : channels.items) {
+  for (const json::Value& channel : json::Items(channels)) {
     if (!channel.is(json::Kind::string))
       return fail(Code::invalid_params, "\"channels\" must be a list of names or addresses.");
     PTWOP_CHECK(check_channel(channel.text));
     const engine::ChannelRef known = request.backend.directory->find(channel.text);
     if (!known) return no_channel(channel.text);
-    out.push_back(known->address);
+    if (std::ranges::find(out, known->address) == out.end()) out.push_back(known->address);
   }
   if (out.empty())
     return fail(Code::invalid_params,
@@ -64,14 +64,15 @@ Result<void> token_link(Request& request) {
   if (role == kRoleNames.end())
     return fail(Code::invalid_params, "\"role\" must be read, write or admin.");
   const uint64_t now = request.backend.clock->wall_ms();
-  PTWOP_TRY(
-      const std::string secret,
-      request.backend.tokens.add(
-          {.name = fmt::format("page {}", ipld::Cid::of(std::to_string(now)).text().substr(50)),
-           .role = static_cast<ClientRole>(role - kRoleNames.begin()),
-           .expires_ms = now + kLinkTtlMs,
-           .persistent = false,
-           .once = true}));
+  // Several links can be requested in one millisecond, and their names must differ.
+  const std::string unique = fmt::format("{} {}", now, request.stats.requests);
+  PTWOP_TRY(const std::string secret,
+            request.backend.tokens.add(
+                {.name = fmt::format("page {}", ipld::Cid::of(unique).text().substr(50)),
+                 .role = static_cast<ClientRole>(role - kRoleNames.begin()),
+                 .expires_ms = now + kLinkTtlMs,
+                 .persistent = false,
+                 .once = true}));
   json::Writer(request.result())
       .object()
       .key("url")

@@ -5,13 +5,20 @@
 
 #include <random>
 
+#include "base/json_lazy.h"
+#include "base/json_value.h"
+
 using namespace ptwop;
 using json::Kind;
 
 namespace {
 
+/// Also checks that a lazy parse agrees.
 std::string round_trip(std::string_view text) {
-  const auto value = json::parse(text);
+  const auto value = json::parse(text), lazy = json::parse_lazy(text);
+  REQUIRE(lazy.ok() == value.ok());
+  CHECK((lazy ? json::to_json(*lazy) : lazy.error().message) ==
+        (value ? json::to_json(*value) : value.error().message));
   if (!value) return "refused: " + value.error().message;
   std::string out;
   json::append(out, *value);
@@ -264,4 +271,34 @@ TEST_CASE("damaged documents are accepted and refused as by a second parser") {
     }
   }
   CHECK(accepted > 1000);
+}
+
+TEST_CASE("folded and whole values have the same elements") {
+  std::string wide = "{";
+  for (int i = 0; i < 20; ++i) wide += "\"n\\u0041" + std::to_string(i) + R"(" : [ 1.50, "]" ],)";
+  wide += R"("last":{"a":{"b":{"c":{"d":-7}}}}})";
+  const std::string list = "[ " + wide + R"( , "\"" , 9e999, true, null, [], {} ])";
+  for (const std::string& text : {wide, list}) {
+    const auto whole = json::parse(text), lazy = json::parse_lazy(text);
+    REQUIRE((whole && lazy && json::folded(*lazy)));
+    const auto elements = [](const json::Value& value) {
+      std::string out = std::to_string(json::count(value));
+      for (const json::Value& item : json::Items(value))
+        out += ';' + json::to_json(item) + std::to_string(static_cast<int>(item.kind));
+      for (const auto& [name, member] : json::Members(value))
+        out += ';' + name + json::to_json(member);
+      return out;
+    };
+    CHECK(elements(*lazy) == elements(*whole));
+    CHECK(json::with_items(*lazy).items.size() == whole->items.size());
+  }
+}
+
+TEST_CASE("a lazy parse validates what it folds") {
+  std::string names;
+  for (int i = 0; i < 40; ++i) names += '"' + std::to_string(i) + "\":0,";
+  for (const std::string& text :
+       {std::string(R"([[{"a":1,"\u0061":2}]])"), "[{" + names + R"("7":1,"3":1}])", nested(65),
+        std::string("[[01]]"), std::string(R"([["\ud83d"]])"), std::string("[[1,]]")})
+    CHECK(round_trip(text).starts_with("refused"));
 }

@@ -4,6 +4,8 @@
 
 #include <random>
 
+#include "base/json_lazy.h"
+#include "base/json_value.h"
 #include "base/limits.h"
 #include "ipld/dag_cbor.h"
 
@@ -11,9 +13,19 @@ using namespace ptwop;
 
 namespace {
 
+/// Also checks that a lazy parse gives the same result, also if the whole value is folded.
 Result<Bytes> encode(std::string_view text, size_t depth_max = limits::kRequestDepthMax) {
   PTWOP_TRY(const auto value, json::parse(text, depth_max));
-  return ipld::cbor_from_json(value);
+  const Result<Bytes> whole = ipld::cbor_from_json(value);
+  std::vector<json::Value> lazy{json::outline(text)};
+  if (value.is(json::Kind::object)) lazy.push_back({.kind = value.kind, .text = std::string(text)});
+  for (const json::Value& one : lazy) {
+    const Result<Bytes> encoded = ipld::cbor_from_json(one);
+    REQUIRE(encoded.ok() == whole.ok());
+    if (whole) CHECK(*encoded == *whole);
+    CHECK(json::to_json(one) == json::to_json(value));
+  }
+  return whole;
 }
 
 std::string shown(BytesView cbor) {
