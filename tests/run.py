@@ -29,7 +29,7 @@ QUICK_LIVE = (
     "live disconnect", "live documents", "live http", "live http_headers", "live lock", "live manual", "live members",
     "live node", "live past", "live query", "live query_random", "live raft", "live released",
     "live restore", "live rpc", "live sql",
-    "live sql_import", "live sql_scripts", "live sql_shell", "live start", "live streams", "live sync", "live typed",
+    "live sql_import", "live sql_scripts", "live sql_shell", "live sql_timeouts", "live start", "live streams", "live sync", "live typed",
     "live changes_compaction", "live retention",
     "live children", "live keep", "live raft_wait", "live voters", "crash kill", "crash order", "sim beside",
 )

@@ -9,6 +9,7 @@
 #include <semaphore>
 
 #include "query/cursors.h"
+#include "sql/watchdog.h"
 #include "sqldb/databases.h"
 
 namespace ptwop::app {
@@ -29,7 +30,7 @@ class SqlThreads {
                          std::string temp_folder);
   /// The open query cursors; null before open().
   query::Cursors* cursors() const { return cursors_.get(); }
-  /// Drops queued jobs and waits for running ones, which are expected to abort by themselves.
+  /// Drops queued jobs and waits for running ones. From now on, every SQL statement is interrupted.
   void join();
 
  private:
@@ -37,6 +38,7 @@ class SqlThreads {
 
   boost::asio::io_context& loop_;  ///< Runs the timers.
   std::atomic<bool> stopping_ = false;
+  sql::Watchdog watchdog_{stopping_};
   boost::asio::thread_pool queries_{8}, served_{2}, transactions_{4};
   /// Limits how many queries run at once. A query frees its slot while it waits for another daemon.
   std::counting_semaphore<> running_{2};

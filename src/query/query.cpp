@@ -8,6 +8,7 @@
 #include "query/partitions.h"
 #include "query/path_columns.h"
 #include "sql/statement.h"
+#include "sql/watchdog.h"
 #include "types/doc.h"
 #include "types/doc_index.h"
 #include "types/sql.h"
@@ -55,6 +56,7 @@ class Query final : public OpenQuery {
   bool allows_read(const std::string& table, const std::string& column);
   Result<void> start(std::string_view sql, const json::Value* args, const Find& find);
   Error explain(Error error) const;
+  Error interruption() const;
 
   QueryContext context_;
   Bounds bounds_;                 ///< The limits of the current call.
@@ -253,7 +255,9 @@ Result<void> Query::start(std::string_view sql, const json::Value* args, const F
       },
       this);
   context_.text = scan_sql(sql);
+  sql::Watch watch(connection_.get(), context_.late);
   auto prepared = prepare(sql, find);
+  if (!watch.finish()) return interruption();
   if (!prepared) return explain(prepared.error());
   statement_ = std::move(*prepared);
   PTWOP_CHECK(sql::bind(statement_.get(), args, all_partitions_));
@@ -273,14 +277,22 @@ Error Query::explain(Error error) const {
   return error;
 }
 
+/// The error for an interrupted query. A table's own timeout names what the query was waiting for.
+Error Query::interruption() const {
+  const bool known = context_.failed && error_row(context_.failed->code).retryable;
+  return known ? *context_.failed : sql::sqlite_error(nullptr, SQLITE_INTERRUPT);
+}
+
 Result<bool> Query::append_page(const Bounds& bounds, std::string& out) {
   bounds_ = bounds;
   context_.until_ms = bounds.until_ms;
   for (auto& [name, partitions] : partitions_) partitions.renew_deadline();
   sqlite3_stmt* const statement = statement_.get();
   const auto on_row = [statement] { return sqlite3_data_count(statement) > 0; };
-  if (const auto done = sql::append_rows(out, statement, bounds_, on_row()); !done)
-    return explain(done.error());
+  sql::Watch watch(connection_.get(), context_.late);
+  const auto done = sql::append_rows(out, statement, bounds_, on_row());
+  if (!watch.finish()) return interruption();
+  if (!done) return explain(done.error());
   std::string omitted;
   json::Writer names(omitted);
   for (const auto& [channel, partitions] : partitions_)

@@ -24,7 +24,7 @@ Result<void> LocalRows::begin(const std::vector<sqlite3_value*>& args) {
 }
 
 Result<bool> LocalRows::next() {
-  const int code = sqlite3_step(statement_.get());
+  const int code = connection_->step_query(statement_.get());
   if (code == SQLITE_ROW || code == SQLITE_DONE) return code == SQLITE_ROW;
   return connection_->step_error(code);
 }

@@ -8,8 +8,9 @@ namespace ptwop::sql {
 
 struct Bounds {
   size_t rows = 0, bytes = 0;
-  uint64_t until_ms = 0;         ///< Deadline on the monotonic clock.
-  std::function<bool()> ending;  ///< Returns true if the statement must abort now.
+  uint64_t until_ms = 0;  ///< Deadline on the monotonic clock.
+  /// Returns true if the statement must abort now. The Watchdog calls it too, on its own thread.
+  std::function<bool()> ending;
 };
 
 }  // namespace ptwop::sql

@@ -9,6 +9,7 @@
 #include "base/json_value.h"
 #include "sql/free_pages.h"
 #include "sql/statement.h"
+#include "sql/watchdog.h"
 
 namespace ptwop::sql {
 namespace {
@@ -49,9 +50,26 @@ Result<void> check_header(const Overlay& pages) {
 Connection::Connection(const Clock& clock, bool writes, bool low_memory)
     : clock_(clock), writes_(writes), low_memory_(low_memory), files_(overlay_) {
   overlay_.late = [this] {
-    return bounds_ &&
-           (clock_.mono_ms() >= bounds_->until_ms || (bounds_->ending && bounds_->ending()));
+    update_bulk();
+    return late();
   };
+}
+
+bool Connection::late() const {
+  return bounds_ &&
+         (clock_.mono_ms() >= bounds_->until_ms || (bounds_->ending && bounds_->ending()));
+}
+
+void Connection::update_bulk() {
+  if (overlay_.written_pages() * kPageBytes >= 1 << 20) bulk_ = true;
+}
+
+/// Runs `work` under a Watch. An interruption is recorded in `overlay_.failed`, so the transaction
+/// ends and the SQLite connection is closed.
+void Connection::watched(const std::function<void()>& work) {
+  Watch watch(handle_.get(), [this] { return late(); });
+  work();
+  if (!watch.finish()) overlay_.failed = sqlite_error(nullptr, SQLITE_INTERRUPT);
 }
 
 Result<void> Connection::open() {
@@ -123,7 +141,7 @@ Result<void> Connection::begin(std::shared_ptr<const Pages> pages, bool same) {
   orphans_ = {};
   changed_.begin();
   in_transaction_ = true;
-  defines_ = false;
+  bulk_ = false;
   return {};
 }
 
@@ -172,7 +190,9 @@ Result<void> Connection::guarded(const Bounds& bounds, std::string& out,
   bounds_ = &bounds;
   rights_.distrust();
   std::string its;
-  const Result<void> done = statement(its);
+  Result<void> done;
+  watched([&] { done = statement(its); });
+  update_bulk();
   rights_.trust();
   bounds_ = nullptr;
   if (done && !overlay_.failed) {  // integrity_check succeeds even if a page read fails
@@ -237,7 +257,7 @@ Result<void> Connection::run(std::string_view sql, const json::Value* args, cons
     const std::optional<std::string> dropped = rights_.dropped();
     const std::optional<bool> keys_on = rights_.foreign_keys();
     const bool writes = !sqlite3_stmt_readonly(statement.get());
-    defines_ |= rights_.defines();
+    if (rights_.defines()) bulk_ = true;
     orphans_.touch(rights_.written());
     PTWOP_CHECK(bind(statement.get(), args, true));
     const int64_t before = sqlite3_total_changes64(made);
@@ -285,10 +305,17 @@ Result<void> Connection::run_query(std::string_view sql, const json::Value* args
 Result<Statement> Connection::prepare_query(std::string_view sql, const Bounds& bounds) {
   bounds_ = &bounds;
   rights_.distrust();  // stays on while the caller steps, because the schema is untrusted
-  auto made = prepare(handle_.get(), sql);
-  if (made) return made;
+  Result<Statement> made = Statement();
+  watched([&] { made = prepare(handle_.get(), sql); });
   if (overlay_.failed) return *overlay_.failed;
+  if (made) return made;
   return rights_.refused().empty() ? made.error() : fail(Code::invalid_params, rights_.refused());
+}
+
+int Connection::step_query(sqlite3_stmt* statement) {
+  int code = SQLITE_OK;
+  if (!overlay_.failed) watched([&] { code = sqlite3_step(statement); });
+  return overlay_.failed ? SQLITE_ABORT : code;
 }
 
 Error Connection::step_error(int code) const {

@@ -1,6 +1,7 @@
 // Runs clients' SQL statements on a database whose pages the caller supplies. Both statements and
 // pages are untrusted, so their use of time and memory is limited.
 #pragma once
+#include <atomic>
 #include <memory>
 #include <string>
 
@@ -31,8 +32,9 @@ class Connection {
   Result<void> begin(std::shared_ptr<const Pages> pages, bool same);
   /// Whether a transaction is open. An error can roll it back, which discards all its changes.
   bool in_transaction() const { return in_transaction_; }
-  /// Whether the transaction has run a schema statement or has written at least 1 MiB.
-  bool is_bulk() const { return defines_ || overlay_.written_pages() * kPageBytes >= 1 << 20; }
+  /// Whether the transaction has run a schema statement or has written at least 1 MiB. Unlike the
+  /// other methods, it may be called on any thread.
+  bool is_bulk() const { return bulk_; }
 
   /// A transaction starts like a new SQLite connection with foreign keys on. This continues a
   /// client's connection instead, from the `session` object of rpc-schema/sql.json. Members that
@@ -55,7 +57,9 @@ class Connection {
   /// Prepares a query that the caller steps through. The statement must be destroyed before the
   /// transaction ends, and `bounds` must outlive the transaction.
   Result<Statement> prepare_query(std::string_view sql, const Bounds& bounds);
-  /// Returns the error behind a failed sqlite3_step() on such a statement.
+  /// Calls sqlite3_step() on such a statement, within those bounds.
+  int step_query(sqlite3_stmt* statement);
+  /// Returns the error behind a failed step_query().
   Error step_error(int code) const;
 
   /// Commits and returns the changed bytes. Deferred constraints are checked here; on any error the
@@ -66,6 +70,9 @@ class Connection {
  private:
   Result<void> open();
   void close();
+  bool late() const;
+  void update_bulk();
+  void watched(const std::function<void()>& work);
   Result<Changes> take_changes();
   bool foreign_keys() const;
   void set_foreign_keys(bool on);
@@ -89,7 +96,8 @@ class Connection {
   struct Counters {
     int64_t changes = 0, total_changes = 0, mark = 0;
   } counters_;
-  bool in_transaction_ = false, defines_ = false;
+  bool in_transaction_ = false;
+  std::atomic<bool> bulk_ = false;
   /// Declared after the members that SQLite's callbacks use, so it closes first.
   Handle handle_;
   Statement cached_query_;  ///< The last query's statement, reused if the same SQL comes again.

@@ -11,6 +11,7 @@
 #include "base/json_lazy.h"
 #include "ipld/dag_cbor.h"
 #include "ipld/dag_json.h"
+#include "sql/functions.h"
 
 namespace ptwop::sql {
 namespace {
@@ -138,7 +139,8 @@ Result<void> apply_limits(sqlite3* connection) {
   sqlite3_limit(connection, SQLITE_LIMIT_WORKER_THREADS, 0);
   sqlite3_limit(connection, SQLITE_LIMIT_LENGTH, kTextBytesMax);
   sqlite3_limit(connection, SQLITE_LIMIT_LIKE_PATTERN_LENGTH, kPatternBytesMax);
-  return {};
+  const int code = replace_slow_functions(connection);
+  return code == SQLITE_OK ? Result<void>() : sqlite_error(connection, code);
 }
 
 void distrust_schema(sqlite3* connection) {

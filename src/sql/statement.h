@@ -9,13 +9,13 @@
 
 namespace ptwop::sql {
 
-/// These lengths are limited because a SQL function cannot be interrupted, and some functions take
-/// quadratic time.
+/// These lengths are limited because one call of a built-in function cannot be interrupted, and
+/// LIKE takes quadratic time.
 inline constexpr int kTextBytesMax = 1 << 20, kPatternBytesMax = 1000;
 inline constexpr int kProgressInterval = 10'000;
 
-/// Sets the limits for a connection that runs untrusted statements. The first call also sets the
-/// process-wide limit on SQLite's heap.
+/// Sets the limits for a connection that runs untrusted statements, and replaces its slow functions
+/// (functions.h). The first call also sets the process-wide limit on SQLite's heap.
 Result<void> apply_limits(sqlite3* connection);
 
 /// Lets a schema call only harmless built-in functions. SQLite 3.40 wrongly marks its JSON

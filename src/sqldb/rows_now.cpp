@@ -66,7 +66,7 @@ Result<sqlite3_stmt*> RowsNow::lookup_for(const std::string& table, bool by_rowi
   std::set<std::string> names;
   std::string keys;
   int code = SQLITE_ROW;
-  while ((code = sqlite3_step(columns.get())) == SQLITE_ROW) {
+  while ((code = connection_.step_query(columns.get())) == SQLITE_ROW) {
     const auto* const text = reinterpret_cast<const char*>(sqlite3_column_text(columns.get(), 0));
     const std::string name(text ? text : "");
     names.insert(lower(name));
@@ -94,7 +94,7 @@ Result<void> RowsNow::append_row(std::string& out, const std::string& table, Byt
     PTWOP_TRY(const json::Value values, json::parse(by_rowid ? '[' + args + ']' : args));
     sqlite3_reset(row);
     PTWOP_CHECK(sql::bind(row, &values, true));
-    code = sqlite3_step(row);
+    code = connection_.step_query(row);
   }
   if (code == SQLITE_DONE) {
     out = R"(,"deleted":true)";

@@ -112,7 +112,7 @@ Result<Bytes> ServedRows::page(const engine::IncomingRequest& call, std::unique_
   std::vector<Bytes> page;
   size_t bytes = 0;
   int code = SQLITE_ROW;
-  while (bytes < its->page_bytes && (code = sqlite3_step(statement)) == SQLITE_ROW) {
+  while (bytes < its->page_bytes && (code = its->connection.step_query(statement)) == SQLITE_ROW) {
     CborWriter row;
     row.array(static_cast<size_t>(columns));
     for (int i = 0; i < columns; ++i) Value::of(sqlite3_column_value(statement, i)).write(row);

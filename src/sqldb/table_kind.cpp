@@ -30,7 +30,7 @@ Result<bool> is_strict(sql::Connection& connection, const sql::Bounds& bounds,
   PTWOP_TRY(const sql::Statement strict,
             connection.prepare_query("SELECT 1 FROM pragma_table_list(?) WHERE strict", bounds));
   sqlite3_bind_text(strict.get(), 1, table.c_str(), -1, SQLITE_TRANSIENT);
-  const int code = sqlite3_step(strict.get());
+  const int code = connection.step_query(strict.get());
   if (code != SQLITE_ROW && code != SQLITE_DONE) return connection.step_error(code);
   return code == SQLITE_ROW;
 }
@@ -86,7 +86,7 @@ Result<std::set<std::string>> indexed_columns(sql::Connection& connection,
   sqlite3_bind_text(names.get(), 1, table.c_str(), -1, SQLITE_TRANSIENT);
   std::set<std::string> out;
   int code = SQLITE_ROW;
-  while ((code = sqlite3_step(names.get())) == SQLITE_ROW)
+  while ((code = connection.step_query(names.get())) == SQLITE_ROW)
     if (const auto* name = reinterpret_cast<const char*>(sqlite3_column_text(names.get(), 0)))
       out.insert(lower(std::string(name)));
   if (code != SQLITE_DONE) return connection.step_error(code);

@@ -41,7 +41,7 @@ struct SqlTask {
   uint64_t until_ms = 0;  ///< Deadline on the monotonic clock.
   /// Never forward: run on this replica, fetching the partition if necessary.
   bool local = false;
-  /// Returns true once the client no longer waits for the response.
+  /// Returns true once the client no longer waits for the response. May be called on any thread.
   std::function<bool()> abandoned;
   /// Receives the response: `{"results":[…],"at":…}`, `{"tx":…}`, `{"at":…}` or `{"ended":true}`.
   /// May be called on any thread.

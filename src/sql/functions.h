@@ -1,0 +1,15 @@
+// Replacements for the built-in SQL functions of which one call can take many seconds on values of
+// 1 MiB: instr, replace, trim, ltrim, rtrim, printf, format and json_patch. They return the same
+// results, but take linear time or stop when their Watch is interrupted.
+//
+// LIKE and GLOB stay, because SQLite uses an index only for its own versions of them.
+#pragma once
+
+struct sqlite3;
+
+namespace ptwop::sql {
+
+/// Registers the replacements. Returns a SQLite result code.
+int replace_slow_functions(sqlite3* connection);
+
+}  // namespace ptwop::sql

@@ -1,0 +1,164 @@
+"""A slow SQL statement ends at its deadline, when its client leaves, and at shutdown."""
+
+import contextlib
+import itertools
+import json
+import random
+import socket
+import sqlite3
+
+import fixtures
+from daemon import RpcError, wait_until
+from http_case import HttpCase
+
+ZEROS = "hex(zeroblob(500000))"
+SLOW_ROWS = f"with recursive n(s) as (select {ZEROS} union all select replace(s, '0', '0') from n) select count(*) as rows from n"
+# Each takes half a minute or more if it is not interrupted.
+SLOW = {
+    "rows": SLOW_ROWS,
+    "patterns without a loop": "with t(s) as materialized (select hex(zeroblob(200000))) select " + ", ".join(["s like '%" + "0" * 50 + "1'"] * 2000) + " from t",
+    "calls without a loop": f"with t(s) as materialized (select {ZEROS}) select " + ", ".join([" + ".join(["unicode(upper(s))"] * 10)] * 2000) + " from t",
+    "one call": f"select length(trim({ZEROS}, replace(hex(zeroblob(40000)), '0', '1') || '0'))",
+}
+CPU_MAX_S = 1.5
+
+
+def request(method, **params):
+    return json.dumps({"jsonrpc": "2.0", "id": 1, "method": method, "params": params}).encode()
+
+
+class Interruption(HttpCase):
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.daemon.call("sql.exec", channel="sql", statements=[{"sql": "create table t(a)"}, {"sql": f"create view slow as {SLOW_ROWS}"}])
+
+    @contextlib.contextmanager
+    def little_cpu(self):
+        before = self.daemon.cpu_seconds()
+        yield
+        self.assertLess(self.daemon.cpu_seconds() - before, CPU_MAX_S)
+
+    def times_out(self, method, **params):
+        with self.little_cpu():
+            self.assertEqual(self.daemon.refusal(method, timeout_ms=150, **params).data["kind"], "timed_out")
+
+    def test_a_query_ends_at_its_deadline(self):
+        for name, sql in SLOW.items():
+            with self.subTest(name):
+                self.times_out("query.run", sql=sql)
+                self.times_out("sql.query", channel="sql", sql=sql)
+        self.times_out("query.run", sql='select * from "sql.slow"')
+        self.times_out("sql.query", channel="sql", partition="*", sql="select * from slow")
+        cursor = self.daemon.call("query.run", sql=f"values (1), (2) union all select * from ({SLOW_ROWS})", limit=1, cursor=True)["cursor"]
+        self.times_out("query.next", cursor=cursor)
+        self.assertEqual(self.daemon.call("sql.query", channel="sql", sql="select 'abc' like 'a%c'")["rows"], [[1]])
+
+    def test_an_interrupted_transaction_writes_nothing(self):
+        statements = [{"sql": "insert into t values (1)"}, {"sql": "insert into t select * from slow"}]
+        self.times_out("sql.exec", channel="sql", statements=statements)
+        tx = self.daemon.call("sql.begin", channel="sql")["tx"]
+        self.times_out("sql.exec", channel="sql", statements=statements, tx=tx)
+        self.assertEqual(self.daemon.refusal("sql.commit", tx=tx).data["kind"], "not_found")
+        done = self.daemon.call("sql.exec", channel="sql", statements=[{"sql": "select count(*), upper('abc') from t"}])
+        self.assertEqual(done["results"][0]["rows"], [[0, "ABC"]])
+
+    def test_a_query_ends_when_its_client_leaves(self):
+        def over_socket(body):
+            client = self.daemon.connect()
+            client.send(body + b"\n")
+            return client
+
+        def over_http(body):
+            client = socket.create_connection(("127.0.0.1", self.port))
+            client.sendall(f"POST /rpc HTTP/1.1\r\nHost: db.test\r\nAuthorization: Bearer {self.token}\r\n"
+                           f"Content-Type: application/json\r\nContent-Length: {len(body)}\r\n\r\n".encode() + body)
+            return client
+
+        requests = (request("query.run", sql=SLOW_ROWS, timeout_ms=600_000), request("sql.query", channel="sql", sql=SLOW_ROWS, timeout_ms=600_000))
+        for send, body in itertools.product((over_socket, over_http), requests):
+            with self.little_cpu():
+                for _ in range(2):  # two queries run at a time
+                    before = self.daemon.cpu_seconds()
+                    with send(body):
+                        wait_until(lambda: self.daemon.cpu_seconds() > before + 0.05)
+                self.assertEqual(self.daemon.call("query.run", sql="select 1")["rows"], [[1]])
+
+    def test_functions_that_are_quadratic_in_sqlite_are_fast(self):
+        part = "hex(zeroblob(250000)) || '1'"
+        keys = lambda prefix: json.dumps({"in": {f"{prefix}{i}": 0 for i in range(35_000)}})
+        for sql, args, expected in ((f"select instr({ZEROS}, {part})", [], 0), (f"select length(replace({ZEROS}, {part}, ''))", [], 1_000_000),
+                                    ("select printf('%d%.*c', 1, 2000000000, 'x')", [], None), ("select format('%5.2000000000c', 'x')", [], None),
+                                    ("select count(*) from json_each(json_patch(?, ?), '$.in')", [keys("a"), keys("b")], 70_000)):
+            with self.subTest(sql), self.little_cpu():
+                self.assertEqual(self.daemon.call("query.run", sql=sql, args=args, timeout_ms=60_000)["rows"], [[expected]])
+
+
+class Shutdown(fixtures.FolderCase):
+    def test_slow_statements_do_not_delay_it(self):
+        daemon = self.daemon("one", None)
+        calls = [("query.run", {"sql": SLOW_ROWS}), ("sql.exec", {"channel": "a", "statements": [{"sql": SLOW_ROWS}]}),
+                 ("sql.migrate", {"channel": "b", "version": 1, "statements": [{"sql": SLOW_ROWS}]})]
+        for name in "ab":
+            daemon.call("channel.create", name=name, type="sql")
+            daemon.call("sql.exec", channel=name, statements=[{"sql": "create table t(a)"}])
+        before = daemon.cpu_seconds()
+        for method, params in calls:
+            self.stack.enter_context(daemon.connect()).send(request(method, timeout_ms=600_000, **params) + b"\n")
+        wait_until(lambda: daemon.cpu_seconds() > before + 0.5)
+        daemon.stop()  # fails if that takes long
+
+
+class SameResults(fixtures.FolderCase):
+    """The functions that the daemon replaces, compared with SQLite's own."""
+
+    VALUES = ["null", "''", "x''", "0", "12", "-1.5", "'1'", "'a'", "'aa'", "'aaaba'", "' äa€ä '", "'ä€ '", "x'61006100'", "'a' || char(0) || 'b'"]
+    BROKEN_TEXT = ["x'61'", "x'a4'", "cast(x'a461c3' as text)", "cast(x'c3' as text)", "char(0)"]
+
+    def compare(self, encoding, expressions, args=()):
+        file = self.folder / f"{encoding}.db"
+        with contextlib.closing(sqlite3.connect(file)) as plain:
+            if not file.stat().st_size:
+                plain.executescript(f"pragma encoding='{encoding}'; create table t as select 1")
+                self.one.call("sql.import", channel="sql", partition=encoding, file=str(file))
+            for first in range(0, len(expressions), 500):
+                part = expressions[first:first + 500]
+                sql = "select " + ", ".join(f"typeof({one}) || hex({one})" for one in part) + " from t"
+                try:
+                    expected = plain.execute(sql, args).fetchone()
+                except sqlite3.OperationalError as error:
+                    with self.assertRaisesRegex(RpcError, str(error)):
+                        self.one.call("sql.query", channel="sql", partition=encoding, sql=sql, args=list(args))
+                    continue
+                found = self.one.call("sql.query", channel="sql", partition=encoding, sql=sql, args=list(args))["rows"][0]
+                self.assertEqual([(one, a[:200], b[:200]) for one, a, b in zip(part, found, expected) if a != b], [])
+
+    def setUp(self):
+        super().setUp()
+        self.one = self.daemon("one", None)
+        self.one.call("channel.create", name="sql", type="sql")
+
+    def test_text_functions(self):
+        for encoding, values in (("UTF-8", self.VALUES + self.BROKEN_TEXT), ("UTF-16le", self.VALUES)):
+            pairs = [f"{a}, {b}" for a in values for b in values]
+            self.compare(encoding, [f"{name}({pair})" for name in ("instr", "trim", "ltrim", "rtrim") for pair in pairs])
+            self.compare(encoding, [f"replace({pair}, {new})" for pair in pairs for new in ("null", "''", "'äaa'") if encoding == "UTF-8" or "x'" not in pair])
+            formats = ["'%s|%d|%.3c'", "'%*.*c%%%n%q'", "'%5-c%.9999999c'", "'%.*s%'", "'%!8.2f'", "null", "''"]
+            self.compare(encoding, ["printf()"] + [f"printf({one}, {value}, 9, {value})" for one in formats for value in values])
+        self.compare("UTF-8", ["printf('%%%n%*d%.*c', 3, 9999999, 4, 'x')", "length(printf('%.*c', 1000000, 'x'))"])
+
+    def test_json_patch(self):
+        chance = random.Random(1)
+
+        def value(depth):
+            if depth == 0 or chance.random() < 0.3:
+                return chance.choice(["null", "1.50", "true", '"a\\"}:,"', '[null, {"a": null}]', "{}"])
+            keys = chance.choices("ab", k=3) if chance.random() < 0.05 else chance.sample(["a", "b", "c", "", "\\u0061", "{"], chance.randrange(5))
+            return "{" + ", ".join(f'"{key}" : {value(depth - 1)}' for key in keys) + "}"
+
+        for padding in ("", "x" * 40_000):  # only large arguments take the daemon's own code
+            for _ in range(100):
+                args = [f'{{"padding": "{padding}", "in": {value(3)}}}' for _ in range(2)]
+                self.compare("UTF-8", ["json_array(json_patch(?1, ?2))"], args)
+            for args in ([f'"{padding}"', f'{{"a": null, "b": "{padding}"}}'], [f'{{"a": "{padding}"}}', f'["{padding}"]'], [f'"{padding}', f'"{padding}"'], [None, "{}"]):
+                self.compare("UTF-8", ["json_patch(?1, ?2)"], args)
