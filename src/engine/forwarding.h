@@ -2,6 +2,7 @@
 // engine treats requests and responses as opaque bytes.
 #pragma once
 #include <atomic>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -19,6 +20,9 @@ struct ForwardRequest {
   /// Allows a retry on another daemon, even if the first may have executed the request.
   bool again = true;
   std::optional<list::PublicKey> only;  ///< If set, send the request to this daemon only.
+  /// If set, polled on the engine thread. Once it returns true, the request fails with timed_out,
+  /// and the daemon that has it is told to stop. Only for requests that do not write.
+  std::function<bool()> abandoned = {};
 };
 
 struct ForwardResponse {

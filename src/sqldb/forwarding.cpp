@@ -95,7 +95,8 @@ void Forwarding::run(SqlTask task) const {
                                  .bytes = encode_request(task),
                                  .timeout_ms = task.until_ms - std::min(now, task.until_ms),
                                  .writes = writes,
-                                 .again = !writes || !task.request.empty()};
+                                 .again = !writes || !task.request.empty(),
+                                 .abandoned = writes ? nullptr : task.abandoned};
   ports_.submit([this, request = std::move(request),
                  task = std::move(task)](engine::Engine& engine) {
     engine.forward(task.channel->address, request,
@@ -170,9 +171,12 @@ Result<SqlTask> Forwarding::task_of(const engine::IncomingRequest& call) const {
 Forwarding::PendingResponse Forwarding::send(const engine::ChannelRef& channel,
                                              engine::ForwardRequest request) const {
   auto waiting = std::make_shared<Answers<std::optional<engine::ForwardResponse>>>(1);
-  ports_.submit([channel, request = std::move(request), waiting](engine::Engine& engine) {
-    engine.forward(channel->address, request,
-                   [waiting](auto answer) { waiting->bring(0, std::move(answer)); });
+  const std::weak_ptr weak = waiting;
+  request.abandoned = [weak] { return weak.expired(); };
+  ports_.submit([channel, request = std::move(request), weak](engine::Engine& engine) {
+    engine.forward(channel->address, request, [weak](auto answer) {
+      if (const auto wanted = weak.lock()) wanted->bring(0, std::move(answer));
+    });
   });
   return waiting;
 }

@@ -24,6 +24,7 @@ class Forwarding {
   void serve(const engine::IncomingRequest& call);
 
   using PendingResponse = std::shared_ptr<Answers<std::optional<engine::ForwardResponse>>>;
+  /// Sends a request that does not write. Destroying the result cancels it.
   PendingResponse send(const engine::ChannelRef& channel, engine::ForwardRequest request) const;
   ServedRows& served_rows() { return rows_; }
   const SqlPorts& ports() const { return ports_; }

@@ -1,6 +1,7 @@
 """Partitions of `sql` channels that are used from a machine on which they are not: three daemons beside three real Kubo nodes."""
 
 import contextlib
+import json
 import signal
 import subprocess
 import threading
@@ -86,6 +87,21 @@ class Elsewhere(ThreeCase):
         export = subprocess.run([PTWOPCTL, "--socket", self.guest.socket_path, "--csv", "query", count], capture_output=True, text=True)
         self.assertEqual(export.returncode, 1)
         self.assertIn("paris", export.stderr)
+
+    def test_a_forwarded_query_ends_when_its_client_leaves(self):
+        self.write(self.one, "create view endless as with recursive n(s) as (select hex(zeroblob(400000)) union all select replace(s, '0', '0') from n) select count(*) as rows from n")
+        self.two.call("sql.query", channel="shop", partition="paris", sql="select 1", timeout_ms=30_000)  # it has the view too
+        self.assertEqual(self.guest.refusal("sql.query", channel="shop", partition="paris", sql="select * from endless", timeout_ms=1000).data["kind"], "timed_out")
+        holders_cpu = lambda: self.one.cpu_seconds() + self.two.cpu_seconds()
+        for partition in ("paris", "*"):
+            params = {"channel": "shop", "partition": partition, "sql": "select * from endless", "timeout_ms": 600_000}
+            for _ in range(4):  # as many as both holders have threads for forwarded queries
+                before = holders_cpu()
+                with self.guest.connect() as client:
+                    client.send(json.dumps({"jsonrpc": "2.0", "id": 1, "method": "sql.query", "params": params}).encode() + b"\n")
+                    wait_until(lambda: holders_cpu() > before + 0.2)
+            self.assertEqual(self.ask(self.guest, "select count(*) from stock"), [[1000]])
+        self.assertFalse(self.entry(self.guest)["here"])
 
     def test_sessions_and_infinity_are_forwarded(self):
         def execute(sql, session):

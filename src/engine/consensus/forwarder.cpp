@@ -14,6 +14,7 @@ constexpr uint64_t kErrorMarginMs = 500;
 constexpr size_t kRequestBytesMax = 768 << 10;
 /// How long to wait for a stream to one of the partition's voters, and how often to check.
 constexpr uint64_t kConnectMs = 1'000, kConnectPollMs = 20;
+constexpr uint64_t kAbandonedPollMs = 100, kCancelNumber = 0;
 constexpr uint64_t kUnresponsiveMs = 60'000;
 /// Limits on concurrent incoming requests: in total, and per member.
 constexpr size_t kIncomingMax = 256, kIncomingPerMemberMax = 64;
@@ -78,6 +79,7 @@ bool Forwarder::try_next(Pending& pending) {
     return false;
   }
   pending.tried.insert(*pending.to);
+  pending.check_at_ms = pending.question.abandoned ? now + kAbandonedPollMs : UINT64_MAX;
   const uint64_t left_ms = pending.until_ms - std::min(now, pending.until_ms);
   ipld::CborWriter out;
   out.array(4).unsigned_integer(pending.number).text(pending.question.partition);
@@ -97,6 +99,17 @@ void Forwarder::give_up(Pending& pending) {
           : fail(Code::timed_out, "No daemon that holds this partition responded in time. Retry."));
 }
 
+/// Returns true if the request was cancelled, and thereby completed. It must have been sent.
+bool Forwarder::cancel_if_abandoned(Pending& pending) {
+  pending.check_at_ms = world_.now_ms() + kAbandonedPollMs;
+  if (!pending.question.abandoned()) return false;
+  Bytes number;
+  append_be64(number, pending.number);
+  queue(*pending.to, kCancelNumber, Kind::last, number);
+  give_up(pending);
+  return true;
+}
+
 void Forwarder::on_response(const list::PublicKey& from, BytesView message) {
   ipld::CborReader in(message);
   in.array(3);
@@ -105,6 +118,11 @@ void Forwarder::on_response(const list::PublicKey& from, BytesView message) {
   if (!in.finish("response") || kind > static_cast<uint64_t>(Kind::busy))
     return world_.refuse("malformed_message");
   unresponsive_.erase(from);
+  if (number == kCancelNumber && bytes.size() == sizeof number) {
+    if (const auto call = incoming_.find({from, read_be64(bytes)}); call != incoming_.end())
+      *call->second = true;
+    return;
+  }
   const auto found = std::ranges::find(pending_, number, &Pending::number);
   if (found == pending_.end() || found->to != from) return;  // late response
   Pending& pending = *found;
@@ -149,7 +167,8 @@ void Forwarder::tick() {
   std::erase_if(unresponsive_, [now](const auto& item) { return now >= item.second; });
   std::erase_if(pending_, [&](Pending& pending) {
     if (now < pending.until_ms + (pending.to ? kErrorMarginMs : 0))
-      return !pending.to && now >= pending.check_at_ms && !try_next(pending);
+      return now >= pending.check_at_ms &&
+             (pending.to ? cancel_if_abandoned(pending) : !try_next(pending));
     if (pending.to) unresponsive_[*pending.to] = now + kUnresponsiveMs;
     give_up(pending);
     return true;
@@ -159,8 +178,8 @@ void Forwarder::tick() {
 uint64_t Forwarder::due_ms() const {
   uint64_t due = UINT64_MAX;
   for (const Pending& pending : pending_)
-    due = std::min(due, pending.to ? pending.until_ms + kErrorMarginMs
-                                   : std::min(pending.until_ms, pending.check_at_ms));
+    due =
+        std::min({due, pending.until_ms + (pending.to ? kErrorMarginMs : 0), pending.check_at_ms});
   return due;
 }
 

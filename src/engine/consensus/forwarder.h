@@ -8,6 +8,8 @@
 //          1  the last part
 //          2  the sender cannot serve it; `bytes` holds the concatenated keys of the known voters
 //          3  the sender is overloaded
+//        No request has the number 0. A response with that number cancels a request of its sender,
+//        whose number is in `bytes` (8 bytes, big-endian). Released daemons ignore it.
 #pragma once
 #include <map>
 #include <optional>
@@ -52,7 +54,8 @@ class Forwarder : ChannelPart {
     uint64_t number = 0;
     ForwardRequest question;
     uint64_t until_ms = 0;  ///< Deadline (monotonic).
-    /// Deadline for a stream to a candidate to open, and the time of the next check for one.
+    /// Deadline for a stream to a candidate to open, and the time of the next check for one or,
+    /// once the request is sent, of `question.abandoned`.
     uint64_t connect_until_ms = 0, check_at_ms = 0;
     /// Daemons that may hold the partition, and those already tried.
     std::set<list::PublicKey> candidates, tried;
@@ -71,6 +74,7 @@ class Forwarder : ChannelPart {
   std::optional<list::PublicKey> nearest(const Pending& pending) const;
   bool try_next(Pending& pending);
   void give_up(Pending& pending);
+  bool cancel_if_abandoned(Pending& pending);
   void on_request(const list::PublicKey& from, BytesView message);
   void on_response(const list::PublicKey& from, BytesView message);
   void queue(const list::PublicKey& to, uint64_t number, Kind kind, BytesView bytes);
