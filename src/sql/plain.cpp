@@ -6,10 +6,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <filesystem>
+#include <tuple>
+
 #include "base/answers.h"
 #include "base/files.h"
 #include "sql/handle.h"
 #include "sql/statement.h"
+#include "sql/watchdog.h"
 
 namespace ptwop::sql {
 namespace {
@@ -38,8 +42,22 @@ uint64_t size_of(const std::string& path) {
   return ::stat(path.c_str(), &its) == 0 ? static_cast<uint64_t>(its.st_size) : 0;
 }
 
-/// Returns whether the database is in WAL mode. Fails if the file is not a SQLite database.
-Result<bool> has_wal(const std::string& path) {
+/// Changes when the file is written or replaced.
+auto version_of(const std::string& path) {
+  struct stat its {};
+  ::stat(path.c_str(), &its);
+  return std::tuple(its.st_ino, its.st_size, its.st_mtim.tv_sec, its.st_mtim.tv_nsec);
+}
+
+struct PlainHeader {
+  bool wal = false;
+  uint64_t file_bytes = 0;
+  /// The size of the complete file. SQLite itself reads a missing part of the last page as zeros.
+  uint64_t expected_bytes = 0;
+};
+
+/// Fails if the file is not a SQLite database.
+Result<PlainHeader> read_plain_header(const std::string& path) {
   PTWOP_TRY(auto file, files::Input::open(path));
   Bytes header(100, '\0');
   PTWOP_TRY(const size_t size, file.read(header.data(), header.size()));
@@ -47,7 +65,16 @@ Result<bool> has_wal(const std::string& path) {
   if (size < header.size() || !header.starts_with("SQLite format 3\0"sv))
     return fail(Code::corrupt,
                 fmt::format("{} is not a SQLite database. Nothing was changed.", path));
-  return header[18] == 2 || header[19] == 2;
+  const auto field = [&](size_t at, size_t bytes) {
+    uint64_t value = 0;
+    for (const char c : header.substr(at, bytes)) value = value << 8 | static_cast<uint8_t>(c);
+    return value;
+  };
+  const uint64_t page_bytes = field(16, 2) <= 1 ? 65536 : field(16, 2);
+  // The page count is valid only if it was written together with the change counter.
+  const bool counted = field(28, 4) > 0 && field(24, 4) == field(92, 4);
+  const uint64_t pages = counted ? field(28, 4) : (file.size() + page_bytes - 1) / page_bytes;
+  return PlainHeader{header[18] == 2 || header[19] == 2, file.size(), pages * page_bytes};
 }
 
 /// Returns `path` as a percent-encoded SQLite URI.
@@ -68,15 +95,8 @@ class FileCopier {
       : from_(from), to_(to), raw_copy_(to + "-taken"), on_progress_(on_progress) {}
 
   Result<void> run() {
-    PTWOP_TRY(const bool wal, has_wal(from_));
-    // Reading a WAL creates files next to it, which the database's owner might be unable to open.
-    if (wal && size_of(from_ + "-wal") > 0)
-      return fail(
-          Code::invalid_params,
-          fmt::format("{} is in use or was not closed, so part of its data is in its WAL. Make a "
-                      "copy with `sqlite3 FILE \"vacuum into 'COPY'\"` and import that.",
-                      from_));
-    PTWOP_CHECK(copy_raw(uri_of(from_, wal)));
+    PTWOP_TRY(const PlainHeader header, read_plain_header(from_));
+    PTWOP_CHECK(copy_raw(header.wal));
     sqlite3* made = nullptr;
     const int opened = sqlite3_open_v2(raw_copy_.c_str(), &made,
                                        SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, nullptr);
@@ -93,6 +113,15 @@ class FileCopier {
           return static_cast<int>(!static_cast<FileCopier*>(self)->report_progress());
         },
         this);
+    Watch watch(made, [] { return false; });  // an import has no deadline, but ends at shutdown
+    const Result<void> done = rebuild();
+    return watch.finish() ? done : ending();
+  }
+
+ private:
+  /// Checks `raw_copy_`, and copies it to `to_`.
+  Result<void> rebuild() {
+    sqlite3* const made = handle_.get();
     PTWOP_CHECK(execute(kPlainSettings));
     PTWOP_CHECK(check());
     PTWOP_CHECK(check_rows());
@@ -109,7 +138,27 @@ class FileCopier {
     return {};
   }
 
- private:
+  /// Reading a WAL creates files next to it, which the database's owner might be unable to open.
+  Result<void> check_no_wal() const {
+    std::error_code ignored;  // SQLite keeps the WAL next to the target of a symbolic link
+    if (size_of(std::filesystem::canonical(from_, ignored).string() + "-wal") == 0) return {};
+    return fail(
+        Code::invalid_params,
+        fmt::format("{} is in use or was not closed, so part of its data is in its WAL. Make a "
+                    "copy with `sqlite3 FILE \"vacuum into 'COPY'\"` and import that.",
+                    from_));
+  }
+
+  /// Closes a descriptor of the file, which releases this process's locks on it.
+  Result<void> check_complete() const {
+    PTWOP_TRY(const PlainHeader header, read_plain_header(from_));
+    if (header.file_bytes >= header.expected_bytes) return {};
+    return fail(Code::corrupt,
+                fmt::format("{} is damaged: it ends after {} of its {} bytes. Nothing was changed. "
+                            "Copy the file again.",
+                            from_, header.file_bytes, header.expected_bytes));
+  }
+
   bool report_progress() {
     return !aborted_ && !(aborted_ = !on_progress_(size_of(raw_copy_) / 2 + size_of(to_) / 2));
   }
@@ -117,10 +166,12 @@ class FileCopier {
   /// Copies the pages unchanged to `raw_copy_`. The source is opened read-only, and in that mode
   /// SQLite ignores CHECK constraints and cannot vacuum some databases with generated columns. So
   /// the checks run on this writable copy.
-  Result<void> copy_raw(const std::string& uri) {
+  Result<void> copy_raw(bool wal) {
+    auto version = version_of(from_);
+    if (wal) PTWOP_CHECK(check_no_wal());
     sqlite3 *source = nullptr, *target = nullptr;
     int code =
-        sqlite3_open_v2(uri.c_str(), &source,
+        sqlite3_open_v2(uri_of(from_, wal).c_str(), &source,
                         SQLITE_OPEN_READONLY | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_URI, nullptr);
     const Handle from(source);
     if (code == SQLITE_OK)
@@ -130,15 +181,27 @@ class FileCopier {
     const Handle to(target);
     if (code != SQLITE_OK) return import_error(code);
     sqlite3_busy_timeout(source, kBusyMs);
-    for (sqlite3* const one : {source, target}) {
-      code = sqlite3_exec(one, kPlainSettings, nullptr, nullptr, nullptr);
+    for (const auto& [one, sql] : {std::pair{target, kPlainSettings},
+                                   {source, kPlainSettings},
+                                   {source, "PRAGMA schema_version"}}) {  // takes the lock
+      code = sqlite3_exec(one, sql, nullptr, nullptr, nullptr);
+      if ((code & 0xff) == SQLITE_CORRUPT) PTWOP_CHECK(check_complete());
       if (code != SQLITE_OK) return import_error(code);
     }
+    if (!wal) version = version_of(from_);  // a writer may have committed before the lock
     sqlite3_backup* const backup = sqlite3_backup_init(target, "main", source, "main");
     if (!backup) return import_error(sqlite3_errcode(target));
     while ((code = sqlite3_backup_step(backup, kPagesAtOnce)) == SQLITE_OK && report_progress()) {
     }
     sqlite3_backup_finish(backup);
+    const Result<void> complete = check_complete();
+    // The lock does not stop `cp` or a download, and a database in WAL mode is read without one.
+    if (version_of(from_) != version)
+      return fail(Code::invalid_params,
+                  fmt::format("{} was written while it was read. Nothing was changed. Import it "
+                              "again when no program is writing it.",
+                              from_));
+    PTWOP_CHECK(complete);
     return code == SQLITE_DONE ? Result<void>() : import_error(code);
   }
 

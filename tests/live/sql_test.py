@@ -378,6 +378,33 @@ class Files(fixtures.FolderCase):
         self.assertEqual(ask(self.one, "select count(*) from large"), [[10]])
         self.assertEqual(refusal(good).code, 104)
 
+    def test_a_file_that_is_cut_short_is_refused(self):
+        for number, setting in enumerate(("page_size=4096", "page_size=512", "page_size=65536", "journal_mode=wal")):
+            file = self.folder / f"{number}.db"
+            with contextlib.closing(sqlite3.connect(file)) as made:
+                made.executescript(f"pragma {setting}; create table t(a, b); insert into t values ('ada', 1234567)")
+            whole = file.read_bytes()
+            uncounted = whole[:28] + bytes(4) + whole[32:]  # as SQLite before 3.7 wrote it
+            for content in (whole[:-2], whole[:len(whole) // 2], uncounted[:-2]):
+                file.write_bytes(content)
+                refused = self.one.refusal("sql.import", channel="shop", file=str(file), partition=setting)
+                self.assertIn(f"ends after {len(content)} of its {len(whole)} bytes", str(refused))
+            for content in (uncounted, whole + b"padding"):
+                file.write_bytes(content)
+                self.one.call("sql.import", channel="shop", file=str(file), partition=setting, replace=True)
+                self.assertEqual(ask(self.one, "select b from t", partition=setting), [[1234567]])
+
+    def test_a_wal_or_hot_journal_is_found_through_a_link(self):
+        for mode, suffix, word in (("wal", "-wal", "WAL"), ("delete", "-journal", "unfinished transaction")):
+            used, copy, link = (self.folder / f"{mode}-{name}" for name in ("used", "copy", "link"))
+            with contextlib.closing(sqlite3.connect(make_file(used, 1, f"journal_mode={mode}"))) as opened:
+                opened.executescript("pragma cache_size=1; delete from note; begin; update large set bytes = zeroblob(100000)")
+                for end in ("", suffix):
+                    pathlib.Path(f"{copy}{end}").write_bytes(pathlib.Path(f"{used}{end}").read_bytes())
+            link.symlink_to(copy)
+            for file in (copy, link):
+                self.assertIn(word, str(self.one.refusal("sql.import", channel="shop", file=str(file))))
+
     def test_a_schema_that_the_file_has(self):
         self.one.call("sql.migrate", channel="shop", version=1, statements=[{"sql": "create table t(a)"}])
         execute(self.one, "insert into t values (1)")
