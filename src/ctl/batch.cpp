@@ -252,8 +252,8 @@ class Batch {
         count > 0 ? lines_.add({chunk, static_cast<size_t>(count)}) : lines_.finish();
     end_of_input_ = count <= 0 || !taken;
     if (count < 0) complain("Standard input cannot be read any further.");
-    if (!taken) {
-      complain("standard input: " + taken.error().message);
+    if (!taken) complain("standard input: " + taken.error().message);
+    if (count < 0 || !taken) {
       lines_ = {};  // of the line that it broke off in a part may be there
       (void)lines_.finish();
     }

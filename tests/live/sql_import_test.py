@@ -243,6 +243,23 @@ class Files(unittest.TestCase):
         self.assertEqual((done.returncode, self.rows()), (FAILED, ROWS), done.stderr)
         self.assertIn("The next 2 may have been written", done.stderr.decode())
 
+    def test_a_file_that_is_cut_during_the_import_is_reported(self):
+        def relay(listener):
+            """Passes requests to the daemon, and cuts the file at the first write."""
+            with listener.accept()[0] as client, client.makefile("rb") as requests:
+                for request in map(json.loads, requests):
+                    if request["method"] == "sql.exec":
+                        os.truncate(self.folder / "in.csv", len("a\n1\n"))
+                    result = self.daemon.call(request["method"], **request["params"])
+                    client.sendall(json.dumps({"jsonrpc": "2.0", "id": request["id"], "result": result}).encode() + b"\n")
+
+        (self.folder / "in.csv").write_text("a\n1\n2\n3\n")
+        with socket.create_server(str(self.folder / "cutter"), family=socket.AF_UNIX) as listener:
+            threading.Thread(target=relay, args=[listener], daemon=True).start()
+            done = self.shell(f".import in.csv {self.new_table()}", "--socket", self.folder / "cutter")
+        self.assertEqual(done.returncode, FAILED, done.stderr)
+        self.assertIn("it had 3 rows at first, but 1 were written", done.stderr.decode())
+
     def test_an_unclosed_quote_does_not_fill_memory(self):
         with (self.folder / "large.csv").open("wb") as file:
             file.write(b'id,name\n1,"Ada\n')
@@ -277,6 +294,27 @@ class Files(unittest.TestCase):
                 with self.subTest(end=end, encoding=encoding):
                     self.assertEqual(done.returncode, DONE, done.stderr)
                     self.assertEqual(self.rows(), [["é\r\n\r" if end == "\n" else "é\n\r"], [2]])
+
+    def test_an_endless_statement_does_not_fill_memory(self):
+        limit = 256 << 20
+        for start, cause in (("insert into T values ('", "never closed"), ("insert into T /*", "never closed"), ("insert ", "semicolon"), (".read ", "semicolon")):
+            with (self.folder / "large.sql").open("wb") as file:
+                file.write(f"insert into T values (1);\n\n{start}".replace("T", self.new_table("a")).encode())
+                file.truncate(1 << 30)  # sparse
+            done = self.shell(".read large.sql", preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_DATA, (limit, limit)))
+            self.assertEqual((done.returncode, self.rows()), (USAGE, [[1]]), done.stderr)
+            self.assertRegex(done.stderr.decode(), f"line 3: .* 4 MiB.*{cause}")
+
+    def test_comments_between_statements_may_have_any_size(self):
+        limit = 32 << 20
+        for start, end in (("/*\r\n", "*/"), ("\r\n--", ""), ("\r\n#", "")):
+            with (self.folder / "large.sql").open("wb") as file:
+                file.write(start.encode())
+                file.seek(limit)
+                file.write(f"{end}\r\ninsert into {self.new_table('a')} values (1);\r\n/* never closed".encode() + b"\r\n" * 100_000)
+            done = self.shell(".read large.sql", preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_DATA, (limit, limit)))
+            self.assertEqual((done.returncode, self.rows()), (USAGE, [[1]]), done.stderr)
+            self.assertRegex(done.stderr.decode(), "line 4: .* never closed")
 
     def test_concatenated_scripts_with_byte_order_marks(self):
         for done in self.run_script("\ufeffinsert into T values (1);\n\ufeffbegin; insert into T values (2); commit;\n"):

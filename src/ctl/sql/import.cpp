@@ -201,6 +201,13 @@ int SqlShell::import(std::span<const std::string> words, const SqlPiece& piece) 
   ImportCounts counts{0, plan->layout.skip};
   const auto failure = write_rows(session_, *options, *plan, counts);
   out_.flush();
+  if (!failure && counts.written != plan->rows)
+    return report_error(
+        piece.line,
+        fmt::format(
+            "{} changed during the import: it had {} rows at first, but {} were written to "
+            "{}. The last of them may be incomplete. Delete them and import the file again.",
+            options->source.path, plan->rows, counts.written, table));
   if (!failure || counts.written > 0)
     for (const std::string& warning : plan->notes) warn(warning);
   if (failure) {

@@ -38,9 +38,14 @@ class HistoryFile {
     if (path_.empty()) return lines;
     auto file = files::Input::open(path_);
     if (!file) return lines;
-    std::string text(file->size(), '\0');
-    const auto size = file->read(text.data(), text.size());
-    text.resize(size ? *size : 0);
+    std::string text, chunk(kHistoryBytesMax, '\0');
+    for (;;) {  // of a large file, only the end stays in memory
+      const auto size = file->read(chunk.data(), chunk.size());
+      if (!size) return lines;
+      if (*size == 0) break;
+      text.erase(0, text.size() - std::min(text.size(), kHistoryBytesMax));
+      text.append(chunk, 0, *size);
+    }
     if (text.size() > kHistoryBytesMax) {  // keep only the newer half
       text.erase(0, text.find('\n', text.size() - kHistoryBytesMax / 2) + 1);
       if (auto fresh = files::NewFile::make(path_); fresh && fresh->write(text))

@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "base/bytes.h"
+#include "base/limits.h"
 #include "ctl/completion.h"
 #include "ctl/decode.h"
 #include "ctl/sql/characters.h"
@@ -70,6 +71,14 @@ std::string without_number(std::string_view message) {
   return std::string(message.starts_with(kStatement) && colon != message.npos
                          ? message.substr(colon + 2)
                          : message);
+}
+
+std::string too_long_message(const SqlText& text) {
+  return fmt::format("The statement is longer than the limit of {} MiB, so it was not run. {}",
+                     limits::kRequestBytesMax >> 20,
+                     text.in_string_or_comment()
+                         ? "Check it for a string or comment that is never closed."
+                         : "Split it, or check it for a missing semicolon or quote.");
 }
 
 }  // namespace
@@ -160,6 +169,8 @@ int SqlShell::run_file(int fd, const std::string& source) {
 int SqlShell::run_pieces(SqlText& text) {
   while (!quit_) {
     const auto piece = text.next();
+    if (!piece && text.pending_bytes() > limits::kRequestBytesMax)
+      return unreadable(text.line(), too_long_message(text));
     if (!piece) break;
     if (const auto bad = find_bad_character(*piece)) return unreadable(bad->line, bad->message);
     if (const int code = run(*piece); code != kDone) return code;

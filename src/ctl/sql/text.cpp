@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <utility>
 
 #include "base/bytes.h"
 
@@ -9,6 +10,8 @@ namespace ptwop::ctl {
 namespace {
 
 using TokenKind = SqlToken::Kind;
+
+constexpr size_t kBlankBytesKept = 1024;
 
 constexpr auto kKeywords = std::to_array<std::string_view>(
     {"abort",   "add",        "after",     "all",           "alter",        "analyze",
@@ -182,6 +185,26 @@ void SqlText::read(const SqlToken& token, std::string_view word) {
 }
 
 std::optional<SqlPiece> SqlText::next() {
+  auto piece = scan();
+  if (!piece && !begun_) drop_blanks();
+  return piece;
+}
+
+/// Removes the comments and white space before the next statement. Of an unfinished one, only its
+/// opening characters and its end stay.
+void SqlText::drop_blanks() {
+  text_.erase(0, std::exchange(at_, 0));
+  if (text_.size() < kBlankBytesKept) return;
+  const bool block = text_.starts_with("/*"), line = text_.starts_with("--") || text_[0] == '#';
+  if (!block && !line && !is_blank(text_[0])) return;
+  const size_t end = text_.size() - (text_.ends_with("\r\n") ? 2 : 1);
+  const std::string_view dropped = std::string_view(text_).substr(0, end);
+  dropped_lines_ += count_line_ends(dropped);
+  crlf_is_data_ = crlf_is_data_ || has_bare_lf(dropped);
+  text_.replace(0, end, block ? "/*" : line ? "--" : "");
+}
+
+std::optional<SqlPiece> SqlText::scan() {
   open_ = false;
   while (at_ < text_.size()) {
     const SqlToken token = script_token(text_, at_);
@@ -194,7 +217,7 @@ std::optional<SqlPiece> SqlText::next() {
       return std::nullopt;
     }
     if (token.kind == TokenKind::blank) {
-      if (!begun_) line_ += count_line_ends(lexeme);
+      if (!begun_) line_ += std::exchange(dropped_lines_, 0) + count_line_ends(lexeme);
       crlf_is_data_ = crlf_is_data_ || has_bare_lf(lexeme);
       at_ = token.end;
       continue;

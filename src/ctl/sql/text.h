@@ -49,6 +49,11 @@ class SqlText {
   bool begun() const { return begun_ || open_; }
   /// Whether the input ended inside a string or comment. next() does not return that statement.
   bool never_closed() const { return finished_ && open_; }
+  /// Whether the input so far ends inside a string or comment.
+  bool in_string_or_comment() const { return open_; }
+  /// The size of the incomplete statement or command, after next() has returned nothing. Comments
+  /// and white space before it do not count, and are not kept.
+  size_t pending_bytes() const { return text_.size() - (begun_ ? first_ : 0); }
   size_t line() const { return line_; }
   /// Discards all buffered input, but keeps the line number.
   void clear();
@@ -56,11 +61,14 @@ class SqlText {
  private:
   enum class Head : uint8_t { start, explain, create, trigger, other };
   void read(const SqlToken& token, std::string_view word);
+  std::optional<SqlPiece> scan();
+  void drop_blanks();
   SqlPiece take(size_t end, bool command);
 
   std::string text_;
   bool finished_ = false, crlf_is_data_ = false;
   size_t line_ = 1;  ///< The first line of the current statement, or the line being scanned.
+  size_t dropped_lines_ = 0;  ///< Line ends that drop_blanks() removed from the unfinished token.
   // Scanner state for the current statement:
   size_t first_ = 0, at_ = 0;  ///< Offsets in `text_` of its start and of the next token.
   bool begun_ = false, open_ = false;
