@@ -191,23 +191,30 @@ Result<void> Document::apply_put(const Rank& rank, const Operation& op) {
 }
 
 Result<void> Document::apply_patch(const Rank& rank, const Operation& op) {
-  std::vector<std::pair<Path, BytesView>> changes;
-  each_patched_path(op.value, [&](const Path& path, BytesView value) {
-    changes.push_back({path, value});
-  });
-  if (changes.size() > kFewPlaces) PTWOP_CHECK(read_places());
-  for (const auto& [path, value] : changes) {
-    PTWOP_TRY(const bool late, replaced(path, rank));
-    if (late) continue;
-    PTWOP_CHECK(drop_places(path, rank));
+  size_t paths = 0;
+  each_patched_path(op.value, [&](const Path&, BytesView) { ++paths; });
+  // No path of a patch lies below another, so it can conflict only with earlier patches.
+  const bool first_patch = row_.places == 0;
+  if (paths > kFewPlaces && !first_patch) PTWOP_CHECK(read_places());
+  const auto apply_path = [&](const Path& path, BytesView value) -> Result<void> {
+    if (!first_patch) {
+      PTWOP_TRY(const bool late, replaced(path, rank));
+      if (late) return {};
+      PTWOP_CHECK(drop_places(path, rank));
+    }
     PTWOP_CHECK(state_.put(Space::index, key('p', path), rank_bytes(rank).append(value)));
     ++row_.places;
     row_.places_bytes += bytes_of(path, value);
     if (places_) places_->insert_or_assign(path, Patched{rank, bytes_of(path, value)});
     row_.marks += mark_of(rank.id);
     changed_ = true;
-  }
-  return {};
+    return {};
+  };
+  Result<void> applied;
+  each_patched_path(op.value, [&](const Path& path, BytesView value) {
+    if (applied) applied = apply_path(path, value);
+  });
+  return applied;
 }
 
 Result<void> Document::apply_free(const Rank& rank, const list::PublicKey& holder) {

@@ -25,18 +25,20 @@ std::string_view take_name(BytesView& path) {
   return name;
 }
 
-/// Visits each path that `patch` changes below `path`. Stops and returns false if `visit` does.
-bool each_below(Path& path, BytesView patch,
+/// Consumes the next value of a patch, and visits each path that it changes below `path`. Stops and
+/// returns false if `visit` does.
+bool each_below(Path& path, ipld::CborReader& in,
                 const std::function<bool(const Path&, BytesView value)>& visit) {
-  ipld::CborReader in(patch);
-  if (in.peek() == ipld::CborKind::null) return visit(path, {});
-  if (in.peek() != ipld::CborKind::map) return visit(path, patch);
+  if (const ipld::CborKind kind = in.peek(); kind != ipld::CborKind::map) {
+    const BytesView value = in.item();
+    return visit(path, kind == ipld::CborKind::null ? BytesView() : value);
+  }
   const size_t here = path.size(), pairs = in.map();
   bool more = pairs > 0 || visit(path += kBeObject, {});
   for (size_t i = 0; i < pairs && more; ++i) {
     path.resize(here);
     append_name(path, in.key());
-    more = each_below(path, in.item(), visit);
+    more = each_below(path, in, visit);
   }
   path.resize(here);
   return more;
@@ -151,7 +153,8 @@ void write(const Tree& tree, ipld::CborWriter& out) {
 void each_patched_path(BytesView patch,
                        const std::function<void(const Path&, BytesView value)>& visit) {
   Path path;
-  each_below(path, patch, [&](const Path& at, BytesView value) {
+  ipld::CborReader in(patch);
+  each_below(path, in, [&](const Path& at, BytesView value) {
     visit(at, value);
     return true;
   });
@@ -165,8 +168,14 @@ std::vector<Path> paths_of(BytesView patch) {
 
 bool has_short_paths(BytesView patch) {
   Path path;
-  return each_below(path, patch,
-                    [](const Path& at, BytesView) { return at.size() <= kPathBytesMax; });
+  ipld::CborReader in(patch);
+  return each_below(path, in, [](const Path& at, BytesView) { return at.size() <= kPathBytesMax; });
+}
+
+size_t patch_key_bytes(std::string_view id, BytesView patch) {
+  size_t bytes = 0;
+  each_patched_path(patch, [&](const Path& path, BytesView) { bytes += id.size() + path.size(); });
+  return bytes;
 }
 
 std::vector<BytesView> path_prefixes(BytesView path) {
@@ -193,13 +202,15 @@ Bytes apply_paths(BytesView document, const std::vector<PatchedPlace>& places) {
 }
 
 // A merge patch cannot set a member to null, so the patch is verified by applying it.
-std::optional<Bytes> patch_between(BytesView from, BytesView to) {
+std::optional<Bytes> patch_between(BytesView from, BytesView to, std::string_view id) {
   Bytes patch = changes(from, to);
+  if (!has_short_paths(patch) || patch_key_bytes(id, patch) > kPatchKeyBytesMax)
+    return std::nullopt;
   std::vector<PatchedPlace> places;
   each_patched_path(patch, [&](const Path& path, BytesView value) {
     places.push_back({path, Bytes(value)});
   });
-  if (!has_short_paths(patch) || apply_paths(from, places) != to) return std::nullopt;
+  if (apply_paths(from, places) != to) return std::nullopt;
   return patch;
 }
 

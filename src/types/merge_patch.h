@@ -25,9 +25,14 @@ void each_patched_path(BytesView patch,
 std::vector<Path> paths_of(BytesView patch);
 /// True if no path in `patch` is longer than kPathBytesMax.
 bool has_short_paths(BytesView patch);
+/// Each changed path is stored under a key that repeats the document's ID and the whole path, so a
+/// patch can take hundreds of times its own size. This limits the keys of one write.
+inline constexpr size_t kPatchKeyBytesMax = 16 << 20;
+/// Returns the total size of those keys for `patch`.
+size_t patch_key_bytes(std::string_view id, BytesView patch);
 /// Returns a merge patch that turns the object `from` into the object `to`, or nullopt if no valid
-/// patch can.
-std::optional<Bytes> patch_between(BytesView from, BytesView to);
+/// patch can. `id` names the document.
+std::optional<Bytes> patch_between(BytesView from, BytesView to, std::string_view id = {});
 /// Returns the ancestors of `path`, starting at the root, followed by `path` itself.
 std::vector<BytesView> path_prefixes(BytesView path);
 /// Returns the path of the member `name` of the object at `path`.

@@ -134,7 +134,7 @@ class Revert {
     if (!doc) return types::kv_put_op(row, was->value, expires);
     // Prefer a patch, which preserves concurrent changes to the document's other fields.
     if (is && is->expires_ms == was->expires_ms)
-      if (const auto patch = types::patch_between(is->value, was->value))
+      if (const auto patch = types::patch_between(is->value, was->value, row))
         return types::doc_patch_op(row, *patch);
     return types::doc_put_op(row, was->value, expires);
   }

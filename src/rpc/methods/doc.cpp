@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
+#include "ipld/dag_cbor.h"
 #include "ipld/dag_json.h"
 #include "ipld/json_pointer.h"
 #include "rpc/methods/batch.h"
@@ -120,6 +121,25 @@ Result<void> append_patch(Write& write, std::string_view id, const json::Value& 
   return {};
 }
 
+/// Records in `write.size` if its patches together exceed kPatchKeyBytesMax.
+void check_patch_keys(Write& write) {
+  if (!write.size.ok()) return;
+  size_t bytes = 0;
+  for (const Bytes& op : write.ops) {
+    ipld::CborReader in(op);
+    in.array();
+    if (in.text() != "patch") continue;
+    const std::string_view id = in.text();
+    bytes += types::patch_key_bytes(id, in.item());
+  }
+  if (bytes > types::kPatchKeyBytesMax)
+    write.size = fail(Code::too_large,
+                      fmt::format("The paths of the patched fields, each with its document's ID, "
+                                  "total {} bytes, and at most {} are allowed. Nothing was "
+                                  "written. Use doc.put, or patch fewer fields at a time.",
+                                  bytes, types::kPatchKeyBytesMax));
+}
+
 /// Parses one element of doc.batch's `ops` and appends it to `write`.
 Result<void> append_doc_op(Write& write, const Clock& clock, const json::Value& op) {
   PTWOP_TRY(const auto one, one_member(op, {"put", "patch", "del"}));
@@ -188,6 +208,7 @@ Result<void> doc_patch(Request& request) {
   PTWOP_CHECK(check_request_id(request, 3));
   Write write = write_to(request, request.text(3));
   PTWOP_CHECK(append_patch(write, request.text(1), request.value(2)));
+  check_patch_keys(write);
   return submit_if_version(request, std::move(write), 4);
 }
 
@@ -211,6 +232,7 @@ Result<void> doc_batch(Request& request) {
   PTWOP_CHECK(check_request_id(request, 2));
   Write write = write_to(request, request.text(2));
   PTWOP_CHECK(read_ops(request, write, append_doc_op));
+  check_patch_keys(write);
   return submit_if(request, std::move(write), version_of_doc);
 }
 
