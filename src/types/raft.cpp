@@ -1,6 +1,7 @@
 #include "types/raft.h"
 
 #include <algorithm>
+#include <set>
 
 #include "base/limits.h"
 #include "ipld/dag_cbor.h"
@@ -62,22 +63,24 @@ class Txn {
   explicit Txn(CommandStep& step) : step_(step), state_(step.state) {}
 
   Result<CommandResult> decide(CborReader& in, bool& keep) {
-    std::vector<std::pair<std::string, uint64_t>> conditions;
+    std::set<std::pair<std::string, uint64_t>> conditions;
     const size_t count = in.array();
     if (count > kStepsMax) in.fail();
     for (size_t i = 0; in.ok() && i < count; ++i) {
       in.array(2);
       const std::string_view key = read_key(in);
-      conditions.emplace_back(key, in.unsigned_integer());
+      conditions.emplace(key, in.unsigned_integer());
     }
     const auto then = read_steps(in), otherwise = read_steps(in);
     PTWOP_CHECK(in.finish("transaction"));
     const auto writes = [](const RaftStep& step) { return step.kind != RaftStep::Kind::get; };
     keep = std::ranges::any_of(then, writes) || std::ranges::any_of(otherwise, writes);
     CommandResult outcome{.held = true, .results = {}, .lock = {}};
+    // Each condition reads a whole value, so no key is read more than twice.
     for (const auto& [key, version] : conditions) {
       PTWOP_TRY(const auto entry, raft_get(state_, key));
-      outcome.held &= (entry ? entry->version : 0) == version;
+      outcome.held = (entry ? entry->version : 0) == version;
+      if (!outcome.held) break;
     }
     const auto& steps = outcome.held ? then : otherwise;
     PTWOP_CHECK(answer_fits(steps));
@@ -113,7 +116,7 @@ class Txn {
   /// earlier step of the same transaction puts.
   Result<void> answer_fits(const std::vector<RaftStep>& steps) const {
     size_t bytes = 0;
-    for (size_t i = 0; i < steps.size(); ++i) {
+    for (size_t i = 0; i < steps.size() && bytes <= limits::kPageBytesMax; ++i) {
       if (steps[i].kind != RaftStep::Kind::get) continue;
       const auto put = std::find_if(
           steps.rend() - static_cast<ptrdiff_t>(i), steps.rend(), [&](const RaftStep& before) {
