@@ -255,6 +255,10 @@ Result<void> Query::start(std::string_view sql, const json::Value* args, const F
       },
       this);
   context_.text = scan_sql(sql);
+  if (context_.text.too_long)
+    return fail(Code::too_large,
+                "A query may have at most 1,000,000 words, literals and symbols. Pass a long list "
+                "as one argument, and read it with json_each(?).");
   sql::Watch watch(connection_.get(), context_.late);
   auto prepared = prepare(sql, find);
   if (!watch.finish()) return interruption();

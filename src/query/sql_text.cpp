@@ -81,7 +81,7 @@ std::vector<SqlToken> tokens_of(std::string_view rest) {
     const size_t at = rest.find(end, 2);
     rest.remove_prefix(at == std::string_view::npos ? rest.size() : at + end.size());
   };
-  while (!rest.empty()) {
+  while (!rest.empty() && tokens.size() <= kSqlTokensMax) {
     if (static_cast<unsigned char>(rest[0]) <= ' ') {
       rest.remove_prefix(1);
     } else if (rest.starts_with("--")) {
@@ -216,6 +216,8 @@ bool SqlText::may_be_in_row_value(const std::string& column) const {
 SqlText scan_sql(std::string_view sql) {
   const std::vector<SqlToken> tokens = tokens_of(sql);
   SqlText out;
+  out.too_long = tokens.size() > kSqlTokensMax;
+  if (out.too_long) return out;
   note_row_values(tokens, out);
   std::map<std::string, size_t> path_index;
   size_t copied = 0;

@@ -9,6 +9,9 @@
 
 namespace ptwop::query {
 
+/// Bounds the memory of a scan. SQLite reaches its own memory limit on shorter queries.
+inline constexpr size_t kSqlTokensMax = 1'000'000;
+
 struct SqlText {
   /// A quoted name that is a JSON pointer, such as "/port".
   struct Path {
@@ -20,6 +23,9 @@ struct SqlText {
   /// The query with backticks around every name that makes no sense as a string, such as the left
   /// side of `"prot" = 80`. SQLite refuses this text if one of those is no column.
   std::string strict;
+
+  /// The query has more than kSqlTokensMax tokens. It was not scanned, and must not be run.
+  bool too_long = false;
 
   bool has_star = false;         ///< `SELECT *`, `table.*` or NATURAL; not `EXISTS (SELECT *`.
   bool has_nested_star = false;  ///< There is a `*` whose columns an outer query can name.
