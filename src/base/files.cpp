@@ -98,6 +98,8 @@ bool sync_folder(const std::string& path) {
 Result<Input> Input::open(const std::string& path, bool follow) {
   // Not to hang on a pipe that nobody writes to.
   Fd fd(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK | (follow ? 0 : O_NOFOLLOW)));
+  if (!fd && errno == ENAMETOOLONG)
+    return fail(Code::invalid_params, fmt::format("cannot open {}: a name is too long", path));
   if (!fd) return system_error("open", path);
   struct stat info {};
   if (::fstat(fd.get(), &info) != 0) return system_error("stat", path);
