@@ -90,7 +90,9 @@ class RocksStore::Impl {
         open_files_max_(options.open_files_max),
         files_(std::make_shared<FileSystem>(with_memory_reads(disk), options.key)),
         env_(rocksdb::NewCompositeEnv(files_)),
-        cache_(rocksdb::NewLRUCache(kMemoryBytesMax, 4)) {}
+        // Two shards, so that each has room for a block with the largest value. Otherwise every
+        // read of a small row in such a block decompresses the whole block.
+        cache_(rocksdb::NewLRUCache(kMemoryBytesMax, 1)) {}
 
   ~Impl() {
     cancel_reclaim_ = true;
