@@ -5,6 +5,8 @@
 - `x-http` is its route there: `body` names the parameter that the body is (`*`: a JSON object of parameters), and with `answer` only
   that member of the result is answered. `x-local`: only over the unix socket, as whatever has a path.
 - `x-any` in a schema: clients' types promise nothing of it.
+- `x-max-bytes` in a schema limits the size of a string as UTF-8, and of any other value as DAG-CBOR. An operation in a batch counts
+  as the list of its name and its arguments. The suite `live limits` tests every stated limit.
 - `errors` lists kinds of errors.json. Without `starting` it answers while the daemon starts, without `shutting_down`
   while it stops.
 - What several nouns share is in common.json, and referred to by file. An example has `params` by name and the bare `result`.

@@ -251,6 +251,7 @@ class Methods(OfflineCase):
             ("raft.restore", "not_found"): None,  # partitions_test.cpp
             ("raft.status", "not_found"): {"channel": "sql", "partition": "nothing"},
             ("raft.status", "too_large"): {"channel": "sql", "partition": "k" * 1025},
+            ("sql.place", "too_large"): {"channel": "sql", "partition": "k" * 1025},
             ("sql.place", "timed_out"): None,
             ("sql.place", "not_found"): {"channel": "sql", "partition": "nothing", "drop": True},
             ("sql.query", "timed_out"): {"channel": "sql", "sql": endless, "timeout_ms": 5},

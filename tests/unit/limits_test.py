@@ -1,0 +1,86 @@
+"""The manual's table of limits covers the schemas, and every source file that refuses a request for its size or for overload."""
+
+import json
+import pathlib
+import re
+import unittest
+
+REPO = pathlib.Path(__file__).resolve().parents[2]
+TABLE = "\n".join(line for line in (REPO / "src/manual/limits.md").read_text().splitlines() if line.startswith("|"))
+REFUSAL = re.compile(r"(?:fail|refuse)\(\s*Code::(?:too_large|overloaded|overflow)\b")
+
+# For each source file, words from the rows that describe its refusals.
+ROWS = {
+    "access/members.cpp": ["readers of a private channel"],
+    "access/boxes.cpp": ["readers of a private channel"],
+    "ctl/batch.cpp": ["| request | 4 MiB"],
+    "engine/channel/writer.cpp": ["`kv.batch`"],
+    "engine/channel/writer_lists.cpp": ["`kv.batch`"],
+    "engine/consensus/forwarder.cpp": ["requests forwarded"],
+    "engine/consensus/proposals.cpp": ["`raft.txn`"],
+    "engine/consensus_requests.cpp": ["lock name"],
+    "engine/engine.cpp": ["waiting calls"],
+    "engine/governing.cpp": ["forward clock jump"],
+    "http/conditional_write.cpp": ["attempts of a conditional write"],
+    "query/channel_table.cpp": ["nearly equal values"],
+    "query/query.cpp": ["words, literals and symbols"],
+    "rpc/methods/batch.cpp": ["`kv.batch`"],
+    "rpc/methods/channels.cpp": ["key, document ID", "value or document"],
+    "rpc/methods/doc.cpp": ["field names along one path", "patches of one write"],
+    "rpc/methods/query.cpp": ["queries waiting"],
+    "rpc/methods/raft.cpp": ["`raft.txn`", "kept for a retry"],
+    "rpc/methods/sql.cpp": ["unreachable partitions", "queries waiting"],
+    "rpc/server.cpp": ["connections"],
+    "rpc/unix_connection.cpp": ["requests being received"],
+    "sql/files.cpp": ["journals and sorts"],
+    "sql/overlay.cpp": ["pages changed"],
+    "sql/plain.cpp": ["row, text or blob", "pages of an imported file"],
+    "sql/statement.cpp": ["memory shared", "row, text or blob", "one row in a response"],
+    "sqldb/databases.cpp": ["queries waiting"],
+    "sqldb/writer.cpp": ["results of all statements"],
+    "sqldb/writer_proposals.cpp": ["kept for a retry"],
+    "types/count.cpp": ["integer, counter"],
+    "types/doc.cpp": ["value or document"],
+    "types/lww.cpp": ["clock skew"],
+    "types/raft.cpp": ["`raft.txn`"],
+}
+# These check input from Kubo and peers, or report a passing condition that is not a limit.
+NOT_REQUESTS = ("access/key_file.cpp", "engine/blocks/", "engine/directory.cpp", "engine/turn.cpp", "kubo/", "list/", "net/", "store/", "sync/")
+UNITS = {"KiB": 1 << 10, "MiB": 1 << 20, "s": 1000, "minutes": 60_000, "days": 86_400_000, "years": 366 * 86_400_000}
+
+
+def limits_in(schema, definitions):
+    """Yields the upper limits in a schema and in the schemas that it refers to."""
+    if isinstance(schema, dict):
+        yield from (schema[keyword] for keyword in ("maximum", "maxLength", "maxItems", "x-max-bytes") if keyword in schema)
+        if "$ref" in schema:
+            yield from limits_in(definitions[schema["$ref"].rpartition("/")[2]], definitions)
+        schema = list(schema.values())
+    if isinstance(schema, list):
+        for part in schema:
+            yield from limits_in(part, definitions)
+
+
+class Table(unittest.TestCase):
+    def test_every_file_that_refuses_has_its_rows(self):
+        sources = {str(path.relative_to(REPO / "src")) for pattern in ("*.cpp", "*.h") for path in (REPO / "src").rglob(pattern)
+                   if REFUSAL.search(path.read_text())}
+        refusing = {name for name in sources if not name.startswith(NOT_REQUESTS)}
+        self.assertEqual(refusing, set(ROWS), "Add the limit to src/manual/limits.md, and name its row in ROWS.")
+        for name, rows in ROWS.items():
+            for row in rows:
+                self.assertTrue(row in TABLE, f"{name}: no row has the words {row}")
+
+    def test_every_limit_of_a_parameter_is_stated(self):
+        stated = {int(number.replace(",", "")) * UNITS.get(unit, 1) for number, unit in re.findall(r"(\d[\d,]*) ?(\w*)", TABLE)}
+        stated |= {2**53 - 1} if "2⁵³ − 1" in TABLE else set()
+        definitions = json.loads((REPO / "rpc-schema/common.json").read_text())["$defs"]
+        nouns = [json.loads(path.read_text()) for path in (REPO / "rpc-schema").glob("*.json")]
+        limits = {(method["name"], param["name"], limit) for noun in nouns if isinstance(noun, list) for method in noun
+                  for param in method["params"] for limit in limits_in(param["schema"], definitions)}
+        self.assertGreater(len(limits), 100)
+        self.assertEqual({one for one in limits if one[2] not in stated}, set())
+
+
+if __name__ == "__main__":
+    unittest.main()
