@@ -30,7 +30,7 @@ QUICK_LIVE = (
     "live node", "live past", "live query", "live query_random", "live raft", "live released",
     "live restore", "live rpc", "live sql",
     "live sql_import", "live sql_scripts", "live sql_shell", "live sql_timeouts", "live start", "live streams", "live sync", "live typed",
-    "live changes_compaction", "live retention",
+    "live changes_compaction", "live limits", "live retention",
     "live children", "live keep", "live raft_wait", "live voters", "crash kill", "crash order", "sim beside",
 )
 QUICK_KILLS = "8"
@@ -246,6 +246,7 @@ def main():
     environment.setdefault("UBSAN_OPTIONS", "halt_on_error=1:print_stacktrace=1")
     if not arguments.all:
         environment.setdefault("PTWOP_KILLS", QUICK_KILLS)
+        environment.setdefault("PTWOP_SHARE_INPUTS", "1")
     runner = Runner(environment)
     total = Outcome()
     spent = [(float(seconds), name) for name, seconds in arguments.before]
