@@ -33,6 +33,16 @@ struct Change {
 /// Applied in order, all or nothing.
 using Changes = std::vector<Change>;
 
+/// Selects the rows that a scan leaves out: those whose value is deleted or expired at `now_ms`.
+struct Omit {
+  uint64_t now_ms = 0;
+  /// Returns the time from which a row is gone (types::Type::gone_ms). All scans of a row must use
+  /// the same function, because the store remembers its results.
+  std::function<uint64_t(BytesView value)> gone_ms;
+  /// May be polled during a long run of omitted rows. If true, the scan fails with timed_out.
+  std::function<bool()> cancelled = nullptr;
+};
+
 /// An ordered map from bytes to bytes for each table. Safe from any thread, also beside a commit.
 class StoreReader {
  public:
@@ -44,6 +54,13 @@ class StoreReader {
   /// backwards; stops when `visit` returns false.
   virtual Result<void> scan(Table table, BytesView from, BytesView until, bool reverse,
                             const Visit& visit) const = 0;
+  /// Like `scan`, without the rows that `omit` selects. A store may skip them without reading them.
+  virtual Result<void> scan_omitting(Table table, BytesView from, BytesView until, bool reverse,
+                                     const Omit& omit, const Visit& visit) const {
+    return scan(table, from, until, reverse, [&](BytesView key, BytesView value) {
+      return omit.gone_ms(value) <= omit.now_ms || visit(key, value);
+    });
+  }
 };
 
 class StateStore : public StoreReader {

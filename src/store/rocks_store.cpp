@@ -28,6 +28,7 @@
 #include "store/open_on.h"
 #include "store/reclaimer.h"
 #include "store/rocks_options.h"
+#include "store/scan.h"
 #include "store/store_key.h"
 #include "store/value_cache.h"
 
@@ -146,36 +147,19 @@ class RocksStore::Impl {
     return std::optional<Bytes>(view(value));
   }
 
-  Result<void> scan(Table table, BytesView from, BytesView until, bool reverse,
-                    const Visit& visit) const {
-    if (!until.empty() && from >= until) return {};
+  Result<void> scan(const Scan& scan, const Visit& visit) const {
+    if (!scan.until.empty() && scan.from >= scan.until) return {};
     if (const auto ahead = this->ahead()) ahead->over.wait(false);
     const std::shared_lock lock(database_mutex_);
     if (!database_) return closed();
-    return scan_with({}, table, from, until, reverse, visit);
-  }
-
-  /// Under the lock.
-  Result<void> scan_with(rocksdb::ReadOptions options, Table table, BytesView from, BytesView until,
-                         bool reverse, const Visit& visit) const {
-    if (!until.empty() && from >= until) return {};
-    const rocksdb::Slice lower = slice(from), upper = slice(until);
-    options.iterate_lower_bound = &lower;
-    if (!until.empty()) options.iterate_upper_bound = &upper;
-    const std::unique_ptr<rocksdb::Iterator> at(
-        database_->db().NewIterator(options, database_->family(table)));
-    for (reverse ? at->SeekToLast() : at->SeekToFirst(); at->Valid();
-         reverse ? at->Prev() : at->Next())
-      if (!visit(view(at->key()), view(at->value()))) return {};
-    if (!at->status().ok()) return error_from(at->status(), "read");
-    return {};
+    return run_scan(*database_, gaps_, scan, visit);
   }
 
   /// By one of RocksDB's snapshots. After a failure the database is opened anew: then it is over.
   class Now final : public engine::StoreReader {
    public:
-    Now(const Impl& store, uint64_t opened, const rocksdb::Snapshot* snapshot)
-        : store_(store), opened_(opened), snapshot_(snapshot) {}
+    Now(const Impl& store, uint64_t opened, uint64_t epoch, const rocksdb::Snapshot* snapshot)
+        : store_(store), opened_(opened), epoch_(epoch), snapshot_(snapshot) {}
     ~Now() override {
       const std::shared_lock lock(store_.database_mutex_);
       if (there()) store_.database_->db().ReleaseSnapshot(snapshot_);
@@ -195,11 +179,18 @@ class RocksStore::Impl {
     }
     Result<void> scan(Table table, BytesView from, BytesView until, bool reverse,
                       const Visit& visit) const override {
-      const std::shared_lock lock(store_.database_mutex_);
-      return there() ? store_.scan_with(options(), table, from, until, reverse, visit) : over();
+      return run({table, from, until, reverse, nullptr, snapshot_, epoch_}, visit);
+    }
+    Result<void> scan_omitting(Table table, BytesView from, BytesView until, bool reverse,
+                               const engine::Omit& omit, const Visit& visit) const override {
+      return run({table, from, until, reverse, &omit, snapshot_, epoch_}, visit);
     }
 
    private:
+    Result<void> run(const Scan& scan, const Visit& visit) const {
+      const std::shared_lock lock(store_.database_mutex_);
+      return there() ? run_scan(*store_.database_, store_.gaps_, scan, visit) : over();
+    }
     bool there() const { return store_.database_ && store_.opened_ == opened_; }
     static Error over() { return fail(Code::overloaded, "the database was reopened; try again"); }
     rocksdb::ReadOptions options() const {
@@ -208,14 +199,15 @@ class RocksStore::Impl {
       return options;
     }
     const Impl& store_;
-    const uint64_t opened_;
+    const uint64_t opened_, epoch_;
     const rocksdb::Snapshot* const snapshot_;
   };
 
   std::shared_ptr<const engine::StoreReader> as_now() const {
     if (const auto ahead = this->ahead()) ahead->over.wait(false);
     const std::shared_lock lock(database_mutex_);
-    return std::make_shared<Now>(*this, opened_,
+    const uint64_t epoch = gaps_.epoch();
+    return std::make_shared<Now>(*this, opened_, epoch,
                                  database_ ? database_->db().GetSnapshot() : nullptr);
   }
 
@@ -340,7 +332,9 @@ class RocksStore::Impl {
     mark_ = files_->log_mark();
     rocksdb::WriteOptions options;
     options.sync = sync;
+    gaps_.begin_write(changes);
     const auto status = database_->db().Write(options, &batch_);
+    gaps_.end_write();
     if (status.ok()) return {};
     return give_up(error_from(status, "write"));
   }
@@ -448,6 +442,7 @@ class RocksStore::Impl {
   bool close() {
     database_.reset();
     ++opened_;
+    gaps_.clear();
     // Closing pads a log whose last write failed with zeros, up to the length it would have had.
     return !failed_ || files_->cut_log(mark_);
   }
@@ -563,6 +558,7 @@ class RocksStore::Impl {
   const std::unique_ptr<rocksdb::Env> env_;
   const std::shared_ptr<rocksdb::Cache> cache_;
   mutable ValueCache values_{kValuesBytesMax};
+  mutable Gaps gaps_;
 
   /// Held by readers; exclusively only while heal() swaps the database, under commit_mutex_ as
   /// well.
@@ -600,7 +596,11 @@ Result<std::optional<Bytes>> RocksStore::get(Table table, BytesView key,
 }
 Result<void> RocksStore::scan(Table table, BytesView from, BytesView until, bool reverse,
                               const Visit& visit) const {
-  return impl_->scan(table, from, until, reverse, visit);
+  return impl_->scan({table, from, until, reverse}, visit);
+}
+Result<void> RocksStore::scan_omitting(Table table, BytesView from, BytesView until, bool reverse,
+                                       const engine::Omit& omit, const Visit& visit) const {
+  return impl_->scan({table, from, until, reverse, &omit}, visit);
 }
 std::shared_ptr<const engine::StoreReader> RocksStore::as_now() const { return impl_->as_now(); }
 uint64_t RocksStore::bytes_in(engine::Table table, BytesView from, BytesView until) const {

@@ -43,6 +43,8 @@ class RocksStore final : public engine::StateStore {
                                    engine::ReadMode mode = engine::ReadMode::any) const override;
   Result<void> scan(engine::Table table, BytesView from, BytesView until, bool reverse,
                     const Visit& visit) const override;
+  Result<void> scan_omitting(engine::Table table, BytesView from, BytesView until, bool reverse,
+                             const engine::Omit& omit, const Visit& visit) const override;
   std::shared_ptr<const engine::StoreReader> as_now() const override;
   uint64_t bytes_in(engine::Table table, BytesView from, BytesView until) const override;
   void reclaim(engine::Table table, BytesView prefix) override;
