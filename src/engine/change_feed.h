@@ -76,7 +76,7 @@ class ChangeFeed {
              size_t most, uint64_t now_ms)
       : type_(*channel.type.load()),
         now_(std::move(now)),
-        state_(now_.history->state()),
+        state_(now_.history->state(now_ms)),
         parts_(parts),
         prefix_(std::move(prefix)),
         page_size_(most),

@@ -62,8 +62,39 @@ Result<void> StateView::scan(types::Space space, BytesView from, BytesView until
   if (space == types::Space::state) from = std::max<BytesView>(from, first_);
   if (!until.empty() && until <= from) return {};
   const StateBounds bounds(channel_, from, until);
-  return store_.scan(table_of(space), bounds.from, bounds.until, reverse,
-                     [&](BytesView key, BytesView value) { return visit(key.substr(4), value); });
+  const auto each = [&](BytesView key, BytesView value) { return visit(key.substr(4), value); };
+  if (omit_ && space == types::Space::state)
+    return store_.scan_omitting(Table::state, bounds.from, bounds.until, reverse, *omit_, each);
+  return store_.scan(table_of(space), bounds.from, bounds.until, reverse, each);
+}
+
+void StateView::omit_gone(const types::Type& type, uint64_t now_ms,
+                          std::function<bool()> cancelled) {
+  omit_ = Omit{now_ms, [&type](BytesView stored) { return type.gone_ms(stored); },
+               std::move(cancelled)};
+}
+
+// A replaced state is erased in one batch, so a read that found a row has seen all of it.
+Result<std::optional<Bytes>> LatestState::get(types::Space space, BytesView key) const {
+  for (;;) {
+    const uint32_t number = channel_.state;
+    auto row = StateView(store_, number, mode_, first_shown(channel_, wall_ms_)).get(space, key);
+    if (!row || *row || number == channel_.state) return row;
+  }
+}
+
+Result<void> LatestState::scan(types::Space space, BytesView from, BytesView until, bool reverse,
+                               const types::Visit& visit) const {
+  for (bool found = false;;) {
+    const uint32_t number = channel_.state;
+    StateView view(store_, number, mode_, first_shown(channel_, wall_ms_));
+    view.omit_gone(*channel_.type.load(), wall_ms_);
+    PTWOP_CHECK(view.scan(space, from, until, reverse, [&](BytesView key, BytesView value) {
+      found = true;
+      return visit(key, value);
+    }));
+    if (found || number == channel_.state) return {};
+  }
 }
 
 Result<std::optional<uint32_t>> partition_number(const StoreReader& store, uint32_t channel,

@@ -15,6 +15,9 @@ namespace ptwop::engine {
 /// One channel of this replica. Immutable but for the atomics, which the engine's thread sets.
 struct ChannelView {
   uint32_t number = 0;  ///< Prefix of all its keys in the store; never used again after `leave`.
+  /// Prefix of its rows in the tables `state` and `index`: `number`, until a Raft snapshot replaces
+  /// them. The replaced rows are erased only after this has changed.
+  std::atomic<uint32_t> state{0};
   std::string name;     ///< Local.
   std::string address;  ///< `/ptwop/<cid>`
   ipld::Cid cid;
@@ -63,12 +66,35 @@ class StateView : public types::StateReader {
   Result<std::optional<Bytes>> get(types::Space space, BytesView key) const override;
   Result<void> scan(types::Space space, BytesView from, BytesView until, bool reverse,
                     const types::Visit& visit) const override;
+  /// Makes scans of Space::state leave out the rows that are deleted or expired at `now_ms`.
+  void omit_gone(const types::Type& type, uint64_t now_ms,
+                 std::function<bool()> cancelled = nullptr);
 
  private:
   const StoreReader& store_;
   uint32_t channel_;
   ReadMode mode_;
   const Bytes first_;
+  std::optional<Omit> omit_;
+};
+
+/// A channel's latest committed state, as clients see it at `wall_ms`: scans omit deleted and
+/// expired rows. A read is repeated if a Raft snapshot replaced the state meanwhile.
+class LatestState final : public types::StateReader {
+ public:
+  /// The channel's type must be known.
+  LatestState(const StateStore& store, const ChannelView& channel, uint64_t wall_ms,
+              ReadMode mode = ReadMode::any)
+      : store_(store), channel_(channel), wall_ms_(wall_ms), mode_(mode) {}
+  Result<std::optional<Bytes>> get(types::Space space, BytesView key) const override;
+  Result<void> scan(types::Space space, BytesView from, BytesView until, bool reverse,
+                    const types::Visit& visit) const override;
+
+ private:
+  const StateStore& store_;
+  const ChannelView& channel_;
+  const uint64_t wall_ms_;
+  const ReadMode mode_;
 };
 
 /// The number under which the state of a partition lies; nothing: it is not here, or has no order

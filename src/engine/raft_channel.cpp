@@ -26,6 +26,7 @@ class State final : public types::StateReader {
   }
   Result<void> scan(types::Space space, BytesView from, BytesView until, bool reverse,
                     const types::Visit& visit) const override {
+    if (numbers_.empty()) return main_.scan(space, from, until, reverse, visit);
     std::map<Bytes, Bytes, std::less<>> rows;  // one small row per database
     const auto add = [&](BytesView key, BytesView value) {
       rows.emplace(key, value);
@@ -75,7 +76,7 @@ class RaftHistory final : public History {
     return std::optional(std::move(out));
   }
 
-  std::unique_ptr<types::StateReader> state() const override {
+  std::unique_ptr<types::StateReader> state(uint64_t) const override {
     return std::make_unique<State>(*store_, channel_);
   }
 
@@ -109,7 +110,7 @@ void RaftChannel::begin(access::Manifest manifest) {
 Result<void> RaftChannel::load() {
   PTWOP_CHECK(CrdtChannel::load());
   PTWOP_TRY(const auto state, partition_number(core_.world.ports.store, core_.number, ""));
-  stored_ = home_.state = state.value_or(core_.number);
+  core_.view->state = stored_ = home_.state = state.value_or(core_.number);
   PTWOP_CHECK(group_.load());
   return partitions_.load();
 }
@@ -176,6 +177,7 @@ void RaftChannel::apply() {
 
 void RaftChannel::show() {
   CrdtChannel::show();
+  core_.view->state = home_.state;  // before Group::show erases a replaced state
   if (const uint64_t applied = group_.applied().position.number; applied != shown_) {
     const auto written = types::count_writes(StateView(core_.world.ports.store, home_.state));
     if (written) written_ = *written;
@@ -217,7 +219,7 @@ std::vector<uint32_t> RaftChannel::numbers() const {
   std::vector<uint32_t> out = partitions_.all_numbers();
   out.push_back(core_.number);
   if (home_.state != core_.number) out.push_back(home_.state);
-  if (const auto incoming_number = group_.incoming_number()) out.push_back(*incoming_number);
+  std::ranges::copy(group_.spare_numbers(), std::back_inserter(out));
   return out;
 }
 

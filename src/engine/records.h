@@ -32,7 +32,8 @@
 //           "s" channel                       → the last stamp that an operation carries (8 bytes),
 //                                               and the state's version (1; channel/stamps.cpp)
 //           "t" channel partition             → PartitionRecord
-//           "u" number state                  → nothing: a state that is still coming
+//           "u" number state                  → nothing: a state that is still coming; "r": one
+//                                               that a snapshot has replaced
 //           "v"                               → when it last came from a backup (wall, 8 bytes)
 //           "w" identity                      → where its Kubo was (talk/lane.cpp)
 //           "y" number                        → a group's clock (consensus/group_clock.cpp)

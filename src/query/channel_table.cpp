@@ -37,6 +37,7 @@ struct Lookup {
 
 struct Table : sqlite3_vtab {
   engine::ChannelRef channel;
+  uint32_t state_number = 0;  ///< ChannelView::state in the store snapshot of the query.
   const types::Type* type = nullptr;
   QueryContext* context = nullptr;
   std::vector<std::string> paths;
@@ -165,11 +166,13 @@ int Cursor::fill() {
   at = 0;
   QueryContext& context = *table().context;
   const engine::ChannelView& channel = *table().channel;
-  const engine::StateView state(*context.store, channel.number, engine::ReadMode::any,
-                                engine::first_shown(channel, context.wall_ms));
+  engine::StateView state(*context.store, table().state_number, engine::ReadMode::any,
+                          engine::first_shown(channel, context.wall_ms));
+  state.omit_gone(*table().type, context.wall_ms, [&context] { return context.late(); });
   while (rows.empty() && !ranges.empty()) {
     if (context.late()) return SQLITE_INTERRUPT;
     if (const auto read = read_batch(state); !read) {
+      if (context.late()) return SQLITE_INTERRUPT;
       context.failed = read.error();
       return SQLITE_ERROR;
     }
@@ -189,6 +192,12 @@ int connect(sqlite3* connection, void* aux, int, const char* const*, sqlite3_vta
   table->channel = its.channel;
   table->type = its.channel->type.load();
   table->context = its.context;
+  const auto moved = engine::partition_number(*its.context->store, its.channel->number, "");
+  if (!moved) {
+    its.context->failed = moved.error();
+    return SQLITE_ERROR;
+  }
+  table->state_number = moved->value_or(its.channel->number);
   auto indexed = types::doc_indexed(engine::StateView(*its.context->store, its.channel->number));
   if (!indexed) {
     its.context->failed = indexed.error();

@@ -1,6 +1,8 @@
 #include "types/consensus_type.h"
 
 #include <algorithm>
+#include <span>
+#include <utility>
 
 #include "base/limits.h"
 #include "base/mutant.h"
@@ -16,7 +18,10 @@ using ipld::CborWriter;
 constexpr std::string_view kLock = "lock", kRenew = "renew", kUnlock = "unlock", kExpire = "expire",
                            kRoles = "roles";
 constexpr size_t kExpireMax = 1000;
-constexpr size_t kExpireBytesMax = 256 << 10;
+/// Limits of one ExpiryBatch. Deleting a key reads its value, so the values' size counts too.
+constexpr size_t kBatchOpsMax = 8, kBatchNameBytesMax = 512 << 10, kBatchValueBytesMax = 8 << 20;
+/// Limits of one step of a DiscardedWriteScan.
+constexpr size_t kCompareRowsMax = 2000, kCompareBytesMax = 1 << 20;
 constexpr size_t kForgetMax = 8;  ///< Expired request ids deleted per new one.
 constexpr size_t kRememberedBytesMax = 64 << 10;
 constexpr size_t kFingerprintBytes = 8;  ///< Size of the hash that fingerprints a request.
@@ -361,25 +366,36 @@ Result<void> set_last_applied_time(State& state, const list::PublicKey& writer, 
 
 Result<uint64_t> last_write_version(const StateReader& state) { return number_at(state, "n"); }
 
-Result<Bytes> expire_op(const StateReader& state, uint64_t group_ms) {
-  std::vector<std::pair<Bytes, uint64_t>> ended;
-  size_t bytes = 0;
-  PTWOP_CHECK(state.scan(Space::index, "x", timed('x', group_ms + 1, ""), false,
-                         [&](BytesView row, BytesView stored) {
-                           bytes += row.size();
-                           if (row.size() > 10 && stored.size() == 8)
-                             ended.emplace_back(row.substr(9), read_be64(stored));
-                           return ended.size() < kExpireMax && bytes < kExpireBytesMax;
-                         }));
-  if (ended.empty()) return Bytes();
-  CborWriter out;
-  out.array(2).text(kExpire).array(ended.size());
-  for (const auto& [what, version] : ended)
-    out.array(3)
-        .unsigned_integer(static_cast<uint64_t>(what[0]))
-        .text(what.substr(1))
-        .unsigned_integer(version);
-  return out.take();
+Result<ExpiryBatch> expiry_batch(const StateReader& state, uint64_t group_ms) {
+  std::vector<std::pair<Bytes, uint64_t>> due;  // kind and name; version
+  size_t name_bytes = 0, value_bytes = 0;
+  ExpiryBatch batch;
+  PTWOP_CHECK(state.scan(
+      Space::index, "x", timed('x', group_ms + 1, ""), false, [&](BytesView row, BytesView stored) {
+        batch.more = due.size() == kBatchOpsMax * kExpireMax || name_bytes >= kBatchNameBytesMax ||
+                     value_bytes >= kBatchValueBytesMax;
+        if (batch.more) return false;
+        if (row.size() <= 10 || stored.size() != 8) return true;
+        due.emplace_back(row.substr(9), read_be64(stored));
+        name_bytes += row.size();
+        if (row[9] != kKeyExpiry) return true;
+        const auto value = state.get(Space::state, row.substr(10));  // an error recurs when applied
+        if (value && *value) value_bytes += (*value)->size();
+        return true;
+      }));
+  for (std::span rest(due); !rest.empty();) {
+    const size_t count = std::min(rest.size(), kExpireMax);
+    CborWriter out;
+    out.array(2).text(kExpire).array(count);
+    for (const auto& [what, version] : rest.first(count))
+      out.array(3)
+          .unsigned_integer(static_cast<uint64_t>(what[0]))
+          .text(what.substr(1))
+          .unsigned_integer(version);
+    batch.ops.push_back(out.take());
+    rest = rest.subspan(count);
+  }
+  return batch;
 }
 
 Result<uint64_t> next_expiry_time(const StateReader& state) {
@@ -407,32 +423,40 @@ Result<std::optional<ForcedRestart>> last_forced_restart(const StateReader& stat
                                      read_be64(row.substr(16)), read_be64(row.substr(24))});
 }
 
-Result<std::vector<std::pair<Bytes, Bytes>>> find_discarded_writes(const StateReader& old,
-                                                                   const StateReader& now) {
+Result<std::vector<std::pair<Bytes, Bytes>>> DiscardedWriteScan::next(const StateReader& old,
+                                                                      const StateReader& now) {
   std::vector<std::pair<Bytes, Bytes>> out;
   PTWOP_TRY(const auto before, last_forced_restart(old));
   PTWOP_TRY(const auto anew, last_forced_restart(now));
   PTWOP_TRY(const uint64_t last, last_write_version(old));
-  if (!anew || before == anew || last <= anew->version) return out;
-  // Collect the keys that `old` wrote after the last common version and that differ in `now`, then
-  // the keys that `old` deleted.
+  if (!anew || before == anew || last <= anew->version) phase_ = Phase::done;
+  size_t rows = 0, bytes = 0;
   Result<void> damage;
-  const auto differing = [&](const StateReader& of, const StateReader& other, bool deleted) {
-    return of.scan(Space::state, {}, {}, false, [&](BytesView place, BytesView row) {
-      const auto entry = versioned_value_from(row);
-      const auto there = other.get(Space::state, place);
-      damage = !entry ? entry.error() : !there ? there.error() : Result<void>();
-      if (!damage) return false;
-      if (deleted ? !*there && entry->version <= anew->version
-                  : entry->version > anew->version && *there != row)
-        out.emplace_back(place, deleted ? BytesView() : row);
-      return true;
-    });
+  const auto compare = [&](BytesView key, BytesView row) -> Result<void> {
+    const bool deleted = phase_ == Phase::deleted;
+    PTWOP_TRY(const VersionedValue entry, versioned_value_from(row));
+    if (deleted == (entry.version > anew->version)) return {};
+    PTWOP_TRY(const auto there, (deleted ? old : now).get(Space::state, key));
+    if (there) bytes += there->size();
+    if (deleted ? !there : there != row) out.emplace_back(key, deleted ? BytesView() : row);
+    return {};
   };
-  PTWOP_CHECK(differing(old, now, false));
-  if (!damage) return damage.error();
-  PTWOP_CHECK(differing(now, old, true));
-  if (!damage) return damage.error();
+  const auto visit = [&](BytesView key, BytesView row) {
+    if (++rows > kCompareRowsMax || bytes > kCompareBytesMax) {
+      from_ = key;
+      return false;
+    }
+    bytes += key.size() + row.size();
+    damage = compare(key, row);
+    return damage.ok();
+  };
+  while (!done()) {
+    const StateReader& scanned = phase_ == Phase::written ? old : now;
+    PTWOP_CHECK(scanned.scan(Space::state, std::exchange(from_, {}), {}, false, visit));
+    if (!damage) return damage.error();
+    if (!from_.empty()) break;
+    phase_ = phase_ == Phase::written ? Phase::deleted : Phase::done;
+  }
   return out;
 }
 

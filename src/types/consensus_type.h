@@ -112,9 +112,13 @@ Result<void> set_last_applied_time(State& state, const list::PublicKey& writer, 
 /// has made the versions jump (version_jump.h).
 Result<uint64_t> last_write_version(const StateReader& state);
 
-/// Builds an "expire" operation for a bounded batch of the keys and locks that are due at
-/// `group_ms`. Returns empty bytes if none is due.
-Result<Bytes> expire_op(const StateReader& state, uint64_t group_ms);
+/// As many "expire" operations as a replica can apply in one short turn.
+struct ExpiryBatch {
+  std::vector<Bytes> ops;  ///< Empty if nothing is due.
+  bool more = false;       ///< More items are due.
+};
+/// Builds the batch for the earliest keys and locks that are due at `group_ms`.
+Result<ExpiryBatch> expiry_batch(const StateReader& state, uint64_t group_ms);
 /// Returns the earliest expiry time by the Raft group's clock, or UINT64_MAX if there is none.
 Result<uint64_t> next_expiry_time(const StateReader& state);
 
@@ -132,9 +136,21 @@ inline constexpr uint64_t kRestartGap = uint64_t{1} << 40;
 Result<void> record_forced_restart(State& state, const ForcedRestart& anew);
 /// Returns the most recent forced restart, or nullopt if there was none.
 Result<std::optional<ForcedRestart>> last_forced_restart(const StateReader& state);
-/// Returns the writes in `old` that a forced restart discarded and `now` therefore lacks. Each is a
-/// key of Space::state with its stored row, or with empty bytes for a deletion.
-Result<std::vector<std::pair<Bytes, Bytes>>> find_discarded_writes(const StateReader& old,
-                                                                   const StateReader& now);
+
+/// Finds the writes in the state `old` that a forced restart discarded, and that the state `now`
+/// therefore lacks. Works in bounded steps, between which neither state may change.
+class DiscardedWriteScan {
+ public:
+  /// Returns some more of the writes, possibly none. Each is a key of Space::state with its stored
+  /// row, or with empty bytes for a deletion.
+  Result<std::vector<std::pair<Bytes, Bytes>>> next(const StateReader& old, const StateReader& now);
+  bool done() const { return phase_ == Phase::done; }
+
+ private:
+  /// First the keys that `old` wrote after the last common version, then those that it deleted.
+  enum class Phase : uint8_t { written, deleted, done };
+  Phase phase_ = Phase::written;
+  Bytes from_;  ///< Key at which the phase resumes.
+};
 
 }  // namespace ptwop::types

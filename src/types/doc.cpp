@@ -67,6 +67,7 @@ class Doc final : public CrdtType {
     return std::optional(VisibleValue{std::move(value), row.shown_writer, row.shown.id.time >> 16,
                                       row.expires_ms, row.holds && !row.holds->holders.empty()});
   }
+  uint64_t gone_ms(BytesView stored) const override { return doc_row_gone_ms(stored); }
 
   // A stamp is never earlier than its operation's time. So if the last operation's stamp is not
   // after `time_ms`, the document has not changed since then.

@@ -92,4 +92,22 @@ Result<DocRow> doc_row_from(BytesView stored) {
   return row;
 }
 
+uint64_t doc_row_gone_ms(BytesView stored) {
+  ipld::CborReader in(stored);
+  in.array();
+  const auto skip_null = [&] {
+    const bool null = in.peek() == ipld::CborKind::null;
+    in.item();
+    return null;
+  };
+  for (int field = 0; field < 5; ++field) in.item();  // up to `root`
+  const bool deleted = !skip_null();
+  const bool shown = !skip_null();
+  in.item();
+  const uint64_t expires_ms = in.unsigned_integer();
+  if (!in.ok()) return UINT64_MAX;
+  if (deleted || !shown) return 0;
+  return expires_ms ? expires_ms : UINT64_MAX;
+}
+
 }  // namespace ptwop::types

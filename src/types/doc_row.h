@@ -48,5 +48,7 @@ struct DocRow {
 
 Bytes encode(const DocRow& row);
 Result<DocRow> doc_row_from(BytesView stored);
+/// Implements Type::gone_ms. Decodes only the fields that DocRow::live needs.
+uint64_t doc_row_gone_ms(BytesView stored);
 
 }  // namespace ptwop::types

@@ -153,6 +153,12 @@ Result<std::optional<VisibleValue>> LwwType::show(const StateReader&, BytesView,
                                     winner->at.id.time >> 16, winner->expires_ms});
 }
 
+uint64_t LwwType::gone_ms(BytesView stored) const {
+  const auto winner = winner_from(stored);
+  if (winner && winner->deleted) return 0;
+  return winner && winner->expires_ms ? winner->expires_ms : UINT64_MAX;
+}
+
 Result<void> LwwType::upgrade(State& state) const {
   std::vector<std::pair<Bytes, uint64_t>> found;
   PTWOP_CHECK(state.scan(Space::state, {}, {}, false, [&](BytesView key, BytesView stored) {

@@ -121,6 +121,9 @@ class Type {
   /// What such a row shows now; nothing where clients see nothing.
   virtual Result<std::optional<VisibleValue>> show(const StateReader& state, BytesView row,
                                                    BytesView stored, uint64_t now_ms) const = 0;
+  /// Returns the time from which `show` finds nothing in this row: 0 for a deletion, and UINT64_MAX
+  /// if the row stays visible or is damaged.
+  virtual uint64_t gone_ms(BytesView /*stored*/) const { return UINT64_MAX; }
 };
 
 /// A type whose operations commute: replicas reach the same state in any order of arrival, and an

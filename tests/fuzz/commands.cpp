@@ -33,12 +33,13 @@ void apply_and_check(const ConsensusType& type, test::MemoryState& state, uint64
 void expire_all(const ConsensusType& type, test::MemoryState& state) {
   constexpr uint64_t kEndMs = UINT64_MAX / 2;
   for (Bytes previous;;) {
-    const auto op = expire_op(state, kEndMs);
-    fuzz::expect(op.ok(), "the expiry queue can be read");
-    if (op->empty()) return;
-    fuzz::expect(*op != previous, "expiry makes progress");
-    fuzz::expect(apply_command(type, state, {{}, kEndMs, kEndMs}, *op).ok(), "expiry is applied");
-    previous = *op;
+    const auto batch = expiry_batch(state, kEndMs);
+    fuzz::expect(batch.ok(), "the expiry queue can be read");
+    if (batch->ops.empty()) return;
+    const Bytes& op = batch->ops.front();
+    fuzz::expect(op != previous, "expiry makes progress");
+    fuzz::expect(apply_command(type, state, {{}, kEndMs, kEndMs}, op).ok(), "expiry is applied");
+    previous = op;
   }
 }
 

@@ -268,5 +268,26 @@ class ExactlyOnce(OfflineCase):
             self.assertEqual(own.refusal("count.add", channel="count", request=wrong).code, -32602)
 
 
+class Deleted(OfflineCase):
+    def test_reads_do_not_pass_the_same_deleted_keys_again(self):
+        call, keys = self.connection.call, [f"k{number:05}" for number in range(30_000)]
+
+        def cpu_of(calls):
+            before = self.daemon.cpu_seconds()
+            results = self.connection.pipeline(calls, window=1, check_requests=False)
+            self.assertEqual([one for one in results if isinstance(one, RpcError)], [])
+            return self.daemon.cpu_seconds() - before
+
+        for kind, word in (("kv", "key"), ("doc", "id")):
+            ops = [{"put": {word: key, "value": {}}} for key in [*keys, "last"]] + [{"del": {word: key}} for key in keys]
+            writing = cpu_of((f"{kind}.batch", {"channel": kind, "ops": ops[first:first + 1000]}) for first in range(0, len(ops), 1000))
+            self.assertEqual([one[word] for one in call("channel.changes", channel=kind)["changes"]], ["last"])
+            for read in ((f"{kind}.list", {"channel": kind}), ("query.run", {"sql": f"SELECT count(*) FROM {kind}"})):
+                self.assertLess(cpu_of([read] * 60), writing / 2, read)
+            call(f"{kind}.put", channel=kind, value={}, **{word: keys[15_000]})
+            for reverse, found in ((False, [keys[15_000], "last"]), (True, ["last", keys[15_000]])):
+                self.assertEqual([one[word] for one in call(f"{kind}.list", channel=kind, reverse=reverse)["entries"]], found)
+
+
 if __name__ == "__main__":
     unittest.main()

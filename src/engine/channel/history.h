@@ -32,9 +32,12 @@ class History {
     /// Marks the rows of `touched` that only repeat an earlier node. May be shorter than `touched`.
     std::vector<bool> redundant;
   };
-  /// Returns a reader of the channel's state in this snapshot.
-  virtual std::unique_ptr<types::StateReader> state() const {
-    return std::make_unique<StateView>(*store_, channel_, ReadMode::any, first_);
+  /// Returns a reader of the channel's state in this snapshot. Its scans may omit the rows that are
+  /// deleted or expired at `now_ms`.
+  virtual std::unique_ptr<types::StateReader> state(uint64_t now_ms) const {
+    auto view = std::make_unique<StateView>(*store_, channel_, ReadMode::any, first_);
+    view->omit_gone(type_, now_ms);
+    return view;
   }
   /// The store snapshot that this object reads.
   const std::shared_ptr<const StoreReader>& store() const { return store_; }

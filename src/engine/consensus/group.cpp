@@ -191,24 +191,11 @@ void Group::on_snapshot(const list::PublicKey& from, BytesView block) {
 }
 
 void Group::fetch_snapshot() {
-  const auto taken = transfer_.fetch();
+  // A download takes time. It is obsolete once the log has passed it, unless it starts a new era.
+  if (!raft_->outdated()) transfer_.cancel_up_to(state_machine_.number());
+  const auto taken = transfer_.fetch(state_machine_.number());
   if (!taken) return;
-  // The download took time. Discard the snapshot if the log has passed it, unless it starts a new
-  // era.
-  if (taken->snapshot.at.index <= state_machine_.number() && !raft_->outdated())
-    return transfer_.drop(taken->number);
-  ChannelState fresh(turn_.txn, taken->number);
-  transfer_.save_discarded(fresh);
-  for (const Table table : {Table::state, Table::index})
-    turn_.txn.erase_prefix(table, channel_prefix(home_.state));
-  if (state_machine_.type().has_partitions()) {
-    home_.state = taken->number;
-    transfer_.keep(taken->number);
-  } else if (!state_machine_.copy(fresh)) {
-    return;
-  } else {
-    transfer_.drop(taken->number);
-  }
+  transfer_.install(taken->number);
   ChannelState state = state_now();
   restore(taken->snapshot);
   state_machine_.begin_at({taken->snapshot.at.index, taken->snapshot.tag});
@@ -219,7 +206,6 @@ void Group::fetch_snapshot() {
 }
 
 void Group::restore(const Snapshot& snapshot) {
-  restored_ = true;
   core_.all_places_changed = core_.places_watched;
   if (snapshot.at.index <= raft_->committed() && !raft_->outdated())
     return;  // the log is current; only the state was behind, for lack of a key
@@ -381,7 +367,8 @@ void Group::tick() {
   follow_at_ms_ = now + kResendMs;
   const bool lacks = membership_ && membership_->readable() && !transfer_.receiving() &&
                      state_machine_.number() < raft_->log().base().index;
-  if ((lacks || (raft_->diverged() && !transfer_.receiving())) && raft_->leader())
+  if (raft_->leader() &&
+      (lacks || (raft_->diverged() && !transfer_.receiving()) || transfer_.take_interrupted()))
     outgoing_.emplace_back(*raft_->leader(), 'w', "");
   // Look for the current leader. A leader also does this, less often, to discover a group that was
   // split off by `raft.restore`.
@@ -425,7 +412,7 @@ bool Group::asleep() const {
 
 uint64_t Group::due_ms() const {
   if (!raft_) return UINT64_MAX;
-  if (proposals_.has_unbatched() || transfer_.building()) return 0;
+  if (proposals_.has_unbatched() || transfer_.has_work() || expiry_continues()) return 0;
   return std::min({quiesced_ ? expiry_due_ms() : next_tick_ms_, flush_at_ms_, clock_due_ms()});
 }
 
@@ -433,10 +420,10 @@ void Group::advance() {
   if (!raft_ || !membership_) return;
   proposals_.batch();
   // With a single voter, a proposal is committed and applied in the turn that submits it.
-  restored_ = false;
   alone_ = raft_->members().voters.size() < 2;
   send_before_sync_ = true;
   fetch_snapshot();
+  continue_expiry();
   apply_deferred_ = false;
   const bool flush_commit = world_.now_ms() >= flush_at_ms_;
   for (int round = 0; round < 2; ++round) {
@@ -471,6 +458,7 @@ void Group::advance() {
 
 void Group::show() {
   state_machine_.reclaim_space();
+  transfer_.erase_unused();
   if (raft_) transfer_.begin(*raft_, applied());
 }
 
@@ -491,8 +479,7 @@ void Group::send(const list::PublicKey& to, char kind, BytesView message) {
 }
 
 void Group::apply() {
-  if (!membership_->readable() || restored_ || state_machine_.number() < raft_->log().base().index)
-    return;
+  if (!membership_->readable() || state_machine_.number() < raft_->log().base().index) return;
   const uint64_t before = state_machine_.number();
   while (state_machine_.number() < raft_->committed() && !turn_.broken)
     if (!state_machine_.apply(raft_->log().at(state_machine_.number() + 1), proposals_, alone_))

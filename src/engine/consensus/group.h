@@ -113,7 +113,8 @@ class Group : GroupPart {
   uint64_t due_ms() const;
   /// Call before the turn commits. Steps Raft, stores new entries and applies committed ones.
   void advance();
-  /// Call after the turn commits. Starts a snapshot if a replica needs one.
+  /// Call after the turn commits. Starts a snapshot if a replica needs one, and erases a state
+  /// that a snapshot has replaced.
   void show();
   /// Call once the commit is durable. Sends the queued messages.
   void publish();
@@ -121,8 +122,8 @@ class Group : GroupPart {
   /// changes go into the next turn's commit. Returns false if nothing was deferred.
   bool apply_deferred();
 
-  /// Returns the storage number of the snapshot being received, if any.
-  std::optional<uint32_t> incoming_number() const { return transfer_.number(); }
+  /// See SnapshotTransfer::spare_numbers.
+  std::set<uint32_t> spare_numbers() const { return transfer_.spare_numbers(); }
   using GroupPart::state_now;
   /// Returns the position of the last applied entry.
   list::At applied() const { return {home_.order, state_machine_.position()}; }
@@ -147,6 +148,8 @@ class Group : GroupPart {
   uint64_t clock_due_ms() const;
   void save_clock_if_due();
   void send_to_leader();
+  bool expiry_continues() const;
+  void continue_expiry();
   void propose_expiry();
   void on_proposal(const list::PublicKey& from, BytesView block);
   void persist(const raft::Output& out);
@@ -183,9 +186,8 @@ class Group : GroupPart {
   /// Leader only: timestamp of each writer's last accepted proposal in this term, to drop resends.
   std::map<list::PublicKey, uint64_t> last_accepted_;
   uint64_t accepted_term_ = 0;
-  /// A snapshot was installed in this turn. Rows that it erased are still visible until the commit,
-  /// so no entries may be applied before then.
-  bool restored_ = false;
+  /// Leader only: the log index of a proposed expiry that leaves more items overdue.
+  std::optional<uint64_t> expiry_backlog_at_;
   Outgoing outgoing_;
   bool alone_ = true;  ///< The group has no second voter.
   /// `outgoing_` may be sent before this turn's commit is durable.

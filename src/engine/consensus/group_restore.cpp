@@ -75,7 +75,6 @@ void Group::start_era(const raft::Point& at) {
            .time_ms = group_ms(),
            .members = {{world_.me.key()}, {}},
            .chunks = {}});
-  restored_ = false;
   raft_->clear_lost_log();
   raft_->campaign();
   (void)raft_->change(raft_->members(), group_ms());  // log the voters for future followers

@@ -36,18 +36,34 @@ void Group::on_time(const list::PublicKey& from, BytesView payload) {
   clock_.on_shared(payload);
 }
 
-/// On a leader that has the read key, proposes the removal of items whose TTL has expired.
+bool Group::expiry_continues() const {
+  return expiry_backlog_at_ && (!is_leader() || state_machine_.number() >= *expiry_backlog_at_);
+}
+
+/// Call once per turn. Allows the next batch of overdue items once the last one is applied.
+void Group::continue_expiry() {
+  if (!expiry_continues()) return;
+  expiry_backlog_at_.reset();
+  state_machine_.find_next_expiry();
+}
+
+/// On a leader that has the read key, proposes the removal of items whose TTL has expired. It
+/// proposes one batch per tick or, while there is a backlog, one per round trip.
 void Group::propose_expiry() {
   if (!membership_->readable() || state_machine_.number() < raft_->committed()) return;
   if (state_machine_.next_expiry_ms() == 0) state_machine_.find_next_expiry();
-  if (!is_leader() || group_ms() < state_machine_.next_expiry_ms()) return;
-  const auto op = types::expire_op(state_now(), group_ms());
-  if (!op) return core_.break_turn(op.error());
-  if (op->empty()) return state_machine_.find_next_expiry();
+  if (!is_leader() || expiry_backlog_at_ || group_ms() < state_machine_.next_expiry_ms()) return;
+  auto batch = types::expiry_batch(state_now(), group_ms());
+  if (!batch) return core_.break_turn(batch.error());
+  if (batch->ops.empty()) return state_machine_.find_next_expiry();
   state_machine_.look_again_at(group_ms() + kGroupTickMs);
-  proposals_.submit(*op, kResendMs, [](const Result<ProposalResult>&) {});
+  for (Bytes& op : batch->ops)
+    proposals_.submit(std::move(op), kResendMs, [](const Result<ProposalResult>&) {});
   proposals_.batch();
+  const uint64_t before = raft_->log().last_index();
   send_to_leader();
+  if (batch->more && raft_->log().last_index() > before)
+    expiry_backlog_at_ = raft_->log().last_index();
 }
 
 }  // namespace ptwop::engine

@@ -368,8 +368,7 @@ std::vector<list::At> Partitions::clock() const {
 
 std::set<uint32_t> Partitions::numbers_of(const Held& held) {
   std::set<uint32_t> out{held.home.number, held.home.state};
-  if (held.group)
-    if (const auto incoming_number = held.group->incoming_number()) out.insert(*incoming_number);
+  if (held.group) out.merge(held.group->spare_numbers());
   return out;
 }
 

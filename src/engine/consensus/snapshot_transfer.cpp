@@ -12,6 +12,8 @@ namespace {
 constexpr uint64_t kSnapshotMs = 60'000;
 constexpr uint64_t kRetryMs = 1'000;
 constexpr size_t kChunksAtOnce = 8;
+/// The value of a marker (marker_key) for a replaced state. That of a download is empty.
+constexpr BytesView kReplacedMarker = "r";
 
 }  // namespace
 
@@ -60,8 +62,9 @@ Bytes SnapshotTransfer::marker_key(uint32_t number) const {
 Result<void> SnapshotTransfer::load() {
   const Bytes prefix = meta_key('u', home_.number);
   return world_.ports.store.scan(Table::meta, prefix, after_prefix(prefix), false,
-                                 [&](BytesView key, BytesView) {
-                                   left_over_.push_back(read_be32(key.substr(prefix.size())));
+                                 [&](BytesView key, BytesView value) {
+                                   interrupted_ |= value != kReplacedMarker;
+                                   unused_.insert(read_be32(key.substr(prefix.size())));
                                    return true;
                                  });
 }
@@ -69,50 +72,84 @@ Result<void> SnapshotTransfer::load() {
 void SnapshotTransfer::drop(uint32_t number) {
   for (const Table table : {Table::state, Table::index})
     turn_.txn.erase_prefix(table, channel_prefix(number));
-  keep(number);
+  turn_.txn.erase(Table::meta, marker_key(number));
 }
 
-void SnapshotTransfer::keep(uint32_t number) { turn_.txn.erase(Table::meta, marker_key(number)); }
+void SnapshotTransfer::install(uint32_t number) {
+  turn_.txn.erase(Table::meta, marker_key(number));
+  turn_.txn.put(Table::meta, marker_key(home_.state), Bytes(kReplacedMarker));
+  unused_.insert(std::exchange(home_.state, number));
+  turn_.sync_with_commit();
+}
+
+void SnapshotTransfer::erase_unused() {
+  for (const uint32_t number : std::exchange(unused_, {})) drop(number);
+}
+
+std::set<uint32_t> SnapshotTransfer::spare_numbers() const {
+  std::set<uint32_t> out = unused_;
+  if (incoming_) out.insert(incoming_->number);
+  return out;
+}
 
 void SnapshotTransfer::receive(Snapshot snapshot) {
   if (incoming_) return;
+  interrupted_ = false;
   const uint32_t number = world_.take_number();
   turn_.txn.put(Table::meta, marker_key(number), {});
   incoming_ = {.snapshot = std::move(snapshot), .number = number};
   incoming_->until_ms = world_.now_ms() + kSnapshotMs;
 }
 
-std::optional<SnapshotTransfer::Taken> SnapshotTransfer::fetch() {
-  for (const uint32_t number : std::exchange(left_over_, {})) drop(number);
+void SnapshotTransfer::cancel_up_to(uint64_t index) {
+  if (!incoming_ || incoming_->snapshot.at.index > index) return;
+  drop(incoming_->number);
+  incoming_.reset();
+}
+
+std::optional<SnapshotTransfer::Taken> SnapshotTransfer::fetch(uint64_t applied) {
   if (!incoming_) return std::nullopt;
-  const uint64_t now = world_.now_ms();
-  const auto give_up = [this] {  // the leader will offer it again
-    drop(incoming_->number);
-    incoming_.reset();
+  incoming_->progressed = false;
+  if (world_.now_ms() > incoming_->until_ms || !store_next_chunk()) {
+    cancel_up_to(UINT64_MAX);  // the leader will offer it again
     return std::nullopt;
-  };
-  if (now > incoming_->until_ms) return give_up();
-  const std::vector<ipld::Cid>& chunks = incoming_->snapshot.chunks;
-  ChannelState state(turn_.txn, incoming_->number);
-  for (; incoming_->taken < chunks.size(); ++incoming_->taken) {
-    const auto block = incoming_->blocks.find(chunks[incoming_->taken]);
-    if (block == incoming_->blocks.end()) break;
-    const auto rows = rows_in(core_, block->second);
-    // Wait for the key.
-    if (!rows && rows.error().code == Code::no_read_key) return std::nullopt;
-    if (!rows) {
-      world_.refuse("void");
-      return give_up();
-    }
-    for (const SnapshotRow& row : *rows)
-      if (const auto put = state.put(row.space, row.key, row.value); !put) {
-        core_.break_turn(put.error());
-        return std::nullopt;
-      }
-    incoming_->blocks.erase(block);
   }
+  request_chunks();
+  if (incoming_->taken == incoming_->snapshot.chunks.size()) save_discarded(applied);
+  if (!incoming_->comparison.done()) return std::nullopt;
+  if (incoming_->discarded > 0)
+    log::warn("engine", "raft.restore on another replica discarded local writes; see raft.aside",
+              {{"channel", core_.view->address}, {"keys", incoming_->discarded}});
+  Taken taken{std::move(incoming_->snapshot), incoming_->number};
+  incoming_.reset();
+  return taken;
+}
+
+/// Writes the rows of the next chunk, if it has arrived. Fails if the chunk is invalid.
+Result<void> SnapshotTransfer::store_next_chunk() {
+  const std::vector<ipld::Cid>& chunks = incoming_->snapshot.chunks;
+  if (incoming_->taken == chunks.size()) return {};
+  const auto block = incoming_->blocks.find(chunks[incoming_->taken]);
+  if (block == incoming_->blocks.end()) return {};
+  auto rows = rows_in(core_, block->second);
+  if (!rows && rows.error().code == Code::no_read_key) return {};  // wait for the key
+  if (!rows) {
+    world_.refuse("void");
+    return rows.error();
+  }
+  for (SnapshotRow& row : *rows)
+    turn_.txn.put(table_of(row.space), state_key(incoming_->number, row.key), std::move(row.value));
+  incoming_->blocks.erase(block);
+  ++incoming_->taken;
+  incoming_->progressed = true;
+  return {};
+}
+
+void SnapshotTransfer::request_chunks() {
+  if (world_.now_ms() < incoming_->retry_at_ms) return;
+  const std::vector<ipld::Cid>& chunks = incoming_->snapshot.chunks;
   const size_t until = std::min(chunks.size(), incoming_->taken + kChunksAtOnce);
-  for (size_t i = incoming_->taken; i < until && now >= incoming_->retry_at_ms; ++i) {
+  for (size_t i = incoming_->taken; i < until; ++i) {
     const ipld::Cid& cid = chunks[i];
     if (!incoming_->blocks.contains(cid) && !incoming_->requested.contains(cid) &&
         talk_.fetch(cid, true)) {
@@ -120,10 +157,6 @@ std::optional<SnapshotTransfer::Taken> SnapshotTransfer::fetch() {
       world_.ports.blocks.get(cid);
     }
   }
-  if (incoming_->taken < chunks.size()) return std::nullopt;
-  Taken taken{std::move(incoming_->snapshot), incoming_->number};
-  incoming_.reset();
-  return taken;
 }
 
 void SnapshotTransfer::on_block(const ipld::Cid& cid, const Result<Bytes>& block) {
@@ -138,14 +171,21 @@ void SnapshotTransfer::on_block(const ipld::Cid& cid, const Result<Bytes>& block
   incoming_->blocks[cid] = *block;
 }
 
-void SnapshotTransfer::save_discarded(const types::StateReader& state) {
-  const auto discarded = types::find_discarded_writes(state_stored(), state);
+/// If the downloaded state comes from a forced new group, saves some more of the local writes that
+/// it discards, for `raft.aside`. Starts over if the local state has changed.
+void SnapshotTransfer::save_discarded(uint64_t applied) {
+  if (std::exchange(incoming_->compared_at, applied) != applied) {
+    incoming_->comparison = {};
+    incoming_->discarded = 0;
+  }
+  const auto discarded =
+      incoming_->comparison.next(state_now(), ChannelState(turn_.txn, incoming_->number));
   if (!discarded) return core_.break_turn(discarded.error());
   for (const auto& [key, entry] : *discarded)
     turn_.txn.put(Table::meta, meta_key('k', home_.number, key), entry);
-  if (!discarded->empty())
-    log::warn("engine", "raft.restore on another replica discarded local writes; see raft.aside",
-              {{"channel", core_.view->address}, {"keys", discarded->size()}});
+  incoming_->discarded += discarded->size();
+  incoming_->progressed = true;
+  incoming_->until_ms = world_.now_ms() + kSnapshotMs;
 }
 
 Result<DiscardedWrites> SnapshotTransfer::discarded_writes(const std::string& after,

@@ -4,6 +4,7 @@
 #include <map>
 #include <optional>
 #include <set>
+#include <utility>
 
 #include "engine/consensus/proposals.h"
 #include "engine/consensus/snapshot.h"
@@ -17,8 +18,8 @@ class SnapshotTransfer : GroupPart {
 
   bool idle() const { return recipients_.empty() && !incoming_; }
   bool receiving() const { return incoming_.has_value(); }
-  /// True if the next turn should build more chunks.
-  bool building() const { return maker_ && !maker_->done() && pending_puts_ < kPendingPutsMax; }
+  /// True if the next turn should come at once, to continue building or storing a snapshot.
+  bool has_work() const { return building() || (incoming_ && incoming_->progressed); }
   /// Returns the index of the outgoing snapshot, if any. The log must keep the entries after it.
   std::optional<uint64_t> outgoing_index() const {
     return maker_ ? std::optional(maker_->snapshot().at.index) : std::nullopt;
@@ -42,32 +43,40 @@ class SnapshotTransfer : GroupPart {
     Snapshot snapshot;
     uint32_t number = 0;
   };
-  /// Continues the download, writing rows under a new storage number. Returns the snapshot once it
-  /// is complete; the caller must then `keep` or `drop` that number.
-  std::optional<Taken> fetch();
-  /// Deletes the downloaded rows stored under `number`.
-  void drop(uint32_t number);
-  /// Marks the rows under `number` as live state, so that a restart does not delete them.
-  void keep(uint32_t number);
-  std::optional<uint32_t> number() const {
-    return incoming_ ? std::optional(incoming_->number) : std::nullopt;
-  }
-  /// Finds downloads that a shutdown interrupted. The next `fetch` deletes their rows.
+  /// Takes one bounded step of the download, which writes rows under a new storage number. Returns
+  /// the snapshot once it is complete; the caller must then `install` that number.
+  /// `applied` is the last log index in the current state.
+  std::optional<Taken> fetch(uint64_t applied);
+  /// Abandons the download if its snapshot is not later than log index `index`.
+  void cancel_up_to(uint64_t index);
+  /// Makes the rows under `number` the group's state, without copying them. The previous state
+  /// stays readable until `erase_unused`.
+  void install(uint32_t number);
+  /// Call after a commit. Deletes replaced states and interrupted downloads with the next one.
+  void erase_unused();
+  /// Returns the storage numbers that hold rows besides the state: a download, and unused rows.
+  std::set<uint32_t> spare_numbers() const;
+  /// Finds the unused rows that a shutdown left behind.
   Result<void> load();
+  /// Returns true once if a shutdown interrupted a download. The leader does not notice that, and
+  /// would offer its snapshot again only after a long timeout.
+  bool take_interrupted() { return std::exchange(interrupted_, false); }
   /// True if `cid` is a chunk that has been requested from Kubo.
   bool wants(const ipld::Cid& cid) const { return incoming_ && incoming_->requested.contains(cid); }
   void on_block(const ipld::Cid& cid, const Result<Bytes>& block);
 
-  /// Call before replacing the local state with `state`. If `state` comes from a forced new group,
-  /// saves the local writes that it discards, for `raft.aside`.
-  void save_discarded(const types::StateReader& state);
   /// Returns up to `limit` discarded writes whose keys follow `after`.
   Result<DiscardedWrites> discarded_writes(const std::string& after, size_t limit) const;
 
  private:
   static constexpr size_t kPendingPutsMax = 4;
-  /// Returns the key of the record that marks `number` as an unfinished download.
+  bool building() const { return maker_ && !maker_->done() && pending_puts_ < kPendingPutsMax; }
+  /// Returns the key of the record that marks the rows under `number` for deletion at a restart.
   Bytes marker_key(uint32_t number) const;
+  void drop(uint32_t number);
+  Result<void> store_next_chunk();
+  void request_chunks();
+  void save_discarded(uint64_t applied);
 
   struct Incoming {
     Snapshot snapshot;
@@ -77,6 +86,10 @@ class SnapshotTransfer : GroupPart {
     std::set<ipld::Cid> requested;
     uint64_t retry_at_ms = 0;  ///< Earliest retry after a failed fetch.
     uint64_t until_ms = 0;
+    bool progressed = false;  ///< The last step did something, so the next one may too.
+    /// The comparison with the current state as of log index `compared_at`, and its results.
+    types::DiscardedWriteScan comparison;
+    uint64_t compared_at = 0, discarded = 0;
   };
 
   std::set<list::PublicKey> recipients_;
@@ -84,7 +97,8 @@ class SnapshotTransfer : GroupPart {
   size_t pending_puts_ = 0;  ///< Batches of chunks that Kubo has not confirmed yet.
   uint64_t made_at_ms_ = 0;
   std::optional<Incoming> incoming_;
-  std::vector<uint32_t> left_over_;
+  std::set<uint32_t> unused_;
+  bool interrupted_ = false;
 };
 
 }  // namespace ptwop::engine

@@ -22,20 +22,6 @@ const types::ConsensusType& StateMachine::type() const {
   return static_cast<const types::ConsensusType&>(*core_.view->type.load());
 }
 
-/// The rows are copied because readers expect them under the channel's own storage number.
-bool StateMachine::copy(const types::StateReader& from) {
-  ChannelState state = state_now();
-  Result<void> put;
-  for (const types::Space space : {types::Space::state, types::Space::index}) {
-    const auto read = from.scan(space, {}, {}, false, [&](BytesView key, BytesView value) {
-      put = state.put(space, key, Bytes(value));
-      return put.ok();
-    });
-    if (!read || !put) return core_.break_turn(read ? put.error() : read.error()), false;
-  }
-  return true;
-}
-
 void StateMachine::find_next_expiry() {
   const auto next = types::next_expiry_time(state_now());
   if (!next) return core_.break_turn(next.error());

@@ -40,8 +40,6 @@ class StateMachine : GroupPart {
     placed_.any = true;
     next_expiry_ms_ = 0;
   }
-  /// Copies all rows of `from` into the group's state. On error, aborts the turn and returns false.
-  bool copy(const types::StateReader& from);
 
   /// Group time of the next TTL expiry: 0 if unknown, UINT64_MAX if there is none.
   uint64_t next_expiry_ms() const { return next_expiry_ms_; }

@@ -55,15 +55,15 @@ template <class Render>
 Result<void> read_point(Request& request, const engine::ChannelRef& channel, std::string_view key,
                         Render render) {
   const engine::StateStore& store = *request.backend.store;
-  const Bytes first = engine::first_shown(*channel, request.backend.clock->wall_ms());
-  const engine::StateView memory(store, channel->number, engine::ReadMode::memory, first);
+  const uint64_t wall_ms = request.backend.clock->wall_ms();
+  const engine::LatestState memory(store, *channel, wall_ms, engine::ReadMode::memory);
   const Result<void> outcome = render(memory, key, request.result());
   if (outcome.ok() || outcome.error().code != Code::overloaded) return outcome;
   request.take_back();
-  request.backend.read([later = request.later(AnswerSize::large), &store, channel, first,
+  request.backend.read([later = request.later(AnswerSize::large), &store, channel, wall_ms,
                         key = std::string(key), render] {
     std::string object;
-    const engine::StateView any(store, channel->number, engine::ReadMode::any, first);
+    const engine::LatestState any(store, *channel, wall_ms);
     const Result<void> read = render(any, key, object);
     later.answer(read, object);
   });
@@ -76,10 +76,9 @@ template <class Render>
 void read_scan(Request& request, const engine::ChannelRef& channel, Render render) {
   const engine::StateStore& store = *request.backend.store;
   request.backend.read([later = request.later(AnswerSize::large), &store, channel,
-                        first = engine::first_shown(*channel, request.backend.clock->wall_ms()),
-                        render] {
+                        wall_ms = request.backend.clock->wall_ms(), render] {
     std::string object;
-    const engine::StateView any(store, channel->number, engine::ReadMode::any, first);
+    const engine::LatestState any(store, *channel, wall_ms);
     const Result<void> read = render(any, object);
     later.answer(read, object);
   });

@@ -55,7 +55,7 @@ void read_with_history(Request& request, const engine::ChannelRef& channel,
       return later.fail(
           fail(Code::no_channel, "This replica left the channel during the request."));
     backend.read([later, &backend, channel, as_of, store, source, render = std::move(render)] {
-      const engine::StateView now(*store, channel->number);
+      engine::StateView now(*store, channel->number);
       std::string object;
       Result<void> done;
       if (as_of) {
@@ -67,7 +67,9 @@ void read_with_history(Request& request, const engine::ChannelRef& channel,
         done = check_retained(*channel, *as_of);
         if (done) done = render({then, *as_of, source.get(), &then}, object);
       } else {
-        done = render({now, backend.clock->wall_ms(), source.get()}, object);
+        const uint64_t wall_ms = backend.clock->wall_ms();
+        now.omit_gone(*channel->type.load(), wall_ms);
+        done = render({now, wall_ms, source.get()}, object);
       }
       later.answer(done, object);
     });

@@ -211,9 +211,11 @@ void read_linearizable(Request& request, const engine::ChannelRef& channel, uint
     engine.read_barrier(channel->address, timeout_ms,
                         [=, &backend](const Result<std::string>& barrier) {
                           if (!barrier) return later.fail(barrier.error());
-                          const auto read = [=, store = backend.store](engine::ReadMode mode) {
+                          const auto read = [=, store = backend.store,
+                                             wall_ms =
+                                                 backend.clock->wall_ms()](engine::ReadMode mode) {
                             std::string object;
-                            const engine::StateView state(*store, channel->number, mode);
+                            const engine::LatestState state(*store, *channel, wall_ms, mode);
                             const Result<void> outcome = render(state, object);
                             const bool more = !outcome && outcome.error().code == Code::overloaded;
                             if (!more || mode == engine::ReadMode::any)

@@ -47,7 +47,7 @@ struct Expiring : test::Network {
     REQUIRE(put(who, "k", kTtlMs));
   }
   bool has_key(size_t who) {
-    const engine::StateView state(at(who).store(), at(who)->directory().find("c")->number);
+    const engine::StateView state(at(who).store(), at(who)->directory().find("c")->state);
     return types::raft_get(state, "k")->has_value();
   }
   /// Checks that the key lasts for its whole TTL, and at most `late_ms` longer.
@@ -102,6 +102,23 @@ TEST_CASE("a TTL continues through frequent restarts, whatever the wall clock sa
       }
     }
     net.check_expiry(0, 1'500);
+  }
+}
+
+TEST_CASE("keys that expire together delay the next key by round trips, not by ticks") {
+  for (const size_t count : {size_t{1}, size_t{3}}) {
+    Expiring net(count, count);
+    const size_t leader = net.leader();
+    for (int first = 0; first < 20'000; first += 1000) {
+      types::RaftTxn txn;
+      for (int i = first; i < first + 1000; ++i)
+        txn.then.push_back({types::RaftStep::Kind::put, std::to_string(i), "\x01", kTtlMs - 1});
+      net.at(leader)->propose("c", nullptr, types::raft_txn_op("", txn), 10'000,
+                              [](const auto& r) { CHECK(r.ok()); });
+    }
+    net.at(leader)->turn();
+    net.start_ttl(leader);
+    net.check_expiry(leader, 800);
   }
 }
 

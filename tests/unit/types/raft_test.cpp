@@ -33,9 +33,9 @@ struct Order {
   }
   /// What a leader says at this time.
   void expire(uint64_t group_ms) {
-    const auto op = expire_op(state, group_ms);
-    REQUIRE(op.ok());
-    if (!op->empty()) CHECK(apply(*op, group_ms).ok());
+    const auto batch = expiry_batch(state, group_ms);
+    REQUIRE(batch.ok());
+    for (const Bytes& op : batch->ops) CHECK(apply(op, group_ms).ok());
   }
   test::MemoryState state;
 };

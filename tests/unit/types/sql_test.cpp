@@ -168,11 +168,11 @@ TEST_CASE("what an interrupted import left ends by itself, in steps") {
   for (uint32_t page = 1; page <= 5000; ++page) step.ranges.push_back({page, 0, "x"});
   CHECK(order.apply(step)->held);
   order.now_ms += kSqlStagingMs - 1;
-  CHECK(expire_op(order.state, order.now_ms)->empty());
+  CHECK(expiry_batch(order.state, order.now_ms)->ops.empty());
   order.now_ms += 1;
   int steps = 0;
-  for (Bytes op; !(op = *expire_op(order.state, order.now_ms)).empty(); ++steps)
-    CHECK(order.apply(op)->held);
+  for (ExpiryBatch due; !(due = *expiry_batch(order.state, order.now_ms)).ops.empty(); ++steps)
+    CHECK(order.apply(due.ops.front())->held);
   CHECK(steps == 2);
   CHECK(*next_expiry_time(order.state) == UINT64_MAX);
   size_t rows = 0;
