@@ -26,7 +26,7 @@ SUITE_LIMIT_S = 900  # ends what hangs
 LINT_LIMIT_S = 1800
 QUICK_LIVE = (
     "live changes", "live clients", "live clock_jump", "live clocks", "live ctl", "live ctl_csv", "live data", "live dbapi",
-    "live disconnect", "live documents", "live http", "live http_headers", "live lock", "live manual", "live members",
+    "live disconnect", "live documents", "live long_work", "live http", "live http_headers", "live lock", "live manual", "live members",
     "live node", "live past", "live query", "live query_random", "live raft", "live raft_snapshot", "live released",
     "live restore", "live rpc", "live sql",
     "live sql_import", "live sql_scripts", "live sql_shell", "live sql_timeouts", "live start", "live streams", "live sync", "live typed",

@@ -346,6 +346,13 @@ export interface DocChange {
 
 export interface DocIndexResult {
   paths: Array<string>;
+  building?: DocIndexResultBuilding;
+}
+
+export interface DocIndexResultBuilding {
+  paths: Array<string>;
+  done: number;
+  total: number;
 }
 
 export interface DocListResult {
@@ -926,7 +933,7 @@ export interface Methods {
     /** List the changes to a document. */
     history(channel: string, id: string, more?: { after?: string; limit?: number }): Promise<DocHistoryResult>;
     /** Create or drop a secondary index on a document field. */
-    index(channel: string, more?: { path?: string; drop?: boolean }): Promise<DocIndexResult>;
+    index(channel: string, more?: { path?: string; drop?: boolean; wait_ms?: number }): Promise<DocIndexResult>;
     /** List documents. */
     list(channel: string, more?: { prefix?: string; after?: string; limit?: number; reverse?: boolean; as_of?: number }): Promise<DocListResult>;
     /** Change fields of a document. */

@@ -17,6 +17,7 @@ constexpr auto kEvery = std::chrono::milliseconds(300);
 constexpr uint64_t kAnswerMs = 2'000;
 constexpr size_t kBarMax = 40;
 constexpr size_t kTextColumns = 60;
+constexpr size_t kPathColumns = 16;
 
 void write_all(std::string_view text) {
   while (!text.empty()) {
@@ -58,6 +59,16 @@ std::string work_line(const json::Value& info, size_t columns) {
   if (all == 0) return fmt::format("{}: {} MiB", method, done >> 20);
   return fmt::format("{}: {}, {} of {} MiB", method, bar(done, all, columns), done >> 20,
                      all >> 20);
+}
+
+std::string index_line(const json::Value& info, size_t columns) {
+  const json::Value& building = member(info, "building");
+  const auto& paths = member(building, "paths").items;
+  if (paths.empty()) return "";
+  const std::string path = cut(clean(paths.front().text), kPathColumns);
+  const uint64_t done = count(building, "done"), all = count(building, "total");
+  if (all == 0) return fmt::format("{}: counting documents", path);
+  return fmt::format("{}: {}, {} of {} documents", path, bar(done, all, columns), done, all);
 }
 
 Progress::Progress(std::string socket, std::string method, std::string params, Line line) {

@@ -15,6 +15,9 @@ std::string nodes_line(const json::Value& info, size_t columns);
 /// "system.backup: [######------]  61 %, 1234 of 2000 MiB": `info` is what system.info answers.
 /// Empty while nothing of the kind is under way.
 std::string work_line(const json::Value& info, size_t columns);
+/// "/age: [######------]  61 %, 122000 of 200000 documents": `info` is a result of doc.index. Empty
+/// while no index is being built.
+std::string index_line(const json::Value& info, size_t columns);
 
 class Progress {
  public:

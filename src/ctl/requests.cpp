@@ -43,10 +43,14 @@ class Request {
     if (call_.method == "channel.leave" && !may_leave(connection_, call_.params)) return kFailed;
     std::optional<Progress> progress;
     if (const json::Value* channel = call_.params.find("channel");
-        call_.method == "channel.wait" && channel && channel->is(json::Kind::string)) {
+        (call_.method == "channel.wait" || call_.method == "doc.index") && channel &&
+        channel->is(json::Kind::string)) {
       json::Value params = object_value();
       set(params, "channel", *channel);
-      progress.emplace(connection_.client().path(), "channel.info", to_json(params), nodes_line);
+      if (call_.method == "doc.index")
+        progress.emplace(connection_.client().path(), "doc.index", to_json(params), index_line);
+      else
+        progress.emplace(connection_.client().path(), "channel.info", to_json(params), nodes_line);
     } else if (takes_long(call_)) {
       progress.emplace(connection_.client().path(), "system.info", "{}", work_line);
     }

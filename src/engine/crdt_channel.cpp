@@ -41,6 +41,7 @@ Result<void> CrdtChannel::load() {
   if (!known) PTWOP_CHECK(applier_.apply_unread());
   if (!stamps_.upgraded()) PTWOP_CHECK(applier_.upgrade());
   PTWOP_CHECK(applier_.restore_partly_undone());
+  PTWOP_CHECK(indexer_.load());
   if (core_.membership) eraser_.look();
   compactor_.start();
   applier_.set_behind(core_.membership && !core_.lists.unapplied().empty());
@@ -75,6 +76,7 @@ void CrdtChannel::apply() {
     if (const auto ops = roles_.repair_keys(); !ops.empty()) writer_.write_control(ops);
     invitations_.grant();
     compact();
+    indexer_.advance();
   }
   core_.lists.save();
   applier_.end_turn();
@@ -192,9 +194,10 @@ uint64_t CrdtChannel::due_ms() const {
   // An overdue key repair is waiting for other admins' control nodes, so poll instead of spinning.
   const uint64_t repair_due_ms =
       roles_.repair_due_ms() <= now ? now + kWaitingTickMs : roles_.repair_due_ms();
-  const uint64_t soon = std::min({waits ? now + kWaitingTickMs : UINT64_MAX, bulk_due_ms,
-                                  repair_due_ms, invitations_.due_ms(), ephemerals_.due_ms(),
-                                  compactor_.due_ms(), eraser_.due_ms(), rescue_.due_ms()});
+  const uint64_t soon =
+      std::min({waits ? now + kWaitingTickMs : UINT64_MAX, bulk_due_ms, repair_due_ms,
+                invitations_.due_ms(), ephemerals_.due_ms(), compactor_.due_ms(), eraser_.due_ms(),
+                rescue_.due_ms(), indexer_.due_ms()});
   if (!core_.talk.online()) return soon;
   return std::min(soon, core_.talk.replicator().next_tick_ms());
 }
@@ -220,13 +223,6 @@ void CrdtChannel::tick() {
 Result<std::vector<Bytes>> CrdtChannel::revocation_of(const list::PublicKey& id) {
   writer_.close_node();  // Close the open node first, so that its writes stay valid.
   return roles_.revocation_of(id);
-}
-
-Result<void> CrdtChannel::arrange(const std::function<Result<void>(types::State&)>& change) {
-  ChannelState state = applier_.state();
-  auto changed = change(state);
-  if (!changed && changed.error().code != Code::invalid_params) core_.break_turn(changed.error());
-  return changed;
 }
 
 Imported CrdtChannel::import_blocks(std::vector<Bytes> blocks) {

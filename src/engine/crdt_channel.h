@@ -6,6 +6,7 @@
 #include "engine/channel/ephemerals.h"
 #include "engine/compaction/compactor.h"
 #include "engine/compaction/rescue.h"
+#include "engine/indexer.h"
 
 namespace ptwop::engine {
 
@@ -56,7 +57,10 @@ class CrdtChannel : public Channel {
     return fork_recovery_.settle(id, upto);
   }
 
-  Result<void> arrange(const std::function<Result<void>(types::State&)>& change) override;
+  Result<void> change_index(const std::string& path, bool drop) override {
+    return indexer_.change(path, drop);
+  }
+  IndexStatus index_status() const override { return indexer_.status(); }
   Imported import_blocks(std::vector<Bytes> blocks) override;
   std::unique_ptr<types::NodeSource> make_source(
       std::shared_ptr<const StoreReader> store) const override {
@@ -85,6 +89,7 @@ class CrdtChannel : public Channel {
   Writer writer_{core_, roles_, stamps_, applier_};
   ForkRecovery fork_recovery_{core_, stamps_, applier_, writer_};
   Ephemerals ephemerals_{core_, applier_, writer_};
+  Indexer indexer_{core_, applier_};
   Eraser eraser_{core_, stamps_, applier_, writer_};
   Rescue rescue_{core_, stamps_, applier_, writer_, eraser_};
   Compactor compactor_{core_, stamps_, applier_, writer_, eraser_};

@@ -184,18 +184,6 @@ void Engine::mend(const ipld::Cid& cid, std::vector<Bytes> blocks, Done<uint64_t
   e.world.turn.reply<uint64_t>(std::move(done), mended);
 }
 
-void Engine::arrange(const std::string& name,
-                     const std::function<Result<void>(types::State&)>& change, Done<bool> done) {
-  Impl& e = *impl_;
-  Channel* channel = e.channels.find(name);
-  if (!channel) return e.refuse(done, no_channel(name));
-  if (channel->aside()) return e.refuse(done, *channel->aside());
-  if (const auto changed = e.touch(*channel).arrange(change); !changed)
-    return e.refuse(done, changed.error());
-  e.world.turn.sync_with_commit();
-  e.world.turn.reply<bool>(std::move(done), true);
-}
-
 void Engine::known_roots(const ipld::Cid& cid, const list::ListId& list,
                          Done<std::vector<ipld::Cid>> done) {
   Impl& e = *impl_;

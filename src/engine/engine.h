@@ -147,6 +147,16 @@ struct Imported {
   bool behind = false;   ///< More of them can be applied than the last turn took.
 };
 
+struct IndexRequest {
+  std::string path;  ///< Empty: only report the status.
+  bool drop = false;
+  uint64_t wait_ms = 0;
+};
+struct IndexStatus {
+  std::vector<std::string> ready, building;  ///< Paths.
+  uint64_t done = 0, total = 0;              ///< In documents; see types::DocIndexBuilder.
+};
+
 class History;
 /// A channel as it is now, for who follows it.
 /// Lists of which nothing is left where they stood, and when that was said (wall).
@@ -288,10 +298,10 @@ class Engine {
   void resign();
   /// A connection that held something has.
   void on_ended();
-  /// Changes what this replica alone keeps beside a channel's data. `change` refuses
-  /// (invalid_params) before it writes; any other error of its ends the turn.
-  void arrange(const std::string& channel, const std::function<Result<void>(types::State&)>& change,
-               Done<bool> done);
+  /// Creates or drops an index of a `doc` channel. The work is done in the background. Responds
+  /// once the index is complete or dropped, after `request.wait_ms`, or when `left` returns true.
+  void index(const std::string& channel, const IndexRequest& request, Done<IndexStatus> done,
+             std::function<bool()> left = nullptr);
   /// `peer`: "", or reached only when that peer (a did:key, or "any") has said that it holds the
   /// tokens too. The wait ends early once `left` returns true.
   void wait(const std::string& channel, std::vector<std::string> tokens, uint64_t timeout_ms,

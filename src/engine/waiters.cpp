@@ -16,8 +16,9 @@ void Waiters::add(const Channel& channel, std::vector<list::At> tokens, std::str
                       ask_at, std::move(done), std::move(left)});
 }
 
-void Waiters::add(const Channel& channel, Condition holds, uint64_t timeout_ms, Done<bool> done) {
-  add(channel, {}, {}, timeout_ms, std::move(done), nullptr);
+void Waiters::add(const Channel& channel, Condition holds, uint64_t timeout_ms, Done<bool> done,
+                  std::function<bool()> left) {
+  add(channel, {}, {}, timeout_ms, std::move(done), std::move(left));
   waiters_.back().holds = std::move(holds);
 }
 

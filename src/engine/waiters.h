@@ -21,7 +21,8 @@ class Waiters {
            uint64_t timeout_ms, Done<bool> done, std::function<bool()> left);
   /// Waits until `holds` returns true, instead of for tokens.
   using Condition = std::function<bool(const Channel&)>;
-  void add(const Channel& channel, Condition holds, uint64_t timeout_ms, Done<bool> done);
+  void add(const Channel& channel, Condition holds, uint64_t timeout_ms, Done<bool> done,
+           std::function<bool()> left = nullptr);
   /// Completes the requests whose tokens are reached or whose timeout has expired. Checks only
   /// requests that are new, are due, or belong to a channel in `changed`.
   void check(const std::set<uint32_t>& changed);

@@ -8,7 +8,6 @@
 #include "ipld/dag_cbor.h"
 #include "ipld/dag_json.h"
 #include "ipld/json_pointer.h"
-#include "types/document.h"
 #include "types/keys.h"
 
 namespace ptwop::types {
@@ -17,6 +16,7 @@ namespace {
 constexpr size_t kIndexedMax = 16, kIndexedBytesMax = 255;
 constexpr size_t kTextBytes = 256;  ///< Index keys truncate text to this length.
 constexpr BytesView kPaths("\0\x03", 2), kRows("\0\x04", 2), kRowsOf("\0\x05", 2);
+constexpr BytesView kBuilding("\0\x06", 2);
 
 double rounded(const Cell& number) {
   const auto* its = std::get_if<int64_t>(&number);
@@ -62,7 +62,16 @@ Result<std::vector<std::string>> read_list(const std::optional<Bytes>& stored, b
   return list;
 }
 
-Result<void> check_new(const std::vector<std::string>& paths, std::string_view path) {
+Bytes encode_paths(const std::vector<std::string>& paths) {
+  ipld::CborWriter out;
+  out.array(paths.size());
+  for (const std::string& one : paths) out.text(one);
+  return out.take();
+}
+
+}  // namespace
+
+Result<void> doc_check_new_index(const std::vector<std::string>& paths, std::string_view path) {
   const auto refuse = [](std::string why) { return fail(Code::invalid_params, std::move(why)); };
   if (path.empty() || path.size() > kIndexedBytesMax || path.find('\0') != std::string_view::npos)
     return refuse("An indexed \"path\" must be 1 to 255 bytes long and contain no NUL byte.");
@@ -74,8 +83,6 @@ Result<void> check_new(const std::vector<std::string>& paths, std::string_view p
           fmt::format("{} is already indexed, and SQL column names are case-insensitive.", other));
   return {};
 }
-
-}  // namespace
 
 Result<Cell> doc_cell(BytesView document, std::string_view path) {
   const auto value = ipld::at_pointer(document, path);
@@ -107,6 +114,30 @@ Result<std::vector<std::string>> doc_indexed(const StateReader& state) {
   return read_list(stored, true);
 }
 
+std::vector<std::string> DocIndexes::all() const {
+  std::vector<std::string> paths = ready;
+  paths.insert(paths.end(), building.begin(), building.end());
+  return paths;
+}
+
+// Every write calls this. A channel that never had an index needs only the first lookup.
+Result<DocIndexes> doc_indexes(const StateReader& state) {
+  DocIndexes out;
+  PTWOP_TRY(const auto ready, state.get(Space::index, kPaths));
+  if (!ready) return out;
+  PTWOP_TRY(const auto building, state.get(Space::index, kBuilding));
+  PTWOP_TRY(out.ready, read_list(ready, true));
+  PTWOP_TRY(out.building, read_list(building, true));
+  out.pending = building.has_value();
+  return out;
+}
+
+Result<void> doc_save_indexes(State& state, const DocIndexes& indexes) {
+  PTWOP_CHECK(state.put(Space::index, kPaths, encode_paths(indexes.ready)));
+  if (!indexes.pending) return state.erase(Space::index, kBuilding);
+  return state.put(Space::index, kBuilding, encode_paths(indexes.building));
+}
+
 Result<void> doc_reindex(State& state, const std::vector<std::string>& paths, std::string_view id,
                          BytesView document) {
   const Bytes place = Bytes(kRowsOf).append(id);
@@ -119,42 +150,15 @@ Result<void> doc_reindex(State& state, const std::vector<std::string>& paths, st
     if (value != Cell()) now.push_back(doc_index_rows(path, value) + Bytes("\0\x01", 2).append(id));
   }
   if (now == before) return {};
-  for (const Bytes& row : before) PTWOP_CHECK(state.erase(Space::index, row));
-  for (const Bytes& row : now) PTWOP_CHECK(state.put(Space::index, row, {}));
+  for (const Bytes& row : before)
+    if (std::ranges::count(now, row) == 0) PTWOP_CHECK(state.erase(Space::index, row));
+  for (const Bytes& row : now)
+    if (std::ranges::count(before, row) == 0) PTWOP_CHECK(state.put(Space::index, row, {}));
   if (now.empty()) return state.erase(Space::index, place);
   ipld::CborWriter out;
   out.array(now.size());
   for (const Bytes& row : now) out.bytes(row);
   return state.put(Space::index, place, out.take());
-}
-
-Result<std::vector<std::string>> doc_index(State& state, const std::string& path, bool drop) {
-  PTWOP_TRY(auto paths, doc_indexed(state));
-  const auto known = std::ranges::find(paths, path);
-  if ((known != paths.end()) != drop) return paths;
-  if (drop) {
-    paths.erase(known);
-  } else {
-    PTWOP_CHECK(check_new(paths, path));
-    paths.push_back(path);
-  }
-  ipld::CborWriter out;
-  out.array(paths.size());
-  for (const std::string& one : paths) out.text(one);
-  PTWOP_CHECK(state.put(Space::index, kPaths, out.take()));
-
-  std::vector<std::string> ids;
-  PTWOP_CHECK(state.scan(Space::state, {}, {}, false, [&](BytesView id, BytesView) {
-    ids.emplace_back(id);
-    return true;
-  }));
-  for (const std::string& id : ids) {
-    PTWOP_TRY(const auto row, Document::row(state, id));
-    if (!row || !row->there()) continue;
-    PTWOP_TRY(const Bytes value, Document::value(state, id, *row));
-    PTWOP_CHECK(doc_reindex(state, paths, id, value));
-  }
-  return paths;
 }
 
 Bytes doc_index_rows(std::string_view path, const Cell& value) {

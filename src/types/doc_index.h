@@ -2,9 +2,10 @@
 // and speed up SQL queries (query/).
 //
 // Rows of Space::index, each prefixed with `\0`:
-//   3 → the indexed paths (a DAG-CBOR list of strings)
+//   3 → the paths whose index is complete (a DAG-CBOR list of strings)
 //   4, path length (1), path, escaped value, id → empty
 //   5, id → the document's keys of kind 4 (a DAG-CBOR list of byte strings)
+//   6 → the paths whose index is being built. Exists only while DocIndexes::pending is set.
 #pragma once
 #include <string>
 #include <variant>
@@ -19,10 +20,21 @@ namespace ptwop::types {
 using Cell = std::variant<std::monostate, int64_t, double, std::string>;
 Result<Cell> doc_cell(BytesView document, std::string_view path);
 
+/// Returns the paths whose index is complete. Queries may use only these.
 Result<std::vector<std::string>> doc_indexed(const StateReader& state);
-/// Creates the index on `path`, or removes it if `drop` is set, and returns all indexed paths.
-/// Fails with invalid_params before anything is written.
-Result<std::vector<std::string>> doc_index(State& state, const std::string& path, bool drop);
+
+struct DocIndexes {
+  std::vector<std::string> ready, building;
+  /// Some documents may lack entries, or have entries of a dropped index (doc_index_builder.h).
+  bool pending = false;
+
+  /// The paths that writes must keep up to date.
+  std::vector<std::string> all() const;
+};
+Result<DocIndexes> doc_indexes(const StateReader& state);
+Result<void> doc_save_indexes(State& state, const DocIndexes& indexes);
+/// Fails with invalid_params if `path` cannot be indexed in addition to `paths`.
+Result<void> doc_check_new_index(const std::vector<std::string>& paths, std::string_view path);
 /// Updates the index entries of one document. `document` is its current DAG-CBOR value, or empty if
 /// it no longer exists.
 Result<void> doc_reindex(State& state, const std::vector<std::string>& paths, std::string_view id,

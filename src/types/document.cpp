@@ -351,13 +351,13 @@ Result<void> Document::index_holders() {
 }
 
 Result<void> Document::reindex() {
-  PTWOP_TRY(const auto paths, doc_indexed(state_));
-  if (paths.empty()) return {};
+  PTWOP_TRY(const DocIndexes indexes, doc_indexes(state_));
+  if (indexes.ready.empty() && !indexes.pending) return {};
   Bytes now;
   if (row_.there()) {
     PTWOP_TRY(now, value(state_, id_, row_));
   }
-  return doc_reindex(state_, paths, id_, now);
+  return doc_reindex(state_, indexes.all(), id_, now);
 }
 
 Result<void> Document::mark() { return state_.put(Space::index, key('m'), {}); }

@@ -354,6 +354,13 @@ class DocChange(TypedDict):
 
 class DocIndexResult(TypedDict):
     paths: List[str]
+    building: NotRequired[DocIndexResultBuilding]
+
+
+class DocIndexResultBuilding(TypedDict):
+    paths: List[str]
+    done: int
+    total: int
 
 
 class DocListResult(TypedDict):
@@ -993,9 +1000,9 @@ class Doc:
         """List the changes to a document."""
         return cast("DocHistoryResult", self._call("doc.history", {"channel": channel, "id": id, "after": after, "limit": limit}))
 
-    def index(self, channel: str, *, path: str | None = None, drop: bool | None = None) -> DocIndexResult:
+    def index(self, channel: str, *, path: str | None = None, drop: bool | None = None, wait_ms: int | None = None) -> DocIndexResult:
         """Create or drop a secondary index on a document field."""
-        return cast("DocIndexResult", self._call("doc.index", {"channel": channel, "path": path, "drop": drop}))
+        return cast("DocIndexResult", self._call("doc.index", {"channel": channel, "path": path, "drop": drop, "wait_ms": wait_ms}))
 
     def list(self, channel: str, *, prefix: str | None = None, after: str | None = None, limit: int | None = None, reverse: bool | None = None, as_of: int | None = None) -> DocListResult:
         """List documents."""
@@ -1397,9 +1404,9 @@ class AsyncDoc:
         """List the changes to a document."""
         return cast("DocHistoryResult", await self._call("doc.history", {"channel": channel, "id": id, "after": after, "limit": limit}))
 
-    async def index(self, channel: str, *, path: str | None = None, drop: bool | None = None) -> DocIndexResult:
+    async def index(self, channel: str, *, path: str | None = None, drop: bool | None = None, wait_ms: int | None = None) -> DocIndexResult:
         """Create or drop a secondary index on a document field."""
-        return cast("DocIndexResult", await self._call("doc.index", {"channel": channel, "path": path, "drop": drop}))
+        return cast("DocIndexResult", await self._call("doc.index", {"channel": channel, "path": path, "drop": drop, "wait_ms": wait_ms}))
 
     async def list(self, channel: str, *, prefix: str | None = None, after: str | None = None, limit: int | None = None, reverse: bool | None = None, as_of: int | None = None) -> DocListResult:
         """List documents."""

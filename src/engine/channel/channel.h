@@ -72,8 +72,9 @@ class Channel {
   /// The numbers that prefix this channel's rows in the store.
   virtual std::vector<uint32_t> numbers() const { return {core_.number}; }
 
-  /// See Engine::arrange.
-  virtual Result<void> arrange(const std::function<Result<void>(types::State&)>& change) = 0;
+  /// Starts to create the index on `path` in a `doc` channel, or drops it.
+  virtual Result<void> change_index(const std::string& path, bool drop) = 0;
+  virtual IndexStatus index_status() const = 0;
 
   virtual Imported import_blocks(std::vector<Bytes> blocks) = 0;
   /// Returns a reader of the accepted nodes in `store`, decrypted.

@@ -9,10 +9,26 @@
 #include "rpc/methods/batch.h"
 #include "rpc/methods/past.h"
 #include "rpc/reply.h"
-#include "types/doc_index.h"
 
 namespace ptwop::rpc {
 namespace {
+
+constexpr int64_t kIndexWaitMsMax = 600'000;
+/// Longer than any index build, and small enough to be added to a time.
+constexpr uint64_t kUntilBuiltMs = UINT64_MAX / 2;
+
+void render_indexes(json::Writer& w, const engine::IndexStatus& status) {
+  const auto render_paths = [&w](const std::vector<std::string>& paths) {
+    w.key("paths").array();
+    for (const std::string& one : paths) w.string(one);
+    w.end_array();
+  };
+  render_paths(status.ready);
+  if (status.building.empty()) return;
+  w.key("building").object();
+  render_paths(status.building);
+  w.key("done").number(status.done).key("total").number(status.total).end_object();
+}
 
 Error no_document(std::string_view id) {
   return fail(Code::not_found, fmt::format("There is no document \"{}\".", shown(id)));
@@ -281,20 +297,16 @@ Result<void> doc_index(Request& request) {
   const bool drop = request.boolean(2);
   if (!ipld::valid_pointer(path)) return no_pointer();
   if (drop && path.empty()) return fail(Code::invalid_params, "\"drop\" needs a \"path\".");
+  if (request.has(3) && (request.integer(3) < 0 || request.integer(3) > kIndexWaitMsMax))
+    return fail(Code::invalid_params,
+                fmt::format("\"wait_ms\" must be from 0 to {}.", kIndexWaitMsMax));
   PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, types::doc_type()));
+  const engine::IndexRequest change{path, drop,
+                                    request.has(3) ? wait_of(request, 3) : kUntilBuiltMs};
   request.backend.submit(
-      [later = request.later(), address = channel->address, path, drop](engine::Engine& engine) {
-        const auto paths = std::make_shared<std::vector<std::string>>();
-        const auto change = [&](types::State& state) -> Result<void> {
-          PTWOP_TRY(*paths,
-                    path.empty() ? types::doc_indexed(state) : types::doc_index(state, path, drop));
-          return {};
-        };
-        engine.arrange(address, change, later.done<bool>([paths](json::Writer& w, bool) {
-          w.key("paths").array();
-          for (const std::string& one : *paths) w.string(one);
-          w.end_array();
-        }));
+      [later = request.later(), address = channel->address, change](engine::Engine& engine) {
+        engine.index(address, change, later.done<engine::IndexStatus>(render_indexes),
+                     [later] { return later.left(); });
       });
   return {};
 }

@@ -17,6 +17,15 @@ TEST_CASE("progress is a bar of what is here and what is missing") {
         std::string::npos);
 }
 
+TEST_CASE("an index build is a bar of its documents, once they are counted") {
+  const auto line = [](const char* info) { return ctl::index_line(*json::parse(info), 80); };
+  CHECK(line(R"({"paths":[],"building":{"paths":["/age"],"done":50,"total":200}})") ==
+        "/age: [#####---------------]  25 %, 50 of 200 documents");
+  CHECK(line(R"({"paths":[],"building":{"paths":["/age"],"done":0,"total":0}})") ==
+        "/age: counting documents");
+  CHECK(line(R"({"paths":["/age"]})").empty());
+}
+
 TEST_CASE("work is a bar of its bytes, where it is known how many there are") {
   const auto line = [](const char* info) { return ctl::work_line(*json::parse(info), 80); };
   CHECK(line(R"({"work":{"method":"system.backup","done_bytes":3145728,"bytes":7340032}})") ==

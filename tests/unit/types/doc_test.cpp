@@ -5,7 +5,7 @@
 #include <set>
 
 #include "compacting.h"
-#include "types/doc_index.h"
+#include "types/doc_index_builder.h"
 #include "types/lww.h"
 
 using namespace ptwop;
@@ -19,6 +19,13 @@ std::string read(const types::StateReader& state, uint64_t now_ms = kNow) {
   const auto entry = types::doc_get(state, "d", now_ms);
   REQUIRE(entry.ok());
   return *entry ? shown((*entry)->value) : "none";
+}
+
+void change_index(types::State& state, const std::string& path, bool drop) {
+  types::DocIndexBuilder builder;
+  REQUIRE(builder.load(state).ok());
+  REQUIRE(builder.change(state, path, drop).ok());
+  REQUIRE(builder.advance(state, [](size_t) { return true; }).ok());
 }
 
 /// An indexed place is found by what the document has there, and by nothing else.
@@ -363,8 +370,7 @@ TEST_CASE("any writers, any order, and all that was undone") {
     std::mt19937_64 random(seed);
     Writers w;
     types::State& indexed = w.writers.at(1).channel.state;
-    for (const char* path : {"/a", "/d", "/a/b"})
-      REQUIRE(types::doc_index(indexed, path, false).ok());
+    for (const char* path : {"/a", "/d", "/a/b"}) change_index(indexed, path, false);
     for (int left = 2 + static_cast<int>(random() % 12); left > 0; --left) {
       const int who = 1 + static_cast<int>(random() % 3);
       const uint64_t time = 10 * (1 + random() % 60) + w.all.size() % 10;  // each its own
@@ -396,8 +402,8 @@ TEST_CASE("any writers, any order, and all that was undone") {
     channel.in_a_run = false;
     channel.finish();
     CHECK(read(channel.state) == by_hand(left));
-    REQUIRE(types::doc_index(indexed, "/d", true).ok());
-    REQUIRE(types::doc_index(indexed, "/a/b/c", false).ok());
+    change_index(indexed, "/d", true);
+    change_index(indexed, "/a/b/c", false);
     for (const char* path : {"/a", "/a/b", "/a/b/c"}) check_index(indexed, path);
   }
 }

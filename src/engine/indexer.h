@@ -1,0 +1,29 @@
+// Builds and drops the secondary indexes of a `doc` channel, a bounded part in each turn.
+#pragma once
+#include "engine/channel/applier.h"
+#include "engine/compaction/throttle.h"
+#include "types/doc_index_builder.h"
+
+namespace ptwop::engine {
+
+class Indexer : ChannelPart {
+ public:
+  Indexer(ChannelCore& core, const Applier& applier)
+      : ChannelPart(core), applier_(applier), throttle_(core) {}
+
+  /// Resumes the work that was pending when the daemon stopped or a commit failed.
+  Result<void> load();
+  /// See DocIndexBuilder::change. Any error other than invalid_params breaks the turn.
+  Result<void> change(const std::string& path, bool drop);
+  /// Call once per turn.
+  void advance();
+  uint64_t due_ms() const { return builder_.indexes().pending ? throttle_.due_ms() : UINT64_MAX; }
+  IndexStatus status() const;
+
+ private:
+  const Applier& applier_;
+  types::DocIndexBuilder builder_;
+  Throttle throttle_;
+};
+
+}  // namespace ptwop::engine

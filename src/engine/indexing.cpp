@@ -1,0 +1,55 @@
+// The engine's part of `doc.index`.
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "engine/impl.h"
+
+namespace ptwop::engine {
+namespace {
+
+bool is_building(const Channel& channel, const std::string& path) {
+  return std::ranges::count(channel.index_status().building, path) > 0;
+}
+
+}  // namespace
+
+void Engine::index(const std::string& name, const IndexRequest& request, Done<IndexStatus> done,
+                   std::function<bool()> left) {
+  Impl& e = *impl_;
+  Channel* channel = e.channels.find(name);
+  if (!channel) return e.refuse(done, no_channel(name));
+  if (channel->aside()) return e.refuse(done, *channel->aside());
+  if (!request.path.empty())
+    if (const auto changed = e.touch(*channel).change_index(request.path, request.drop); !changed)
+      return e.refuse(done, changed.error());
+
+  const uint32_t number = channel->view()->number;
+  const auto commit_failed = [&world = e.world, began_ms = e.world.now_ms()] {
+    return world.failed_commit && world.failed_commit_ms > began_ms;
+  };
+  const auto outcome = [=, &e]() -> Result<IndexStatus> {
+    const Channel* now = e.channels.at(number);
+    if (!now) return no_channel(name);
+    if (now->aside()) return *now->aside();
+    if (!commit_failed() || !is_building(*now, request.path)) return now->index_status();
+    const Error& error = *e.world.failed_commit;
+    return fail(error.code, fmt::format("the index is not complete, and its build resumes once "
+                                        "writes succeed again: {}",
+                                        error.message));
+  };
+  const auto is_over = [=](const Channel& now) {
+    return now.aside() || commit_failed() || !is_building(now, request.path);
+  };
+  const auto wait = [=, &e, done = std::move(done),
+                     left = std::move(left)](const Result<bool>& committed) {
+    if (!committed) return done(committed.error());
+    const Channel* now = e.channels.at(number);
+    if (!now || request.drop || is_over(*now)) return done(outcome());
+    e.waiters.add(
+        *now, is_over, request.wait_ms, [=](const Result<bool>&) { done(outcome()); }, left);
+  };
+  e.world.turn.reply<bool>(wait, true);
+}
+
+}  // namespace ptwop::engine
