@@ -135,6 +135,9 @@ class LimitCase(unittest.TestCase):
 
     def outcomes(self, method, **params):
         """The kinds of errors, or None, when all clients send these JSON texts to their channel of the method's type."""
+        if any(param["name"] == "timeout_ms" for param in self.schemas.methods[method]["params"]):
+            params["timeout_ms"] = str(int(PATIENCE_S * 1000))
+
         def send(client):
             channel = {} if method == "query.run" else {"channel": dumps(client.channel(method.partition(".")[0]))}
             return client.send(method, request_text(method, {**channel, **params}))[0]
