@@ -65,7 +65,7 @@ Result<bool> DocIndexBuilder::count(const State& state, const Spend& spend) {
 Result<bool> DocIndexBuilder::update(State& state, const Spend& spend) {
   const std::vector<std::string> paths = indexes_.all();
   bool more = true;
-  PTWOP_CHECK(each_row(state, pass_.next, {}, false, [&](const Bytes& id) -> Result<bool> {
+  const auto update_one = [&](const Bytes& id) -> Result<bool> {
     PTWOP_TRY(const auto row, Document::row(state, id));
     Bytes value;
     if (row && row->there() && !paths.empty()) {
@@ -76,7 +76,8 @@ Result<bool> DocIndexBuilder::update(State& state, const Spend& spend) {
     ++pass_.done;
     more = spend(value.size());
     return more;
-  }));
+  };
+  PTWOP_CHECK(each_row(state, pass_.next, {}, false, update_one));
   return more;
 }
 
