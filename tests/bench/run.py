@@ -31,6 +31,7 @@ import clusters  # noqa: E402
 import daemon as ptwop  # noqa: E402
 import databases  # noqa: E402
 import generator  # noqa: E402
+import growth  # noqa: E402
 import kubo_nodes  # noqa: E402
 import order  # noqa: E402
 import space  # noqa: E402
@@ -181,6 +182,7 @@ class Bench:
         self.folder = pathlib.Path(folder)
         self.rounds = 3 if quick else 9
         self.cluster_rounds = 3 if quick else 5
+        self.growth_rounds = 1 if quick else 3
         self.scale = 10 if quick else 1
         self.table = Table()
         self.started = 0
@@ -288,17 +290,14 @@ class Bench:
                        f"a `public` channel {per_s(statistics.median(found[True]))}", f"{ratio:.2f}×", "≥ 0.85×", ratio >= 0.85)
 
     def growth(self):
-        with self.offline("growth") as one:
-            there = 0
-            for keys in (1_000, 10_000, KEYS):
-                load(keys - there, one, first=there)
-                there = keys
-                common = {"keys": keys, "value": VALUE_BYTES, "rounds": self.rounds, "ptwop": one.socket_path}
-                get = driver("loop", **common, op="get", count=5_000 // self.scale)["ptwop"]["p50_us"]
-                put = driver("loop", **common, op="put", count=1_000 // self.scale)["ptwop"]["p50_us"]
-                ready_ms = statistics.median(self.restart_ms(one) for _ in range(3))
-                self.table.add(f"with {keys:,} keys", f"get {us(statistics.median(get))}, put {us(statistics.median(put))}, "
-                               f"restart to ready {ready_ms:.0f} ms", "", "", "", None)
+        values = [value_of(number) for number in range(growth.SIZE // self.scale)]
+        for what, small, large in growth.measure_all(self.fresh, values, self.growth_rounds):
+            time_ratio, memory_ratio = large.seconds / small.seconds, large.mebibytes / small.mebibytes
+            wait_ms = max(small.wait_ms, large.wait_ms)
+            self.table.add(what, f"{large.seconds:.3f} s; {large.mebibytes:.0f} MiB; others wait {wait_ms:.0f} ms",
+                           f"a tenth: {small.seconds:.3f} s; {small.mebibytes:.0f} MiB", f"{time_ratio:.1f}×; {memory_ratio:.1f}×",
+                           f"≤ {growth.TIME_GOAL}×; ≤ {growth.MEMORY_GOAL}×; ≤ {growth.WAIT_GOAL_MS} ms",
+                           time_ratio <= growth.TIME_GOAL and memory_ratio <= growth.MEMORY_GOAL and wait_ms <= growth.WAIT_GOAL_MS)
 
     @staticmethod
     def restart_ms(one):
