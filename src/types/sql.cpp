@@ -214,6 +214,8 @@ class Sql final : public ConsensusType {
       outcome.held = parts.size() == part;
       keep &= outcome.held;
       if (!outcome.held) return outcome;
+      // A refusal here leaves the parts deleted. Released replicas do the same, and all replicas
+      // must agree on whether a later last part finds them.
       for (const Bytes& one : parts) PTWOP_CHECK(PageWriter::check(one, count, pages));
       PTWOP_TRY(entry.version, step.next_version());
       if (moves || now.count < before.count)

@@ -107,6 +107,20 @@ TEST_CASE("nobody can have all replicas hold more at once than a transaction may
   CHECK(sql_head(order.state, "main")->count == 0);
 }
 
+TEST_CASE("a refused last part writes no page and discards the parts, as on released replicas") {
+  SqlOrder order;
+  SqlWrite part = write_of("", 'a', 2, {{2, 0, "two"}});
+  part.more = true;
+  CHECK(order.apply(part)->held);
+  SqlWrite last = write_of("", 'a', 1, {{1, 0, "one"}});  // too small for the first part
+  last.part = 1;
+  CHECK(order.apply(last).error().code == Code::invalid_params);
+  CHECK(*sql_page(order.state, "main", 1) == Bytes(kSqlPageBytes, '\0'));
+  last.count = 2;
+  CHECK(!order.apply(last)->held);
+  CHECK(sql_head(order.state, "main")->count == 0);
+}
+
 TEST_CASE("parts whose last one never came go with the next transaction") {
   SqlOrder order;
   SqlWrite part = write_of("", 'a', 1, {{1, 0, "half"}});
