@@ -185,19 +185,19 @@ void RaftChannel::show() {
   }
   core_.view->nodes += written_;
   group_.show();
-  partitions_.each_awake([](Group& its) { its.show(); });
+  partitions_.each_active([](Group& its) { its.show(); });
 }
 
 void RaftChannel::publish() {
   group_.publish();  // first, because other replicas are waiting for these messages
-  partitions_.each_awake([](Group& its) { its.publish(); });
+  partitions_.each_active([](Group& its) { its.publish(); });
   forwarder_.publish();
   confirmations_.publish();
   CrdtChannel::publish();
 }
 
 bool RaftChannel::apply_deferred() {
-  partitions_.each_awake([](Group& its) { its.apply_deferred(); });
+  partitions_.end_turn();
   return group_.apply_deferred();  // its entries may change placements
 }
 
@@ -211,8 +211,8 @@ void RaftChannel::on_notice(const list::PublicKey& from, const Notice& notice) {
   if (notice.kind == Notice::Kind::probe) return probe_.on_probe(from, notice.payload);
   if (notice.kind == Notice::Kind::report) return probe_.on_report(from, notice.payload);
   if (notice.kind != Notice::Kind::time) return confirmations_.on_notice(from, notice);
-  Group* const group = notice.log == home_.order ? &group_ : partitions_.loaded(notice.log);
-  if (group) group->on_time(from, notice.payload);
+  if (notice.log == home_.order) return group_.on_time(from, notice.payload);
+  partitions_.on_time(notice.log, from, notice.payload);
 }
 
 std::vector<uint32_t> RaftChannel::numbers() const {

@@ -40,12 +40,13 @@ Result<std::vector<std::string>> local_partitions(const engine::StoreReader& sto
 
 Result<std::vector<std::string>> remote_partitions(const engine::StoreReader& store,
                                                    uint32_t channel) {
+  // Sorted, because the names are keys of the store.
   PTWOP_TRY(const std::vector<std::string> held, engine::partitions_held(store, channel));
   PTWOP_TRY(const uint32_t rows, state_number_of(store, channel, std::string(kMain)));
   std::vector<std::string> out;
   PTWOP_CHECK(types::each_placement(engine::StateView(store, rows), "",
                                     [&](std::string_view name, const types::Placement&) {
-                                      if (std::ranges::find(held, name) == held.end())
+                                      if (!std::ranges::binary_search(held, name))
                                         out.emplace_back(name);
                                       return true;
                                     }));

@@ -70,6 +70,7 @@ Result<void> Pins::open() {
   pins_.clear();
   puts_.clear();
   wished_.clear();
+  by_due_.clear();
   left_.clear();
   prepared_.clear();
   return world_.ports.store.scan(Table::meta, "p", "q", false,
@@ -86,7 +87,13 @@ Result<void> Pins::open() {
 }
 
 void Pins::wish_at(uint32_t channel, Pin& pin, uint64_t at_ms) {
-  if (wished_.insert(channel).second) pin.due_ms = at_ms;
+  if (!wished_.insert(channel).second) return;
+  pin.due_ms = at_ms;
+  by_due_.emplace(at_ms, channel);
+}
+
+void Pins::drop_wish(uint32_t channel) {
+  if (wished_.erase(channel) > 0) by_due_.erase({pins_.at(channel).due_ms, channel});
 }
 
 void Pins::wish(uint32_t channel) {
@@ -102,17 +109,19 @@ void Pins::again(uint32_t channel, bool at_once) {
 std::vector<uint32_t> Pins::due() const {
   std::vector<uint32_t> out;
   if (!world_.kubo.connected || world_.now_ms() < paused_until_ms_) return out;
-  for (const uint32_t channel : wished_)
-    if (const Pin& pin = pins_.at(channel); pin.due_ms <= world_.now_ms() && !pin.under_way)
-      out.push_back(channel);
+  for (const auto& [at_ms, channel] : by_due_) {
+    if (at_ms > world_.now_ms()) break;
+    if (!pins_.at(channel).under_way) out.push_back(channel);
+  }
   return out;
 }
 
 uint64_t Pins::due_ms() const {
   uint64_t at = UINT64_MAX;
   if (!world_.kubo.connected) return at;
-  for (const uint32_t channel : wished_)
-    if (const Pin& pin = pins_.at(channel); !pin.under_way) at = std::min(at, pin.due_ms);
+  const auto first = std::ranges::find_if(
+      by_due_, [this](const auto& item) { return !pins_.at(item.second).under_way; });
+  if (first != by_due_.end()) at = first->first;
   if (!left_.empty()) at = world_.now_ms();
   return std::max(at, paused_until_ms_);
 }
@@ -140,7 +149,7 @@ void Pins::drop(const ipld::Cid& cid) {
 void Pins::prepare(uint32_t channel, const ipld::Cid& manifest, BytesView manifest_block,
                    const std::vector<ipld::Cid>& roots) {
   Pin& pin = pins_[channel];
-  wished_.erase(channel);
+  drop_wish(channel);
   Block block = pin_block(world_.me, manifest, roots);
   if (block.cid == pin.next && pin.done) return;
   if (replaced_.leaving(block.cid)) return wish_at(channel, pin, world_.now_ms() + kPinAgainMs);
@@ -227,7 +236,7 @@ void Pins::release(uint32_t channel) {
   it->second.under_way = false;
   left_.insert(channel);
   prepared_.erase(channel);
-  wished_.erase(channel);
+  drop_wish(channel);
 }
 
 void Pins::release_left() {
@@ -237,6 +246,7 @@ void Pins::release_left() {
     for (const ipld::Cid& cid : pin.old) drop(cid);
     if (pin.next) drop(pin.next);
     world_.turn.txn.erase(Table::meta, meta_key('p', channel));
+    drop_wish(channel);
     pins_.erase(channel);
   }
 }
@@ -247,7 +257,7 @@ void Pins::on_online() {
   for (auto& [channel, pin] : pins_) {
     pin.done = pin.under_way = false;
     if (left_.contains(channel)) continue;
-    wished_.erase(channel);
+    drop_wish(channel);
     wish_at(channel, pin, world_.now_ms());
   }
 }

@@ -31,7 +31,7 @@ class Pins {
   void wish(uint32_t channel);
   /// Kubo may have lost it: it is pinned anew, with the next root or, if none is to come, at once.
   void again(uint32_t channel, bool at_once);
-  void drop_wish(uint32_t channel) { wished_.erase(channel); }
+  void drop_wish(uint32_t channel);
   /// Channels whose pin is to be changed.
   size_t count() const;
   /// It is pinned, or will be.
@@ -82,6 +82,7 @@ class Pins {
   GarbageCollector& replaced_;
   std::map<uint32_t, Pin> pins_;
   std::set<uint32_t> wished_;                        ///< Channels with something to be done.
+  std::set<std::pair<uint64_t, uint32_t>> by_due_;   ///< The same, with their Pin::due_ms.
   std::set<uint32_t> left_;                          ///< Channels that are here no more.
   std::map<uint32_t, std::vector<Block>> prepared_;  ///< To be sent after the commit.
   std::map<uint64_t, uint32_t> puts_;                ///< Channels, by ticket.

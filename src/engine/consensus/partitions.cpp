@@ -66,6 +66,7 @@ Partitions::Held& Partitions::hold(const std::string& name, const types::Placeme
                          creating_.erase(name) > 0 && placement.version == placement.made);
   names_[held.home.order] = name;
   awake_.insert(name);
+  schedule_.activate(name);
   save(name, held);
   return held;
 }
@@ -77,10 +78,25 @@ void Partitions::save(const std::string& name, Held& held) {
 }
 
 void Partitions::advance() {
-  for (const std::string& name : awake_) {
+  if (membership_) {  // a new key may let any partition apply more entries
+    const auto has_key = [](const auto& item) { return !item.second.secret.empty(); };
+    const std::pair<bool, size_t> keys(membership_->readable(),
+                                       std::ranges::count_if(membership_->epochs(), has_key));
+    if (std::exchange(keys_, keys) != keys)
+      for (const std::string& name : awake_) schedule_.activate(name);
+  }
+  for (const std::string& name : schedule_.active()) {
     Held& held = held_.at(name);
+    schedule_.mark_advanced(name);
     held.group->advance();
     if (held.home.state != held.stored) save(name, held);
+  }
+}
+
+void Partitions::end_turn() {
+  for (const std::string& name : schedule_.active()) {
+    Group& group = *held_.at(name).group;
+    if (!group.apply_deferred() && group.transfer().idle()) schedule_.rest(name, group.due_ms());
   }
 }
 
@@ -96,17 +112,24 @@ void Partitions::drop(const std::string& name) {
   turn_.sync_with_commit();
   names_.erase(held->second.home.order);
   awake_.erase(name);
+  schedule_.remove(name);
   held_.erase(held);
 }
 
+Group& Partitions::activate(const std::string& name) {
+  schedule_.activate(name);
+  return *held_.at(name).group;
+}
+
 Result<Group*> Partitions::wake(Held& held) {
+  const std::string& name = names_.at(held.home.order);
   if (!held.group) {
     auto group = std::make_unique<Group>(core_, held.home);
     PTWOP_CHECK(group->load());
     held.group = std::move(group);
-    awake_.insert(names_.at(held.home.order));
+    awake_.insert(name);
   }
-  return held.group.get();
+  return &activate(name);
 }
 
 void Partitions::each(const std::function<void(Group&)>& use) {
@@ -222,6 +245,7 @@ void Partitions::follow(const StateMachine::PlacementChanges& placed) {
   if (placed.any || !placed.names.empty()) unknown_.clear();
   std::set<std::string> names = placed.names;
   if (placed.any) {  // after a snapshot, any placement may have changed
+    placed_names_.reset();
     for (const auto& [name, held] : held_) names.insert(name);
     const auto read = types::each_placement(
         main_.state_now(), "", [&](std::string_view name, const types::Placement& placement) {
@@ -233,12 +257,15 @@ void Partitions::follow(const StateMachine::PlacementChanges& placed) {
   for (const std::string& name : names) {
     const auto placement = types::placement(main_.state_now(), name);
     if (!placement) return core_.break_turn(placement.error());
+    if (*placement && placed_names_)
+      placed_names_->emplace(home_of(name, (*placement)->made, 0).order, name);
     const auto held = held_.find(name);
     if (held != held_.end() && (!*placement || (*placement)->made != held->second.made)) drop(name);
     if (*placement && !held_.contains(name) && lists_me(**placement)) hold(name, **placement);
     const auto now_held = held_.find(name);
     if (now_held == held_.end()) continue;
     now_held->second.reported_voters.clear();  // makes maintain() run again
+    placement_changed_.insert(name);
     if (!(*placement)->move) continue;
     const auto group = wake(now_held->second);
     if (!group) return core_.break_turn(group.error());
@@ -248,7 +275,9 @@ void Partitions::follow(const StateMachine::PlacementChanges& placed) {
 
 void Partitions::unload(Held& held) {
   held.applied = held.group->applied().position;
-  awake_.erase(names_.at(held.home.order));
+  const std::string& name = names_.at(held.home.order);
+  awake_.erase(name);
+  schedule_.remove(name);
   held.group.reset();
   held.reported_voters.clear();  // the last report may have been lost
 }
@@ -280,13 +309,21 @@ void Partitions::on_unknown_group(const list::ListId& order) {
 
 Result<std::optional<std::pair<std::string, types::Placement>>> Partitions::find_by_log_id(
     const list::ListId& order) const {
+  if (!placed_names_) {
+    std::map<list::ListId, std::string> all;
+    PTWOP_CHECK(types::each_placement(
+        main_.state_now(), "", [&](std::string_view name, const types::Placement& placement) {
+          all.emplace(home_of(std::string(name), placement.made, 0).order, name);
+          return true;
+        }));
+    placed_names_ = std::move(all);
+  }
   std::optional<std::pair<std::string, types::Placement>> found;
-  PTWOP_CHECK(types::each_placement(
-      main_.state_now(), "", [&](std::string_view name, const types::Placement& placement) {
-        if (home_of(std::string(name), placement.made, 0).order == order)
-          found.emplace(name, placement);
-        return !found;
-      }));
+  const auto name = placed_names_->find(order);
+  if (name == placed_names_->end()) return found;
+  PTWOP_TRY(auto placement, types::placement(main_.state_now(), name->second));
+  if (placement && home_of(name->second, placement->made, 0).order == order)
+    found.emplace(name->second, std::move(*placement));
   return found;
 }
 
@@ -310,8 +347,8 @@ void Partitions::on_message(const list::PublicKey& from, BytesView message) {
 
 bool Partitions::on_block(const ipld::Cid& cid, const Result<Bytes>& block) {
   for (const std::string& name : awake_)
-    if (SnapshotTransfer& transfer = held_.at(name).group->transfer(); transfer.wants(cid)) {
-      transfer.on_block(cid, block);
+    if (held_.at(name).group->transfer().wants(cid)) {
+      activate(name).transfer().on_block(cid, block);
       return true;
     }
   return false;
@@ -320,26 +357,37 @@ bool Partitions::on_block(const ipld::Cid& cid, const Result<Bytes>& block) {
 bool Partitions::on_stored(const list::ListId& order) {
   const auto name = names_.find(order);
   if (name == names_.end()) return false;
-  if (Group* const group = held_.at(name->second).group.get()) group->transfer().on_stored();
+  if (awake_.contains(name->second)) activate(name->second).transfer().on_stored();
   return true;
 }
 
+void Partitions::on_time(const list::ListId& log, const list::PublicKey& from, BytesView payload) {
+  if (loaded(log)) activate(names_.at(log)).on_time(from, payload);
+}
+
 void Partitions::tick() {
-  for (const std::string& name : std::vector(awake_.begin(), awake_.end())) {
+  const uint64_t now = world_.now_ms();
+  const bool maintenance = now >= maintain_at_ms_;
+  schedule_.activate_due(now);
+  for (const std::string& name : std::exchange(placement_changed_, {}))
+    if (awake_.contains(name)) schedule_.activate(name);
+  if (maintenance)
+    for (const std::string& name : awake_) schedule_.activate(name);
+  for (const std::string& name : schedule_.active()) {
     Held& held = held_.at(name);
-    held.group->tick();
+    activate(name).tick();
     held.group->replace_lost([this] { return nearest(); });
-    maintain(name, held, world_.now_ms() >= maintain_at_ms_);
+    maintain(name, held, maintenance);
     if (held.group->asleep()) unload(held);
   }
-  if (world_.now_ms() < maintain_at_ms_) return;
-  maintain_at_ms_ = world_.now_ms() + kMaintenanceMs;
+  if (!maintenance) return;
+  maintain_at_ms_ = now + kMaintenanceMs;
   drop_unused();
 }
 
 uint64_t Partitions::due_ms() const {
-  uint64_t due = UINT64_MAX;
-  for (const std::string& name : awake_) due = std::min(due, held_.at(name).group->due_ms());
+  uint64_t due = schedule_.due_ms();
+  for (const std::string& name : schedule_.active()) due = std::min(due, held_.at(name).group->due_ms());
   return due;
 }
 

@@ -1,7 +1,7 @@
 // Manages the partitions of a channel that have their own Raft group and voters. The channel's main
 // group records their placement (types/placement.h) and handles all other data. A daemon stores the
-// partitions in which it votes and those it has used recently. Only active partitions are loaded in
-// memory.
+// partitions in which it votes and those it has used recently. Only partitions in use are loaded in
+// memory, and a turn visits only the active ones among them (partition_schedule.h).
 //
 // A partition's messages are those of group.h, prefixed with 'P' and the id of its log.
 #pragma once
@@ -10,6 +10,7 @@
 #include <memory>
 
 #include "engine/consensus/group.h"
+#include "engine/consensus/partition_schedule.h"
 #include "types/placement.h"
 
 namespace ptwop::engine {
@@ -30,7 +31,11 @@ class Partitions : ChannelPart {
   }
   /// Calls `use` for every loaded partition.
   void each_awake(const std::function<void(Group&)>& use) {
-    for (const std::string& name : awake_) use(*held_.at(name).group);
+    for (const std::string& name : awake_) use(activate(name));
+  }
+  /// Calls `use` for every active partition.
+  void each_active(const std::function<void(Group&)>& use) {
+    for (const std::string& name : schedule_.active()) use(*held_.at(name).group);
   }
 
   /// Returns the partition's group, creating a local replica if there is none. Returns null if the
@@ -43,7 +48,7 @@ class Partitions : ChannelPart {
     return name == names_.end() ? nullptr : &name->second;
   }
   /// Returns the group with this log id, or null if it is not in memory.
-  Group* loaded(const list::ListId& log) const {
+  const Group* loaded(const list::ListId& log) const {
     const std::string* const name = name_of(log);
     return name ? held_.at(*name).group.get() : nullptr;
   }
@@ -77,8 +82,13 @@ class Partitions : ChannelPart {
   void on_message(const list::PublicKey& from, BytesView message);
   bool on_block(const ipld::Cid& cid, const Result<Bytes>& block);
   bool on_stored(const list::ListId& order);
+  /// See Group::on_time. Ignored unless the partition with this log id is loaded.
+  void on_time(const list::ListId& log, const list::PublicKey& from, BytesView payload);
   void tick();
   void advance();
+  /// Call after the partitions have sent their messages. Applies deferred entries, and deactivates
+  /// the partitions that have nothing left to do.
+  void end_turn();
   uint64_t due_ms() const;
 
   /// Like Channel::reached. Returns nullopt if `at` does not refer to a partition's log.
@@ -110,6 +120,8 @@ class Partitions : ChannelPart {
   static std::set<uint32_t> numbers_of(const Held& held);
   void save(const std::string& name, Held& held);
   Result<Group*> wake(Held& held);
+  /// Returns the group of a loaded partition, and includes it in the next turn.
+  Group& activate(const std::string& name);
   void unload(Held& held);
   void drop(const std::string& name);
   void drop_unused();
@@ -124,6 +136,13 @@ class Partitions : ChannelPart {
   std::map<std::string, Held> held_;
   std::map<list::ListId, std::string> names_;
   std::set<std::string> awake_;  ///< Names of the loaded partitions.
+  PartitionSchedule schedule_;
+  /// Partitions whose placement has changed, for maintain() at the next tick.
+  std::set<std::string> placement_changed_;
+  /// Whether the channel was readable at the last turn, and how many keys it had.
+  std::pair<bool, size_t> keys_;
+  /// The names of all placed partitions by log id, filled on first use. May include ended ones.
+  mutable std::optional<std::map<list::ListId, std::string>> placed_names_;
   /// Partitions whose creation this process has proposed. A daemon that starts from an old copy of
   /// its folder sees its own proposals again, and must not lead their first term a second time.
   std::set<std::string> creating_;

@@ -305,12 +305,19 @@ bool Proposals::may_still_commit(const Request& pending) const {
 
 void Proposals::fail_timed_out(const std::function<std::optional<HealthProblem>()>& why) {
   const uint64_t now = world_.now_ms();
+  // Finding the cause assesses the whole group, so it is done once for all requests.
+  std::optional<HealthProblem> found;
+  bool assessed = false;
+  const auto cause = [&]() -> const std::optional<HealthProblem>& {
+    if (!std::exchange(assessed, true)) found = why();
+    return found;
+  };
   if ((!barriers_.empty() && now > barriers_.front().since_ms + kSlowRequestMs) ||
       (!nodes_.empty() && now > nodes_.front().requests.front().since_ms + kSlowRequestMs))
     world_.slow_channels.insert(core_.number);
   for (Barrier& barrier : barriers_)
     if (now >= barrier.until_ms)
-      turn_.reply<std::string>(std::exchange(barrier.done, nullptr), read_failed(why()));
+      turn_.reply<std::string>(std::exchange(barrier.done, nullptr), read_failed(cause()));
   std::erase_if(barriers_, [](const Barrier& barrier) { return !barrier.done; });
   const auto late = [now](const Request& pending) {
     return pending.done && now >= pending.until_ms;
@@ -322,7 +329,7 @@ void Proposals::fail_timed_out(const std::function<std::optional<HealthProblem>(
       if (late(pending))
         turn_.reply<ProposalResult>(
             std::exchange(pending.done, nullptr),
-            node.sent_term || may_still_commit(pending) ? unknown(why()) : not_written(why()));
+            node.sent_term || may_still_commit(pending) ? unknown(cause()) : not_written(cause()));
     if (node.sent_term == 0) {  // never sent: discard it and requeue the live requests
       for (Request& pending : node.requests)
         if (pending.done) unbatched_.push_back(std::move(pending));
