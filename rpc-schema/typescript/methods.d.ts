@@ -693,6 +693,7 @@ export interface SqlExecResult {
   results: Array<SqlExecResultResults>;
   session?: Session;
   at?: string;
+  cursor?: string;
 }
 
 export interface SqlExecResultResults {
@@ -756,6 +757,7 @@ export interface SqlQueryResult {
   at: string;
   omitted?: Array<string>;
   differs?: Array<SqlQueryResultDiffers>;
+  cursor?: string;
 }
 
 export interface SqlQueryResultDiffers {
@@ -1021,7 +1023,7 @@ export interface Methods {
     /** Commit a transaction. */
     commit(tx: string, more?: { timeout_ms?: number }): Promise<SqlCommitResult>;
     /** Run SQL statements in one atomic transaction. */
-    exec(channel: string, statements: Array<SqlExecStatements>, more?: { partition?: string; request?: string; tx?: string; timeout_ms?: number; session?: Session }): Promise<SqlExecResult>;
+    exec(channel: string, statements: Array<SqlExecStatements>, more?: { partition?: string; request?: string; tx?: string; timeout_ms?: number; session?: Session; cursor?: boolean }): Promise<SqlExecResult>;
     /** Export a database to a plain SQLite file. */
     export(channel: string, file: string, more?: { partition?: string }): Promise<SqlExportResult>;
     /** Import a plain SQLite file into a channel. */
@@ -1033,7 +1035,7 @@ export interface Methods {
     /** Choose the voters that store a partition. */
     place(channel: string, partition: string, more?: { voters?: Array<string>; drop?: boolean; timeout_ms?: number }): Promise<SqlPlaceResult>;
     /** Run a SELECT on a sql channel. */
-    query(channel: string, sql: string, more?: { args?: Value; partition?: string; stale?: boolean; limit?: number; timeout_ms?: number; session?: Session }): Promise<SqlQueryResult>;
+    query(channel: string, sql: string, more?: { args?: Value; partition?: string; stale?: boolean; limit?: number; timeout_ms?: number; session?: Session; cursor?: boolean }): Promise<SqlQueryResult>;
     /** Roll back a transaction. */
     rollback(tx: string): Promise<SqlRollbackResult>;
   };

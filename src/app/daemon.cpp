@@ -400,7 +400,6 @@ void Daemon::on_ready(Result<void> opened) {
   std::error_code ignored;
   std::filesystem::remove_all(config_.data + '/' + sqldb::kImportFolder, ignored);  // by a crash
   backend_.databases = sql_.open(clock_, entropy_, *store_, backend_.submit, config_.data);
-  backend_.cursors = sql_.cursors();
   backend_.phase = rpc::Phase::ready;
   backend_.reason.clear();
   if (passed_ && !listen(passed_)) return stop();

@@ -57,7 +57,6 @@ sqldb::Databases* SqlThreads::open(const Clock& clock, Entropy& entropy,
   };
   databases_ = std::make_unique<sqldb::Databases>(sqldb::Databases::Ports{
       clock, entropy, store, std::move(submit), run, serve, wait, after, std::move(temp_folder)});
-  cursors_ = std::make_unique<query::Cursors>(databases_->ports());
   return databases_.get();
 }
 
@@ -66,7 +65,6 @@ void SqlThreads::join() {
   queries_.join();
   served_.join();
   transactions_.join();
-  if (cursors_) cursors_->clear();
   if (databases_) databases_->release_snapshots();
 }
 

@@ -8,7 +8,6 @@
 #include <memory>
 #include <semaphore>
 
-#include "query/cursors.h"
 #include "sql/watchdog.h"
 #include "sqldb/databases.h"
 
@@ -28,8 +27,6 @@ class SqlThreads {
   sqldb::Databases* open(const Clock& clock, Entropy& entropy, const engine::StateStore& store,
                          std::function<void(std::function<void(engine::Engine&)>)> submit,
                          std::string temp_folder);
-  /// The open query cursors; null before open().
-  query::Cursors* cursors() const { return cursors_.get(); }
   /// Drops queued jobs and waits for running ones. From now on, every SQL statement is interrupted.
   void join();
 
@@ -45,7 +42,6 @@ class SqlThreads {
   boost::asio::strand<boost::asio::thread_pool::executor_type> guests_{queries_.get_executor()};
   std::atomic<size_t> guests_waiting_ = 0;
   std::unique_ptr<sqldb::Databases> databases_;
-  std::unique_ptr<query::Cursors> cursors_;  ///< Its queries refer to `databases_`.
 };
 
 }  // namespace ptwop::app

@@ -27,6 +27,12 @@ bool says(const Result<Answer>& answer, Code code) {
   return answer && !answer->ok && member_integer(answer->body, "code") == static_cast<int>(code);
 }
 
+bool lacks_cursors(const Result<Answer>& answer, std::string_view method) {
+  return says(answer, Code::invalid_params) &&
+         member_text(answer->body, "message") ==
+             fmt::format("{} has no parameter \"cursor\".", method);
+}
+
 std::string random_id() {
   std::random_device random;
   return fmt::format("{:x}-{:x}-{:x}-{:x}", random(), random(), random(), random());

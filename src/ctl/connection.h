@@ -33,6 +33,8 @@ class Connection {
 
 /// The daemon answered with that error.
 bool says(const Result<Answer>& answer, Code code);
+/// Whether a released daemon refused the request because `method` has no parameter `cursor` there.
+bool lacks_cursors(const Result<Answer>& answer, std::string_view method);
 /// For a `request` that nobody else gives.
 std::string random_id();
 

@@ -130,9 +130,8 @@ class Request {
     }
     out_.flush();  // what is said about it stands below it
     if (member_true(result, "more") && result.find("rows"))
-      note(fmt::format(
-          "There are more rows: narrow the query, or set a larger limit=.{}",
-          call_.method == "query.run" && !call_.direct ? " --csv writes all rows." : ""));
+      note(fmt::format("There are more rows: narrow the query, or set a larger limit=.{}",
+                       !call_.direct ? " --csv writes all rows." : ""));
     // JSON shows `next` itself. A script that got as many entries as it asked for needs no note.
     const bool limit_reached =
         std::ssize(member(result, "entries").items) == member_integer(call_.params, "limit", -1);
@@ -145,16 +144,14 @@ class Request {
   /// into one response.
   Result<Answer> first_rows(int64_t wanted) {
     json::Value params = call_.params;
-    if (call_.method == "query.run") {
-      set(params, "cursor", boolean_value(true));
-      set(params, "limit", integer_value(std::min(wanted, kCursorPageRows)));
-      auto answer = connection_.call(call_.method, params, answer_ms(call_));
-      const bool older_daemon =
-          says(answer, Code::invalid_params) &&
-          member_text(answer->body, "message") == "query.run has no parameter \"cursor\".";
-      if (!older_daemon) return answer;
-      params = call_.params;
-    }
+    set(params, "cursor", boolean_value(true));
+    set(params, "limit", integer_value(std::min(wanted, kCursorPageRows)));
+    auto answer = connection_.call(call_.method, params, answer_ms(call_));
+    // An older daemon that holds the partition of a sql.query ignores `cursor`.
+    const bool ignored = answer && member_true(answer->body, "more") &&
+                         !answer->body.find("cursor") && wanted > kCursorPageRows;
+    if (!ignored && !lacks_cursors(answer, call_.method)) return answer;
+    params = call_.params;
     set(params, "limit", integer_value(std::min(wanted, kResponseRowsMax)));
     return connection_.call(call_.method, params, answer_ms(call_));
   }
@@ -196,9 +193,8 @@ class Request {
         complain(call_.method == "query.run"
                      ? "This ptwopd cannot send the remaining rows. Update it, or select the rows "
                        "in parts."
-                     : "The rows do not fit into one response of sql query. Select them in parts, "
-                       "or use ptwopctl query, which reads the table as \"CHANNEL.TABLE\" and has "
-                       "no such limit.");
+                     : "This ptwopd, or the one that holds the partition, cannot send the "
+                       "remaining rows. Update it, or select the rows in parts.");
         return incomplete(kFailed);
       }
       set(params, "limit", integer_value(std::min(limit - written, kCursorPageRows)));

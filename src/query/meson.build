@@ -1,5 +1,5 @@
 query_lib = static_library('query',
-  'channel_table.cpp', 'condition.cpp', 'cursors.cpp', 'key_ranges.cpp', 'partition_table.cpp',
+  'channel_table.cpp', 'condition.cpp', 'key_ranges.cpp', 'partition_table.cpp',
   'partitions.cpp', 'path_columns.cpp', 'query.cpp', 'rows.cpp', 'sql_text.cpp',
   'view_columns.cpp',
   dependencies: [sqldb_dep, sqlite_dep])

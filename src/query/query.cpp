@@ -39,7 +39,7 @@ class Query final : public OpenQuery {
 
   Result<void> open_on_channels(const Channels& channels, std::string_view sql,
                                 const json::Value* args);
-  Result<void> run_on_partitions(const engine::ChannelRef& channel, std::string_view sql,
+  Result<bool> run_on_partitions(const engine::ChannelRef& channel, std::string_view sql,
                                  const json::Value* args, std::string& out);
   Result<bool> append_page(const Bounds& bounds, std::string& out) override;
 
@@ -312,7 +312,7 @@ Result<void> Query::open_on_channels(const Channels& channels, std::string_view 
   return start(sql, args, [this](const std::string& table) { return add_named(table); });
 }
 
-Result<void> Query::run_on_partitions(const engine::ChannelRef& channel, std::string_view sql,
+Result<bool> Query::run_on_partitions(const engine::ChannelRef& channel, std::string_view sql,
                                       const json::Value* args, std::string& out) {
   PTWOP_CHECK(open());
   Partitions& all = partitions_.try_emplace("", channel, false, context_).first->second;
@@ -321,10 +321,10 @@ Result<void> Query::run_on_partitions(const engine::ChannelRef& channel, std::st
     return all.add_table(connection_.get(), table, table);
   }));
   out += '{';
-  PTWOP_CHECK(append_page(bounds_, out));
+  PTWOP_TRY(const bool more, append_page(bounds_, out));
   if (!all.differences().empty()) out += fmt::format(R"(,"differs":[{}])", all.differences());
   out += '}';
-  return {};
+  return more;
 }
 
 }  // namespace
@@ -337,13 +337,13 @@ Result<std::unique_ptr<OpenQuery>> open_query(const Channels& channels, std::str
   return std::unique_ptr<OpenQuery>(std::move(query));
 }
 
-Result<void> query_partitions(std::shared_ptr<const engine::StoreReader> store,
-                              const sqldb::Forwarding* forwarding, bool stale,
-                              const engine::ChannelRef& channel, std::string_view sql,
-                              const json::Value* args, const Bounds& bounds, const Clock& clock,
-                              std::string& out) {
-  Query query(std::move(store), forwarding, stale, bounds, clock);
-  return query.run_on_partitions(channel, sql, args, out);
+Result<std::unique_ptr<OpenQuery>> query_partitions(
+    std::shared_ptr<const engine::StoreReader> store, const sqldb::Forwarding* forwarding,
+    bool stale, const engine::ChannelRef& channel, std::string_view sql, const json::Value* args,
+    const Bounds& bounds, const Clock& clock, std::string& out) {
+  auto query = std::make_unique<Query>(std::move(store), forwarding, stale, bounds, clock);
+  PTWOP_TRY(const bool more, query->run_on_partitions(channel, sql, args, out));
+  return std::unique_ptr<OpenQuery>(more ? std::move(query) : nullptr);
 }
 
 }  // namespace ptwop::query

@@ -8,7 +8,7 @@
 #include "base/clock.h"
 #include "base/json.h"
 #include "engine/directory.h"
-#include "sql/bounds.h"
+#include "sqldb/cursors.h"
 
 namespace ptwop::sqldb {
 class Forwarding;
@@ -25,15 +25,7 @@ struct Channels {
 };
 
 using sql::Bounds;
-
-/// A query that has rows left to read. One thread at a time may use it.
-class OpenQuery {
- public:
-  virtual ~OpenQuery() = default;
-  /// Appends the next rows as `"columns":[…],"rows":[[…],…],"more":…` and returns `more`. Must not
-  /// be called again after false or an error: timed_out, too_large, invalid_params, the store's.
-  virtual Result<bool> append_page(const Bounds& bounds, std::string& out) = 0;
-};
+using sqldb::OpenQuery;
 
 /// Prepares a query. `args` is an array, an object or null. Fails with invalid_params (an SQL
 /// error, with its offset), timed_out, too_large or an error of the store.
@@ -44,11 +36,10 @@ Result<std::unique_ptr<OpenQuery>> open_query(const Channels& channels, std::str
 /// Queries all partitions of a `sql` channel as one database, and appends the first page as a JSON
 /// object. Each table has an extra first column, `partition`. `args` is bound as for a single
 /// partition. If a table differs between partitions, the object also has `differs`. With `stale`,
-/// remote partitions are read without a read barrier.
-Result<void> query_partitions(std::shared_ptr<const engine::StoreReader> store,
-                              const sqldb::Forwarding* forwarding, bool stale,
-                              const engine::ChannelRef& channel, std::string_view sql,
-                              const json::Value* args, const Bounds& bounds, const Clock& clock,
-                              std::string& out);
+/// remote partitions are read without a read barrier. Returns the query if rows remain, else null.
+Result<std::unique_ptr<OpenQuery>> query_partitions(
+    std::shared_ptr<const engine::StoreReader> store, const sqldb::Forwarding* forwarding,
+    bool stale, const engine::ChannelRef& channel, std::string_view sql, const json::Value* args,
+    const Bounds& bounds, const Clock& clock, std::string& out);
 
 }  // namespace ptwop::query

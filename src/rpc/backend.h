@@ -17,9 +17,6 @@
 namespace ptwop::engine {
 class Engine;
 }
-namespace ptwop::query {
-class Cursors;
-}
 namespace ptwop::sqldb {
 class Databases;
 }
@@ -105,8 +102,6 @@ struct Backend {
   std::function<bool(std::function<void()>, bool guests)> ask;
   /// Transactions of `sql` channels.
   sqldb::Databases* databases = nullptr;
-  /// The queries that `query.next` can continue.
-  query::Cursors* cursors = nullptr;
   /// What Kubo has; on the files' thread. Null: there is no Kubo to ask.
   engine::BlockView* kubo_blocks = nullptr;
   /// The daemon is to end: what takes long gives up. From any thread.

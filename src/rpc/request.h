@@ -14,7 +14,7 @@
 
 namespace ptwop::rpc {
 
-inline constexpr size_t kParamsMax = 8;
+inline constexpr size_t kParamsMax = 9;
 
 /// The parameters of one request in the order of the method's row; null where absent.
 using Bound = std::array<const json::Value*, kParamsMax>;

@@ -6,11 +6,14 @@
 
 namespace ptwop::sql {
 
+class Spool;
+
 struct Bounds {
   size_t rows = 0, bytes = 0;
   uint64_t until_ms = 0;  ///< Deadline on the monotonic clock.
   /// Returns true if the statement must abort now. The Watchdog calls it too, on its own thread.
   std::function<bool()> ending;
+  Spool* spool = nullptr;  ///< If set, it receives the rows beyond `rows` and `bytes`.
 };
 
 }  // namespace ptwop::sql

@@ -116,6 +116,7 @@ Result<void> Connection::open() {
 
 void Connection::close() {
   cached_query_.reset();
+  open_query_.reset();
   handle_.reset();
 }
 
@@ -281,7 +282,7 @@ Result<void> Connection::run(std::string_view sql, const json::Value* args, cons
 }
 
 Result<void> Connection::run_query(std::string_view sql, const json::Value* args,
-                                   const Bounds& bounds, std::string& out) {
+                                   const Bounds& bounds, std::string& out, bool keep_open) {
   return guarded(bounds, out, [&](std::string& its) -> Result<void> {
     Statement statement = std::exchange(cached_query_, {});
     if (!statement || sqlite3_sql(statement.get()) != sql) {
@@ -295,9 +296,28 @@ Result<void> Connection::run_query(std::string_view sql, const json::Value* args
     its += '{';
     PTWOP_CHECK(append_rows(its, statement.get(), bounds));
     its += '}';
+    if (keep_open && sqlite3_data_count(statement.get()) > 0) {
+      suspend(std::move(statement));
+      return {};
+    }
     sqlite3_reset(statement.get());
     sqlite3_clear_bindings(statement.get());
     cached_query_ = std::move(statement);
+    return {};
+  });
+}
+
+/// Keeps the query for its next page, and frees the page cache for other connections meanwhile.
+void Connection::suspend(Statement query) {
+  open_query_ = std::move(query);
+  sqlite3_db_release_memory(handle_.get());
+}
+
+Result<void> Connection::continue_query(const Bounds& bounds, std::string& out) {
+  return guarded(bounds, out, [&](std::string& its) -> Result<void> {
+    Statement statement = std::exchange(open_query_, {});
+    PTWOP_CHECK(append_rows(its, statement.get(), bounds, true));
+    if (sqlite3_data_count(statement.get()) > 0) suspend(std::move(statement));
     return {};
   });
 }
@@ -375,6 +395,7 @@ Result<Changes> Connection::commit(const Bounds& bounds) {
 void Connection::rollback() {
   if (!in_transaction_) return;
   in_transaction_ = false;
+  open_query_.reset();
   changed_.forget_tables();
   rights_.trust();
   bounds_ = nullptr;

@@ -51,8 +51,13 @@ class Connection {
   Result<void> run(std::string_view sql, const json::Value* args, const Bounds& bounds,
                    std::string& out);
   /// Like run(), for a read-only statement. Appends `{"columns":[…],"rows":[[…],…],"more":…}`.
+  /// With `keep_open`, a query that has rows left stays open until the transaction ends.
   Result<void> run_query(std::string_view sql, const json::Value* args, const Bounds& bounds,
-                         std::string& out);
+                         std::string& out, bool keep_open = false);
+  bool has_open_query() const { return open_query_ != nullptr; }
+  /// Appends the next rows of the open query as `"columns":[…],"rows":[[…],…],"more":…`. The query
+  /// closes after its last row or an error.
+  Result<void> continue_query(const Bounds& bounds, std::string& out);
 
   /// Prepares a query that the caller steps through. The statement must be destroyed before the
   /// transaction ends, and `bounds` must outlive the transaction.
@@ -73,6 +78,7 @@ class Connection {
   bool late() const;
   void update_bulk();
   void watched(const std::function<void()>& work);
+  void suspend(Statement query);
   Result<Changes> take_changes();
   bool foreign_keys() const;
   void set_foreign_keys(bool on);
@@ -101,6 +107,7 @@ class Connection {
   /// Declared after the members that SQLite's callbacks use, so it closes first.
   Handle handle_;
   Statement cached_query_;  ///< The last query's statement, reused if the same SQL comes again.
+  Statement open_query_;    ///< Positioned on the first row of its next page.
 };
 
 /// Runs one query on a temporary connection; see Connection::run_query().

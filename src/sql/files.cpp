@@ -24,7 +24,7 @@ struct TempFile {
 
 struct File : sqlite3_file {
   Overlay* overlay;
-  size_t* used;    ///< Blocks in all temporary files of the connection.
+  std::atomic<size_t>* used;  ///< The temporary blocks that count against its Capacity.
   TempFile* temp;  ///< Null for the database file.
 };
 
@@ -108,15 +108,6 @@ int truncate_temp(sqlite3_file* file, sqlite3_int64 size) {
                  : record_failure(*of(file).overlay, cleared.error(), SQLITE_IOERR_TRUNCATE);
 }
 
-Error no_temp_space(const Capacity& capacity) {
-  return fail(
-      Code::too_large,
-      fmt::format("The transaction needs more than {} MiB of temporary space for sorting "
-                  "or rollback. Select fewer rows, or split it into smaller transactions.{}",
-                  capacity.temp_pages * kPageBytes >> 20,
-                  capacity.folder.empty() ? "" : fmt::format(" {}", kLargerSchemaChange)));
-}
-
 int write_temp(sqlite3_file* file, const void* from, int size, sqlite3_int64 at) {
   File& its = of(file);
   TempFile& temp = *its.temp;
@@ -125,7 +116,7 @@ int write_temp(sqlite3_file* file, const void* from, int size, sqlite3_int64 at)
   const int code = in_parts(
       kPageBytes, at, size, [&](uint64_t number, size_t offset, size_t done, size_t bytes) -> int {
         if (number >= capacity.temp_pages || *its.used >= capacity.temp_pages)
-          return record_failure(*its.overlay, no_temp_space(capacity), SQLITE_FULL);
+          return record_failure(*its.overlay, capacity.no_temp_space(), SQLITE_FULL);
         const size_t before = temp.blocks.size();
         const auto written = temp.blocks.write(static_cast<uint32_t>(number), offset,
                                                {in + done, bytes}, capacity.overflow_at(*its.used));
@@ -219,7 +210,8 @@ struct Files::Vfs : sqlite3_vfs {
     file->pMethods = nullptr;
     if (!main && !(flags & kTempFlags)) return SQLITE_CANTOPEN;
     of(file).overlay = &its.overlay;
-    of(file).used = &its.used;
+    std::atomic<size_t>* const shared = its.overlay.capacity.shared_temp;
+    of(file).used = shared ? shared : &its.used;
     of(file).temp = main ? nullptr : new TempFile;
     file->pMethods = main ? &kOverlayMethods : &kTempMethods;
     if (out_flags) *out_flags = flags;
@@ -228,7 +220,7 @@ struct Files::Vfs : sqlite3_vfs {
 
   Overlay& overlay;
   const std::string name;
-  size_t used = 0;
+  std::atomic<size_t> used = 0;
   bool opening = false;
 };
 

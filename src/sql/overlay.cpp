@@ -15,6 +15,27 @@ constexpr size_t kGapMax = 12;
 
 }  // namespace
 
+Capacity Capacity::for_cursors(std::string folder) {
+  static std::atomic<size_t> used = 0;
+  return {.temp_pages = (size_t{1} << 30) / kPageBytes,
+          .folder = std::move(folder),
+          .shared_temp = &used};
+}
+
+Error Capacity::no_temp_space() const {
+  const size_t mib = temp_pages * kPageBytes >> 20;
+  if (shared_temp)
+    return fail(Code::too_large,
+                fmt::format("The query needs more temporary space than is left of the {} MiB that "
+                            "all cursors share. Select fewer rows, or sort by an indexed column.",
+                            mib));
+  return fail(
+      Code::too_large,
+      fmt::format("The transaction needs more than {} MiB of temporary space for sorting "
+                  "or rollback. Select fewer rows, or split it into smaller transactions.{}",
+                  mib, folder.empty() ? "" : fmt::format(" {}", kLargerSchemaChange)));
+}
+
 const std::string& Capacity::overflow_at(size_t pages) const {
   static const std::string none;
   return pages < kPagesInMemory ? none : folder;

@@ -1,6 +1,7 @@
 // A snapshot of pages, overlaid with the writes of one transaction. SQLite uses it as its database
 // file (files.h).
 #pragma once
+#include <atomic>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -23,7 +24,13 @@ struct Capacity {
   /// Written pages, and likewise temporary ones, overflow to a file in this folder once they take
   /// 32 MiB of memory. If it is empty, they all stay in memory.
   std::string folder = {};
+  /// If set, counts the temporary pages of several users, and the limits above apply to their sum.
+  std::atomic<size_t>* shared_temp = nullptr;
 
+  /// The capacity of a query with a cursor. All cursors share 1 GiB of temporary space.
+  static Capacity for_cursors(std::string folder);
+  /// The error for exceeding `temp_pages`.
+  Error no_temp_space() const;
   /// The `overflow` argument of Blocks::write(), when `pages` are in use.
   const std::string& overflow_at(size_t pages) const;
 };

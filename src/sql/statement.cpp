@@ -12,6 +12,7 @@
 #include "ipld/dag_cbor.h"
 #include "ipld/dag_json.h"
 #include "sql/functions.h"
+#include "sql/spool.h"
 
 namespace ptwop::sql {
 namespace {
@@ -267,40 +268,55 @@ Result<void> append_object(std::string& out, sqlite3_stmt* row) {
   return {};
 }
 
-Result<void> append_rows(std::string& out, sqlite3_stmt* row, const Bounds& bounds, bool resume) {
-  const int columns = sqlite3_column_count(row);
-  const bool writes = !sqlite3_stmt_readonly(row);
+void append_columns(std::string& out, sqlite3_stmt* statement) {
   out += R"("columns":[)";
-  for (int i = 0; i < columns; ++i) {
+  for (int i = 0; i < sqlite3_column_count(statement); ++i) {
     if (i > 0) out += ',';
-    json::append_string(out, sqlite3_column_name(row, i));
+    json::append_string(out, sqlite3_column_name(statement, i));
   }
-  out += R"(],"rows":[)";
+  out += ']';
+}
+
+Result<bool> append_row(std::string& out, sqlite3_stmt* row, size_t size_max) {
+  const int columns = sqlite3_column_count(row);
+  out += '[';
+  for (int i = 0; i < columns && out.size() <= size_max; ++i) {
+    if (i > 0) out += ',';
+    PTWOP_CHECK(append_value(out, row, i));
+  }
+  out += ']';
+  return out.size() <= size_max;
+}
+
+Error row_too_large() {
+  return fail(Code::too_large,
+              "A single row exceeds the response size limit. Select fewer columns.");
+}
+
+Result<void> append_rows(std::string& out, sqlite3_stmt* row, const Bounds& bounds, bool resume) {
+  const bool writes = !sqlite3_stmt_readonly(row);
+  append_columns(out, row);
+  out += R"(,"rows":[)";
   const size_t begun = out.size();
   size_t rows = 0;
   bool more = false;
   int code = resume ? SQLITE_ROW : sqlite3_step(row);
   for (; code == SQLITE_ROW; code = sqlite3_step(row)) {
     more = more || rows == bounds.rows || out.size() - begun >= bounds.bytes;
-    if (more && writes) continue;
-    if (more) break;
-    const size_t whole = out.size();
-    out += rows > 0 ? ",[" : "[";
-    for (int i = 0; i < columns && out.size() - begun <= 2 * bounds.bytes; ++i) {
-      if (i > 0) out += ',';
-      PTWOP_CHECK(append_value(out, row, i));
-    }
-    out += ']';
-    if (out.size() - begun > 2 * bounds.bytes) {
-      if (rows == 0 && !writes)
-        return fail(Code::too_large,
-                    "A single row exceeds the response size limit. Select fewer columns.");
+    if (!more) {
+      const size_t whole = out.size();
+      if (rows > 0) out += ',';
+      PTWOP_TRY(const bool fits, append_row(out, row, begun + 2 * bounds.bytes));
+      if (fits) {
+        ++rows;
+        continue;
+      }
+      if (rows == 0 && !writes) return row_too_large();
       out.resize(whole);
       more = true;
-      if (!writes) break;
-      continue;
     }
-    ++rows;
+    const bool spooled = bounds.spool && bounds.spool->add(row, bounds);
+    if (!spooled && !writes) break;
   }
   if (code != SQLITE_ROW && code != SQLITE_DONE) return sqlite_error(sqlite3_db_handle(row), code);
   out += more ? R"(],"more":true)" : R"(],"more":false)";

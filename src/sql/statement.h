@@ -45,9 +45,18 @@ Result<void> bind(sqlite3_stmt* statement, const json::Value* args, bool exact);
 /// Appends the current row as a JSON object keyed by column name.
 Result<void> append_object(std::string& out, sqlite3_stmt* row);
 
+/// Appends `"columns":[…]`.
+void append_columns(std::string& out, sqlite3_stmt* statement);
+
+/// Appends the current row as a JSON array. Returns false, and leaves a part of the row in `out`,
+/// if `out` grows beyond `size_max`.
+Result<bool> append_row(std::string& out, sqlite3_stmt* row, size_t size_max);
+/// The error for a row that does not fit into a response.
+Error row_too_large();
+
 /// Steps the statement and appends `"columns":[…],"rows":[[…],…],"more":…`. A statement that writes
-/// runs to its end even if rows are left out. With `resume`, output starts at the current row,
-/// which an earlier call left out when it reported `more`.
+/// runs to its end even if rows are left out, and so does one with a Bounds::spool. With `resume`,
+/// output starts at the current row, which an earlier call left out when it reported `more`.
 Result<void> append_rows(std::string& out, sqlite3_stmt* statement, const Bounds& bounds,
                          bool resume = false);
 

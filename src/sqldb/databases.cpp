@@ -72,7 +72,7 @@ void Databases::run(SqlTask task) {
           return item.second.use_count() == 1 && item.second->idle();
         });
       auto& its = writers_[{task.channel->number, task.partition}];
-      if (!its) its = std::make_shared<Writer>(ports_, forwarding_);
+      if (!its) its = std::make_shared<Writer>(ports_, forwarding_, cursors_);
       writer = its;
     }
     if (task.kind == SqlTask::Kind::begin) {
@@ -89,6 +89,7 @@ void Databases::run(SqlTask task) {
 }
 
 void Databases::release_snapshots() {
+  cursors_.clear();
   forwarding_.served_rows().clear();
   for (const auto& [name, writer] : writers_) writer->release_snapshots();
 }

@@ -18,12 +18,13 @@ inline constexpr const char* kImportFolder = "import";
 class Databases {
  public:
   using Ports = SqlPorts;
-  explicit Databases(Ports ports) : ports_(std::move(ports)), readers_(ports_) {}
+  explicit Databases(Ports ports) : ports_(std::move(ports)) {}
 
   void run(SqlTask task);
   /// Handles a request forwarded by another daemon. Call on the engine thread.
   void serve(const engine::IncomingRequest& call) { forwarding_.serve(call); }
   const Forwarding& forwarding() const { return forwarding_; }
+  Cursors& cursors() { return cursors_; }
   const Ports& ports() const { return ports_; }
   /// Releases the snapshots that open queries and transactions hold. Must be called after the
   /// threads have stopped, and before the store closes.
@@ -39,8 +40,9 @@ class Databases {
   void query_via_engine(SqlTask task);
 
   const Ports ports_;
-  Forwarding forwarding_{ports_, [this](SqlTask task) { run(std::move(task)); }};
-  Readers readers_;
+  Cursors cursors_{ports_};
+  Forwarding forwarding_{ports_, cursors_, [this](SqlTask task) { run(std::move(task)); }};
+  Readers readers_{ports_, cursors_};
   std::mutex mutex_;
   std::map<std::pair<uint32_t, std::string>, std::shared_ptr<Writer>> writers_;
   /// The channel and partition of recent interactive transactions, by `tx`. `last_begun_` lists the

@@ -8,6 +8,7 @@
 #include "base/limits.h"
 #include "engine/engine.h"
 #include "ipld/dag_cbor.h"
+#include "sqldb/remote_cursor.h"
 
 namespace ptwop::sqldb {
 namespace {
@@ -44,20 +45,13 @@ std::optional<Bytes> encode_response(const Result<Bytes>& item) {
       .take();
 }
 
-/// Whether `text` is one JSON object without control characters. A response is passed to the client
-/// unchanged, so a line break in it would break the framing.
-bool is_object(std::string_view text) {
-  return text.starts_with('{') && json::valid(text) &&
-         std::ranges::none_of(text, [](char c) { return static_cast<unsigned char>(c) < ' '; });
-}
-
 Error error_from(CborReader& in) {
   const int64_t code = in.integer();
   Error error{Code::internal, std::string(in.text()), std::string(in.text())};
   const ErrorTable known;
   const auto* const row = std::ranges::find_if(
       known, [&](const ErrorRow& one) { return static_cast<int>(one.code) == code; });
-  if (!in.ok() || !in.at_end() || row == known.end() || !is_object('{' + error.data + '}'))
+  if (!in.ok() || !in.at_end() || row == known.end() || !is_json_object('{' + error.data + '}'))
     return malformed_response();
   error.code = row->code;
   return error;
@@ -67,11 +61,12 @@ Result<std::string> text_from(BytesView bytes) {
   CborReader in(bytes);
   if (in.array() != 1) return error_from(in);
   const std::string_view text = in.text();
-  if (!in.ok() || !in.at_end() || !is_object(text)) return malformed_response();
+  if (!in.ok() || !in.at_end() || !is_json_object(text)) return malformed_response();
   return std::string(text);
 }
 
-Result<void> check_statements(std::string_view text) {
+/// Validates forwarded statements, and returns whether they ask for a cursor.
+Result<bool> check_statements(std::string_view text) {
   PTWOP_TRY(const json::Value statements, json::parse_lazy(text));
   const auto good = [](const json::Value& one) {
     const json::Value *const sql = one.find("sql"), *const args = one.find("args");
@@ -83,7 +78,16 @@ Result<void> check_statements(std::string_view text) {
   if (count == 0 || count > kStatementsServedMax ||
       !std::ranges::all_of(json::with_items(statements).items, good))
     return fail(Code::invalid_params, "The forwarded request has an invalid list of statements.");
-  return {};
+  return json::with_items(statements).items.front().find("cursor") != nullptr;
+}
+
+CursorOwner owner_of(const engine::IncomingRequest& call) {
+  return {CursorOwner::Kind::daemon, Bytes(call.from.view()) + call.channel->address};
+}
+
+bool is_page_request(BytesView request) {
+  CborReader in(request);
+  return in.array() == 3 && in.text() == kPageRequest;
 }
 
 }  // namespace
@@ -107,9 +111,37 @@ void Forwarding::run(SqlTask task) const {
                        its.local = true;
                        return run_locally_(std::move(its));
                      }
-                     ports_.run([task, bytes = (*answer)->bytes] { task.done(text_from(bytes)); });
+                     ports_.run([this, task, response = **answer] {
+                       task.done(result_for(task, response));
+                     });
                    });
   });
+}
+
+/// Decodes the holder's response, and replaces its cursor with one of this daemon.
+Result<std::string> Forwarding::result_for(const SqlTask& task,
+                                           const engine::ForwardResponse& response) const {
+  PTWOP_TRY(std::string text, text_from(response.bytes));
+  if (!task.cursor) return text;
+  if (std::string cursor = Cursors::remove_from(text); !cursor.empty())
+    cursors_.add(*task.cursor,
+                 std::make_unique<RemoteCursor>(*this, task, response.from, std::move(cursor)),
+                 text);
+  return text;
+}
+
+Result<std::string> Forwarding::next_page(const engine::IncomingRequest& call) const {
+  CborReader in(call.question);
+  in.array(3);
+  in.text();
+  const std::string cursor(in.text());
+  const size_t rows = std::min(in.unsigned_integer(), kRowsServedMax);
+  PTWOP_CHECK(in.finish("question"));
+  PTWOP_TRY(auto query, cursors_.take(owner_of(call), cursor));
+  if (rows == 0) return std::string("{}");
+  return cursors_.page(owner_of(call), std::move(query),
+                       {rows, kPageOfRowsBytes, ports_.clock.mono_ms() + call.timeout_ms,
+                        [left = call.left] { return left->load(); }});
 }
 
 void Forwarding::serve(const engine::IncomingRequest& call) {
@@ -117,11 +149,14 @@ void Forwarding::serve(const engine::IncomingRequest& call) {
     ports_.submit([call, answer](engine::Engine& engine) { engine.answer(call, answer); });
   };
   if (const auto stale = ServedRows::stale(call.question)) return serve_rows(call, *stale, done);
-  auto task = task_of(call);
-  if (!task) return done(encode_response(task.error()));
-  task->done = [done](const Result<std::string>& text) {
+  const auto respond = [done](const Result<std::string>& text) {
     done(encode_response(text ? Result<Bytes>(CborWriter().text(*text).take()) : text.error()));
   };
+  if (is_page_request(call.question))
+    return ports_.serve([this, call, respond] { respond(next_page(call)); });
+  auto task = task_of(call);
+  if (!task) return respond(task.error());
+  task->done = respond;
   run_locally_(std::move(*task));
 }
 
@@ -164,7 +199,8 @@ Result<SqlTask> Forwarding::task_of(const engine::IncomingRequest& call) const {
   if (task.kind == SqlTask::Kind::exec && !call.may_write)
     return fail(Code::no_write_role,
                 "The daemon that forwarded the request has no write access to this channel.");
-  PTWOP_CHECK(check_statements(task.statements));
+  PTWOP_TRY(const bool cursor, check_statements(task.statements));
+  if (cursor && task.kind == SqlTask::Kind::query) task.cursor = owner_of(call);
   return task;
 }
 
@@ -204,6 +240,11 @@ Result<std::optional<engine::ForwardResponse>> RemotePartitions::wait(
   answer->bytes = Bytes(in.item());
   if (!in.ok() || !in.at_end()) return malformed_response();
   return std::optional(std::move(answer));
+}
+
+bool is_json_object(std::string_view text) {
+  return text.starts_with('{') && json::valid(text) &&
+         std::ranges::none_of(text, [](char c) { return static_cast<unsigned char>(c) < ' '; });
 }
 
 Error malformed_response() {

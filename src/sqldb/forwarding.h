@@ -1,21 +1,26 @@
 // Forwards requests for a remote partition to a daemon that holds it
 // (engine/consensus/forwarder.h), and serves such requests. Messages are strict DAG-CBOR:
 //   request   ["ask", statements, rows, stale], ["exec", statements, idempotency key],
-//             or a request for rows (served_rows.h)
+//             ["page", cursor, rows], or a request for rows (served_rows.h)
 //   response  [JSON text], [result of a request for rows], or an error: [code, message, data]
+// "page" continues an "ask" whose statement had `"cursor":true`; 0 rows close the cursor. Released
+// daemons ignore that member, and return no cursor.
 #pragma once
 #include "base/answers.h"
 #include "engine/forwarding.h"
+#include "sqldb/cursors.h"
 #include "sqldb/served_rows.h"
 #include "sqldb/task.h"
 
 namespace ptwop::sqldb {
 
+inline constexpr std::string_view kPageRequest = "page";
+
 class Forwarding {
  public:
   /// `run_locally` runs a task on this replica.
-  Forwarding(const SqlPorts& ports, std::function<void(SqlTask)> run_locally)
-      : ports_(ports), run_locally_(std::move(run_locally)) {}
+  Forwarding(const SqlPorts& ports, Cursors& cursors, std::function<void(SqlTask)> run_locally)
+      : ports_(ports), cursors_(cursors), run_locally_(std::move(run_locally)) {}
 
   /// Forwards a `query` or `exec` task. If no holder of the partition is reachable, the task runs
   /// locally on a fetched copy. Thread-safe.
@@ -33,8 +38,12 @@ class Forwarding {
   using Done = std::function<void(const std::optional<Bytes>&)>;
   Result<SqlTask> task_of(const engine::IncomingRequest& call) const;
   void serve_rows(const engine::IncomingRequest& call, bool stale, const Done& done);
+  Result<std::string> next_page(const engine::IncomingRequest& call) const;
+  Result<std::string> result_for(const SqlTask& task,
+                                 const engine::ForwardResponse& response) const;
 
   const SqlPorts& ports_;
+  Cursors& cursors_;
   const std::function<void(SqlTask)> run_locally_;
   ServedRows rows_{ports_};
 };
@@ -55,6 +64,10 @@ struct RemotePartitions {
   Result<std::optional<engine::ForwardResponse>> wait(
       const Forwarding::PendingResponse& waiting) const;
 };
+
+/// Whether `text` is one JSON object without control characters. A response is passed to the client
+/// unchanged, so a line break in it would break the framing.
+bool is_json_object(std::string_view text);
 
 /// The error for a response from another daemon that cannot be decoded.
 Error malformed_response();

@@ -12,7 +12,21 @@ namespace {
 /// Idle connections over all partitions; each holds up to 2 MiB.
 constexpr size_t kReadersKept = 4;
 constexpr uint64_t kWithoutEngineMs = 60'000;
-constexpr size_t kResponseBytesMax = 4 << 20;
+
+/// A query that keeps its connection, and with it the snapshot, until its last row.
+class PartitionCursor final : public OpenQuery {
+ public:
+  explicit PartitionCursor(std::unique_ptr<sql::Connection> connection)
+      : connection_(std::move(connection)) {}
+
+  Result<bool> append_page(const sql::Bounds& bounds, std::string& out) override {
+    PTWOP_CHECK(connection_->continue_query(bounds, out));
+    return connection_->has_open_query();
+  }
+
+ private:
+  const std::unique_ptr<sql::Connection> connection_;
+};
 
 }  // namespace
 
@@ -50,16 +64,24 @@ Result<std::string> Readers::run_on(Reader reader, std::shared_ptr<const StoredP
                                     const SqlTask& task) {
   PTWOP_TRY(const json::Value statements, json::parse_list(task.statements));
   const json::Value& one = statements.items.front();
-  const sql::Bounds bounds{task.rows, kResponseBytesMax, task.until_ms, task.abandoned};
+  const sql::Bounds bounds{task.rows, kPageOfRowsBytes, task.until_ms, task.abandoned};
   const Bytes last = pages->head().id;
+  reader.connection->set_capacity(task.cursor ? sql::Capacity::for_cursors(ports_.temp_folder)
+                                              : sql::Capacity());
   PTWOP_CHECK(reader.connection->begin(std::move(pages), !last.empty() && last == reader.seen));
   if (const json::Value* const session = one.find("session")) reader.connection->resume(*session);
   std::string out;
-  PTWOP_CHECK(reader.connection->run_query(one.find("sql")->text, one.find("args"), bounds, out));
-  reader.connection->rollback();  // releases the store's snapshot
-  reader.seen = last;
+  PTWOP_CHECK(reader.connection->run_query(one.find("sql")->text, one.find("args"), bounds, out,
+                                           task.cursor.has_value()));
   out.back() = ',';
   out += fmt::format(R"("at":"{}"}})", reader.at);
+  if (task.cursor && reader.connection->has_open_query()) {
+    cursors_.add(*task.cursor, std::make_unique<PartitionCursor>(std::move(reader.connection)),
+                 out);
+    return out;
+  }
+  reader.connection->rollback();  // releases the store's snapshot
+  reader.seen = last;
   const std::scoped_lock lock(mutex_);
   idle_.push_front(std::move(reader));
   if (idle_.size() > kReadersKept) idle_.pop_back();

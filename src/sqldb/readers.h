@@ -8,6 +8,7 @@
 #include <string>
 
 #include "sql/connection.h"
+#include "sqldb/cursors.h"
 #include "sqldb/pages.h"
 #include "sqldb/task.h"
 
@@ -16,7 +17,7 @@ namespace ptwop::sqldb {
 /// Thread-safe.
 class Readers {
  public:
-  explicit Readers(const SqlPorts& ports) : ports_(ports) {}
+  Readers(const SqlPorts& ports, Cursors& cursors) : ports_(ports), cursors_(cursors) {}
 
   /// Runs the query on the store's current state. `at` is the position token for the response; the
   /// store must already include that position.
@@ -40,6 +41,7 @@ class Readers {
                              const SqlTask& task);
 
   const SqlPorts& ports_;
+  Cursors& cursors_;
   std::mutex mutex_;
   std::list<Reader> idle_;  ///< Most recently used first.
 };

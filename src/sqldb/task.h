@@ -2,6 +2,7 @@
 #pragma once
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "base/clock.h"
@@ -22,6 +23,14 @@ inline bool is_timeout(const Error& error) {
   return error.code == Code::no_majority || error.code == Code::outcome_unknown;
 }
 
+/// The client that may read a cursor. Each kind has its own limit on open cursors.
+struct CursorOwner {
+  enum class Kind : uint8_t { socket, token, daemon };
+  Kind kind = Kind::socket;
+  std::string name;  ///< Identifies the access token or the daemon.
+  bool operator==(const CursorOwner&) const = default;
+};
+
 /// One client request to one partition.
 struct SqlTask {
   /// - `query`: runs one read-only statement.
@@ -35,7 +44,7 @@ struct SqlTask {
   engine::ChannelRef channel;  ///< May be null if `tx` is set.
   std::string partition;
   /// JSON: [{"sql": …, "args": …}…]. The first element may also carry the client's "session" (see
-  /// sql::Connection::resume), so that the session is forwarded with the statements.
+  /// sql::Connection::resume) and `"cursor":true`, so that they are forwarded with the statements.
   std::string statements;
   std::string request;    ///< Idempotency key, or empty.
   uint64_t until_ms = 0;  ///< Deadline on the monotonic clock.
@@ -46,6 +55,9 @@ struct SqlTask {
   /// Receives the response: `{"results":[…],"at":…}`, `{"tx":…}`, `{"at":…}` or `{"ended":true}`.
   /// May be called on any thread.
   std::function<void(const Result<std::string>&)> done;
+  /// If set and rows remain, the response has a `cursor` for this client. For a query, and for the
+  /// last statement of an `exec` in `tx`.
+  std::optional<CursorOwner> cursor = {};
 
   // For Kind::query only.
   size_t rows = 0;
@@ -73,7 +85,7 @@ struct SqlPorts {
   std::function<void(bool waits)> wait;
   /// Runs a job after `ms` milliseconds, on an unspecified thread.
   std::function<void(uint64_t ms, std::function<void()>)> after;
-  /// Holds the temporary files of large transactions. If empty, they stay in memory.
+  /// Holds the temporary files of large transactions and cursors. If empty, they stay in memory.
   std::string temp_folder = {};
   /// A transaction that writes more than this is committed through Staging.
   size_t staged_above_bytes = 32 << 20;

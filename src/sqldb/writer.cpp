@@ -10,6 +10,7 @@
 #include "base/limits.h"
 #include "base/mutant.h"
 #include "engine/engine.h"
+#include "sql/spool.h"
 
 namespace ptwop::sqldb {
 namespace {
@@ -45,6 +46,20 @@ std::string_view without_vacuum(std::string_view sql) {
   return words == "vacuum" || words == "vacuum main" ? "PRAGMA incremental_vacuum" : sql;
 }
 
+/// The remaining rows of a statement in an interactive transaction.
+struct SpooledCursor final : OpenQuery {
+  SpooledCursor(std::string folder, std::function<void()> callback)
+      : spool(std::move(folder)), on_page(std::move(callback)) {}
+
+  Result<bool> append_page(const sql::Bounds& bounds, std::string& out) override {
+    on_page();
+    return spool.append_page(bounds, out);
+  }
+
+  sql::Spool spool;
+  const std::function<void()> on_page;
+};
+
 }  // namespace
 
 Error no_tx() {
@@ -55,8 +70,11 @@ Error no_tx() {
               "minutes in total.");
 }
 
-Writer::Writer(const SqlPorts& ports, Forwarding& forwarding)
-    : ports_(ports), forwarding_(forwarding), write_lock_(std::make_shared<WriteLock>(ports)) {
+Writer::Writer(const SqlPorts& ports, Forwarding& forwarding, Cursors& cursors)
+    : ports_(ports),
+      forwarding_(forwarding),
+      cursors_(cursors),
+      write_lock_(std::make_shared<WriteLock>(ports)) {
   connection_.set_capacity({.written_pages = kWrittenBytesMax / sql::kPageBytes,
                             .temp_pages = kTempBytesMax / sql::kPageBytes,
                             .range_pages = ports.staged_above_bytes / sql::kPageBytes,
@@ -334,21 +352,36 @@ Error Writer::timeout_error(const SqlTask& task) const {
                               "Nothing was written."));
 }
 
-void Writer::run_in_tx(SqlTask task) {
-  if (task.kind == SqlTask::Kind::exec) {
-    std::string out;
-    task.abandoned = [this, left = std::move(task.abandoned)] {
-      const std::scoped_lock lock(mutex_);
-      tx_bulk_ |= connection_.is_bulk();
-      return tx_expired() || left();
-    };
-    const auto done = run_all(task, out);
+void Writer::exec_in_tx(SqlTask task) {
+  std::string out;
+  task.abandoned = [this, left = std::move(task.abandoned)] {
     const std::scoped_lock lock(mutex_);
     tx_bulk_ |= connection_.is_bulk();
-    tx_idle_ms_ = ports_.clock.mono_ms() + kIdleMs;
-    if (!connection_.in_transaction()) close();
-    return task.done(done ? Result<std::string>(out + '}') : done.error());
-  }
+    return tx_expired() || left();
+  };
+  auto rest = std::make_unique<SpooledCursor>(ports_.temp_folder,
+                                              [writer = weak_from_this(), tx = task.tx] {
+                                                if (const auto self = writer.lock())
+                                                  self->keep_alive(tx);
+                                              });
+  const auto done = run_all(task, out, task.cursor ? &rest->spool : nullptr);
+  out += '}';
+  if (done && task.cursor && rest->spool.used()) cursors_.add(*task.cursor, std::move(rest), out);
+  const std::scoped_lock lock(mutex_);
+  tx_bulk_ |= connection_.is_bulk();
+  tx_idle_ms_ = ports_.clock.mono_ms() + kIdleMs;
+  if (!connection_.in_transaction()) close();
+  task.done(done ? Result<std::string>(std::move(out)) : done.error());
+}
+
+/// A transaction is not idle while its client reads the rows of a statement.
+void Writer::keep_alive(const std::string& tx) {
+  const std::scoped_lock lock(mutex_);
+  if (tx == tx_) tx_idle_ms_ = ports_.clock.mono_ms() + kIdleMs;
+}
+
+void Writer::run_in_tx(SqlTask task) {
+  if (task.kind == SqlTask::Kind::exec) return exec_in_tx(std::move(task));
   Result<sql::Changes> changes = sql::Changes{};
   if (task.kind == SqlTask::Kind::commit)
     changes = connection_.commit(bounds_of(task));
@@ -419,9 +452,10 @@ Result<std::string> Writer::run_statements(const SqlTask& task, sql::Changes& ch
   return out += ',';
 }
 
-/// Sets `out` to the response, without its closing brace.
-Result<void> Writer::run_all(const SqlTask& task, std::string& out) {
-  const sql::Bounds bounds = bounds_of(task);
+/// Sets `out` to the response, without its closing brace. `spool` receives the rows that the last
+/// statement's result omits.
+Result<void> Writer::run_all(const SqlTask& task, std::string& out, sql::Spool* spool) {
+  sql::Bounds bounds = bounds_of(task);
   PTWOP_TRY(const json::Value statements, json::parse_list(task.statements));
   const json::Value* const session =
       statements.items.empty() ? nullptr : statements.items.front().find("session");
@@ -431,6 +465,7 @@ Result<void> Writer::run_all(const SqlTask& task, std::string& out) {
     const json::Value& statement = statements.items[i];
     const json::Value* const args = statement.find("args");
     if (i > 0) out += ',';
+    if (i + 1 == statements.items.size()) bounds.spool = spool;
     const Result<void> done =
         out.size() > kAllResultsBytesMax
             ? fail(Code::too_large,

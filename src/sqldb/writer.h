@@ -29,7 +29,7 @@ bool same_content(BytesView id, BytesView other);
 /// Thread-safe. Runs one task at a time, on the threads of SqlPorts::run.
 class Writer : public std::enable_shared_from_this<Writer> {
  public:
-  Writer(const SqlPorts& ports, Forwarding& forwarding);
+  Writer(const SqlPorts& ports, Forwarding& forwarding, Cursors& cursors);
 
   /// Whether no recent request has an unknown outcome. A writer must stay cached while one has.
   bool idle() {
@@ -83,6 +83,8 @@ class Writer : public std::enable_shared_from_this<Writer> {
   void execute(SqlTask task);
   void open(SqlTask task);
   void run_in_tx(SqlTask task);
+  void exec_in_tx(SqlTask task);
+  void keep_alive(const std::string& tx);
   bool tx_expired() const;
   void close();
   void arm_timer();
@@ -90,7 +92,7 @@ class Writer : public std::enable_shared_from_this<Writer> {
   Error error_for(const SqlTask& task, const Error& error) const;
   Error timeout_error(const SqlTask& task) const;
   Result<std::string> run_statements(const SqlTask& task, sql::Changes& changes);
-  Result<void> run_all(const SqlTask& task, std::string& out);
+  Result<void> run_all(const SqlTask& task, std::string& out, sql::Spool* spool = nullptr);
   void propose(Proposal proposal, const sql::Changes& changes) {
     propose(std::move(proposal), changes, pages_->schema());
   }
@@ -110,6 +112,7 @@ class Writer : public std::enable_shared_from_this<Writer> {
 
   const SqlPorts& ports_;
   Forwarding& forwarding_;
+  Cursors& cursors_;
   const std::shared_ptr<WriteLock> write_lock_;
   std::mutex mutex_;
   std::deque<SqlTask> waiting_;

@@ -100,8 +100,8 @@ bool is_unknown_operation(const ConsensusType& type, BytesView op);
 
 /// Applies one committed operation. These errors leave the state unchanged: invalid_params (`op` is
 /// malformed), too_large (the result exceeds the response limit) and not_holder (`op` repeats a
-/// lock request whose lock has ended). Any other error comes from the store. One exception: refusing
-/// the last part of a SQL transaction may discard the partition's buffered parts.
+/// lock request whose lock has ended). Any other error comes from the store. One exception:
+/// refusing the last part of a SQL transaction may discard the partition's buffered parts.
 Result<CommandResult> apply_command(const ConsensusType& type, State& state,
                                     const CommandContext& at, BytesView op);
 /// Returns the timestamp of the writer's last applied operations. Used to apply each operation at

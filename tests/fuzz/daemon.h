@@ -13,7 +13,6 @@
 #include "fuzz.h"
 #include "memory_store.h"
 #include "ports.h"
-#include "query/cursors.h"
 #include "rpc/server.h"
 #include "sqldb/databases.h"
 
@@ -24,7 +23,6 @@ struct Daemon {
   Ports ports;
   test::MemoryStore store;
   std::unique_ptr<sqldb::Databases> databases;
-  std::unique_ptr<query::Cursors> cursors;
   std::multimap<uint64_t, std::function<void()>> timers;  ///< By due time on `ports.mono`.
   engine::Engine engine{{store, ports, ports, ports, ports},
                         std::move(*access::Identity::from_seed(Bytes(32, 'm')))};
@@ -68,9 +66,7 @@ struct Daemon {
     };
     databases = std::make_unique<sqldb::Databases>(sqldb::SqlPorts{
         ports, ports, store, backend.submit, backend.read, backend.read, [](bool) {}, after});
-    cursors = std::make_unique<query::Cursors>(databases->ports());
     backend.databases = databases.get();
-    backend.cursors = cursors.get();
     backend.ending = [] { return false; };
     backend.work = [](const std::function<void()>&) {};  // files anywhere are not for a fuzzer
     backend.stop = [] {};

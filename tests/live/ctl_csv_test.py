@@ -123,11 +123,9 @@ class AllRows(WithSql):
         self.assertEqual(result.returncode, FAILED)
         self.assertIn(b"No space left", result.stderr)
 
-    def test_sql_query_writes_all_rows_or_fails(self):
+    def test_sql_query_writes_all_rows(self):
         self.assertEqual(len(rows_of(self.ctl("--csv", "sql", "query", "shop", numbers(1500)))), 1501)
-        result = run(self.daemon.socket_path, "--csv", "sql", "query", "shop", numbers(100, "printf('%.*c', 100000, 'x')"))
-        self.assertEqual(result.returncode, FAILED)
-        self.assertIn(b"incomplete", result.stderr)
+        self.assertEqual(len(rows_of(self.ctl("--csv", "sql", "query", "shop", numbers(100, "printf('%.*c', 100000, 'x')")))), 101)
 
     def test_raw_does_not_drop_the_rows_of_sql_query(self):
         self.assertEqual(json.loads(self.raw("sql", "query", "shop", "select 7"))["rows"], [[7]])
@@ -148,6 +146,18 @@ class OtherDaemons(Folder):
             result, calls = self.export({"query.run": released})
             self.assertEqual((result.returncode, result.stdout, b"incomplete" in result.stderr), (code, b"n\r\n1\r\n", more))
             self.assertEqual(calls[-1][1]["limit"], 100_000)
+
+    def test_sql_query_without_cursors(self):
+        """A released daemon refuses the parameter, or ignores it if it only holds the partition."""
+        for refuses in (True, False):
+            def released(params, refuses=refuses):
+                if "cursor" in params and refuses:
+                    return Exception({"code": -32602, "message": 'sql.query has no parameter "cursor".'})
+                return {"columns": ["n"], "rows": [[1]], "more": params["limit"] < 100_000}
+
+            with FakeDaemon(self.folder / "fake.sock", {"sql.query": released}) as fake:
+                result = run(fake.path, "--csv", "sql", "query", "shop", "select n from t")
+            self.assertEqual((result.returncode, result.stdout), (DONE, b"n\r\n1\r\n"))
 
     def test_a_daemon_that_stops_between_pages(self):
         first = {"columns": ["n"], "rows": [[1]], "more": True, "cursor": "c"}

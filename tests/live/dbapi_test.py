@@ -304,8 +304,58 @@ class DbApi(fixtures.FolderCase):
         db.rollback()
         self.assertEqual(db.execute("select * from t").fetchall(), [])
 
-    def test_large_answers_are_whole(self):
+    def wide_table(self):
+        """Fills a table whose 100 rows take three responses."""
+        self.write("create table t(a integer primary key, b text)")
+        self.write("with recursive n(i) as (select 1 union all select i + 1 from n where i < 100) insert into t(b) select hex(zeroblob(50000)) from n")
+
+    def before_first_page(self, db, action):
+        """Runs `action` with the cursor before the connection's first call of query.next."""
+        actions, original = [action], db._client.query.next
+
+        def next_page(cursor, **params):
+            while actions:
+                actions.pop()(cursor)
+            return original(cursor, **params)
+        return unittest.mock.patch.object(db._client.query, "next", next_page)
+
+    def test_a_large_result_is_one_execution_on_one_snapshot(self):
+        self.wide_table()
+        db, all_keys = self.connect(timeout=60), list(range(1, 101))
+        keys = lambda sql: sorted(a for a, _ in db.execute(sql))
+        db.execute("begin")
+        self.assertEqual(keys("select * from t order by random()"), all_keys)
+        self.assertEqual(keys("delete from t returning *"), all_keys)
+        db.rollback()
+        with self.before_first_page(db, lambda _: self.write("delete from t")):
+            self.assertEqual(keys("select * from t order by random()"), all_keys)
+        self.assertEqual(keys("select * from t"), [])
+
+    def test_a_lost_cursor_loses_no_rows_and_repeats_no_write(self):
+        self.wide_table()
+        db = self.connect(timeout=60)
+        close = lambda cursor: self.daemon.call("query.close", cursor=cursor)
+        with self.before_first_page(db, close):
+            self.assertEqual([a for a, _ in db.execute("select * from t order by b, a desc")], list(range(100, 0, -1)))
+        db.execute("delete from t where a = 1")
+        with self.before_first_page(db, close):
+            self.assertEqual(len(db.execute("update t set a = a + 1000 returning *").fetchall()), 99)
+        db.commit()
+        self.assertEqual(db.execute("select min(a), max(a) from t").fetchall(), [(1002, 1100)])
+
+    def test_a_replay_compares_the_rows_of_every_page(self):
+        self.wide_table()
+        db = self.connect(timeout=60)
+        db.execute("begin")
+        db.execute("select * from t")
+        self.daemon.restart()
+        self.write("update t set b = '' where a = 100")
+        with self.assertRaisesRegex(dbapi.OperationalError, "different results"):
+            db.execute("delete from t")
+
+    def test_large_answers_are_whole_without_cursors(self):
         db = self.connect()
+        db._has_cursors = False  # as with a released daemon
         db.execute("create table t(a integer primary key, b text)")
         for _ in range(12):
             db.execute("with recursive n(i) as (select 1 union all select i + 1 from n where i < 800) insert into t(b) select hex(zeroblob(500)) from n")
@@ -314,8 +364,8 @@ class DbApi(fixtures.FolderCase):
         self.assertEqual([a for a, _ in rows], list(range(9600, 0, -1)))
         pages = db._query
 
-        def others_write(page):
-            answer = pages(page)
+        def others_write(page, **options):
+            answer = pages(page, **options)
             if "OFFSET 0" in page["sql"] and self.connect().execute("select count(*) from t").fetchone() == (9600,):
                 self.write("insert into t(a) values (0)")
             return answer

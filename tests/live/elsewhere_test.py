@@ -103,6 +103,25 @@ class Elsewhere(ThreeCase):
             self.assertEqual(self.ask(self.guest, "select count(*) from stock"), [[1000]])
         self.assertFalse(self.entry(self.guest)["here"])
 
+    def test_a_cursor_stays_on_the_holder(self):
+        def first_page(partition="paris"):
+            return self.guest.call("sql.query", channel="shop", partition=partition, sql="select item, note from stock order by random()",
+                                   limit=10, cursor=True, timeout_ms=30_000)
+
+        pages, closed, lost = [first_page(), first_page("*")], first_page()["cursor"], first_page()["cursor"]
+        self.write(self.one, "delete from stock")
+        for page in pages:
+            rows = page["rows"]
+            while page["more"]:
+                page = self.guest.call("query.next", cursor=page["cursor"], limit=400, timeout_ms=30_000)
+                rows += page["rows"]
+            self.assertEqual(sorted(item for item, _ in rows), list(range(1, 1001)))
+        self.assertFalse(self.entry(self.guest)["here"])
+        self.assertTrue(self.guest.call("query.close", cursor=closed)["closed"])
+        for holder in (self.one, self.two):
+            holder.restart()
+        self.assertIn("Run the query again", str(self.guest.refusal("query.next", cursor=lost, timeout_ms=30_000)))
+
     def test_sessions_and_infinity_are_forwarded(self):
         def execute(sql, session):
             return self.guest.call("sql.exec", channel="shop", partition="paris", timeout_ms=30_000, statements=[{"sql": sql}], session=session)

@@ -35,7 +35,7 @@ from sqlite3.dbapi2 import (
     register_adapter,
 )
 from types import TracebackType
-from typing import Any, Literal, Self, cast
+from typing import Any, Literal, Self, TypeVar, cast
 
 from ptwop import errors
 from ptwop.client import Client
@@ -54,6 +54,7 @@ sqlite_version = "3.38.0"
 ROWS_MAX = 100_000  # Per response.
 WAIT_MS, STATEMENT_MS = 200, 5000  # Minimum timeouts: for waiting on other transactions, and for running a statement.
 VACUUM_PAGES = 100
+CURSOR_ATTEMPTS = 3  # How often a query runs if the daemon closes its cursor early.
 BATCH_MAX, BATCH_CHARACTERS = 1000, 1 << 18  # Limits of one executemany() request.
 # PRAGMAs that programs commonly set, with their fixed values here. Setting one has no effect.
 SETTINGS: dict[str, int | str] = {"busy_timeout": 0, "cache_size": -2000, "journal_mode": "delete", "mmap_size": 0, "read_uncommitted": 0, "synchronous": 2, "temp_store": 0}
@@ -61,6 +62,7 @@ KINDS: dict[type[Exception], type[Error]] = {errors.TooLarge: DataError, errors.
                                              errors.MethodNotFound: NotSupportedError}
 CONSTRAINTS = {"unique": "UNIQUE", "not_null": "NOTNULL", "check": "CHECK", "foreign_key": "FOREIGNKEY", "trigger": "TRIGGER"}
 
+T = TypeVar("T")
 Result = SqlExecResultResults
 EMPTY_RESULT: Result = {"changed": 0, "last_id": None}
 
@@ -114,6 +116,7 @@ class Connection:
         self._wait_ms, self._timeout_ms = (max(least, int(timeout * 1000)) for least in (WAIT_MS, STATEMENT_MS))
         self._lock, self._pid = threading.RLock(), os.getpid()
         self._closed = False
+        self._has_cursors = True  # False once the daemon has refused the parameter `cursor`.
         self._tx = ""
         self._steps: list[Step] = []
         self._savepoints: list[str] = []  # Outermost first. Empty unless a SAVEPOINT began the transaction.
@@ -243,7 +246,9 @@ class Connection:
         """Runs statements in the open transaction. Returns a fingerprint of the outcome, and the
         results or the SQL error. An SQL error normally leaves the transaction open."""
         try:
-            response = self._client.sql.exec(self._channel, statements, tx=self._tx, timeout_ms=self._timeout_ms, session=self._unsent_session)
+            response = self._with_cursor(lambda cursor: self._client.sql.exec(self._channel, statements, tx=self._tx, timeout_ms=self._timeout_ms,
+                                                                              session=self._unsent_session, cursor=cursor), wanted=len(statements) == 1)
+            self._fetch_rest_in_transaction(response["results"][-1], response.get("cursor"))
         except errors.InvalidParams as error:
             return repr((error.data, str(error))).encode(), error
         except (errors.Error, Disconnected):
@@ -255,6 +260,15 @@ class Connection:
         self._session, self._unsent_session, results = response["session"], {}, response["results"]
         summary = [(result["changed"], result.get("rows"), result.get("more")) for result in results]
         return hashlib.sha256(repr(summary).encode(errors="surrogatepass")).digest(), results
+
+    def _fetch_rest_in_transaction(self, result: Result, cursor: str | None) -> None:
+        try:
+            self._fetch_rest(result, cursor)
+        except (errors.Error, Disconnected):
+            # The statement ran, but will not be recorded. Undo it: the next statement replays the others.
+            with contextlib.suppress(errors.Error, Disconnected):
+                self._client.sql.rollback(self._tx)
+            raise
 
     def _run_in_transaction(self, statements: list[SqlExecStatements]) -> Step:
         until = time.monotonic() + self._timeout_ms / 1000
@@ -377,14 +391,46 @@ class Connection:
                     raise
         raise AssertionError
 
-    def _query(self, bound: SqlExecStatements) -> Result:
-        result = self._client.sql.query(self._channel, bound["sql"], args=bound.get("args"), partition=self._partition, limit=ROWS_MAX,
-                                        timeout_ms=self._timeout_ms, session=None if self._partition == "*" else self._session)
-        return cast(Result, {**EMPTY_RESULT, **result})
+    def _with_cursor(self, call: Callable[[bool | None], T], wanted: bool = True) -> T:
+        """Calls `call` with the value of the parameter `cursor`, or with None if the daemon is too old to have it."""
+        if wanted and self._has_cursors:
+            try:
+                return call(True)
+            except errors.InvalidParams as error:
+                if not re.fullmatch(r'sql\.\w+ has no parameter "cursor"\.', str(error)):
+                    raise
+                self._has_cursors = False
+        return call(None)
+
+    def _fetch_rest(self, result: Result, cursor: str | None) -> None:
+        """Adds the cursor's rows to `result`. They are read at once, so the cursor cannot expire
+        while the program works on them."""
+        while cursor:
+            page = self._client.query.next(cursor, limit=ROWS_MAX, timeout_ms=self._timeout_ms)
+            result["rows"] += page["rows"]
+            result["more"], cursor = page["more"], page.get("cursor")
+
+    def _query(self, bound: SqlExecStatements, whole: bool = True) -> Result:
+        """Runs a query outside a transaction. If its cursor is lost, runs it again from the start."""
+        attempts = CURSOR_ATTEMPTS
+        while True:
+            response = self._with_cursor(lambda cursor: self._client.sql.query(
+                self._channel, bound["sql"], args=bound.get("args"), partition=self._partition, limit=ROWS_MAX, timeout_ms=self._timeout_ms,
+                session=None if self._partition == "*" else self._session, cursor=cursor), wanted=whole)
+            if omitted := response.get("omitted"):
+                raise OperationalError(f"The result would be incomplete, because these partitions are unreachable: {', '.join(omitted)}")
+            result = cast(Result, {**EMPTY_RESULT, **response})
+            try:
+                self._fetch_rest(result, response.get("cursor"))
+                return result
+            except errors.NotFound:
+                attempts -= 1
+                if not attempts:
+                    raise
 
     def _pages(self, statement: Statement, bound: SqlExecStatements) -> list[Any]:
-        """Fetches a result that exceeds one response, page by page. Starts over if a write
-        intervenes, so all rows come from one snapshot."""
+        """Fetches a large result without a cursor, as older daemons require: runs the query again
+        for each page. Starts over if a write intervenes, so all rows come from one snapshot."""
         if statement.changes:
             raise DataError("The statement was executed, but its result exceeds the response limit (4 MiB)")
         if statement.verb not in ("select", "values") or re.search(r"\brandom(blob)?\b", statement.text, re.IGNORECASE):
@@ -396,7 +442,7 @@ class Connection:
             while True:
                 page = bound.copy()
                 page["sql"] = f"SELECT * FROM (\n{bound['sql']}\n) LIMIT -1 OFFSET {len(rows)}"
-                result = self._run_in_transaction([page]).results[0] if self._tx else self._query(page)
+                result = self._run_in_transaction([page]).results[0] if self._tx else self._query(page, whole=False)
                 at = cast(dict[str, Any], result).get("at")
                 first_at = first_at or at
                 if at != first_at:

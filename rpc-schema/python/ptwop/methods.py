@@ -699,6 +699,7 @@ class SqlExecResult(TypedDict):
     results: List[SqlExecResultResults]
     session: NotRequired[Session]
     at: NotRequired[str]
+    cursor: NotRequired[str]
 
 
 class SqlExecResultResults(TypedDict):
@@ -762,6 +763,7 @@ class SqlQueryResult(TypedDict):
     at: str
     omitted: NotRequired[List[str]]
     differs: NotRequired[List[SqlQueryResultDiffers]]
+    cursor: NotRequired[str]
 
 
 class SqlQueryResultDiffers(TypedDict):
@@ -1183,9 +1185,9 @@ class Sql:
         """Commit a transaction."""
         return cast("SqlCommitResult", self._call("sql.commit", {"tx": tx, "timeout_ms": timeout_ms}))
 
-    def exec(self, channel: str, statements: List[SqlExecStatements], *, partition: str | None = None, request: str | None = None, tx: str | None = None, timeout_ms: int | None = None, session: Session | None = None) -> SqlExecResult:
+    def exec(self, channel: str, statements: List[SqlExecStatements], *, partition: str | None = None, request: str | None = None, tx: str | None = None, timeout_ms: int | None = None, session: Session | None = None, cursor: bool | None = None) -> SqlExecResult:
         """Run SQL statements in one atomic transaction."""
-        return cast("SqlExecResult", self._call("sql.exec", {"channel": channel, "statements": statements, "partition": partition, "request": request, "tx": tx, "timeout_ms": timeout_ms, "session": session}))
+        return cast("SqlExecResult", self._call("sql.exec", {"channel": channel, "statements": statements, "partition": partition, "request": request, "tx": tx, "timeout_ms": timeout_ms, "session": session, "cursor": cursor}))
 
     def export(self, channel: str, file: str, *, partition: str | None = None) -> SqlExportResult:
         """Export a database to a plain SQLite file."""
@@ -1207,9 +1209,9 @@ class Sql:
         """Choose the voters that store a partition."""
         return cast("SqlPlaceResult", self._call("sql.place", {"channel": channel, "partition": partition, "voters": voters, "drop": drop, "timeout_ms": timeout_ms}))
 
-    def query(self, channel: str, sql: str, *, args: Value | None = None, partition: str | None = None, stale: bool | None = None, limit: int | None = None, timeout_ms: int | None = None, session: Session | None = None) -> SqlQueryResult:
+    def query(self, channel: str, sql: str, *, args: Value | None = None, partition: str | None = None, stale: bool | None = None, limit: int | None = None, timeout_ms: int | None = None, session: Session | None = None, cursor: bool | None = None) -> SqlQueryResult:
         """Run a SELECT on a sql channel."""
-        return cast("SqlQueryResult", self._call("sql.query", {"channel": channel, "sql": sql, "args": args, "partition": partition, "stale": stale, "limit": limit, "timeout_ms": timeout_ms, "session": session}))
+        return cast("SqlQueryResult", self._call("sql.query", {"channel": channel, "sql": sql, "args": args, "partition": partition, "stale": stale, "limit": limit, "timeout_ms": timeout_ms, "session": session, "cursor": cursor}))
 
     def rollback(self, tx: str) -> SqlRollbackResult:
         """Roll back a transaction."""
@@ -1587,9 +1589,9 @@ class AsyncSql:
         """Commit a transaction."""
         return cast("SqlCommitResult", await self._call("sql.commit", {"tx": tx, "timeout_ms": timeout_ms}))
 
-    async def exec(self, channel: str, statements: List[SqlExecStatements], *, partition: str | None = None, request: str | None = None, tx: str | None = None, timeout_ms: int | None = None, session: Session | None = None) -> SqlExecResult:
+    async def exec(self, channel: str, statements: List[SqlExecStatements], *, partition: str | None = None, request: str | None = None, tx: str | None = None, timeout_ms: int | None = None, session: Session | None = None, cursor: bool | None = None) -> SqlExecResult:
         """Run SQL statements in one atomic transaction."""
-        return cast("SqlExecResult", await self._call("sql.exec", {"channel": channel, "statements": statements, "partition": partition, "request": request, "tx": tx, "timeout_ms": timeout_ms, "session": session}))
+        return cast("SqlExecResult", await self._call("sql.exec", {"channel": channel, "statements": statements, "partition": partition, "request": request, "tx": tx, "timeout_ms": timeout_ms, "session": session, "cursor": cursor}))
 
     async def export(self, channel: str, file: str, *, partition: str | None = None) -> SqlExportResult:
         """Export a database to a plain SQLite file."""
@@ -1611,9 +1613,9 @@ class AsyncSql:
         """Choose the voters that store a partition."""
         return cast("SqlPlaceResult", await self._call("sql.place", {"channel": channel, "partition": partition, "voters": voters, "drop": drop, "timeout_ms": timeout_ms}))
 
-    async def query(self, channel: str, sql: str, *, args: Value | None = None, partition: str | None = None, stale: bool | None = None, limit: int | None = None, timeout_ms: int | None = None, session: Session | None = None) -> SqlQueryResult:
+    async def query(self, channel: str, sql: str, *, args: Value | None = None, partition: str | None = None, stale: bool | None = None, limit: int | None = None, timeout_ms: int | None = None, session: Session | None = None, cursor: bool | None = None) -> SqlQueryResult:
         """Run a SELECT on a sql channel."""
-        return cast("SqlQueryResult", await self._call("sql.query", {"channel": channel, "sql": sql, "args": args, "partition": partition, "stale": stale, "limit": limit, "timeout_ms": timeout_ms, "session": session}))
+        return cast("SqlQueryResult", await self._call("sql.query", {"channel": channel, "sql": sql, "args": args, "partition": partition, "stale": stale, "limit": limit, "timeout_ms": timeout_ms, "session": session, "cursor": cursor}))
 
     async def rollback(self, tx: str) -> SqlRollbackResult:
         """Roll back a transaction."""

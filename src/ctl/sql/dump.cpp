@@ -125,6 +125,20 @@ int SqlShell::dump_table(const DumpedTable& table, DumpProgress& progress) {
   return dump_rows(table, progress);
 }
 
+/// Returns the next page from the cursor of `previous`, or else from the query `sql`. There is no
+/// cursor inside a transaction or with an older daemon, and it expires if the output is read
+/// slowly.
+Result<json::Value> SqlShell::dump_page(const std::string& sql, const json::Value& previous,
+                                        int& code) {
+  if (open_) return page_of(sql, nullptr, code);
+  const bool continues = previous.find("cursor") != nullptr;
+  auto answer = continues ? session_.next_page(previous) : session_.query(sql, nullptr, true);
+  if (continues && says(answer, Code::not_found)) answer = session_.query(sql, nullptr, true);
+  if (answer && answer->ok) return std::move(answer->body);
+  code = failed(answer, {}, "");
+  return fail(Code::internal, "");
+}
+
 int SqlShell::dump_rows(const DumpedTable& table, DumpProgress& progress) {
   int code = kDone;
   const auto columns = columns_of(table.name, code);
@@ -138,14 +152,16 @@ int SqlShell::dump_rows(const DumpedTable& table, DumpProgress& progress) {
   select += " from " + name;
 
   int64_t count = 0, previous = 0;
+  Result<json::Value> page = object_value();
   for (bool more = true; more;) {
     const std::string range = rowid.empty() ? fmt::format(" limit -1 offset {}", count)
                               : count == 0
                                   ? " order by 1"
                                   : fmt::format(" where {} > {} order by 1", rowid, previous);
-    const auto page = page_of(select + range, nullptr, code);
+    page = dump_page(select + range, *page, code);
     if (!page) return code;
-    progress.changed = progress.changed || member_text(*page, "at") != progress.at;
+    // A cursor's later pages have no `at`: they come from the snapshot of the first.
+    progress.changed |= page->find("at") && member_text(*page, "at") != progress.at;
     for (const json::Value& row : member(*page, "rows").items) {
       const int64_t id = row.items[0].integer;
       // SQLite assigns the next rowid by itself. Any other has to be named.
@@ -166,7 +182,9 @@ int SqlShell::dump_rows(const DumpedTable& table, DumpProgress& progress) {
       ++count;
     }
     more = member_true(*page, "more");
-    if (!out_.flush()) return kFailed;
+    if (out_.flush()) continue;
+    session_.close_cursor(*page);
+    return kFailed;
   }
   return kDone;
 }

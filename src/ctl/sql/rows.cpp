@@ -117,18 +117,35 @@ std::string line_text(const Lines& lines) {
   return out;
 }
 
-std::string objects_text(const json::Value& answer) {
+/// Formats a page as a part of one result object, which has no `cursor`.
+std::string answer_text(const json::Value& answer, SqlPage page) {
+  if (page.first && page.last) return to_json(answer) + '\n';
+  std::string out;
+  if (page.first) {
+    out = "{";
+    for (const auto& [name, value] : answer.members)
+      if (name != "rows" && name != "more" && name != "cursor")
+        out += to_json(text_value(name)) + ':' + to_json(value) + ',';
+    out += R"("rows":[)";
+  }
+  bool comma = !page.first;
+  for (const json::Value& row : member(answer, "rows").items)
+    out += (std::exchange(comma, true) ? "," : "") + to_json(row);
+  return page.last ? out + "],\"more\":false}\n" : out;
+}
+
+std::string objects_text(const json::Value& answer, SqlPage page) {
   const auto& columns = member(answer, "columns").items;
-  std::string out = "[";
+  std::string out = page.first ? "[" : "";
   for (const json::Value& row : member(answer, "rows").items) {
-    if (out.size() > 1) out += ",\n";
+    if (out.size() > 1 || !page.first) out += ",\n";
     json::Writer w(out);
     w.object();
     for (size_t i = 0; i < row.items.size() && i < columns.size(); ++i)
       w.key(columns[i].text).raw(to_json(row.items[i]));
     w.end_object();
   }
-  return out + "]\n";
+  return page.last ? out + "]\n" : out;
 }
 
 /// Formats one cell. NULL is empty, and a blob is a hex literal such as x'00ff'.
@@ -147,14 +164,15 @@ std::optional<SqlMode> sql_mode(std::string_view name) {
 }
 
 std::string sql_rows(const json::Value& answer, SqlMode mode, bool headings, bool terminal,
-                     CsvWriter& csv) {
-  if (mode == SqlMode::answer) return clean_json(to_json(answer)) + '\n';
-  if (mode == SqlMode::json) return clean_json(objects_text(answer));
-  if (mode == SqlMode::csv) return csv.format(answer, CsvStyle::exact, headings);
-  if (mode == SqlMode::spreadsheet) return csv.format(answer, CsvStyle::spreadsheet, headings);
+                     CsvWriter& csv, SqlPage page) {
+  if (mode == SqlMode::answer) return clean_json(answer_text(answer, page));
+  if (mode == SqlMode::json) return clean_json(objects_text(answer, page));
+  const bool names = headings && page.first;
+  if (mode == SqlMode::csv) return csv.format(answer, CsvStyle::exact, names);
+  if (mode == SqlMode::spreadsheet) return csv.format(answer, CsvStyle::spreadsheet, names);
   const auto& rows = member(answer, "rows").items;
-  if (mode == SqlMode::raw && rows.size() == 1 && rows[0].items.size() == 1 &&
-      rows[0].items[0].is(json::Kind::object)) {
+  if (mode == SqlMode::raw && page.first && page.last && rows.size() == 1 &&
+      rows[0].items.size() == 1 && rows[0].items[0].is(json::Kind::object)) {
     const std::string bytes = raw_text(rows[0].items[0]);
     return terminal ? clean_lines(bytes) : bytes;
   }
@@ -171,9 +189,9 @@ std::string sql_rows(const json::Value& answer, SqlMode mode, bool headings, boo
     cells.resize(lines[0].size());
   }
   if (mode == SqlMode::list || mode == SqlMode::raw)
-    return list_lines(lines, headings && mode == SqlMode::list);
+    return list_lines(lines, names && mode == SqlMode::list);
   if (lines.size() == 1) return "";
-  if (mode == SqlMode::line) return line_text(lines);
+  if (mode == SqlMode::line) return (page.first ? "" : "\n") + line_text(lines);
   if (mode == SqlMode::column) return columns_text(lines, headings);
   return grid_text(lines, headings, mode == SqlMode::box ? kDrawn : kAscii);
 }

@@ -26,10 +26,16 @@ enum class SqlMode : uint8_t {
 /// Parses the argument of `.mode`. Returns nothing for an unknown name.
 std::optional<SqlMode> sql_mode(std::string_view name);
 
-/// Formats a result of sql.query. If `terminal` is set, control characters are escaped. `csv`
-/// formats the two CSV modes; pass the same writer for all results of one output.
+/// The position of a page in a result that takes several responses.
+struct SqlPage {
+  bool first = true, last = true;
+};
+
+/// Formats a page of a result of sql.query. The pages of the JSON modes add up to one document; the
+/// aligned modes draw one table per page. If `terminal` is set, control characters are escaped.
+/// `csv` formats the two CSV modes; pass the same writer for all results of one output.
 std::string sql_rows(const json::Value& answer, SqlMode mode, bool headings, bool terminal,
-                     CsvWriter& csv);
+                     CsvWriter& csv, SqlPage page = {});
 
 /// Lays out `words` like ls(1), in as many columns as fit into a width of `columns` characters.
 std::string in_columns(const std::vector<std::string>& words, size_t columns);

@@ -60,7 +60,7 @@ Result<Answer> SqlSession::call(std::string_view method, const json::Value& para
     connection_->client().stop_when(&interrupted);
   }
   std::optional<QuorumNotice> notice;
-  if (params.find("timeout_ms") && !member_true(params, "stale"))
+  if (params.find("timeout_ms") && !member_true(params, "stale") && method != "query.next")
     notice.emplace(connection_->client().path(), channel_, partition_);
   auto answer = connection_->call(method, params, timeout_ms_);
   if (!answer) connection_.reset();  // closing the connection cancels the request
@@ -78,12 +78,13 @@ int SqlSession::sync() {
   return kUnreachable;
 }
 
-Result<Answer> SqlSession::query(std::string_view sql, const json::Value* args) {
+Result<Answer> SqlSession::query(std::string_view sql, const json::Value* args, bool cursor) {
   json::Value params = database();
   set(params, "sql", text_value(std::string(sql)));
   if (args) set(params, "args", *args);
   set(params, "limit", integer_value(kQueryRowsMax));
   if (!state_.members.empty() && partition_ != "*") set(params, "session", state_);
+  if (cursor) set(params, "cursor", boolean_value(true));
   add_timeout(params);
   const bool first = !connection_;
   auto answer = call("sql.query", params);
@@ -91,7 +92,27 @@ Result<Answer> SqlSession::query(std::string_view sql, const json::Value* args) 
   // connection.
   if (!answer && !first && !interrupted && answer.error().code == Code::internal)
     answer = call("sql.query", params);
+  if (cursor && lacks_cursors(answer, "sql.query")) return query(sql, args);
   return answer;
+}
+
+Result<Answer> SqlSession::next_page(const json::Value& page) {
+  if (interrupted) {
+    close_cursor(page);
+    return fail(Code::shutting_down, "Interrupted.");
+  }
+  json::Value params = object_value();
+  set(params, "cursor", member(page, "cursor"));
+  set(params, "limit", integer_value(kQueryRowsMax));
+  add_timeout(params);
+  return call("query.next", params);
+}
+
+void SqlSession::close_cursor(const json::Value& page) {
+  if (!page.find("cursor")) return;
+  json::Value params = object_value();
+  set(params, "cursor", member(page, "cursor"));
+  (void)call("query.close", params);  // on failure, the cursor expires
 }
 
 Result<Answer> SqlSession::query_stale(std::string_view sql) {

@@ -22,7 +22,13 @@ class SqlSession {
  public:
   SqlSession(const Options& options, std::string channel, std::string partition);
 
-  Result<Answer> query(std::string_view sql, const json::Value* args = nullptr);
+  /// With `cursor`, a result that has more rows includes a cursor, unless the daemon is too old.
+  Result<Answer> query(std::string_view sql, const json::Value* args = nullptr,
+                       bool cursor = false);
+  /// Returns the page after `page`, which must have a cursor.
+  Result<Answer> next_page(const json::Value& page);
+  /// Closes the cursor of `page`, if it has one.
+  void close_cursor(const json::Value& page);
   /// A stale read of the local replica with a short timeout, for tab completion.
   Result<Answer> query_stale(std::string_view sql);
   /// Commits `statements` as one transaction. If they fit into one request and its outcome is

@@ -239,12 +239,30 @@ int SqlShell::run(const SqlPiece& piece) {
 }
 
 int SqlShell::query(const SqlPiece& piece) {
-  const auto answer = session_.query(piece.text);
   const SqlStatement statement{piece.text, {}, piece.line};
+  auto answer = session_.query(piece.text, nullptr, true);
   if (!answer || !answer->ok) return failed(answer, {&statement, 1}, "");
-  show(answer->body);
-  if (!member_true(answer->body, "more")) return kDone;
-  return report_error(piece.line, kRowsMissing);
+  for (bool first = true;; first = false) {
+    const json::Value& page = answer->body;
+    const bool last = !page.find("cursor");
+    out_.write(sql_rows(page, mode_, headings_, out_.terminal(), csv_, {first, last}));
+    const bool written = out_.flush();
+    if (last) return member_true(page, "more") ? report_error(piece.line, kRowsMissing) : kDone;
+    if (!written) {
+      session_.close_cursor(page);
+      return kFailed;
+    }
+    answer = session_.next_page(page);
+    if (!answer || !answer->ok) return page_failed(answer, piece.line);
+  }
+}
+
+int SqlShell::page_failed(const Result<Answer>& answer, size_t line) {
+  const std::string_view why =
+      answer ? member_text(answer->body, "message") : answer.error().message;
+  // An expired cursor is `not_found`, whose exit code would mean a missing key.
+  return report_error(line, fmt::format("The output is incomplete. {}", why),
+                      answer ? kFailed : kUnreachable);
 }
 
 int SqlShell::write(const SqlPiece& piece) {

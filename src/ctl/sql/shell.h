@@ -62,6 +62,8 @@ class SqlShell {
   int unreadable(size_t line, const std::string& why);
   int finish(SqlText& text);
   int query(const SqlPiece& piece);
+  /// Reports that a page after the first could not be read.
+  int page_failed(const Result<Answer>& answer, size_t line);
   int write(const SqlPiece& piece);
   int flush_batch();
   int write_all(std::span<const SqlStatement> statements);
@@ -89,6 +91,7 @@ class SqlShell {
   int dump(std::span<const std::string> words, const SqlPiece& piece);
   int dump_table(const DumpedTable& table, DumpProgress& progress);
   int dump_rows(const DumpedTable& table, DumpProgress& progress);
+  Result<json::Value> dump_page(const std::string& sql, const json::Value& previous, int& code);
   int dump_sequences(std::span<const DumpedTable> tables);
   int dump_header_fields();
 

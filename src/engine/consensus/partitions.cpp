@@ -387,7 +387,8 @@ void Partitions::tick() {
 
 uint64_t Partitions::due_ms() const {
   uint64_t due = schedule_.due_ms();
-  for (const std::string& name : schedule_.active()) due = std::min(due, held_.at(name).group->due_ms());
+  for (const std::string& name : schedule_.active())
+    due = std::min(due, held_.at(name).group->due_ms());
   return due;
 }
 

@@ -2,16 +2,15 @@
 
 #include "base/json_lazy.h"
 #include "base/json_value.h"
-#include "query/cursors.h"
 #include "query/query.h"
 #include "rpc/methods/channels.h"
+#include "rpc/methods/cursor_owner.h"
 #include "sqldb/databases.h"
 
 namespace ptwop::rpc {
 namespace {
 
 constexpr int64_t kRowsMax = 100'000, kTimeMsMax = 600'000;
-constexpr size_t kAnswerBytesMax = 4 << 20;
 
 query::Channels readable(const Backend& backend, const AccessToken& token) {
   query::Channels out{backend.store->as_now(), {}, &backend.databases->forwarding()};
@@ -39,16 +38,15 @@ Result<void> respond_with_page(Request& request, size_t limit_param, bool keep, 
                 fmt::format("\"timeout_ms\" must be from 1 to {}.", kTimeMsMax));
   Backend& backend = request.backend;
   const Later later = request.later(AnswerSize::large);
-  const auto page = [&backend, owner = request.token().name, later, rows, time_ms, keep,
+  const auto page = [&backend, owner = cursor_owner(request), later, rows, time_ms, keep,
                      open = std::move(open)]() -> Result<std::string> {
-    const query::Bounds bounds{static_cast<size_t>(rows), kAnswerBytesMax,
+    const query::Bounds bounds{static_cast<size_t>(rows), sqldb::kPageOfRowsBytes,
                                backend.clock->mono_ms() + static_cast<uint64_t>(time_ms),
                                [&] { return backend.ending() || later.left(); }};
     PTWOP_TRY(auto query, open(bounds));
+    if (keep) return backend.databases->cursors().page(owner, std::move(query), bounds);
     std::string out = "{";
-    PTWOP_TRY(const bool more, query->append_page(bounds, out));
-    if (more && keep)
-      out += fmt::format(R"(,"cursor":"{}")", backend.cursors->add(owner, std::move(query)));
+    PTWOP_CHECK(query->append_page(bounds, out));
     return out += '}';
   };
   if (!backend.ask([later, page] { later.answer(page()); }, !request.on_socket()))
@@ -76,21 +74,18 @@ Result<void> query_run(Request& request) {
 }
 
 Result<void> query_next(Request& request) {
-  const auto take = [&backend = request.backend, owner = request.token().name,
-                     cursor = std::string(request.text(0))](
-                        const query::Bounds&) -> Result<std::unique_ptr<query::OpenQuery>> {
-    if (auto query = backend.cursors->take(owner, cursor)) return query;
-    return fail(Code::not_found,
-                "This cursor is not open. A cursor works once, and closes after 60 s without use, "
-                "when 32 newer ones are open, or when the daemon stops. Run the query again.");
+  const auto take = [&cursors = request.backend.databases->cursors(), owner = cursor_owner(request),
+                     cursor = std::string(request.text(0))](const query::Bounds&) {
+    return cursors.take(owner, cursor);
   };
   return respond_with_page(request, 1, true, take);
 }
 
 Result<void> query_close(Request& request) {
-  const bool closed =
-      request.backend.cursors->take(request.token().name, std::string(request.text(0))) != nullptr;
-  json::Writer(request.result()).object().key("closed").boolean(closed).end_object();
+  const auto query = request.backend.databases->cursors().take(cursor_owner(request),
+                                                               std::string(request.text(0)));
+  if (query) (*query)->close();
+  json::Writer(request.result()).object().key("closed").boolean(query.ok()).end_object();
   return {};
 }
 

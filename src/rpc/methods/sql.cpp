@@ -11,6 +11,7 @@
 #include "query/query.h"
 #include "rpc/methods/batch.h"
 #include "rpc/methods/channels.h"
+#include "rpc/methods/cursor_owner.h"
 #include "rpc/methods/partition.h"
 #include "sql/connection.h"
 #include "sqldb/databases.h"
@@ -27,7 +28,7 @@ constexpr int64_t kSqlRowsMax = 100'000;
 constexpr std::string_view kAllPartitions = "*";
 /// The most partitions that one query may fetch because their holders are unreachable.
 constexpr int64_t kMissingMax = 100;
-constexpr size_t kSqlAnswerMax = 4 << 20, kStatementsMax = 1000;
+constexpr size_t kStatementsMax = 1000;
 
 Result<void> check_args(const json::Value* args) {
   if (!args || args->is(json::Kind::null) || args->is(json::Kind::array) ||
@@ -123,15 +124,20 @@ void catch_up_all(Backend& backend, const engine::ChannelRef& channel, uint64_t 
 /// Runs a query over all partitions of the channel.
 void query_all(Backend& backend, const SqlTask& task, uint64_t timeout_ms) {
   const auto answer = [&backend, task](const std::string& at) -> Result<std::string> {
-    const sql::Bounds bounds{task.rows, kSqlAnswerMax, task.until_ms, task.abandoned};
+    // By reference: a cursor keeps these bounds until its next page, and must not keep the request.
+    const sql::Bounds bounds{task.rows, sqldb::kPageOfRowsBytes, task.until_ms,
+                             std::cref(task.abandoned)};
     PTWOP_TRY(const json::Value statements, json::parse_list(task.statements));
     const json::Value& one = statements.items.front();
     std::string out;
-    PTWOP_CHECK(query::query_partitions(backend.store->as_now(), &backend.databases->forwarding(),
-                                        task.stale, task.channel, one.find("sql")->text,
-                                        one.find("args"), bounds, *backend.clock, out));
+    PTWOP_TRY(auto rest,
+              query::query_partitions(backend.store->as_now(), &backend.databases->forwarding(),
+                                      task.stale, task.channel, one.find("sql")->text,
+                                      one.find("args"), bounds, *backend.clock, out));
     out.back() = ',';
-    return out += fmt::format(R"("at":"{}"}})", at);
+    out += fmt::format(R"("at":"{}"}})", at);
+    if (rest && task.cursor) backend.databases->cursors().add(*task.cursor, std::move(rest), out);
+    return out;
   };
   const auto done = [task, answer](const Result<std::string>& at) {
     if (!at) return task.done(at.error());
@@ -205,7 +211,13 @@ Result<void> sql_exec(Request& request) {
   PTWOP_CHECK(check_request_id(request, 3));
   PTWOP_TRY(const json::Value* const session, sql_session_of(request, 6));
   PTWOP_TRY(std::string statements, statements_of(request.value(1), session));
+  const bool cursor = request.boolean(7);
+  if (cursor && request.text(4).empty())
+    return fail(Code::invalid_params,
+                "\"cursor\" requires \"tx\". Outside a transaction, use sql.query. The statements "
+                "were not run.");
   SqlTask task = task_of(request, wait_of(request, 5));
+  if (cursor) task.cursor = cursor_owner(request);
   task.tx = request.text(4);
   task.channel = channel;
   if (task.tx.empty() || request.has(2)) task.partition = partition;
@@ -316,6 +328,10 @@ Result<void> sql_query(Request& request) {
   w.array().object().key("sql").string(request.text(1)).key("args");
   w.raw(given ? json::to_json(*given) : "null");
   if (session) w.key("session").raw(json::to_json(*session));
+  if (request.boolean(8)) {
+    task.cursor = cursor_owner(request);
+    w.key("cursor").boolean(true);
+  }
   w.end_object().end_array();
   if (partition == kAllPartitions)
     query_all(backend, task, wait_of(request, 6));

@@ -1,4 +1,4 @@
-#include "query/cursors.h"
+#include "sqldb/cursors.h"
 
 #include <doctest/doctest.h>
 
@@ -6,7 +6,7 @@
 
 #include "support/memory_store.h"
 
-namespace ptwop::query {
+namespace ptwop::sqldb {
 namespace {
 
 struct SteppedClock final : Clock {
@@ -25,7 +25,7 @@ struct CountedQuery final : OpenQuery {
   CountedQuery(const CountedQuery&) = delete;
   CountedQuery& operator=(const CountedQuery&) = delete;
   ~CountedQuery() override { --open; }
-  Result<bool> append_page(const Bounds&, std::string&) override { return true; }
+  Result<bool> append_page(const sql::Bounds&, std::string&) override { return true; }
   int& open;
 };
 
@@ -34,7 +34,7 @@ TEST_CASE("an idle cursor releases its query, and one that is used stays open") 
   CountingEntropy entropy;
   const test::MemoryStore store;
   std::function<void()> timer;
-  const sqldb::SqlPorts ports{
+  const SqlPorts ports{
       .clock = clock,
       .entropy = entropy,
       .store = store,
@@ -46,18 +46,23 @@ TEST_CASE("an idle cursor releases its query, and one that is used stays open") 
   };
   int open = 0;
   Cursors cursors(ports);
-  const std::string idle = cursors.add("", std::make_unique<CountedQuery>(open));
-  const std::string used = cursors.add("", std::make_unique<CountedQuery>(open));
+  const auto add = [&](std::unique_ptr<OpenQuery> query) {
+    std::string response = R"({"more":true})";
+    cursors.add({}, std::move(query), response);
+    return Cursors::remove_from(response);
+  };
+  const std::string idle = add(std::make_unique<CountedQuery>(open));
+  const std::string used = add(std::make_unique<CountedQuery>(open));
   pass(59'000);
   CHECK(open == 2);
-  cursors.add("", cursors.take("", used));
+  add(std::move(*cursors.take({}, used)));
   pass(1'000);
   CHECK(open == 1);
-  CHECK(!cursors.take("", idle));
+  CHECK(!cursors.take({}, idle));
   pass(59'000);
   CHECK(open == 0);
   CHECK(!timer);
 }
 
 }  // namespace
-}  // namespace ptwop::query
+}  // namespace ptwop::sqldb
