@@ -1,5 +1,6 @@
 // Pending `channel.changes` requests, each waiting for a channel to change.
 #pragma once
+#include <map>
 #include <set>
 #include <string>
 #include <vector>
@@ -27,12 +28,11 @@ class Watchers {
   /// Removes the requests whose channel no longer exists. The caller must fail the returned
   /// callbacks.
   std::vector<Done<WatchView>> take_lost();
-  uint64_t due_ms() const;
+  uint64_t due_ms() const { return watchers_.empty() ? UINT64_MAX : due_ms_; }
   size_t count() const { return watchers_.size(); }
 
  private:
   struct Watcher {
-    uint32_t channel = 0;
     std::optional<list::ClockMap> since;  ///< Cleared after the first check.
     std::string prefix;
     uint64_t until_ms = 0;
@@ -42,9 +42,14 @@ class Watchers {
     std::function<bool()> left;
   };
   static bool ready(Watcher& watcher, const Channel& channel, uint64_t now_ms);
+  void check_channel(uint32_t number, bool changed, uint64_t now_ms);
 
   Channels& channels_;
-  std::vector<Watcher> watchers_;
+  std::multimap<uint32_t, Watcher> watchers_;  ///< By channel number.
+  std::set<uint32_t> added_;      ///< Channels with a request that has not been checked yet.
+  uint64_t due_ms_ = UINT64_MAX;  ///< No request ends before this time.
+  /// From this time on, the next check also visits the channels that have not changed.
+  uint64_t sweep_at_ms_ = 0;
 };
 
 }  // namespace ptwop::engine
