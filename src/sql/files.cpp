@@ -25,7 +25,7 @@ struct TempFile {
 struct File : sqlite3_file {
   Overlay* overlay;
   std::atomic<size_t>* used;  ///< The temporary blocks that count against its Capacity.
-  TempFile* temp;  ///< Null for the database file.
+  TempFile* temp;             ///< Null for the database file.
 };
 
 File& of(sqlite3_file* file) { return *static_cast<File*>(file); }

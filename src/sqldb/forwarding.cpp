@@ -103,18 +103,17 @@ void Forwarding::run(SqlTask task) const {
                                  .abandoned = writes ? nullptr : task.abandoned};
   ports_.submit([this, request = std::move(request),
                  task = std::move(task)](engine::Engine& engine) {
-    engine.forward(task.channel->address, request,
-                   [this, task](const Result<std::optional<engine::ForwardResponse>>& answer) {
-                     if (!answer) return task.done(answer.error());
-                     if (!*answer) {
-                       SqlTask its = task;
-                       its.local = true;
-                       return run_locally_(std::move(its));
-                     }
-                     ports_.run([this, task, response = **answer] {
-                       task.done(result_for(task, response));
-                     });
-                   });
+    engine.forward(
+        task.channel->address, request,
+        [this, task](const Result<std::optional<engine::ForwardResponse>>& answer) {
+          if (!answer) return task.done(answer.error());
+          if (!*answer) {
+            SqlTask its = task;
+            its.local = true;
+            return run_locally_(std::move(its));
+          }
+          ports_.run([this, task, response = **answer] { task.done(result_for(task, response)); });
+        });
   });
 }
 

@@ -18,6 +18,7 @@ namespace {
 // Limits on the remote data applied in one turn. Local writes wait for that work, and it stays in
 // memory until the commit.
 constexpr size_t kApplyBytesMax = 8 << 20, kApplyOpsMax = 32'768;
+constexpr uint64_t kApplyMsMax = 50;
 constexpr size_t kAwaitedMax = 4096;
 constexpr uint64_t kAwaitedTickMs = 250;
 
@@ -29,14 +30,21 @@ bool Applier::apply(bool control) {
   for (const list::ListId& id : ids) {
     ListState* state = lists_.find(id);
     if (state->record.name.control != control) continue;
+    if (!control && !began_ms_) began_ms_ = world_.now_ms();
     while (state->record.applied.number < state->record.countable() && apply_next(id, *state)) {
       progress = true;
-      behind_ = (applied_bytes_ >= kApplyBytesMax || applied_ops_ >= kApplyOpsMax) && !control;
+      behind_ = !control && (applied_bytes_ >= kApplyBytesMax || applied_ops_ >= kApplyOpsMax ||
+                             world_.now_ms() >= *began_ms_ + kApplyMsMax);
       if (behind_) return true;
     }
     if (state->record.applied.number >= state->record.countable()) lists_.unapplied().erase(id);
   }
   return progress;
+}
+
+void Applier::end_turn() {
+  applied_bytes_ = applied_ops_ = core_.added_ops = core_.added_bytes = 0;
+  began_ms_.reset();
 }
 
 bool Applier::apply_next(const list::ListId& id, ListState& state) {

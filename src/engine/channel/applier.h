@@ -30,7 +30,7 @@ class Applier : ChannelPart {
   /// True if the turn's budget ran out, so that the next turn must continue applying.
   bool behind() const { return behind_; }
   void set_behind(bool behind) { behind_ = behind; }
-  void end_turn() { applied_bytes_ = applied_ops_ = core_.added_ops = core_.added_bytes = 0; }
+  void end_turn();
   Result<void> load();
   /// Call after a run of applies and undos. See CrdtType::finish.
   void finish();
@@ -139,6 +139,7 @@ class Applier : ChannelPart {
   std::map<list::ListId, Awaited> awaited_;
   uint64_t traceless_ms_ = 0;
   size_t applied_bytes_ = 0, applied_ops_ = 0;  ///< Applied in the current turn.
+  std::optional<uint64_t> began_ms_;  ///< When the current turn began to apply data (monotonic).
   bool behind_ = false;
   bool quiet_ = false;       ///< Followers are not told of the current change.
   bool unfinished_ = false;  ///< `finish` may have work to do.

@@ -18,7 +18,7 @@ constexpr uint64_t kAskMs = 20'000;
 /// After a restart, how long this daemon's documents wait for their clients to write them again.
 constexpr uint64_t kReclaimMs = 5'000;
 /// Maximum bytes of release operations per write.
-constexpr size_t kFreedBytesMax = 256 << 10;
+constexpr size_t kFreedBytesMax = 128 << 10;
 
 }  // namespace
 
@@ -61,9 +61,9 @@ void Ephemerals::tick() {
     return;
   drop_closed_owners(now);
   listen(now);
-  const auto held = free(now);
-  if (!held) return;
-  hold_again(*held);
+  const auto lost = free(now);
+  if (!lost) return;
+  hold_again(*lost);
   if (core_.keepers.empty() && !any_) return grown_ms_.clear();
   check_at_ms_ = now + kCheckMs;
   if (const uint64_t until = reclaim_until_ms_.value_or(0); now < until)
@@ -83,11 +83,12 @@ void Ephemerals::drop_closed_owners(uint64_t now) {
   std::erase_if(core_.keepers, [](const auto& item) { return item.second.empty(); });
 }
 
-/// Releases the documents whose owner is gone. Returns the keys that this daemon owns, or nullopt
-/// if more remain to be released or the store failed.
-std::optional<Ephemerals::Places> Ephemerals::free(uint64_t now) {
+/// Releases the documents whose owner is gone. Returns the keys that a local client owns but this
+/// daemon does not hold, or nullopt if more remain to be released or the store failed.
+std::optional<std::vector<std::string>> Ephemerals::free(uint64_t now) {
   const list::PublicKey& me = world_.me.key();
-  Places held;
+  std::vector<std::string> lost;
+  auto owner = core_.keepers.begin();  // Advances with the scan, which has the same order.
   std::map<list::PublicKey, bool> gone;
   std::vector<Bytes> freed;
   size_t bytes = 0;
@@ -96,11 +97,14 @@ std::optional<Ephemerals::Places> Ephemerals::free(uint64_t now) {
     any_ = true;
     bool over = false;
     if (holder == me) {
-      held.emplace(place);
+      for (; owner != core_.keepers.end() && owner->first < place; ++owner)
+        lost.push_back(owner->first);
+      const bool owned = owner != core_.keepers.end() && owner->first == place;
+      if (owned) ++owner;
       // While a second daemon has our identity, the document may belong to one of its clients.
       const bool awaited = world_.twins.present() ||
                            (now < reclaim_until_ms_.value_or(0) && !reclaimed_.contains(place));
-      over = !core_.keepers.contains(place) && !awaited && !PTWOP_MUTANT(held_for_ever);
+      over = !owned && !awaited && !PTWOP_MUTANT(held_for_ever);
     } else {
       const auto [known, fresh] = gone.try_emplace(holder, false);
       if (fresh) known->second = is_gone(holder, now);
@@ -120,23 +124,22 @@ std::optional<Ephemerals::Places> Ephemerals::free(uint64_t now) {
   }
   for (const auto& [holder, is] : gone)
     if (is) freed_ms_[holder] = now;
-  return held;
+  for (; owner != core_.keepers.end(); ++owner) lost.push_back(owner->first);
+  return lost;
 }
 
 /// Recreates this daemon's documents that peers released because they considered it dead.
-void Ephemerals::hold_again(const Places& held) {
-  for (auto it = core_.keepers.begin(); it != core_.keepers.end();) {
-    if (held.contains(it->first)) {
-      ++it;
-      continue;
-    }
+void Ephemerals::hold_again(const std::vector<std::string>& lost) {
+  for (const std::string& place : lost) {
     // Close the open node, so that the node source includes this turn's writes.
     writer_.close_node();
-    auto ops = rules_->hold_again(applier_.state(), *applier_.make_source(nullptr), it->first,
+    auto ops = rules_->hold_again(applier_.state(), *applier_.make_source(nullptr), place,
                                   world_.me.key(), world_.wall_ms());
     if (!ops) return core_.break_turn(ops.error());
-    it = ops->empty() ? core_.keepers.erase(it) : std::next(it);
-    if (!ops->empty()) write(std::move(*ops));
+    if (ops->empty())
+      core_.keepers.erase(place);
+    else
+      write(std::move(*ops));
   }
 }
 

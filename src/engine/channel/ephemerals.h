@@ -26,9 +26,9 @@ class Ephemerals : ChannelPart {
 
  private:
   using Places = std::set<std::string, std::less<>>;
-  std::optional<Places> free(uint64_t now);
+  std::optional<std::vector<std::string>> free(uint64_t now);
   void drop_closed_owners(uint64_t now);
-  void hold_again(const Places& held);
+  void hold_again(const std::vector<std::string>& lost);
   void listen(uint64_t now);
   bool is_gone(const list::PublicKey& holder, uint64_t now);
   void write(std::vector<Bytes> ops);

@@ -208,23 +208,21 @@ void read_linearizable(Request& request, const engine::ChannelRef& channel, uint
   Backend& backend = request.backend;
   backend.submit([later = request.later(AnswerSize::large), channel, timeout_ms, &backend, point,
                   render](engine::Engine& engine) {
-    engine.read_barrier(channel->address, timeout_ms,
-                        [=, &backend](const Result<std::string>& barrier) {
-                          if (!barrier) return later.fail(barrier.error());
-                          const auto read = [=, store = backend.store,
-                                             wall_ms =
-                                                 backend.clock->wall_ms()](engine::ReadMode mode) {
-                            std::string object;
-                            const engine::LatestState state(*store, *channel, wall_ms, mode);
-                            const Result<void> outcome = render(state, object);
-                            const bool more = !outcome && outcome.error().code == Code::overloaded;
-                            if (!more || mode == engine::ReadMode::any)
-                              later.answer(outcome, object);
-                            return !more;
-                          };
-                          if (!point || !read(engine::ReadMode::memory))
-                            backend.read([read] { read(engine::ReadMode::any); });
-                        });
+    engine.read_barrier(
+        channel->address, timeout_ms, [=, &backend](const Result<std::string>& barrier) {
+          if (!barrier) return later.fail(barrier.error());
+          const auto read = [=, store = backend.store,
+                             wall_ms = backend.clock->wall_ms()](engine::ReadMode mode) {
+            std::string object;
+            const engine::LatestState state(*store, *channel, wall_ms, mode);
+            const Result<void> outcome = render(state, object);
+            const bool more = !outcome && outcome.error().code == Code::overloaded;
+            if (!more || mode == engine::ReadMode::any) later.answer(outcome, object);
+            return !more;
+          };
+          if (!point || !read(engine::ReadMode::memory))
+            backend.read([read] { read(engine::ReadMode::any); });
+        });
   });
 }
 
