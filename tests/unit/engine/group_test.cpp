@@ -15,7 +15,8 @@ using Asked = std::shared_ptr<std::optional<Result<engine::ProposalResult>>>;
 
 /// Of a channel "c", whose first `voters` replicas decide.
 struct Deciders : Network {
-  Deciders(size_t count, size_t voters, uint64_t seed) : Network(count, seed) {
+  Deciders(size_t count, size_t voters, uint64_t seed, bool streams = false)
+      : Network(count, seed, {}, streams) {
     const auto channel = at(0).create("c", "raft");
     for (size_t i = 1; i < count; ++i) {
       at(i).join(channel->address, "c");
@@ -250,6 +251,25 @@ TEST_CASE("a follower of an earlier restore does not stop the group of a later o
     net.run_ms(40'000);
     CHECK(net.taken(1, "second") == 1);
   }
+}
+
+TEST_CASE("an idle leader finds a restored group when a stream to it opens") {
+  Deciders net(2, 1, 7, true);
+  REQUIRE(net.at(0).grant("c", net.at(1).did(), "admin").ok());
+  CHECK(net.taken(1, "before") == 1);
+  net.at(0).set_side(1);
+  net.at(0).restart();
+  net.run_ms(10'000);
+  force_new_group(net, 1);
+  net.run_ms(40'000);
+  net.at(0).set_side(0);
+  net.run_ms(10'000);
+  uint64_t terms[2] = {};
+  for (const size_t i : {0u, 1u}) {
+    net[i]->group_status("c", [&](const auto& status) { terms[i] = status->term; });
+    net[i]->turn();
+  }
+  CHECK(terms[0] == terms[1]);
 }
 
 TEST_CASE("a state that was on its way replaces nothing that was decided since") {
