@@ -42,12 +42,14 @@ void Engine::on_peer_message(const list::PublicKey& peer, BytesView message) {
   for (const Lane::Incoming& in : heard.messages)
     if (Channel* channel = e.channels.find(in.channel))
       e.touch(*channel).on_message("stream " + Bytes(peer.view()), &peer, in.message);
-  for (const ipld::Cid& cid : heard.met)
-    if (Channel* channel = e.channels.find(cid);
-        channel && !e.talks.lane().listeners(cid).empty()) {
+  for (const ipld::Cid& cid : heard.met) {
+    Channel* channel = e.channels.find(cid);
+    if (!channel) continue;
+    if (RaftChannel* raft = as_raft(channel)) raft->group().on_connected(peer);
+    if (!e.talks.lane().listeners(cid).empty())
       channel->talk().replicator().on_connected(e.world.now_ms());
-      e.talks.wake(*channel);
-    }
+    e.talks.wake(*channel);
+  }
 }
 
 void Engine::on_sent(const list::PublicKey& peer, uint64_t ticket, bool) {

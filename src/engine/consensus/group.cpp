@@ -327,6 +327,12 @@ uint64_t Group::tick_ms() const {
   return std::clamp(is_leader() ? nearest : farthest, kGroupTickMs, kTickMsMax);
 }
 
+void Group::on_connected(const list::PublicKey& peer) {
+  if (!raft_ || !is_leader() || raft_->peers().contains(peer)) return;
+  announce_at_ms_ = follow_at_ms_ = 0;
+  wake();
+}
+
 void Group::on_disconnected(const list::PublicKey& peer) {
   if (!raft_ || raft_->leader() != peer) return;
   // An idle voter waits for the next request. The next leader would never contact a non-voter.

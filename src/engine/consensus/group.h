@@ -106,6 +106,8 @@ class Group : GroupPart {
     return !message.empty() && BytesView("rpmswP").find(message[0]) != BytesView::npos;
   }
   void on_message(const list::PublicKey& from, BytesView message);
+  /// Call when a stream to `peer` opens. It may lead a group that `raft.restore` has split off.
+  void on_connected(const list::PublicKey& peer);
   /// Call when the stream to `peer` closes. If `peer` was the leader, an election starts early.
   void on_disconnected(const list::PublicKey& peer);
   SnapshotTransfer& transfer() { return transfer_; }
