@@ -98,18 +98,15 @@ void CrdtChannel::apply_all() {
   applier_.set_behind(false);
   bool progress = true;
   while (progress && !core_.world.turn.broken) {
-    // A fork of this daemon's control list voids grants and revocations until they are re-appended.
-    // Nothing may be applied, written or erased under those roles.
     do follow_events();
-    while (roles_.refresh() || fork_recovery_.repeat(true));
-    progress = false;
-    for (const bool control : {true, false}) {
-      // Control lists go first: roles and keys must be known before data nodes are applied.
-      if (progress || (!control && !core_.membership->readable())) break;
-      progress = applier_.apply(control);
-      if (progress) ephemerals_.check_soon();
-      if (applier_.behind()) return applier_.finish();
-    }
+    while (roles_.refresh());
+    // Roles and keys must be known before data nodes are applied. A fork of this daemon's control
+    // list voids grants and revocations until they are re-appended, here or by a node just
+    // received.
+    progress = applier_.apply(true) || fork_recovery_.repeat(true) ||
+               (core_.membership->readable() && applier_.apply(false));
+    if (progress) ephemerals_.check_soon();
+    if (applier_.behind()) break;
   }
   applier_.finish();
 }
