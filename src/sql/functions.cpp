@@ -175,7 +175,7 @@ void trim_function(sqlite3_context* to, Arguments args) {
     return 0;
   };
   for (const bool left : {true, false}) {
-    if (left ? !kLeft : !kRight) continue;
+    if ((left && !kLeft) || (!left && !kRight)) continue;
     for (size_t size = match(left); size > 0; size = match(left)) {
       if (Watch::interrupted()) return sqlite3_result_error_code(to, SQLITE_INTERRUPT);
       left ? text.remove_prefix(size) : text.remove_suffix(size);

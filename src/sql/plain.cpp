@@ -201,7 +201,7 @@ class FileCopier {
                   fmt::format("{} was written while it was read. Nothing was changed. Import it "
                               "again when no program is writing it.",
                               from_));
-    PTWOP_CHECK(complete);
+    if (!complete) return complete.error();
     return code == SQLITE_DONE ? Result<void>() : import_error(code);
   }
 

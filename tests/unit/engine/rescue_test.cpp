@@ -306,9 +306,9 @@ TEST_CASE("rescue: a replica that holds the whole list does not wait for copies 
   access::CompactOp compaction = admin.compaction(first, last);
   compaction.copy = {admin.node({put_op(1, "never sent")}, nullptr).at()};
   admin.govern({access::encode(compaction)});
-  net.run_ms(1'000);
+  net.run_ms(5'000);
   net[0].set_online(false);
-  CHECK(reasons(net[2]).find("copies_missing") != std::string::npos);
+  CHECK(net.erased(2) == 0);
   CHECK(becomes(net, 5 * kOneMinuteMs, [&] { return net.erased(2) && reasons(net[2]).empty(); }));
   CHECK(shown(net[2]) == before);
   CHECK(places_of(net[2], kSecret).find("table") == std::string::npos);

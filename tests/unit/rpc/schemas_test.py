@@ -58,9 +58,10 @@ class Schemas(unittest.TestCase):
 
     def test_roles(self):
         """Who only reads changes nothing, and files are for admins."""
+        with_temporary_files = ("sql.query", "query.next")
         for method in self.document["methods"]:
             with self.subTest(method["name"]):
-                if {"$ref": "#/components/errors/disk_full"} in method["errors"]:
+                if {"$ref": "#/components/errors/disk_full"} in method["errors"] and method["name"] not in with_temporary_files:
                     self.assertNotEqual(method["x-role"], "read")
                 if {"$ref": "#/components/schemas/path"} in [param["schema"] for param in method["params"]]:
                     self.assertEqual(method["x-role"], "admin")

@@ -164,7 +164,7 @@ TEST_CASE("only what may write is remembered, and not all that it got") {
 
 TEST_CASE("what ends together is said in parts that fit") {
   Order order;
-  for (int i = 0; i < 400; ++i) order.put(std::string(1000, 'k') + std::to_string(i), 1, 10);
+  for (int i = 0; i < 800; ++i) order.put(std::string(1000, 'k') + std::to_string(i), 1, 10);
   order.expire(20);
   CHECK(order.state.state.size() > 0);
   order.expire(20);
