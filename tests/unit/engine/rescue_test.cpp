@@ -309,9 +309,12 @@ TEST_CASE("rescue: a replica that holds the whole list does not wait for copies 
   net.run_ms(5'000);
   net[0].set_online(false);
   CHECK(net.erased(2) == 0);
-  CHECK(becomes(net, 5 * kOneMinuteMs, [&] { return net.erased(2) && reasons(net[2]).empty(); }));
+  CHECK(becomes(net, 5 * kOneMinuteMs, [&] { return net.erased(2) == 1; }));
   CHECK(shown(net[2]) == before);
   CHECK(places_of(net[2], kSecret).find("table") == std::string::npos);
+  net[0].set_online(true);
+  CHECK(becomes(net, 5 * kOneMinuteMs, [&] { return reasons(net[2]).empty(); }));
+  CHECK(net.all_show(before));
 }
 
 TEST_CASE("rescue: a wrong sum does not replace the list of a replica that holds all of it") {
