@@ -139,6 +139,19 @@ TEST_CASE("rescue: kept nodes are reported, and outlast a restart") {
   }
 }
 
+TEST_CASE("rescue: kept nodes reach an admin that has been silent") {
+  Rollback net("write");
+  net.lose_branch();
+  net[0].unheard_by = {1};
+  net[1].restart();
+  net[1].set_side(1);
+  REQUIRE(becomes(net, kOneMinuteMs, [&] { return net.erased(1) > 0; }));
+  net.run_ms(1'000);
+  CHECK(last_published(net, "receipt").has_value());
+  net[0].unheard_by = {};
+  net.reconnect_and_check();
+}
+
 TEST_CASE("rescue: a node that is larger than one message is offered in pieces") {
   for (const std::string role : {"read", ""})
     for (const bool streams : {false, true}) {
