@@ -110,9 +110,15 @@ void Rescue::offer(Nodes nodes) {
         (membership_->is_admin(key) || (key == first.list.writer && membership_->may_write(key))) &&
         (core_.reaches(key) || world_.now_ms() < peer.last_seen_ms + kSilentMsMax))
       members.push_back(key);
-  if (members.empty() || !membership_->compactions().contains(first.id) ||
-      PTWOP_MUTANT(kept_not_offered))
-    return;
+  if (!membership_->compactions().contains(first.id) || PTWOP_MUTANT(kept_not_offered)) return;
+  // An admin stays silent while other members send the same clock. It responds to an empty offer.
+  if (members.empty()) {
+    nodes.clear();
+    for (const access::Member& member : membership_->members())
+      if (member.role == access::Role::admin && member.id != world_.me.key())
+        members.push_back(member.id);
+  }
+  if (members.empty()) return;
   const list::PublicKey& to = members[read_be64(world_.ports.entropy.bytes(8)) % members.size()];
   ipld::CborWriter blocks;
   blocks.array(nodes.size());
