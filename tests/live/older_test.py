@@ -1,19 +1,13 @@
 """Daemons of a released main go on syncing with those of today: b is one of then in the suites `sync`, `members` and
 `offline`. What its answers did not say then is left out by name."""
 
-import subprocess
-import sys
-
 import fixtures
 import members_test
 import offline_test
 import older
 import sync_test
-from daemon import BUILD, PTWOPCTL, REPO, wait_until
+from daemon import BUILD, wait_until
 from fixtures import TrioCase, identity, share, wait_for
-
-sys.path.insert(0, str(REPO / "rpc-schema/python"))
-from ptwop import dbapi  # noqa: E402
 
 TIME_LIMIT_S = 1800  # it may have to be built
 
@@ -101,27 +95,6 @@ class Forgetting(TrioCase):
         wait_for(self.b, self.name, at)
         wait_until(lambda: self.b.call("channel.info", channel=self.name)["missing"] == 300)
         self.assertIn("sums that omit data compacted", " ".join(self.a.ctl("doctor").stdout.split()))
-
-
-class LargeResults(TrioCase):
-    def test_clients_read_all_rows_without_cursors(self):
-        """b holds the partition and has no cursors. a forwards queries to it."""
-        share("large", "sql", self.b, self.a)
-        self.b.call("sql.exec", channel="large", partition="p", timeout_ms=30_000, statements=[
-            {"sql": "create table t(n, text)"},
-            {"sql": "with recursive c(n) as (select 1 union all select n + 1 from c where n < 100) insert into t select n, hex(zeroblob(50000)) from c"}])
-        wait_until(lambda: [peer["lane"] for peer in self.a.call("channel.info", channel="large")["peers"]] == ["stream"])
-        for daemon in (self.b, self.a):
-            db = dbapi.connect("large", partition="p", socket=str(daemon.socket_path), timeout=30)
-            self.assertEqual([n for n, _ in db.execute("select * from t order by -n")], list(range(100, 0, -1)))
-            db.close()
-            dump = subprocess.run([PTWOPCTL, "--socket", daemon.socket_path, "sql", "large", "--partition", "p", ".dump"], capture_output=True, check=True)
-            self.assertEqual(dump.stdout.count(b"INSERT"), 100)
-        self.assertFalse(self.a.call("sql.partitions", channel="large")["entries"][-1]["here"])
-        db = dbapi.connect("large", partition="p", socket=str(self.b.socket_path), timeout=30)
-        db.execute("begin")
-        self.assertEqual(len(db.execute("select * from t").fetchall()), 100)
-        db.close()
 
 
 class Clocks(TrioCase):

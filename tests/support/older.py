@@ -11,18 +11,20 @@ import unittest
 
 from daemon import REPO, Daemon, Schemas
 
-RELEASED = "34ecff3"
+RELEASED, RELEASED_WITH_SQL = "34ecff3", "9542e76"
+# The later release takes several times as long to build with optimization.
+OPTIONS = {RELEASED: [], RELEASED_WITH_SQL: ["-Doptimization=0", "-Dunity=on", "-Dunity_size=8"]}
 CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "ptwopdb/released"
 
 
-def build():
+def build(commit=RELEASED):
     """The folder of its sources, with its programs in `build`: some minutes, once."""
-    folder = CACHE / RELEASED
+    folder = CACHE / commit
     if folder.exists():
         return folder
-    archive = subprocess.run(["git", "archive", RELEASED], cwd=REPO, capture_output=True)
+    archive = subprocess.run(["git", "archive", commit], cwd=REPO, capture_output=True)
     if archive.returncode:
-        raise unittest.SkipTest(f"the history of this checkout does not go back to {RELEASED}")
+        raise unittest.SkipTest(f"the history of this checkout does not go back to {commit}")
     CACHE.mkdir(parents=True, exist_ok=True)
     with contextlib.ExitStack() as stack:
         fcntl.flock(stack.enter_context((CACHE / ".lock").open("w")), fcntl.LOCK_EX)  # another suite may be building it
@@ -31,7 +33,7 @@ def build():
         new = pathlib.Path(tempfile.mkdtemp(prefix=".new-", dir=CACHE))
         stack.callback(shutil.rmtree, new, ignore_errors=True)
         subprocess.run(["tar", "-x"], cwd=new, input=archive.stdout, check=True)
-        subprocess.run(["meson", "setup", "build", "--buildtype=release"], cwd=new, check=True)
+        subprocess.run(["meson", "setup", "build", "--buildtype=release", *OPTIONS[commit]], cwd=new, check=True)
         subprocess.run(["ninja", "-C", "build", "src/app/ptwopd"], cwd=new, check=True)
         new.rename(folder)
     return folder
@@ -40,7 +42,13 @@ def build():
 class OlderDaemon(Daemon):
     """What it takes and answers is held against the schemas of then."""
 
+    COMMIT = RELEASED
+
     def __init__(self, folder, **more):
-        released = build()
+        released = build(self.COMMIT)
         super().__init__(folder, binary=released / "build/src/app/ptwopd", **more)
         self.schemas = Schemas(released / "rpc-schema")
+
+
+class OlderSqlDaemon(OlderDaemon):
+    COMMIT = RELEASED_WITH_SQL

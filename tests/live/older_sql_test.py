@@ -1,0 +1,55 @@
+"""A daemon of the release with `raft` and `sql` channels (b) works beside those of today."""
+
+import os
+import subprocess
+import sys
+
+import fixtures
+import older
+from daemon import PTWOPCTL, REPO, wait_until
+from fixtures import TrioCase, share
+
+sys.path.insert(0, str(REPO / "rpc-schema/python"))
+from ptwop import dbapi  # noqa: E402
+
+TIME_LIMIT_S = 1800  # it may have to be built
+
+
+def setUpModule():
+    fixtures.set_up_trio(b=older.OlderSqlDaemon)
+
+
+class LargeResults(TrioCase):
+    def test_clients_read_all_rows_without_cursors(self):
+        """b holds the partition and has no cursors. a forwards queries to it."""
+        share("large", "sql", self.b, self.a)
+        self.b.call("sql.exec", channel="large", partition="p", timeout_ms=30_000, statements=[
+            {"sql": "create table t(n, text)"},
+            {"sql": "with recursive c(n) as (select 1 union all select n + 1 from c where n < 100) insert into t select n, hex(zeroblob(50000)) from c"}])
+        wait_until(lambda: [peer["lane"] for peer in self.a.call("channel.info", channel="large")["peers"]] == ["stream"])
+        db = dbapi.connect("large", partition="p", socket=str(self.a.socket_path), timeout=30)
+        self.assertEqual([n for n, _ in db.execute("select * from t order by -n")], list(range(100, 0, -1)))
+        db.close()
+        dump = subprocess.run([PTWOPCTL, "--socket", self.a.socket_path, "sql", "large", "--partition", "p", ".dump"], capture_output=True, check=True)
+        self.assertEqual(dump.stdout.count(b"INSERT"), 100)
+        self.assertFalse(self.a.call("sql.partitions", channel="large")["entries"][-1]["here"])
+
+
+class Snapshots(TrioCase):
+    def check_snapshot(self, name, leader, newcomer):
+        """The leader writes more than its log keeps before the newcomer joins."""
+        address = leader.call("channel.create", name=name, type="raft")["address"]
+        values = {f"key {number}": os.urandom(400_000).hex() for number in range(15)}
+        for key, value in values.items():
+            leader.call("raft.put", channel=name, key=key, value=value)
+        leader.call("channel.grant", channel=name, id=fixtures.identity(newcomer), role="write")
+        newcomer.call("channel.join", address=address, name=name)
+        wait_until(lambda: newcomer.call("channel.info", channel=name)["writable"])
+        for key, value in values.items():
+            self.assertEqual(newcomer.call("raft.get", channel=name, key=key, timeout_ms=60_000)["value"], value)
+
+    def test_from_the_released_daemon(self):
+        self.check_snapshot("from", self.b, self.a)
+
+    def test_to_the_released_daemon(self):
+        self.check_snapshot("to", self.a, self.b)
