@@ -234,7 +234,11 @@ TEST_CASE("tombstones: a deletion is kept for the tombstone window, and then lea
     INFO(std::string(death.type), ", ", std::string(death.name));
     Erasing net(2, 2, death.type, true);
     death.happen(net, 1);
-    net.pass(364 * kOneDayMs, 3);
+    // Without a tombstone, the deletion itself would be rescued and compacted in an endless cycle.
+    for (int step = 0; step < 3; ++step) {
+      net.now_ms += 364 * kOneDayMs / 3 - 8'000;
+      for (int look = 0; look < 80; ++look, net.run_ms(100)) REQUIRE(net.erased(0) < 20);
+    }
     CHECK(net.holders() == "");
     for (size_t i = 0; i < net.size(); ++i) CHECK(state_rows(net, i) > 0);
     net.pass(3 * kOneDayMs, 4);
