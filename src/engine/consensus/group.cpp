@@ -162,11 +162,13 @@ void Group::compact_log() {
   if (log.bytes() <= kLogBytesMax) return;
   uint64_t until = membership_->readable() ? state_machine_.number() : raft_->committed();
   if (log.bytes() < kLogBytesDuringTransfer) {
-    until = std::min(until, transfer_.outgoing_index().value_or(UINT64_MAX));
-    // In a burst of large entries, a follower that is only a little slower needs no snapshot.
-    for (const auto& [id, peer] : raft_->peers())
+    const auto snapshot = transfer_.outgoing_index();
+    for (const auto& [id, peer] : raft_->peers()) {
+      if (snapshot && peer.match < *snapshot) until = std::min(until, *snapshot);
+      // In a burst of large entries, a follower that is only a little slower needs no snapshot.
       if (peer.match >= log.base().index && peer.silent_ticks < raft::Core::kElectionTicks)
         until = std::min(until, peer.match);
+    }
   }
   while (log.bytes() > kLogBytesKept && log.base().index < until) {
     turn_.txn.erase(Table::nodes, entry_key(log.base().index + 1));
