@@ -26,8 +26,10 @@ uint64_t Engine::turn() {
     world.turn.broken = fail(Code::corrupt, "the store could not be read");
   e.health.advance(e.touched);
   const auto touched = std::exchange(e.touched, {});
+  world.held_trusted_ms = world.trusted_clock.now_ms();
   for (const uint32_t number : touched)
     if (Channel* channel = e.channels.at(number)) channel->apply();
+  world.held_trusted_ms.reset();
   e.in_kubo.prepare();
   e.talks.prepare(e.shown);
   if (PTWOP_MUTANT(publish_first))

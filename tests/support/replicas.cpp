@@ -79,6 +79,7 @@ void Replica::set_online(bool online) {
 }
 
 uint64_t Replica::wall_ms() const {
+  if (clock_ticks_after_reads && --clock_ticks_after_reads == 0) ++clock_offset_ms;
   return static_cast<uint64_t>(static_cast<int64_t>(kWallStartMs + network_.now_ms) +
                                clock_offset_ms);
 }

@@ -72,7 +72,9 @@ class Replica : engine::Gossip, engine::BlockStore, engine::PeerStream, Clock, E
   const std::set<ipld::Cid>& topics() const { return topics_; }
   const Clock& clock() const { return *this; }
   Entropy& entropy() { return *this; }
-  int64_t clock_offset_ms = 0;
+  mutable int64_t clock_offset_ms = 0;
+  /// Unless 0, the wall clock gains a millisecond after this many reads, as it may within a turn.
+  mutable uint64_t clock_ticks_after_reads = 0;
   /// Applies from the next start. With 0, moving the wall clock passes time.
   uint64_t trust_clock_after_ms = 0;
   std::set<size_t> unheard_by;  ///< What it says does not reach these.

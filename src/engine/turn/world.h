@@ -22,6 +22,7 @@ struct World {
   EngineStats stats;
   KuboState kubo;
   TrustedClock trusted_clock{ports.clock, ports.trust_clock_after_ms};
+  std::optional<uint64_t> held_trusted_ms;  ///< See `trusted_ms`.
   /// Boot number. Increases with every start, and is at least the start's wall-clock time.
   uint64_t boot = 0;
   uint64_t restored_ms = 0;  ///< Wall-clock time of the last restore from a backup, or 0.
@@ -52,8 +53,11 @@ struct World {
 
   uint64_t now_ms() const { return ports.clock.mono_ms(); }
   uint64_t wall_ms() const { return ports.clock.wall_ms(); }
-  /// Use this instead of `wall_ms` to decide that something is old enough to be erased.
-  uint64_t trusted_ms() const { return trusted_clock.now_ms(); }
+  /// Use this instead of `wall_ms` to decide that something is old enough to be erased. It stands
+  /// still while channels apply, so that "not due yet" and "done up to now" mean the same moment.
+  uint64_t trusted_ms() const {
+    return held_trusted_ms ? *held_trusted_ms : trusted_clock.now_ms();
+  }
   void refuse(const char* kind) {
     ++stats.refused[kind];
     ++refusals;

@@ -332,6 +332,19 @@ TEST_CASE("purge: dead values go at once on every replica, with or without reten
     }
 }
 
+TEST_CASE("purge: it is neither skipped nor delayed if its moment comes in the middle of a turn") {
+  for (uint64_t reads = 1; reads < 150; ++reads) {
+    CAPTURE(reads);
+    Erasing net(1, 1, "kv", true, 30 * kOneDayMs);
+    net.apply(0, {put_op(1, kSecret)});
+    net.apply(0, {del_op(1)});
+    net.run_ms(1'000);
+    net[0].clock_ticks_after_reads = reads;
+    CHECK(net.purge(0, 5'000)->done);
+    CHECK(places_of(net[0], kSecret).find("table") == std::string::npos);
+  }
+}
+
 TEST_CASE("purge: without retention, later history is kept") {
   Erasing net(2, 2, "kv", true, std::nullopt);
   net.apply(1, {put_op(1, "first")});
