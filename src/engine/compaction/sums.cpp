@@ -10,7 +10,8 @@ namespace ptwop::engine {
 ListTotals::ListTotals(ChannelCore& core, const Applier& applier, const list::ListId& list,
                        uint64_t summed, uint64_t last)
     : ChannelPart(core), applier_(applier), list_(list), last_(last), next_(summed + 1) {
-  if (summed == 0 || PTWOP_MUTANT(sum_of_the_rest)) return;
+  if (summed == 0 || (PTWOP_MUTANT(sum_of_the_rest) && membership_->is_admin(world_.me.key())))
+    return;
   const auto* before = membership_->sums_once(list, summed);
   known_ = before && std::ranges::all_of(*before, [&](const auto& sum) {
              return core_.type()->add_row(totals_, sum.first, sum.second, false).ok();

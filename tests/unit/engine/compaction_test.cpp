@@ -1216,7 +1216,7 @@ const char* const kStartedWith = std::getenv("PTWOP_MUTANT");
 [[maybe_unused]] const std::string_view kActive = active_mutant = kStartedWith ? kStartedWith : "";
 }  // namespace
 
-TEST_CASE("each step of compaction that is dropped fails one of these tests") {
+TEST_CASE("each injected bug fails one of these tests") {
   const std::pair<const char*, const char*> mutants[] = {
       {"list_never_full", "lists grow with the history"},
       {"history_not_kept", "nothing goes that is younger"},
@@ -1252,7 +1252,8 @@ TEST_CASE("each step of compaction that is dropped fails one of these tests") {
       {"kept_not_offered", "rescue: writes and deletions"},
       {"receipt_without_copy", "rescue: malformed and forged offers"},
       {"old_offer_accepted", "rescue: a reader cannot bring deleted data back"},
-      {"lost_copy_trusted", "rescue: a replica without a key keeps a list"}};
+      {"lost_copy_trusted", "rescue: a replica without a key keeps a list"},
+      {"placed_unseen", "a follower drops a partition"}};
   for (const auto& [mutant, test] : mutants) {
     const std::string command =
         fmt::format("PTWOP_MUTANT={} /proc/{}/exe -aa=1 -tc='{}*' 2>&1 | grep -q 'Status: FAILURE'",

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "partition_fixture.h"
+#include "types/placement.h"
 
 using namespace ptwop;
 using test::MemoryStore;
@@ -117,6 +118,32 @@ TEST_CASE("a partition that was dropped begins anew") {
   CHECK(net.voters(0, "paris").empty());
   CHECK(net.write(0, "paris", "", "b") == 1);
   CHECK(net.write(1, "paris", "b", "c") == 1);
+}
+
+TEST_CASE("a follower drops a partition in the commit that stores the partition's end") {
+  for (uint64_t gap_ms = 0; gap_ms < 24; gap_ms += 2) {
+    CAPTURE(gap_ms);
+    Places net(3, 3, 5);
+    for (const char* name : {"paris", "rome"}) REQUIRE(net.write(1, name, "", "a") == 1);
+    net.run_ms(1'000);
+    const auto end = [&](const char* name) {
+      net.at(0)->end_partition({"c", name}, 20'000, [](const auto& at) { CHECK(at.ok()); });
+      net.at(0)->turn();
+    };
+    // A follower that learns of a commit together with a new entry applies it after its turn.
+    end("paris");
+    const uint32_t number = net.at(1)->directory().find("c")->number;
+    const engine::StateView state(net.at(1).store(), number);
+    for (uint64_t ms = 0; types::placement(state, "paris")->has_value(); ++ms) {
+      REQUIRE(ms < 5'000);
+      if (ms == gap_ms) end("rome");
+      net.run_ms(1);
+      net.at(1)->turn();
+    }
+    net.at(1).restart();
+    CHECK(net.write(0, "paris", "", "b") == 1);
+    CHECK(net.write(1, "paris", "b", "c") == 1);
+  }
 }
 
 TEST_CASE("a replica that has just joined can create a partition") {

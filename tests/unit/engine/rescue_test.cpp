@@ -254,7 +254,11 @@ TEST_CASE_FIXTURE(SweptPuppet, "rescue: malformed and forged offers change nothi
   reader.send(0, good);
   const auto receipt = last_published(*this, "receipt");
   REQUIRE(receipt.has_value());
-  CHECK(receipt->bytes.size() > receipt_of(1, {}).size());  // It names the copy.
+  ipld::CborReader in(receipt->bytes);
+  REQUIRE((in.array() == 4 && in.text() == "receipt" && in.unsigned_integer() && in.array() == 1));
+  const list::At copy = list::read_at(in);
+  const Bytes key = engine::node_key(channel->number, copy.list, copy.position.number);
+  CHECK((*this)[0].store().get(engine::Table::nodes, key)->has_value());
   CHECK(shows((*this)[1], kOnlyThere));
 }
 
