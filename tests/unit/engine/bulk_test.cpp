@@ -69,9 +69,9 @@ struct Bulk : Alone {
     clock.wall_ms = wall;
     clock.entries.push_back({{list, {number, 1}}, 0, number, root});
     clock.roots = std::move(blocks);
-    send(std::move(clock), by ? *by : creator);
+    send_clock(std::move(clock), by ? *by : creator);
   }
-  void send(sync::ClockMessage clock, const access::Identity& by) {
+  void send_clock(sync::ClockMessage clock, const access::Identity& by) {
     engine->on_message(manifest.cid, "other",
                        test::signed_message(by, manifest.cid, 7, ++said_, std::move(clock)));
   }
@@ -388,7 +388,7 @@ TEST_CASE_FIXTURE(Bulk, "one who names many roots of which nothing comes leaves 
     const auto root = ipld::Cid::of(Bytes(1, static_cast<char>(i)));
     clock.entries.push_back({{list, {1'000, 1}}, 0, 1'000, root});
   }
-  send(std::move(clock), second);
+  send_clock(std::move(clock), second);
   serve(1'000);
   CHECK(jobs_max >= 4);
   const auto nodes = chain(300);
