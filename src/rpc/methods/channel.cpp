@@ -399,9 +399,9 @@ Result<void> channel_members(Request& request) {
 Result<void> channel_wait(Request& request) {
   std::vector<std::string> tokens;
   const json::Value& at = request.value(1);
+  PTWOP_CHECK(tokens_from(at));
   if (at.is(json::Kind::string)) tokens.push_back(at.text);
   for (const json::Value& item : json::Items(at)) tokens.push_back(item.text);
-  PTWOP_CHECK(tokens_from(at));
   int64_t timeout_ms = request.integer(2);
   if (timeout_ms < 0) return fail(Code::invalid_params, "\"timeout_ms\" must not be negative.");
   if (!request.on_socket()) timeout_ms = std::min(timeout_ms, kGuestWaitMsMax);

@@ -16,6 +16,8 @@
 namespace ptwop::rpc {
 namespace {
 
+constexpr size_t kVotersMax = 64;  ///< As many as a Raft group can have.
+
 using engine::PartitionStatus;
 
 constexpr std::string_view kMain = "main";
@@ -164,6 +166,10 @@ Result<void> sql_place(Request& request) {
                 "raft.remove.");
   const uint64_t timeout_ms = wait_of(request, 4);
   std::vector<std::string> voters;
+  if (request.has(2) && json::count(request.value(2)) > kVotersMax)
+    return fail(
+        Code::invalid_params,
+        fmt::format("\"voters\" may name at most {} members. Nothing was changed.", kVotersMax));
   if (request.has(2))
     for (const json::Value& voter : json::Items(request.value(2))) voters.push_back(voter.text);
   Backend& backend = request.backend;
