@@ -1051,6 +1051,7 @@ TEST_CASE("a list of a counter is compacted twice, and nothing of its sum is los
   for (size_t i = 0; i < net.size(); ++i) {
     const engine::StateView state(net[i].store(), net[i]->directory().find("c")->number);
     CHECK(types::count_get(state, key)->value == 301);
+    CHECK(nodes(net[i]) < 40);  // A replica keeps a list whose sum it finds wrong.
   }
 }
 

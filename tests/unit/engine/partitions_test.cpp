@@ -140,9 +140,10 @@ TEST_CASE("a follower drops a partition in the commit that stores the partition'
       net.run_ms(1);
       net.at(1)->turn();
     }
-    net.at(1).restart();
-    CHECK(net.write(0, "paris", "", "b") == 1);
-    CHECK(net.write(1, "paris", "b", "c") == 1);
+    CHECK(!net.at(1)
+               .store()
+               .get(engine::Table::meta, engine::meta_key('t', number, "paris"))
+               ->has_value());
   }
 }
 
