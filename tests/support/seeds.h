@@ -14,11 +14,11 @@ namespace ptwop::test {
 #endif
 
 /// $PTWOP_SEEDS, else `count`; under the address sanitizer, where each takes five times as long, a
-/// fifth of that: all have the same memory errors to find.
+/// fifth of that, rounded up: all have the same memory errors to find.
 inline uint64_t seeds(uint64_t count) {
   if (const char* given = std::getenv("PTWOP_SEEDS")) return std::strtoull(given, nullptr, 10);
 #ifdef PTWOP_SANITIZED
-  count /= 5;
+  count = (count + 4) / 5;
 #endif
   return count;
 }
