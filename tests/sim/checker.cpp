@@ -798,7 +798,7 @@ void Checker::on_commit(size_t replica, const engine::Changes& changes) {
   applied_now_.clear();
   taken_now_.clear();
   grown_now_.clear();
-  forgotten_now_.clear();
+  before_.clear();
   new_epochs_.clear();
   for (auto& [number, mirror] : facts.mirrors) mirror.members_before.reset();
   for (const Change& change : changes)
@@ -1101,6 +1101,7 @@ bool Checker::take_dropped_end(size_t replica, Mirror& mirror, const list::ListI
                                const engine::ListRecord& record, std::vector<Step>& steps) {
   if (!mirror.lists.contains(id)) return false;
   engine::ListRecord& here = mirror.lists.at(id);
+  before_.try_emplace(id, here);
   auto& chain = mirror.chains[id];
   if (record.held.number >= chain.size() && record.compacted == here.compacted) return false;
   const list::At end{id, record.held};
@@ -1163,7 +1164,7 @@ list::At Checker::take_forgotten(size_t replica, Mirror& mirror, const list::Lis
   if (list == mirror.lists.end()) return {id, {}};
   const engine::ListRecord record = list->second;
   mirror.forgotten[id] = record.name;
-  forgotten_now_[id] = record.applied.number;
+  before_.try_emplace(id, record);
   for (uint64_t n = record.applied.number; n > 0 && sums(mirror); --n)
     steps.push_back({&made_.at(mirror.chains.at(id)[n - 1]), true, true});
   // A tail that was still applied has gone in the same commit.
@@ -1258,10 +1259,14 @@ void Checker::check_seen(size_t replica, const Mirror& mirror, const Made& made)
     const bool lacks = other == mirror.lists.end() || grown_now_.contains(at.list) ||
                        other->second.held.number < at.position.number;
     if (lacks && mirror.members && mirror.members->is_compacted(at)) continue;
-    // A list begins anew at the end of a turn.
-    if (const auto was = forgotten_now_.find(at.list);
-        was != forgotten_now_.end() && was->second >= at.position.number)
-      continue;
+    // A turn applies nodes first and erases afterwards. Its commit no longer shows the awaited
+    // node, or the fork that had cut it off.
+    if (const auto was = before_.find(at.list); was != before_.end()) {
+      const uint64_t number = at.position.number;
+      const bool gone = other == mirror.lists.end() || other->second.held.number < number;
+      if (gone && was->second.held.number >= number) continue;
+      if (was->second.cut && number >= was->second.cut) continue;
+    }
     if (other != mirror.lists.end() &&
         (other->second.applied.number >= at.position.number ||
          (other->second.cut && at.position.number >= other->second.cut) ||

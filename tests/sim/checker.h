@@ -380,7 +380,7 @@ class Checker {
   std::map<list::ListId, uint64_t> applied_now_;  ///< As the commit under way leaves it.
   std::set<list::ListId> grown_now_;              ///< It adds nodes to these lists.
   std::set<list::ListId> taken_now_;  ///< In it lists that were compacted came to count.
-  std::map<list::ListId, uint64_t> forgotten_now_;  ///< These began anew, and were applied so far.
+  std::map<list::ListId, engine::ListRecord> before_;  ///< The lists that it changes, as they were.
   size_t keys_ = 0;
   std::set<ipld::Cid> new_epochs_;  ///< Opened by the replica in the present commit.
   std::vector<Subject> subjects_;
