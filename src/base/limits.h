@@ -39,6 +39,9 @@ inline constexpr uint64_t kOwnLeadMs = 4 * 60 * 1000;  ///< Own stamps follow ot
 inline constexpr uint64_t kSeenWaitMs =
     10 * 1000;  ///< A node waits this long for what it had seen.
 
+/// A Raft group has at most this many voters, and as many learners.
+inline constexpr size_t kVotersMax = 64;
+
 // Messages (pubsub silently drops 1 MiB and more)
 inline constexpr size_t kMessageBytesMax = 768 << 10;
 // Each topic that is listened to is an open connection and 0.1 MiB of Kubo's memory.

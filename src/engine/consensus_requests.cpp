@@ -30,7 +30,7 @@ Error too_many_voters() {
   return fail(Code::invalid_params,
               fmt::format("a Raft group can have at most {} voters, and three or five are usual; "
                           "no voter was added",
-                          raft::kMembersMax));
+                          limits::kVotersMax));
 }
 
 }  // namespace
@@ -189,7 +189,7 @@ void Engine::set_voter(const GroupRef& of, const std::string& id, VoterChange ho
       return e.refuse(done, resumed.error());
   e.with_group(of, false, timeout_ms, [=, &e, key = *key](const Result<Group*>& group) mutable {
     if (!group || !*group) return e.refuse(done, group ? no_partition(of) : group.error());
-    if (how == VoterChange::add && (*group)->voters().size() >= raft::kMembersMax &&
+    if (how == VoterChange::add && (*group)->voters().size() >= limits::kVotersMax &&
         !(*group)->votes(key))
       return e.refuse(done, too_many_voters());
     (*group)->change(key, how, timeout_ms, done);
@@ -219,7 +219,7 @@ void Engine::begin_partition(const GroupRef& of, const std::vector<std::string>&
   if (!channel) return e.refuse(done, channel.error());
   if (const auto may = e.writable(of.channel, *(*channel)->view()->type.load()); !may)
     return e.refuse(done, may.error());
-  if (voters.size() > raft::kMembersMax) return e.refuse(done, too_many_voters());
+  if (voters.size() > limits::kVotersMax) return e.refuse(done, too_many_voters());
   for (const std::string& voter : voters) {
     const auto key = access::key_from_did(voter);
     const auto may = key ? may_vote(**channel, *key) : key.error();

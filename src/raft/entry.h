@@ -12,9 +12,6 @@ namespace ptwop::raft {
 /// Identifies a replica by its daemon's public key.
 using Id = list::PublicKey;
 
-/// A message with more voters, or more learners, is malformed.
-inline constexpr size_t kMembersMax = 64;
-
 /// Group membership. Both vectors are sorted.
 struct Members {
   std::vector<Id> voters;

@@ -1,5 +1,7 @@
 #include "raft/message.h"
 
+#include "base/limits.h"
+
 namespace ptwop::raft {
 namespace {
 
@@ -16,7 +18,7 @@ Bytes keys(const std::vector<Id>& ids) {
 std::vector<Id> read_keys(ipld::CborReader& in) {
   const BytesView bytes = in.bytes();
   std::vector<Id> out;
-  if (bytes.size() % Id::kSize != 0 || bytes.size() > kMembersMax * Id::kSize) in.fail();
+  if (bytes.size() % Id::kSize != 0 || bytes.size() > limits::kVotersMax * Id::kSize) in.fail();
   for (size_t at = 0; in.ok() && at < bytes.size(); at += Id::kSize) {
     out.push_back(Id::from(bytes.substr(at)));
     if (out.size() > 1 && out[out.size() - 2] >= out.back()) in.fail();

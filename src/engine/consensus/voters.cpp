@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "access/identity.h"
+#include "base/limits.h"
 #include "ipld/dag_cbor.h"
 
 namespace ptwop::engine {
@@ -132,7 +133,7 @@ void Voters::propose_change(raft::Core& core, uint64_t group_ms, const list::Pub
   if (!add) return remove_member(core, group_ms, id);
   raft::Members next = core.members();
   if (core.is_member(id)) return;
-  if (next.voters.size() + next.learners.size() >= raft::kMembersMax) return;
+  if (next.voters.size() + next.learners.size() >= limits::kVotersMax) return;
   next.learners.insert(std::ranges::upper_bound(next.learners, id), id);
   (void)core.change(std::move(next), group_ms);
 }

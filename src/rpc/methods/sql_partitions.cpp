@@ -5,6 +5,7 @@
 #include <thread>
 
 #include "base/json_lazy.h"
+#include "base/limits.h"
 #include "engine/engine.h"
 #include "rpc/methods/channels.h"
 #include "rpc/methods/partition.h"
@@ -15,8 +16,6 @@
 
 namespace ptwop::rpc {
 namespace {
-
-constexpr size_t kVotersMax = 64;  ///< As many as a Raft group can have.
 
 using engine::PartitionStatus;
 
@@ -166,10 +165,10 @@ Result<void> sql_place(Request& request) {
                 "raft.remove.");
   const uint64_t timeout_ms = wait_of(request, 4);
   std::vector<std::string> voters;
-  if (request.has(2) && json::count(request.value(2)) > kVotersMax)
-    return fail(
-        Code::invalid_params,
-        fmt::format("\"voters\" may name at most {} members. Nothing was changed.", kVotersMax));
+  if (request.has(2) && json::count(request.value(2)) > limits::kVotersMax)
+    return fail(Code::invalid_params,
+                fmt::format("\"voters\" may name at most {} members. Nothing was changed.",
+                            limits::kVotersMax));
   if (request.has(2))
     for (const json::Value& voter : json::Items(request.value(2))) voters.push_back(voter.text);
   Backend& backend = request.backend;
