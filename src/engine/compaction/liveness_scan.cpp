@@ -57,6 +57,7 @@ Result<bool> LivenessScan::advance(Throttle& throttle) {
       continue;
     }
     PTWOP_TRY(const list::Node node, lists_.node(end_.list, --number_));
+    time_ = node.time;
     const auto ops = applier_.open_ops(node);
     if (!ops) return fail(Code::no_read_key, "a decryption key is missing");
     PTWOP_TRY(parts_, applier_.parts_of(node, *ops));
@@ -237,9 +238,13 @@ Result<bool> LivenessScan::use_carrier(const list::Node& copy) {
         list->record.limit != UINT64_MAX || membership_->compactions().contains(carrier.list) ||
         list->record.time >> 16 > world_.wall_ms() + limits::kFutureMs)
       continue;
-    // Two lists with the same copy must not both leave it to the other.
-    if (identical && !(is_side_list(list->record) && (!from_side || carrier.list > end_.list)))
-      continue;
+    if (identical && !is_side_list(list->record)) continue;
+    // Two lists with the same copy must not both leave it to the other. Only the older carrier may:
+    // another admin may have written the newer one for a `compact` that has not arrived yet.
+    if (identical && from_side) {
+      PTWOP_TRY(const list::Node other, lists_.node(carrier.list, carrier.position.number));
+      if (std::tie(other.time, other.id) < std::tie(time_, end_.list)) continue;
+    }
     raise(result_.carriers, carrier);
     return true;
   }

@@ -89,6 +89,7 @@ class LivenessScan : ChannelPart {
   std::set<size_t> surviving_rows_;
 
   uint64_t number_;                   ///< The node that is being scanned...
+  uint64_t time_ = 0;                 ///< ...its time...
   std::vector<Applier::Part> parts_;  ///< ...and its remaining parts.
   size_t judged_ = 0;                 ///< Of the last part's operations, counted from its end.
   Findings findings_;

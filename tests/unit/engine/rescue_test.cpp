@@ -1,4 +1,5 @@
 // Compaction loses no live write, even if the admin's view is wrong or the admin is hostile.
+#include "engine/lists/side_list.h"
 #include "erasure_fixture.h"
 #include "types/count.h"
 
@@ -57,6 +58,17 @@ struct Rollback : Erasing {
     if ((*this)[1]->directory().find("c")->readable) CHECK(values(1) == values(0));
   }
 };
+
+std::vector<Bytes> side_nodes(test::Replica& replica) {
+  std::vector<Bytes> out;
+  const auto add = [&](BytesView block) -> Result<void> {
+    const auto node = list::decode(block);
+    if (node && engine::is_side_list(node->list, node->time)) out.emplace_back(block);
+    return {};
+  };
+  REQUIRE(engine::read_archive(replica.store(), *replica->directory().find("c"), {}, add).ok());
+  return out;
+}
 
 Bytes offer_piece(uint64_t index, uint64_t count, BytesView piece) {
   ipld::CborWriter out;
@@ -401,6 +413,30 @@ TEST_CASE("rescue: two admins compact the same list, and one set of copies remai
   CHECK(net.all_show(before));
   for (size_t i = 0; i < net.size(); ++i) CHECK(reasons(net[i]).empty());
   CHECK(copies(net[0]) <= 2);
+}
+
+// The first admin has made the new copy in order to erase the old one. If the second erased the new
+// one because of the old one, a replica that cannot check would lose both.
+TEST_CASE("rescue: of two identical copies, another admin erases only the older one") {
+  for (int ids = 0; ids < 12; ++ids) {
+    CAPTURE(ids);
+    Erasing net(2, 2, "kv", false, std::nullopt);
+    net.make_admin(1);
+    for (int n = 0; n < ids; ++n) net.random();  // The result must not depend on the lists' IDs.
+    for (const int key : {kOnlyThere, 1, 2, 2}) net.apply(0, {put_op(key, net.filled("a"))});
+    REQUIRE(net.purge(0).ok());
+    net.run_ms(30'000);
+    net[1].set_side(1);
+    net.apply(0, {put_op(1, "b")});
+    REQUIRE(net.purge(0).ok());
+    const std::vector<Bytes> old_copies = side_nodes(net[1]), new_copies = side_nodes(net[0]);
+    REQUIRE(old_copies.size() == 1);
+    REQUIRE(new_copies.size() == 1);
+    net.import(1, new_copies);
+    net.run_ms(30'000);
+    REQUIRE(net.purge(1).ok());
+    CHECK(std::ranges::count(side_nodes(net[1]), new_copies[0]) == 1);
+  }
 }
 
 TEST_CASE("rescue: a replica that holds only the start of a list brings no deleted value back") {
