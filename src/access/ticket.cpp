@@ -2,6 +2,9 @@
 
 #include <sodium.h>
 
+#include <utility>
+
+#include "base/multiaddr.h"
 #include "ipld/dag_cbor.h"
 #include "ipld/multibase.h"
 
@@ -57,6 +60,26 @@ Result<Ticket> ticket_from(std::string_view text) {
   ticket.role = *role;
   if (text_of(ticket) != text) return refused;
   return ticket;
+}
+
+std::string invitation_text(const Ticket& ticket, const std::vector<std::string>& addresses) {
+  std::string text = text_of(ticket);
+  char separator = '@';
+  for (const std::string& address : addresses)
+    if (text.size() + 1 + address.size() <= kInvitationTextMax)
+      text += std::exchange(separator, ',') + address;
+  return text;
+}
+
+Result<Invitation> invitation_from(std::string_view text) {
+  const size_t at = text.find('@');
+  PTWOP_TRY(Ticket ticket, ticket_from(text.substr(0, at)));
+  if (at == std::string_view::npos) return Invitation{std::move(ticket), {}};
+  auto addresses = split_addresses(text.substr(at + 1));
+  if (!addresses || text.size() > kInvitationTextMax)
+    return fail(Code::invalid_params,
+                "invalid addresses after the ticket's @: check that it was copied completely");
+  return Invitation{std::move(ticket), std::move(*addresses)};
 }
 
 Bytes make_claim(const Ticket& ticket, const Identity& newcomer, BytesView written) {

@@ -15,6 +15,7 @@
 // has an epoch's secret opens.
 #pragma once
 #include <string>
+#include <vector>
 
 #include "access/control.h"
 #include "access/identity.h"
@@ -38,6 +39,17 @@ inline constexpr size_t kTicketTextMax = 512;
 std::string text_of(const Ticket& ticket);
 /// Only the canonical form. Error: invalid_params; it says nothing of what the text was.
 Result<Ticket> ticket_from(std::string_view text);
+
+/// A ticket with the addresses of members' Kubo nodes. Its text is the ticket's, followed by '@'
+/// and the comma-separated addresses if there are any. Released daemons accept only the ticket.
+struct Invitation {
+  Ticket ticket;
+  std::vector<std::string> addresses;
+};
+inline constexpr size_t kInvitationTextMax = 2048;
+/// Leaves out the addresses that do not fit.
+std::string invitation_text(const Ticket& ticket, const std::vector<std::string>& addresses);
+Result<Invitation> invitation_from(std::string_view text);
 
 struct Claim {
   PublicKey newcomer, ticket;

@@ -182,6 +182,9 @@ Config parse(const std::vector<std::string>& arguments) {
   app.add_flag("--http-behind-proxy", config.http.behind_proxy,
                "Allow any --http address, because a proxy provides TLS")
       ->envname("PTWOP_HTTP_BEHIND_PROXY");
+  app.add_flag("--no-connect", config.no_connect,
+               "Do not connect Kubo to other members, exchange addresses or search the DHT")
+      ->envname("PTWOP_NO_CONNECT");
   app.add_option("--topics", config.topics,
                  "Maximum number of pubsub subscriptions; with more channels, active ones take "
                  "priority and the others rotate")
@@ -318,6 +321,7 @@ std::string describe(const Config& config) {
         list_line("http-host", config.http.hosts) + list_line("http-origin", config.http.origins);
     if (config.http.behind_proxy) out += "http-behind-proxy = true\n";
   }
+  if (config.no_connect) out += "no-connect = true\n";
   out += fmt::format("topics = {}\n", config.topics);
   out += fmt::format("trust-clock-after = \"{}\"\n", format_duration(config.trust_clock_after_ms));
   return out + fmt::format("log-level = \"{}\"\n", kLevels[static_cast<size_t>(config.log_level)]);

@@ -29,6 +29,7 @@ struct Config {
   std::string socket;  ///< Path; absolute.
   std::string kubo;    ///< "", "none", or an address as kubo/address.h reads it.
   std::string kubo_auth_file;
+  bool no_connect = false;           ///< Leave Kubo's connections to the operator.
   std::vector<std::string> clients;  ///< Rules as rpc/clients.h reads them.
   http::Settings http;
   std::string file;  ///< The configuration file that was read; empty: none.

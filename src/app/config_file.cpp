@@ -30,6 +30,7 @@ constexpr std::array kKnown = {
     Known{"http-host", Form::texts, "[\"db.example.org\"]"},
     Known{"http-origin", Form::texts, "[\"https://example.org\"]"},
     Known{"http-behind-proxy", Form::boolean, "true"},
+    Known{"no-connect", Form::boolean, "true"},
     Known{"topics", Form::number, "300"},
     Known{"trust-clock-after", Form::number, "\"1d\""},
     Known{"log-level", Form::text, "\"info\""},

@@ -114,7 +114,11 @@ class Daemon {
 Daemon::Daemon(const Config& config, store::DataFolder folder, access::Identity identity)
     : config_(config),
       folder_(std::move(folder)),
-      kubo_(loop_, {.address = config.kubo, .auth_file = config.kubo_auth_file}, kubo_events()),
+      kubo_(loop_,
+            {.address = config.kubo,
+             .auth_file = config.kubo_auth_file,
+             .connects = !config.no_connect},
+            kubo_events()),
       identity_(std::move(identity)),
       engine_worker_("ptwop-engine", [this] { return engine_turn(); }),
       reader_worker_("ptwop-reader", nullptr),
@@ -131,6 +135,7 @@ Daemon::Daemon(const Config& config, store::DataFolder folder, access::Identity 
   };
   backend_.kubo_refused = [this] { return kubo_.snapshot().bad_answers; };
   backend_.kubo_trouble = [this] { return kubo_.snapshot().last_error; };
+  backend_.relayed_channels = [this] { return kubo_.snapshot().relayed_channels; };
   backend_.streams_open = [this] { return kubo_.snapshot().streams_open; };
   backend_.streams_refused = [this] { return kubo_.snapshot().streams_refused; };
   backend_.messages_dropped = [this] { return inbox_.dropped(); };
@@ -232,6 +237,14 @@ kubo::Events Daemon::kubo_events() {
   };
   events.on_pinned = [this](const ipld::Cid& next, bool ok) {
     to_engine([=](engine::Engine& engine) { engine.on_pinned(next, ok); });
+  };
+  events.on_contact = [this](const engine::Contact& own) {
+    to_engine([own](engine::Engine& engine) { engine.on_contact(own); });
+  };
+  events.on_local_block = [this](const ipld::Cid& cid, Result<Bytes> block) {
+    to_engine([cid, block = std::move(block)](engine::Engine& engine) {
+      engine.on_local_block(cid, block);
+    });
   };
   events.on_block = [this](const ipld::Cid& cid, Result<Bytes> block) {
     to_engine(
@@ -373,7 +386,8 @@ void Daemon::open_engine() {
         engine::Ports{*store_, adapter_, adapter_, clock_, entropy_, &adapter_,
                       [this](const auto& answering) { server_.together(answering); },
                       [this](const engine::IncomingRequest& call) { sql_.serve(call); },
-                      SystemClock::id(), config_.trust_clock_after_ms},
+                      SystemClock::id(), config_.trust_clock_after_ms,
+                      config_.no_connect ? nullptr : &adapter_, &adapter_},
         std::move(*identity_), files_.topics(config_.topics));
     const bool restored = folder_.has(store::kRestored);
     PTWOP_TRY(const bool kept, engine->open(restored));

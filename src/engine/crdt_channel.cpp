@@ -42,6 +42,7 @@ Result<void> CrdtChannel::load() {
   if (!stamps_.upgraded()) PTWOP_CHECK(applier_.upgrade());
   PTWOP_CHECK(applier_.restore_partly_undone());
   PTWOP_CHECK(indexer_.load());
+  PTWOP_CHECK(contacts_.load());
   if (core_.membership) eraser_.look();
   compactor_.start();
   applier_.set_behind(core_.membership && !core_.lists.unapplied().empty());
@@ -65,6 +66,7 @@ void CrdtChannel::apply() {
     if (changed) {
       eraser_.look();
       compactor_.look_again();
+      contacts_.on_members_changed();
     }
     if (changed || core_.world.now_ms() >= retry_at_ms_) {
       retry_at_ms_ = core_.world.now_ms() + kChannelRetryMs;
@@ -180,6 +182,7 @@ void CrdtChannel::publish() {
     return root ? std::move(*root) : Bytes{};
   });
   rescue_.publish();
+  contacts_.publish();
 }
 
 uint64_t CrdtChannel::due_ms() const {

@@ -94,10 +94,13 @@ class CrdtChannel : public Channel {
   Rescue rescue_{core_, stamps_, applier_, writer_, eraser_};
   Compactor compactor_{core_, stamps_, applier_, writer_, eraser_};
   Invitations invitations_{core_, roles_, writer_};
-  Arrivals arrivals_{
-      core_,        roles_,
-      writer_,      fork_recovery_,
-      invitations_, [this](const auto& from, BytesView bytes) { on_direct(from, bytes); }};
+  Arrivals arrivals_{core_,
+                     roles_,
+                     writer_,
+                     fork_recovery_,
+                     invitations_,
+                     contacts_,
+                     [this](const auto& from, BytesView bytes) { on_direct(from, bytes); }};
   uint64_t retry_at_ms_ = 0;
 };
 

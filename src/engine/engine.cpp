@@ -110,19 +110,26 @@ void Engine::create(std::string name, std::string type, bool is_public, Done<Cha
   world.turn.reply<ChannelRef>(std::move(done), channel.view());
 }
 
-void Engine::join(std::string address, std::string name, Done<ChannelRef> done) {
+void Engine::join(std::string address, std::string name, Done<ChannelRef> done,
+                  std::vector<std::string> via) {
   Impl& e = *impl_;
+  if (!via.empty() && !e.world.ports.connections)
+    return e.refuse(done, fail(Code::invalid_params,
+                               "\"via\" has no effect while ptwopd runs with --no-connect, so "
+                               "nothing was changed; use ipfs swarm connect instead"));
   std::optional<access::Ticket> ticket;
   if (address.starts_with(access::kTicketPrefix)) {
-    auto read = access::ticket_from(address);
+    auto read = access::invitation_from(address);
     if (!read) return e.refuse(done, read.error());
-    ticket = std::move(*read);
+    ticket = std::move(read->ticket);
+    via.insert(via.end(), read->addresses.begin(), read->addresses.end());
     address = std::string(kAddressPrefix) + ticket->channel.text();
     if (name.empty()) name = ticket->name;
-    if (Channel* here = e.channels.find(address)) {
-      e.touch(*here).set_ticket(std::move(ticket));
-      return e.world.turn.reply<ChannelRef>(std::move(done), here->view());
-    }
+  }
+  if (Channel* here = e.channels.find(address); here && (ticket || !via.empty())) {
+    e.touch(*here).contacts().add(via);
+    if (ticket) here->set_ticket(std::move(ticket));
+    return e.world.turn.reply<ChannelRef>(std::move(done), here->view());
   }
   if (!valid_name(name)) return e.refuse(done, bad_name());
   const auto cid =
@@ -140,6 +147,7 @@ void Engine::join(std::string address, std::string name, Done<ChannelRef> done) 
   if (e.channels.find(name)) return e.refuse(done, name_taken(name));
   Channel& channel = e.add_channel({.name = std::move(name), .cid = *cid});
   if (ticket) channel.set_ticket(std::move(ticket));
+  channel.contacts().add(via);
   e.fetch_manifest(channel);
   e.world.turn.reply<ChannelRef>(std::move(done), channel.view());
 }
@@ -226,7 +234,7 @@ void Engine::leave(const std::string& name, Done<uint64_t> done) {
         world.turn.txn.erase_prefix(table, channel_prefix(its));
     for (const char kind : {'a', 'k', 'l', 'f', 'm', 'q', 'r', 't', 'u'})
       world.turn.txn.erase_prefix(Table::meta, meta_key(kind, its));
-    for (const char kind : {'c', 'd', 'e', 'g', 'o', 's', 'y', 'z'})
+    for (const char kind : {'c', 'd', 'e', 'g', 'h', 'o', 's', 'y', 'z'})
       world.turn.txn.erase(Table::meta, meta_key(kind, its));
   }
   world.turn.sync_with_commit();

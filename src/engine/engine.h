@@ -54,6 +54,7 @@ struct Settled {
 
 struct Invited {
   std::string ticket;
+  std::string invitation;  ///< The ticket with addresses.
   std::string id;  ///< The ticket's: it can be revoked.
   std::string at;  ///< token
 };
@@ -124,6 +125,7 @@ struct ChannelInfo {
   uint64_t epoch = 0;
   uint64_t nodes = 0;  ///< Applied, over all lists; of the same moment as `missing`.
   uint64_t missing = 0;
+  uint64_t missing_for_ms = 0;  ///< How long a list with missing nodes has made no progress.
   /// Nodes of data that no other replica has said that it holds, since this daemon's start.
   uint64_t only_here = 0;
   uint64_t ticket_expires_ms = 0;  ///< Of the ticket by which we ask to be let in; 0: none.
@@ -188,7 +190,9 @@ class Engine {
               const Retention& kept = {});
   /// `address`: /ptwop/…, or a ticket (access/ticket.h), which may have a name for an empty `name`
   /// and may be for a channel that is here already.
-  void join(std::string address, std::string name, Done<ChannelRef> done);
+  /// So may `via`: addresses of members' Kubo nodes, valid for `peer_of` (base/multiaddr.h).
+  void join(std::string address, std::string name, Done<ChannelRef> done,
+            std::vector<std::string> via = {});
   /// Gives what was `only_here` (ChannelInfo), and is nowhere now.
   void leave(const std::string& channel, Done<uint64_t> done);
   /// The channel of this manifest, which came in a file: the one that is here, else joined under
@@ -324,6 +328,9 @@ class Engine {
   void on_published(const ipld::Cid& channel, bool ok);
   void on_stored(uint64_t ticket, bool ok);
   void on_block(const ipld::Cid& cid, const Result<Bytes>& block);
+  void on_local_block(const ipld::Cid& cid, const Result<Bytes>& block);
+  /// Reports our Kubo's peer ID and addresses, whenever they change.
+  void on_contact(Contact own);
   void on_pinned(const ipld::Cid& cid, bool ok);
   void on_removed(const std::vector<ipld::Cid>& gone);
   void on_kubo(KuboState state);

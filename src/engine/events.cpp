@@ -21,6 +21,7 @@ void Engine::on_streams(bool on, const std::string& peer_id) {
 void Engine::on_peer(const list::PublicKey& peer, bool up, BytesView binding,
                      uint64_t round_trip_ms) {
   impl_->talks.lane().on_peer(peer, up, binding, round_trip_ms);
+  impl_->talks.blocks().on_peer(peer);
   if (up) return;
   for (const auto& [number, channel] : impl_->channels)
     if (RaftChannel* raft = as_raft(channel.get())) {
@@ -39,9 +40,18 @@ void Engine::on_peer_address(const list::PublicKey& peer, const std::string& id,
 void Engine::on_peer_message(const list::PublicKey& peer, BytesView message) {
   Impl& e = *impl_;
   const Lane::Heard heard = e.talks.lane().receive(peer, message);
-  for (const Lane::Incoming& in : heard.messages)
-    if (Channel* channel = e.channels.find(in.channel))
+  for (const Lane::Incoming& in : heard.messages) {
+    Channel* channel = e.channels.find(in.channel);
+    if (!channel) continue;
+    if (!BlockExchange::is_for(in.message)) {
       e.touch(*channel).on_message("stream " + Bytes(peer.view()), &peer, in.message);
+      continue;
+    }
+    const access::Membership* membership = channel->membership();
+    const bool is_member = membership && membership->role(peer) != access::Role::none;
+    e.talks.blocks().on_message(peer, in.channel, in.message, is_member);
+  }
+  for (Block& block : e.talks.blocks().take_arrived()) on_block(block.cid, std::move(block.bytes));
   for (const ipld::Cid& cid : heard.met) {
     Channel* channel = e.channels.find(cid);
     if (!channel) continue;
@@ -74,6 +84,14 @@ void Engine::on_block(const ipld::Cid& cid, const Result<Bytes>& block) {
       impl_->touch(*channel).on_block(cid, block);
 }
 
+void Engine::on_local_block(const ipld::Cid& cid, const Result<Bytes>& local) {
+  BlockExchange& exchange = impl_->talks.blocks();
+  exchange.on_local_block(cid, local);
+  for (Block& block : exchange.take_arrived()) on_block(block.cid, std::move(block.bytes));
+}
+
+void Engine::on_contact(Contact own) { impl_->world.own_contact = std::move(own); }
+
 void Engine::on_stored(uint64_t ticket, bool ok) {
   impl_->touched.merge(impl_->in_kubo.on_stored(ticket, ok));
 }
@@ -96,6 +114,7 @@ void Engine::tick() {
   for (Channel* channel : e.channels.take_due()) e.touch(*channel).tick();
   for (Channel* channel : e.channels.try_damaged()) e.touch(*channel);
   e.fetch_manifests();
+  e.talks.blocks().tick();
   e.upkeep.tick();
 }
 

@@ -99,10 +99,12 @@ void Engine::invite(const std::string& name, const std::string& role_text, uint6
                         once,
                         access::Secret::drawn(32, e.world.ports.entropy)};
   const access::InviteOp op{ticket.key(), once, *role, ticket.expires_ms};
-  const Invited made{access::text_of(ticket), access::did_from(op.key), ""};
+  const Invited made{access::text_of(ticket),
+                     access::invitation_text(ticket, (*channel)->contacts().for_invitation()),
+                     access::did_from(op.key), ""};
   e.govern(**channel, std::vector{access::make_invite(membership, op, e.world.ports.entropy)},
            [made, done](Result<std::string> at) {
-             done(at ? Result<Invited>({made.ticket, made.id, *at}) : at.error());
+             done(at ? Result<Invited>({made.ticket, made.invitation, made.id, *at}) : at.error());
            });
 }
 

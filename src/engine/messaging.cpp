@@ -8,6 +8,7 @@ void Messaging::add(const ipld::Cid& channel, bool fresh) {
 
 void Messaging::remove(const ipld::Cid& channel) {
   if (transports_.topics.remove(channel)) world_.ports.gossip.unsubscribe(channel);
+  if (world_.ports.connections) world_.ports.connections->keep(channel, {}, false);
 }
 
 uint64_t Messaging::topics_due_ms() const {

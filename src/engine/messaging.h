@@ -16,6 +16,7 @@ class Messaging {
 
   Transports& reach() { return transports_; }
   Lane& lane() { return transports_.lane; }
+  BlockExchange& blocks() { return transports_.blocks; }
 
   /// Registers a committed channel. `fresh` is true if it was just created or joined.
   void add(const ipld::Cid& channel, bool fresh);
@@ -39,7 +40,9 @@ class Messaging {
   /// `wake`.
   void publish(const std::set<uint32_t>& changed);
   /// Monotonic time at which this object next needs a turn.
-  uint64_t due_ms() const { return std::min(transports_.lane.due_ms(), topics_due_ms()); }
+  uint64_t due_ms() const {
+    return std::min({transports_.lane.due_ms(), transports_.blocks.due_ms(), topics_due_ms()});
+  }
 
  private:
   uint64_t topics_due_ms() const;

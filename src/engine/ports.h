@@ -168,6 +168,31 @@ class PeerStream {
   virtual void drop(const list::PublicKey& peer) = 0;
 };
 
+/// Where a Kubo node can be reached.
+struct Contact {
+  std::string peer;                    ///< Its peer ID.
+  std::vector<std::string> addresses;  ///< Multiaddrs that end with "/p2p/<peer>". May be empty.
+  bool operator==(const Contact&) const = default;
+};
+
+/// Kubo's connections to the Kubo nodes of other members.
+class Connections {
+ public:
+  virtual ~Connections() = default;
+  /// Keeps a few of `contacts` connected, preferring the first ones. With `search`, also announces
+  /// the channel to the DHT, and searches there while none is connected. Replaces the previous call
+  /// for this channel.
+  virtual void keep(const ipld::Cid& channel, std::vector<Contact> contacts, bool search) = 0;
+};
+
+/// The blocks that Kubo has without asking the network.
+class LocalBlocks {
+ public:
+  virtual ~LocalBlocks() = default;
+  /// Outcome: Engine::on_local_block, once for each call.
+  virtual void read(const ipld::Cid& cid) = 0;
+};
+
 struct KuboState {
   bool connected = false;
   bool pubsub = false;
@@ -196,6 +221,8 @@ struct Ports {
   Bytes clock_id = {};
   /// The uptime that confirms a jump of `clock.wall_ms()` (turn/trusted_clock.h). 0: trust at once.
   uint64_t trust_clock_after_ms = kTrustClockAfterMsDefault;
+  Connections* connections = nullptr;   ///< Null: no addresses are exchanged or dialled.
+  LocalBlocks* local_blocks = nullptr;  ///< Null: blocks travel by bitswap only.
 };
 
 }  // namespace ptwop::engine

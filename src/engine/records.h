@@ -21,6 +21,7 @@
 //           "e" channel                       → what others saw until then (wall, 8 bytes) may have
 //                                               gone without a trace
 //           "g" channel                       → what is decided of one order (consensus/group.cpp)
+//           "h" channel                       → its members' addresses (channel/contacts.h)
 //           "k" channel key                   → what a group wrote that was replaced meanwhile, as
 //                                               in `state`; empty: it was deleted
 //           "m" channel list                  → up to where a list that began anew had been

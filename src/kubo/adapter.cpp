@@ -65,6 +65,14 @@ void Adapter::put(uint64_t ticket, std::vector<engine::Block> blocks) {
 void Adapter::get(const ipld::Cid& cid) {
   enqueue([cid](Client& client) { client.get(cid); });
 }
+void Adapter::read(const ipld::Cid& cid) {
+  enqueue([cid](Client& client) { client.read(cid); });
+}
+void Adapter::keep(const ipld::Cid& channel, std::vector<engine::Contact> contacts, bool search) {
+  enqueue([channel, contacts = std::move(contacts), search](Client& client) mutable {
+    client.keep(channel, std::move(contacts), search);
+  });
+}
 void Adapter::pin(const ipld::Cid& last, const ipld::Cid& next) {
   enqueue([last, next](Client& client) { client.pin(last, next); });
 }

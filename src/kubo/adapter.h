@@ -12,7 +12,11 @@ namespace ptwop::kubo {
 /// Calls keep their order; a burst of them costs one post. Outcomes are the client's Events.
 /// Destroy it where the loop no longer runs, or on its thread; calls that are still waiting are
 /// dropped.
-class Adapter final : public engine::Gossip, public engine::BlockStore, public engine::PeerStream {
+class Adapter final : public engine::Gossip,
+                      public engine::BlockStore,
+                      public engine::PeerStream,
+                      public engine::Connections,
+                      public engine::LocalBlocks {
  public:
   Adapter(boost::asio::io_context& loop, Client& client);
   ~Adapter() override;
@@ -22,6 +26,8 @@ class Adapter final : public engine::Gossip, public engine::BlockStore, public e
   void publish(const ipld::Cid& channel, Bytes message) override;
   void put(uint64_t ticket, std::vector<engine::Block> blocks) override;
   void get(const ipld::Cid& cid) override;
+  void read(const ipld::Cid& cid) override;
+  void keep(const ipld::Cid& channel, std::vector<engine::Contact> contacts, bool search) override;
   void pin(const ipld::Cid& last, const ipld::Cid& next) override;
   void unpin(const ipld::Cid& cid) override;
   void remove(std::vector<ipld::Cid> cids) override;

@@ -16,6 +16,7 @@
 #include "kubo/removals.h"
 #include "kubo/retry.h"
 #include "kubo/subscriptions.h"
+#include "kubo/swarm.h"
 #include "kubo/wire.h"
 
 namespace ptwop::kubo {
@@ -91,6 +92,7 @@ struct Client::Impl : std::enable_shared_from_this<Client::Impl> {
       auto peer_id = body ? parse_peer_id(*body) : Result<std::string>(body.error());
       if (!peer_id) return went_down(peer_id.error());
       found.peer_id = *peer_id;
+      found.addresses = parse_own_addresses(*body, *peer_id);
       probe_pubsub();
     });
   }
@@ -156,7 +158,11 @@ struct Client::Impl : std::enable_shared_from_this<Client::Impl> {
     connected = true;
     pubsub_on = pubsub_ok;
     probe_trouble = std::move(trouble);
-    const auto streams = peers.set_ready(streams_on, found.peer_id, found.version);
+    routing.set_kubo(found.peer_id, found.version);
+    const engine::Contact own{found.peer_id, found.addresses};
+    swarm.set_kubo(own);
+    if (std::exchange(told_contact, own) != own && events.on_contact) events.on_contact(own);
+    const auto streams = peers.set_ready(streams_on, found.peer_id);
     if (!streams) {
       streams_on = false;
       if (probe_trouble.empty()) probe_trouble = streams.error().message;
@@ -201,13 +207,15 @@ struct Client::Impl : std::enable_shared_from_this<Client::Impl> {
       shown.pubsub = shown.streams = Pubsub::unknown;
       shown.version.clear();
       shown.peer_id.clear();
+      shown.relayed_channels = 0;
       shown.last_error = error.message;
     });
     tell_once("offline, trying again: " + error.message);
     pins.set_ready(false);
     subscriptions.set_ready(false);
     presence.set_ready(false, "");
-    (void)peers.set_ready(false, "", "");
+    swarm.set_kubo({});
+    (void)peers.set_ready(false, "");
     retry.again([this] { probe(); });
     tell_state();
     publisher.fail_all();
@@ -282,11 +290,13 @@ struct Client::Impl : std::enable_shared_from_this<Client::Impl> {
   bool told_connected = false, told_pubsub = false, told_alone = false;
   bool streams_on = false, told_streams = false;
   std::string told_id;
+  engine::Contact told_contact;
   inline static const std::string kNobody;
   bool has_secret = false;
   std::string told_trouble;
   struct {
     std::string version, peer_id;
+    std::vector<std::string> addresses;
   } found;  ///< By the probe under way.
 
   Api api{loop};
@@ -323,9 +333,22 @@ struct Client::Impl : std::enable_shared_from_this<Client::Impl> {
                                    events.on_message(channel, from, std::move(data));
                                },
                                [this] { refused(); }, [this] { suspect(); }}};
+  Routing routing{api, options.seek_ms};
+  Swarm swarm{loop,
+              api,
+              routing,
+              {[this](const ipld::Cid& channel, const std::string& id) {
+                 peers.call_soon(id);
+                 peers.found(channel, id);
+                 tell_published(channel, false);
+               },
+               [this](size_t channels) {
+                 status->change([&](Snapshot& shown) { shown.relayed_channels = channels; });
+               }}};
   Peers peers{
       loop,
       api,
+      routing,
       options.seek_ms,
       {[this](const list::PublicKey& peer, bool up, Bytes binding, uint64_t round_trip_ms) {
          if (events.on_peer) events.on_peer(peer, up, std::move(binding), round_trip_ms);
@@ -343,7 +366,10 @@ struct Client::Impl : std::enable_shared_from_this<Client::Impl> {
          status->change([&](Snapshot& shown) { ++shown.streams_refused[kind]; });
        },
        [this](size_t open) { status->change([&](Snapshot& shown) { shown.streams_open = open; }); },
-       [this](const std::string& id) { presence.broke(id); }}};
+       [this](const std::string& id) {
+         presence.broke(id);
+         swarm.look_soon();
+       }}};
 };
 
 Client::Client(boost::asio::io_context& loop, Options options, Events events)
@@ -402,6 +428,19 @@ void Client::get(const ipld::Cid& cid) {
   });
 }
 
+void Client::read(const ipld::Cid& cid) {
+  if (!impl_) return;
+  look(cid, false, [impl = impl_.get(), cid](Result<Bytes> block) {
+    impl->later([cid, block = std::move(block)](Impl& its) mutable {
+      if (its.events.on_local_block) its.events.on_local_block(cid, std::move(block));
+    });
+  });
+}
+
+void Client::keep(const ipld::Cid& channel, std::vector<engine::Contact> contacts, bool search) {
+  if (impl_) impl_->swarm.keep(channel, std::move(contacts), search);
+}
+
 void Client::pin(const ipld::Cid& last, const ipld::Cid& next) {
   if (impl_) impl_->pins.add(last, next);
 }
@@ -444,7 +483,10 @@ void Client::look_at_pin(const ipld::Cid& cid, std::function<void(Result<bool>)>
 }
 
 void Client::open_streams(access::Identity me, Entropy& entropy) {
-  if (impl_) impl_->peers.open(std::move(me), entropy);
+  if (!impl_) return;
+  if (impl_->options.connects) impl_->swarm.open(me.key());
+  impl_->peers.set_connects(impl_->options.connects);
+  impl_->peers.open(std::move(me), entropy);
 }
 void Client::want(std::vector<engine::PeerAddress> peers) {
   if (impl_) impl_->peers.want(std::move(peers));

@@ -34,6 +34,7 @@ struct Options {
   uint64_t stream_retry_ms_max =
       30'000;  ///< The same for pubsub streams that break while Kubo is there.
   uint64_t seek_ms = 20'000;  ///< The interval of looking for members where there is no pubsub.
+  bool connects = true;       ///< Connect Kubo to other members, and use the DHT to find them.
 };
 
 /// Of Kubo's pubsub, and of its p2p streams. `refusing`: it is on, brings what others say, and
@@ -53,6 +54,7 @@ struct Snapshot {
   std::string last_error;    ///< What keeps Kubo or pubsub from working, and the remedy; empty when
                              ///< nothing does.
   uint64_t bad_answers = 0;  ///< Answers and messages of Kubo that were refused since start.
+  uint64_t relayed_channels = 0;  ///< Channels whose members are connected only through relays.
 };
 
 /// What comes out; on the loop's thread, never from inside a call. The same outcomes as Engine's
@@ -72,6 +74,10 @@ struct Events {
   std::function<void(const ipld::Cid& cid, Result<Bytes> block)> on_block;
   /// Whether Kubo takes p2p streams, and its peer id (empty when it is gone); at every change.
   std::function<void(bool streams, const std::string& peer_id)> on_streams;
+  /// Kubo's peer ID and best addresses, at every change while it is available.
+  std::function<void(const engine::Contact& own)> on_contact;
+  /// The outcome of `read`.
+  std::function<void(const ipld::Cid& cid, Result<Bytes> block)> on_local_block;
   /// As Peers::Hooks.
   std::function<void(const list::PublicKey& peer, bool up, Bytes binding, uint64_t round_trip_ms)>
       on_peer;
@@ -106,6 +112,9 @@ class Client {
   void publish(const ipld::Cid& channel, Bytes message);
   void put(uint64_t ticket, std::vector<engine::Block> blocks);
   void get(const ipld::Cid& cid);
+  void read(const ipld::Cid& cid);  ///< See engine::LocalBlocks.
+  /// See engine::Connections.
+  void keep(const ipld::Cid& channel, std::vector<engine::Contact> contacts, bool search);
   void pin(const ipld::Cid& last, const ipld::Cid& next);
   void unpin(const ipld::Cid& cid);
   void remove(std::vector<ipld::Cid> cids);

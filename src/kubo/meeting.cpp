@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/log.h"
 #include "kubo/peers.h"
 #include "net/unix_stream.h"
 
@@ -13,9 +12,6 @@ namespace {
 constexpr size_t kNamesMax = 257;
 constexpr uint64_t kSeekPaceMsMin = 10'000, kSeekPaceMsMax = 600'000;
 constexpr size_t kSeekChannels = 16, kSeekIds = 16, kSeekPacesMax = 4096;
-constexpr uint64_t kProvideMs = 12ull * 3600 * 1000;
-constexpr uint64_t kProvideAgainMsMax = 600'000;
-constexpr uint64_t kProvideLimitMs = 120'000, kFindMs = 15'000;
 
 }  // namespace
 
@@ -134,50 +130,17 @@ void Peers::seek(uint64_t now) {
       if (peer.streams && ids.size() < kSeekIds) ids.push_back(peer.peer);
     for (const ipld::Cid& channel : turn) seek_channel(channel, ids);
   });
+  if (!connects_) return;
   for (const ipld::Cid& channel : turn) {
-    provide(channel, now);
-    find_providers(channel);
+    routing_.provide(channel, true);
+    routing_.find(channel, guarded([this, channel](const std::vector<std::string>& ids) {
+                    seek_channel(channel, ids);
+                  }));
   }
 }
 
-// So that others find us by the channel's address. Kubo refuses while it has no peers, or not yet
-// the block.
-void Peers::provide(const ipld::Cid& channel, uint64_t now) {
-  if (provides_.size() > kSeekPacesMax)
-    std::erase_if(provides_, [](const auto& item) { return !item.second.busy; });
-  Pace& pace = provides_[channel];
-  if (pace.busy || now < pace.next_ms) return;
-  pace.busy = true;
-  ask(
-      calls_.provide + "?arg=" + channel.text(),
-      [this, channel](const Result<Bytes>& body) {
-        const Result<void> done = body ? check_provided(*body) : Result<void>(body.error());
-        Pace& tried = provides_[channel];
-        rest(tried, done.ok(), seek_ms_, kProvideAgainMsMax);
-        if (done) tried.next_ms = now_ms() + kProvideMs;
-        if (done || !ready_) return;
-        if (const auto times = unannounced_.due())
-          log::info(
-              "kubo", "cannot announce a channel yet; retrying",
-              {{"channel", channel.text()}, {"why", done.error().message}, {"times", *times}});
-      },
-      kProvideLimitMs);
-}
-
-// A search may go on for long after it has found all there is: what came until then counts.
-void Peers::find_providers(const ipld::Cid& channel) {
-  auto found = std::make_shared<Bytes>();
-  Call call;
-  call.path = calls_.find + "?num-providers=16&arg=" + channel.text();
-  call.timeout_ms = kFindMs;
-  call.optional = true;
-  call.on_data = [found](BytesView data) {
-    if (found->size() + data.size() <= kLineBytesMax) *found += data;
-  };
-  call.done = guarded([this, channel, found](const Result<Bytes>&) {
-    seek_channel(channel, parse_providers(*found));
-  });
-  api_.start(std::move(call));
+void Peers::found(const ipld::Cid& channel, const std::string& id) {
+  if (std::ranges::count(sought_, channel) > 0) seek_channel(channel, {id});
 }
 
 void Peers::seek_channel(const ipld::Cid& channel, const std::vector<std::string>& ids) {

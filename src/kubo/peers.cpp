@@ -68,9 +68,11 @@ class Peers::Link final : public net::UnixStream {
   bool counted = false;              ///< It is the one link to its peer.
 };
 
-Peers::Peers(boost::asio::io_context& loop, Api& api, uint64_t seek_ms, Hooks hooks)
+Peers::Peers(boost::asio::io_context& loop, Api& api, Routing& routing, uint64_t seek_ms,
+             Hooks hooks)
     : loop_(loop),
       api_(api),
+      routing_(routing),
       seek_ms_(seek_ms),
       hooks_(std::move(hooks)),
       clock_(loop, kTickMs, kTickMs) {}
@@ -83,12 +85,6 @@ Peers::~Peers() {
   }
 }
 
-uint64_t Peers::now_ms() const {
-  using namespace std::chrono;
-  return static_cast<uint64_t>(
-      duration_cast<milliseconds>(steady_clock::now().time_since_epoch()).count());
-}
-
 void Peers::open(access::Identity me, Entropy& entropy) {
   me_ = std::move(me);
   entropy_ = &entropy;
@@ -96,13 +92,10 @@ void Peers::open(access::Identity me, Entropy& entropy) {
   names_[protocol_of(knock)] = {knock, true, false};
 }
 
-Result<void> Peers::set_ready(bool ready, const std::string& own_id, const std::string& version) {
+Result<void> Peers::set_ready(bool ready, const std::string& own_id) {
   if (!me_) return {};
-  calls_ = routing_calls(version);
-  if (own_id_ != own_id) {
+  if (own_id_ != own_id)
     for (auto& [protocol, name] : names_) name.claimed = false;
-    provides_.clear();
-  }
   own_id_ = own_id;
   const bool news = ready != std::exchange(ready_, ready);
   if (!ready) {
@@ -274,7 +267,7 @@ void Peers::call(std::shared_ptr<Attempt> attempt) {
       return connect(attempt, port);
     }
     if (beside) return finish(*attempt, false);
-    if (!is_address_of(attempt->address, attempt->id)) return forward(attempt);
+    if (!connects_ || !is_address_of(attempt->address, attempt->id)) return forward(attempt);
     ask("swarm/connect?timeout=5s&arg=" + attempt->address,
         [this, attempt](const Result<Bytes>&) { forward(attempt); });
   });

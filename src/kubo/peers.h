@@ -21,6 +21,7 @@
 #include "engine/ports.h"
 #include "kubo/api.h"
 #include "kubo/retry.h"
+#include "kubo/routing.h"
 #include "kubo/wire.h"
 #include "lane/session.h"
 #include "net/tcp.h"
@@ -45,7 +46,7 @@ class Peers {
     /// The stream to somebody beside this Kubo peer ended.
     std::function<void(const std::string& id)> on_broken;
   };
-  Peers(boost::asio::io_context& loop, Api& api, uint64_t seek_ms, Hooks hooks);
+  Peers(boost::asio::io_context& loop, Api& api, Routing& routing, uint64_t seek_ms, Hooks hooks);
   ~Peers();
   Peers(const Peers&) = delete;
   Peers& operator=(const Peers&) = delete;
@@ -54,12 +55,16 @@ class Peers {
   void open(access::Identity me, Entropy& entropy);
   /// Kubo is there and takes streams (again), under this id, or no more. Called at every probe:
   /// names that are lost are set again. Fails where we cannot be called.
-  Result<void> set_ready(bool ready, const std::string& own_id, const std::string& version);
+  Result<void> set_ready(bool ready, const std::string& own_id);
 
   void want(std::vector<engine::PeerAddress> peers);
   /// This Kubo peer is connected again: who is wanted there is called without waiting.
   void call_soon(const std::string& id);
   void meet(std::vector<ipld::Cid> channels, std::vector<ipld::Cid> sought);
+  /// The Kubo `id` probably has this channel. Calls it if the channel's members are sought.
+  void found(const ipld::Cid& channel, const std::string& id);
+  /// With false, no stored address is dialled and the DHT is not used.
+  void set_connects(bool connects) { connects_ = connects; }
   void send(const PublicKey& to, uint64_t ticket, Bytes message, bool urgent);
   void drop(const PublicKey& peer);
   /// A message that came over `link` was dealt with.
@@ -99,8 +104,6 @@ class Peers {
   void take_name(const std::string& protocol, const std::string& stale_target,
                  std::function<void()> then);
   void seek(uint64_t now_ms);
-  void provide(const ipld::Cid& channel, uint64_t now_ms);
-  void find_providers(const ipld::Cid& channel);
   void seek_channel(const ipld::Cid& channel, const std::vector<std::string>& ids);
   // Calling
   void call_wanted(uint64_t now_ms);
@@ -125,7 +128,7 @@ class Peers {
   void refuse(const std::string& kind) {
     if (hooks_.on_refused) hooks_.on_refused(kind);
   }
-  uint64_t now_ms() const;
+  static uint64_t now_ms() { return steady_ms(); }
   /// Runs only while this object lives.
   template <class F>
   auto guarded(F f) {
@@ -136,6 +139,7 @@ class Peers {
 
   boost::asio::io_context& loop_;
   Api& api_;
+  Routing& routing_;
   uint64_t seek_ms_;
   Hooks hooks_;
   std::optional<access::Identity> me_;
@@ -143,13 +147,11 @@ class Peers {
   std::unique_ptr<net::TcpListener> listener_;
   Retry clock_;
   bool ready_ = false, ticking_ = false, checking_ = false, check_again_ = false;
+  bool connects_ = true;
   std::string own_id_;
   std::map<std::string, Name> names_;  ///< By protocol.
   std::vector<ipld::Cid> sought_;      ///< Channels whose members we look for.
   uint64_t seek_at_ms_ = 0;
-  RoutingCalls calls_;
-  std::map<ipld::Cid, Pace> provides_;
-  net::OnceAMinute unannounced_;
   std::vector<engine::PeerAddress> wanted_;
   std::map<PublicKey, Pace> paces_;         ///< Of those wanted.
   Pace addresses_;                          ///< Of asking where they are.

@@ -17,12 +17,6 @@ constexpr uint64_t kActivePollMs = 3'000, kNoPeersPollMs = 10'000;
 /// While a peer is disconnected, poll at 1/60 of the time since it left, within these bounds.
 constexpr uint64_t kAwayMsMin = 1'000, kAwayMsMax = 10'000, kAwayShare = 60;
 
-uint64_t now_ms() {
-  using namespace std::chrono;
-  return static_cast<uint64_t>(
-      duration_cast<milliseconds>(steady_clock::now().time_since_epoch()).count());
-}
-
 }  // namespace
 
 void Presence::set_ready(bool ready, const std::string& own_id) {
@@ -33,7 +27,7 @@ void Presence::set_ready(bool ready, const std::string& own_id) {
   if (!ready) {
     // When our Kubo stops, all of its connections are lost.
     for (auto& [id, peer] : peers_)
-      if (peer.direct && peer.away_ms == 0) peer.away_ms = now_ms();
+      if (peer.direct && peer.away_ms == 0) peer.away_ms = steady_ms();
   } else if (!peers_.empty()) {
     poll_within(kSoonMs);
   }
@@ -52,18 +46,18 @@ void Presence::heard(const ipld::Cid& channel, std::string_view id) {
 
 void Presence::published() {
   const uint64_t apart_ms = peers_.empty() ? kNoPeersPollMs : kActivePollMs;
-  poll_within(last_poll_ms_ + apart_ms > now_ms() ? apart_ms : kSoonMs);
+  poll_within(last_poll_ms_ + apart_ms > steady_ms() ? apart_ms : kSoonMs);
 }
 
 void Presence::broke(const std::string& id) {
   const auto found = peers_.find(id);
   if (found == peers_.end()) return;
-  if (found->second.direct && found->second.away_ms == 0) found->second.away_ms = now_ms();
+  if (found->second.direct && found->second.away_ms == 0) found->second.away_ms = steady_ms();
   poll_within(kSoonMs);
 }
 
 void Presence::poll_within(uint64_t ms) {
-  const uint64_t at = now_ms() + ms;
+  const uint64_t at = steady_ms() + ms;
   if (!ready_ || (next_poll_ms_ != 0 && next_poll_ms_ <= at)) return;
   next_poll_ms_ = at;
   clock_.after(ms, [this] { poll(); });
@@ -80,7 +74,7 @@ void Presence::poll() {
   call.optional = true;
   call.done = [this](const Result<Bytes>& body) {
     polling_ = false;
-    last_poll_ms_ = now_ms();
+    last_poll_ms_ = steady_ms();
     const auto swarm =
         body ? parse_swarm_peers(*body) : Result<std::vector<SwarmPeer>>(body.error());
     if (!swarm || !ready_) return;
@@ -93,7 +87,7 @@ void Presence::poll() {
 }
 
 void Presence::compare(const std::set<std::string>& there) {
-  const uint64_t now = now_ms();
+  const uint64_t now = steady_ms();
   std::erase_if(peers_, [&](const auto& item) {
     const bool gone = item.second.away_ms != 0 && now - item.second.away_ms > kForgottenMs;
     if (gone) pairs_ -= item.second.channels.size();

@@ -11,6 +11,12 @@
 
 namespace ptwop::kubo {
 
+inline uint64_t steady_ms() {
+  using namespace std::chrono;
+  return static_cast<uint64_t>(
+      duration_cast<milliseconds>(steady_clock::now().time_since_epoch()).count());
+}
+
 /// One thing to do later; on the loop's thread. Nothing runs after it is destroyed.
 class Retry {
  public:

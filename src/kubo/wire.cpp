@@ -112,7 +112,34 @@ std::string text_of(const json::Value& value, std::string_view name) {
   return found && found->is(json::Kind::string) ? found->text : "";
 }
 
+std::vector<std::string> texts_of(const json::Value& value, std::string_view name) {
+  std::vector<std::string> out;
+  if (const json::Value* array = array_of(value, name))
+    for (const json::Value& item : array->items)
+      if (item.is(json::Kind::string)) out.push_back(item.text);
+  return out;
+}
+
 }  // namespace
+
+std::vector<std::string> parse_own_addresses(std::string_view body, std::string_view peer_id) {
+  const auto parsed = json::parse(body, kDepthMax);
+  if (!parsed) return {};
+  std::vector<std::string> addresses = texts_of(*parsed, "Addresses");
+  std::erase_if(addresses, [&](const std::string& address) { return peer_of(address) != peer_id; });
+  return best_addresses(std::move(addresses));
+}
+
+Result<std::vector<Peering>> parse_peerings(std::string_view body) {
+  const auto parsed = json::parse(body, kDepthMax);
+  if (!parsed || !parsed->find("Peers")) return odd("swarm/peering/ls");
+  std::vector<Peering> out;
+  if (const json::Value* peers = array_of(*parsed, "Peers"))
+    for (const json::Value& one : peers->items)
+      if (std::string id = text_of(one, "ID"); is_peer_id(id))
+        out.push_back({std::move(id), texts_of(one, "Addrs")});
+  return out;
+}
 
 Result<std::vector<Listener>> parse_listeners(std::string_view body) {
   auto parsed = json::parse(body, kDepthMax);
@@ -149,6 +176,7 @@ Result<std::vector<SwarmPeer>> parse_swarm_peers(std::string_view body) {
     peer.peer = text_of(one, "Peer");
     peer.address = text_of(one, "Addr") + "/p2p/" + peer.peer;
     if (!is_peer_id(peer.peer)) continue;
+    peer.is_relayed = scope_of(peer.address) == AddressScope::relayed;
     if (!is_address_of(peer.address, peer.peer)) peer.address.clear();
     const json::Value* identify = one.find("Identify");
     const json::Value* protocols = identify ? array_of(*identify, "Protocols") : nullptr;
@@ -206,22 +234,6 @@ Result<void> check_provided(std::string_view body) {
     out = fail(Code::kubo_refused, printable(text_of(event, "Extra")));
   });
   return out;
-}
-
-bool is_peer_id(std::string_view text) {
-  return !text.empty() && text.size() <= kWordBytesMax &&
-         text.find_first_not_of("0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz") ==
-             std::string_view::npos;
-}
-
-bool is_address_of(std::string_view address, std::string_view peer) {
-  constexpr size_t kAddressBytesMax = 512;
-  return address.size() <= kAddressBytesMax && address.starts_with('/') && is_peer_id(peer) &&
-         address.size() > peer.size() + 5 &&
-         address.substr(address.size() - peer.size() - 5) == "/p2p/" + std::string(peer) &&
-         address.find_first_not_of(
-             "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz/.:_-") ==
-             std::string_view::npos;
 }
 
 constexpr std::string_view kLoopback = "/ip4/127.0.0.1/tcp/";

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/bytes.h"
+#include "base/multiaddr.h"
 #include "base/result.h"
 #include "engine/ports.h"
 
@@ -23,6 +24,8 @@ Result<Bytes> from_multibase(std::string_view text);
 /// What Kubo says of itself. Errors here and below: kubo_refused.
 Result<std::string> parse_version(std::string_view body);
 Result<std::string> parse_peer_id(std::string_view body);
+/// Returns the best of the addresses in the response to `id`.
+std::vector<std::string> parse_own_addresses(std::string_view body, std::string_view peer_id);
 /// Versions are compared by their first two numbers: "0.43.1-dev" is at least 0.43. False when
 /// unreadable.
 bool version_at_least(std::string_view version, unsigned major, unsigned minor);
@@ -54,9 +57,17 @@ struct SwarmPeer {
   std::string peer;      ///< Id as text.
   std::string address;   ///< With "/p2p/<id>".
   bool streams = false;  ///< It takes p2p streams (known with identify=true only).
+  bool is_relayed = false;  ///< This connection goes through a relay.
 };
 /// swarm/peers. Those that make no sense are left out.
 Result<std::vector<SwarmPeer>> parse_swarm_peers(std::string_view body);
+
+/// One entry of swarm/peering/ls. Its addresses lack the peer ID.
+struct Peering {
+  std::string peer;
+  std::vector<std::string> addresses;
+};
+Result<std::vector<Peering>> parse_peerings(std::string_view body);
 
 /// The calls with which a Kubo of this version announces that it has a block, and finds who has it.
 /// `routing/*` came with 0.14 in the place of `dht/*`, and `provide/once` with 0.42 in the place of
@@ -71,11 +82,6 @@ RoutingCalls routing_calls(std::string_view version);
 std::vector<std::string> parse_providers(std::string_view body);
 /// The older announcing calls may begin well and tell of an error among their events.
 Result<void> check_provided(std::string_view body);
-
-/// A peer id as text: at most 128 letters and digits. It may stand in a URL.
-bool is_peer_id(std::string_view text);
-/// A multiaddr of letters, digits and ./:_- that ends with "/p2p/<peer>". It may stand in a URL.
-bool is_address_of(std::string_view address, std::string_view peer);
 
 /// "/ip4/127.0.0.1/tcp/<port>" and back; 0 for anything else.
 uint16_t loopback_port(std::string_view address);

@@ -75,6 +75,8 @@ struct Backend {
   KuboSnapshot kubo;
   /// Answers and messages of Kubo that were refused since start. May be unset.
   std::function<uint64_t()> kubo_refused;
+  /// Channels whose members are connected only through relays. May be unset.
+  std::function<uint64_t()> relayed_channels;
   /// Streams that are open, and connections that led to nothing, by kind. May be unset.
   std::function<uint64_t()> streams_open;
   std::function<std::map<std::string, uint64_t>()> streams_refused;

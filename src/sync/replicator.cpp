@@ -158,6 +158,7 @@ void Replicator::on_held(const list::ListId& list, bool by_us, uint64_t now_ms) 
   if (changed_.size() < kClockEntriesMax) changed_.insert(list);
   if (auto it = wanted_.find(list); it != wanted_.end()) {
     it->second.tries = 0;
+    it->second.since_ms = now_ms;
     if (std::exchange(it->second.answered, false)) it->second.ask_at_ms = now_ms;
     if (satisfied(list, it->second)) forget(it);
   }
@@ -194,14 +195,18 @@ void Replicator::want(const list::ListId& list, uint64_t to, uint64_t cut, bool 
                       uint64_t now_ms, uint64_t delay_ms) {
   auto it = wanted_.find(list);
   if (it == wanted_.end()) {
-    if (const auto until = given_up_.find(list); until != given_up_.end()) {
-      if (now_ms < until->second) return;
-      given_up_.erase(until);
+    uint64_t since_ms = now_ms;
+    if (const auto failed = given_up_.find(list); failed != given_up_.end()) {
+      if (now_ms < failed->second.until_ms) return;
+      if (now_ms < failed->second.until_ms + kPeerFreshMs)
+        since_ms = failed->second.wanted_since_ms;
+      given_up_.erase(failed);
     }
     // Strangers may serve a channel, but their claims must not crowd out what members say.
     const size_t max = by_member ? kWantedMax : kWantedByStrangersMax;
     if ((by_member ? wanted_.size() : wanted_by_strangers_) >= max) return;
     it = wanted_.emplace(list, Wanted{}).first;
+    it->second.since_ms = since_ms;
     it->second.ask_at_ms = now_ms + delay_ms;
     it->second.by_member = by_member;
     wanted_by_strangers_ += !by_member;
@@ -231,7 +236,8 @@ void Replicator::forget(std::map<list::ListId, Wanted>::iterator& it) {
 // Nobody could give it. It is asked for again when it is named again, but not at once.
 void Replicator::give_up(std::map<list::ListId, Wanted>::iterator& it, uint64_t now_ms) {
   if (given_up_.size() >= kWantedMax) given_up_.clear();
-  given_up_[it->first] = now_ms + (it->second.by_member ? kGivenUpMs : kGivenUpStrangerMs);
+  given_up_[it->first] = {now_ms + (it->second.by_member ? kGivenUpMs : kGivenUpStrangerMs),
+                          it->second.since_ms};
   if (!holdings_.contains(it->first) && !PTWOP_MUTANT(keep_what_was_told))
     for (auto& [key, peer] : peers_) peer.clock.erase(it->first);
   if (it->second.by_member && channels_ > kChannelsFree) {
@@ -408,6 +414,14 @@ uint64_t Replicator::missing() const {
     if (wanted.by_member && to > held(list)) sum += std::min(to - held(list), kMissingMax - sum);
   }
   return sum;
+}
+
+uint64_t Replicator::stalled_ms(uint64_t now_ms) const {
+  uint64_t longest_ms = 0;
+  for (const auto& [list, wanted] : wanted_)
+    if (wanted.by_member && useful_to(list, wanted) > held(list))
+      longest_ms = std::max(longest_ms, now_ms - wanted.since_ms);
+  return longest_ms;
 }
 
 bool Replicator::peer_has(const list::PublicKey& peer, const list::At& at) const {

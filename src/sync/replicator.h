@@ -121,6 +121,8 @@ class Replicator {
 
   /// Nodes known from clocks and claims, not here.
   uint64_t missing() const;
+  /// The longest time for which a list with missing nodes has not grown.
+  uint64_t stalled_ms(uint64_t now_ms) const;
   /// Lists that are asked for.
   size_t wanted() const { return wanted_.size(); }
   const std::map<list::PublicKey, Peer>& peers() const { return peers_; }
@@ -140,6 +142,7 @@ class Replicator {
     /// Forks that we have no proof of, and branches to compare. Some may be lies: none may keep
     /// another from being asked for.
     std::set<uint64_t> cuts;
+    uint64_t since_ms = 0;  ///< When it was first wanted, or last grew.
     uint64_t ask_at_ms = 0;
     unsigned tries = 0;
     list::PublicKey asked;
@@ -176,8 +179,10 @@ class Replicator {
   std::map<list::PublicKey, Peer> peers_;
   std::map<list::ListId, Wanted> wanted_;
   size_t wanted_by_strangers_ = 0;
-  std::map<list::ListId, uint64_t>
-      given_up_;          ///< Lists nobody could give, and until when they are not asked for.
+  struct GivenUp {
+    uint64_t until_ms = 0, wanted_since_ms = 0;
+  };
+  std::map<list::ListId, GivenUp> given_up_;  ///< Lists that nobody could supply.
   uint64_t version_ = 1;  ///< Rises when what we hold changes.
   std::set<list::ListId> changed_;  ///< Since the last clock.
   std::set<size_t> tell_;           ///< Parts whose entries the next clock has.

@@ -26,6 +26,9 @@ void Arrivals::on_message(std::string_view from, const list::PublicKey* peer, By
 void Arrivals::take_message(std::string_view from, sync::Message message, bool by_stream) {
   const uint64_t now = world_.now_ms();
   sync::Replicator& replicator = talk_.replicator();
+  if (const auto* own = std::get_if<sync::ClockMessage>(&message.body);
+      (own || !by_stream) && core_.is_member(message.sender))
+    contacts_.on_heard(message.sender, by_stream ? own->peer : from);
   if (auto* nodes = std::get_if<sync::Nodes>(&message.body)) {
     if (!nodes->manifest.empty()) roles_.take_manifest(nodes->manifest);
     const bool trusted = core_.is_member(message.sender);
@@ -35,7 +38,7 @@ void Arrivals::take_message(std::string_view from, sync::Message message, bool b
       const bool stray = fork_recovery_.follows(large.list) && large.number >= state->record.cut;
       const bool useful = stray || ((state || trusted) && large.number > held &&
                                     large.number - held <= kLargeAheadMax);
-      if (useful && talk_.fetch(large.cid, trusted)) world_.ports.blocks.get(large.cid);
+      if (useful && talk_.fetch(large.cid, trusted)) core_.get_block(large.cid, message.sender);
     }
     const uint64_t refused = world_.refusals;
     // The sender evidently holds the nodes that it sends.
@@ -66,7 +69,9 @@ void Arrivals::take_message(std::string_view from, sync::Message message, bool b
   } else if (auto* redeem = std::get_if<sync::Redeem>(&message.body)) {
     invitations_.take(*redeem);
   } else if (auto* direct = std::get_if<sync::Direct>(&message.body)) {
-    if (direct->to == world_.me.key()) direct_(message.sender, direct->bytes);
+    if (direct->to != world_.me.key()) return;
+    if (Contacts::is_for(direct->bytes)) return contacts_.on_message(message.sender, direct->bytes);
+    direct_(message.sender, direct->bytes);
   }
 }
 

@@ -3,6 +3,7 @@
 #pragma once
 #include <unordered_set>
 
+#include "engine/channel/contacts.h"
 #include "engine/channel/fork_recovery.h"
 #include "engine/channel/invitations.h"
 
@@ -13,12 +14,13 @@ class Arrivals : ChannelPart {
   /// Callback for a message that a member addressed to this daemon only.
   using OnDirect = std::function<void(const list::PublicKey& from, BytesView bytes)>;
   Arrivals(ChannelCore& core, Roles& roles, Writer& writer, ForkRecovery& fork_recovery,
-           Invitations& invitations, OnDirect direct)
+           Invitations& invitations, Contacts& contacts, OnDirect direct)
       : ChannelPart(core),
         roles_(roles),
         writer_(writer),
         fork_recovery_(fork_recovery),
         invitations_(invitations),
+        contacts_(contacts),
         direct_(std::move(direct)) {}
 
   /// Handles a message. `peer` is the daemon whose stream carried it. If `peer` is null, the
@@ -41,6 +43,7 @@ class Arrivals : ChannelPart {
   Writer& writer_;
   ForkRecovery& fork_recovery_;
   Invitations& invitations_;
+  Contacts& contacts_;
   const OnDirect direct_;
   /// Cache of the large nodes stored in Kubo since the daemon started.
   std::unordered_set<ipld::Cid> in_kubo_;

@@ -4,6 +4,7 @@
 #pragma once
 #include <functional>
 
+#include "engine/channel/contacts.h"
 #include "engine/channel/core.h"
 #include "engine/channel/history.h"
 #include "engine/channel/write.h"
@@ -96,6 +97,7 @@ class Channel {
   Lists& lists() { return core_.lists; }
   Talk& talk() { return core_.talk; }
   Bulk& bulk() { return core_.bulk; }
+  Contacts& contacts() { return contacts_; }
   void set_aside(std::optional<Error> why) { core_.aside = std::move(why); }
   const std::optional<Error>& aside() const { return core_.aside; }
 
@@ -135,6 +137,7 @@ class Channel {
   Channel(const Shared& shared, uint32_t number, ChannelRecord record)
       : core_(shared, number, std::move(record)) {}
   ChannelCore core_;
+  Contacts contacts_{core_};
 };
 
 }  // namespace ptwop::engine

@@ -66,6 +66,10 @@ bool ChannelCore::reaches(const list::PublicKey& key) const {
   return key == world.me.key() || reach.lane.reaches(key, record.cid);
 }
 
+void ChannelCore::get_block(const ipld::Cid& cid, const list::PublicKey& holder) const {
+  reach.blocks.get(record.cid, cid, holder, [this](const auto& key) { return is_member(key); });
+}
+
 list::ListName ChannelCore::own_list(bool control) const {
   return {world.me.key(), control ? record.control : record.data, control};
 }

@@ -88,6 +88,8 @@ struct ChannelCore {
   bool is_member(const list::PublicKey& key) const;
   /// True if `key` is this daemon, or a daemon that it has an open stream to.
   bool reaches(const list::PublicKey& key) const;
+  /// Fetches a block that `holder` has, over a stream if possible. Outcome: Channel::on_block.
+  void get_block(const ipld::Cid& cid, const list::PublicKey& holder) const;
   list::ListName own_list(bool control) const;
   /// Returns the node in effect at this log position: the applied original, else a re-appended
   /// copy.

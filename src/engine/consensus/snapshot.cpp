@@ -111,6 +111,7 @@ Result<Snapshot> snapshot_from(const ChannelCore& core, const list::PublicKey& m
   if (ops.size() != 1) return fail(Code::invalid_params, "malformed snapshot");
   ipld::CborReader in(ops[0]);
   Snapshot out;
+  out.maker = maker;
   in.array(7);
   out.at.term = in.unsigned_integer();
   out.at.index = in.unsigned_integer();

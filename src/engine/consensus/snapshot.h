@@ -22,6 +22,7 @@ struct Snapshot {
   uint64_t time_ms = 0;
   raft::Members members;
   std::vector<ipld::Cid> chunks;
+  list::PublicKey maker = {};  ///< Set by `snapshot_from`.
 };
 
 /// Builds a snapshot incrementally, about 1 MiB per turn.

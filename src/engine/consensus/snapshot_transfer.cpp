@@ -154,7 +154,7 @@ void SnapshotTransfer::request_chunks() {
     if (!incoming_->blocks.contains(cid) && !incoming_->requested.contains(cid) &&
         talk_.fetch(cid, true)) {
       incoming_->requested.insert(cid);
-      world_.ports.blocks.get(cid);
+      core_.get_block(cid, incoming_->snapshot.maker);
     }
   }
 }

@@ -30,6 +30,8 @@ Bytes twin_message(char kind, BytesView note) {
   return kChannel + Bytes(kTagBytes, '\0') + kind + Bytes(note);
 }
 
+Bytes serves_blocks_message() { return kChannel + Bytes(kTagBytes, '\0') + 'b'; }
+
 /// `tags`: as many as they are, one after the other.
 template <class Use>
 void each_tag(BytesView tags, Use use) {
@@ -147,6 +149,7 @@ void Lane::on_peer(const list::PublicKey& key, bool up, BytesView binding, uint6
   peer.round_trip_ms = round_trip_ms;
   greet(key, peer);
   transmit(key, peer, twin_message('n', world_.twins.note()), true);
+  if (world_.ports.local_blocks) transmit(key, peer, serves_blocks_message(), true);
 }
 
 void Lane::tell_twin(BytesView note) {
@@ -278,6 +281,8 @@ Lane::Heard Lane::receive(const list::PublicKey& from, BytesView message) {
     // It may have been left here a moment ago.
     if (channel != peer.shared.end())
       heard.messages.push_back({channel->second, rest.substr(kTagBytes)});
+    else if (message == serves_blocks_message())
+      peer.serves_blocks = world_.ports.local_blocks != nullptr;
     else if (rest.find_first_not_of('\0') == kTagBytes)
       on_twin_note(from, peer, rest.substr(kTagBytes));
     return heard;
@@ -325,6 +330,13 @@ std::vector<list::PublicKey> Lane::listeners(const ipld::Cid& channel) const {
     if (peer.channels.contains(channel) &&
         (!pubsub || !peer.pubsub || peer.by_stream.contains(channel)))
       out.push_back(key);
+  return out;
+}
+
+std::vector<list::PublicKey> Lane::block_sources(const ipld::Cid& channel) const {
+  std::vector<list::PublicKey> out;
+  for (const auto& [key, peer] : peers_)
+    if (peer.serves_blocks && peer.channels.contains(channel)) out.push_back(key);
   return out;
 }
 

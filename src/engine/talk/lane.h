@@ -12,7 +12,8 @@
 //        what is said while others learn of that comes here too.
 //   'c'  a channel's message (sync/message.h), after the sender's tag of the channel. After a tag
 //        of zeros, which older versions ignore: 'n' and the sender's note for a second daemon with
-//        its identity (turn/twin_detector.h), or 'r' and such a note, passed on to that daemon.
+//        its identity (turn/twin_detector.h), or 'r' and such a note, passed on to that daemon; or
+//        'b' alone, if the sender serves blocks (block_exchange.h).
 #pragma once
 #include <algorithm>
 #include <map>
@@ -31,6 +32,9 @@ struct World;
 
 class Lane {
  public:
+  /// The largest message of a channel: a stream's limit, less the first byte and the tag.
+  static constexpr size_t kMessageBytesMax = (1 << 20) - 17;
+
   Lane(World& world, const Topics& topics) : world_(world), topics_(topics) {}
 
   /// Reads where peers were when they were last seen.
@@ -63,6 +67,8 @@ class Lane {
                                         const ipld::Cid& channel) const;
   /// Who has to be told over streams what others hear on the channel's topic.
   std::vector<list::PublicKey> listeners(const ipld::Cid& channel) const;
+  /// The peers with this channel that serve blocks over their streams.
+  std::vector<list::PublicKey> block_sources(const ipld::Cid& channel) const;
   bool has_listeners(const ipld::Cid& channel) const;
   /// What is on its way to this peer leaves room for more; else the channel is told when it does.
   bool room(const list::PublicKey& peer, const ipld::Cid& channel);
@@ -91,7 +97,8 @@ class Lane {
   using Tag = Bytes;
   struct Peer {
     Bytes binding;
-    bool pubsub = true;               ///< It hears what is said on topics.
+    bool pubsub = true;  ///< It hears what is said on topics.
+    bool serves_blocks = false;
     bool greeted = false;             ///< Its hello came.
     std::map<ipld::Cid, Tag> ours;    ///< Our tags of the channels that it was told of.
     std::map<Tag, ipld::Cid> shared;  ///< Its tags of the channels that both have.

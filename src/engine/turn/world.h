@@ -21,6 +21,7 @@ struct World {
   Turn turn;
   EngineStats stats;
   KuboState kubo;
+  Contact own_contact;  ///< Of our Kubo when it was last available.
   TrustedClock trusted_clock{ports.clock, ports.trust_clock_after_ms};
   std::optional<uint64_t> held_trusted_ms;  ///< See `trusted_ms`.
   /// Boot number. Increases with every start, and is at least the start's wall-clock time.

@@ -4,6 +4,7 @@
 #include "access/identity.h"
 #include "access/ticket.h"
 #include "base/json_lazy.h"
+#include "base/multiaddr.h"
 #include "list/position.h"
 #include "rpc/methods/channels.h"
 #include "rpc/reply.h"
@@ -82,6 +83,7 @@ void render_info(json::Writer& w, const engine::ChannelInfo& info) {
         .string(peer.stream ? "stream" : "pubsub")
         .end_object();
   w.end_array().key("epoch").number(info.epoch).key("missing").number(info.missing);
+  if (info.missing > 0) w.key("missing_for_ms").number(info.missing_for_ms);
   w.key("only_here").number(info.only_here);
   w.key("listening").boolean(info.listening).key("root").string_or_null(info.root);
   if (info.channel->revoked) w.key("revoked").boolean(true);
@@ -273,17 +275,22 @@ Result<void> channel_purge(Request& request) {
 
 Result<void> channel_join(Request& request) {
   if (request.text(0).starts_with(access::kTicketPrefix))
-    PTWOP_CHECK(access::ticket_from(request.text(0)));
+    PTWOP_CHECK(access::invitation_from(request.text(0)));
   else
     PTWOP_CHECK(check_address(request.text(0)));
-  if (request.has(1) || !request.text(0).starts_with(access::kTicketPrefix))
+  std::vector<std::string> via;
+  if (request.has(2)) {
+    PTWOP_TRY(via, split_addresses(request.text(2)));
+  }
+  if (request.has(1) || (via.empty() && !request.text(0).starts_with(access::kTicketPrefix)))
     PTWOP_CHECK(check_name(request.text(1)));
   request.backend.submit([address = std::string(request.text(0)),
-                          name = std::string(request.text(1)),
+                          name = std::string(request.text(1)), via,
                           later = request.later()](engine::Engine& engine) {
     engine.join(address, name,
                 later.done<engine::ChannelRef>(
-                    [](json::Writer& w, const auto& channel) { render_opened(w, *channel); }));
+                    [](json::Writer& w, const auto& channel) { render_opened(w, *channel); }),
+                via);
   });
   return {};
 }
@@ -359,7 +366,7 @@ Result<void> channel_invite(Request& request) {
         engine.invite(channel, role, static_cast<uint64_t>(ttl_ms), once,
                       later.done<engine::Invited>([](json::Writer& w, const auto& made) {
                         w.key("ticket").string(made.ticket).key("id").string(made.id);
-                        w.key("at").string(made.at);
+                        w.key("at").string(made.at).key("invitation").string(made.invitation);
                       }));
       });
 }

@@ -1,0 +1,113 @@
+#include "base/multiaddr.h"
+
+#include <arpa/inet.h>
+
+#include <algorithm>
+#include <array>
+#include <map>
+
+namespace ptwop {
+namespace {
+
+constexpr size_t kPeerIdBytesMax = 128, kAddressBytesMax = 512, kListedAddressesMax = 16;
+constexpr size_t kPerScopeMax = kPeerAddressesMax / 2;
+constexpr std::string_view kPeerPart = "/p2p/";
+
+bool consists_of(std::string_view text, std::string_view punctuation) {
+  return std::ranges::all_of(text, [&](char c) {
+    return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') ||
+           punctuation.find(c) != std::string_view::npos;
+  });
+}
+
+/// Returns the text between the slashes `index` and `index + 1`.
+std::string_view part_at(std::string_view address, size_t index) {
+  for (size_t passed = 0; passed <= index; ++passed) {
+    const size_t slash = address.find('/');
+    if (slash == std::string_view::npos) return {};
+    address.remove_prefix(slash + 1);
+  }
+  return address.substr(0, address.find('/'));
+}
+
+bool has_part(std::string_view address, std::string_view name) {
+  return address.find("/" + std::string(name) + "/") != std::string_view::npos;
+}
+
+}  // namespace
+
+bool is_peer_id(std::string_view text) {
+  return !text.empty() && text.size() <= kPeerIdBytesMax && consists_of(text, "");
+}
+
+bool is_address_of(std::string_view address, std::string_view peer) {
+  return address.size() <= kAddressBytesMax && address.starts_with('/') && is_peer_id(peer) &&
+         address.size() > peer.size() + kPeerPart.size() &&
+         address.ends_with(std::string(kPeerPart).append(peer)) && consists_of(address, "/.:_-");
+}
+
+std::string_view peer_of(std::string_view address) {
+  constexpr std::array<std::string_view, 6> kHosts = {"ip4",  "ip6",  "dns",
+                                                      "dns4", "dns6", "dnsaddr"};
+  const std::string_view peer = address.substr(address.rfind('/') + 1);
+  const bool dialable = std::ranges::count(kHosts, part_at(address, 0)) > 0;
+  return dialable && is_address_of(address, peer) ? peer : std::string_view();
+}
+
+AddressScope scope_of(std::string_view address) {
+  if (has_part(address, "p2p-circuit")) return AddressScope::relayed;
+  const std::string host(part_at(address, 1));
+  if (host == "localhost" || host == "::1") return AddressScope::loopback;
+  std::array<uint8_t, 16> ip{};
+  bool is_private = false;
+  if (::inet_pton(AF_INET, host.c_str(), ip.data()) == 1) {
+    if (ip[0] == 127) return AddressScope::loopback;
+    // RFC 1918, RFC 6598 (carrier-grade NAT) and RFC 3927 (link-local).
+    is_private = ip[0] == 10 || (ip[0] == 172 && ip[1] >> 4 == 1) ||
+                 (ip[0] == 192 && ip[1] == 168) || (ip[0] == 100 && ip[1] >> 6 == 1) ||
+                 (ip[0] == 169 && ip[1] == 254);
+  } else if (::inet_pton(AF_INET6, host.c_str(), ip.data()) == 1) {
+    is_private = ip[0] >= 0xfc;  // Unique local, link-local and multicast.
+  }
+  return is_private ? AddressScope::private_network : AddressScope::global;
+}
+
+std::vector<std::string> best_addresses(std::vector<std::string> addresses) {
+  // Transports for browsers name a certificate that expires within weeks.
+  std::erase_if(addresses, [](const std::string& address) {
+    return peer_of(address).empty() || has_part(address, "certhash");
+  });
+  // Plain TCP comes first, so that each network interface gets a place before any gets two.
+  std::ranges::sort(addresses, {}, [](const std::string& address) {
+    return std::tuple(scope_of(address), part_at(address, 2) != "tcp", part_at(address, 4) != "p2p",
+                      std::string_view(address));
+  });
+  std::vector<std::string> best;
+  std::map<AddressScope, size_t> taken;
+  for (std::string& address : addresses) {
+    const AddressScope scope = scope_of(address);
+    // A relay lets two Kubos attempt a direct connection through their NATs.
+    const bool useless = (scope == AddressScope::loopback && taken.size() > taken.count(scope)) ||
+                         (scope == AddressScope::relayed &&
+                          (taken.contains(AddressScope::global) || taken.contains(scope)));
+    if (!useless && (best.empty() || best.back() != address) && ++taken[scope] <= kPerScopeMax)
+      best.push_back(std::move(address));
+  }
+  return best;
+}
+
+Result<std::vector<std::string>> split_addresses(std::string_view text) {
+  std::vector<std::string> addresses;
+  for (size_t from = 0; from <= text.size();) {
+    const size_t end = std::min(text.find(',', from), text.size());
+    addresses.emplace_back(text.substr(from, end - from));
+    if (peer_of(addresses.back()).empty() || addresses.size() > kListedAddressesMax)
+      return fail(Code::invalid_params,
+                  "expected up to 16 comma-separated addresses such as "
+                  "/ip4/203.0.113.7/tcp/4001/p2p/12D3KooW…; run `ipfs id` on the other machine");
+    from = end + 1;
+  }
+  return addresses;
+}
+
+}  // namespace ptwop

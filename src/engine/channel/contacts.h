@@ -1,0 +1,59 @@
+// Remembers where the Kubo nodes of a channel's members can be reached, and exchanges these
+// addresses with other members. Contacts name no identities, so they do not tell who can read.
+//
+// A message is 'A' and a box that is sealed to its recipient. The box holds strict DAG-CBOR:
+//   [is_request, [[peer id, last seen (wall-clock ms), [address…]]…]]
+// The first contact is the sender's own. A request is answered with such a message.
+#pragma once
+#include <string>
+#include <vector>
+
+#include "engine/channel/core.h"
+
+namespace ptwop::engine {
+
+class Contacts : ChannelPart {
+ public:
+  explicit Contacts(ChannelCore& core) : ChannelPart(core) {}
+  /// Call once the membership is loaded.
+  Result<void> load();
+
+  /// Adds addresses that the user has supplied.
+  void add(const std::vector<std::string>& addresses);
+  /// Returns this Kubo's addresses, and those of a few members that anybody can reach.
+  std::vector<std::string> for_invitation() const;
+
+  /// Call for a message from a member, with the ID of its Kubo if that is known.
+  void on_heard(const list::PublicKey& member, std::string_view peer);
+  void on_members_changed();
+  static bool is_for(BytesView message) { return message.starts_with('A'); }
+  void on_message(const list::PublicKey& from, BytesView message);
+  /// Call after the commit. Sends messages, and tells Kubo whom to connect to.
+  void publish();
+
+ private:
+  struct Entry {
+    Contact contact;
+    uint64_t seen_ms = 0;  ///< Wall-clock time.
+    // The rest is not stored.
+    std::optional<list::PublicKey> member;  ///< Who was last heard from this Kubo.
+    bool has_spoken = false;                ///< It has sent its own addresses.
+    uint64_t ask_at_ms = 0, ask_pause_ms = 0;
+  };
+  static void write(ipld::CborWriter& out, const Contact& contact, uint64_t seen_ms);
+  std::vector<Entry> read(ipld::CborReader& in) const;
+  Entry* find(std::string_view peer);
+  /// Adds `entry` if it is new and there is room. Returns the entry of its peer, or null.
+  Entry* admit(Entry entry);
+  void save();
+  void ask();
+  void send(const list::PublicKey& to, bool is_request);
+
+  std::vector<Entry> entries_;  ///< Those with a global address first, then the latest.
+  Contact shared_;              ///< This Kubo's contact when a member last responded to it.
+  std::set<list::PublicKey> requesters_;
+  uint64_t ask_at_ms_ = 0;
+  bool changed_ = true;  ///< The port has not been told of `entries_`.
+};
+
+}  // namespace ptwop::engine

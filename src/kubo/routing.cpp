@@ -1,0 +1,66 @@
+#include "kubo/routing.h"
+
+#include <algorithm>
+#include <memory>
+
+#include "base/log.h"
+#include "kubo/retry.h"
+
+namespace ptwop::kubo {
+namespace {
+
+constexpr uint64_t kProvideMs = 12ull * 3600 * 1000, kProvideAgainMsMax = 600'000;
+constexpr uint64_t kProvideLimitMs = 120'000, kFindMs = 15'000;
+constexpr size_t kProvidesInFlightMax = 16, kAnnouncementsMax = 16'384;
+
+}  // namespace
+
+void Routing::set_kubo(const std::string& own_id, std::string_view version) {
+  calls_ = routing_calls(version);
+  if (std::exchange(own_id_, own_id) != own_id) announcements_.clear();
+}
+
+// Kubo refuses while it has no peers, or does not have the block yet.
+void Routing::provide(const ipld::Cid& channel, bool is_needed) {
+  if (announcements_.size() > kAnnouncementsMax) announcements_.clear();
+  Announcement& announcement = announcements_[channel];
+  if (in_flight_ >= kProvidesInFlightMax || steady_ms() < announcement.next_ms) return;
+  announcement.next_ms = UINT64_MAX;
+  ++in_flight_;
+  Call call;
+  call.path = calls_.provide + "?arg=" + channel.text();
+  call.timeout_ms = kProvideLimitMs;
+  call.body_bytes_max = 1 << 20;
+  call.optional = true;
+  call.done = [this, channel, is_needed](const Result<Bytes>& body) {
+    --in_flight_;
+    const Result<void> done = body ? check_provided(*body) : Result<void>(body.error());
+    Announcement& tried = announcements_[channel];
+    tried.pause_ms = done ? 0 : std::clamp(2 * tried.pause_ms, retry_ms_ / 2, kProvideAgainMsMax);
+    tried.next_ms = steady_ms() + (done ? kProvideMs : tried.pause_ms);
+    if (done || !is_needed || done.error().code == Code::kubo_offline) return;
+    if (const auto times = failures_.due())
+      log::info("kubo", "cannot announce a channel yet; retrying",
+                {{"channel", channel.text()}, {"why", done.error().message}, {"times", *times}});
+  };
+  api_.start(std::move(call));
+}
+
+// A search can run long after it has found everything, so a timeout keeps the results so far.
+void Routing::find(const ipld::Cid& channel,
+                   std::function<void(const std::vector<std::string>&)> done) {
+  auto found = std::make_shared<Bytes>();
+  Call call;
+  call.path = calls_.find + "?num-providers=16&arg=" + channel.text();
+  call.timeout_ms = kFindMs;
+  call.optional = true;
+  call.on_data = [found](BytesView data) {
+    if (found->size() + data.size() <= kLineBytesMax) *found += data;
+  };
+  call.done = [found, done = std::move(done)](const Result<Bytes>&) {
+    done(parse_providers(*found));
+  };
+  api_.start(std::move(call));
+}
+
+}  // namespace ptwop::kubo

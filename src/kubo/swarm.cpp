@@ -1,0 +1,223 @@
+#include "kubo/swarm.h"
+
+#include <algorithm>
+
+#include "base/multiaddr.h"
+
+namespace ptwop::kubo {
+namespace {
+
+/// Connections to maintain per channel, and peerings in all.
+constexpr size_t kConnectionsPerChannel = 4, kPeeringsMax = 32;
+/// Beyond kPeeringsMax, only channels without a connection dial, up to this many members.
+constexpr size_t kMemberConnectionsMax = 128;
+constexpr size_t kDialsAtOnce = 8, kSearchesAtOnce = 2;
+constexpr uint64_t kLookSoonMs = 50, kLookAgainMs = 15'000, kSwarmCallMs = 10'000;
+constexpr uint64_t kDialMs = 15'000;
+/// A peer is dialled again after a quarter of the time that it has been away, within these bounds.
+constexpr uint64_t kRedialMsMin = 1'000, kRedialUrgentMsMax = 60'000, kRedialMsMax = 900'000;
+constexpr uint64_t kSearchMsMin = 5'000, kSearchMsMax = 1'800'000;
+/// Pubsub takes up to a second to use a new connection, so the first message may be lost.
+constexpr uint64_t kGreetAgainMs = 1'200;
+
+/// Returns the contact's addresses as arguments of a call.
+std::string address_arguments(const engine::Contact& contact) {
+  std::string arguments;
+  for (const std::string& address : contact.addresses) arguments += "&arg=" + address;
+  return arguments;
+}
+
+}  // namespace
+
+// libp2p never dials an unspecified IP address.
+void Swarm::open(const list::PublicKey& me) {
+  const uint32_t port = 1 + read_be32(ipld::sha256(me.view())) % 65'535;
+  marker_ = "/ip4/0.0.0.0/tcp/" + std::to_string(port);
+}
+
+void Swarm::set_kubo(const engine::Contact& own) {
+  if (std::exchange(own_, own) == own) return;
+  // After a restart or on another network, earlier failures mean nothing.
+  std::erase_if(dials_, [](const auto& item) { return !item.second.busy; });
+  for (auto& [channel, group] : groups_) group.search_at_ms = group.search_pause_ms = 0;
+  look_soon();
+}
+
+void Swarm::keep(const ipld::Cid& channel, std::vector<engine::Contact> contacts, bool search) {
+  if (contacts.empty() && !search) {
+    if (groups_.erase(channel)) look_soon();
+    return;
+  }
+  Group& group = groups_[channel];
+  if (group.contacts == contacts && group.search == search) return;
+  for (const engine::Contact& contact : contacts)
+    if (const auto failed = dials_.find(contact.peer); failed != dials_.end() &&
+                                                       !failed->second.busy &&
+                                                       !std::ranges::count(group.contacts, contact))
+      dials_.erase(failed);
+  group.contacts = std::move(contacts);
+  group.search = search;
+  look_soon();
+}
+
+void Swarm::ask(std::string path, std::function<void(const Result<Bytes>&)> done,
+                uint64_t timeout_ms) {
+  Call call;
+  call.path = std::move(path);
+  call.timeout_ms = timeout_ms;
+  call.body_bytes_max = 4 << 20;
+  call.optional = true;
+  call.done = [done = std::move(done)](const Result<Bytes>& body) {
+    if (done) done(body);
+  };
+  api_.start(std::move(call));
+}
+
+void Swarm::look_soon() { look_within(kLookSoonMs); }
+
+void Swarm::look_within(uint64_t ms) {
+  const uint64_t at_ms = steady_ms() + ms;
+  if (marker_.empty() || at_ms >= look_at_ms_) return;
+  look_at_ms_ = at_ms;
+  timer_.after(ms, [this] { look(); });
+}
+
+void Swarm::look() {
+  look_at_ms_ = UINT64_MAX;
+  if (own_.peer.empty()) return;
+  if (std::exchange(looking_, true)) return look_soon();
+  if (!groups_.empty()) look_within(kLookAgainMs);
+  const auto on_peers = [this](const Result<Bytes>& body) {
+    const auto peers = body ? parse_swarm_peers(*body) : body.error();
+    looking_ = peers && !own_.peer.empty();
+    if (!looking_) return;
+    Connected connected;
+    for (const SwarmPeer& peer : *peers)
+      (peer.is_relayed ? connected.relayed : connected.direct).insert(peer.peer);
+    const auto on_peerings = [this, chosen = maintain(connected)](const Result<Bytes>& list) {
+      looking_ = false;
+      const auto peerings = list ? parse_peerings(*list) : list.error();
+      if (peerings) set_peerings(chosen, *peerings);
+    };
+    ask("swarm/peering/ls", on_peerings, kSwarmCallMs);
+  };
+  ask("swarm/peers", on_peers, kSwarmCallMs);
+}
+
+/// Dials and searches where that is due. Returns the contacts to peer with.
+Swarm::Chosen Swarm::maintain(const Connected& connected) {
+  Chosen chosen;
+  std::set<std::string> members, wanted;
+  std::map<ipld::Cid, size_t> counts;
+  for (const auto& [channel, group] : groups_)
+    for (const engine::Contact& contact : group.contacts) {
+      if (!connected.direct.contains(contact.peer)) continue;
+      members.insert(contact.peer);
+      if (++counts[channel] <= kConnectionsPerChannel && chosen.size() < kPeeringsMax)
+        chosen.emplace(contact.peer, contact);
+    }
+  size_t relayed = 0;
+  for (auto& [channel, group] : groups_) {
+    greet(channel, group, connected);
+    const size_t count = counts[channel];
+    const bool may_dial = members.size() < (count == 0 ? kMemberConnectionsMax : kPeeringsMax);
+    bool is_relayed = false;
+    // The first contacts are always tried. They include the hubs, which link separate networks.
+    size_t rank = 0;
+    for (const auto* contacts : {&group.contacts, &group.providers})
+      for (const engine::Contact& contact : *contacts) {
+        const bool is_needed =
+            count == 0 || (contacts == &group.contacts &&
+                           (rank++ < kConnectionsPerChannel || count < kConnectionsPerChannel));
+        is_relayed |= connected.relayed.contains(contact.peer);
+        if (!is_needed || contact.peer == own_.peer || connected.direct.contains(contact.peer))
+          continue;
+        wanted.insert(contact.peer);
+        if (may_dial) dial(contact, count == 0 && contacts == &group.contacts);
+      }
+    relayed += count == 0 && is_relayed;
+    if (group.search) routing_.provide(channel, false);
+    if (count > 0) group.search_pause_ms = 0;
+    if (group.search && count == 0) search(channel, group);
+  }
+  std::erase_if(
+      dials_, [&](const auto& item) { return !item.second.busy && !wanted.contains(item.first); });
+  hooks_.on_relayed(relayed);
+  return chosen;
+}
+
+void Swarm::greet(const ipld::Cid& channel, Group& group, const Connected& connected) {
+  std::set<std::string> reached;
+  for (const auto* contacts : {&group.contacts, &group.providers})
+    for (const engine::Contact& contact : *contacts)
+      if (connected.direct.contains(contact.peer)) reached.insert(contact.peer);
+  const uint64_t now = steady_ms();
+  const bool again = group.greet_at_ms != 0 && now >= group.greet_at_ms;
+  if (again) group.greet_at_ms = 0;
+  for (const std::string& peer : reached) {
+    const bool is_new = !group.reached.contains(peer);
+    if (is_new) group.greet_at_ms = now + kGreetAgainMs;
+    if (is_new || again) hooks_.on_reached(channel, peer);
+  }
+  group.reached = std::move(reached);
+  if (group.greet_at_ms) look_within(group.greet_at_ms - now);
+}
+
+void Swarm::dial(const engine::Contact& contact, bool is_urgent) {
+  const uint64_t now = steady_ms();
+  const auto known = dials_.find(contact.peer);
+  if (known != dials_.end()) {
+    const Dial& last = known->second;
+    if (last.busy) return;
+    const uint64_t due_ms =
+        last.last_ms + std::clamp((last.last_ms - last.first_ms) / 4, kRedialMsMin,
+                                  is_urgent ? kRedialUrgentMsMax : kRedialMsMax);
+    if (now < due_ms) return look_within(due_ms - now);
+  }
+  if (dialling_ >= kDialsAtOnce) return;
+  ++dialling_;
+  dials_.try_emplace(contact.peer, Dial{now}).first->second.busy = true;
+  // Without an address, Kubo looks the peer up.
+  const std::string addresses =
+      contact.addresses.empty() ? "&arg=/p2p/" + contact.peer : address_arguments(contact);
+  const auto done = [this, peer = contact.peer](const Result<Bytes>&) {
+    --dialling_;
+    Dial& tried = dials_.at(peer);
+    tried.busy = false;
+    tried.last_ms = steady_ms();
+    look_soon();
+  };
+  ask("swarm/connect?timeout=" + std::to_string(kDialMs) + "ms" + addresses, done, 2 * kDialMs);
+}
+
+void Swarm::search(const ipld::Cid& channel, Group& group) {
+  const uint64_t now = steady_ms();
+  if (now < group.search_at_ms) return look_within(group.search_at_ms - now);
+  if (searching_ >= kSearchesAtOnce) return;
+  ++searching_;
+  group.search_pause_ms = std::clamp(2 * group.search_pause_ms, kSearchMsMin, kSearchMsMax);
+  group.search_at_ms = now + group.search_pause_ms;
+  routing_.find(channel, [this, channel](const std::vector<std::string>& peers) {
+    --searching_;
+    const auto found = groups_.find(channel);
+    if (found == groups_.end()) return;
+    std::vector<engine::Contact>& providers = found->second.providers;
+    providers.clear();
+    for (const std::string& peer : peers)
+      if (peer != own_.peer && providers.size() < 2 * kConnectionsPerChannel)
+        providers.push_back({peer, {}});
+    if (!providers.empty()) look_soon();
+  });
+}
+
+void Swarm::set_peerings(const Chosen& chosen, const std::vector<Peering>& peerings) {
+  for (const Peering& peering : peerings)
+    if (std::ranges::count(peering.addresses, marker_) && !chosen.contains(peering.peer))
+      ask("swarm/peering/rm?arg=" + peering.peer, nullptr, kSwarmCallMs);
+  for (const auto& [peer, contact] : chosen)
+    if (!std::ranges::count(peerings, peer, &Peering::peer))
+      ask("swarm/peering/add?arg=" + marker_ + "/p2p/" + peer + address_arguments(contact), nullptr,
+          kSwarmCallMs);
+}
+
+}  // namespace ptwop::kubo
