@@ -213,7 +213,8 @@ void CrdtChannel::tick() {
     return !core_.bulk.fetches(list) && core_.is_member(peer) &&
            core_.reach.lane.reaches(peer, core_.record.cid);
   };
-  core_.talk.tick(core_.membership.has_value(), fetch, reaches);
+  const bool is_admin = core_.membership && core_.membership->is_admin(core_.world.me.key());
+  core_.talk.tick(core_.membership.has_value(), is_admin, fetch, reaches);
   core_.bulk.forget_offers();
   if (core_.membership) fork_recovery_.seek();
   invitations_.redeem();

@@ -63,6 +63,7 @@ void HealthMonitor::check_all(Done<Health> done) {
     pending->done(std::move(health));
   };
   for (const auto& [number, channel] : channels_) {
+    messaging_.ask_if_silent(*channel);
     if (!as_raft(channel.get())) continue;
     ++pending->left;
     // A channel that was left or quarantined meanwhile is omitted.

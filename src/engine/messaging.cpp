@@ -1,5 +1,7 @@
 #include "engine/messaging.h"
 
+#include <algorithm>
+
 namespace ptwop::engine {
 
 void Messaging::add(const ipld::Cid& channel, bool fresh) {
@@ -41,6 +43,18 @@ void Messaging::update_topics() {
 void Messaging::ask(Channel& channel) {
   channel.talk().replicator().ask(world_.now_ms());
   use(channel);
+  channels_.schedule(channel);
+}
+
+void Messaging::ask_if_silent(Channel& channel) {
+  constexpr uint64_t kHeardMs = 540'000;  // `ptwopctl doctor` reports ten minutes of silence.
+  const uint64_t now = world_.now_ms();
+  sync::Replicator& replicator = channel.talk().replicator();
+  const auto is_heard = [now](const auto& peer) {
+    return now < peer.second.last_seen_ms + kHeardMs;
+  };
+  if (replicator.peers().empty() || std::ranges::any_of(replicator.peers(), is_heard)) return;
+  replicator.ask(now);
   channels_.schedule(channel);
 }
 

@@ -27,6 +27,8 @@ class Messaging {
   void use(const Channel& channel) { transports_.topics.use(channel.cid(), world_.now_ms()); }
   /// Asks the channel's peers for their version vectors.
   void ask(Channel& channel);
+  /// Asks for clocks if no peer has been heard for minutes, to tell quiet peers from absent ones.
+  void ask_if_silent(Channel& channel);
 
   /// Marks a channel as possibly having messages for the next `publish`.
   void wake(const ipld::Cid& channel);

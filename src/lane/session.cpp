@@ -220,7 +220,7 @@ void SecureSession::open() {
 
 Result<void> SecureSession::feed(BytesView bytes, uint64_t now_ms) {
   heard_ms_ = now_ms;
-  pinged_ms_ = 0;
+  pinged_ms_ = unanswered_ms_ = 0;
   // Before the proof no more is kept than the next step needs; afterwards a frame at most.
   while (!bytes.empty() || state_ == State::open) {
     if (state_ != State::open) {
@@ -243,6 +243,7 @@ Result<void> SecureSession::feed(BytesView bytes, uint64_t now_ms) {
       }
       return in_.size() >= size;
     };
+    if (in_.empty()) frame_ms_ = now_ms;
     if (!fill(kLengthBytes)) return {};
     const size_t length = read_be32(in_);
     if (length < kTagBytes + 1 || length > kTagBytes + 1 + kMessageBytesMax)
@@ -265,6 +266,7 @@ Result<void> SecureSession::on_frame(BytesView plain) {
       if (cost(payload.size()) > may_receive_) return bad("flooded");
       may_receive_ -= std::min(cost(payload.size()), may_receive_);
       received_.emplace_back(payload);
+      got_message_ = true;
       return {};
     case kCredit:
       if (payload.size() != kCreditBytes || read_be32(payload) > kWindowBytes - may_send_)
@@ -324,6 +326,7 @@ void SecureSession::write(Bytes& out, size_t bytes_max) {
     may_send_ -= cost(message.size());
     seal_frame(out, kMessage, message);
     sent_.push_back(ticket);
+    wrote_message_ = true;
   }
 }
 
@@ -341,12 +344,26 @@ Result<void> SecureSession::tick(uint64_t now_ms) {
     if (now_ms - began_ms_ >= kHandshakeMs) return fail(Code::timed_out, "late");
     return {};
   }
-  if (now_ms - heard_ms_ >= kDeadMs) return fail(Code::timed_out, "silent");
-  if (now_ms - heard_ms_ >= kPingMs && !pinged_ms_) {
+  if (wrote_message_ && !unanswered_ms_) unanswered_ms_ = now_ms;
+  if (wrote_message_ || got_message_ || !in_.empty()) message_ms_ = now_ms;
+  wrote_message_ = got_message_ = false;
+  if (pinged_ms_ && now_ms - pinged_ms_ >= kPongMs) return fail(Code::timed_out, "silent");
+  const bool is_overdue = unanswered_ms_ && now_ms - unanswered_ms_ >= kPingMs;
+  if (!pinged_ms_ && (is_overdue || now_ms - heard_ms_ >= (in_.empty() ? kIdlePingMs : kPingMs))) {
     pinged_ms_ = now_ms;
     ping_due_ = true;
   }
+  if (!in_.empty() && heard_ms_ > reported_ms_ && now_ms - reported_ms_ >= kProgressMs) {
+    reported_ms_ = now_ms;
+    pong_due_ = true;
+  }
   return {};
+}
+
+bool SecureSession::is_receiving_slowly(uint64_t now_ms) const {
+  constexpr uint64_t kFrameMsMin = 250, kFrameMsMax = 600'000;
+  return established() && !in_.empty() && !pinged_ms_ && now_ms - frame_ms_ >= kFrameMsMin &&
+         now_ms - frame_ms_ < kFrameMsMax;
 }
 
 }  // namespace ptwop::lane

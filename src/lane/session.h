@@ -36,8 +36,12 @@ inline constexpr size_t kWindowBytes = 2 << 20;
 /// Messages that wait here for the other side, urgent ones and others.
 inline constexpr size_t kUrgentBytesMax = 4 << 20, kBulkBytesMax = 8 << 20;
 inline constexpr uint64_t kHandshakeMs = 5'000;
-inline constexpr uint64_t kPingMs = 10'000;  ///< Silence for so long is asked about…
-inline constexpr uint64_t kDeadMs = 30'000;  ///< …and for so long is the end.
+/// A ping follows if nothing has arrived for this long since a message was sent, or since the last
+/// input. The session ends if that stays unanswered.
+inline constexpr uint64_t kPingMs = 10'000, kIdlePingMs = 600'000, kPongMs = 20'000;
+/// While a large message is arriving, an unrequested pong reports progress this often. On a slow
+/// link, the sender's ping would be queued behind its data.
+inline constexpr uint64_t kProgressMs = 5'000;
 
 /// Secret of a knock: 32 bytes that whoever knows the identity, or the channel's address, can make.
 using Knock = std::array<uint8_t, 32>;
@@ -71,6 +75,11 @@ class SecureSession {
   const Bytes& binding() const { return binding_; }
   /// There and back, as the handshake took it.
   uint64_t round_trip_ms() const { return round_trip_ms_; }
+
+  /// When a message was last sent or received, as of the last `tick`.
+  uint64_t last_message_ms() const { return message_ms_; }
+  /// True while a message is arriving over a link that is too slow to deliver it at once.
+  bool is_receiving_slowly(uint64_t now_ms) const;
 
   /// Queues a message; urgent ones overtake others, else all keep their order. False: no room.
   bool send(uint64_t ticket, Bytes message, bool urgent);
@@ -124,7 +133,11 @@ class SecureSession {
   size_t may_receive_ = kWindowBytes;
   size_t to_credit_ = 0;
   bool ping_due_ = false, pong_due_ = false;
+  bool wrote_message_ = false, got_message_ = false;  ///< Since the last tick.
   uint64_t began_ms_, heard_ms_, pinged_ms_ = 0;
+  uint64_t unanswered_ms_ = 0;  ///< Since when a sent message has been followed by no input.
+  uint64_t reported_ms_ = 0;    ///< When progress was last reported.
+  uint64_t message_ms_ = began_ms_, frame_ms_ = 0;  ///< The last message; the start of `in_`.
   uint64_t asked_ms_, round_trip_ms_ = 0;
 };
 

@@ -15,7 +15,11 @@ constexpr uint64_t kClockGapMs = 200;  // two clocks are so far apart, but for o
 constexpr size_t kWholeMax = 8;        ///< Lists; more are told by a digest.
 constexpr size_t kRootsBytesMax = 128 << 10;
 constexpr uint64_t kRootsGivenMax = 3;  ///< By so many at a time, or thereabouts.
-constexpr uint64_t kQuietFactorMax = 60;
+/// The longest interval, in multiples of the shortest: beside released daemons, while nodes are
+/// missing, and otherwise.
+constexpr uint64_t kSharedFactorMax = 60, kMissingFactorMax = 4, kQuietFactorMax = 120;
+constexpr size_t kSuppressedMax = 128;
+constexpr uint64_t kSpreadPerPeerMs = 40, kSpreadMsMax = 3'000;
 
 // A newcomer is spared a request for each: as many as there is room for.
 void add_roots(ClockMessage& clock, const Replicator::RootOf& root_of) {
@@ -31,7 +35,8 @@ void add_roots(ClockMessage& clock, const Replicator::RootOf& root_of) {
 
 }  // namespace
 
-void Replicator::on_clock(const Message& message, bool member, uint64_t now_ms, uint64_t wall_ms) {
+void Replicator::on_clock(const Message& message, bool member, uint64_t now_ms, uint64_t wall_ms,
+                          ClockOrigin origin) {
   const auto& clock = std::get<ClockMessage>(message.body);
   Peer& peer = peers_[message.sender];
   // What the topic brings late still says what exists, but no longer what they lack.
@@ -113,20 +118,22 @@ void Replicator::on_clock(const Message& message, bool member, uint64_t now_ms, 
     // They wait for it; the more could answer, the longer each lets others go first.
     const bool apart = now_ms - answered_ms_ < kClockGapMs;
     if (!apart) answered_ms_ = now_ms;
-    clock_within(now_ms, jitter_.between(1, std::min<size_t>(20, 2 * peers_.size())), apart);
+    clock_within(now_ms, jitter_.between(1, std::min<size_t>(20, 2 * peers_.size()) + spread_ms()),
+                 apart);
   } else if (!lacking.empty()) {
     // Once for each state of ours, and now and then: a peer that will not take what we have must
     // not make us talk for ever.
     if (peer.told_version != version_ || now_ms - peer.told_ms >= kTellAgainMs) {
-      peer.told_version = version_;
+      if (std::exchange(peer.told_version, version_) != version_ && member && backs_off(now_ms))
+        quiet_ = 0;
       peer.told_ms = now_ms;
       tell_.insert(lacking.begin(), lacking.end());
-      clock_within(now_ms, jitter_.between(20, 150));
+      clock_within(now_ms, jitter_.between(20, 150 + spread_ms()));
     }
-  } else if (member && all_same && suppressed_ < 2) {
+  } else if (member && all_same && is_covered(origin, now_ms)) {
     ++suppressed_;
-    newcomer_ = false;
-    clock_at_ms_ = now_ms + quiet_ms();
+    newcomer_ = change_scheduled_ = false;
+    clock_at_ms_ = now_ms + quiet_ms(now_ms);
     changed_.clear();  // the digest says it
   }
 }
@@ -195,13 +202,36 @@ void Replicator::fill(ClockMessage& clock, uint64_t now_ms, const RootOf& root_o
   if (!tell_.empty()) clock_within(now_ms, kClockGapMs);
 }
 
-// However many channels a daemon has, when all are quiet it says the same number of clocks. What
-// was lost is missed soon after something happened, or never.
-uint64_t Replicator::quiet_ms() {
-  const uint64_t factor =
-      std::min(std::clamp<uint64_t>(channels_ / kChannelsFree, 1, kQuietFactorMax),
-               uint64_t{1} << std::min(quiet_, holdings_.empty() ? 3u : 6u));
-  ++quiet_;
+// A replica that is alone keeps the short interval. That costs nothing, and finds a peer that the
+// operator connects by hand.
+bool Replicator::backs_off(uint64_t now_ms) const {
+  return !peers_.empty() && now_ms >= released_until_ms_;
+}
+
+// The limit lets every member be heard now and then, at a total cost of half a clock per round.
+bool Replicator::is_covered(ClockOrigin origin, uint64_t now_ms) {
+  if (!backs_off(now_ms)) return suppressed_ < 2;
+  if (origin.by_stream || duties_.relays || (duties_.is_admin && !origin.from_admin)) return false;
+  if (confirmations_due_ > 0 && --confirmations_due_ > 0) return false;
+  return !ask_ && missing() == 0 && suppressed_ < std::min(2 * peers_.size(), kSuppressedMax);
+}
+
+uint64_t Replicator::spread_ms() const {
+  if (duties_.is_admin || duties_.relays || peers_.size() <= 4) return 0;
+  return std::min(kSpreadPerPeerMs * peers_.size(), kSpreadMsMax);
+}
+
+// What was lost is missed soon after something happened, so the interval grows while nothing does.
+// Released daemons expect regular clocks. Beside them, all channels share one budget instead.
+uint64_t Replicator::quiet_ms(uint64_t now_ms) {
+  const unsigned round = quiet_++;
+  uint64_t factor = std::min(std::clamp<uint64_t>(channels_ / kChannelsFree, 1, kSharedFactorMax),
+                             uint64_t{1} << std::min(round, holdings_.empty() ? 3u : 6u));
+  if (backs_off(now_ms) && round > 0) {
+    const bool lacks = holdings_.empty() || missing() > 0;
+    const uint64_t grown = uint64_t{1} << 2 * std::min(round - 1, 4u);
+    factor = std::max(factor, std::min(grown, lacks ? kMissingFactorMax : kQuietFactorMax));
+  }
   return factor * jitter_.between(kQuietMinMs, kQuietMaxMs);
 }
 

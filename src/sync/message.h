@@ -91,6 +91,8 @@ struct Message {
 /// A daemon counts its messages from here on to say that it knows compaction and excerpts. Earlier
 /// versions count from 0 or 2^48, and would refuse a message with one more member.
 inline constexpr uint64_t kFirstCount = uint64_t{1} << 49;
+/// From here on, it also says that it does not need to hear its peers regularly.
+inline constexpr uint64_t kQuietCount = uint64_t{1} << 50;
 
 inline constexpr size_t kRangesMax = 64;
 inline constexpr size_t kClockEntriesMax = 8192;

@@ -15,6 +15,9 @@ constexpr uint64_t kOpenMs = 300;
 constexpr uint64_t kGivenUpMs = 5'000, kGivenUpStrangerMs = 60'000;
 constexpr uint64_t kPeerFreshMs = 60'000;
 constexpr uint64_t kSilentMs = 30'000;
+constexpr uint64_t kReleasedMs = 3'600'000;
+/// The writer's own clock is one. The writer needs a second, to know that its write is replicated.
+constexpr unsigned kConfirmations = 2;
 constexpr uint64_t kAfterChangeMs =
     1'000;  // the announcement itself carries the change: this heals its loss
 constexpr uint64_t kAnswerMs = 1'000;  ///< For an answer; then another is asked (`backoff`).
@@ -65,12 +68,14 @@ bool Replicator::admit(const Message& message, bool member, uint64_t now_ms, uin
         (now_ms - peer.last_seen_ms < kSilentMs || PTWOP_MUTANT(earlier_boot_never)))
       return false;
     *window = live ? Window{message.boot, 0, 0} : Window{message.boot, message.count, 1};
-    clock_within(now_ms, jitter_.between(10, 80));  // it just started: tell it what is here
+    clock_within(now_ms,
+                 jitter_.between(10, 80 + spread_ms()));  // it just started: tell it what is here
   } else if (!live && !window->admit(message.count)) {
     return false;
   }
   peer.member = member;
   peer.older = message.count < kFirstCount;
+  if (message.count < kQuietCount) released_until_ms_ = now_ms + kReleasedMs;
   peer.boot = message.boot;
   peer.last_seen_ms = now_ms;
   peer.last_seen_wall_ms = wall_ms;
@@ -164,13 +169,19 @@ void Replicator::on_held(const list::ListId& list, bool by_us, uint64_t now_ms) 
   }
   suppressed_ = 0;
   quiet_ = 0;
-  // What others sent us, others have too: only own writes need our clock soon.
-  clock_within(now_ms,
-               by_us ? kAfterChangeMs : 2 * kAfterChangeMs + jitter_.between(0, kAfterChangeMs));
+  confirmations_due_ = kConfirmations;
+  // What others sent us, others have too: only own writes need our clock soon. The window grows
+  // with the group, so that all its members together send about two clocks a second at most.
+  const uint64_t window_ms = kAfterChangeMs * (duties_.relays ? 1 : 1 + peers_.size() / 2);
+  if (by_us)
+    clock_within(now_ms, kAfterChangeMs);
+  else if (!std::exchange(change_scheduled_, true))
+    clock_within(now_ms, 2 * kAfterChangeMs + jitter_.between(0, window_ms));
 }
 
 void Replicator::on_connected(uint64_t now_ms) {
   clock_sent_ms_ = 0;
+  quiet_ = 0;
   ask_ |= holdings_.empty();
   clock_within(now_ms, jitter_.between(1, 30));
   for (auto& [list, wanted] : wanted_) {
@@ -184,7 +195,11 @@ void Replicator::on_opened(uint64_t now_ms) {
   clock_at_ms_ = now_ms + jitter_.between(kOpenMs, 2 * kOpenMs);
 }
 
-void Replicator::on_lost(uint64_t now_ms) { clock_within(now_ms, kAfterChangeMs); }
+void Replicator::on_lost(uint64_t now_ms) {
+  quiet_ = 0;
+  confirmations_due_ = kConfirmations;
+  clock_within(now_ms, kAfterChangeMs);
+}
 
 void Replicator::ask(uint64_t now_ms) {
   ask_ = true;
@@ -240,7 +255,7 @@ void Replicator::give_up(std::map<list::ListId, Wanted>::iterator& it, uint64_t 
                           it->second.since_ms};
   if (!holdings_.contains(it->first) && !PTWOP_MUTANT(keep_what_was_told))
     for (auto& [key, peer] : peers_) peer.clock.erase(it->first);
-  if (it->second.by_member && channels_ > kChannelsFree) {
+  if (it->second.by_member && (channels_ > kChannelsFree || backs_off(now_ms))) {
     quiet_ = 0;  // who has it hears soon, by our clock, that we do not
     clock_within(now_ms, jitter_.between(kGivenUpMs, 2 * kGivenUpMs));
   }
@@ -337,9 +352,12 @@ Replicator::Output Replicator::tick(uint64_t now_ms, bool need_manifest, const F
   if (clock_at_ms_ == 0 || now_ms >= clock_at_ms_) {
     out.send_clock = true;
     out.ask = std::exchange(ask_, false) || (clock_sent_ms_ == 0 && holdings_.empty());
+    // Only peers that were heard recently are asked for nodes, and quiet peers say nothing.
+    out.ask |= backs_off(now_ms) && stalled_ms(now_ms) >= kPeerFreshMs / 2;
     clock_sent_ms_ = now_ms;
-    suppressed_ = 0;
-    clock_at_ms_ = now_ms + quiet_ms();
+    suppressed_ = confirmations_due_ = 0;
+    change_scheduled_ = false;
+    clock_at_ms_ = now_ms + quiet_ms(now_ms);
     if (PTWOP_MUTANT(silent_when_quiet)) clock_at_ms_ = UINT64_MAX;
   }
   std::map<list::PublicKey, Want> by_peer;

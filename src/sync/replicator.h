@@ -56,6 +56,17 @@ class Jitter {
   uint64_t state_;
 };
 
+/// How a clock has reached this replica.
+struct ClockOrigin {
+  bool by_stream = false, from_admin = false;
+};
+
+/// Reasons why this replica must be heard even if others have sent the same clock.
+struct Duties {
+  bool is_admin = false;  ///< Writers compact only while they know that an admin is online.
+  bool relays = false;    ///< Some peers hear it only over a stream.
+};
+
 class Replicator {
  public:
   /// `holdings` belongs to the caller and outlives this.
@@ -68,7 +79,8 @@ class Replicator {
   bool admit(const Message& message, bool member, uint64_t now_ms, uint64_t wall_ms,
              bool live = false);
 
-  void on_clock(const Message& message, bool member, uint64_t now_ms, uint64_t wall_ms);
+  void on_clock(const Message& message, bool member, uint64_t now_ms, uint64_t wall_ms,
+                ClockOrigin origin = {});
   /// `nodes` from a peer: it holds what it sends. `last`: its answer to our want ends here.
   void on_nodes(const list::PublicKey& sender, const std::map<list::ListId, list::At>& held_there,
                 bool last, uint64_t now_ms);
@@ -88,6 +100,7 @@ class Replicator {
   void set_asks(bool asks) { asks_ = asks; }
   /// How many channels this daemon has: with many of them, each speaks less often when it is quiet.
   void set_channels(uint64_t count) { channels_ = count; }
+  void set_duties(Duties duties) { duties_ = duties; }
   /// This list grew here, or is known to be forked.
   void on_held(const list::ListId& list, bool by_us, uint64_t now_ms);
   /// Subscribed (again): whatever was said meanwhile was missed.
@@ -171,7 +184,13 @@ class Replicator {
   bool room_for_peer(bool member);
   uint64_t held(const list::ListId& list) const { return number_held(holdings_, list); }
   bool compare(const Digest& theirs, bool member, Peer& peer, std::set<size_t>& differing);
-  uint64_t quiet_ms();
+  /// True once a peer has been heard, unless a released daemon was heard recently.
+  bool backs_off(uint64_t now_ms) const;
+  /// True if a peer's clock that equals ours makes it unnecessary to send ours.
+  bool is_covered(ClockOrigin origin, uint64_t now_ms);
+  /// Widens the delay of a response in a large group, so that the first suppresses the others.
+  uint64_t spread_ms() const;
+  uint64_t quiet_ms(uint64_t now_ms);
   void give_up(std::map<list::ListId, Wanted>::iterator& it, uint64_t now_ms);
 
   const Holdings& holdings_;
@@ -190,8 +209,13 @@ class Replicator {
   uint64_t clock_at_ms_ = 0;
   uint64_t clock_sent_ms_ = 0;
   uint64_t answered_ms_ = 0;  ///< When a clock was last asked for that did not wait for its turn.
+  uint64_t released_until_ms_ = 0;  ///< A released daemon counts as present until then.
+  Duties duties_;
   unsigned suppressed_ = 0;
+  unsigned confirmations_due_ =
+      0;                ///< Equal clocks to hear after a change, before ours is omitted.
   unsigned quiet_ = 0;  ///< Clocks since something changed here.
+  bool change_scheduled_ = false;  ///< A clock is scheduled because of another writer's change.
   bool asks_ = true;
   bool ask_ = false;
   bool newcomer_ = false;  ///< Who asked for our clock has nothing.

@@ -55,8 +55,9 @@ void Arrivals::take_message(std::string_view from, sync::Message message, bool b
     // Non-members of a private channel use aliases on the topic, and an alias cannot be dialled.
     if (member || by_stream || !membership_ || membership_->manifest().is_public)
       core_.reach.lane.learn(message.sender, clock->peer, member);
-    replicator.on_clock(message, member, now, world_.wall_ms());
-    if (membership_ && membership_->is_admin(message.sender)) invitations_.on_admin_heard();
+    const bool from_admin = membership_ && membership_->is_admin(message.sender);
+    replicator.on_clock(message, member, now, world_.wall_ms(), {by_stream, from_admin});
+    if (from_admin) invitations_.on_admin_heard();
     if (member && replicator.wanted() > 0) {
       core_.reach.topics.use(record_.cid, now);
       core_.bulk.offer(std::move(clock->roots));

@@ -88,7 +88,7 @@ std::optional<sync::Message> Talk::receive(
       own_key && direct && world_.twins.on_note(direct->bytes, channel_))
     return std::nullopt;
   if (own_key && message->boot == world_.boot) {
-    if (message->count > sync::kFirstCount + reach_.messages) world_.twins.suspect(channel_);
+    if (message->count > sync::kQuietCount + reach_.messages) world_.twins.suspect(channel_);
     return std::nullopt;
   }
   if (message->channel != channel_) return refuse("other_channel");
@@ -186,7 +186,7 @@ Bytes Talk::sealed(Body body, const access::Alias* alias) {
   message.channel = channel_;
   message.sender = alias ? alias->key : world_.me.key();
   message.boot = world_.boot;
-  message.count = sync::kFirstCount + ++reach_.messages;
+  message.count = sync::kQuietCount + ++reach_.messages;
   message.body = std::move(body);
   const Bytes covered = sync::encode_unsigned(message);
   message.signature = alias ? access::sign_as(*alias, world_.me, "message", covered)
@@ -328,11 +328,13 @@ void Talk::say_alive(uint64_t within_ms) {
   alive_due_ = world_.now_ms() - told_all_ms_ >= within_ms;
 }
 
-void Talk::tick(bool has_manifest, const sync::Replicator::Fetch& fetch,
+void Talk::tick(bool has_manifest, bool is_admin, const sync::Replicator::Fetch& fetch,
                 const sync::Replicator::Reaches& reaches) {
   if (!online()) return;
   replicator_.set_channels(reach_.channels);
   replicator_.set_asks(topic());
+  replicator_.set_duties(
+      {.is_admin = is_admin, .relays = !reach_.lane.listeners(channel_).empty()});
   auto out = replicator_.tick(world_.now_ms(), !has_manifest, fetch, reaches);
   clock_due_ |= out.send_clock;
   ask_due_ |= out.ask;

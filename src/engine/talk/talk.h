@@ -73,7 +73,7 @@ class Talk {
   /// Sends what may be sent now.
   void flush(bool has_manifest, const sync::Replicator::RootOf& root_of);
   /// Time passed: queues clocks and wants that are due.
-  void tick(bool has_manifest, const sync::Replicator::Fetch& fetch,
+  void tick(bool has_manifest, bool is_admin, const sync::Replicator::Fetch& fetch,
             const sync::Replicator::Reaches& reaches);
   void on_published(bool ok);
   void on_connected();
