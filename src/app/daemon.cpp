@@ -241,6 +241,12 @@ kubo::Events Daemon::kubo_events() {
   events.on_contact = [this](const engine::Contact& own) {
     to_engine([own](engine::Engine& engine) { engine.on_contact(own); });
   };
+  events.on_blocks_progress = [this] {
+    to_engine([](engine::Engine& engine) { engine.on_blocks_progress(); });
+  };
+  events.on_peer_progress = [this](const list::PublicKey& peer) {
+    to_engine([peer](engine::Engine& engine) { engine.on_peer_progress(peer); });
+  };
   events.on_local_block = [this](const ipld::Cid& cid, Result<Bytes> block) {
     to_engine([cid, block = std::move(block)](engine::Engine& engine) {
       engine.on_local_block(cid, block);

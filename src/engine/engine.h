@@ -329,6 +329,9 @@ class Engine {
   void on_stored(uint64_t ticket, bool ok);
   void on_block(const ipld::Cid& cid, const Result<Bytes>& block);
   void on_local_block(const ipld::Cid& cid, const Result<Bytes>& block);
+  /// A block, or a message from `peer`, is arriving over a slow link. Retries wait meanwhile.
+  void on_blocks_progress();
+  void on_peer_progress(const list::PublicKey& peer);
   /// Reports our Kubo's peer ID and addresses, whenever they change.
   void on_contact(Contact own);
   void on_pinned(const ipld::Cid& cid, bool ok);

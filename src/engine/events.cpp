@@ -90,6 +90,14 @@ void Engine::on_local_block(const ipld::Cid& cid, const Result<Bytes>& local) {
   for (Block& block : exchange.take_arrived()) on_block(block.cid, std::move(block.bytes));
 }
 
+void Engine::on_blocks_progress() { impl_->in_kubo.bulk().progress_ms = impl_->world.now_ms(); }
+
+void Engine::on_peer_progress(const list::PublicKey& peer) {
+  impl_->talks.blocks().on_progress(peer);
+  for (const auto& [number, channel] : impl_->channels)
+    channel->talk().replicator().on_progress(peer, impl_->world.now_ms());
+}
+
 void Engine::on_contact(Contact own) { impl_->world.own_contact = std::move(own); }
 
 void Engine::on_stored(uint64_t ticket, bool ok) {

@@ -9,25 +9,8 @@ namespace {
 constexpr size_t kRequestBytesMax = 4 << 20;
 constexpr size_t kRequestBlocksMax = 512;
 constexpr size_t kWaitingBytesMax = 64 << 20;
-constexpr size_t kGetsInFlightMax = 32;
-constexpr size_t kGetsWaitingMax = 100'000;
 constexpr uint64_t kPutTimeoutMs = 30'000;
-constexpr uint64_t kAnswerMarginMs =
-    5'000;  ///< What Kubo's own time-out is given on top before we give up on it.
 }  // namespace
-
-Call block_get(const ipld::Cid& cid, uint64_t timeout_ms, bool offline) {
-  Call call;
-  call.path = "block/get?arg=" + cid.text() + (offline ? "&offline=true" : "") +
-              "&timeout=" + std::to_string(timeout_ms) + "ms";
-  call.timeout_ms = timeout_ms + kAnswerMarginMs;
-  call.body_bytes_max = kBlockBytesMax;
-  return call;
-}
-
-bool is_other(const ipld::Cid& cid, const Result<Bytes>& body) {
-  return body ? ipld::Cid::of(*body) != cid : body.error().code == Code::too_large;
-}
 
 bool BlockPuts::add(uint64_t ticket, std::vector<engine::Block> blocks) {
   size_t bytes = 0;
@@ -88,45 +71,6 @@ void BlockPuts::fail_all() {
   for (auto& item : std::exchange(waiting_, {})) jobs.push_back(std::move(item.job));
   waiting_bytes_ = 0;
   settle(jobs, false);
-}
-
-bool BlockGets::add(const ipld::Cid& cid) {
-  if (waiting_.size() >= kGetsWaitingMax) return false;
-  waiting_.push_back(cid);
-  send_next();
-  return true;
-}
-
-void BlockGets::send_next() {
-  while (!waiting_.empty() && in_flight_.size() < kGetsInFlightMax) {
-    const ipld::Cid cid = waiting_.front();
-    waiting_.pop_front();
-    auto id = std::make_shared<net::HttpClient::Id>(0);
-    Call call = block_get(cid, timeout_ms_, false);
-    call.done = [this, id, cid](Result<Bytes> body) { on_answer(*id, cid, std::move(body)); };
-    *id = api_.start(std::move(call));
-    in_flight_.emplace(*id, cid);
-  }
-}
-
-void BlockGets::on_answer(net::HttpClient::Id id, const ipld::Cid& cid, Result<Bytes> body) {
-  in_flight_.erase(id);
-  send_next();
-  if (is_other(cid, body)) {
-    refused_();
-    body = fail(Code::kubo_refused, "Kubo returned data that does not match block " + cid.text());
-  }
-  told_(cid, std::move(body));
-}
-
-void BlockGets::fail_all() {
-  std::vector<ipld::Cid> cids;
-  for (auto& [id, cid] : std::exchange(in_flight_, {})) {
-    api_.cancel(id);
-    cids.push_back(cid);
-  }
-  for (auto& cid : std::exchange(waiting_, {})) cids.push_back(cid);
-  for (auto& cid : cids) told_(cid, fail(Code::kubo_offline, "the connection to Kubo was lost"));
 }
 
 }  // namespace ptwop::kubo

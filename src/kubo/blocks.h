@@ -1,21 +1,14 @@
-// Blocks into Kubo, many in one request, and out of it, many at once.
+// Stores blocks in Kubo, many in one request.
 #pragma once
 #include <deque>
 #include <functional>
 #include <memory>
-#include <unordered_map>
 #include <vector>
 
 #include "engine/ports.h"
 #include "kubo/api.h"
 
 namespace ptwop::kubo {
-
-/// block/get of one block, which Kubo answers within `timeout_ms`. `offline`: only what it has
-/// itself.
-Call block_get(const ipld::Cid& cid, uint64_t timeout_ms, bool offline);
-/// Kubo gave something, and it is not this block.
-bool is_other(const ipld::Cid& cid, const Result<Bytes>& body);
 
 /// One request at a time; whatever came meanwhile makes up the next.
 class BlockPuts {
@@ -51,29 +44,6 @@ class BlockPuts {
   net::HttpClient::Id in_flight_ = 0;
   std::vector<std::shared_ptr<Job>> sent_jobs_;  ///< One for each block in flight.
   std::vector<engine::Block> sent_;              ///< Their CIDs; the bytes are with the request.
-};
-
-/// A bounded number in flight; each is checked against its hash.
-class BlockGets {
- public:
-  using Told = std::function<void(const ipld::Cid& cid, Result<Bytes> block)>;
-  BlockGets(Api& api, uint64_t timeout_ms, Told told, std::function<void()> refused)
-      : api_(api), timeout_ms_(timeout_ms), told_(std::move(told)), refused_(std::move(refused)) {}
-
-  /// False when there is no room: then nothing is told.
-  bool add(const ipld::Cid& cid);
-  void fail_all();
-
- private:
-  void send_next();
-  void on_answer(net::HttpClient::Id id, const ipld::Cid& cid, Result<Bytes> body);
-
-  Api& api_;
-  uint64_t timeout_ms_;
-  Told told_;
-  std::function<void()> refused_;
-  std::deque<ipld::Cid> waiting_;
-  std::unordered_map<net::HttpClient::Id, ipld::Cid> in_flight_;
 };
 
 }  // namespace ptwop::kubo

@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "kubo/address.h"
 #include "kubo/api.h"
+#include "kubo/block_gets.h"
 #include "kubo/blocks.h"
 #include "kubo/peers.h"
 #include "kubo/pins.h"
@@ -306,9 +307,14 @@ struct Client::Impl : std::enable_shared_from_this<Client::Impl> {
                       [this](bool takes) { tried_pubsub(takes); }};
   BlockPuts puts{api, [this](uint64_t ticket, bool ok) { stored(ticket, ok); },
                  [this] { refused(); }};
-  BlockGets gets{api, options.block_timeout_ms,
-                 [this](const ipld::Cid& cid, Result<Bytes> block) { got(cid, std::move(block)); },
-                 [this] { refused(); }};
+  BlockGets gets{loop,
+                 api,
+                 options.block_timeout_ms,
+                 {[this](const ipld::Cid& cid, Result<Bytes> block) { got(cid, std::move(block)); },
+                  [this] { refused(); },
+                  [this] {
+                    if (events.on_blocks_progress) events.on_blocks_progress();
+                  }}};
   Pins pins{api, [this](const ipld::Cid& next, bool ok) {
               if (events.on_pinned) events.on_pinned(next, ok);
             }};
@@ -369,6 +375,9 @@ struct Client::Impl : std::enable_shared_from_this<Client::Impl> {
        [this](const std::string& id) {
          presence.broke(id);
          swarm.look_soon();
+       },
+       [this](const list::PublicKey& peer) {
+         if (events.on_peer_progress) events.on_peer_progress(peer);
        }}};
 };
 

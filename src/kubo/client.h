@@ -26,7 +26,7 @@ struct Options {
   std::string
       address;  ///< As parse_api_address reads it. Empty: discovered, anew at every attempt.
   std::string auth_file;               ///< See read_authorization. Empty: none.
-  uint64_t block_timeout_ms = 10'000;  ///< How long Kubo may look for a block on the network.
+  uint64_t block_timeout_ms = 10'000;  ///< How long a fetch may last without progress.
   uint64_t probe_timeout_ms = 5'000;   ///< Silence for so long means that Kubo is not there.
   uint64_t check_ms = 10'000;          ///< The interval of the light check while connected.
   uint64_t retry_ms_min = 100;    ///< Backoff of reconnecting, with jitter: doubles from here …
@@ -76,6 +76,9 @@ struct Events {
   std::function<void(bool streams, const std::string& peer_id)> on_streams;
   /// Kubo's peer ID and best addresses, at every change while it is available.
   std::function<void(const engine::Contact& own)> on_contact;
+  /// A block, or a message from `peer`, is arriving over a slow link.
+  std::function<void()> on_blocks_progress;
+  std::function<void(const list::PublicKey& peer)> on_peer_progress;
   /// The outcome of `read`.
   std::function<void(const ipld::Cid& cid, Result<Bytes> block)> on_local_block;
   /// As Peers::Hooks.

@@ -161,6 +161,8 @@ void Peers::tick() {
       link->end(alive.error().message);
     else
       pump(*link);
+    if (link->session.is_receiving_slowly(now) && hooks_.on_progress)
+      hooks_.on_progress(link->session.peer());
   }
   if (ready_) {
     call_wanted(now);

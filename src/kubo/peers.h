@@ -45,6 +45,8 @@ class Peers {
     std::function<void(size_t open)> on_count;
     /// The stream to somebody beside this Kubo peer ended.
     std::function<void(const std::string& id)> on_broken;
+    /// A message from the peer is arriving slowly. Repeated twice a second.
+    std::function<void(const PublicKey& peer)> on_progress;
   };
   Peers(boost::asio::io_context& loop, Api& api, Routing& routing, uint64_t seek_ms, Hooks hooks);
   ~Peers();

@@ -130,6 +130,13 @@ std::vector<std::string> parse_own_addresses(std::string_view body, std::string_
   return best_addresses(std::move(addresses));
 }
 
+std::optional<uint64_t> parse_received_bytes(std::string_view body) {
+  const auto parsed = json::parse(body, kDepthMax);
+  const json::Value* total = parsed ? parsed->find("TotalIn") : nullptr;
+  if (!total || !total->is(json::Kind::integer) || total->integer < 0) return std::nullopt;
+  return static_cast<uint64_t>(total->integer);
+}
+
 Result<std::vector<Peering>> parse_peerings(std::string_view body) {
   const auto parsed = json::parse(body, kDepthMax);
   if (!parsed || !parsed->find("Peers")) return odd("swarm/peering/ls");

@@ -3,6 +3,7 @@
 #pragma once
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -61,6 +62,9 @@ struct SwarmPeer {
 };
 /// swarm/peers. Those that make no sense are left out.
 Result<std::vector<SwarmPeer>> parse_swarm_peers(std::string_view body);
+
+/// Returns the total of received bytes in the response to stats/bw.
+std::optional<uint64_t> parse_received_bytes(std::string_view body);
 
 /// One entry of swarm/peering/ls. Its addresses lack the peer ID.
 struct Peering {

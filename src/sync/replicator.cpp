@@ -21,6 +21,10 @@ constexpr unsigned kConfirmations = 2;
 constexpr uint64_t kAfterChangeMs =
     1'000;  // the announcement itself carries the change: this heals its loss
 constexpr uint64_t kAnswerMs = 1'000;  ///< For an answer; then another is asked (`backoff`).
+/// A stream loses nothing, so a response may take this much longer to begin or continue.
+constexpr uint64_t kStreamAnswerMs = 2'000;
+/// A peer that trickles bytes for this long without completing a node is given up.
+constexpr uint64_t kArrivingMsMax = 180'000;
 constexpr unsigned kBackoffMax = 5;
 constexpr unsigned kTriesMax = 12;
 constexpr unsigned kStreamTries = 2;  ///< Then its roots are tried.
@@ -119,6 +123,7 @@ void Replicator::on_nodes(const list::PublicKey& sender,
   if (!answers) return;
   for (auto& [list, wanted] : wanted_) {
     if (!wanted.asked_any || wanted.asked != sender) continue;
+    wanted.response_ended = last;
     // What came is not held before the turn ends, or not at all.
     const auto came = held_there.find(list);
     const uint64_t number =
@@ -136,6 +141,23 @@ void Replicator::on_nodes(const list::PublicKey& sender,
           std::min(known->second.at.position.number, held(list));  // it has no more
     }
   }
+}
+
+void Replicator::on_progress(const list::PublicKey& sender, uint64_t now_ms) {
+  const auto peer = peers_.find(sender);
+  if (peer == peers_.end() || wanted_.empty()) return;
+  peer->second.sending_until_ms = now_ms + kStreamAnswerMs;
+  peer->second.last_seen_ms = now_ms;
+}
+
+// A response that has ended without progress may have named large nodes, which follow it.
+bool Replicator::is_arriving(const list::ListId& list, const Wanted& wanted,
+                             uint64_t now_ms) const {
+  if (!wanted.asked_any || (wanted.response_ended && held(list) > wanted.held_when_asked))
+    return false;
+  const auto peer = peers_.find(wanted.asked);
+  return peer != peers_.end() && now_ms < peer->second.sending_until_ms &&
+         now_ms < std::max(wanted.asked_ms, wanted.since_ms) + kArrivingMsMax;
 }
 
 void Replicator::on_claim(const list::At& at, uint64_t now_ms) {
@@ -372,7 +394,7 @@ Replicator::Output Replicator::tick(uint64_t now_ms, bool need_manifest, const F
       ++it;
       continue;
     }
-    if (fetch_by_root(list, wanted, now_ms, fetch, reaches)) {
+    if (is_arriving(list, wanted, now_ms) || fetch_by_root(list, wanted, now_ms, fetch, reaches)) {
       wanted.ask_at_ms = now_ms + kAnswerMs;
       ++it;
       continue;
@@ -391,6 +413,8 @@ Replicator::Output Replicator::tick(uint64_t now_ms, bool need_manifest, const F
       continue;
     }
     ++wanted.tries;
+    if (reaches(list, *peer)) wanted.ask_at_ms += kStreamAnswerMs;
+    wanted.response_ended = false;
     wanted.asked = *peer;
     wanted.asked_any = true;
     wanted.asked_ms = now_ms;

@@ -33,6 +33,7 @@ struct Peer {
   Window windows[2];
   uint64_t last_seen_ms = 0;  ///< mono
   uint64_t last_seen_wall_ms = 0;
+  uint64_t sending_until_ms = 0;  ///< A message of its stream counts as arriving until then.
   uint64_t clock_boot = 0, clock_count = 0;  ///< Of its latest clock.
   int64_t wall_lead_ms = 0;  ///< The peer's wall clock minus ours, when its last clock came.
   bool has_manifest = false;
@@ -84,6 +85,8 @@ class Replicator {
   /// `nodes` from a peer: it holds what it sends. `last`: its answer to our want ends here.
   void on_nodes(const list::PublicKey& sender, const std::map<list::ListId, list::At>& held_there,
                 bool last, uint64_t now_ms);
+  /// A message from `sender` is arriving slowly. It may be a response, or delay one.
+  void on_progress(const list::PublicKey& sender, uint64_t now_ms);
   /// Something that we hold names this position: it exists somewhere.
   void on_claim(const list::At& at, uint64_t now_ms);
   /// Another branch of this list exists at this number: its node there is the proof of a fork.
@@ -163,6 +166,7 @@ class Replicator {
     uint64_t held_when_asked = 0;
     uint64_t asked_to = 0;  ///< The highest number that was asked for.
     bool asked_any = false;
+    bool response_ended = false;
     bool answered = false;  ///< Once that is held, the rest is asked for at once.
     bool claimed = false;  ///< Named by something that we hold: also those who do not say that they
                            ///< have it are asked.
@@ -178,6 +182,7 @@ class Replicator {
   bool fetch_by_root(const list::ListId& list, const Wanted& wanted, uint64_t now_ms,
                      const Fetch& fetch, const Reaches& reaches) const;
   uint64_t backoff(const Wanted& wanted);
+  bool is_arriving(const list::ListId& list, const Wanted& wanted, uint64_t now_ms) const;
   const list::PublicKey* choose(const list::ListId& list, const Wanted& wanted, uint64_t now_ms,
                                 const Reaches& reaches);
   void clock_within(uint64_t now_ms, uint64_t delay_ms, bool apart = true);

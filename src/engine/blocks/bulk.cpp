@@ -42,8 +42,8 @@ void Bulk::offer(std::vector<Bytes> roots) {
 bool Bulk::fetch(const list::ListId& list, const list::PublicKey& peer, const ipld::Cid& root,
                  uint64_t number) {
   if (const auto job = jobs_.find(list); job != jobs_.end()) {
-    if (world_.now_ms() - job->second.moved_ms < kStalledMs || PTWOP_MUTANT(bulk_for_ever))
-      return true;
+    const uint64_t moved_ms = std::max(job->second.moved_ms, totals_.progress_ms);
+    if (world_.now_ms() - moved_ms < kStalledMs || PTWOP_MUTANT(bulk_for_ever)) return true;
     if (job->second.peer == peer || is_penalised(list, peer)) return false;
     end(job, true);
   }

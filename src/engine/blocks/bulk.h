@@ -16,8 +16,9 @@ class Bulk {
  public:
   /// Of all channels.
   struct Totals {
-    size_t blocks = 0;  ///< That were asked for, or are not opened yet…
-    size_t jobs = 0;    ///< …for so many lists.
+    size_t blocks = 0;         ///< That were asked for, or are not opened yet…
+    size_t jobs = 0;           ///< …for so many lists.
+    uint64_t progress_ms = 0;  ///< When part of a block last arrived (monotonic).
   };
   Bulk(World& world, Totals& totals, const ipld::Cid& channel, Lists& lists)
       : world_(world), totals_(totals), channel_(channel), lists_(lists) {}

@@ -12,7 +12,7 @@ namespace {
 /// Requests in flight to one source. Their responses fit into what a stream may have queued.
 constexpr size_t kBlockRequestsMax = 3;
 constexpr size_t kServedPerPeerMax = 2 * kBlockRequestsMax;
-/// Counted from the source's last response. The largest block needs 140 kbit/s to arrive in time.
+/// Counted from the source's last progress. It may first have to fetch the block itself.
 constexpr uint64_t kSourceSilentMs = 60'000;
 
 }  // namespace
@@ -144,6 +144,11 @@ void BlockExchange::give_up_on(const list::PublicKey& source) {
 void BlockExchange::on_peer(const list::PublicKey& peer) {
   for (auto& [cid, job] : jobs_) job.requesters.erase(peer);
   give_up_on(peer);
+}
+
+void BlockExchange::on_progress(const list::PublicKey& peer) {
+  if (const auto deadline = deadlines_ms_.find(peer); deadline != deadlines_ms_.end())
+    deadline->second = world_.now_ms() + kSourceSilentMs;
 }
 
 void BlockExchange::tick() {

@@ -35,6 +35,8 @@ class BlockExchange {
   void on_local_block(const ipld::Cid& cid, const Result<Bytes>& block);
   /// Call when the stream to `peer` opens or closes.
   void on_peer(const list::PublicKey& peer);
+  /// Call while a message from `peer` is arriving slowly.
+  void on_progress(const list::PublicKey& peer);
   void tick();
   uint64_t due_ms() const;
   /// Returns the blocks that have arrived for `get`.
