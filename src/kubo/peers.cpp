@@ -21,6 +21,7 @@ constexpr uint64_t kPaceMsMin = 500, kPaceMsMax = 60'000;
 // leads to nothing.
 constexpr uint64_t kLetThemMs = 1'000;
 constexpr uint64_t kConnectMs = 3'000;
+constexpr uint64_t kSurplusIdleMs = 20'000;
 constexpr size_t kOutBytesMax = 1 << 20;
 
 }  // namespace
@@ -159,6 +160,8 @@ void Peers::tick() {
   for (const auto& link : all) {
     if (const auto alive = link->session.tick(now); !alive)
       link->end(alive.error().message);
+    else if (is_surplus(*link, now))
+      link->close();
     else
       pump(*link);
     if (link->session.is_receiving_slowly(now) && hooks_.on_progress)
@@ -235,10 +238,19 @@ void Peers::call_wanted(uint64_t now) {
     attempt->address = peer.address;
     attempt->done = [this, key = peer.identity](bool ok) {
       const auto tried = paces_.find(key);
-      if (tried != paces_.end()) rest(tried->second, ok, kPaceMsMin, kPaceMsMax);
+      // However many peers are unreachable, they cost about two attempts a minute in all.
+      const size_t absent = wanted_.size() - std::min(wanted_.size(), open_.size());
+      if (tried != paces_.end()) rest(tried->second, ok, kPaceMsMin, kPaceMsMax * (1 + absent / 2));
     };
     call(std::move(attempt));
   }
+}
+
+// Only the dialler closes a stream. If the other side needs it, that side dials and keeps it.
+bool Peers::is_surplus(const Link& link, uint64_t now) const {
+  return link.counted && link.attempt && link.attempt->expected &&
+         now >= link.session.last_message_ms() + kSurplusIdleMs &&
+         !std::ranges::count(wanted_, link.session.peer(), &engine::PeerAddress::identity);
 }
 
 bool Peers::may_call() const {

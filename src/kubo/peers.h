@@ -110,6 +110,7 @@ class Peers {
   // Calling
   void call_wanted(uint64_t now_ms);
   bool may_call() const;
+  bool is_surplus(const Link& link, uint64_t now_ms) const;
   /// After an attempt: until when not to try it again.
   void rest(Pace& pace, bool ok, uint64_t ms_min, uint64_t ms_max);
   uint64_t jitter(uint64_t ms);

@@ -54,7 +54,7 @@ void Arrivals::take_message(std::string_view from, sync::Message message, bool b
       world_.trusted_clock.on_member_clock(clock->wall_ms);
     // Non-members of a private channel use aliases on the topic, and an alias cannot be dialled.
     if (member || by_stream || !membership_ || membership_->manifest().is_public)
-      core_.reach.lane.learn(message.sender, clock->peer, member);
+      core_.reach.lane.learn(message.sender, record_.cid, clock->peer, member);
     const bool from_admin = membership_ && membership_->is_admin(message.sender);
     replicator.on_clock(message, member, now, world_.wall_ms(), {by_stream, from_admin});
     if (from_admin) invitations_.on_admin_heard();

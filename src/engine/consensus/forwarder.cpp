@@ -45,6 +45,7 @@ void Forwarder::ask(ForwardRequest question, const std::vector<list::PublicKey>&
     pending.candidates.insert(*pending.question.only);
   else
     pending.candidates.insert(voters.begin(), voters.end());
+  for (const list::PublicKey& id : pending.candidates) core_.reach.lane.require(id);
   pending.done = std::move(done);
   if (try_next(pending)) pending_.push_back(std::move(pending));
 }

@@ -363,6 +363,7 @@ void Group::tick() {
   // Align the ticks of all groups, so that their messages to the same daemon are batched.
   const uint64_t pause = tick_ms();
   next_tick_ms_ = now - now % pause + pause;
+  for (const raft::Id& id : raft_->members().voters) core_.reach.lane.require(id);
   raft_->tick();
   maintain_voters();
   if (raft_->can_quiesce() && idle() && now > active_ms_ + kQuiesceAfterMs &&

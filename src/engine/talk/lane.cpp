@@ -15,7 +15,6 @@ using ipld::CborWriter;
 constexpr char kHello = 'h', kTopics = 't', kChannel = 'c';
 constexpr size_t kTagBytes = 16;
 constexpr size_t kTagsMax = 16384;
-constexpr size_t kWantedMax = 64;
 constexpr size_t kKnownMax = 1024;
 constexpr uint64_t kKnownMs = 30ull * 24 * 3600 * 1000;
 constexpr uint64_t kSeenAgainMs = 24ull * 3600 * 1000;  // how exactly the store knows it
@@ -68,7 +67,8 @@ void Lane::save(const list::PublicKey& peer, const Known& known) {
     log::debug("engine", "learned the address of a member's Kubo");
 }
 
-void Lane::learn(const list::PublicKey& peer, const std::string& id, bool member) {
+void Lane::learn(const list::PublicKey& peer, const ipld::Cid& channel, const std::string& id,
+                 bool member) {
   if (peer == world_.me.key()) return;  // an echo of our last life
   const auto it = known_.find(peer);
   const uint64_t now = world_.wall_ms();
@@ -98,7 +98,7 @@ void Lane::learn(const list::PublicKey& peer, const std::string& id, bool member
   const bool old = now > known.seen_ms + kSeenAgainMs;
   if (news || old) known.seen_ms = now;
   if (known.member && (news || old)) save(peer, known);
-  unwanted_ |= news;
+  unwanted_ |= known.channels.insert(channel).second || news;
 }
 
 void Lane::on_address(const list::PublicKey& peer, const std::string& id,
@@ -117,15 +117,24 @@ void Lane::on_address(const list::PublicKey& peer, const std::string& id,
 }
 
 void Lane::want() {
-  std::vector<std::pair<std::pair<bool, uint64_t>, PeerAddress>> all;
-  for (const auto& [key, known] : known_)
-    if (!known.id.empty())
-      all.push_back({{known.member, known.seen_ms}, {key, known.id, known.address}});
-  const size_t count = std::min(all.size(), kWantedMax);
-  std::partial_sort(all.begin(), all.begin() + static_cast<ptrdiff_t>(count), all.end(),
-                    [](const auto& a, const auto& b) { return a.first > b.first; });
+  const bool has_topics = world_.kubo.connected && world_.kubo.pubsub && !topics_.scarce();
+  std::vector<DialPlan::Candidate> candidates;
+  for (const auto& [key, known] : known_) {
+    if (known.id.empty()) continue;
+    const auto open = peers_.find(key);
+    const bool is_open = open != peers_.end();
+    candidates.push_back(
+        {.key = key,
+         .is_member = known.member,
+         .is_open = is_open,
+         .is_required = !has_topics || required_.contains(key) || (is_open && !open->second.pubsub),
+         .seen_ms = known.seen_ms,
+         .channels = &known.channels});
+  }
   std::vector<PeerAddress> wanted;
-  for (size_t i = 0; i < count; ++i) wanted.push_back(std::move(all[i].second));
+  for (const list::PublicKey& key :
+       plan_.choose(world_.me.key(), std::move(candidates), world_.now_ms()))
+    wanted.push_back({key, known_.at(key).id, known_.at(key).address});
   world_.ports.streams->want(std::move(wanted));
 }
 
@@ -141,7 +150,7 @@ void Lane::on_streams(bool on, const std::string& peer_id) {
 void Lane::on_peer(const list::PublicKey& key, bool up, BytesView binding, uint64_t round_trip_ms) {
   peers_.erase(key);
   std::erase_if(on_way_, [&](const auto& item) { return item.second.peer == key; });
-  stale_ = true;  // what is sought depends on it
+  stale_ = unwanted_ = true;  // what is sought and dialled depends on it
   if (!up) return;
   Peer& peer = peers_[key];
   peer.binding = Bytes(binding);
@@ -261,6 +270,8 @@ std::vector<ipld::Cid> Lane::match(const list::PublicKey& key, Peer& peer) {
   }
   match_topics(peer);
   stale_ |= peer.channels != before;
+  if (const auto known = known_.find(key); known != known_.end() && !peer.channels.empty())
+    unwanted_ |= std::exchange(known->second.channels, peer.channels) != peer.channels;
   return met;
 }
 
@@ -306,7 +317,7 @@ Lane::Heard Lane::receive(const list::PublicKey& from, BytesView message) {
   peer.told = peer.closed;
   each_tag(open, [&](BytesView tag) { peer.told.emplace(tag); });
   const bool deaf = peer.pubsub && !pubsub;
-  peer.pubsub = pubsub;
+  unwanted_ |= std::exchange(peer.pubsub, pubsub) != pubsub;
   peer.greeted = true;
   heard.met = match(from, peer);
   if (deaf) heard.met.assign(peer.channels.begin(), peer.channels.end());
@@ -393,6 +404,7 @@ std::set<ipld::Cid> Lane::on_sent(const list::PublicKey& key, uint64_t ticket) {
 
 void Lane::update(const std::vector<ipld::Cid>& channels) {
   if (!opened_.empty()) tell_heard();
+  unwanted_ |= world_.now_ms() >= plan_.due_ms();
   if (!stale_ && !unwanted_) return;
   updated_ms_ = world_.now_ms();
   if (std::exchange(stale_, false)) {
@@ -400,6 +412,7 @@ void Lane::update(const std::vector<ipld::Cid>& channels) {
     if (channels != channels_ || pubsub != told_pubsub_) {
       channels_ = channels;
       told_pubsub_ = pubsub;
+      unwanted_ = true;
       for (auto& [key, peer] : peers_) {
         (void)match(key, peer);
         greet(key, peer);

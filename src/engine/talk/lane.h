@@ -23,6 +23,7 @@
 #include <vector>
 
 #include "engine/ports.h"
+#include "engine/talk/dial_plan.h"
 #include "engine/talk/topics.h"
 #include "ipld/cid.h"
 
@@ -56,7 +57,10 @@ class Lane {
   };
   Heard receive(const list::PublicKey& from, BytesView message);
   /// A signed message says where its sender is. `id` empty: it has no streams.
-  void learn(const list::PublicKey& peer, const std::string& id, bool member);
+  void learn(const list::PublicKey& peer, const ipld::Cid& channel, const std::string& id,
+             bool member);
+  /// Keeps a stream to `peer` from now on, however many others there are.
+  void require(const list::PublicKey& peer) { unwanted_ |= required_.insert(peer).second; }
 
   /// Our Kubo's peer id while it takes streams; else empty.
   const std::string& own_id() const { return own_id_; }
@@ -84,8 +88,8 @@ class Lane {
   /// When `update` is wanted (mono): soon after something changed, never while nothing does.
   uint64_t due_ms() const {
     if (!world_has_streams()) return UINT64_MAX;
-    return std::min(stale_ || unwanted_ ? updated_ms_ + kUpdateMs : UINT64_MAX,
-                    opened_.empty() ? UINT64_MAX : heard_ms_ + kUpdateMs);
+    return std::min({stale_ || unwanted_ ? updated_ms_ + kUpdateMs : UINT64_MAX,
+                     opened_.empty() ? UINT64_MAX : heard_ms_ + kUpdateMs, plan_.due_ms()});
   }
   /// Before the commit: tells peers and port what has changed. `channels`: all of ours.
   void update(const std::vector<ipld::Cid>& channels);
@@ -115,8 +119,9 @@ class Lane {
   struct Known {
     std::string id, address;
     bool member = false;
-    uint64_t seen_ms = 0;  ///< wall
-    Bytes note;            ///< Its last note for a twin.
+    uint64_t seen_ms = 0;          ///< wall
+    Bytes note;                    ///< Its last note for a twin.
+    std::set<ipld::Cid> channels;  ///< Those in which it was heard since the start.
   };
   struct OnWay {
     list::PublicKey peer;
@@ -142,6 +147,8 @@ class Lane {
   std::vector<ipld::Cid> channels_;        ///< In order.
   std::map<list::PublicKey, Peer> peers_;  ///< Those with an open stream.
   std::map<list::PublicKey, Known> known_;
+  std::set<list::PublicKey> required_;
+  DialPlan plan_;
   std::unordered_map<uint64_t, OnWay> on_way_;
   uint64_t tickets_ = 0;
   bool stale_ = true;     ///< Hellos and names have to be made anew…
