@@ -150,6 +150,15 @@ void Engine::forward(const std::string& name, ForwardRequest question,
   if (question.writes)
     if (const auto may = e.writable(name, *(*channel)->view()->type.load()); !may)
       return e.refuse(done, may.error());
+  if (question.to_leader) {
+    const auto group = (*channel)->partitions().find(question.partition);
+    if (!group) return e.refuse(done, group.error());
+    question.only = *group ? (*group)->leader() : std::nullopt;
+    if (!question.only || !e.talks.lane().reaches(*question.only, (*channel)->cid()) ||
+        !access::reads((*channel)->membership()->role(*question.only)))
+      return e.world.turn.reply<std::optional<ForwardResponse>>(std::move(done), {std::nullopt});
+    return (*channel)->forwarder().ask(std::move(question), {}, done);
+  }
   const auto voters = (*channel)->partitions().voters_of(question.partition);
   if (!voters) return e.refuse(done, voters.error());
   if (!voters->empty()) return (*channel)->forwarder().ask(std::move(question), *voters, done);

@@ -23,6 +23,8 @@ struct ForwardRequest {
   /// If set, polled on the engine thread. Once it returns true, the request fails with timed_out,
   /// and the daemon that has it is told to stop. Only for requests that do not write.
   std::function<bool()> abandoned = {};
+  /// Send it to the partition's leader, if that is another daemon with an open stream.
+  bool to_leader = false;
 };
 
 struct ForwardResponse {

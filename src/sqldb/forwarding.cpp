@@ -18,6 +18,7 @@ using ipld::CborWriter;
 
 constexpr std::string_view kQuery = "ask", kExec = "exec";
 constexpr uint64_t kRowsServedMax = 100'000;
+constexpr uint64_t kApplyWaitMs = 5'000;
 constexpr size_t kStatementsServedMax = 1000;
 /// Errors that concern only this daemon. The request is declined, so that its sender tries another.
 constexpr std::array kLocalErrors = {Code::shutting_down, Code::no_read_key, Code::disk_full,
@@ -92,15 +93,18 @@ bool is_page_request(BytesView request) {
 
 }  // namespace
 
-void Forwarding::run(SqlTask task) const {
-  const uint64_t now = ports_.clock.mono_ms();
+engine::ForwardRequest Forwarding::request_for(const SqlTask& task) const {
   const bool writes = task.kind == SqlTask::Kind::exec;
-  engine::ForwardRequest request{.partition = task.partition,
-                                 .bytes = encode_request(task),
-                                 .timeout_ms = task.until_ms - std::min(now, task.until_ms),
-                                 .writes = writes,
-                                 .again = !writes || !task.request.empty(),
-                                 .abandoned = writes ? nullptr : task.abandoned};
+  return {.partition = task.partition,
+          .bytes = encode_request(task),
+          .timeout_ms = task.until_ms - std::min(ports_.clock.mono_ms(), task.until_ms),
+          .writes = writes,
+          .again = !writes || !task.request.empty(),
+          .abandoned = writes ? nullptr : task.abandoned};
+}
+
+void Forwarding::run(SqlTask task) const {
+  engine::ForwardRequest request = request_for(task);
   ports_.submit([this, request = std::move(request),
                  task = std::move(task)](engine::Engine& engine) {
     engine.forward(
@@ -114,6 +118,39 @@ void Forwarding::run(SqlTask task) const {
           }
           ports_.run([this, task, response = **answer] { task.done(result_for(task, response)); });
         });
+  });
+}
+
+void Forwarding::run_on_leader(const SqlTask& task, LeaderDone done) const {
+  engine::ForwardRequest request = request_for(task);
+  request.to_leader = true;
+  request.again = false;  // A broken stream must not look like a refusal.
+  const auto on_response = [this, task, done = std::move(done)](
+                               const Result<std::optional<engine::ForwardResponse>>& response) {
+    if (response ? !*response : response.error().code == Code::overloaded)
+      return done(std::nullopt);
+    if (!response) return done(Result<std::string>(response.error()));
+    ports_.run([this, task, done, bytes = (*response)->bytes] {
+      auto text = text_from(bytes);
+      text ? await_commit(task, std::move(*text), done) : done(text);
+    });
+  };
+  ports_.submit(
+      [channel = task.channel, request = std::move(request), on_response](engine::Engine& engine) {
+        engine.forward(channel->address, request, on_response);
+      });
+}
+
+void Forwarding::await_commit(const SqlTask& task, std::string response, LeaderDone done) const {
+  const auto parsed = json::parse_lazy(response);
+  const json::Value* const at = parsed ? parsed->find("at") : nullptr;
+  if (!at) return done(Result<std::string>(malformed_response()));
+  const uint64_t left_ms = task.until_ms - std::min(ports_.clock.mono_ms(), task.until_ms);
+  ports_.submit([channel = task.channel, at = at->text, left_ms, response = std::move(response),
+                 done = std::move(done)](engine::Engine& engine) {
+    // The transaction has committed, even if this wait fails.
+    engine.wait(channel->address, {at}, std::min(left_ms, kApplyWaitMs), "",
+                [response, done](const Result<bool>&) { done(Result<std::string>(response)); });
   });
 }
 

@@ -25,6 +25,11 @@ class Forwarding {
   /// Forwards a `query` or `exec` task. If no holder of the partition is reachable, the task runs
   /// locally on a fetched copy. Thread-safe.
   void run(SqlTask task) const;
+  /// Receives the response, or nullopt if the leader has not run the task and will not.
+  using LeaderDone = std::function<void(const std::optional<Result<std::string>>&)>;
+  /// Forwards an `exec` task for a partition that this daemon holds. After a commit, `done` waits
+  /// until this replica has applied it, as it would for a local transaction. Thread-safe.
+  void run_on_leader(const SqlTask& task, LeaderDone done) const;
   /// Handles a request forwarded by another daemon. Call on the engine thread.
   void serve(const engine::IncomingRequest& call);
 
@@ -36,6 +41,8 @@ class Forwarding {
 
  private:
   using Done = std::function<void(const std::optional<Bytes>&)>;
+  engine::ForwardRequest request_for(const SqlTask& task) const;
+  void await_commit(const SqlTask& task, std::string response, LeaderDone done) const;
   Result<SqlTask> task_of(const engine::IncomingRequest& call) const;
   void serve_rows(const engine::IncomingRequest& call, bool stale, const Done& done);
   Result<std::string> next_page(const engine::IncomingRequest& call) const;

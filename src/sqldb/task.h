@@ -68,6 +68,7 @@ struct SqlTask {
   // Set by the Writer.
   LockClaim claim = nullptr;  ///< If set, the task starts only once this daemon holds the lock.
   bool background = false;    ///< The daemon's own work; no client waits for it.
+  std::optional<uint64_t> losing_since_ms = {};  ///< When it first lost a conflict.
 };
 
 struct SqlPorts {

@@ -1,5 +1,7 @@
 #include "sqldb/write_lock.h"
 
+#include <algorithm>
+
 #include "sqldb/propose.h"
 
 namespace ptwop::sqldb {
@@ -7,8 +9,9 @@ namespace {
 
 constexpr std::string_view kLockName = "sqlite_write_lock";
 constexpr uint64_t kLockTtlMs = 10'000, kLockRenewMs = 2'000, kLockRetryMs = 250, kLockPollMs = 50;
-/// The time allowed for writes that other daemons proposed before they saw the lock.
-constexpr uint64_t kLockSettleMs = 200;
+/// The time allowed for writes that other daemons proposed before they saw the lock. Over a long
+/// distance, it is twice the time that the lock took to commit.
+constexpr uint64_t kLockSettleMs = 200, kLockSettleMsMax = 1'500;
 
 }  // namespace
 
@@ -28,6 +31,11 @@ Result<bool> WriteLock::held() const {
   const std::scoped_lock lock(mutex_);
   if (failure_) return *failure_;
   return held_ && ports_.clock.mono_ms() >= settled_at_ms_;
+}
+
+bool WriteLock::is_claimed() const {
+  const std::scoped_lock lock(mutex_);
+  return !claim_.expired();
 }
 
 Result<bool> WriteLock::held_by_other(const StoredPages& pages) const {
@@ -58,6 +66,7 @@ void WriteLock::poll() {
 /// The caller must hold `mutex_`.
 void WriteLock::send(Bytes op) {
   pending_ = true;
+  sent_ms_ = ports_.clock.mono_ms();
   ports_.submit(
       [self = shared_from_this(), group = group_, op = std::move(op)](engine::Engine& engine) {
         propose_if_held(
@@ -76,7 +85,8 @@ void WriteLock::on_outcome(const Result<engine::ProposalResult>& result) {
     if (!is_timeout(result.error())) failure_ = result.error();
     return;
   }
-  if (!held_) settled_at_ms_ = now + kLockSettleMs;
+  if (!held_)
+    settled_at_ms_ = now + std::clamp(2 * (now - sent_ms_), kLockSettleMs, kLockSettleMsMax);
   held_ = result->outcome.held;
   if (!held_) return;
   token_ = result->outcome.lock.token;

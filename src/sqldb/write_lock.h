@@ -1,7 +1,7 @@
-// Makes the writers on other daemons wait while this daemon runs a schema change or another large
-// transaction, which would otherwise lose every conflict. It is an ordinary lock in the partition's
-// Raft group, so it expires if its holder dies. The lock is advisory: released daemons ignore it,
-// and correctness never depends on it.
+// Makes the writers on other daemons wait while this daemon runs a transaction that would otherwise
+// lose every conflict, because it is large or the leader is far away. It is an ordinary lock in the
+// partition's Raft group, so it expires if its holder dies. The lock is advisory: released daemons
+// ignore it, and correctness never depends on it.
 #pragma once
 #include <memory>
 #include <mutex>
@@ -21,6 +21,7 @@ class WriteLock : public std::enable_shared_from_this<WriteLock> {
   /// Whether this daemon holds the lock, and the writes that others had in flight have had time to
   /// arrive. Fails if the lock cannot be acquired for a reason other than a timeout.
   Result<bool> held() const;
+  bool is_claimed() const;
   /// Whether another daemon holds the lock in the snapshot `pages`.
   Result<bool> held_by_other(const StoredPages& pages) const;
 
@@ -35,7 +36,7 @@ class WriteLock : public std::enable_shared_from_this<WriteLock> {
   std::weak_ptr<const void> claim_;
   bool polling_ = false, pending_ = false, held_ = false;
   uint64_t token_ = 0;  ///< The fencing token of the latest acquisition.
-  uint64_t settled_at_ms_ = 0, send_at_ms_ = 0;
+  uint64_t settled_at_ms_ = 0, send_at_ms_ = 0, sent_ms_ = 0;
   std::optional<Error> failure_;
 };
 

@@ -100,7 +100,7 @@ void Writer::enqueue(SqlTask task) {
 /// cannot commit, if they are too large, or if the next task (`begin`, `recall`) may see only
 /// committed state. Also true while the writer is paused. The caller must hold `mutex_`.
 bool Writer::must_drain() const {
-  if (paused_) return true;
+  if (paused_ || awaits_forwarded()) return true;
   if (in_flight_ == 0 || conflicted_ || in_flight_bytes_ > kInFlightBytesMax) return in_flight_ > 0;
   return !waiting_.empty() && (waiting_.front().kind == SqlTask::Kind::begin ||
                                waiting_.front().kind == SqlTask::Kind::recall);
@@ -181,6 +181,7 @@ bool Writer::begin(SqlTask& task, uint64_t applied) {
     return false;
   }
   cache_valid_ &= *since == PendingPages::Since::nothing;
+  if (forward_if_contended(task)) return false;
   Result<bool> ready = may_start(task);
   if (ready && *ready) ready = migrate(task);
   if (!ready) {

@@ -107,8 +107,15 @@ class Writer : public std::enable_shared_from_this<Writer> {
              std::function<void()> proceed);
   void on_staged_outcome(Proposal proposal, const Result<engine::ProposalResult>& result);
   void on_outcome(Proposal proposal, const Result<engine::ProposalResult>& result);
-  void prepare_retry(Proposal& proposal);
+  void note_unknown(const SqlTask& task);
   void vacuum_after(const SqlTask& task);
+
+  // Defined in writer_contention.cpp.
+  void prepare_retry(Proposal& proposal);
+  void note_committed(const Proposal& proposal);
+  bool awaits_forwarded() const;
+  bool forward_if_contended(SqlTask& task);
+  void on_forwarded(SqlTask task, std::optional<Result<std::string>> response);
 
   const SqlPorts& ports_;
   Forwarding& forwarding_;
@@ -123,8 +130,13 @@ class Writer : public std::enable_shared_from_this<Writer> {
   std::map<std::string, uint64_t> unknown_;
   uint64_t tx_since_ms_ = 0, tx_idle_ms_ = 0;
   bool tx_bulk_ = false;  ///< See sql::Connection::is_bulk().
-  /// Keeps the lock for a client that is about to repeat an interactive bulk transaction.
+  /// Keeps the lock for a client that is about to repeat an interactive transaction.
   LockClaim reserved_;
+  bool reserved_for_bulk_ = false;
+  /// Since when all interactive transactions have lost their conflicts.
+  std::optional<uint64_t> losing_since_ms_;
+  uint64_t forward_until_ms_ = 0;
+  size_t forwarded_ = 0;  ///< Tasks that the leader is running. They count in `in_flight_` too.
   uint64_t reserved_until_ms_ = 0;
   bool paused_ = false;  ///< The next task waits for the lock.
   /// The schema version whose migration lost a conflict; it runs again under the lock.

@@ -14,8 +14,6 @@ namespace {
 constexpr uint64_t kUnknownMs = 600'000;
 constexpr size_t kRangeBytes = 16;  ///< Encoding overhead of one changed range.
 constexpr size_t kBulkBytes = 1 << 20;
-/// How long the lock waits for a client to repeat an interactive transaction.
-constexpr uint64_t kReservedMs = 2'000;
 /// A schema change that leaves this many free pages starts a vacuum, in steps of the same size.
 constexpr uint32_t kVacuumPages = 1000;
 /// The timeout of a vacuum step, and the pause after one that had to stop other writers.
@@ -241,14 +239,14 @@ void Writer::on_outcome(Proposal proposal, const Result<engine::ProposalResult>&
     in_flight_bytes_ -= proposal.bytes;
     if (held && !repeated) {
       applied_ = std::max(applied_, proposal.number);
-      if (proposal.bulk && proposal.task.kind == SqlTask::Kind::commit) reserved_.reset();
+      note_committed(proposal);
     } else {
       conflicted_ = true;
     }
     if (result)
       unknown_.erase(proposal.task.request);
-    else if (!proposal.task.request.empty() && result.error().code == Code::outcome_unknown)
-      unknown_[proposal.task.request] = ports_.clock.mono_ms() + kUnknownMs;
+    else if (result.error().code == Code::outcome_unknown)
+      note_unknown(proposal.task);
     if (conflict) prepare_retry(proposal);
     if (conflict && reruns) retries_.push_back(std::move(proposal.task));
     start();
@@ -270,20 +268,9 @@ void Writer::on_outcome(Proposal proposal, const Result<engine::ProposalResult>&
   done(fmt::format(R"({}"at":"{}"}})", repeated ? its->answer : *proposal.answer, result->at));
 }
 
-/// After a conflict, arranges that a bulk transaction or a migration runs again under the lock, so
-/// that a stream of small writes cannot starve it. The caller must hold `mutex_`.
-void Writer::prepare_retry(Proposal& proposal) {
-  SqlTask& task = proposal.task;
-  const bool migrates = task.kind == SqlTask::Kind::migrate;
-  if ((!proposal.bulk && !migrates) || task.partition.starts_with(types::kSqlReserved)) return;
-  if (migrates && task.background) {
-    contested_version_ = proposal.schema;
-    return;
-  }
-  task.claim = write_lock_->claim(task);
-  if (task.kind != SqlTask::Kind::commit) return;
-  reserved_ = task.claim;
-  reserved_until_ms_ = ports_.clock.mono_ms() + kReservedMs;
+/// Remembers that the request may still commit. The caller must hold `mutex_`.
+void Writer::note_unknown(const SqlTask& task) {
+  if (!task.request.empty()) unknown_[task.request] = ports_.clock.mono_ms() + kUnknownMs;
 }
 
 /// Queues a step that returns free pages to the file system, on the partition of `task`.

@@ -81,6 +81,7 @@ class Group : GroupPart {
     voters_.replace_lost(*raft_, group_ms(), by);
   }
   bool is_leader() const { return raft_->role() == raft::Core::Role::leader; }
+  std::optional<list::PublicKey> leader() const { return raft_->leader(); }
   /// Returns the status from what is known now. See also HealthCheck, which asks the voters.
   GroupStatus status() const;
   /// Returns the main reason why writes fail, if they do.
