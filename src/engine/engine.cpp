@@ -232,7 +232,7 @@ void Engine::leave(const std::string& name, Done<uint64_t> done) {
     for (const Table table : {Table::nodes, Table::state, Table::index, Table::outbox})
       if (!PTWOP_MUTANT(leave_keeps_nodes) || table != Table::nodes)
         world.turn.txn.erase_prefix(table, channel_prefix(its));
-    for (const char kind : {'a', 'k', 'l', 'f', 'm', 'q', 'r', 't', 'u'})
+    for (const char kind : {'a', 'i', 'k', 'l', 'f', 'm', 'q', 'r', 't', 'u'})
       world.turn.txn.erase_prefix(Table::meta, meta_key(kind, its));
     for (const char kind : {'c', 'd', 'e', 'g', 'h', 'o', 's', 'y', 'z'})
       world.turn.txn.erase(Table::meta, meta_key(kind, its));

@@ -22,6 +22,9 @@
 //                                               gone without a trace
 //           "g" channel                       → what is decided of one order (consensus/group.cpp)
 //           "h" channel                       → its members' addresses (channel/contacts.h)
+//           "i" number                        → the descriptor of a group's kept snapshot
+//           "i" number CID                    → the size of its chunk (4 bytes). The chunk is in
+//                                               `nodes` (consensus/kept_snapshot.h)
 //           "k" channel key                   → what a group wrote that was replaced meanwhile, as
 //                                               in `state`; empty: it was deleted
 //           "m" channel list                  → up to where a list that began anew had been

@@ -20,11 +20,6 @@ constexpr uint64_t kFlushDelayMs = 3;
 constexpr uint64_t kAsleepMs = 60'000;
 constexpr uint64_t kAnnounceMs = 30'000, kRolesMs = 5'000;
 constexpr size_t kContactsMax = 16;
-/// A log above kLogBytesMax is compacted down to kLogBytesKept. Replicas that still need the
-/// dropped entries receive a snapshot.
-constexpr size_t kLogBytesMax = 4 << 20, kLogBytesKept = 1 << 20;
-/// During a snapshot transfer the log may grow to this size. Beyond it the transfer restarts.
-constexpr size_t kLogBytesDuringTransfer = 64 << 20;
 
 }  // namespace
 
@@ -153,71 +148,6 @@ void Group::persist(const raft::Output& out) {
     send_before_sync_ ? turn_.sync_by_turn_end() : turn_.sync_with_commit();
   if (out.changed_from || out.must_persist || !out.committed.empty()) save();
   clock_.follow(*raft_);
-}
-
-/// Compacts the log by dropping applied entries. A replica without the read key applies nothing, so
-/// it drops committed entries instead.
-void Group::compact_log() {
-  const raft::Log& log = raft_->log();
-  if (log.bytes() <= kLogBytesMax) return;
-  uint64_t until = membership_->readable() ? state_machine_.number() : raft_->committed();
-  if (log.bytes() < kLogBytesDuringTransfer) {
-    const auto snapshot = transfer_.outgoing_index();
-    for (const auto& [id, peer] : raft_->peers()) {
-      if (snapshot && peer.match < *snapshot) until = std::min(until, *snapshot);
-      // In a burst of large entries, a follower that is only a little slower needs no snapshot.
-      if (peer.match >= log.base().index && peer.silent_ticks < raft::Core::kElectionTicks)
-        until = std::min(until, peer.match);
-    }
-  }
-  while (log.bytes() > kLogBytesKept && log.base().index < until) {
-    turn_.txn.erase(Table::nodes, entry_key(log.base().index + 1));
-    raft_->forget(log.base().index + 1);
-  }
-  save();
-}
-
-// --- snapshots -----------------------------------------------------------------------------------
-
-void Group::on_snapshot(const list::PublicKey& from, BytesView block) {
-  if (state_machine_.outdated()) return;  // a snapshot would skip the unknown operation
-  auto snapshot = snapshot_from(core_, from, block);
-  if (!snapshot) return world_.refuse("malformed_message");
-  const bool lacks = state_machine_.number() < raft_->log().base().index &&
-                     snapshot->at.index >= raft_->log().base().index;
-  if (transfer_.receiving() || raft_->leader().value_or(from) != from ||
-      (snapshot->at.index <= raft_->committed() && !lacks && !raft_->outdated()))
-    return;
-  if (!membership_->readable()) return restore(*snapshot);  // no read key: skip the data
-  transfer_.receive(std::move(*snapshot));
-}
-
-void Group::fetch_snapshot() {
-  // A download takes time. It is obsolete once the log has passed it, unless it starts a new era.
-  if (!raft_->outdated()) transfer_.cancel_up_to(state_machine_.number());
-  const auto taken = transfer_.fetch(state_machine_.number());
-  if (!taken) return;
-  transfer_.install(taken->number);
-  ChannelState state = state_now();
-  restore(taken->snapshot);
-  state_machine_.begin_at({taken->snapshot.at.index, taken->snapshot.tag});
-  const auto last = types::last_applied_time(state, world_.me.key());
-  if (!last) return core_.break_turn(last.error());
-  proposals_.fail_as_unknown(*last);
-  save();
-}
-
-void Group::restore(const Snapshot& snapshot) {
-  core_.all_places_changed = core_.places_watched;
-  if (snapshot.at.index <= raft_->committed() && !raft_->outdated())
-    return;  // the log is current; only the state was behind, for lack of a key
-  const uint64_t until = raft_->log().has(snapshot.at) ? snapshot.at.index : stored_to_;
-  for (uint64_t index = raft_->log().base().index + 1; index <= until; ++index)
-    turn_.txn.erase(Table::nodes, entry_key(index));
-  stored_to_ = std::max(snapshot.at.index, until < stored_to_ ? stored_to_ : 0);
-  raft_->restore(snapshot.at, snapshot.time_ms, snapshot.members);
-  turn_.sync_with_commit();
-  save();
 }
 
 void Group::change(const list::PublicKey& id, VoterChange how, uint64_t timeout_ms,
@@ -366,6 +296,7 @@ void Group::tick() {
   for (const raft::Id& id : raft_->members().voters) core_.reach.lane.require(id);
   raft_->tick();
   maintain_voters();
+  if (membership_) renew_kept_snapshot();
   if (raft_->can_quiesce() && idle() && now > active_ms_ + kQuiesceAfterMs &&
       now < expiry_due_ms()) {
     raft_->quiesce();

@@ -157,6 +157,8 @@ class Group : GroupPart {
   void on_proposal(const list::PublicKey& from, BytesView block);
   void persist(const raft::Output& out);
   void compact_log();
+  bool keeps_snapshot() const;
+  void renew_kept_snapshot();
   void on_snapshot(const list::PublicKey& from, BytesView block);
   void fetch_snapshot();
   void restore(const Snapshot& snapshot);
@@ -180,6 +182,7 @@ class Group : GroupPart {
   uint64_t next_tick_ms_ = 0, follow_at_ms_ = 0, announce_at_ms_ = 0;
   /// Deadline for a deferred commit notification or apply, unless an earlier turn does that work.
   uint64_t flush_at_ms_ = UINT64_MAX;
+  uint64_t ask_for_snapshot_at_ms_ = 0;
   bool quiesced_ = false;   ///< Ticking is suspended (raft::Core::quiesce).
   uint64_t active_ms_ = 0;  ///< Monotonic time of the last activity.
   StateMachine state_machine_;

@@ -107,7 +107,7 @@ void Partitions::drop(const std::string& name) {
       turn_.txn.erase_prefix(table, channel_prefix(number));
   const uint32_t number = held->second.home.number;
   for (const char kind : {'g', 'y'}) turn_.txn.erase(Table::meta, meta_key(kind, number));
-  turn_.txn.erase_prefix(Table::meta, meta_key('u', number));
+  for (const char kind : {'i', 'u'}) turn_.txn.erase_prefix(Table::meta, meta_key(kind, number));
   turn_.txn.erase(Table::meta, meta_key('t', core_.number, name));
   turn_.sync_with_commit();
   names_.erase(held->second.home.order);

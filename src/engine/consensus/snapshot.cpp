@@ -53,6 +53,27 @@ Result<Block> SnapshotMaker::seal(const std::vector<Bytes>& rows) const {
 }
 
 Result<std::vector<Block>> SnapshotMaker::make() {
+  PTWOP_TRY(std::vector<Block> blocks, is_kept_ ? read_kept() : encode_rows());
+  if (!done_) return blocks;
+  block_ = sign_snapshot(core_, snapshot_);
+  store_.reset();
+  return blocks;
+}
+
+Result<std::vector<Block>> SnapshotMaker::read_kept() {
+  std::vector<Block> out;
+  for (size_t bytes = 0; bytes < kTurnBytes && kept_read_ < snapshot_.chunks.size();) {
+    const ipld::Cid& cid = snapshot_.chunks[kept_read_++];
+    PTWOP_TRY(auto chunk, store_->get(Table::nodes, kept_chunk_key(number_, cid)));
+    if (!chunk) return fail(Code::corrupt, "a chunk of the stored Raft snapshot is missing");
+    bytes += chunk->size();
+    out.push_back({cid, std::move(*chunk)});
+  }
+  done_ = kept_read_ == snapshot_.chunks.size();
+  return out;
+}
+
+Result<std::vector<Block>> SnapshotMaker::encode_rows() {
   std::vector<Block> out;
   size_t made = 0;
   while (made < kTurnBytes && space_ < std::size(kSpaces)) {
@@ -84,21 +105,26 @@ Result<std::vector<Block>> SnapshotMaker::make() {
     }
     if (next_.empty()) ++space_;
   }
-  if (space_ < std::size(kSpaces)) return out;
-  ipld::CborWriter descriptor;
-  descriptor.array(7).unsigned_integer(snapshot_.at.term).unsigned_integer(snapshot_.at.index);
-  descriptor.unsigned_integer(snapshot_.tag).unsigned_integer(snapshot_.time_ms);
-  write_members(descriptor, snapshot_.members);
-  descriptor.array(snapshot_.chunks.size());
-  for (const ipld::Cid& cid : snapshot_.chunks) descriptor.bytes(cid.bytes());
-  list::Node node = unsigned_node(core_.record.cid);
-  node.list.writer = core_.world.me.key();
-  node.body = access::frame_ops({descriptor.take()}, false);
-  node.signature = core_.world.me.sign("order", list::encode_unsigned(node));
-  block_ = list::encode(node);
-  store_.reset();
-  done_ = true;
+  done_ = space_ == std::size(kSpaces);
   return out;
+}
+
+Bytes sign_snapshot(const ChannelCore& core, const Snapshot& snapshot) {
+  ipld::CborWriter descriptor;
+  descriptor.array(7).unsigned_integer(snapshot.at.term).unsigned_integer(snapshot.at.index);
+  descriptor.unsigned_integer(snapshot.tag).unsigned_integer(snapshot.time_ms);
+  write_members(descriptor, snapshot.members);
+  descriptor.array(snapshot.chunks.size());
+  for (const ipld::Cid& cid : snapshot.chunks) descriptor.bytes(cid.bytes());
+  list::Node node = unsigned_node(core.record.cid);
+  node.list.writer = core.world.me.key();
+  node.body = access::frame_ops({descriptor.take()}, false);
+  node.signature = core.world.me.sign("order", list::encode_unsigned(node));
+  return list::encode(node);
+}
+
+Bytes kept_chunk_key(uint32_t number, const ipld::Cid& cid) {
+  return channel_prefix(number) + Bytes(list::ListId::kSize, '\xff') + Bytes(cid.bytes());
 }
 
 Result<Snapshot> snapshot_from(const ChannelCore& core, const list::PublicKey& maker,

@@ -25,13 +25,20 @@ struct Snapshot {
   list::PublicKey maker = {};  ///< Set by `snapshot_from`.
 };
 
+/// Returns the descriptor of `snapshot`, signed by this daemon.
+Bytes sign_snapshot(const ChannelCore& core, const Snapshot& snapshot);
+/// Returns the key in Table::nodes of a chunk that the group `number` keeps (kept_snapshot.h).
+Bytes kept_chunk_key(uint32_t number, const ipld::Cid& cid);
+
 /// Builds a snapshot incrementally, about 1 MiB per turn.
 class SnapshotMaker {
  public:
   /// Captures the committed state stored under `number`. Later writes do not affect the snapshot.
-  SnapshotMaker(ChannelCore& core, uint32_t number, Snapshot snapshot)
+  /// With `is_kept`, reads the chunks that `snapshot` names instead, from the group `number`.
+  SnapshotMaker(ChannelCore& core, uint32_t number, Snapshot snapshot, bool is_kept = false)
       : core_(core),
         number_(number),
+        is_kept_(is_kept),
         snapshot_(std::move(snapshot)),
         store_(core.world.ports.store.as_now()) {}
 
@@ -44,13 +51,16 @@ class SnapshotMaker {
   const Snapshot& snapshot() const { return snapshot_; }
 
  private:
+  Result<std::vector<Block>> encode_rows();
+  Result<std::vector<Block>> read_kept();
   Result<Block> seal(const std::vector<Bytes>& rows) const;
 
   ChannelCore& core_;
   const uint32_t number_;
+  const bool is_kept_;
   Snapshot snapshot_;
   std::shared_ptr<const StoreReader> store_;
-  size_t space_ = 0;
+  size_t space_ = 0, kept_read_ = 0;
   Bytes next_;  ///< Key at which the scan resumes.
   bool done_ = false;
   Bytes block_;

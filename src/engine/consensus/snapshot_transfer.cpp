@@ -19,17 +19,20 @@ constexpr BytesView kReplacedMarker = "r";
 
 void SnapshotTransfer::begin(const raft::Core& core, const list::At& applied) {
   const uint64_t index = applied.position.number;
-  if (recipients_.empty() || maker_ || !world_.kubo.connected || !membership_->readable() ||
-      index != core.committed())
+  if (recipients_.empty() || maker_ || !world_.kubo.connected) return;
+  made_at_ms_ = world_.now_ms();
+  pending_puts_ = 0;
+  if (!membership_->readable()) {
+    if (const Snapshot* kept = kept_.usable(core)) maker_.emplace(core_, home_.number, *kept, true);
     return;
+  }
+  if (index != core.committed()) return;
   maker_.emplace(core_, home_.state,
                  Snapshot{.at = {core.log().term(index).value_or(0), index},
                           .tag = applied.position.tag,
                           .time_ms = core.log().last_time_ms(),
                           .members = core.members(),
                           .chunks = {}});
-  made_at_ms_ = world_.now_ms();
-  pending_puts_ = 0;
 }
 
 void SnapshotTransfer::send(const raft::Core& core, const list::At& applied, Outgoing& out) {
@@ -60,6 +63,7 @@ Bytes SnapshotTransfer::marker_key(uint32_t number) const {
 }
 
 Result<void> SnapshotTransfer::load() {
+  PTWOP_CHECK(kept_.load());
   const Bytes prefix = meta_key('u', home_.number);
   return world_.ports.store.scan(Table::meta, prefix, after_prefix(prefix), false,
                                  [&](BytesView key, BytesView value) {
@@ -88,12 +92,13 @@ void SnapshotTransfer::erase_unused() {
 
 std::set<uint32_t> SnapshotTransfer::spare_numbers() const {
   std::set<uint32_t> out = unused_;
-  if (incoming_) out.insert(incoming_->number);
+  if (receiving()) out.insert(incoming_->number);
   return out;
 }
 
 void SnapshotTransfer::receive(Snapshot snapshot) {
-  if (incoming_) return;
+  if (receiving()) return;
+  cancel_up_to(UINT64_MAX);
   interrupted_ = false;
   const uint32_t number = world_.take_number();
   turn_.txn.put(Table::meta, marker_key(number), {});
@@ -101,17 +106,28 @@ void SnapshotTransfer::receive(Snapshot snapshot) {
   incoming_->until_ms = world_.now_ms() + kSnapshotMs;
 }
 
+void SnapshotTransfer::keep(Snapshot snapshot) {
+  if (incoming_) return;
+  incoming_ = {.snapshot = std::move(snapshot), .is_kept = true};
+  incoming_->until_ms = world_.now_ms() + kSnapshotMs;
+}
+
 void SnapshotTransfer::cancel_up_to(uint64_t index) {
   if (!incoming_ || incoming_->snapshot.at.index > index) return;
-  drop(incoming_->number);
+  if (receiving()) drop(incoming_->number);
+  for (const ipld::Cid& cid : incoming_->requested) (void)talk_.fetched(cid);
   incoming_.reset();
 }
 
 std::optional<SnapshotTransfer::Taken> SnapshotTransfer::fetch(uint64_t applied) {
   if (!incoming_) return std::nullopt;
   incoming_->progressed = false;
-  if (world_.now_ms() > incoming_->until_ms || !store_next_chunk()) {
+  if (world_.now_ms() > incoming_->until_ms || (receiving() && !store_next_chunk())) {
     cancel_up_to(UINT64_MAX);  // the leader will offer it again
+    return std::nullopt;
+  }
+  if (keeping()) {
+    keep_chunks();
     return std::nullopt;
   }
   request_chunks();
@@ -145,6 +161,17 @@ Result<void> SnapshotTransfer::store_next_chunk() {
   return {};
 }
 
+void SnapshotTransfer::keep_chunks() {
+  for (auto& [cid, chunk] : std::exchange(incoming_->blocks, {}))
+    kept_.add_chunk(cid, std::move(chunk));
+  const std::vector<ipld::Cid>& chunks = incoming_->snapshot.chunks;
+  size_t& taken = incoming_->taken;
+  while (taken < chunks.size() && kept_.has_chunk(chunks[taken])) ++taken;
+  if (taken < chunks.size()) return request_chunks();
+  kept_.replace(std::move(incoming_->snapshot));
+  incoming_.reset();
+}
+
 void SnapshotTransfer::request_chunks() {
   if (world_.now_ms() < incoming_->retry_at_ms) return;
   const std::vector<ipld::Cid>& chunks = incoming_->snapshot.chunks;
@@ -152,7 +179,7 @@ void SnapshotTransfer::request_chunks() {
   for (size_t i = incoming_->taken; i < until; ++i) {
     const ipld::Cid& cid = chunks[i];
     if (!incoming_->blocks.contains(cid) && !incoming_->requested.contains(cid) &&
-        talk_.fetch(cid, true)) {
+        !(keeping() && kept_.has_chunk(cid)) && talk_.fetch(cid, true)) {
       incoming_->requested.insert(cid);
       core_.get_block(cid, incoming_->snapshot.maker);
     }

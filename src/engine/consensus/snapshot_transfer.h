@@ -6,6 +6,7 @@
 #include <set>
 #include <utility>
 
+#include "engine/consensus/kept_snapshot.h"
 #include "engine/consensus/proposals.h"
 #include "engine/consensus/snapshot.h"
 #include "raft/core.h"
@@ -17,7 +18,10 @@ class SnapshotTransfer : GroupPart {
   SnapshotTransfer(ChannelCore& core, GroupLocation& home) : GroupPart(core, home) {}
 
   bool idle() const { return recipients_.empty() && !incoming_; }
-  bool receiving() const { return incoming_.has_value(); }
+  /// True during the download of a state. See also `keeping`.
+  bool receiving() const { return incoming_ && !keeping(); }
+  bool keeping() const { return incoming_ && incoming_->is_kept; }
+  KeptSnapshot& kept() { return kept_; }
   /// True if the next turn should come at once, to continue building or storing a snapshot.
   bool has_work() const { return building() || (incoming_ && incoming_->progressed); }
   /// Returns the index of the outgoing snapshot, if any. The log must keep the entries after it.
@@ -28,7 +32,7 @@ class SnapshotTransfer : GroupPart {
   /// Records that replica `id` needs a snapshot.
   void request_for(const list::PublicKey& id) { recipients_.insert(id); }
   /// Starts a snapshot of the stored state, if a replica needs one, Kubo is connected and all
-  /// committed entries are applied.
+  /// committed entries are applied. Without the read key, starts to pass on the kept snapshot.
   void begin(const raft::Core& core, const list::At& applied);
   /// Builds more chunks and passes them to Kubo. Once Kubo has all of them, queues the descriptor
   /// in `out` for the waiting replicas.
@@ -38,6 +42,8 @@ class SnapshotTransfer : GroupPart {
 
   /// Starts downloading `snapshot`, unless a download is already in progress.
   void receive(Snapshot snapshot);
+  /// Like `receive`, but stores the chunks as they are, in `kept()`.
+  void keep(Snapshot snapshot);
   /// A fully downloaded snapshot, and the storage number that holds its rows.
   struct Taken {
     Snapshot snapshot;
@@ -75,12 +81,14 @@ class SnapshotTransfer : GroupPart {
   Bytes marker_key(uint32_t number) const;
   void drop(uint32_t number);
   Result<void> store_next_chunk();
+  void keep_chunks();
   void request_chunks();
   void save_discarded(uint64_t applied);
 
   struct Incoming {
     Snapshot snapshot;
-    uint32_t number;
+    uint32_t number = 0;  ///< Unless `is_kept`.
+    bool is_kept = false;
     size_t taken = 0;                   ///< Number of chunks written to the store.
     std::map<ipld::Cid, Bytes> blocks;  ///< Chunks fetched but not written yet.
     std::set<ipld::Cid> requested;
@@ -92,6 +100,7 @@ class SnapshotTransfer : GroupPart {
     uint64_t compared_at = 0, discarded = 0;
   };
 
+  KeptSnapshot kept_{core_, home_};
   std::set<list::PublicKey> recipients_;
   std::optional<SnapshotMaker> maker_;
   size_t pending_puts_ = 0;  ///< Batches of chunks that Kubo has not confirmed yet.

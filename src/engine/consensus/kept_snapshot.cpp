@@ -1,0 +1,60 @@
+#include "engine/consensus/kept_snapshot.h"
+
+#include <set>
+
+namespace ptwop::engine {
+
+// A descriptor that this daemon signed under an earlier identity is ignored, and fetched again.
+Result<void> KeptSnapshot::load() {
+  const Bytes prefix = meta_key('i', home_.number);
+  const auto read = [&](BytesView key, BytesView value) {
+    if (key == prefix) {
+      if (auto stored = snapshot_from(core_, world_.me.key(), value))
+        snapshot_ = std::move(*stored);
+    } else if (const auto cid = ipld::Cid::from_bytes(key.substr(prefix.size()));
+               cid && value.size() == sizeof(uint32_t)) {
+      sizes_[*cid] = read_be32(value);
+    }
+    return true;
+  };
+  return world_.ports.store.scan(Table::meta, prefix, after_prefix(prefix), false, read);
+}
+
+const Snapshot* KeptSnapshot::usable(const raft::Core& core) const {
+  const bool fits = snapshot_ && snapshot_->at.index <= core.committed() &&
+                    core.log().term(snapshot_->at.index) == snapshot_->at.term;
+  return fits ? &*snapshot_ : nullptr;
+}
+
+size_t KeptSnapshot::bytes() const {
+  size_t sum = 0;
+  for (const auto& [cid, size] : sizes_) sum += size;
+  return sum;
+}
+
+void KeptSnapshot::add_chunk(const ipld::Cid& cid, Bytes chunk) {
+  sizes_[cid] = chunk.size();
+  Bytes size;
+  append_be32(size, static_cast<uint32_t>(chunk.size()));
+  turn_.txn.put(Table::meta, meta_key('i', home_.number, cid.bytes()), std::move(size));
+  turn_.txn.put(Table::nodes, kept_chunk_key(home_.number, cid), std::move(chunk));
+}
+
+void KeptSnapshot::replace(std::optional<Snapshot> snapshot) {
+  std::set<ipld::Cid> needed;
+  if (snapshot) {
+    needed.insert(snapshot->chunks.begin(), snapshot->chunks.end());
+    turn_.txn.put(Table::meta, meta_key('i', home_.number), sign_snapshot(core_, *snapshot));
+  } else if (snapshot_ || !sizes_.empty()) {
+    turn_.txn.erase(Table::meta, meta_key('i', home_.number));
+  }
+  snapshot_ = std::move(snapshot);
+  std::erase_if(sizes_, [&](const auto& chunk) {
+    if (needed.contains(chunk.first)) return false;
+    turn_.txn.erase(Table::meta, meta_key('i', home_.number, chunk.first.bytes()));
+    turn_.txn.erase(Table::nodes, kept_chunk_key(home_.number, chunk.first));
+    return true;
+  });
+}
+
+}  // namespace ptwop::engine
