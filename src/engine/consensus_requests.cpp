@@ -19,6 +19,10 @@ Error no_partition(const GroupRef& of) {
 }
 
 Result<void> may_vote(const Channel& channel, const list::PublicKey& id) {
+  if (!channel.carries())
+    return fail(Code::invalid_params,
+                "this replica was joined with carry=false, so it takes no part in Raft; change the "
+                "voters on another replica");
   const access::Role role = channel.membership()->role(id);
   if (role != access::Role::none && role != access::Role::read) return {};
   return fail(Code::invalid_params,

@@ -43,7 +43,8 @@ Result<void> CrdtChannel::load() {
   PTWOP_CHECK(applier_.restore_partly_undone());
   PTWOP_CHECK(indexer_.load());
   PTWOP_CHECK(contacts_.load());
-  if (core_.membership) eraser_.look();
+  PTWOP_CHECK(own_lists_only_.load());
+  if (core_.membership && core_.carries) eraser_.look();
   compactor_.start();
   applier_.set_behind(core_.membership && !core_.lists.unapplied().empty());
   show();
@@ -63,10 +64,12 @@ void CrdtChannel::apply() {
     applier_.watch_keys();
     apply_all();
     const bool changed = roles_.changed();
-    if (changed) {
+    const bool carried = core_.carries;
+    own_lists_only_.advance(changed);
+    if (changed) contacts_.on_members_changed();
+    if (core_.carries && (changed || !carried)) {
       eraser_.look();
       compactor_.look_again();
-      contacts_.on_members_changed();
     }
     if (changed || core_.world.now_ms() >= retry_at_ms_) {
       retry_at_ms_ = core_.world.now_ms() + kChannelRetryMs;
@@ -77,7 +80,7 @@ void CrdtChannel::apply() {
     fork_recovery_.repeat(false);
     if (const auto ops = roles_.repair_keys(); !ops.empty()) writer_.write_control(ops);
     invitations_.grant();
-    compact();
+    if (core_.carries) compact();
     indexer_.advance();
   }
   core_.lists.save();
@@ -194,10 +197,12 @@ uint64_t CrdtChannel::due_ms() const {
   // An overdue key repair is waiting for other admins' control nodes, so poll instead of spinning.
   const uint64_t repair_due_ms =
       roles_.repair_due_ms() <= now ? now + kWaitingTickMs : roles_.repair_due_ms();
+  const uint64_t compaction_due_ms =
+      core_.carries ? std::min({compactor_.due_ms(), eraser_.due_ms(), rescue_.due_ms()})
+                    : own_lists_only_.due_ms();
   const uint64_t soon =
       std::min({waits ? now + kWaitingTickMs : UINT64_MAX, bulk_due_ms, repair_due_ms,
-                invitations_.due_ms(), ephemerals_.due_ms(), compactor_.due_ms(), eraser_.due_ms(),
-                rescue_.due_ms(), indexer_.due_ms()});
+                invitations_.due_ms(), ephemerals_.due_ms(), compaction_due_ms, indexer_.due_ms()});
   if (!core_.talk.online()) return soon;
   return std::min(soon, core_.talk.replicator().next_tick_ms());
 }

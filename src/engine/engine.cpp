@@ -111,8 +111,9 @@ void Engine::create(std::string name, std::string type, bool is_public, Done<Cha
 }
 
 void Engine::join(std::string address, std::string name, Done<ChannelRef> done,
-                  std::vector<std::string> via) {
+                  JoinOptions options) {
   Impl& e = *impl_;
+  std::vector<std::string>& via = options.via;
   if (!via.empty() && !e.world.ports.connections)
     return e.refuse(done, fail(Code::invalid_params,
                                "\"via\" has no effect while ptwopd runs with --no-connect, so "
@@ -125,7 +126,15 @@ void Engine::join(std::string address, std::string name, Done<ChannelRef> done,
     via.insert(via.end(), read->addresses.begin(), read->addresses.end());
     address = std::string(kAddressPrefix) + ticket->channel.text();
     if (name.empty()) name = ticket->name;
+    if (!options.carry && access::reads(ticket->role))
+      return e.refuse(done, fail(Code::invalid_params,
+                                 "carry=false needs a ticket for the role send, because a member "
+                                 "that reads holds all data; the channel was not joined"));
   }
+  if (const Channel* here = e.channels.find(address); here && here->carries() && !options.carry)
+    return e.refuse(done, fail(Code::exists,
+                               "this replica already carries the channel, and nothing was changed; "
+                               "leave it first to join with carry=false"));
   if (Channel* here = e.channels.find(address); here && (ticket || !via.empty())) {
     e.touch(*here).contacts().add(via);
     if (ticket) here->set_ticket(std::move(ticket));
@@ -147,6 +156,7 @@ void Engine::join(std::string address, std::string name, Done<ChannelRef> done,
   if (e.channels.find(name)) return e.refuse(done, name_taken(name));
   Channel& channel = e.add_channel({.name = std::move(name), .cid = *cid});
   if (ticket) channel.set_ticket(std::move(ticket));
+  if (!options.carry) channel.keep_own_lists_only();
   channel.contacts().add(via);
   e.fetch_manifest(channel);
   e.world.turn.reply<ChannelRef>(std::move(done), channel.view());
@@ -234,7 +244,7 @@ void Engine::leave(const std::string& name, Done<uint64_t> done) {
         world.turn.txn.erase_prefix(table, channel_prefix(its));
     for (const char kind : {'a', 'i', 'k', 'l', 'f', 'm', 'q', 'r', 't', 'u'})
       world.turn.txn.erase_prefix(Table::meta, meta_key(kind, its));
-    for (const char kind : {'c', 'd', 'e', 'g', 'h', 'o', 's', 'y', 'z'})
+    for (const char kind : {'O', 'c', 'd', 'e', 'g', 'h', 'o', 's', 'y', 'z'})
       world.turn.txn.erase(Table::meta, meta_key(kind, its));
   }
   world.turn.sync_with_commit();

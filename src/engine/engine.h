@@ -52,6 +52,13 @@ struct Settled {
   uint64_t from = 0, upto = 0;  ///< The numbers that count now.
 };
 
+struct JoinOptions {
+  /// Addresses of members' Kubo nodes, valid for `peer_of` (base/multiaddr.h). They may be for a
+  /// channel that is here already.
+  std::vector<std::string> via;
+  bool carry = true;  ///< See channel/own_lists_only.h.
+};
+
 struct Invited {
   std::string ticket;
   std::string invitation;  ///< The ticket with addresses.
@@ -125,6 +132,7 @@ struct ChannelInfo {
   uint64_t epoch = 0;
   uint64_t nodes = 0;  ///< Applied, over all lists; of the same moment as `missing`.
   uint64_t missing = 0;
+  bool carries = true;
   uint64_t missing_for_ms = 0;  ///< How long a list with missing nodes has made no progress.
   /// Nodes of data that no other replica has said that it holds, since this daemon's start.
   uint64_t only_here = 0;
@@ -190,9 +198,7 @@ class Engine {
               const Retention& kept = {});
   /// `address`: /ptwop/…, or a ticket (access/ticket.h), which may have a name for an empty `name`
   /// and may be for a channel that is here already.
-  /// So may `via`: addresses of members' Kubo nodes, valid for `peer_of` (base/multiaddr.h).
-  void join(std::string address, std::string name, Done<ChannelRef> done,
-            std::vector<std::string> via = {});
+  void join(std::string address, std::string name, Done<ChannelRef> done, JoinOptions options = {});
   /// Gives what was `only_here` (ChannelInfo), and is nowhere now.
   void leave(const std::string& channel, Done<uint64_t> done);
   /// The channel of this manifest, which came in a file: the one that is here, else joined under

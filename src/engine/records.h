@@ -7,7 +7,8 @@
 //   index   channel … (the type's)            → the type's
 //   outbox  channel list                      → what Kubo has of this list: its newest root, and
 //                                               what stands in it (blocks/outbox.cpp)
-//   meta    "c" channel                       → ChannelRecord
+//   meta    "O" channel                       → nothing: it was joined with carry=false
+//           "c" channel                       → ChannelRecord
 //           "l" channel list                  → ListRecord
 //           "f" channel list                  → the other node of the lowest fork known
 //           "a" channel list number(8) time(8) digest(32) list number(8)

@@ -89,12 +89,11 @@ void Replicator::on_clock(const Message& message, bool member, uint64_t now_ms, 
       want(theirs.at.list, there.number, cut, member, now_ms, delay_ms);
   }
   bool all_same = same == holdings_.size() && same == clock.entries.size();
-  if (clock.digest) {
-    all_same = compare(*clock.digest, member, peer, lacking);
-  } else if (clock.entries.size() < holdings_.size()) {
-    // All that they have is in their entries.
-    for (const auto& [list, held] : holdings_)
-      if (!named.contains(list)) lacking.insert(part_of(list));
+  if (!clock.digest || clock.digest == kOwnListsOnly) {
+    add_unnamed(clock, named, lacking);
+    all_same &= !clock.digest;
+  } else {
+    all_same = carries_ && compare(*clock.digest, member, peer, lacking);
   }
   // A peer stops announcing a list that a revocation has voided.
   if (!overtaken)
@@ -112,6 +111,9 @@ void Replicator::on_clock(const Message& message, bool member, uint64_t now_ms, 
   }
   if (clock.ask) {
     tell_.insert(lacking.begin(), lacking.end());
+    // It cannot tell from a digest whether its lists have arrived.
+    if (clock.digest == kOwnListsOnly)
+      for (const list::ListId& list : named) tell_.insert(part_of(list));
     // Of many who answer a few are enough.
     newcomer_ |= clock.entries.empty() && !clock.digest &&
                  jitter_.between(0, peers_.size()) < kRootsGivenMax;
@@ -136,6 +138,13 @@ void Replicator::on_clock(const Message& message, bool member, uint64_t now_ms, 
     clock_at_ms_ = now_ms + quiet_ms(now_ms);
     changed_.clear();  // the digest says it
   }
+}
+
+void Replicator::add_unnamed(const ClockMessage& clock, const std::set<list::ListId>& named,
+                             std::set<size_t>& lacking) const {
+  const bool they_carry = !clock.digest;
+  for (const auto& [list, held] : holdings_)
+    if ((they_carry || held.control) && !named.contains(list)) lacking.insert(part_of(list));
 }
 
 std::vector<list::PublicKey> Replicator::deaf(uint64_t now_ms) const {
@@ -170,8 +179,10 @@ void Replicator::fill(ClockMessage& clock, uint64_t now_ms, const RootOf& root_o
     clock.entries.push_back({{list, held.position}, held.cut, held.root_number, held.root});
   };
   const bool for_newcomer = std::exchange(newcomer_, false);
-  if (holdings_.size() <= kWholeMax) {
-    for (const auto& item : holdings_) add(item);
+  if (holdings_.size() <= kWholeMax || !carries_) {
+    if (!carries_) clock.digest = kOwnListsOnly;
+    for (const auto& item : holdings_)
+      if (clock.entries.size() < kClockEntriesMax) add(item);
     if (for_newcomer) add_roots(clock, root_of);
     tell_.clear();
     changed_.clear();

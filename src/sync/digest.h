@@ -16,6 +16,7 @@ struct Held {
   ipld::Cid root;                 ///< …and that root, which our Kubo has; or none.
   uint64_t ceiling = UINT64_MAX;  ///< Nothing beyond it is wanted: the writer's role was revoked.
   uint64_t compacted = 0;         ///< Up to here its nodes went: no fork can be proved there.
+  bool control = false;
 };
 using Holdings = std::map<list::ListId, Held>;
 /// How many nodes of a list.
@@ -25,6 +26,14 @@ inline constexpr size_t kDigestParts = 64;
 /// By part: the first 8 bytes of SHA-256 over list, number, tag and cut of each of its lists, in
 /// order; 0 for a part without lists.
 using Digest = std::array<uint64_t, kDigestParts>;
+
+/// Sent in place of a digest by a replica that carries no data of others. Its clock names all its
+/// lists. Released daemons take it for a digest that differs in every part.
+inline constexpr Digest kOwnListsOnly = [] {
+  Digest all{};
+  all.fill(UINT64_MAX);
+  return all;
+}();
 
 Digest digest_of(const Holdings& holdings);
 /// The part that a list belongs to.

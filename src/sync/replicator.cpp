@@ -10,6 +10,7 @@ namespace {
 
 constexpr size_t kPeersMax = 512;
 constexpr size_t kWantedMax = 4096, kWantedByStrangersMax = 256;
+constexpr size_t kIgnoredMax = 16'384;
 constexpr uint64_t kMissingMax = uint64_t{1} << 53;  // what JSON readers can hold
 constexpr uint64_t kOpenMs = 300;
 constexpr uint64_t kGivenUpMs = 5'000, kGivenUpStrangerMs = 60'000;
@@ -223,6 +224,17 @@ void Replicator::on_lost(uint64_t now_ms) {
   clock_within(now_ms, kAfterChangeMs);
 }
 
+void Replicator::set_carries(bool carries) {
+  carries_ = carries;
+  if (carries) ignored_.clear();
+}
+
+void Replicator::ignore(const list::ListId& list) {
+  if (ignored_.size() >= kIgnoredMax) ignored_.clear();
+  ignored_.insert(list);
+  if (auto it = wanted_.find(list); it != wanted_.end()) forget(it);
+}
+
 void Replicator::ask(uint64_t now_ms) {
   ask_ = true;
   clock_within(now_ms, 1);
@@ -230,6 +242,11 @@ void Replicator::ask(uint64_t now_ms) {
 
 void Replicator::want(const list::ListId& list, uint64_t to, uint64_t cut, bool by_member,
                       uint64_t now_ms, uint64_t delay_ms) {
+  if (!carries_ && !holdings_.contains(list)) {
+    if (ignored_.contains(list)) return;
+    to = 1;
+    cut = 0;
+  }
   auto it = wanted_.find(list);
   if (it == wanted_.end()) {
     uint64_t since_ms = now_ms;
@@ -348,7 +365,8 @@ uint64_t Replicator::far_from(const list::ListId& list) const {
 bool Replicator::fetch_by_root(const list::ListId& list, const Wanted& wanted, uint64_t now_ms,
                                const Fetch& fetch, const Reaches& reaches) const {
   const uint64_t far = far_from(list);
-  if (wanted.to < far || !wanted.cuts.empty()) return false;
+  if (wanted.to < far || !wanted.cuts.empty() || (!carries_ && !holdings_.contains(list)))
+    return false;
   std::vector<std::pair<const ClockEntry*, const list::PublicKey*>> named;
   for (const auto& [key, peer] : peers_) {
     if (now_ms - peer.last_seen_ms > kPeerFreshMs) continue;

@@ -104,6 +104,10 @@ class Replicator {
   /// How many channels this daemon has: with many of them, each speaks less often when it is quiet.
   void set_channels(uint64_t count) { channels_ = count; }
   void set_duties(Duties duties) { duties_ = duties; }
+  /// With false, this replica asks only for the first node of an unknown list, to learn its kind.
+  void set_carries(bool carries);
+  /// Never asks for this list again, unless `set_carries(true)` is called.
+  void ignore(const list::ListId& list);
   /// This list grew here, or is known to be forked.
   void on_held(const list::ListId& list, bool by_us, uint64_t now_ms);
   /// Subscribed (again): whatever was said meanwhile was missed.
@@ -186,6 +190,9 @@ class Replicator {
   const list::PublicKey* choose(const list::ListId& list, const Wanted& wanted, uint64_t now_ms,
                                 const Reaches& reaches);
   void clock_within(uint64_t now_ms, uint64_t delay_ms, bool apart = true);
+  /// Adds the parts with a list that the sender of `clock` should have, and has not named.
+  void add_unnamed(const ClockMessage& clock, const std::set<list::ListId>& named,
+                   std::set<size_t>& lacking) const;
   bool room_for_peer(bool member);
   uint64_t held(const list::ListId& list) const { return number_held(holdings_, list); }
   bool compare(const Digest& theirs, bool member, Peer& peer, std::set<size_t>& differing);
@@ -221,6 +228,8 @@ class Replicator {
       0;                ///< Equal clocks to hear after a change, before ours is omitted.
   unsigned quiet_ = 0;  ///< Clocks since something changed here.
   bool change_scheduled_ = false;  ///< A clock is scheduled because of another writer's change.
+  bool carries_ = true;
+  std::set<list::ListId> ignored_;
   bool asks_ = true;
   bool ask_ = false;
   bool newcomer_ = false;  ///< Who asked for our clock has nothing.

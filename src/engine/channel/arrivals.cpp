@@ -36,8 +36,8 @@ void Arrivals::take_message(std::string_view from, sync::Message message, bool b
       const ListState* state = lists_.find(large.list);
       const uint64_t held = state ? state->record.held.number : 0;
       const bool stray = fork_recovery_.follows(large.list) && large.number >= state->record.cut;
-      const bool useful = stray || ((state || trusted) && large.number > held &&
-                                    large.number - held <= kLargeAheadMax);
+      const bool useful = stray || ((state || (trusted && (core_.carries || large.number == 1))) &&
+                                    large.number > held && large.number - held <= kLargeAheadMax);
       if (useful && talk_.fetch(large.cid, trusted)) core_.get_block(large.cid, message.sender);
     }
     const uint64_t refused = world_.refusals;
@@ -93,6 +93,11 @@ std::map<list::ListId, list::At> Arrivals::take_nodes(std::vector<Bytes> blocks)
     if (!node) {
       world_.refuse(node.error().code == Code::too_large ? "oversized" : "not_canonical");
       break;  // Ignore the rest of a message that contains a malformed node.
+    }
+    if (!core_.carries && !node->list.control && !lists_.find(node->id)) {
+      // A list's ID is the hash of its name, so nobody can pass a control list off as data.
+      talk_.replicator().ignore(node->id);
+      continue;
     }
     const list::At at = node->at();
     list::At& known = there[at.list];

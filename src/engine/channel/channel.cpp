@@ -216,6 +216,7 @@ ChannelInfo Channel::info() const {
   out.late = {core_.marks.late_nodes, core_.marks.late_writer, core_.marks.late_seen_ms};
   out.missing = core_.talk.replicator().missing();
   out.missing_for_ms = core_.talk.replicator().stalled_ms(core_.world.now_ms());
+  out.carries = core_.carries;
   out.only_here = only_here();
   out.listening = core_.reach.topics.listens(core_.record.cid);
   const sync::Holdings& holdings = core_.lists.holdings();

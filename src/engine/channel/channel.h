@@ -7,6 +7,7 @@
 #include "engine/channel/contacts.h"
 #include "engine/channel/core.h"
 #include "engine/channel/history.h"
+#include "engine/channel/own_lists_only.h"
 #include "engine/channel/write.h"
 
 namespace ptwop::engine {
@@ -98,6 +99,8 @@ class Channel {
   Talk& talk() { return core_.talk; }
   Bulk& bulk() { return core_.bulk; }
   Contacts& contacts() { return contacts_; }
+  bool carries() const { return core_.carries; }
+  void keep_own_lists_only() { own_lists_only_.begin(); }
   void set_aside(std::optional<Error> why) { core_.aside = std::move(why); }
   const std::optional<Error>& aside() const { return core_.aside; }
 
@@ -138,6 +141,7 @@ class Channel {
       : core_(shared, number, std::move(record)) {}
   ChannelCore core_;
   Contacts contacts_{core_};
+  OwnListsOnly own_lists_only_{core_};
 };
 
 }  // namespace ptwop::engine

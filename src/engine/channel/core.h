@@ -49,6 +49,7 @@ struct ChannelCore {
   std::optional<Error> aside;
   /// Set if a member wrote an operation that this version does not know and must not skip.
   mutable bool outdated = false;
+  bool carries = true;  ///< False if it stores no data of others (own_lists_only.h).
   std::optional<access::Membership> membership;  ///< Unset until the manifest has arrived.
   /// The ticket used to join. Cleared once it is redeemed.
   std::optional<access::Ticket> ticket;

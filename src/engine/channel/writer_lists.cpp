@@ -86,6 +86,7 @@ bool Writer::is_from_earlier_period(const ListRecord& list) const {
 // few.
 bool Writer::is_full(const ListRecord& list) const {
   if (own_[false].bytes < kFullBytes && list.held.number < kFullNodes) return false;
+  if (!core_.carries) return true;
   const access::KeepOp kept = membership_->kept();
   if (!kept.forgets() || PTWOP_MUTANT(list_never_full)) return false;
   const uint64_t wall = world_.wall_ms();

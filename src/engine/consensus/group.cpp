@@ -164,7 +164,7 @@ void Group::send_to_leader() {
 // --- incoming messages ---------------------------------------------------------------------------
 
 void Group::on_message(const list::PublicKey& from, BytesView message) {
-  if (!raft_ || !membership_) return;
+  if (!raft_ || !membership_ || !core_.carries) return;
   const access::Role role = membership_->role(from);
   if (role == access::Role::none) return world_.refuse("stranger");
   const BytesView rest = message.substr(1);
@@ -284,7 +284,7 @@ bool Group::idle() const { return proposals_.idle() && voters_.idle() && transfe
 void Group::tick() {
   const uint64_t now = world_.now_ms();
   save_clock_if_due();
-  if (!raft_ || now < (quiesced_ ? expiry_due_ms() : next_tick_ms_)) return;
+  if (!raft_ || !core_.carries || now < (quiesced_ ? expiry_due_ms() : next_tick_ms_)) return;
   if (quiesced_) {
     state_machine_.find_next_expiry();  // the expiring item may have been deleted
     if (now < expiry_due_ms()) return;
@@ -351,7 +351,7 @@ bool Group::asleep() const {
 }
 
 uint64_t Group::due_ms() const {
-  if (!raft_) return UINT64_MAX;
+  if (!raft_ || !core_.carries) return UINT64_MAX;
   if (proposals_.has_unbatched() || transfer_.has_work() || expiry_continues()) return 0;
   return std::min({quiesced_ ? expiry_due_ms() : next_tick_ms_, flush_at_ms_, clock_due_ms()});
 }

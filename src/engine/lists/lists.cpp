@@ -26,7 +26,7 @@ bool signature_ok(const list::Node& node) {
 Result<void> Lists::load() {
   PTWOP_TRY(auto records, read_lists(world_.ports.store, channel_));
   for (auto& [id, record] : records) {
-    holdings_[id] = {record.held, record.cut, 0, {}};
+    holdings_[id] = {.position = record.held, .cut = record.cut, .control = record.name.control};
     to_pack_.try_emplace(id, UINT64_MAX);
     ListState& state = lists_[id];
     state.record = std::move(record);
@@ -70,6 +70,7 @@ void Lists::hold(ListState& state, Arrived arrived) {
     held.position = state.record.held;
     held.cut = state.record.cut;
     held.ceiling = state.ceiling();
+    held.control = node.list.control;
   }
   to_pack_.try_emplace(node.id, UINT64_MAX);
   unapplied_.insert(node.id);
@@ -200,6 +201,7 @@ Result<void> Lists::tell(const list::ListId& id, const ListState& state) {
   }
   sync::Held& held = holdings_[id];
   held.position = told;
+  held.control = state.record.name.control;
   held.cut = state.record.cut;
   held.ceiling = state.ceiling();
   if (held.root_number > state.record.countable()) {

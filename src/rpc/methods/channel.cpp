@@ -84,6 +84,7 @@ void render_info(json::Writer& w, const engine::ChannelInfo& info) {
         .end_object();
   w.end_array().key("epoch").number(info.epoch).key("missing").number(info.missing);
   if (info.missing > 0) w.key("missing_for_ms").number(info.missing_for_ms);
+  if (!info.carries) w.key("carry").boolean(false);
   w.key("only_here").number(info.only_here);
   w.key("listening").boolean(info.listening).key("root").string_or_null(info.root);
   if (info.channel->revoked) w.key("revoked").boolean(true);
@@ -278,19 +279,20 @@ Result<void> channel_join(Request& request) {
     PTWOP_CHECK(access::invitation_from(request.text(0)));
   else
     PTWOP_CHECK(check_address(request.text(0)));
-  std::vector<std::string> via;
+  engine::JoinOptions options{.carry = request.boolean(3)};
   if (request.has(2)) {
-    PTWOP_TRY(via, split_addresses(request.text(2)));
+    PTWOP_TRY(options.via, split_addresses(request.text(2)));
   }
-  if (request.has(1) || (via.empty() && !request.text(0).starts_with(access::kTicketPrefix)))
+  if (request.has(1) ||
+      (options.via.empty() && !request.text(0).starts_with(access::kTicketPrefix)))
     PTWOP_CHECK(check_name(request.text(1)));
   request.backend.submit([address = std::string(request.text(0)),
-                          name = std::string(request.text(1)), via,
+                          name = std::string(request.text(1)), options,
                           later = request.later()](engine::Engine& engine) {
     engine.join(address, name,
                 later.done<engine::ChannelRef>(
                     [](json::Writer& w, const auto& channel) { render_opened(w, *channel); }),
-                via);
+                options);
   });
   return {};
 }

@@ -1,0 +1,73 @@
+#include "engine/channel/own_lists_only.h"
+
+#include <algorithm>
+
+namespace ptwop::engine {
+namespace {
+
+constexpr uint64_t kConfirmPauseMsMin = 10'000, kConfirmPauseMsMax = 3'600'000;
+
+}  // namespace
+
+Result<void> OwnListsOnly::load() {
+  PTWOP_TRY(const auto marked, world_.ports.store.get(Table::meta, meta_key('O', core_.number)));
+  set_carries(!marked);
+  return {};
+}
+
+void OwnListsOnly::begin() {
+  turn_.txn.put(Table::meta, meta_key('O', core_.number), {});
+  set_carries(false);
+}
+
+void OwnListsOnly::set_carries(bool carries) {
+  core_.carries = carries;
+  talk_.replicator().set_carries(carries);
+}
+
+void OwnListsOnly::advance(bool changed) {
+  if (core_.carries) return;
+  const uint64_t now = world_.now_ms();
+  if (membership_->readable()) {
+    turn_.txn.erase(Table::meta, meta_key('O', core_.number));
+    set_carries(true);
+    ask_at_ms_ = UINT64_MAX;
+    return talk_.replicator().ask(now);
+  }
+  // Nobody has the first node of a compacted list, which would tell that it is a data list.
+  if (!std::exchange(knows_compactions_, true) || changed)
+    for (const auto& [id, compaction] : membership_->compactions())
+      if (!lists_.find(id)) talk_.replicator().ignore(id);
+  if (drop_ended()) {
+    ask_at_ms_ = UINT64_MAX;
+    ask_pause_ms_ = 0;
+  } else if (ask_at_ms_ == UINT64_MAX || now >= ask_at_ms_) {
+    talk_.replicator().ask(now);
+    ask_pause_ms_ = std::clamp(2 * ask_pause_ms_, kConfirmPauseMsMin, kConfirmPauseMsMax);
+    ask_at_ms_ = now + ask_pause_ms_;
+  }
+}
+
+// The current list stays even if it has ended, because the writer would continue it from node 1.
+bool OwnListsOnly::drop_ended() {
+  const list::ListId current = list::list_id(record_.cid, core_.own_list(false));
+  sync::Replicator& replicator = talk_.replicator();
+  bool dropped_all = true;
+  for (const list::ListId& id : std::set(lists_.present())) {
+    const ListRecord& list = lists_.find(id)->record;
+    if (list.name.control || id == current || list.cut || list.limit != UINT64_MAX) continue;
+    const auto holds_it = [&, end = list::At{id, list.held}](const auto& peer) {
+      return peer.first != world_.me.key() && core_.is_member(peer.first) &&
+             replicator.peer_has(peer.first, end);
+    };
+    if (std::ranges::none_of(replicator.peers(), holds_it)) {
+      dropped_all = false;
+      continue;
+    }
+    lists_.forget(id, false);
+    replicator.ignore(id);
+  }
+  return dropped_all;
+}
+
+}  // namespace ptwop::engine
