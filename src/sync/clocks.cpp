@@ -21,6 +21,8 @@ constexpr uint64_t kSharedFactorMax = 60, kMissingFactorMax = 4, kQuietFactorMax
 constexpr size_t kSuppressedMax = 128;
 constexpr uint64_t kSpreadPerPeerMs = 40, kSpreadMsMax = 3'000;
 
+bool is_erased(const Held& held) { return held.compacted == held.position.number && !held.cut; }
+
 // A newcomer is spared a request for each: as many as there is room for.
 void add_roots(ClockMessage& clock, const Replicator::RootOf& root_of) {
   size_t bytes = 0;
@@ -189,6 +191,8 @@ void Replicator::fill(ClockMessage& clock, uint64_t now_ms, const RootOf& root_o
     return;
   }
   clock.digest = digest_of(holdings_);
+  // A peer learns of an erased list from its `compact`. Released daemons also need its entry.
+  const bool omits_erased = backs_off(now_ms);
   while (!tell_.empty()) {
     const size_t part = *tell_.begin();
     list::ListId first{};
@@ -196,7 +200,7 @@ void Replicator::fill(ClockMessage& clock, uint64_t now_ms, const RootOf& root_o
     std::vector<Holdings::value_type> items;
     for (auto it = holdings_.lower_bound(first);
          it != holdings_.end() && part_of(it->first) == part; ++it)
-      items.push_back(*it);
+      if (!omits_erased || !is_erased(it->second)) items.push_back(*it);
     if (!clock.entries.empty() && clock.entries.size() + items.size() > kClockEntriesMax) break;
     for (const auto& item : items) {
       if (clock.entries.size() == kClockEntriesMax) break;
