@@ -13,7 +13,7 @@ rpc_wire_lib = static_library('rpc_wire', 'method.cpp', from_schemas[0], from_sc
 rpc_wire_dep = declare_dependency(link_with: rpc_wire_lib, dependencies: [base_dep])
 
 rpc_lib = static_library('rpc',
-  'access_tokens.cpp', 'clients.cpp', 'cursor.cpp', 'dispatcher.cpp', 'framing.cpp', 'input_budget.cpp', 'mailbox.cpp', 'reply.cpp', 'request.cpp',
+  'access_tokens.cpp', 'clients.cpp', 'cursor.cpp', 'dispatcher.cpp', 'feed_cursor.cpp', 'framing.cpp', 'input_budget.cpp', 'mailbox.cpp', 'reply.cpp', 'request.cpp',
   'request_id.cpp', 'server.cpp', 'session.cpp', 'unix_connection.cpp', methods, 'methods/batch.cpp', 'methods/past.cpp', from_schemas[2],
   dependencies: [rpc_wire_dep, engine_dep, net_dep, query_dep])
 rpc_dep = declare_dependency(link_with: rpc_lib, dependencies: [rpc_wire_dep, engine_dep, net_dep])

@@ -7,7 +7,7 @@
 #include "base/limits.h"
 #include "engine/change_feed.h"
 #include "ipld/dag_json.h"
-#include "rpc/cursor.h"
+#include "rpc/feed_cursor.h"
 #include "rpc/methods/channels.h"
 #include "rpc/reply.h"
 #include "sqldb/rows_now.h"
@@ -18,142 +18,7 @@ namespace {
 
 using engine::FeedCursor;
 
-constexpr std::string_view kMagic = "\x9c\x01";
-constexpr size_t kAtBytesMax = 3072;
 constexpr int64_t kWaitMsMax = 60'000;
-
-Bytes ids_of(const list::ClockMap& clock) {
-  Bytes ids;
-  for (const auto& [id, position] : clock) ids += id.view();
-  return ipld::sha256(ids).substr(0, 8);
-}
-
-/// How an encoded cursor identifies the channel's lists, from largest to smallest encoding. `named`
-/// stores each list's id and position. `in_order` stores the positions and one digest of all ids.
-/// `digest` stores only a digest of ids and positions, so any write invalidates it.
-enum class Lists : uint8_t { named, in_order, digest };
-
-Bytes digest_of(const list::ClockMap& clock) {
-  Bytes all;
-  for (const auto& [id, position] : clock) append_be64(all += id.view(), position.number);
-  return ipld::sha256(all).substr(0, 8);
-}
-
-Bytes encode(const FeedCursor& at, const ipld::Cid& channel, Lists form) {
-  list::ClockMap clock = at.ahead;
-  clock.insert(at.clock.begin(), at.clock.end());
-  const bool compacted = at.gone_digest || at.traceless_ms;
-  Bytes out = Bytes(kMagic) + mark_of(channel);
-  out += static_cast<char>(static_cast<int>(form) | (at.listed ? 4 : 0) | (at.rows ? 8 : 0) |
-                           (at.back ? 16 : 0) | (at.ahead.empty() ? 0 : 32) |
-                           (at.expired.empty() ? 0 : 64) | (compacted ? 128 : 0));
-  append_be64(out, at.wall_ms);
-  append_be64(out, at.latest_ms);
-  if (compacted) {
-    append_be64(out, at.gone_digest);
-    append_be64(out, at.traceless_ms);
-  }
-  const auto add_row = [&out](const Bytes& row) {
-    append_varint(out, row.size());
-    out += row;
-  };
-  if (at.listed) add_row(*at.listed);
-  if (!at.expired.empty()) add_row(at.expired);
-  if (at.rows) {
-    out += at.partly.view();
-    append_varint(out, at.rows);
-  }
-  if (form == Lists::digest) return out + digest_of(at.clock);
-  if (form == Lists::in_order) out += ids_of(clock);
-  for (const auto& [id, position] : clock) {
-    if (form == Lists::named) out += id.view();
-    const auto reported = at.clock.find(id);
-    append_varint(out, reported == at.clock.end() ? 0 : reported->second.number);
-    const auto ahead = at.ahead.find(id);
-    if (!at.ahead.empty()) append_varint(out, ahead == at.ahead.end() ? 0 : ahead->second.number);
-  }
-  return out;
-}
-
-/// Encodes `at` in the most detailed form that fits in kAtBytesMax.
-Bytes encode(const FeedCursor& at, const ipld::Cid& channel) {
-  for (const Lists form : {Lists::named, Lists::in_order})
-    if (Bytes out = encode(at, channel, form); out.size() <= kAtBytesMax) return out;
-  return encode(at, channel, Lists::digest);
-}
-
-/// Decodes a cursor. `now` is the current version vector, which supplies the list ids that the
-/// cursor omits. Returns nullopt if the cursor is malformed or its digest does not match `now`.
-std::optional<FeedCursor> decode(BytesView in, const list::ClockMap& now) {
-  in.remove_prefix(kMagic.size() + kMarkBytes);
-  constexpr size_t kHeadBytes = 1 + 8 + 8;
-  if (in.size() < kHeadBytes) return std::nullopt;
-  const int flags = static_cast<unsigned char>(in[0]);
-  const auto form = static_cast<Lists>(flags & 3);
-  FeedCursor at;
-  at.wall_ms = read_be64(in.substr(1));
-  at.latest_ms = read_be64(in.substr(9));
-  in.remove_prefix(kHeadBytes);
-  const auto take = [&in](uint64_t size) -> std::optional<Bytes> {
-    if (size > in.size()) return std::nullopt;
-    const Bytes taken(in.substr(0, size));
-    in.remove_prefix(size);
-    return taken;
-  };
-  const auto take_row = [&] {
-    const auto size = read_varint(in);
-    return size ? take(*size) : std::nullopt;
-  };
-  const auto take_id = [&](list::ListId& id) {
-    const auto bytes = take(list::ListId::kSize);
-    if (bytes) id = list::ListId::from(*bytes);
-    return bytes.has_value();
-  };
-  if (flags & 128) {
-    const auto both = take(16);
-    if (!both) return std::nullopt;
-    at.gone_digest = read_be64(*both);
-    at.traceless_ms = read_be64(both->substr(8));
-  }
-  if (flags & 4) {
-    at.listed = take_row();
-    if (!at.listed) return std::nullopt;
-  }
-  if (flags & 64) {
-    auto row = take_row();
-    if (!row) return std::nullopt;
-    at.expired = std::move(*row);
-  }
-  if (flags & 8) {
-    const bool there = take_id(at.partly);
-    const auto rows = there ? read_varint(in) : std::nullopt;
-    if (!rows) return std::nullopt;
-    at.rows = *rows;
-    at.back = flags & 16;
-  }
-  if (form == Lists::digest) {
-    at.clock = now;
-    if (flags & 32) at.ahead = now;
-    return in == digest_of(now) ? std::optional(std::move(at)) : std::nullopt;
-  }
-  const auto take_position = [&](const list::ListId& id) {
-    const auto reported = read_varint(in);
-    const auto ahead = flags & 32 ? read_varint(in) : 0;
-    if (reported && *reported > 0) at.clock[id].number = *reported;
-    if (ahead && *ahead > 0) at.ahead[id].number = *ahead;
-    return reported && ahead;
-  };
-  if (form == Lists::named) {
-    list::ListId id;
-    while (!in.empty())
-      if (!take_id(id) || !take_position(id)) return std::nullopt;
-    return at;
-  }
-  if (take(8) != ids_of(now)) return std::nullopt;
-  for (const auto& [id, position] : now)
-    if (!take_position(id)) return std::nullopt;
-  return in.empty() ? std::optional(std::move(at)) : std::nullopt;
-}
 
 /// The parsed `since` parameter: absent, "now", the `at` of an earlier response, or position
 /// tokens.
@@ -174,8 +39,7 @@ Result<Since> since_from(const json::Value* value) {
   if (!value) return Since{};
   if (value->is(json::Kind::string)) {
     if (value->text == "now") return Since{Since::Kind::now, {}, {}};
-    if (auto raw = from_base64url(value->text);
-        raw && raw->starts_with(kMagic) && raw->size() > kMagic.size() + kMarkBytes)
+    if (auto raw = from_base64url(value->text); raw && is_feed_cursor(*raw))
       return Since{Since::Kind::at, std::move(*raw), {}};
   }
   const auto tokens = tokens_from(*value);
@@ -261,9 +125,8 @@ Result<void> Call::init_cursor(const TimedView& now) {
   if (since.kind == Since::Kind::now) {
     at->listed.reset();
   } else if (since.kind == Since::Kind::at) {
-    if (BytesView(since.at).substr(kMagic.size(), kMarkBytes) != mark_of(channel->cid))
-      return bad_since("belongs to another channel");
-    auto known = decode(since.at, now.clock);
+    if (!is_feed_cursor_of(since.at, channel->cid)) return bad_since("belongs to another channel");
+    auto known = decode_feed_cursor(since.at, now);
     anew = !known || known->lost(now, *channel, now.wall_ms);
     if (!anew) at = std::move(*known);
   } else if (since.kind == Since::Kind::tokens) {
@@ -309,7 +172,7 @@ void Call::respond_or_wait(const TimedView& now) {
     if (const auto done = append(answer, word, change); !done) return later.fail(done.error());
   }
   answer += fmt::format(R"(],"at":"{}","more":{},"anew":{}}})",
-                        base64url(encode(*at, channel->cid)), !*all, anew);
+                        base64url(encode_feed_cursor(*at, channel->cid)), !*all, anew);
   later.result(answer);
 }
 

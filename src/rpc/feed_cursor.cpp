@@ -1,0 +1,198 @@
+#include "rpc/feed_cursor.h"
+
+#include <set>
+
+#include "rpc/cursor.h"
+
+namespace ptwop::rpc {
+namespace {
+
+using engine::FeedCursor;
+
+constexpr std::string_view kMagic = "\x9c\x01";
+/// Up to the first size, lists are named in full. The second fits a request line of 8 KiB, which is
+/// the default limit of common proxies.
+constexpr size_t kNamedBytesMax = 3072, kAtBytesMax = 5'850;
+
+uint64_t prefix_of(const list::ListId& id) { return read_be64(id.view()) >> 40; }
+
+Bytes ids_of(const list::ClockMap& clock) {
+  Bytes ids;
+  for (const auto& [id, position] : clock) ids += id.view();
+  return ipld::sha256(ids).substr(0, 8);
+}
+
+/// How a cursor identifies the channel's lists. From the largest encoding to the smallest:
+/// - `named`: each list's ID and position.
+/// - `abbreviated`: the first 24 bits of each ID, as a difference, and one digest of all IDs.
+/// - `in_order`: only the positions and that digest, so a new list invalidates it.
+/// - `digest`: a digest of IDs and positions, so any write invalidates it.
+enum class Lists : uint8_t { named, in_order, digest, abbreviated };
+
+Bytes digest_of(const list::ClockMap& clock) {
+  Bytes all;
+  for (const auto& [id, position] : clock) append_be64(all += id.view(), position.number);
+  return ipld::sha256(all).substr(0, 8);
+}
+
+Bytes encode(const FeedCursor& at, const ipld::Cid& channel, Lists form) {
+  list::ClockMap clock = at.ahead;
+  clock.insert(at.clock.begin(), at.clock.end());
+  const bool compacted = at.gone_digest || at.traceless_ms;
+  Bytes out = Bytes(kMagic) + mark_of(channel);
+  out += static_cast<char>(static_cast<int>(form) | (at.listed ? 4 : 0) | (at.rows ? 8 : 0) |
+                           (at.back ? 16 : 0) | (at.ahead.empty() ? 0 : 32) |
+                           (at.expired.empty() ? 0 : 64) | (compacted ? 128 : 0));
+  append_be64(out, at.wall_ms);
+  append_be64(out, at.latest_ms);
+  if (compacted) {
+    append_be64(out, at.gone_digest);
+    append_be64(out, at.traceless_ms);
+  }
+  const auto add_row = [&out](const Bytes& row) {
+    append_varint(out, row.size());
+    out += row;
+  };
+  if (at.listed) add_row(*at.listed);
+  if (!at.expired.empty()) add_row(at.expired);
+  if (at.rows) {
+    out += at.partly.view();
+    append_varint(out, at.rows);
+  }
+  if (form == Lists::digest) return out + digest_of(at.clock);
+  if (form != Lists::named) out += ids_of(clock);
+  const auto number_in = [](const list::ClockMap& in, const list::ListId& id) -> uint64_t {
+    const auto found = in.find(id);
+    return found == in.end() ? 0 : found->second.number;
+  };
+  uint64_t prefix = 0;
+  for (const auto& [id, position] : clock) {
+    const uint64_t reported = number_in(at.clock, id), ahead = number_in(at.ahead, id);
+    if (form == Lists::named) out += id.view();
+    if (form == Lists::abbreviated) append_varint(out, prefix_of(id) - prefix);
+    prefix = prefix_of(id);
+    append_varint(out, reported);
+    if (!at.ahead.empty())
+      append_varint(out, form == Lists::abbreviated ? reported ^ ahead : ahead);
+  }
+  return out;
+}
+
+/// Reads the rest of a cursor in the form `abbreviated`.
+bool take_abbreviated(BytesView in, bool has_ahead, const engine::WatchView& now, FeedCursor& at) {
+  constexpr size_t kDigestBytes = 8;
+  if (in.size() < kDigestBytes) return false;
+  const BytesView digest = in.substr(0, kDigestBytes);
+  in.remove_prefix(kDigestBytes);
+  std::set<list::ListId> known;
+  for (const auto& [id, position] : now.clock) known.insert(id);
+  for (const auto& [id, dropped_ms] : *now.gone) known.insert(id);
+  list::ClockMap found;
+  auto next = known.begin();
+  for (uint64_t prefix = 0; !in.empty(); ++next) {
+    const auto step = read_varint(in), reported = read_varint(in);
+    const auto difference = has_ahead ? read_varint(in) : 0;
+    if (!step || !reported || !difference) return false;
+    prefix += *step;
+    while (next != known.end() && prefix_of(*next) < prefix) ++next;
+    if (next == known.end()) return false;
+    found[*next] = {};
+    if (*reported > 0) at.clock[*next].number = *reported;
+    if (has_ahead && *reported != *difference) at.ahead[*next].number = *reported ^ *difference;
+  }
+  return ids_of(found) == digest;
+}
+
+}  // namespace
+
+bool is_feed_cursor(BytesView bytes) {
+  return bytes.starts_with(kMagic) && bytes.size() > kMagic.size() + kMarkBytes;
+}
+
+bool is_feed_cursor_of(BytesView bytes, const ipld::Cid& channel) {
+  return bytes.substr(kMagic.size(), kMarkBytes) == mark_of(channel);
+}
+
+Bytes encode_feed_cursor(const FeedCursor& at, const ipld::Cid& channel) {
+  for (const Lists form : {Lists::named, Lists::abbreviated, Lists::in_order})
+    if (Bytes out = encode(at, channel, form);
+        out.size() <= (form == Lists::named ? kNamedBytesMax : kAtBytesMax))
+      return out;
+  return encode(at, channel, Lists::digest);
+}
+
+std::optional<FeedCursor> decode_feed_cursor(BytesView in, const engine::WatchView& view) {
+  const list::ClockMap& now = view.clock;
+  in.remove_prefix(kMagic.size() + kMarkBytes);
+  constexpr size_t kHeadBytes = 1 + 8 + 8;
+  if (in.size() < kHeadBytes) return std::nullopt;
+  const int flags = static_cast<unsigned char>(in[0]);
+  const auto form = static_cast<Lists>(flags & 3);
+  FeedCursor at;
+  at.wall_ms = read_be64(in.substr(1));
+  at.latest_ms = read_be64(in.substr(9));
+  in.remove_prefix(kHeadBytes);
+  const auto take = [&in](uint64_t size) -> std::optional<Bytes> {
+    if (size > in.size()) return std::nullopt;
+    const Bytes taken(in.substr(0, size));
+    in.remove_prefix(size);
+    return taken;
+  };
+  const auto take_row = [&] {
+    const auto size = read_varint(in);
+    return size ? take(*size) : std::nullopt;
+  };
+  const auto take_id = [&](list::ListId& id) {
+    const auto bytes = take(list::ListId::kSize);
+    if (bytes) id = list::ListId::from(*bytes);
+    return bytes.has_value();
+  };
+  if (flags & 128) {
+    const auto both = take(16);
+    if (!both) return std::nullopt;
+    at.gone_digest = read_be64(*both);
+    at.traceless_ms = read_be64(both->substr(8));
+  }
+  if (flags & 4) {
+    at.listed = take_row();
+    if (!at.listed) return std::nullopt;
+  }
+  if (flags & 64) {
+    auto row = take_row();
+    if (!row) return std::nullopt;
+    at.expired = std::move(*row);
+  }
+  if (flags & 8) {
+    const bool there = take_id(at.partly);
+    const auto rows = there ? read_varint(in) : std::nullopt;
+    if (!rows) return std::nullopt;
+    at.rows = *rows;
+    at.back = flags & 16;
+  }
+  if (form == Lists::abbreviated)
+    return take_abbreviated(in, flags & 32, view, at) ? std::optional(std::move(at)) : std::nullopt;
+  if (form == Lists::digest) {
+    at.clock = now;
+    if (flags & 32) at.ahead = now;
+    return in == digest_of(now) ? std::optional(std::move(at)) : std::nullopt;
+  }
+  const auto take_position = [&](const list::ListId& id) {
+    const auto reported = read_varint(in);
+    const auto ahead = flags & 32 ? read_varint(in) : 0;
+    if (reported && *reported > 0) at.clock[id].number = *reported;
+    if (ahead && *ahead > 0) at.ahead[id].number = *ahead;
+    return reported && ahead;
+  };
+  if (form == Lists::named) {
+    list::ListId id;
+    while (!in.empty())
+      if (!take_id(id) || !take_position(id)) return std::nullopt;
+    return at;
+  }
+  if (take(8) != ids_of(now)) return std::nullopt;
+  for (const auto& [id, position] : now)
+    if (!take_position(id)) return std::nullopt;
+  return in.empty() ? std::optional(std::move(at)) : std::nullopt;
+}
+
+}  // namespace ptwop::rpc

@@ -1,0 +1,17 @@
+// Encodes a client's position in the change feed. The result holds the whole position, so that any
+// replica can continue it, and is short enough for a URL.
+#pragma once
+#include <optional>
+
+#include "engine/change_feed.h"
+
+namespace ptwop::rpc {
+
+Bytes encode_feed_cursor(const engine::FeedCursor& at, const ipld::Cid& channel);
+bool is_feed_cursor(BytesView bytes);
+/// For these two, `is_feed_cursor` must be true.
+bool is_feed_cursor_of(BytesView bytes, const ipld::Cid& channel);
+/// Returns nullopt if the cursor is malformed, or abbreviates lists that `now` cannot identify.
+std::optional<engine::FeedCursor> decode_feed_cursor(BytesView in, const engine::WatchView& now);
+
+}  // namespace ptwop::rpc
