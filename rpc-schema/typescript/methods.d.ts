@@ -62,6 +62,8 @@ export interface ChannelInfoResult {
   peers: Array<Peer>;
   epoch: number;
   missing: number;
+  missing_for_ms?: number;
+  carry?: boolean;
   only_here: number;
   listening: boolean;
   root: string | null;
@@ -117,6 +119,7 @@ export interface ChannelInfoResultLate {
 
 export interface ChannelInviteResult {
   ticket: string;
+  invitation?: string;
   id: string;
   at: string;
 }
@@ -815,6 +818,7 @@ export interface SystemInfoResultKubo {
   peer_id: string | null;
   pubsub: boolean | null;
   streams: boolean | null;
+  relayed_channels?: number;
   refuses_messages: boolean;
   trouble: string | null;
 }
@@ -892,8 +896,8 @@ export interface Methods {
     info(channel: string): Promise<ChannelInfoResult>;
     /** Create an invitation ticket for a channel. */
     invite(channel: string, role: string, more?: { ttl_ms?: number; once?: boolean }): Promise<ChannelInviteResult>;
-    /** Join a channel by address or ticket. */
-    join(address: string, more?: { name?: string }): Promise<ChannelOpened>;
+    /** Join a channel by address, ticket or invitation. */
+    join(address: string, more?: { name?: string; via?: string; carry?: boolean }): Promise<ChannelOpened>;
     /** Leave a channel and remove its local data. */
     leave(channel: string, more?: { only_if_safe?: boolean }): Promise<ChannelLeaveResult>;
     /** List the channels on this replica. */

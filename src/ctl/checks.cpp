@@ -9,6 +9,7 @@
 
 #include "base/limits.h"
 #include "ctl/help.h"
+#include "ctl/network_checks.h"
 #include "ctl/render.h"
 #include "ctl/retention_checks.h"
 #include "ctl/text.h"
@@ -20,7 +21,6 @@ namespace {
 // Stamps further ahead than kFutureMs wait; well before that a person should know.
 constexpr int64_t kSkewMs = static_cast<int64_t>(limits::kFutureMs) / 5;
 constexpr uint64_t kDiskLowBytes = 512ull << 20;
-constexpr int64_t kSilentMs = 10 * 60 * 1000;
 
 bool kubo_connected(const Facts& facts) {
   return member_text(member(facts.overview.info, "kubo"), "state") == "connected";
@@ -284,47 +284,8 @@ void add_access(const Facts& facts, const json::Value& channel, const json::Valu
                    grant("write")});
 }
 
-void add_peers(const Facts& facts, const json::Value& channel, const json::Value& members,
-               std::vector<Finding>& out) {
-  const std::string name = clean(member_text(channel, "name"));
-  const std::string remedy = fmt::format(
-      "Check that another replica is running and has joined {}, that the two Kubo nodes are "
-      "connected (ipfs swarm peers; ipfs swarm connect ADDRESS), and that both have pubsub or "
-      "Libp2pStreamMounting enabled.",
-      clean(member_text(channel, "address")));
-  int64_t newest = 0;
-  for (const json::Value& peer : member(channel, "peers").items)
-    newest = std::max(newest, member_integer(peer, "last_seen_ms"));
-  if (newest == 0) {
-    const bool shared = member(members, "members").items.size() != 1;
-    if (!shared)
-      out.push_back({"peers", Verdict::note, fmt::format("{} has no other members yet", name),
-                     fmt::format("ptwopctl channel grant {} DID ROLE; then on the other machine: "
-                                 "ptwopctl channel join {} NAME",
-                                 shell_quoted(name), clean(member_text(channel, "address")))});
-    else if (kubo_connected(facts))
-      out.push_back({"peers", Verdict::problem,
-                     fmt::format("no other replica of {} has been seen", name), remedy});
-    else
-      out.push_back(
-          {"peers", Verdict::note,
-           fmt::format("no other replica of {} has been seen, because Kubo is unreachable", name),
-           ""});
-  } else if (const int64_t silent = facts.now_ms - newest; silent > kSilentMs) {
-    out.push_back({"peers", Verdict::problem,
-                   fmt::format("no replica of {} has been seen for {}", name, duration(silent)),
-                   remedy});
-  }
-}
-
 void add_contents(const json::Value& channel, std::vector<Finding>& out) {
   const std::string name = clean(member_text(channel, "name"));
-  if (const int64_t missing = member_integer(channel, "missing"); missing > 0)
-    out.push_back({"channel",
-                   member(channel, "peers").items.empty() ? Verdict::problem : Verdict::note,
-                   fmt::format("{} nodes of {} have not been received yet", missing, name),
-                   "A replica that has them must be online. Nodes written by a clock that was "
-                   "ahead are applied once their timestamp is reached."});
   if (const std::string_view damaged = member_text(channel, "damaged"); !damaged.empty())
     out.push_back(
         {"channel", Verdict::problem, fmt::format("{} is quarantined", name), clean(damaged)});
@@ -370,6 +331,7 @@ Finding cannot_connect_finding(const std::vector<Tried>& tried) {
 std::vector<Finding> examine(const Facts& facts) {
   std::vector<Finding> out = {daemon_finding(facts), socket_finding(facts),  kubo_finding(facts),
                               pubsub_finding(facts), streams_finding(facts), clock_finding(facts)};
+  add_network_findings(facts, out);
   add_clock_jump(facts, out);
   out.insert(out.end(), {disk_finding(facts), outbox_finding(facts)});
   for (const json::Value& problem : member(facts.overview.health, "problems").items)
@@ -388,7 +350,7 @@ std::vector<Finding> examine(const Facts& facts) {
                      "replica and both Kubo nodes are running."});
     else
       add_access(facts, channel, members, out);
-    add_peers(facts, channel, members, out);
+    add_peer_findings(facts, channel, members, out);
     add_contents(channel, out);
     add_retention_findings(channel, facts.now_ms, out);
     add_health(facts, channel, out);

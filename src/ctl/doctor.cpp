@@ -4,11 +4,13 @@
 #include <sys/statvfs.h>
 #include <sys/timex.h>
 
+#include <algorithm>
 #include <chrono>
 #include <thread>
 
 #include "ctl/checks.h"
 #include "ctl/connection.h"
+#include "ctl/network_checks.h"
 #include "ctl/socket_path.h"
 #include "ctl/text.h"
 #include "ctl/values.h"
@@ -18,6 +20,7 @@ namespace {
 
 // A list has a root a second after its first new node, then one in five seconds.
 constexpr std::chrono::milliseconds kOutboxWatch{7000}, kOutboxLook{500};
+constexpr std::chrono::seconds kResponseWait{4};
 
 std::optional<Disk> disk_at(const std::string& path) {
   struct statvfs space {};
@@ -51,6 +54,14 @@ Result<Facts> gather(Connection& connection) {
       slash == std::string::npos ? "." : facts.socket.substr(0, std::max<size_t>(slash, 1));
   if (::stat(path.c_str(), &folder) == 0) facts.folder_mode = folder.st_mode & 07777;
   PTWOP_TRY(facts.overview, read_overview(connection));
+  // system.health has just asked the peers of silent channels to respond.
+  const auto is_silent = [](const json::Value& channel) {
+    return has_only_silent_peers(channel, unix_now_ms());
+  };
+  if (std::ranges::any_of(facts.overview.channels, is_silent)) {
+    std::this_thread::sleep_for(kResponseWait);
+    PTWOP_TRY(facts.overview, read_overview(connection));
+  }
   warn_if_channels_left(facts.overview);
   for (const json::Value& channel : facts.overview.channels) {
     json::Value params = object_value();

@@ -23,6 +23,13 @@
 namespace ptwop::ctl {
 namespace {
 
+/// People should pass on the invitation, which is the ticket with addresses.
+json::Value without_plain_ticket(json::Value result) {
+  if (result.find("invitation"))
+    std::erase_if(result.members, [](const auto& member) { return member.first == "ticket"; });
+  return result;
+}
+
 constexpr int64_t kResponseRowsMax = 100'000;  // the largest `limit` of query.run and sql.query
 constexpr int64_t kCursorPageRows = 10'000;
 
@@ -124,7 +131,7 @@ class Request {
       // What was stored must not act on a terminal; a file or a pipe gets it as it is.
       out_.write(out_.terminal() ? clean_lines(raw) : raw);
     } else if (table) {
-      out_.write(render_human(result, out_.columns()));
+      out_.write(render_human(without_plain_ticket(result), out_.columns()));
     } else {
       out_.line(clean_json(to_json(result)));
     }

@@ -74,6 +74,8 @@ class ChannelInfoResult(TypedDict):
     peers: List[Peer]
     epoch: int
     missing: int
+    missing_for_ms: NotRequired[int]
+    carry: NotRequired[bool]
     only_here: int
     listening: bool
     root: str | None
@@ -129,6 +131,7 @@ class ChannelInfoResultLate(TypedDict):
 
 class ChannelInviteResult(TypedDict):
     ticket: str
+    invitation: NotRequired[str]
     id: str
     at: str
 
@@ -821,6 +824,7 @@ class SystemInfoResultKubo(TypedDict):
     peer_id: str | None
     pubsub: bool | None
     streams: bool | None
+    relayed_channels: NotRequired[int]
     refuses_messages: bool
     trouble: str | None
 
@@ -916,9 +920,9 @@ class Channel:
         """Create an invitation ticket for a channel."""
         return cast("ChannelInviteResult", self._call("channel.invite", {"channel": channel, "role": role, "ttl_ms": ttl_ms, "once": once}))
 
-    def join(self, address: str, *, name: str | None = None) -> ChannelOpened:
-        """Join a channel by address or ticket."""
-        return cast("ChannelOpened", self._call("channel.join", {"address": address, "name": name}))
+    def join(self, address: str, *, name: str | None = None, via: str | None = None, carry: bool | None = None) -> ChannelOpened:
+        """Join a channel by address, ticket or invitation."""
+        return cast("ChannelOpened", self._call("channel.join", {"address": address, "name": name, "via": via, "carry": carry}))
 
     def leave(self, channel: str, *, only_if_safe: bool | None = None) -> ChannelLeaveResult:
         """Leave a channel and remove its local data."""
@@ -1320,9 +1324,9 @@ class AsyncChannel:
         """Create an invitation ticket for a channel."""
         return cast("ChannelInviteResult", await self._call("channel.invite", {"channel": channel, "role": role, "ttl_ms": ttl_ms, "once": once}))
 
-    async def join(self, address: str, *, name: str | None = None) -> ChannelOpened:
-        """Join a channel by address or ticket."""
-        return cast("ChannelOpened", await self._call("channel.join", {"address": address, "name": name}))
+    async def join(self, address: str, *, name: str | None = None, via: str | None = None, carry: bool | None = None) -> ChannelOpened:
+        """Join a channel by address, ticket or invitation."""
+        return cast("ChannelOpened", await self._call("channel.join", {"address": address, "name": name, "via": via, "carry": carry}))
 
     async def leave(self, channel: str, *, only_if_safe: bool | None = None) -> ChannelLeaveResult:
         """Leave a channel and remove its local data."""

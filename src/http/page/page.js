@@ -22,8 +22,8 @@ async function invite(channel, info) {
   const role = h("select", {id: "role"}, ["read", "write", "admin"].map((name) => h("option", {}, name)));
   const out = h("div", {});
   dialog(`Invite to ${channel}`, h("label", {for: "role"}, "Role"), h("div", {class: "row"}, role, action("Create a ticket", async () => {
-    const {ticket} = await call("channel.invite", {channel, role: role.value});
-    out.replaceChildren(code(ticket), h("pre", {}, `ptwopctl channel join ${ticket}`));
+    const {invitation} = await call("channel.invite", {channel, role: role.value});
+    out.replaceChildren(code(invitation), h("pre", {}, `ptwopctl channel join ${invitation}`));
     if (info.not_for_older) out.append(h("p", {class: "bad"}, "The new member must update ptwopd first: an older version would miss values that have been compacted."));
   }, {class: "main"})), out);
 }
