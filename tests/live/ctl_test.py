@@ -15,6 +15,7 @@ import subprocess
 import sys
 import tempfile
 import threading
+import termios
 import time
 import unittest
 
@@ -49,6 +50,9 @@ def run(path, *arguments, stdin=b"", environment=None, **options):
 def on_terminal(path, *arguments, typed=None):
     """(exit code, what the terminal got); `typed`: what somebody types there, else nobody is there to ask"""
     master, slave = pty.openpty()
+    settings = termios.tcgetattr(slave)
+    settings[3] &= ~termios.ECHO  # An echo could land anywhere in the output.
+    termios.tcsetattr(slave, termios.TCSANOW, settings)
     process = subprocess.Popen([PTWOPCTL, "--socket", str(path), *arguments], stdout=slave, stderr=slave,
                                stdin=slave if typed else subprocess.DEVNULL, env=clean_environment())
     os.close(slave)
