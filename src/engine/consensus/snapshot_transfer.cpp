@@ -10,7 +10,7 @@ namespace {
 
 /// A transfer is abandoned after this long without progress.
 constexpr uint64_t kSnapshotMs = 60'000;
-constexpr uint64_t kRetryMs = 1'000;
+constexpr uint64_t kRetryMs = 1'000, kOfferAgainMs = 2'300;
 constexpr size_t kChunksAtOnce = 8;
 /// The value of a marker (marker_key) for a replaced state. That of a download is empty.
 constexpr BytesView kReplacedMarker = "r";
@@ -50,8 +50,17 @@ void SnapshotTransfer::send(const raft::Core& core, const list::At& applied, Out
     }
   }
   if (!maker_->done() || pending_puts_ > 0) return;
-  for (const list::PublicKey& to : std::exchange(recipients_, {}))
+  // Pubsub loses messages, and Raft would repeat the offer only after a hundred ticks.
+  if (world_.now_ms() >= offered_ms_ + kOfferAgainMs)
+    for (const auto& [id, peer] : core.peers())
+      if (peer.state == raft::Core::Peer::State::snapshot && !core_.reaches(id))
+        recipients_.insert(id);
+  if (!recipients_.empty()) offered_ms_ = world_.now_ms();
+  for (const list::PublicKey& to : std::exchange(recipients_, {})) {
+    log::debug("engine", "offering a snapshot",
+               {{"channel", core_.view->address}, {"index", maker_->snapshot().at.index}});
     out.emplace_back(to, 's', maker_->block());
+  }
 }
 
 // --- receiving -----------------------------------------------------------------------------------
@@ -99,6 +108,8 @@ std::set<uint32_t> SnapshotTransfer::spare_numbers() const {
 void SnapshotTransfer::receive(Snapshot snapshot) {
   if (receiving()) return;
   cancel_up_to(UINT64_MAX);
+  log::info("engine", "downloading a snapshot",
+            {{"channel", core_.view->address}, {"chunks", snapshot.chunks.size()}});
   interrupted_ = false;
   const uint32_t number = world_.take_number();
   turn_.txn.put(Table::meta, marker_key(number), {});
@@ -168,6 +179,8 @@ void SnapshotTransfer::keep_chunks() {
   size_t& taken = incoming_->taken;
   while (taken < chunks.size() && kept_.has_chunk(chunks[taken])) ++taken;
   if (taken < chunks.size()) return request_chunks();
+  log::info("engine", "kept a snapshot for other replicas",
+            {{"channel", core_.view->address}, {"index", incoming_->snapshot.at.index}});
   kept_.replace(std::move(incoming_->snapshot));
   incoming_.reset();
 }

@@ -104,7 +104,7 @@ class SnapshotTransfer : GroupPart {
   std::set<list::PublicKey> recipients_;
   std::optional<SnapshotMaker> maker_;
   size_t pending_puts_ = 0;  ///< Batches of chunks that Kubo has not confirmed yet.
-  uint64_t made_at_ms_ = 0;
+  uint64_t made_at_ms_ = 0, offered_ms_ = 0;
   std::optional<Incoming> incoming_;
   std::set<uint32_t> unused_;
   bool interrupted_ = false;
