@@ -113,8 +113,8 @@ void add_network_findings(const Facts& facts, std::vector<Finding>& out) {
          fmt::format("in {} channel{}, the other members are connected only through a "
                      "relay (/p2p-circuit), which carries no data",
                      relayed, relayed == 1 ? "" : "s"),
-         "Set up a hub: a member on a public address, with the role send (see \"Hubs\" in "
-         "the manual's networks.md). Or forward Kubo's port 4001 on one side's router."});
+         "Set up a hub: a member on a public address, with the role send (see "
+         "manual/networks.md, \"Hubs\"). Or forward Kubo's port 4001 on one side's router."});
 }
 
 bool has_only_silent_peers(const json::Value& channel, int64_t now_ms) {

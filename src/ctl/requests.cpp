@@ -26,7 +26,7 @@ namespace {
 /// People should pass on the invitation, which is the ticket with addresses.
 json::Value without_plain_ticket(json::Value result) {
   if (result.find("invitation"))
-    std::erase_if(result.members, [](const auto& member) { return member.first == "ticket"; });
+    std::erase_if(result.members, [](const auto& member) { return member.name == "ticket"; });
   return result;
 }
 

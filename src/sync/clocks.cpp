@@ -16,7 +16,7 @@ constexpr size_t kWholeMax = 8;        ///< Lists; more are told by a digest.
 constexpr size_t kRootsBytesMax = 128 << 10;
 constexpr uint64_t kRootsGivenMax = 3;  ///< By so many at a time, or thereabouts.
 /// The longest interval, in multiples of the shortest: beside released daemons, while nodes are
-/// missing, and otherwise.
+/// missing here or everywhere else, and otherwise.
 constexpr uint64_t kSharedFactorMax = 60, kMissingFactorMax = 4, kQuietFactorMax = 120;
 constexpr size_t kSuppressedMax = 128;
 constexpr uint64_t kSpreadPerPeerMs = 40, kSpreadMsMax = 3'000;
@@ -236,6 +236,14 @@ uint64_t Replicator::spread_ms() const {
   return std::min(kSpreadPerPeerMs * peers_.size(), kSpreadMsMax);
 }
 
+bool Replicator::is_last_write_confirmed() const {
+  const auto mine = written_ ? holdings_.find(*written_) : holdings_.end();
+  return mine == holdings_.end() || mine->second.cut || is_erased(mine->second) ||
+         std::ranges::any_of(peers_, [&](const auto& peer) {
+           return peer_has(peer.first, {mine->first, mine->second.position});
+         });
+}
+
 // What was lost is missed soon after something happened, so the interval grows while nothing does.
 // Released daemons expect regular clocks. Beside them, all channels share one budget instead.
 uint64_t Replicator::quiet_ms(uint64_t now_ms) {
@@ -243,7 +251,7 @@ uint64_t Replicator::quiet_ms(uint64_t now_ms) {
   uint64_t factor = std::min(std::clamp<uint64_t>(channels_ / kChannelsFree, 1, kSharedFactorMax),
                              uint64_t{1} << std::min(round, holdings_.empty() ? 3u : 6u));
   if (backs_off(now_ms) && round > 0) {
-    const bool lacks = holdings_.empty() || missing() > 0;
+    const bool lacks = holdings_.empty() || missing() > 0 || !is_last_write_confirmed();
     const uint64_t grown = uint64_t{1} << 2 * std::min(round - 1, 4u);
     factor = std::max(factor, std::min(grown, lacks ? kMissingFactorMax : kQuietFactorMax));
   }

@@ -26,6 +26,7 @@ constexpr uint64_t kAnswerMs = 1'000;  ///< For an answer; then another is asked
 constexpr uint64_t kStreamAnswerMs = 2'000;
 /// A peer that trickles bytes for this long without completing a node is given up.
 constexpr uint64_t kArrivingMsMax = 180'000;
+constexpr uint64_t kMembersMs = 3'000;  ///< How long a newcomer's data waits for control lists.
 constexpr unsigned kBackoffMax = 5;
 constexpr unsigned kTriesMax = 12;
 constexpr unsigned kStreamTries = 2;  ///< Then its roots are tried.
@@ -196,6 +197,7 @@ void Replicator::on_held(const list::ListId& list, bool by_us, uint64_t now_ms) 
   // What others sent us, others have too: only own writes need our clock soon. The window grows
   // with the group, so that all its members together send about two clocks a second at most.
   const uint64_t window_ms = kAfterChangeMs * (duties_.relays ? 1 : 1 + peers_.size() / 2);
+  if (by_us) written_ = list;
   if (by_us)
     clock_within(now_ms, kAfterChangeMs);
   else if (!std::exchange(change_scheduled_, true))
@@ -204,7 +206,7 @@ void Replicator::on_held(const list::ListId& list, bool by_us, uint64_t now_ms) 
 
 void Replicator::on_connected(uint64_t now_ms) {
   clock_sent_ms_ = 0;
-  quiet_ = 0;
+  if (backs_off(now_ms)) quiet_ = 0;
   ask_ |= holdings_.empty();
   clock_within(now_ms, jitter_.between(1, 30));
   for (auto& [list, wanted] : wanted_) {
@@ -214,12 +216,14 @@ void Replicator::on_connected(uint64_t now_ms) {
 }
 
 void Replicator::on_opened(uint64_t now_ms) {
+  const unsigned quiet = quiet_;
   on_connected(now_ms);
+  quiet_ = quiet;
   clock_at_ms_ = now_ms + jitter_.between(kOpenMs, 2 * kOpenMs);
 }
 
 void Replicator::on_lost(uint64_t now_ms) {
-  quiet_ = 0;
+  if (backs_off(now_ms)) quiet_ = 0;
   confirmations_due_ = kConfirmations;
   clock_within(now_ms, kAfterChangeMs);
 }
@@ -251,8 +255,9 @@ void Replicator::want(const list::ListId& list, uint64_t to, uint64_t cut, bool 
   if (it == wanted_.end()) {
     uint64_t since_ms = now_ms;
     if (const auto failed = given_up_.find(list); failed != given_up_.end()) {
-      if (now_ms < failed->second.until_ms) return;
-      if (now_ms < failed->second.until_ms + kPeerFreshMs)
+      // What a stranger failed to supply must not delay a member, whose next clock may be far off.
+      if (now_ms < failed->second.until_ms && (failed->second.by_member || !by_member)) return;
+      if (failed->second.by_member && now_ms < failed->second.until_ms + kPeerFreshMs)
         since_ms = failed->second.wanted_since_ms;
       given_up_.erase(failed);
     }
@@ -291,7 +296,7 @@ void Replicator::forget(std::map<list::ListId, Wanted>::iterator& it) {
 void Replicator::give_up(std::map<list::ListId, Wanted>::iterator& it, uint64_t now_ms) {
   if (given_up_.size() >= kWantedMax) given_up_.clear();
   given_up_[it->first] = {now_ms + (it->second.by_member ? kGivenUpMs : kGivenUpStrangerMs),
-                          it->second.since_ms};
+                          it->second.since_ms, it->second.by_member};
   if (!holdings_.contains(it->first) && !PTWOP_MUTANT(keep_what_was_told))
     for (auto& [key, peer] : peers_) peer.clock.erase(it->first);
   if (it->second.by_member && (channels_ > kChannelsFree || backs_off(now_ms))) {
@@ -359,20 +364,24 @@ const list::PublicKey* Replicator::choose(const list::ListId& list, const Wanted
 uint64_t Replicator::far_from(const list::ListId& list) const {
   const uint64_t here = held(list);
   if (!asks_) return here + 1;
-  return here + (here == 0 ? kFarBehindNew : kFarBehind);
+  return here + (here <= 1 ? kFarBehindNew : kFarBehind);
+}
+
+bool Replicator::names_far_root(const Peer& peer, const list::ListId& list) const {
+  const auto known = peer.clock.find(list);
+  return known != peer.clock.end() && known->second.root &&
+         known->second.root_number >= far_from(list);
 }
 
 bool Replicator::fetch_by_root(const list::ListId& list, const Wanted& wanted, uint64_t now_ms,
                                const Fetch& fetch, const Reaches& reaches) const {
-  const uint64_t far = far_from(list);
-  if (wanted.to < far || !wanted.cuts.empty() || (!carries_ && !holdings_.contains(list)))
+  if (wanted.to < far_from(list) || !wanted.cuts.empty() ||
+      (!carries_ && !holdings_.contains(list)))
     return false;
   std::vector<std::pair<const ClockEntry*, const list::PublicKey*>> named;
   for (const auto& [key, peer] : peers_) {
     if (now_ms - peer.last_seen_ms > kPeerFreshMs) continue;
-    const auto known = peer.clock.find(list);
-    if (known != peer.clock.end() && known->second.root && known->second.root_number >= far)
-      named.emplace_back(&known->second, &key);
+    if (names_far_root(peer, list)) named.emplace_back(&peer.clock.at(list), &key);
   }
   const bool near = std::any_of(named.begin(), named.end(),
                                 [&](const auto& item) { return reaches(list, *item.second); });
@@ -425,6 +434,15 @@ Replicator::Output Replicator::tick(uint64_t now_ms, bool need_manifest, const F
     ++it;
     wanted.ask_at_ms = now_ms + backoff(wanted);
     if (!peer) continue;
+    // Only a member's root is fetched, and a newcomer learns who is one from the control lists. So
+    // it first asks for one node of a long list, which tells whether that is a control list.
+    const bool awaits_members =
+        !wanted.by_member && !reaches(list, *peer) && names_far_root(peers_[*peer], list);
+    if (awaits_members && held(list) == 1 && !holdings_.at(list).control &&
+        now_ms < wanted.since_ms + kMembersMs) {
+      wanted.ask_at_ms = now_ms + kWantDelayMs;
+      continue;
+    }
     Want& ask = by_peer[*peer];
     if (ask.ranges.size() + kCutsMax + 1 > kRangesMax) {
       wanted.ask_at_ms = now_ms + kWantDelayMs;
@@ -442,7 +460,7 @@ Replicator::Output Replicator::tick(uint64_t now_ms, bool need_manifest, const F
     for (const uint64_t number : wanted.cuts)
       if (mine == holdings_.end() || !mine->second.cut || number < mine->second.cut)
         ask.ranges.push_back({list, number > kBranchSpan ? number - kBranchSpan : 1, number});
-    const uint64_t to = useful_to(list, wanted);
+    const uint64_t to = awaits_members && held(list) == 0 ? 1 : useful_to(list, wanted);
     if (to > held(list))
       ask.ranges.push_back({list, held(list) + (PTWOP_MUTANT(want_too_little) ? 2 : 1), to});
   }

@@ -9,6 +9,7 @@
 #pragma once
 #include <functional>
 #include <map>
+#include <optional>
 #include <set>
 #include <vector>
 
@@ -183,6 +184,7 @@ class Replicator {
   /// Up to which number it is of use here.
   uint64_t useful_to(const list::ListId& list, const Wanted& wanted) const;
   uint64_t far_from(const list::ListId& list) const;
+  bool names_far_root(const Peer& peer, const list::ListId& list) const;
   bool fetch_by_root(const list::ListId& list, const Wanted& wanted, uint64_t now_ms,
                      const Fetch& fetch, const Reaches& reaches) const;
   uint64_t backoff(const Wanted& wanted);
@@ -202,6 +204,7 @@ class Replicator {
   bool is_covered(ClockOrigin origin, uint64_t now_ms);
   /// Widens the delay of a response in a large group, so that the first suppresses the others.
   uint64_t spread_ms() const;
+  bool is_last_write_confirmed() const;
   uint64_t quiet_ms(uint64_t now_ms);
   void give_up(std::map<list::ListId, Wanted>::iterator& it, uint64_t now_ms);
 
@@ -212,6 +215,7 @@ class Replicator {
   size_t wanted_by_strangers_ = 0;
   struct GivenUp {
     uint64_t until_ms = 0, wanted_since_ms = 0;
+    bool by_member = false;
   };
   std::map<list::ListId, GivenUp> given_up_;  ///< Lists that nobody could supply.
   uint64_t version_ = 1;  ///< Rises when what we hold changes.
@@ -228,6 +232,7 @@ class Replicator {
       0;                ///< Equal clocks to hear after a change, before ours is omitted.
   unsigned quiet_ = 0;  ///< Clocks since something changed here.
   bool change_scheduled_ = false;  ///< A clock is scheduled because of another writer's change.
+  std::optional<list::ListId> written_;  ///< The list of our last write.
   bool carries_ = true;
   std::set<list::ListId> ignored_;
   bool asks_ = true;

@@ -578,7 +578,7 @@ TEST_CASE_FIXTURE(Raw, "p2p streams are answered in these forms") {
   REQUIRE(peers.ok());
   REQUIRE_FALSE(peers->empty());
   CHECK((*peers)[0].streams);
-  CHECK(kubo::is_address_of((*peers)[0].address, (*peers)[0].peer));
+  CHECK(ptwop::is_address_of((*peers)[0].address, (*peers)[0].peer));
   const std::string absent = fresh_channel().text();
   for (const std::string call : {"routing/provide", "provide/once"})
     CHECK(says(post(call + "?arg=" + absent), 500, "not found locally, cannot provide"));

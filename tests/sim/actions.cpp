@@ -24,6 +24,12 @@ std::string channel_name(size_t channel) { return fmt::format("c{}", channel); }
 void World::condition(const Action& action, size_t who) {
   std::erase_if(conditions_, [this](const Condition& c) { return c.until_ms <= now_ms_; });
   conditions_.push_back({action.act, who, action.a, now_ms_ + action.b, action.salt});
+  if (action.act == Act::partition) at(now_ms_ + action.b, [this] { report_reconnection(); });
+}
+
+void World::report_reconnection() {
+  for (size_t i = 0; i < replicas_.size(); ++i)
+    at(now_ms_ + 1, i, [this, i] { replicas_[i]->on_reconnected(); });
 }
 
 std::optional<World::Condition> World::condition(Act act, size_t who) const {

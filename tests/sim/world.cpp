@@ -125,6 +125,12 @@ void Replica::look_at_kubo(bool reset) {
   touch();
 }
 
+void Replica::on_reconnected() {
+  if (!engine_) return;
+  for (const ipld::Cid& topic : topics) engine_->on_published(topic, false);
+  touch();
+}
+
 void Replica::deliver(const ipld::Cid& channel, const std::string& from, const Bytes& message) {
   if (!kubo_state_.pubsub || !topics.contains(channel)) return;
   const bool restored = world_.checker_->was_restored(index_);
@@ -626,6 +632,7 @@ void World::set_up() {
 void World::heal() {
   trace([&] { return stamp() + " -- the faults end"; });
   healed_ = true;
+  if (std::ranges::count(conditions_, Act::partition, &Condition::act)) report_reconnection();
   conditions_.clear();
   // What came to somebody who pauses waits for the pause's end, which is now.
   for (auto later = std::exchange(events_, {}); !later.empty(); later.pop()) {

@@ -40,6 +40,8 @@ class Replica : engine::Gossip, engine::BlockStore, engine::PeerStream, Clock, E
   void turn();
   /// Kubo is there or not, as the conditions of the moment say.
   void look_at_kubo(bool reset = false);
+  /// Does what the Kubo client does when a member's Kubo is connected again.
+  void on_reconnected();
   void deliver(const ipld::Cid& channel, const std::string& from, const Bytes& message);
   // What its streams bring.
   void on_peer(const list::PublicKey& peer, bool is_up, const Bytes& binding);
@@ -187,6 +189,7 @@ class World {
   bool failed() const { return checker_->failure().has_value(); }
 
   void set_up();
+  void report_reconnection();
   void heal();
   void settle();
   /// What is held though all connections have ended, as far as somebody could know.

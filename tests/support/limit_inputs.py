@@ -21,7 +21,7 @@ LETTERS = [chr(code) for code in range(35, 127) if chr(code) not in "\\/"]
 UNDERSTOOD = {"type", "description", "default", "enum", "pattern", "minimum", "maximum", "minLength", "maxLength", "minItems", "maxItems",
               "x-max-bytes", "items", "properties", "required", "additionalProperties", "anyOf", "oneOf"}
 # For each pattern, the first of these that matches is used. {} is filled to reach the wanted length.
-STRING_FORMS = ("{}", "/{}", "/ptwop/b{}", "ptwop-ticket:b{}", "did:key:z6Mk{}")
+STRING_FORMS = ("{}", "/{}", "/ptwop/b{}", "ptwop-ticket:b{}", "did:key:z6Mk{}", "/dns/{}")
 
 
 class NoInput(Exception):

@@ -32,6 +32,8 @@ void Replica::open(bool restored) {
   topics_.clear();
   engine::Ports ports{*used_, *this, *this, *this, *this};
   if (network_.with_streams_) ports.streams = this;
+  if (network_.with_streams_) ports.local_blocks = this;
+  if (!ip_.empty()) ports.connections = this;
   ports.clock_id = std::to_string(index_) + '/' + std::to_string(boots_);
   ports.trust_clock_after_ms = trust_clock_after_ms;
   ports.called = [this](const engine::IncomingRequest& call) {
@@ -41,12 +43,19 @@ void Replica::open(bool restored) {
                                              topics_max_);
   if (const auto opened = engine_->open(restored); !opened)
     throw std::runtime_error(opened.error().message);
+  const std::string peer = "peer" + std::to_string(index_);
+  if (!ip_.empty()) engine_->on_contact({peer, {"/ip4/" + ip_ + "/tcp/4001/p2p/" + peer}});
   if (online_) set_online(true);
   engine_->turn();
   due_ms_ = network_.now_ms;
 }
 
 void Replica::restart(bool restored) { open(restored); }
+
+void Replica::move_to(const std::string& ip) {
+  ip_ = ip;
+  restart();
+}
 
 void Replica::restart_from(const MemoryStore& old, bool restored) {
   engine_.reset();
@@ -76,6 +85,17 @@ void Replica::set_online(bool online) {
   if (network_.with_streams_) engine_->on_streams(online, "kubo" + std::to_string(index_));
   engine_->turn();
   due_ms_ = network_.now_ms;
+}
+
+void Replica::set_side(int side) {
+  if (std::exchange(side_, side) != side) report_reconnection();
+}
+
+void Replica::report_reconnection() {
+  for (size_t i = 0; i < network_.size(); ++i)
+    if (online_ && reaches(network_[i]))
+      for (const ipld::Cid& topic : network_[i].topics_)
+        network_.later(i, 1, [topic](engine::Engine& e) { e.on_published(topic, false); });
 }
 
 uint64_t Replica::wall_ms() const {
@@ -116,7 +136,7 @@ void Replica::put(uint64_t ticket, std::vector<engine::Block> blocks) {
 
 void Replica::get(const ipld::Cid& cid) {
   Result<Bytes> found = fail(Code::timed_out, "nobody has it");
-  if (online_)
+  if (online_ && has_bitswap)
     for (size_t i = 0; i < network_.size(); ++i) {
       const Replica& peer = network_[i];
       if (const auto it = peer.blocks_.find(cid); reaches(peer) && it != peer.blocks_.end())
@@ -125,6 +145,12 @@ void Replica::get(const ipld::Cid& cid) {
   if (found) blocks_[cid] = *found;  // a Kubo keeps what it fetches
   network_.later(index_, network_.delay() + (found ? 0 : 2'000),
                  [cid, found](engine::Engine& e) { e.on_block(cid, found); });
+}
+
+void Replica::read(const ipld::Cid& cid) {
+  Result<Bytes> found = fail(Code::not_found, "it is not here");
+  if (const auto it = blocks_.find(cid); online_ && it != blocks_.end()) found = it->second;
+  network_.later(index_, 1, [cid, found](engine::Engine& e) { e.on_local_block(cid, found); });
 }
 
 void Replica::pin(const ipld::Cid& last, const ipld::Cid& next) {
@@ -167,9 +193,10 @@ engine::ChannelRef Replica::create(const std::string& name, const std::string& t
   return *ref;
 }
 
-engine::ChannelRef Replica::join(const std::string& address, const std::string& name) {
-  auto ref =
-      in_turn<engine::ChannelRef>(*engine_, [&](auto done) { engine_->join(address, name, done); });
+engine::ChannelRef Replica::join(const std::string& address, const std::string& name,
+                                 const engine::JoinOptions& options) {
+  auto ref = in_turn<engine::ChannelRef>(
+      *engine_, [&](auto done) { engine_->join(address, name, done, options); });
   if (!ref) throw std::runtime_error(ref.error().message);
   return *ref;
 }

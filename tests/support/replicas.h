@@ -24,7 +24,13 @@ struct Faults {
 class Network;
 
 /// One replica: an engine with its own store and its own Kubo.
-class Replica : engine::Gossip, engine::BlockStore, engine::PeerStream, Clock, Entropy {
+class Replica : engine::Gossip,
+                engine::BlockStore,
+                engine::PeerStream,
+                engine::LocalBlocks,
+                engine::Connections,
+                Clock,
+                Entropy {
  public:
   Replica(Network& network, size_t index);
   ~Replica() override;
@@ -54,7 +60,7 @@ class Replica : engine::Gossip, engine::BlockStore, engine::PeerStream, Clock, E
   void set_online(bool online);
   bool online() const { return online_; }
   /// It and those of the other side do not reach each other.
-  void set_side(int side) { side_ = side; }
+  void set_side(int side);
   /// Its Kubo forgets every block, whether it is pinned or not.
   void lose_blocks() { blocks_.clear(); }
   /// Its Kubo forgets what is not pinned.
@@ -77,6 +83,10 @@ class Replica : engine::Gossip, engine::BlockStore, engine::PeerStream, Clock, E
   mutable uint64_t clock_ticks_after_reads = 0;
   /// Applies from the next start. With 0, moving the wall clock passes time.
   uint64_t trust_clock_after_ms = 0;
+  /// Gives its Kubo this host address, and lets it exchange addresses. Starts it again.
+  void move_to(const std::string& ip);
+  std::vector<engine::Contact> contacts;  ///< What Kubo was last told to connect to.
+  bool has_bitswap = true;
   std::set<size_t> unheard_by;  ///< What it says does not reach these.
   /// Answers what other replicas ask of this one.
   std::function<void(const engine::IncomingRequest&)> called;
@@ -84,7 +94,8 @@ class Replica : engine::Gossip, engine::BlockStore, engine::PeerStream, Clock, E
   // Calls that run a turn and give the answer.
   engine::ChannelRef create(const std::string& name, const std::string& type,
                             bool is_public = false);
-  engine::ChannelRef join(const std::string& address, const std::string& name);
+  engine::ChannelRef join(const std::string& address, const std::string& name,
+                          const engine::JoinOptions& options = {});
   Result<std::string> grant(const std::string& channel, const std::string& id,
                             const std::string& role);
   Result<engine::Written> write(const std::string& channel, const types::CrdtType& type,
@@ -94,6 +105,8 @@ class Replica : engine::Gossip, engine::BlockStore, engine::PeerStream, Clock, E
  private:
   friend class Network;
   void open(bool restored = false);
+  /// Does what the Kubo client does when a member's Kubo is connected again.
+  void report_reconnection();
   uint64_t wall_ms() const override;
   uint64_t mono_ms() const override;
   void fill(unsigned char* out, size_t size) override;
@@ -102,6 +115,10 @@ class Replica : engine::Gossip, engine::BlockStore, engine::PeerStream, Clock, E
   void publish(const ipld::Cid& channel, Bytes message) override;
   void put(uint64_t ticket, std::vector<engine::Block> blocks) override;
   void get(const ipld::Cid& cid) override;
+  void read(const ipld::Cid& cid) override;
+  void keep(const ipld::Cid&, std::vector<engine::Contact> kept, bool) override {
+    contacts = std::move(kept);
+  }
   void pin(const ipld::Cid& last, const ipld::Cid& next) override;
   void unpin(const ipld::Cid& cid) override { pins_.unpin(cid); }
   void remove(std::vector<ipld::Cid> cids) override;
@@ -114,6 +131,7 @@ class Replica : engine::Gossip, engine::BlockStore, engine::PeerStream, Clock, E
   Network& network_;
   size_t index_;
   Bytes seed_;
+  std::string ip_;
   MemoryStore store_;
   engine::StateStore* used_ = &store_;
   std::unique_ptr<engine::Engine> engine_;

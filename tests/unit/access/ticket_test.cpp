@@ -96,3 +96,17 @@ TEST_CASE("a claim is in sight of who has the epoch's secret, and nobody claims 
     CHECK_FALSE(access::read_claim(text.substr(0, size)).ok());
   CHECK_FALSE(access::read_claim(text + '\0').ok());
 }
+
+TEST_CASE("an invitation is a ticket with addresses, which a plain ticket may not have") {
+  const Ticket ticket = ::ticket();
+  const std::vector<std::string> addresses{"/ip4/203.0.113.7/tcp/4001/p2p/A",
+                                           "/ip6/::1/tcp/1/p2p/B"};
+  const std::string text = access::invitation_text(ticket, addresses);
+  CHECK(access::invitation_from(text)->addresses == addresses);
+  CHECK(access::text_of(access::invitation_from(text)->ticket) == access::text_of(ticket));
+  CHECK(access::invitation_text(ticket, {}) == access::text_of(ticket));
+  CHECK_FALSE(access::ticket_from(text).ok());
+  CHECK_FALSE(access::invitation_from(text.substr(0, text.size() - 6)).ok());
+  CHECK(access::invitation_text(ticket, std::vector(100, addresses[0])).size() <=
+        access::kInvitationTextMax);
+}

@@ -334,3 +334,35 @@ TEST_CASE("how long") {
   CHECK(duration(7'200'000) == "2 h");
   CHECK(duration(5 * 86'400'000LL) == "5 days");
 }
+
+TEST_CASE("doctor reports old Kubos, relays, silent members and data that stays missing") {
+  Facts facts = healthy();
+  const auto mentions = [&](const char* text) {
+    return findings_text(examine(facts), 1'000).find(text) != std::string::npos;
+  };
+  const auto set_info = [&](const std::string& uptime_s, const std::string& kubo) {
+    facts.overview.info = parsed(
+        R"({"version":")" PTWOP_VERSION R"(","identity":"did:key:me","uptime_s":)" + uptime_s +
+        R"(,"kubo":{"state":"connected","pubsub":true,"streams":true,)" + kubo + "}}");
+  };
+  set_info("5", R"("version":"0.42.1")");
+  CHECK(mentions("CVE-2026-46679"));
+  CHECK(problems(facts).empty());
+  set_info("5", R"("version":"1.0.0","relayed_channels":2)");
+  CHECK_FALSE(mentions("vulnerabilities"));
+  CHECK(problems(facts) == "network");
+
+  facts.members[0].members[0].value.items.push_back(
+      parsed(R"({"id":"did:key:away","role":"read","since_ms":3})"));
+  CHECK_FALSE(mentions("did:key:away"));
+  set_info("400000", R"("version":"0.43.0")");
+  CHECK(mentions("three days: did:key:away\n"));
+
+  for (const int64_t stalled_ms : {1'000, 600'000}) {
+    change(
+        facts,
+        R"({"name":"notes","type":"kv","readable":true,"writable":true,"missing":4,"missing_for_ms":)" +
+            std::to_string(stalled_ms) + R"(,"peers":[{"id":"did:key:you","last_seen_ms":NOW}]})");
+    CHECK(problems(facts) == (stalled_ms > 1'000 ? "channel" : ""));
+  }
+}

@@ -386,18 +386,43 @@ TEST_CASE_FIXTURE(Two, "frames of no kind, and a dialler's own words played back
   }
 }
 
-TEST_CASE_FIXTURE(Linked, "silence is asked about, and then it is the end") {
-  CHECK(d.tick(lane::kPingMs - 1).ok());
-  CHECK(written(d).empty());
+TEST_CASE_FIXTURE(Linked, "silence after a message is asked about, and then it is the end") {
+  REQUIRE(d.send(0, "message", false));
+  REQUIRE(s.feed(written(d), 1).ok());
+  CHECK(d.tick(1).ok());
   CHECK(d.tick(lane::kPingMs).ok());
+  CHECK(written(d).empty());
+  CHECK(d.tick(lane::kPingMs + 1).ok());
   const Bytes ping = written(d);
   CHECK_FALSE(ping.empty());
-  CHECK(d.tick(lane::kPingMs + 1).ok());
+  CHECK(d.tick(lane::kPingMs + 2).ok());
   CHECK(written(d).empty());
+  const uint64_t heard_ms = lane::kPingMs + 50;
   REQUIRE(s.feed(ping, lane::kPingMs).ok());
-  REQUIRE(d.feed(written(s), lane::kPingMs + 50).ok());
-  CHECK(d.tick(lane::kPingMs + lane::kDeadMs).ok());
-  CHECK(word(d.tick(lane::kPingMs + 50 + lane::kDeadMs)) == "silent");
+  REQUIRE(d.feed(written(s), heard_ms).ok());
+
+  CHECK(d.tick(heard_ms + lane::kIdlePingMs - 1).ok());
+  CHECK(written(d).empty());
+  CHECK(d.tick(heard_ms + lane::kIdlePingMs).ok());
+  CHECK_FALSE(written(d).empty());
+  CHECK(d.tick(heard_ms + lane::kIdlePingMs + lane::kPongMs - 1).ok());
+  CHECK(word(d.tick(heard_ms + lane::kIdlePingMs + lane::kPongMs)) == "silent");
+}
+
+TEST_CASE_FIXTURE(Linked, "a message that takes minutes to arrive is progress for both sides") {
+  REQUIRE(d.send(0, Bytes(300'000, 'x'), false));
+  Bytes line = written(d);
+  uint64_t now = 0;
+  while (s.take_received().empty()) {
+    if (now > 0) CHECK(s.is_receiving_slowly(now + 500));
+    now += 1'000;
+    REQUIRE(s.feed(BytesView(line).substr(0, 1'000), now).ok());
+    line.erase(0, 1'000);
+    REQUIRE((s.tick(now).ok() && d.tick(now).ok()));
+    line += written(d);
+    if (const Bytes back = written(s); !back.empty()) REQUIRE(d.feed(back, now).ok());
+  }
+  CHECK_FALSE(s.is_receiving_slowly(now + 500));
 }
 
 TEST_CASE_FIXTURE(Two, "names and knocks of different things differ") {

@@ -1,0 +1,50 @@
+#include "rpc/feed_cursor.h"
+
+#include <doctest/doctest.h>
+
+using namespace ptwop;
+
+namespace {
+
+list::ListId numbered_list(size_t number) {
+  return list::ListId::from(ipld::sha256(std::to_string(number)));
+}
+
+/// A cursor in the middle of a page, and the channel after 200 more writers have joined.
+struct ManyLists {
+  ManyLists() {
+    for (size_t number = 0; number < 1'000; ++number) {
+      at.clock[numbered_list(number)].number = 1 + 13 * number;
+      at.ahead[numbered_list(number)].number = 1 + 13 * number + number % 3;
+    }
+    for (size_t number = 0; number < 1'200; ++number)
+      now.clock[numbered_list(number)].number = 20'000;
+    bytes = rpc::encode_feed_cursor(at, ipld::Cid::of("channel"));
+  }
+  engine::FeedCursor at;
+  engine::WatchView now{.gone = std::make_shared<engine::DroppedLists>()};
+  Bytes bytes;
+};
+
+}  // namespace
+
+TEST_CASE_FIXTURE(ManyLists, "a feed cursor with 1,000 lists survives new and erased ones") {
+  CHECK(base64url(bytes).size() <= 7'800);
+  now.clock.erase(numbered_list(7));
+  now.gone = std::make_shared<engine::DroppedLists>(engine::DroppedLists{{numbered_list(7), 1}});
+  const auto decoded = rpc::decode_feed_cursor(bytes, now);
+  REQUIRE(decoded.has_value());
+  CHECK(decoded->clock == at.clock);
+  CHECK(decoded->ahead == at.ahead);
+}
+
+TEST_CASE_FIXTURE(ManyLists, "a feed cursor is not guessed if it is cut or its lists are unclear") {
+  for (size_t size = 16; size < bytes.size(); size += 97)
+    CHECK_FALSE(rpc::decode_feed_cursor(bytes.substr(0, size), now).has_value());
+  list::ListId similar = numbered_list(7);
+  ++similar.raw.back();
+  now.clock.erase(numbered_list(7));
+  CHECK_FALSE(rpc::decode_feed_cursor(bytes, now).has_value());
+  now.clock[similar].number = 1;
+  CHECK_FALSE(rpc::decode_feed_cursor(bytes, now).has_value());
+}
