@@ -14,13 +14,14 @@ from health import kinds, problems
 PARTITIONS = ["eu", "us"]
 
 
-class Health(fixtures.FolderCase):
+class HealthCase(fixtures.FolderCase):
+    kubo_options = {}
+
     @classmethod
     def setUpClass(cls):
         stack = contextlib.ExitStack()
         cls.addClassCleanup(stack.close)
-        # These nodes serve no blocks, so a voter that needs a snapshot is stuck.
-        cls.nodes = voters.start_nodes(stack, fixtures.temporary_folder(stack), settings={"Bitswap.ServerEnabled": False})
+        cls.nodes = voters.start_nodes(stack, fixtures.temporary_folder(stack), **cls.kubo_options)
 
     def setUp(self):
         super().setUp()
@@ -36,6 +37,30 @@ class Health(fixtures.FolderCase):
     def wait_healthy(self):
         wait_until(lambda: not any(problems(daemon) for daemon in self.daemons))
 
+
+class WithoutBlocks(HealthCase):
+    """Neither bitswap nor a stream carries a snapshot."""
+
+    kubo_options = {"streams": False, "settings": {"Bitswap.ServerEnabled": False}}
+
+    def test_a_voter_that_is_stuck(self):
+        self.begin("raft")
+        a, b, c = self.daemons
+        c.kill()
+        for number in range(14):  # more than the log keeps
+            a.call("raft.put", channel="shop", key=str(number), value=os.urandom(400_000).hex(), timeout_ms=60_000)
+        a.restart()  # or it would keep its log for a follower that has just responded
+        c.start()
+        wait_until(lambda: c.call("raft.status", channel="shop")["leader"])
+        for daemon in (a, b):
+            wait_until(lambda: problems(daemon) == ["no_fault_tolerance", "voter_behind"])  # noqa: B023
+        status = c.call("raft.status", channel="shop")
+        self.assertEqual((status["can_write"], kinds(status)), (False, ["no_fault_tolerance", "voter_behind"]))
+        self.assertEqual([one["id"] for one in status["voters"] if one["problem"]], [self.ids[2]])
+        self.assertEqual(health.get(c, "/readyz"), (503, "cannot write: voter_behind\n"))
+
+
+class Health(HealthCase):
     def test_one_voter_is_no_fault_but_two_are(self):
         a, b, _ = self.daemons
         fixtures.share("shop", "raft", a, b)
@@ -98,21 +123,6 @@ class Health(fixtures.FolderCase):
         self.wait_healthy()
         # A group that is loaded elects a leader, which appends an entry. Only the main group has.
         self.assertEqual(len(before - set(a.call("channel.clock", channel="shop")["at"])), 1)
-
-    def test_a_voter_that_is_stuck(self):
-        self.begin("raft")
-        a, b, c = self.daemons
-        c.kill()
-        for number in range(14):  # more than the log keeps
-            a.call("raft.put", channel="shop", key=str(number), value=os.urandom(400_000).hex(), timeout_ms=60_000)
-        c.start()
-        wait_until(lambda: c.call("raft.status", channel="shop")["leader"])
-        for daemon in (a, b):
-            wait_until(lambda: problems(daemon) == ["no_fault_tolerance", "voter_behind"])  # noqa: B023
-        status = c.call("raft.status", channel="shop")
-        self.assertEqual((status["can_write"], kinds(status)), (False, ["no_fault_tolerance", "voter_behind"]))
-        self.assertEqual([one["id"] for one in status["voters"] if one["problem"]], [self.ids[2]])
-        self.assertEqual(health.get(c, "/readyz"), (503, "cannot write: voter_behind\n"))
 
     def test_a_voter_that_lost_its_state(self):
         self.begin("raft")

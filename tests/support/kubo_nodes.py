@@ -68,7 +68,8 @@ def free_port():
 class KuboNode:
     """One node with its repository in `folder`. After `stop` or `kill`, `start` finds address and data again."""
 
-    def __init__(self, binary, folder, pubsub=True, profile="test", streams=True):
+    def __init__(self, binary, folder, pubsub=True, profile="test", streams=True, prefix=()):
+        self.prefix = list(prefix)  # a command that runs the daemon, for example in another namespace
         self.binary = str(binary)
         self.folder = Path(folder)
         self.process = None
@@ -145,7 +146,7 @@ class KuboNode:
 
     def start(self, wait_s=90):
         self.log = open(self.folder / "log", "ab")
-        self.process = subprocess.Popen([self.binary, "daemon"], env=self.env, stdout=self.log,
+        self.process = subprocess.Popen([*self.prefix, self.binary, "daemon"], env=self.env, stdout=self.log,
                                         stderr=self.log, stdin=subprocess.DEVNULL)
         give_up = time.monotonic() + wait_s
         while time.monotonic() < give_up and self.process.poll() is None:
