@@ -35,6 +35,7 @@ import growth  # noqa: E402
 import kubo_nodes  # noqa: E402
 import order  # noqa: E402
 import space  # noqa: E402
+import wide_area  # noqa: E402
 
 DRIVER = ptwop.BUILD / "tests/bench/bench_driver"
 KEYS = 100_000
@@ -49,6 +50,7 @@ STREAMS = 1_000
 LIST_BYTES = 16 << 20  # after which a writer begins a new one
 SECTIONS = ("reads", "writes", "encryption", "growth", "memory", "visible", "replicated", "cold", "live", "gap", "million", "http", "order", "databases",
             "space")
+ON_REQUEST = ("networks", "traffic")  # they need root
 
 
 def say(text):
@@ -323,6 +325,12 @@ class Bench:
     def show_memory(self, what, one):
         mebibytes = one.resident_bytes() / 2**20
         self.table.add(what, f"{mebibytes:.1f} MiB", "", "", "< 64 MiB", mebibytes < 64)
+
+    def networks(self):
+        wide_area.measure(self.fresh, self.table, self.scale)
+
+    def traffic(self):
+        wide_area.measure_idle(self.fresh, self.table, self.scale, say)
 
     def space(self):
         """What is left of what was overwritten, where nobody wants to read it any more."""
@@ -713,14 +721,15 @@ def main():
     parser.add_argument("--folder")
     options = parser.parse_args()
     sections = options.only.split(",")
-    if unknown := set(sections) - set(SECTIONS):
+    if unknown := set(sections) - {*SECTIONS, *ON_REQUEST}:
         parser.error(f"unknown: {', '.join(sorted(unknown))}")
     signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
     load_before = os.getloadavg()[0]
     with tempfile.TemporaryDirectory(prefix="ptwop-bench-", dir=options.folder) as folder:
         bench = Bench(folder, options.quick)
-        for section in ("reads", "writes", "encryption", "growth", "memory", "cold", "live", "gap", "million", "http", "order", "databases", "space"):
+        for section in ("reads", "writes", "encryption", "growth", "memory", "cold", "live", "gap", "million", "http", "order", "databases", "space",
+                        *ON_REQUEST):
             if section in sections:
                 say(section)
                 getattr(bench, section)()
