@@ -75,11 +75,20 @@ void StateView::omit_gone(const types::Type& type, uint64_t now_ms,
 }
 
 // A replaced state is erased in one batch, so a read that found a row has seen all of it.
+Result<void> check_joined(const StoreReader& store, uint32_t channel, ReadMode mode) {
+  PTWOP_TRY(const auto record, store.get(Table::meta, meta_key('c', channel), mode));
+  if (record) return {};
+  return fail(Code::no_channel, "this replica left the channel during the request");
+}
+
 Result<std::optional<Bytes>> LatestState::get(types::Space space, BytesView key) const {
   for (;;) {
     const uint32_t number = channel_.state;
     auto row = StateView(store_, number, mode_, first_shown(channel_, wall_ms_)).get(space, key);
-    if (!row || *row || number == channel_.state) return row;
+    if (!row || *row) return row;
+    if (number != channel_.state) continue;
+    PTWOP_CHECK(check_joined(store_, channel_.number, mode_));
+    return row;
   }
 }
 
@@ -93,7 +102,7 @@ Result<void> LatestState::scan(types::Space space, BytesView from, BytesView unt
       found = true;
       return visit(key, value);
     }));
-    if (found || number == channel_.state) return {};
+    if (found || number == channel_.state) return check_joined(store_, channel_.number, mode_);
   }
 }
 

@@ -78,6 +78,11 @@ class StateView : public types::StateReader {
   std::optional<Omit> omit_;
 };
 
+/// Fails with no_channel if `store` lacks the channel. `channel.leave` can overtake a read, which
+/// must not take the erased state for an empty one.
+Result<void> check_joined(const StoreReader& store, uint32_t channel,
+                          ReadMode mode = ReadMode::any);
+
 /// A channel's latest committed state, as clients see it at `wall_ms`: scans omit deleted and
 /// expired rows. A read is repeated if a Raft snapshot replaced the state meanwhile.
 class LatestState final : public types::StateReader {

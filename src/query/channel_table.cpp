@@ -192,7 +192,9 @@ int connect(sqlite3* connection, void* aux, int, const char* const*, sqlite3_vta
   table->channel = its.channel;
   table->type = its.channel->type.load();
   table->context = its.context;
-  const auto moved = engine::partition_number(*its.context->store, its.channel->number, "");
+  const auto joined = engine::check_joined(*its.context->store, its.channel->number);
+  const auto moved = joined ? engine::partition_number(*its.context->store, its.channel->number, "")
+                            : joined.error();
   if (!moved) {
     its.context->failed = moved.error();
     return SQLITE_ERROR;

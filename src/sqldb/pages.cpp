@@ -23,6 +23,7 @@ engine::GroupRef group_of(const engine::ChannelRef& channel, const std::string& 
 
 Result<uint32_t> state_number_of(const engine::StoreReader& store, uint32_t channel,
                                  const std::string& partition) {
+  PTWOP_CHECK(engine::check_joined(store, channel));
   const bool main = is_main(partition);
   PTWOP_TRY(const auto number, engine::partition_number(store, channel, main ? "" : partition));
   return number.value_or(main ? channel : 0);

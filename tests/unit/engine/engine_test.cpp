@@ -173,6 +173,24 @@ TEST_CASE("leaving and joining again starts a new list and gets everything back"
     }));
 }
 
+TEST_CASE("a read that leaving overtakes fails, and does not find the channel empty") {
+  Network net(1, 7);
+  const auto channel = net[0].create("c", "count");
+  REQUIRE(net[0].write("c", types::count_type(), {types::count_add_op("k", 3)}).ok());
+  const engine::LatestState state(net[0].store(), *channel, 0);
+  const auto scan = [&] {
+    return state.scan(types::Space::state, {}, {}, false,
+                      [](BytesView, BytesView) { return true; });
+  };
+  CHECK(types::count_get(state, "absent").ok());
+  CHECK(scan().ok());
+  net[0]->leave("c", [](const auto& left) { CHECK(left.ok()); });
+  net[0]->turn();
+  const auto value = types::count_get(state, "k");
+  CHECK((!value && value.error().code == Code::no_channel));
+  CHECK(!scan().ok());
+}
+
 TEST_CASE("what no other replica has said that it holds is only here, and leaving tells how much") {
   Network net(2, 15);
   const auto a = net[0].create("notes", "kv");
