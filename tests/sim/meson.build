@@ -22,7 +22,7 @@ executable('older_sim', 'older.cpp', 'older_daemon.cpp', 'disk.cpp', 'pool.cpp',
 # Each uses all cores. Some of the seeds are fresh in every run: what it says names them.
 if get_option('mutants')
   test('sim mutants', sim, args: ['--mutants', files('mutants.txt'), '--some', '12', '--count', '500'], suite: 'sim', timeout: 1200)
-  test('unit mutants', executable('unit_mutants', '../unit/engine/compaction_test.cpp', '../unit/engine/excerpt_test.cpp',
+  test('unit mutants', executable('unit_mutants', 'unit_mutants.cpp', '../unit/engine/compaction_test.cpp', '../unit/engine/excerpt_test.cpp',
     '../unit/engine/partitions_test.cpp', '../unit/engine/rescue_test.cpp', '../unit/engine/sweep_test.cpp',
     '../unit/doctest_main.cpp', '../support/replicas.cpp',
     include_directories: include_directories('../support'), override_options: ['optimization=0', 'unity=off'],
