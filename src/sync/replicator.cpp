@@ -367,21 +367,21 @@ uint64_t Replicator::far_from(const list::ListId& list) const {
   return here + (here <= 1 ? kFarBehindNew : kFarBehind);
 }
 
-bool Replicator::names_far_root(const Peer& peer, const list::ListId& list) const {
+bool Replicator::names_root(const Peer& peer, const list::ListId& list, uint64_t least) const {
   const auto known = peer.clock.find(list);
-  return known != peer.clock.end() && known->second.root &&
-         known->second.root_number >= far_from(list);
+  return known != peer.clock.end() && known->second.root && known->second.root_number >= least;
 }
 
-bool Replicator::fetch_by_root(const list::ListId& list, const Wanted& wanted, uint64_t now_ms,
+bool Replicator::fetch_by_root(const list::ListId& list, Wanted& wanted, uint64_t now_ms,
                                const Fetch& fetch, const Reaches& reaches) const {
-  if (wanted.to < far_from(list) || !wanted.cuts.empty() ||
-      (!carries_ && !holdings_.contains(list)))
+  // A fetch that is under way goes on to its end, or its last packs would arrive twice.
+  const uint64_t least = held(list) < wanted.root_to ? held(list) + 1 : far_from(list);
+  if (wanted.to < least || !wanted.cuts.empty() || (!carries_ && !holdings_.contains(list)))
     return false;
   std::vector<std::pair<const ClockEntry*, const list::PublicKey*>> named;
   for (const auto& [key, peer] : peers_) {
     if (now_ms - peer.last_seen_ms > kPeerFreshMs) continue;
-    if (names_far_root(peer, list)) named.emplace_back(&peer.clock.at(list), &key);
+    if (names_root(peer, list, least)) named.emplace_back(&peer.clock.at(list), &key);
   }
   const bool near = std::any_of(named.begin(), named.end(),
                                 [&](const auto& item) { return reaches(list, *item.second); });
@@ -390,9 +390,14 @@ bool Replicator::fetch_by_root(const list::ListId& list, const Wanted& wanted, u
   std::stable_sort(named.begin(), named.end(), [](const auto& a, const auto& b) {
     return a.first->root_number > b.first->root_number;
   });
-  return std::any_of(named.begin(), named.end(), [&](const auto& item) {
+  const auto fetched = std::ranges::find_if(named, [&](const auto& item) {
     return fetch(list, *item.second, item.first->root, item.first->root_number);
   });
+  if (fetched == named.end())
+    wanted.root_to = 0;
+  else if (held(list) >= wanted.root_to)
+    wanted.root_to = fetched->first->root_number;
+  return fetched != named.end();
 }
 
 Replicator::Output Replicator::tick(uint64_t now_ms, bool need_manifest, const Fetch& fetch,
@@ -436,8 +441,8 @@ Replicator::Output Replicator::tick(uint64_t now_ms, bool need_manifest, const F
     if (!peer) continue;
     // Only a member's root is fetched, and a newcomer learns who is one from the control lists. So
     // it first asks for one node of a long list, which tells whether that is a control list.
-    const bool awaits_members =
-        !wanted.by_member && !reaches(list, *peer) && names_far_root(peers_[*peer], list);
+    const bool awaits_members = !wanted.by_member && !reaches(list, *peer) &&
+                                names_root(peers_[*peer], list, far_from(list));
     if (awaits_members && held(list) == 1 && !holdings_.at(list).control &&
         now_ms < wanted.since_ms + kMembersMs) {
       wanted.ask_at_ms = now_ms + kWantDelayMs;

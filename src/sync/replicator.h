@@ -170,6 +170,7 @@ class Replicator {
     uint64_t asked_ms = 0;
     uint64_t held_when_asked = 0;
     uint64_t asked_to = 0;  ///< The highest number that was asked for.
+    uint64_t root_to = 0;   ///< The last number under the root that is being fetched.
     bool asked_any = false;
     bool response_ended = false;
     bool answered = false;  ///< Once that is held, the rest is asked for at once.
@@ -184,9 +185,9 @@ class Replicator {
   /// Up to which number it is of use here.
   uint64_t useful_to(const list::ListId& list, const Wanted& wanted) const;
   uint64_t far_from(const list::ListId& list) const;
-  bool names_far_root(const Peer& peer, const list::ListId& list) const;
-  bool fetch_by_root(const list::ListId& list, const Wanted& wanted, uint64_t now_ms,
-                     const Fetch& fetch, const Reaches& reaches) const;
+  bool names_root(const Peer& peer, const list::ListId& list, uint64_t least) const;
+  bool fetch_by_root(const list::ListId& list, Wanted& wanted, uint64_t now_ms, const Fetch& fetch,
+                     const Reaches& reaches) const;
   uint64_t backoff(const Wanted& wanted);
   bool is_arriving(const list::ListId& list, const Wanted& wanted, uint64_t now_ms) const;
   const list::PublicKey* choose(const list::ListId& list, const Wanted& wanted, uint64_t now_ms,

@@ -461,6 +461,29 @@ TEST_CASE_FIXTURE(Stage, "who has nothing and asks gets the roots along with the
   CHECK(roots({{{id(1), {1, 10}}, 0}}, true).empty());
 }
 
+TEST_CASE_FIXTURE(Stage,
+                  "the last nodes under a root that is being fetched are not requested too") {
+  sync::ClockMessage body;
+  body.entries = {{{id(1), {250, 10}}, 0, 250, ipld::Cid::of("root")}};
+  const Message m = message(2, body);
+  REQUIRE(r.admit(m, true, now, now));
+  r.on_clock(m, true, now, now);
+  bool is_fetching = true;
+  const auto requests = [&] {
+    now += 2'000;
+    return r
+        .tick(
+            now, false, [&](auto&&...) { return is_fetching; }, no_stream)
+        .wants.size();
+  };
+  CHECK(requests() == 0);
+  holdings[id(1)] = {{200, 20}};
+  r.on_held(id(1), false, now);
+  CHECK(requests() == 0);
+  is_fetching = false;
+  CHECK(requests() == 1);
+}
+
 TEST_CASE_FIXTURE(Stage, "the manifest is asked of one that has it") {
   sync::ClockMessage body;
   body.has_manifest = true;
