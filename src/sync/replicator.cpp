@@ -27,6 +27,9 @@ constexpr uint64_t kStreamAnswerMs = 2'000;
 /// A peer that trickles bytes for this long without completing a node is given up.
 constexpr uint64_t kArrivingMsMax = 180'000;
 constexpr uint64_t kMembersMs = 3'000;  ///< How long a newcomer's data waits for control lists.
+/// While requests go unanswered, a large group publishes one per kBroadcastGapMs in all, after a
+/// burst from each member.
+constexpr uint64_t kSmallGroup = 8, kBroadcastGapMs = 500, kBroadcastBurst = 2;
 constexpr unsigned kBackoffMax = 5;
 constexpr unsigned kTriesMax = 12;
 constexpr unsigned kStreamTries = 2;  ///< Then its roots are tried.
@@ -126,6 +129,7 @@ void Replicator::on_nodes(const list::PublicKey& sender,
   for (auto& [list, wanted] : wanted_) {
     if (!wanted.asked_any || wanted.asked != sender) continue;
     wanted.response_ended = last;
+    if (now_ms < wanted.asked_ms + 2 * kAnswerMs) broadcasts_until_ms_ = 0;  // no congestion
     // What came is not held before the turn ends, or not at all.
     const auto came = held_there.find(list);
     const uint64_t number =
@@ -326,6 +330,18 @@ uint64_t Replicator::backoff(const Wanted& wanted) {
   return (kAnswerMs << std::min(wanted.tries, kBackoffMax)) + jitter_.between(0, kAnswerMs / 4);
 }
 
+// Every member receives a published request. If the topic lags, all of them miss nodes and ask, and
+// their requests alone would keep it congested.
+bool Replicator::take_broadcast(uint64_t now_ms) {
+  const auto members = static_cast<uint64_t>(
+      std::ranges::count_if(peers_, [](const auto& peer) { return peer.second.member; }));
+  if (members <= kSmallGroup) return true;
+  const uint64_t gap_ms = members * kBroadcastGapMs;
+  if (broadcasts_until_ms_ >= now_ms + kBroadcastBurst * gap_ms) return false;
+  broadcasts_until_ms_ = std::max(broadcasts_until_ms_, now_ms) + gap_ms;
+  return true;
+}
+
 const list::PublicKey* Replicator::choose(const list::ListId& list, const Wanted& wanted,
                                           uint64_t now_ms, const Reaches& reaches) {
   std::vector<const list::PublicKey*> proving, near, able, others;
@@ -448,6 +464,7 @@ Replicator::Output Replicator::tick(uint64_t now_ms, bool need_manifest, const F
       wanted.ask_at_ms = now_ms + kWantDelayMs;
       continue;
     }
+    if (!by_peer.contains(*peer) && !reaches(list, *peer) && !take_broadcast(now_ms)) continue;
     Want& ask = by_peer[*peer];
     if (ask.ranges.size() + kCutsMax + 1 > kRangesMax) {
       wanted.ask_at_ms = now_ms + kWantDelayMs;

@@ -189,6 +189,8 @@ class Replicator {
   bool fetch_by_root(const list::ListId& list, Wanted& wanted, uint64_t now_ms, const Fetch& fetch,
                      const Reaches& reaches) const;
   uint64_t backoff(const Wanted& wanted);
+  /// Whether a request may be published now. If so, it counts as published.
+  bool take_broadcast(uint64_t now_ms);
   bool is_arriving(const list::ListId& list, const Wanted& wanted, uint64_t now_ms) const;
   const list::PublicKey* choose(const list::ListId& list, const Wanted& wanted, uint64_t now_ms,
                                 const Reaches& reaches);
@@ -226,7 +228,8 @@ class Replicator {
   uint64_t clock_at_ms_ = 0;
   uint64_t clock_sent_ms_ = 0;
   uint64_t answered_ms_ = 0;  ///< When a clock was last asked for that did not wait for its turn.
-  uint64_t released_until_ms_ = 0;  ///< A released daemon counts as present until then.
+  uint64_t broadcasts_until_ms_ = 0;  ///< The published requests have used up the rate until then.
+  uint64_t released_until_ms_ = 0;    ///< A released daemon counts as present until then.
   Duties duties_;
   unsigned suppressed_ = 0;
   unsigned confirmations_due_ =

@@ -484,6 +484,15 @@ TEST_CASE_FIXTURE(Stage,
   CHECK(requests() == 1);
 }
 
+TEST_CASE_FIXTURE(Stage, "a large group publishes few requests while they go unanswered") {
+  const auto announce = [&] {
+    for (uint8_t sender = 2; sender < 42; ++sender) clock(sender, {{{id(1), {5, 50}}, 0}});
+  };
+  for (int second = 0; second < 50; ++second, run(1'000)) announce();
+  CHECK(wants.size() >= 2);
+  CHECK(wants.size() <= 5);
+}
+
 TEST_CASE_FIXTURE(Stage, "the manifest is asked of one that has it") {
   sync::ClockMessage body;
   body.has_manifest = true;
