@@ -157,7 +157,7 @@ void Engine::forward(const std::string& name, ForwardRequest question,
   if (question.to_leader) {
     const auto group = (*channel)->partitions().find(question.partition);
     if (!group) return e.refuse(done, group.error());
-    question.only = *group ? (*group)->leader() : std::nullopt;
+    question.only = (*group ? **group : (*channel)->group()).leader();  // "main" has no placement
     if (!question.only || !e.talks.lane().reaches(*question.only, (*channel)->cid()) ||
         !access::reads((*channel)->membership()->role(*question.only)))
       return e.world.turn.reply<std::optional<ForwardResponse>>(std::move(done), {std::nullopt});

@@ -30,6 +30,17 @@ class TwoSites(NetworkCase):
         far_commits, near_commits = sites.while_the_leader_writes(write_from_afar)
         self.assertEqual(sites.count(sites.leader), far_commits + near_commits)
 
+    def test_after_a_conflict_transactions_run_on_the_leader(self):
+        sites = long_lines.TwoSites(self.world)
+
+        def proposals_from_afar():
+            before = sites.far.call("system.stats")["writes"]["operations"]
+            for _ in range(20):
+                sites.execute(sites.far, INCREMENT)
+            return sites.far.call("system.stats")["writes"]["operations"] - before
+
+        self.assertLess(sites.while_the_leader_writes(proposals_from_afar)[0], 10)
+
 
 class ThinLine(NetworkCase):
     def sync(self, streams):

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "ipld/dag_cbor.h"
+#include "types/sql.h"
 
 namespace ptwop::engine {
 namespace {
@@ -204,7 +205,9 @@ void Forwarder::on_request(const list::PublicKey& from, BytesView message) {
   if (parts_bytes_[from] > kPartsBytesMax) return;  // the sender is not reading responses
   const auto theirs =
       std::ranges::count_if(incoming_, [&](const auto& item) { return item.first.first == from; });
-  if (!world_.ports.called || !membership_->readable() || !partitions_.holds(partition))
+  const bool is_here = partitions_.holds(partition) ||
+                       (partition == "main" && core_.view->type == &types::sql_type());
+  if (!world_.ports.called || !membership_->readable() || !is_here)
     return redirect(from, number, partition);
   if (incoming_.size() >= kIncomingMax || static_cast<size_t>(theirs) >= kIncomingPerMemberMax)
     return queue(from, number, Kind::busy, {});
