@@ -1,0 +1,85 @@
+// The part of Replicator that tracks peers: it admits their messages, and knows what they hold.
+#include "base/mutant.h"
+#include "sync/replicator.h"
+
+namespace ptwop::sync {
+namespace {
+
+constexpr size_t kPeersMax = 512;
+constexpr uint64_t kSilentMs = 30'000;
+constexpr uint64_t kReleasedMs = 3'600'000;
+
+}  // namespace
+
+bool Window::admit(uint64_t count) {
+  if (count > count_max) {
+    const uint64_t ahead = count - count_max;
+    count_seen = ahead < 64 ? count_seen << ahead | 1 : 1;
+    count_max = count;
+    return true;
+  }
+  const uint64_t behind = count_max - count;
+  if (behind >= 64 || count_seen >> behind & 1) return false;
+  count_seen |= uint64_t{1} << behind;
+  return true;
+}
+
+bool Replicator::admit(const Message& message, bool member, uint64_t now_ms, uint64_t wall_ms,
+                       bool live) {
+  if (!peers_.contains(message.sender) && !room_for_peer(member)) return false;
+  Peer& peer = peers_[message.sender];
+  Window* window = nullptr;
+  for (Window& w : peer.windows)
+    if (w.boot == message.boot) window = &w;
+  if (!window) {
+    window = peer.windows[0].boot < peer.windows[1].boot ? &peer.windows[0] : &peer.windows[1];
+    // An earlier boot is a replay. But who was restored from an old copy, and had its clock set
+    // back, starts below its own past: once that is silent, it is heard. (A replay admitted so does
+    // nothing: clocks only add.)
+    if (message.boot < window->boot && !live &&
+        (now_ms - peer.last_seen_ms < kSilentMs || PTWOP_MUTANT(earlier_boot_never)))
+      return false;
+    *window = live ? Window{message.boot, 0, 0} : Window{message.boot, message.count, 1};
+    clock_within(now_ms,
+                 jitter_.between(10, 80 + spread_ms()));  // it just started: tell it what is here
+  } else if (!live && !window->admit(message.count)) {
+    return false;
+  }
+  peer.member = member;
+  peer.older = message.count < kFirstCount;
+  if (message.count < kQuietCount) released_until_ms_ = now_ms + kReleasedMs;
+  peer.boot = message.boot;
+  peer.last_seen_ms = now_ms;
+  peer.last_seen_wall_ms = wall_ms;
+  return true;
+}
+
+// Strangers may not push members out.
+bool Replicator::room_for_peer(bool member) {
+  if (peers_.size() < (member ? kPeersMax : kPeersMax / 2)) return true;
+  auto oldest = peers_.end();
+  for (auto it = peers_.begin(); it != peers_.end(); ++it) {
+    if (it->second.member && !member) continue;
+    const bool better =
+        oldest == peers_.end() || std::pair(it->second.member, it->second.last_seen_ms) <
+                                      std::pair(oldest->second.member, oldest->second.last_seen_ms);
+    if (better) oldest = it;
+  }
+  if (oldest == peers_.end()) return false;
+  peers_.erase(oldest);
+  return true;
+}
+
+bool Replicator::peer_has(const list::PublicKey& peer, const list::At& at) const {
+  const auto p = peers_.find(peer);
+  if (p == peers_.end()) return false;
+  const auto entry = p->second.clock.find(at.list);
+  if (entry == p->second.clock.end()) return false;
+  const list::Position& there = entry->second.at.position;
+  const uint64_t cut = entry->second.cut;
+  if (cut && at.position.number >= cut) return false;
+  return there.number > at.position.number ||
+         (there.number == at.position.number && (!at.position.tag || there.tag == at.position.tag));
+}
+
+}  // namespace ptwop::sync
