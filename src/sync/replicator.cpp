@@ -13,7 +13,7 @@ constexpr size_t kIgnoredMax = 16'384;
 constexpr uint64_t kMissingMax = uint64_t{1} << 53;  // what JSON readers can hold
 constexpr uint64_t kOpenMs = 300;
 constexpr uint64_t kGivenUpMs = 5'000, kGivenUpStrangerMs = 60'000;
-constexpr uint64_t kPeerFreshMs = 60'000;
+constexpr uint64_t kPeerFreshMs = 60'000, kAskPauseMs = 5'000;
 /// The writer's own clock is one. The writer needs a second, to know that its write is replicated.
 constexpr unsigned kConfirmations = 2;
 constexpr uint64_t kAfterChangeMs =
@@ -361,7 +361,9 @@ Replicator::Output Replicator::tick(uint64_t now_ms, bool need_manifest, const F
     out.send_clock = true;
     out.ask = std::exchange(ask_, false) || (clock_sent_ms_ == 0 && holdings_.empty());
     // Only peers that were heard recently are asked for nodes, and quiet peers say nothing.
-    out.ask |= backs_off(now_ms) && stalled_ms(now_ms) >= kPeerFreshMs / 2;
+    // Without the pause, two stalled replicas would answer each other's requests for ever.
+    out.ask |= backs_off(now_ms) && now_ms >= clock_sent_ms_ + kAskPauseMs &&
+               stalled_ms(now_ms) >= kPeerFreshMs / 2;
     clock_sent_ms_ = now_ms;
     suppressed_ = confirmations_due_ = 0;
     change_scheduled_ = false;
