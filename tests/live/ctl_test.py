@@ -14,8 +14,8 @@ import stat
 import subprocess
 import sys
 import tempfile
-import threading
 import termios
+import threading
 import time
 import unittest
 
