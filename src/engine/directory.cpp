@@ -74,13 +74,13 @@ void StateView::omit_gone(const types::Type& type, uint64_t now_ms,
                std::move(cancelled)};
 }
 
-// A replaced state is erased in one batch, so a read that found a row has seen all of it.
 Result<void> check_joined(const StoreReader& store, uint32_t channel, ReadMode mode) {
   PTWOP_TRY(const auto record, store.get(Table::meta, meta_key('c', channel), mode));
   if (record) return {};
   return fail(Code::no_channel, "this replica left the channel during the request");
 }
 
+// A replaced state is erased in one batch, so a read that found a row has seen all of it.
 Result<std::optional<Bytes>> LatestState::get(types::Space space, BytesView key) const {
   for (;;) {
     const uint32_t number = channel_.state;
