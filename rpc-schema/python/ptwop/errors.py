@@ -60,6 +60,10 @@ class Overloaded(Error):
     """The daemon is overloaded. Retry shortly."""
 
 
+class RateLimited(Error):
+    """A gateway's limit for requests without a token was reached. Nothing was written. Retry after `retry_ms` in the error's data."""
+
+
 class NoChannel(Error):
     """This daemon has no such channel."""
 
@@ -86,6 +90,10 @@ class Overflow(Error):
 
 class Forgotten(Error):
     """The requested history is older than the channel's retention period."""
+
+
+class FutureTime(Error):
+    """The record's signed time is ahead of the daemon's clock. Nothing was written. Sign it again with `now_ms` from the error's data."""
 
 
 class KuboOffline(Error):
@@ -124,6 +132,14 @@ class NotAdmin(Error):
     """Only an admin of the channel may do this."""
 
 
+class NotAuthor(Error):
+    """The key belongs to another author, or the record's signature is invalid. Nothing was written."""
+
+
+class Blocked(Error):
+    """An admin of the channel has blocked this author. Nothing was written."""
+
+
 class DiskFull(Error):
     """The disk is full. Nothing was written."""
 
@@ -152,4 +168,4 @@ class NotHolder(Error):
     """The caller no longer holds the lock."""
 
 
-BY_CODE: dict[int, type[Error]] = {-32700: ParseError, -32600: InvalidRequest, -32601: MethodNotFound, -32602: InvalidParams, -32603: Internal, -32000: ShuttingDown, -32001: TimedOut, -32002: Starting, -32003: NotPermitted, -32004: Overloaded, 101: NoChannel, 102: NotFound, 103: WrongType, 104: Exists, 105: TooLarge, 106: Overflow, 107: Forgotten, 201: KuboOffline, 202: KuboRefused, 301: NoManifest, 302: NotReached, 303: Unreachable, 304: Outdated, 401: NoReadKey, 402: NoWriteRole, 403: NotAdmin, 501: DiskFull, 502: Corrupt, 601: NoMajority, 602: OutcomeUnknown, 603: OtherVersion, 604: LockHeld, 605: NotHolder}
+BY_CODE: dict[int, type[Error]] = {-32700: ParseError, -32600: InvalidRequest, -32601: MethodNotFound, -32602: InvalidParams, -32603: Internal, -32000: ShuttingDown, -32001: TimedOut, -32002: Starting, -32003: NotPermitted, -32004: Overloaded, -32005: RateLimited, 101: NoChannel, 102: NotFound, 103: WrongType, 104: Exists, 105: TooLarge, 106: Overflow, 107: Forgotten, 108: FutureTime, 201: KuboOffline, 202: KuboRefused, 301: NoManifest, 302: NotReached, 303: Unreachable, 304: Outdated, 401: NoReadKey, 402: NoWriteRole, 403: NotAdmin, 404: NotAuthor, 405: Blocked, 501: DiskFull, 502: Corrupt, 601: NoMajority, 602: OutcomeUnknown, 603: OtherVersion, 604: LockHeld, 605: NotHolder}
