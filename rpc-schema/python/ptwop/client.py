@@ -27,6 +27,7 @@ def wire_to(where: str, token: str) -> Wire:
 
 class Client(Methods):
     """`Client()` finds this machine's daemon; `Client("http://…", token="…")` uses HTTP.
+    Without a token, it can use only the channels that a gateway has opened.
 
     Threads may share a client, and it stays usable after a fork or any exception. If the connection
     breaks, reads and writes that take a `request` key are retried for `timeout_s`.

@@ -103,7 +103,8 @@ class Http:
         self._tls = ssl._create_default_https_context() if parts.scheme == "https" else None
         path = urllib.parse.quote(parts.path.rstrip("/"), safe="/%:@!$&'()*+,;=")
         host = parts.netloc if parts.netloc.isascii() else parts.netloc.encode("idna").decode()
-        self._head = (f"POST {path}/rpc HTTP/1.1\r\nHost: {host}\r\nAuthorization: Bearer {token}\r\n"
+        authorization = f"Authorization: Bearer {token}\r\n" if token else ""
+        self._head = (f"POST {path}/rpc HTTP/1.1\r\nHost: {host}\r\n{authorization}"
                       "Accept-Encoding: identity\r\nContent-Type: application/json\r\nContent-Length: ").encode()
 
     async def connect(self, runtime: Runtime, timeout_s: float) -> Stream:

@@ -79,7 +79,8 @@ class Request:
         # would report success although the document was deleted with the first connection.
         once = method in ONCE and self.lane not in (Lane.TRANSACTION, Lane.HELD)
         self.key: str | None = given.setdefault("request", uuid.uuid4().hex) if once else None
-        self.repeatable = once or method in READS or method == "sql.begin"  # An unused transaction expires.
+        # An unused transaction expires, and relaying a record again changes nothing.
+        self.repeatable = once or method in READS or method in ("sql.begin", "owned.relay")
         waits = (given.get("wait_ms"), given.get("timeout_ms"))
         self.wait_s = max([0, *(ms for ms in waits if isinstance(ms, (int, float)) and math.isfinite(ms))]) / 1000
         self.id = next(IDS)

@@ -34,7 +34,7 @@ def from_json(value: Any) -> Any:
             if isinstance(inner, str):
                 return Link(inner)
             text = inner["bytes"]
-            return base64.b64decode(text + "=" * (-len(text) % 4))
+            return base64.b64decode(text + "=" * (-len(text) % 4), validate=True)
         return {name: from_json(part) for name, part in value.items()}
     if isinstance(value, list):
         return [from_json(part) for part in value]
