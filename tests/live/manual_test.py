@@ -9,6 +9,8 @@ import unittest
 from console import MANUAL, ConsoleCase, Machine, steps_of
 from daemon import REPO
 
+OWN_SUITES = ("recover.md", "yjs.md")  # run by recover_test.py and yjs_test.py
+
 
 class Pages(ConsoleCase):
     def follow(self, page):
@@ -42,7 +44,7 @@ class Pages(ConsoleCase):
 
     def test_no_page_is_left_out(self):
         for page in MANUAL.glob("*.md"):
-            if steps_of(page.read_text()) and page.name != "recover.md":  # recover_test.py runs that
+            if steps_of(page.read_text()) and page.name not in OWN_SUITES:
                 self.assertTrue(hasattr(self, "test_" + page.stem.replace("-", "_")), page.name)
 
 
