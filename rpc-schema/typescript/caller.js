@@ -100,6 +100,12 @@ export class Caller {
     }
   }
 
+  /** Makes one attempt, and returns the result as DAG-JSON. */
+  async callOnce(method, params, signal) {
+    const { transport } = await (this.#loaded ??= this.#load());
+    return this.#attempt(transport, method, encode(method, params), this.#timeoutMs + (params.wait_ms ?? 0), signal);
+  }
+
   async close() {
     await (await this.#loaded?.catch(() => null))?.transport.close();
   }

@@ -25,4 +25,9 @@ export class Disconnected extends Error {
 }
 
 /** Builds the error for a request that was rejected before it reached the daemon's dispatcher. */
-export const invalidRequest = (message) => new PtwopError({ code: INVALID_REQUEST, message, data: { kind: "invalid_request", retryable: false } });
+export const invalidRequest = (message, data) => new PtwopError({ code: INVALID_REQUEST, message, data: { kind: "invalid_request", retryable: false, ...data } });
+
+const REFUSALS = ["invalid_params", "invalid_request", "too_large", "not_permitted", "not_author", "wrong_type"];
+
+/** Whether repeating a write is useless. Of a proxy's own responses, only 413 is about the write. */
+export const isRefusal = (error) => REFUSALS.includes(error.kind) && (error.data.status ?? 413) === 413;

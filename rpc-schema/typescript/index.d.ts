@@ -29,6 +29,92 @@ export interface Transaction {
   exec(sql: string, args?: Value[] | { [name: string]: Value }): Promise<SqlExecResultResults>;
 }
 
+/** An Ed25519 key that signs records for `owned` channels. Needs WebCrypto: https://, localhost or Node 20. */
+export class Author {
+  private constructor();
+  /** Returns the key that IndexedDB keeps under `name` ("default"), and creates it on first use. */
+  static load(name?: string): Promise<Author>;
+  /** Creates a key without storing it. */
+  static create(): Promise<Author>;
+  /** Reads the result of `export`, without storing it. */
+  static import(text: string): Promise<Author>;
+  readonly did: string;
+  /** The start of all keys that this author can write: `~did:key:…/`. */
+  readonly prefix: string;
+  /** Returns the private key as text. Anyone who has it can write as this author. */
+  export(): Promise<string>;
+  /** Stores the key for `Author.load(name)`. A key that was stored under that name is lost. */
+  save(name?: string): Promise<void>;
+  /** Returns a record for `owned.relay`. Both times are Unix milliseconds; `time_ms` defaults to now. */
+  sign(address: string, key: string, value: Value, options?: { time_ms?: number; expires_ms?: number }): Promise<string>;
+  signDeletion(address: string, key: string, options?: { time_ms?: number }): Promise<string>;
+}
+
+/** Verifies and decodes a record, or rejects. A key without `~` needs the `writer` that signed it. */
+export function verifyRecord(address: string, record: string, options?: { writer?: string }):
+  Promise<{ key: string; author: string; time_ms: number; expires_ms?: number; value?: Value; deleted?: true }>;
+
+export interface MirrorOptions {
+  /** Copies only the keys that start with it. */
+  prefix?: string;
+  /** Signs the writes to an `owned` channel. */
+  author?: Author;
+  /** Other gateways of an `owned` channel. Give a Client for one that needs a token. */
+  gateways?: Array<string | Client>;
+  /** The type that the channel must have. `author`, `gateways` and a prefix that starts with `~` imply "owned". */
+  type?: "owned" | "kv" | "doc" | "log" | "count" | "raft";
+}
+
+export interface MirrorEntry {
+  key: string;
+  /** Integers beyond 2^53 are BigInt. */
+  readonly value: Value;
+  /** On `owned` channels: the did:key whose signature was verified. */
+  author?: string;
+  /** On other channels: the writer, according to the gateway. */
+  writer?: string;
+  time_ms?: number;
+  expires_ms?: number;
+  /** The value is a write that is still queued. */
+  pending: boolean;
+}
+
+export interface MirrorStatus {
+  online: boolean;
+  gateway: string | null;
+  /** The copy has been complete at least once. */
+  loaded: boolean;
+  queued: number;
+  /** Why the mirror is offline, or why writes are waiting. */
+  error?: PtwopError;
+}
+
+/** In "conflict" and "rejected", `value` or `deleted` is the write that was not applied. */
+export type MirrorEvent =
+  | { type: "change"; keys: string[] }
+  | { type: "status"; status: MirrorStatus }
+  | { type: "conflict"; key: string; value?: Value; deleted?: true }
+  | { type: "rejected"; key: string; value?: Value; deleted?: true; error: PtwopError }
+  | { type: "invalid"; key: string; gateway: string; error: PtwopError };
+
+export interface Mirror {
+  readonly status: MirrorStatus;
+  get(key: string): MirrorEntry | undefined;
+  /** Returns the entries, sorted by key. */
+  list(options?: { prefix?: string }): MirrorEntry[];
+  /** The write is visible at once. Resolves when it is stored in the queue. */
+  put(key: string, value: Value, options?: { ttl_ms?: number }): Promise<void>;
+  delete(key: string): Promise<void>;
+  /** Returns a function that ends the subscription. Conflicts and refusals are kept until there is a subscriber. */
+  subscribe(subscriber: (event: MirrorEvent) => void): () => void;
+  /** Resolves when the writes queued so far have been accepted, or reported as conflicts or refusals. */
+  flush(): Promise<void>;
+  /** Resolves when `status.loaded` is true. */
+  loaded(): Promise<void>;
+  /** Stops syncing in this tab. The copy and the queue stay in IndexedDB. */
+  close(): void;
+}
+
 export interface Client extends Methods {}
 export class Client {
   /**
@@ -44,11 +130,13 @@ export class Client {
    * `at` as `since`. `signal` ends the loop.
    */
   changes(channel: string, options?: { prefix?: string; since?: string; wait?: boolean; signal?: AbortSignal }): AsyncGenerator<(Change & { anew?: undefined; at?: string }) | { anew: true; at: string }>;
+  /** Opens a copy of the channel in IndexedDB, without waiting for the network. For browsers only. */
+  mirror(channel: string, options?: MirrorOptions): Promise<Mirror>;
   /**
    * Runs `work` in a transaction, which commits when `work` returns and rolls back if it throws.
    * After a write conflict `work` runs again, up to `tries` times in total (default 10).
    */
   transaction<T>(channel: string, work: (tx: Transaction) => Promise<T>, options?: { partition?: string; tries?: number }): Promise<T>;
-  /** Ends every `changes()` loop and closes the connection. */
+  /** Ends every `changes()` loop and mirror, and closes the connection. */
   close(): Promise<void>;
 }

@@ -2,8 +2,11 @@
 import { Caller, isUnavailable, pause } from "./caller.js";
 import { OTHER_VERSION, OVERLOADED } from "./errors.js";
 import { METHODS } from "./methods.js";
+import { Mirror } from "./mirror.js";
 
+export { Author } from "./author.js";
 export { Disconnected, PtwopError } from "./errors.js";
+export { verifyRecord } from "./record.js";
 export { fromJson, Link, toJson } from "./values.js";
 
 const WAIT_MS = 50_000;  // How long one poll waits for a change.
@@ -19,11 +22,14 @@ function paramsOf(method, values) {
 }
 
 export class Client {
+  #where;
+  #options;
   #newCaller;
   #caller;
   #followers = new Set();
 
   constructor(where = "", options = {}) {
+    [this.#where, this.#options] = [where, options];
     this.#newCaller = () => new Caller(where, options);
     this.#caller = this.#newCaller();
     for (const method of Object.keys(METHODS)) {
@@ -70,6 +76,15 @@ export class Client {
     }
   }
 
+  /** Opens a copy of the channel in IndexedDB. The client's token is not sent to the other `gateways`. */
+  async mirror(channel, { gateways = [], ...options } = {}) {
+    const clients = [this, ...gateways.map((one) => (typeof one === "string" ? new Client(one, { timeoutMs: this.#options.timeoutMs }) : one))];
+    if (!clients.every((client) => /^https?:/.test(client.#where))) throw new TypeError("A mirror needs http:// or https:// URLs.");
+    const mirror = await Mirror.open(channel, clients.map((client) => ({ url: client.#where, caller: client.#newCaller() })), options);
+    this.#followers.add(() => mirror.close());
+    return mirror;
+  }
+
   /**
    * Runs `work` in a transaction, which commits when `work` returns and rolls back if it throws.
    * After a write conflict `work` runs again, up to `tries` times in total.
@@ -98,7 +113,7 @@ export class Client {
     }
   }
 
-  /** Ends every `changes()` loop and closes the connection. Calls that were already sent still get their responses. */
+  /** Ends every `changes()` loop and mirror, and closes the connection. Calls that were already sent still get their responses. */
   close() {
     for (const stop of this.#followers) stop();
     return this.#caller.close();

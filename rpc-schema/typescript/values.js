@@ -1,4 +1,5 @@
 // Converts between JavaScript values and DAG-JSON. A value that would not be read back as it was written is refused.
+import { fromBase64, toBase64 } from "./bases.js";
 
 const DEPTH_MAX = 62;  // The daemon takes 64 levels of brackets, two of which are the request's own.
 const LONE_SURROGATE = /\p{Surrogate}/u;
@@ -28,12 +29,6 @@ function isRecord(value) {
   if (Object.keys(value).length > 0) return true;
   const parent = Object.getPrototypeOf(value);
   return parent === null || (Object.getPrototypeOf(parent) === null && parent.constructor?.name === "Object");
-}
-
-function base64(bytes) {
-  let text = "";
-  for (let at = 0; at < bytes.length; at += 8192) text += String.fromCharCode(...bytes.subarray(at, at + 8192));
-  return btoa(text).replace(/=+$/, "");
 }
 
 function refuse(path, problem, remedy) {
@@ -76,7 +71,7 @@ export function toJsonAt(value, path, rules) {
   if (value === undefined) refuse(path, "is undefined", "Use null");
   const tag = tagOf(value), isBytes = tag === "Uint8Array" || tag === "ArrayBuffer";
   if (path.length + (isBytes ? 1 : 0) > DEPTH_MAX) refuse(path.slice(0, 4), `is circular or more than ${DEPTH_MAX} levels deep`, "Flatten it");
-  if (isBytes) return { "/": { bytes: base64(new Uint8Array(value)) } };
+  if (isBytes) return { "/": { bytes: toBase64(new Uint8Array(value)) } };
   if (value instanceof Link)
     return typeof value.cid === "string" ? { "/": checkText(value.cid, path) } : refuse(path, "is a Link without a CID string", "Use new Link(String(cid))");
   if (Array.isArray(value)) return Array.from(value, (item, index) => toJsonAt(item, [...path, index], rules));
@@ -114,7 +109,7 @@ export function fromJson(json, longInteger = BigInt) {
   if (members.length === 1 && members[0][0] === "/") {
     const content = members[0][1];
     if (typeof content === "string") return new Link(content);
-    if (typeof content?.bytes === "string") return Uint8Array.from(atob(content.bytes), (letter) => letter.charCodeAt(0));
+    if (typeof content?.bytes === "string") return fromBase64(content.bytes);
     if (typeof content?.integer === "string") return longInteger(content.integer);
   }
   return Object.fromEntries(members.map(([name, member]) => [name, fromJson(member, longInteger)]));
