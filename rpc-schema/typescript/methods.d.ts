@@ -371,6 +371,65 @@ export interface DocPutResult {
   at: string;
 }
 
+export interface GatewayCloseResult {
+  was_open: boolean;
+}
+
+export interface GatewayDescribeResult {
+  address: string;
+  type: string | null;
+  now_ms: number;
+  open: GatewayDescribeResultOpen | null;
+}
+
+export interface GatewayDescribeResultOpen {
+  write: boolean;
+  prefixes: Array<string> | null;
+  record_bytes: number;
+  author_rate: number;
+  client_rate: number;
+  author_bytes: number;
+  client_bytes: number;
+  total_bytes: number;
+}
+
+export interface GatewayListResult {
+  channels: Array<GatewayListResultChannels>;
+}
+
+export interface GatewayListResultChannels {
+  name: string;
+  address: string;
+  type: string;
+  write: boolean;
+  prefixes: Array<string> | null;
+  record_bytes: number;
+  author_rate: number;
+  client_rate: number;
+  author_bytes: number;
+  client_bytes: number;
+  total_bytes: number;
+  used_bytes: number;
+  exhausted: boolean;
+}
+
+export interface GatewayOpenResult {
+  name: string;
+  address: string;
+  type: string;
+  write: boolean;
+  prefixes: Array<string> | null;
+  record_bytes: number;
+  author_rate: number;
+  client_rate: number;
+  author_bytes: number;
+  client_bytes: number;
+  total_bytes: number;
+  used_bytes: number;
+  exhausted: boolean;
+  warning?: string;
+}
+
 export interface IdentityExportResult {
   id: string;
 }
@@ -871,6 +930,7 @@ export interface TokenListResultTokens {
   name: string;
   role: string;
   channels: Array<string> | null;
+  prefixes?: Array<string>;
   expires_ms: number | null;
 }
 
@@ -946,6 +1006,16 @@ export interface Methods {
     patch(channel: string, id: string, patch: { [name: string]: Value }, more?: { request?: string; if_version?: number }): Promise<DocPatchResult>;
     /** Create or replace a document. */
     put(channel: string, id: string, value: { [name: string]: Value }, more?: { ttl_ms?: number; request?: string; if_version?: number; held?: boolean }): Promise<DocPutResult>;
+  };
+  gateway: {
+    /** Close a channel to HTTP clients without a token. */
+    close(channel: string): Promise<GatewayCloseResult>;
+    /** Show what a client may do with a channel without a token. */
+    describe(channel: string): Promise<GatewayDescribeResult>;
+    /** List the open channels, their limits and today's usage. */
+    list(): Promise<GatewayListResult>;
+    /** Open a channel to HTTP clients without a token. */
+    open(channel: string, more?: { write?: boolean; prefixes?: Array<string>; allow_private?: boolean; record_bytes?: number; author_rate?: number; client_rate?: number; author_bytes?: number; client_bytes?: number; total_bytes?: number }): Promise<GatewayOpenResult>;
   };
   identity: {
     /** Export the private key to a file. */
@@ -1059,7 +1129,7 @@ export interface Methods {
   };
   token: {
     /** Create an access token for the HTTP API. */
-    add(name: string, role: string, more?: { channels?: Array<string>; ttl_ms?: number }): Promise<TokenAddResult>;
+    add(name: string, role: string, more?: { channels?: Array<string>; ttl_ms?: number; prefixes?: Array<string> }): Promise<TokenAddResult>;
     /** Create a sign-in link for the web page. */
     link(more?: { role?: string }): Promise<TokenLinkResult>;
     /** List the HTTP access tokens. */

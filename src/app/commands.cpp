@@ -76,7 +76,7 @@ int restore(const Config& config) {
   }
   fmt::print(
       "Restored {} into {}: {} files, {} bytes, all checksums verified. With this folder, ptwopd "
-      "runs as\n{} and starts a new list (write log) in every channel.\n{}{}{}",
+      "runs as\n{} and starts a new list (write log) in every channel.\n{}{}{}{}",
       config.restore, config.data, done->files, done->bytes, done->identity,
       done->has_key ? ""
                     : "The private key is not in the backup: pass it as the credential "
@@ -85,6 +85,9 @@ int restore(const Config& config) {
           ? "The HTTP access tokens are those of the backup: remove again any that you "
             "removed since.\n"
           : "The backup has no HTTP access tokens.\n",
+      done->has_open_channels
+          ? "The open channels are those of the backup: check ptwopctl gateway list.\n"
+          : "",
       done->replaced
           ? fmt::format(
                 "The folder's previous identity, which had no channels, was moved to {}/{}.\n",

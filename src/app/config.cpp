@@ -99,9 +99,12 @@ std::optional<Wrong> wrong_with(const Config& config) {
       return Wrong{"kubo", "--kubo: " + address.error().message};
   if (const auto clients = rpc::Clients::parse(config.clients); !clients)
     return Wrong{"clients", clients.error().message};
-  if (const auto http = http::check(config.http); !http)
-    return Wrong{http.error().message.starts_with("--http-origin") ? "http-origin" : "http",
-                 http.error().message};
+  if (const auto http = http::check(config.http); !http) {
+    const std::string& why = http.error().message;
+    for (const std::string_view setting : {"http-origin", "http-trusted-proxy"})
+      if (why.starts_with(fmt::format("--{}:", setting))) return Wrong{setting, why};
+    return Wrong{"http", why};
+  }
   if (config.topics < limits::kTopicsMin || config.topics > limits::kTopicsMax)
     return Wrong{"topics", fmt::format("--topics: must be a number from {} to {}",
                                        limits::kTopicsMin, limits::kTopicsMax)};
@@ -179,6 +182,12 @@ Config parse(const std::vector<std::string>& arguments) {
       ->type_name("ORIGINS")
       ->delimiter(',')
       ->envname("PTWOP_HTTP_ORIGIN");
+  app.add_option("--http-trusted-proxy", config.http.trusted_proxies,
+                 "Proxies whose X-Forwarded-For header names the client of an open channel, "
+                 "comma-separated: addresses, networks such as 10.0.0.0/8, or unix")
+      ->type_name("ADDRESSES")
+      ->delimiter(',')
+      ->envname("PTWOP_HTTP_TRUSTED_PROXY");
   app.add_flag("--http-behind-proxy", config.http.behind_proxy,
                "Allow any --http address, because a proxy provides TLS")
       ->envname("PTWOP_HTTP_BEHIND_PROXY");
@@ -319,6 +328,7 @@ std::string describe(const Config& config) {
     out += fmt::format("http = {}\n", toml_string(config.http.address));
     out +=
         list_line("http-host", config.http.hosts) + list_line("http-origin", config.http.origins);
+    out += list_line("http-trusted-proxy", config.http.trusted_proxies);
     if (config.http.behind_proxy) out += "http-behind-proxy = true\n";
   }
   if (config.no_connect) out += "no-connect = true\n";

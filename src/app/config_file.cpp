@@ -29,6 +29,7 @@ constexpr std::array kKnown = {
     Known{"http", Form::text, "\"127.0.0.1:8421\""},
     Known{"http-host", Form::texts, "[\"db.example.org\"]"},
     Known{"http-origin", Form::texts, "[\"https://example.org\"]"},
+    Known{"http-trusted-proxy", Form::texts, "[\"127.0.0.1\"]"},
     Known{"http-behind-proxy", Form::boolean, "true"},
     Known{"no-connect", Form::boolean, "true"},
     Known{"topics", Form::number, "300"},

@@ -104,6 +104,7 @@ class Daemon {
   Inbox inbox_;
   Worker engine_worker_;
   Worker reader_worker_;
+  Worker visitor_worker_{"ptwop-visitors", nullptr};  ///< Reads for clients without a token.
   std::atomic<bool> ending_ = false;
   kubo::Look look_{loop_, kubo_, [this] { return ending_.load(); }};
   Worker files_worker_;  ///< What takes long.
@@ -140,6 +141,9 @@ Daemon::Daemon(const Config& config, store::DataFolder folder, access::Identity 
   backend_.streams_refused = [this] { return kubo_.snapshot().streams_refused; };
   backend_.messages_dropped = [this] { return inbox_.dropped(); };
   backend_.read = [this](std::function<void()> job) { reader_worker_.run(std::move(job)); };
+  backend_.read_for_visitor = [this](std::function<void()> job) {
+    visitor_worker_.run(std::move(job));
+  };
   backend_.work = [this](std::function<void()> job) {
     files_worker_.run([this, job = std::move(job)] {
       if (!ending_) job();
@@ -367,6 +371,9 @@ bool Daemon::listen(std::optional<int> passed) {
 int Daemon::run() {
   if (const auto tokens = backend_.tokens.open(folder_.in(store::kHttpTokens)); !tokens)
     log::error("app", "cannot load the HTTP access tokens", {{"why", tokens.error().message}});
+  if (const auto open = backend_.openings.load(folder_.in(store::kOpenChannels), clock_); !open)
+    log::error("app", "cannot load the open channels, so all are closed",
+               {{"why", open.error().message}});
   if (passed_)
     config_.socket = "passed in by systemd";
   else if (!listen())
@@ -501,6 +508,7 @@ void Daemon::stop() {
   sql_.join();
   files_worker_.stop();
   reader_worker_.stop();
+  visitor_worker_.stop();
   engine_worker_.stop();
   // Who waits in the engine is answered by its end, and that goes out before the connections close.
   backend_.directory = nullptr;

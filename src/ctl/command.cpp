@@ -49,6 +49,13 @@ Result<void> set_by_flag(json::Value& params, std::string_view name, json::Value
   return {};
 }
 
+json::Value text_list(const std::vector<std::string>& texts) {
+  json::Value list;
+  list.kind = json::Kind::array;
+  for (const std::string& text : texts) list.items.push_back(text_value(text));
+  return list;
+}
+
 }  // namespace
 
 Result<Call> read_call(const Options& options, Input& input) {
@@ -61,13 +68,13 @@ Result<Call> read_call(const Options& options, Input& input) {
   if (options.to) words.push_back({"to=" + *options.to});
   PTWOP_TRY(Arguments arguments, read_arguments(*method, words, options.value_as, input));
   json::Value& params = arguments.params;
-  if (!options.channels.empty()) {
-    json::Value channels;
-    channels.kind = json::Kind::array;
-    for (const std::string& channel : options.channels)
-      channels.items.push_back(text_value(channel));
-    PTWOP_CHECK(set_by_flag(params, "channels", std::move(channels), "--channel"));
-  }
+  if (!options.channels.empty())
+    PTWOP_CHECK(set_by_flag(params, "channels", text_list(options.channels), "--channel"));
+  if (!options.prefixes.empty())
+    PTWOP_CHECK(set_by_flag(params, "prefixes", text_list(options.prefixes), "--prefix"));
+  if (options.write) PTWOP_CHECK(set_by_flag(params, "write", boolean_value(true), "--write"));
+  if (options.yes && method->name == "gateway.open")
+    PTWOP_CHECK(set_by_flag(params, "allow_private", boolean_value(true), "--yes"));
   if (options.expires_ms)
     PTWOP_CHECK(set_by_flag(params, "ttl_ms",
                             integer_value(static_cast<int64_t>(*options.expires_ms)), "--expires"));

@@ -48,9 +48,14 @@ constexpr std::array kFlags = {
          "With token add: restrict the token to this channel (repeatable)"},
     Flag{"--expires", Takes::required, "TIME",
          "With token add: the token's lifetime (30d, 12h, 45m, 90s)"},
+    Flag{"--prefix", Takes::required, "P",
+         "With token add and gateway open: allow only keys that start with P (repeatable)"},
+    Flag{"--write", Takes::nothing, "",
+         "With gateway open: also accept signed writes without a token"},
     Flag{"--to", Takes::required, "TIME",
          "With channel revert: the time to revert to (10m or 2h ago, or \"2026-12-19 14:00\")"},
-    Flag{"--yes", Takes::nothing, "", "With channel revert: do not ask for confirmation"},
+    Flag{"--yes", Takes::nothing, "",
+         "With channel revert and gateway open: do not ask for confirmation"},
     Flag{"--wait", Takes::optional, "SEC",
          "Wait up to SEC seconds (default 30) for the daemon to start; with lock: also for the "
          "lock"},
@@ -108,6 +113,8 @@ Result<void> apply(Options& options, std::string_view flag,
   if (flag == "--yes") options.yes = true;
   if (flag == "--role") options.role = *value;
   if (flag == "--channel") options.channels.push_back(*value);
+  if (flag == "--prefix") options.prefixes.push_back(*value);
+  if (flag == "--write") options.write = true;
   if (flag == "--expires") {
     PTWOP_TRY(options.expires_ms, time_span(flag, *value, kExpiresDaysMax));
   }
@@ -161,7 +168,10 @@ std::string_view misplaced_flag(const Options& options, std::string_view command
   if (command != "keep" && command != "lock" && options.every_ms) return "--every";
   if (command != "lock" && options.hold_ms) return "--hold";
   if (command != "channel.revert" && options.to) return "--to";
-  if (command != "channel.revert" && options.yes) return "--yes";
+  if (command != "channel.revert" && command != "gateway.open" && options.yes) return "--yes";
+  if (command != "gateway.open" && options.write) return "--write";
+  if (command != "gateway.open" && command != "token.add" && !options.prefixes.empty())
+    return "--prefix";
   if (command != "token.add" && !options.role.empty()) return "--role";
   if (command != "token.add" && !options.channels.empty()) return "--channel";
   if (command != "token.add" && options.expires_ms) return "--expires";

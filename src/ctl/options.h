@@ -64,6 +64,8 @@ struct Options {
   std::optional<uint64_t> hold_ms;      ///< --hold
   std::string role;                     ///< --role
   std::vector<std::string> channels;    ///< --channel, once for each
+  std::vector<std::string> prefixes;    ///< --prefix, once for each
+  bool write = false;                   ///< --write
   std::optional<uint64_t> expires_ms;   ///< --expires: after so long
   std::optional<std::string> to;        ///< --to
   bool yes = false;                     ///< --yes

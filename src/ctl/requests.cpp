@@ -11,6 +11,7 @@
 #include "ctl/csv_writer.h"
 #include "ctl/help.h"
 #include "ctl/leaving.h"
+#include "ctl/opening.h"
 #include "ctl/progress.h"
 #include "ctl/remarks.h"
 #include "ctl/render.h"
@@ -61,8 +62,9 @@ class Request {
     } else if (takes_long(call_)) {
       progress.emplace(connection_.client().path(), "system.info", "{}", work_line);
     }
-    const auto outcome = call_.method == "channel.leave"
-                             ? leave(connection_, call_.params)
+    const auto outcome = call_.method == "channel.leave" ? leave(connection_, call_.params)
+                         : call_.method == "gateway.open" && !call_.direct
+                             ? open_channel(connection_, call_.params)
                              : connection_.call(call_.method, call_.params, answer_ms(call_));
     progress.reset();
     if (!outcome) return kFailed;

@@ -32,6 +32,7 @@ void Caller::wait(const json::Value& params, std::function<void()> then) {
 engine::ChannelRef Caller::find_channel(const Target& target) const {
   const engine::Directory* directory = services_.backend.directory;
   const auto channel = directory && target.channel ? directory->find(*target.channel) : nullptr;
+  if (token()->visitor) return services_.backend.openings.find(channel) ? channel : nullptr;
   return channel && token()->sees(channel->address) ? channel : nullptr;
 }
 

@@ -155,7 +155,8 @@ bool Connection::read_request() {
   if (!parser_) {
     parser_.emplace();
     parser_->header_limit(kHeadBytesMax);
-    parser_->body_limit(limits::kRequestBytesMax);
+    sender_ = {.peer = sender_.peer, .has_token = sender_.has_token};
+    parser_->body_limit(sender_.body_bytes_max);
     since_ms_ = 0;
   }
   while (!parser_->is_done()) {
@@ -172,10 +173,7 @@ bool Connection::read_request() {
         return refuse(400, "A chunk header or trailer is too long."), true;
       return false;
     }
-    if (error == beast_http::error::body_limit)
-      return refuse(413,
-                    fmt::format("The request body exceeds {} bytes.", limits::kRequestBytesMax)),
-             true;
+    if (error == beast_http::error::body_limit) return refuse_large_body(), true;
     if (error == beast_http::error::header_limit)
       return refuse(431, "The headers are too long."), true;
     if (error) return refuse(400, "Malformed HTTP request: " + error.message() + "."), true;
@@ -195,12 +193,19 @@ bool Connection::on_head() {
   if (message.count(Field::transfer_encoding) > 0 &&
       !equals_ignore_case(message.list(Field::transfer_encoding), "chunked"))
     return refuse(501, "Only Transfer-Encoding: chunked is supported."), false;
-  auto begun = begin(*this, *server_);
+  last_event_ = ++server_->events;
+  sender_.has_token = false;
+  auto begun = begin(*this, *server_, sender_);
   if (auto* refused = std::get_if<Response>(&begun)) {
     keep_alive_ = keep_alive_ &&
                   parser_->is_done();  // An unread body could be mistaken for the next request.
     respond(std::move(*refused));
     return parser_->is_done();
+  }
+  if (sender_.visitor) {
+    if (parser_->content_length().value_or(0) > sender_.body_bytes_max)
+      return refuse_large_body(), false;
+    parser_->body_limit(sender_.body_bytes_max);  // for a chunked body
   }
   exchange_ = std::move(std::get<std::unique_ptr<Exchange>>(begun));
   if (!parser_->is_done() && message.version >= 11 &&
@@ -215,12 +220,25 @@ void Connection::refuse(int status, std::string_view why) {
   respond(problem(fail(Code::invalid_request, std::string(why)), status));
 }
 
+void Connection::refuse_large_body() {
+  if (sender_.visitor) sender_.visitor->reached = true;  // Its page may learn of the limit.
+  refuse(413, fmt::format("The request body exceeds {} bytes.", sender_.body_bytes_max));
+}
+
+std::string Connection::cors_headers() const {
+  return server_->guard.headers(parser_->message, sender_.visitor && sender_.visitor->reached);
+}
+
 void Connection::respond(Response response) {
   if (!open() || state_ == State::responded) return;
   Message& message = parser_->message;
   if (!keep_alive_) message.keep_alive = false;
-  negotiate(response, message);
-  response.headers += server_->guard.headers(message);
+  if (sender_.visitor)
+    if (auto refusal = refuse_visitor(*sender_.visitor, server_->guard, message))
+      response = std::move(*refusal);
+  // Compression runs on the event loop, so visitors could slow down all other clients with it.
+  negotiate(response, message, !sender_.visitor);
+  response.headers += cors_headers();
   append(out(), response, message);
   if (!response.needs_compression()) return done();
   state_ = State::handling;
@@ -234,11 +252,11 @@ void Connection::begin_stream(std::string_view type, std::string_view filler) {
   chunked_ = message.version >= 11;
   keep_alive_ = keep_alive_ && chunked_;
   append_head(out(), 200);
+  out() += kSandbox;
   out() += "X-Accel-Buffering: no\r\n";  // Stops nginx from buffering the stream.
-  out() +=
-      fmt::format("Content-Type: {}\r\nCache-Control: no-store\r\n{}{}{}\r\n", type,
-                  server_->guard.headers(message), chunked_ ? "Transfer-Encoding: chunked\r\n" : "",
-                  keep_alive_ ? "" : "Connection: close\r\n");
+  out() += fmt::format("Content-Type: {}\r\nCache-Control: no-store\r\n{}{}{}\r\n", type,
+                       cors_headers(), chunked_ ? "Transfer-Encoding: chunked\r\n" : "",
+                       keep_alive_ ? "" : "Connection: close\r\n");
 }
 
 void Connection::stream(std::string_view part) {

@@ -13,7 +13,11 @@ namespace ptwop::http {
 class Connection final : public net::UnixStream, Peer {
  public:
   Connection(boost::asio::io_context& loop, int fd, std::shared_ptr<ServerState> server)
-      : UnixStream(loop, fd), loop_(loop), server_(std::move(server)) {}
+      : UnixStream(loop, fd),
+        loop_(loop),
+        server_(std::move(server)),
+        sender_{.peer = peer_ip(fd)},
+        last_event_(++server_->events) {}
 
   void flush() override;
   /// Call periodically. Closes the connection if the client is too slow or has been idle too long,
@@ -22,6 +26,12 @@ class Connection final : public net::UnixStream, Peer {
   std::function<void()> on_close;  ///< Called once, when the connection closes.
   /// The memory used by its buffered requests and responses.
   size_t held_bytes() const { return held_bytes_; }
+  /// Whether the latest request had a valid access token.
+  bool has_token() const { return sender_.has_token; }
+  /// Whether a request has arrived in full, and has no complete response yet.
+  bool busy() const { return state_ == State::handling; }
+  /// The value of `ServerState::events` when the connection or its latest request began.
+  uint64_t last_event() const { return last_event_; }
 
  private:
   void on_input() override { advance(); }
@@ -44,6 +54,8 @@ class Connection final : public net::UnixStream, Peer {
   bool read_request();
   bool on_head();
   void refuse(int status, std::string_view why);
+  void refuse_large_body();
+  std::string cors_headers() const;
   void compress_next();
   void done();
   void update_memory_use();
@@ -54,6 +66,8 @@ class Connection final : public net::UnixStream, Peer {
 
   boost::asio::io_context& loop_;
   const std::shared_ptr<ServerState> server_;
+  Sender sender_;
+  uint64_t last_event_;
   std::optional<Parser> parser_;
   /// `last_` keeps the previous exchange alive, because one of its methods may still be running.
   std::unique_ptr<Exchange> exchange_, last_;

@@ -18,13 +18,18 @@ bool Guard::is_allowed_origin(std::string_view origin) const {
   return std::ranges::find(origins, origin) != origins.end();
 }
 
-std::optional<Response> Guard::refuses(const Message& message) const {
-  const std::string_view host = message[Field::host], origin = message[Field::origin];
+std::optional<Response> Guard::refuses_host(const Message& message) const {
+  const std::string_view host = message[Field::host];
   if (!hosts.empty() && std::ranges::find(hosts, host_name(host)) == hosts.end())
     return problem(
         fail(Code::invalid_request,
              "This host name is not allowed. To allow it, start ptwopd with --http-host NAME."),
         421);
+  return std::nullopt;
+}
+
+std::optional<Response> Guard::refuses_origin(const Message& message) const {
+  const std::string_view host = message[Field::host], origin = message[Field::origin];
   if (origin.empty() || is_allowed_origin(origin)) return std::nullopt;
   const bool own = origin == fmt::format("http://{}", host) ||
                    origin == fmt::format("https://{}", host);  // Behind a TLS proxy.
@@ -34,13 +39,14 @@ std::optional<Response> Guard::refuses(const Message& message) const {
                       "--http-origin ORIGIN."));
 }
 
-std::string Guard::headers(const Message& message) const {
+std::string Guard::headers(const Message& message, bool is_open) const {
   const std::string_view origin = message[Field::origin];
-  if (!is_allowed_origin(origin)) return {};
+  const bool listed = is_allowed_origin(origin);
+  if (!listed && !is_open) return {};
   return fmt::format(
       "Access-Control-Allow-Origin: {}\r\nAccess-Control-Expose-Headers: ETag, Link, Ptwop-At, "
       "Retry-After\r\n",
-      origin);
+      listed ? origin : "*");
 }
 
 Response Guard::preflight() const {
@@ -50,6 +56,14 @@ Response Guard::preflight() const {
               "Access-Control-Allow-Headers: Authorization, Content-Encoding, Content-Range, "
               "Content-Type, Idempotency-Key, If-Match, If-Modified-Since, If-None-Match, "
               "If-Unmodified-Since, Last-Event-ID\r\nAccess-Control-Max-Age: 600\r\n"};
+}
+
+Response Guard::open_preflight() const {
+  return {.status = 204,
+          .headers =
+              "Access-Control-Allow-Methods: GET, POST\r\n"
+              "Access-Control-Allow-Headers: Content-Type, If-Match, If-None-Match, "
+              "Last-Event-ID\r\nAccess-Control-Max-Age: 600\r\n"};
 }
 
 }  // namespace ptwop::http

@@ -95,6 +95,14 @@ std::string Message::list(Field name) const {
   return all;
 }
 
+std::string Message::list(std::string_view name) const {
+  std::string all;
+  for (const Line& line : lines_)
+    if (equals_ignore_case(part(line.name, line.value), name))
+      all.append(all.empty() ? "" : ", ").append(part(line.value, line.end));
+  return all;
+}
+
 const std::string* Target::find(std::string_view name) const {
   const auto found = std::ranges::find(query, name, &std::pair<std::string, std::string>::first);
   return found == query.end() ? nullptr : &found->second;
@@ -142,7 +150,14 @@ Response problem(const Error& error, int status) {
       .string(boost::beast::http::obsolete_reason(
           static_cast<boost::beast::http::status>(response.status)));
   w.key("detail").string(error.message).key("code").number(static_cast<int64_t>(row.code));
-  w.key("kind").string(row.kind).key("retryable").boolean(row.retryable).end_object();
+  w.key("kind").string(row.kind).key("retryable").boolean(row.retryable);
+  const auto data = json::parse('{' + error.data + '}');
+  for (const std::string_view name : {"retry_ms", "now_ms"})
+    if (data && data->find(name)) w.key(name).number(json::member_integer(*data, name));
+  w.end_object();
+  if (response.status == 429 && data)
+    response.headers +=
+        fmt::format("Retry-After: {}\r\n", (json::member_integer(*data, "retry_ms") + 999) / 1000);
   if (response.status == 503) response.headers += "Retry-After: 1\r\n";
   return response;
 }
@@ -150,8 +165,10 @@ Response problem(const Error& error, int status) {
 Response problem_from(std::string_view text) {
   const auto error = json::parse(text);
   if (!error) return problem(fail(Code::internal, "The method's response could not be parsed."));
-  return problem(fail(static_cast<Code>(json::member_integer(*error, "code")),
-                      std::string(json::member_text(*error, "message"))));
+  const std::string data = json::to_json(json::member(*error, "data"));
+  return problem({static_cast<Code>(json::member_integer(*error, "code")),
+                  std::string(json::member_text(*error, "message")),
+                  data.substr(1, data.size() - 2)});
 }
 
 void append_head(std::string& out, int status) {
@@ -168,6 +185,7 @@ void append(std::string& out, const Response& response, const Message& to) {
   };
   append_head(out, response.status);
   out += response.headers;
+  if (!response.is_console) out += kSandbox;
   if (!response.tag.empty()) add("ETag: ", response.tag);
   out += response.tag.empty() ? kNoStore : kNoCache;
   if (response.use_gzip) out += "Content-Encoding: gzip\r\n";

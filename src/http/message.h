@@ -35,6 +35,7 @@ class Message {
   size_t count(std::string_view name) const;
   /// Returns the values of all headers with this name, joined by commas.
   std::string list(Field name) const;
+  std::string list(std::string_view name) const;
   bool reads() const { return method == Verb::get || method == Verb::head; }
 
   void begin(std::string_view method_text, std::string_view target);
@@ -71,15 +72,19 @@ struct Response {
   int status = 200;
   std::string_view type;  ///< The Content-Type. Empty if there is no body.
   std::string body;
-  std::string gzipped;    ///< The body in gzip form, if it was compressed in advance.
-  std::string tag;        ///< The ETag, or empty.
-  std::string headers;    ///< Additional header lines, each ending in CRLF.
-  bool use_gzip = false;  ///< Send the body with Content-Encoding: gzip.
+  std::string gzipped;      ///< The body in gzip form, if it was compressed in advance.
+  std::string tag;          ///< The ETag, or empty.
+  std::string headers;      ///< Additional header lines, each ending in CRLF.
+  bool use_gzip = false;    ///< Send the body with Content-Encoding: gzip.
+  bool is_console = false;  ///< A file of the web console, which may run as a page.
   bool needs_compression() const { return use_gzip && gzipped.empty(); }
 };
 
 constexpr std::string_view kJson = "application/json", kText = "text/plain; charset=utf-8",
                            kBytes = "application/octet-stream", kEvents = "text/event-stream";
+
+/// Keeps a browser from running a response as a page of this origin, whatever its bytes are.
+constexpr std::string_view kSandbox = "Content-Security-Policy: default-src 'none'; sandbox\r\n";
 
 /// Builds an RFC 9457 problem response with the error's message, code and kind. If `status` is 0,
 /// the HTTP status comes from the error table.

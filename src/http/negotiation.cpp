@@ -49,13 +49,13 @@ bool client_has(const Response& response, const Message& to) {
 
 }  // namespace
 
-void negotiate(Response& response, const Message& to) {
+void negotiate(Response& response, const Message& to, bool may_compress) {
   const std::string codings = to.list(Field::accept_encoding);
   const bool plain = !preference(codings, "identity").excluded();
   const Preference gzip = preference(codings, "gzip");
   // A lone `*` allows gzip, but does not ask for it.
-  const bool may_gzip =
-      to.version >= 11 && prefers(codings, "gzip", "identity") && (gzip.named || !plain);
+  const bool may_gzip = may_compress && to.version >= 11 && prefers(codings, "gzip", "identity") &&
+                        (gzip.named || !plain);
   const bool read = response.status == 200 && to.reads();
   if (read)
     if (auto refusal = read_refusal(response, to, plain || may_gzip)) {

@@ -7,6 +7,7 @@
 #include <ranges>
 
 #include "base/json.h"
+#include "base/log.h"
 #include "base/result.h"
 #include "http/fields.h"
 #include "http/unsupported.h"
@@ -22,6 +23,9 @@ constexpr std::string_view kPageHeaders =
     "connect-src 'self'; img-src 'self' data:; base-uri 'none'; form-action 'none'; "
     "frame-ancestors 'none'\r\nReferrer-Policy: no-referrer\r\n"
     "Cross-Origin-Opener-Policy: same-origin\r\nCross-Origin-Resource-Policy: same-origin\r\n";
+
+/// The body of a request without a token may be this much larger than one record.
+constexpr size_t kVisitorBodyBytes = 256 << 10;
 
 Response no_route() {
   return problem(fail(Code::method_not_found, "No such route. See /openapi.json."));
@@ -55,12 +59,8 @@ Token token_of(const Message& message, const rpc::Backend& backend) {
   return backend.tokens.find(secret_of(message), backend.clock->wall_ms());
 }
 
-Response unauthorized() {
-  Response response = problem(
-      fail(Code::not_permitted,
-           "A valid access token is required. Send it as Authorization: Bearer TOKEN. To create "
-           "one, run ptwopctl token add NAME --role read."),
-      401);
+Response unauthorized(const Error& why = rpc::token_required()) {
+  Response response = problem(why, 401);
   response.headers += "WWW-Authenticate: Bearer\r\n";
   return response;
 }
@@ -70,7 +70,8 @@ Response file(const Asset& asset) {
           .body = std::string(asset.content),
           .gzipped = std::string(asset.gzipped),
           .tag = std::string(asset.tag),
-          .headers = std::string(kPageHeaders)};
+          .headers = std::string(kPageHeaders),
+          .is_console = true};
 }
 
 /// Handles POST /session: exchanges the one-time code in a `ptwopctl page` link for a session
@@ -116,6 +117,7 @@ Begun by_method(Peer& peer, const ServerState& server, Token token, Target targe
   for (const auto& [key, known] : std::ranges::subrange(from, end)) {
     const rpc::Method& method = *known;
     if (method.http.verb == verb) {
+      if (token->visitor && !rpc::is_open_method(method)) return unauthorized();
       const bool follows =
           method.name == "channel.changes" && message.method == Verb::get && wants_events(message);
       const auto exchange = follows                                 ? events_exchange
@@ -125,16 +127,67 @@ Begun by_method(Peer& peer, const ServerState& server, Token token, Target targe
     }
     allowed += (allowed.empty() ? "" : ", ") + std::string(method.http.verb);
   }
+  if (token->visitor) return unauthorized();
   return allowed.empty() ? no_route() : wrong_verb(allowed);
+}
+
+/// Returns the openings that a request without a token could use. For /rpc, whose body has not
+/// arrived, and while the daemon starts, that is all of them.
+std::vector<rpc::OpeningRef> openings_for(const Message& message, const Target& target,
+                                          rpc::Backend& backend) {
+  const bool is_rpc = !target.channel && target.noun == "rpc" && target.query.empty() &&
+                      (message.method == Verb::post || message.method == Verb::options);
+  if (!is_rpc && !target.channel) return {};
+  if (is_rpc || !backend.directory) return backend.openings.all(backend.directory);
+  if (auto opening = backend.openings.find(backend.directory->find(*target.channel)))
+    return {opening};
+  return {};
+}
+
+Begun begin_visit(Peer& peer, ServerState& server, Sender& sender, Target target,
+                  const std::vector<rpc::OpeningRef>& openings) {
+  const Message& message = peer.message();
+  const std::string forwarded_for = message.list("X-Forwarded-For");
+  if (!forwarded_for.empty() && !server.proxies.contains(sender.peer) &&
+      !std::exchange(server.warned_of_proxy, true))
+    log::warn("http",
+              "ignoring X-Forwarded-For; if it is from your proxy, set --http-trusted-proxy, or "
+              "all its clients share one client's limits");
+  sender.visitor = std::make_shared<rpc::Visitor>();
+  sender.visitor->client = server.proxies.client(sender.peer, forwarded_for);
+  sender.visitor->reached = target.channel || message.method == Verb::options;
+  if (message.method == Verb::options)
+    return server.guard.refuses_origin(message) ? server.guard.open_preflight()
+                                                : server.guard.preflight();
+  size_t record_bytes = 0;
+  for (const rpc::OpeningRef& opening : openings)
+    if (opening->write) record_bytes = std::max<size_t>(record_bytes, opening->limits.record_bytes);
+  sender.body_bytes_max = kVisitorBodyBytes + record_bytes * 4 / 3;
+  auto token =
+      std::make_shared<const rpc::AccessToken>(rpc::AccessToken{.visitor = sender.visitor});
+  if (!target.channel) return rpc_exchange(peer, server.services, std::move(token));
+  return by_method(peer, server, std::move(token), std::move(target));
 }
 
 }  // namespace
 
-Begun begin(Peer& peer, const ServerState& server) {
+std::optional<Response> refuse_visitor(const rpc::Visitor& visitor, const Guard& guard,
+                                       const Message& message) {
+  if (!visitor.reached) return guard.refuses_origin(message).value_or(unauthorized());
+  if (visitor.all_refused()) return unauthorized(visitor.reason.value_or(rpc::token_required()));
+  return std::nullopt;
+}
+
+Begun begin(Peer& peer, ServerState& server, Sender& sender) {
   const Message& message = peer.message();
-  if (auto refused = server.guard.refuses(message)) return std::move(*refused);
-  if (message.method == Verb::options) return server.guard.preflight();
+  if (auto refused = server.guard.refuses_host(message)) return std::move(*refused);
   auto target = read_target(message.target());
+  if (target && !message.count(Field::authorization))
+    if (const auto openings = openings_for(message, *target, server.services.backend);
+        !openings.empty())
+      return begin_visit(peer, server, sender, std::move(*target), openings);
+  if (auto refused = server.guard.refuses_origin(message)) return std::move(*refused);
+  if (message.method == Verb::options) return server.guard.preflight();
   if (!target)
     return problem(fail(Code::invalid_params, "Malformed request path. Write a literal % as %25."));
   const auto files = assets();
@@ -152,6 +205,7 @@ Begun begin(Peer& peer, const ServerState& server) {
   if (!target->channel && target->noun == "session") return session(message, server);
   Token token = token_of(message, server.services.backend);
   if (!token) return unauthorized();
+  sender.has_token = true;
   if (asset != files.end()) return message.reads() ? file(*asset) : wrong_verb("GET");
   if (!target->channel && !target->query.empty() &&
       (target->noun == "metrics" || target->noun == "rpc"))

@@ -62,6 +62,7 @@ Result<void> check(const Settings& settings) {
       return fail(
           Code::invalid_params,
           fmt::format("--http-host: {} is not a host name. Use the form db.example.org", host));
+  PTWOP_CHECK(TrustedProxies::parse(settings.trusted_proxies));
   if (address.ip.empty() || settings.behind_proxy ||
       boost::asio::ip::make_address(address.ip).is_loopback())
     return {};
@@ -86,7 +87,7 @@ struct Server::Impl : std::enable_shared_from_this<Impl> {
         socket(io, [this](int fd, const net::Peer&) { accept(fd); }) {}
 
   void accept(int fd) {
-    if (connections.size() >= connections_max) return net::close_fd(fd);
+    if (connections.size() >= connections_max && !evict()) return net::close_fd(fd);
     auto connection = std::make_shared<Connection>(loop, fd, state);
     Connection* key = connection.get();
     connections.insert(connection);
@@ -102,12 +103,30 @@ struct Server::Impl : std::enable_shared_from_this<Impl> {
     if (connections.size() == 1) schedule_timeout_check();
   }
 
-  /// Closes the connections that use the most memory until the total is within the limit. Clients
-  /// that read their responses promptly use little, so they are closed last.
+  /// Closes the oldest connection without a token, so that such connections cannot lock token
+  /// holders out. Spares busy ones unless they are the majority. Returns false if there is none.
+  bool evict() {
+    std::array<std::shared_ptr<Connection>, 2> oldest;  // idle, busy
+    size_t busy = 0;
+    for (const auto& connection : connections) {
+      if (connection->has_token()) continue;
+      busy += connection->busy() ? 1 : 0;
+      auto& found = oldest[connection->busy() ? 1 : 0];
+      if (!found || connection->last_event() < found->last_event()) found = connection;
+    }
+    const auto& victim = oldest[!oldest[0] || busy > connections_max / 2 ? 1 : 0];
+    if (victim) victim->close();
+    return victim != nullptr;
+  }
+
+  /// Closes the connections that use the most memory until the total is within the limit, first
+  /// those without a token. Clients that read their responses promptly use little.
   void shed_connections() {
     while (state->held_bytes > limits::kUnreadTotalBytesMax && !connections.empty()) {
-      const auto largest = *std::ranges::max_element(
-          connections, {}, [](const auto& connection) { return connection->held_bytes(); });
+      const auto largest = *std::ranges::max_element(connections, {}, [](const auto& connection) {
+        const size_t bytes = connection->held_bytes();
+        return std::pair(bytes > 0 && !connection->has_token(), bytes);
+      });
       largest->close();
     }
   }
@@ -160,6 +179,7 @@ Result<void> Server::open() {
     if (const auto impl = weak.lock()) impl->shed_connections();
   };
   Guard& guard = impl_->state->guard;
+  PTWOP_TRY(impl_->state->proxies, TrustedProxies::parse(settings.trusted_proxies));
   guard.origins = settings.origins;
   for (const std::string& host : settings.hosts) guard.hosts.push_back(host_name(host));
   if (address.ip.empty()) {
@@ -176,6 +196,7 @@ Result<void> Server::open() {
   if (!address.ip.empty())
     impl_->backend.http =
         settings.hosts.empty() ? "http://" + bound : "https://" + settings.hosts.front();
+  impl_->backend.serves_http = true;
   log::info("http", "listening", {{"address", bound}});
   return {};
 }

@@ -14,8 +14,9 @@ inline constexpr size_t kConnectionsMax = 4096;
 
 struct Settings {
   std::string address;  ///< 127.0.0.1:PORT, [::1]:PORT or unix:/path. Empty disables the server.
-  std::vector<std::string> hosts;    ///< Additional accepted values of the Host header.
-  std::vector<std::string> origins;  ///< Origins allowed to make cross-origin requests.
+  std::vector<std::string> hosts;            ///< Additional accepted values of the Host header.
+  std::vector<std::string> origins;          ///< Origins allowed to make cross-origin requests.
+  std::vector<std::string> trusted_proxies;  ///< As TrustedProxies::parse reads them.
   bool behind_proxy = false;  ///< A TLS proxy is in front, so a non-loopback address is allowed.
 };
 /// Validates the settings. Errors: invalid_params, with a message for the operator.

@@ -15,6 +15,10 @@ constexpr size_t kSecretBytes = 32;
 constexpr std::string_view kPrefix = "ptwop_";        ///< Makes a leaked token easy to recognize.
 constexpr uint64_t kSessionMs = 12ull * 3600 * 1000;  ///< Lifetime of a browser session.
 
+/// Follows the hash of a token with prefixes. Released daemons ignore `prefixes`, so they must not
+/// find such a token.
+constexpr char kConfinedMark = '\1';
+
 Bytes hash_of(std::string_view secret) {
   Bytes out(crypto_generichash_BYTES, '\0');
   crypto_generichash(u8(out), out.size(), u8(secret), secret.size(), nullptr, 0);
@@ -35,6 +39,8 @@ Result<AccessToken> token_from(const json::Value& stored) {
     return fail(Code::corrupt, "");
   token.role = static_cast<ClientRole>(role - kRoleNames.begin());
   for (const json::Value& channel : channels->items) token.channels.push_back(channel.text);
+  if (const json::Value* prefixes = stored.find("prefixes"))
+    for (const json::Value& prefix : prefixes->items) token.prefixes.push_back(prefix.text);
   token.expires_ms = static_cast<uint64_t>(expires->integer);
   return token;
 }
@@ -42,7 +48,7 @@ Result<AccessToken> token_from(const json::Value& stored) {
 }  // namespace
 
 bool AccessToken::sees(std::string_view address) const {
-  return channels.empty() || std::ranges::find(channels, address) != channels.end();
+  return !visitor && (channels.empty() || std::ranges::find(channels, address) != channels.end());
 }
 
 Result<void> AccessTokens::open(std::string path) {
@@ -61,6 +67,8 @@ Result<void> AccessTokens::open(std::string path) {
     auto token = token_from(stored);
     auto hash = from_hex(text_of(stored, "hash"));
     if (!token || !hash) return damaged;
+    // A released daemon has rewritten the file, and dropped this token's prefixes.
+    if (hash->size() > crypto_generichash_BYTES && token->prefixes.empty()) continue;
     by_hash_[std::move(*hash)] = std::make_shared<const AccessToken>(std::move(*token));
   }
   return {};
@@ -76,6 +84,8 @@ Result<void> AccessTokens::save(ByHash tokens) {
     w.key("role").string(role_name(token->role)).key("expires_ms").number(token->expires_ms);
     w.key("channels").array();
     for (const std::string& channel : token->channels) w.string(channel);
+    w.end_array().key("prefixes").array();
+    for (const std::string& prefix : token->prefixes) w.string(prefix);
     w.end_array().end_object();
   }
   w.end_array();
@@ -107,7 +117,9 @@ std::string AccessTokens::put(ByHash& tokens, AccessToken token) {
   Bytes random(kSecretBytes, '\0');
   randombytes_buf(random.data(), random.size());
   std::string secret = std::string(kPrefix) + base64url(random);
-  tokens[hash_of(secret)] = std::make_shared<const AccessToken>(std::move(token));
+  Bytes hash = hash_of(secret);
+  if (!token.prefixes.empty()) hash += kConfinedMark;
+  tokens[hash] = std::make_shared<const AccessToken>(std::move(token));
   return secret;
 }
 
@@ -151,7 +163,8 @@ std::shared_ptr<const AccessToken> AccessTokens::find(std::string_view secret,
                                                       uint64_t wall_ms) const {
   const Bytes hash = hash_of(secret);
   const std::lock_guard lock(mutex_);
-  const auto found = by_hash_.find(hash);
+  auto found = by_hash_.find(hash);
+  if (found == by_hash_.end()) found = by_hash_.find(hash + kConfinedMark);
   return found != by_hash_.end() && found->second->valid(wall_ms) && !found->second->once
              ? found->second
              : nullptr;

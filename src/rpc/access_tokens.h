@@ -16,17 +16,23 @@
 
 namespace ptwop::rpc {
 
+struct Visitor;
+
 struct AccessToken {
   std::string name;
   ClientRole role = ClientRole::read;
   /// Addresses of the channels that the token may access. Empty means all channels, and also the
   /// methods that take no channel.
   std::vector<std::string> channels;
+  /// The token may only access keys that start with one of these. Empty means all keys.
+  std::vector<std::string> prefixes;
   uint64_t expires_ms = 0;  ///< Unix time; 0 means never.
   bool persistent = true;   ///< Saved to disk, so it survives a restart.
   bool once = false;        ///< Can only be exchanged for another token, once.
   /// Set when the token is removed. All copies share the flag, so requests in progress see it too.
   std::shared_ptr<std::atomic<bool>> removed = std::make_shared<std::atomic<bool>>(false);
+  /// Set in the stand-in for a request without a token, which may only use open channels.
+  std::shared_ptr<Visitor> visitor;
 
   /// True if the token may access this channel. Other channels must appear not to exist.
   bool sees(std::string_view address) const;

@@ -13,6 +13,7 @@
 #include "engine/ports.h"
 #include "rpc/access_tokens.h"
 #include "rpc/clients.h"
+#include "rpc/openings.h"
 
 namespace ptwop::engine {
 class Engine;
@@ -71,6 +72,8 @@ struct Backend {
   std::string data;                 ///< The data folder.
   Clients clients;                  ///< Changed by Server::set_clients only.
   AccessTokens tokens;
+  Openings openings;
+  bool serves_http = false;
   std::string http;  ///< Where the page is: http://127.0.0.1:8421; empty: nowhere.
   KuboSnapshot kubo;
   /// Answers and messages of Kubo that were refused since start. May be unset.
@@ -95,7 +98,10 @@ struct Backend {
   /// any more is destroyed without being called. From any thread.
   std::function<void(std::function<void(engine::Engine&)>)> submit;
   /// Runs it on the reader's thread; the same.
-  std::function<void(std::function<void()>)> read;
+  using Reader = std::function<void(std::function<void()>)>;
+  Reader read;
+  /// Like `read`, for callers without a token. They have their own thread, so nobody else waits.
+  Reader read_for_visitor;
   /// Runs it on the files' thread: backup, export, import, verify, one after the other; the same.
   std::function<void(std::function<void()>)> work;
   /// Runs it beside all else, on one of a few threads; the same. Of `guests`, who are no users of

@@ -5,8 +5,10 @@
 #include <algorithm>
 
 #include "base/json_lazy.h"
+#include "base/json_value.h"
 #include "base/log.h"
 #include "rpc/handler.h"
+#include "rpc/key_prefixes.h"
 #include "rpc/methods/channels.h"
 #include "rpc/reply.h"
 #include "rpc/request_id.h"
@@ -61,6 +63,16 @@ std::string_view fault(const Envelope& envelope, bool usable_id) {
   return {};
 }
 
+/// Like bind_params, also for a folded list, whose items `positional` then holds.
+Result<Bound> bind_any(const Method& method, const json::Value* params, json::Value& positional) {
+  if (!params || !params->is(Kind::array) || json::count(*params) > method.params.size())
+    return bind_params(method, params);
+  positional = json::with_items(*params);
+  return bind_params(method, &positional);
+}
+
+bool is_visitor(const Caller& caller) { return caller.token() && caller.token()->visitor; }
+
 }  // namespace
 
 Dispatcher::Dispatcher(Backend& backend, std::shared_ptr<Mailbox> mailbox, Stats& stats)
@@ -93,6 +105,7 @@ Dispatcher::Outcome Dispatcher::start(const json::Value& request, std::string_vi
   if (!id) ++stats_.notifications;
   const Method* method = find_method(envelope.method->text);
   if (method) return run(*method, envelope.params, id, caller, tag, out);
+  if (is_visitor(*caller)) return refused(token_required(), id, out);
   return refused(fail(Code::method_not_found,
                       fmt::format("There is no method \"{}\".", shown(envelope.method->text))),
                  id, out);
@@ -116,6 +129,7 @@ Dispatcher::Outcome Dispatcher::run(const Method& method, const json::Value* par
                                     const std::optional<std::string>& id,
                                     const std::shared_ptr<Caller>& caller, uint64_t tag,
                                     std::string& out) {
+  if (is_visitor(*caller)) return run_for_visitor(method, params, id, caller, tag, out);
   if (caller->role() < method.role)
     return refused(
         fail(Code::not_permitted,
@@ -124,24 +138,60 @@ Dispatcher::Outcome Dispatcher::run(const Method& method, const json::Value* par
                          method.name, role_name(method.role), role_name(caller->role()))),
         id, out);
   json::Value positional;
-  if (params && params->is(Kind::array) && json::count(*params) <= method.params.size()) {
-    positional = json::with_items(*params);
-    params = &positional;
-  }
-  const auto bound = bind_params(method, params);
+  auto bound = bind_any(method, params, positional);
   if (!bound.ok()) return refused(bound.error(), id, out);
-  const MethodHandler& handler = handler_of(method);
-  if (!(handler.phases & in_phase(backend_.phase))) return refused(unready(), id, out);
+  if (!(handler_of(method).phases & in_phase(backend_.phase))) return refused(unready(), id, out);
 
-  if (const AccessToken* token = caller->token())
+  json::Value idempotency_key;
+  if (const AccessToken* token = caller->token()) {
     if (const auto may = permitted(method, *bound, *token); !may.ok())
       return refused(may.error(), id, out);
+    const json::Value* given =
+        token->prefixes.empty() ? nullptr : bound_param(method, *bound, "request");
+    if (auto key = given ? confined_idempotency_key(token->prefixes, given->text) : std::nullopt) {
+      idempotency_key = json::text_value(std::move(*key));
+      *std::ranges::find(*bound, given) = &idempotency_key;
+    }
+  }
+  return call(method, *bound, id, {backend_, stats_, mailbox_, caller, tag}, out);
+}
 
+/// Checks that the channel is open before anything else, so that no error tells a closed channel
+/// from a missing one.
+Dispatcher::Outcome Dispatcher::run_for_visitor(const Method& method, const json::Value* params,
+                                                const std::optional<std::string>& id,
+                                                const std::shared_ptr<Caller>& caller, uint64_t tag,
+                                                std::string& out) {
+  const std::shared_ptr<Visitor>& visitor = caller->token()->visitor;
+  ++visitor->calls;
+  if (backend_.phase != Phase::ready) {
+    visitor->reached = true;
+    return refused(unready(), id, out);
+  }
+  const auto refuse = [&](const Error& error) {
+    return refused(error.code == Code::not_permitted ? visitor->refuse(error) : error, id, out);
+  };
+  const auto opening = Visit::opening_for(backend_, *visitor, method, params);
+  if (!opening) return refuse(opening.error());
+  json::Value positional;
+  auto bound = bind_any(method, params, positional);
+  if (!bound) return refuse(bound.error());
+  // A name could refer to another channel by the time the engine looks it up.
+  const json::Value address = json::text_value((*opening)->address);
+  (*bound)[kChannelParam] = &address;
+  auto visit = Visit::begin(backend_, visitor_load_, visitor, *opening, method, *bound);
+  if (!visit) return refuse(visit.error());
+  return call(method, *bound, id, {backend_, stats_, mailbox_, caller, tag, std::move(*visit)},
+              out);
+}
+
+Dispatcher::Outcome Dispatcher::call(const Method& method, const Bound& bound,
+                                     const std::optional<std::string>& id,
+                                     const Request::Context& context, std::string& out) {
   const size_t mark = out.size();
-  const Request::Context context{backend_, stats_, mailbox_, caller, tag};
-  Request call(context, method, *bound, id, out);
-  const Result<void> outcome = handler.run(call);
-  if (const auto size = call.taken_later()) {
+  Request request(context, method, bound, id, out);
+  const Result<void> outcome = handler_of(method).run(request);
+  if (const auto size = request.taken_later()) {
     ++stats_.in_flight;
     return *size == AnswerSize::small   ? Outcome::later
            : *size == AnswerSize::large ? Outcome::later_large
@@ -149,7 +199,8 @@ Dispatcher::Outcome Dispatcher::run(const Method& method, const json::Value* par
   }
   if (!outcome.ok()) {
     out.resize(mark);
-    return refused(outcome.error(), id, out);
+    return refused(context.visit ? context.visit->public_error(outcome.error()) : outcome.error(),
+                   id, out);
   }
   if (id)
     out += '}';
@@ -166,18 +217,22 @@ Result<void> Dispatcher::permitted(const Method& method, const Bound& bound,
     return fail(Code::not_permitted, fmt::format("{} is available on the unix socket only, because "
                                                  "it accesses this machine's files or keys.",
                                                  method.name));
+  if (!token.prefixes.empty() && backend_.phase != Phase::ready) return unready();
+  const json::Value* const name = bound_param(method, bound, "channel");
+  const bool restricted = !token.channels.empty() || !token.prefixes.empty();
+  const engine::ChannelRef channel =
+      name && restricted ? backend_.directory->find(name->text) : nullptr;
+  const bool seen = channel && token.sees(channel->address);
+  PTWOP_CHECK(check_prefixes(token.prefixes, method, bound, seen ? channel : nullptr));
   if (token.channels.empty() || method.name == "channel.list" || method.name.starts_with("query."))
     return {};
-  const auto param = std::ranges::find(method.params, "channel", &Param::name);
-  if (param == method.params.end())
+  if (std::ranges::find(method.params, "channel", &Param::name) == method.params.end())
     return fail(
         Code::not_permitted,
         fmt::format(
             "This token is restricted to specific channels, and {} does not take a channel.",
             method.name));
-  const json::Value* const name = bound[static_cast<size_t>(param - method.params.begin())];
-  const engine::ChannelRef channel = name ? backend_.directory->find(name->text) : nullptr;
-  if (channel && token.sees(channel->address)) return {};
+  if (seen) return {};
   return no_channel(name ? name->text : "");
 }
 

@@ -6,6 +6,7 @@
 
 #include "net/once_a_minute.h"
 #include "rpc/request.h"
+#include "rpc/visitors.h"
 
 namespace ptwop::rpc {
 
@@ -29,6 +30,11 @@ class Dispatcher {
  private:
   Outcome run(const Method& method, const json::Value* params, const std::optional<std::string>& id,
               const std::shared_ptr<Caller>& caller, uint64_t tag, std::string& out);
+  Outcome run_for_visitor(const Method& method, const json::Value* params,
+                          const std::optional<std::string>& id,
+                          const std::shared_ptr<Caller>& caller, uint64_t tag, std::string& out);
+  Outcome call(const Method& method, const Bound& bound, const std::optional<std::string>& id,
+               const Request::Context& context, std::string& out);
   Outcome refused(const Error& error, const std::optional<std::string>& id, std::string& out);
   Error unready() const;
   Result<void> permitted(const Method& method, const Bound& bound, const AccessToken& token) const;
@@ -37,6 +43,7 @@ class Dispatcher {
   std::shared_ptr<Mailbox> mailbox_;
   Stats& stats_;
   net::OnceAMinute refusals_;
+  const std::shared_ptr<VisitorLoad> visitor_load_ = std::make_shared<VisitorLoad>();
 };
 
 }  // namespace ptwop::rpc

@@ -7,6 +7,7 @@
 
 #include "base/json_lazy.h"
 #include "rpc/reply.h"
+#include "rpc/visitors.h"
 
 namespace ptwop::rpc {
 namespace {
@@ -106,6 +107,11 @@ Result<Bound> bind_params(const Method& method, const json::Value* params) {
   return bound;
 }
 
+const json::Value* bound_param(const Method& method, const Bound& bound, std::string_view name) {
+  const size_t index = index_of(method, name);
+  return index < method.params.size() ? bound[index] : nullptr;
+}
+
 // --- Later ---------------------------------------------------------------------------------------
 
 Error token_removed() {
@@ -114,12 +120,13 @@ Error token_removed() {
 
 struct Later::State {
   State(std::shared_ptr<Mailbox> mailbox_in, std::shared_ptr<Caller> caller_in, uint64_t tag_in,
-        AnswerSize size_in, std::optional<std::string> id_in)
+        AnswerSize size_in, std::optional<std::string> id_in, std::shared_ptr<Visit> visit_in)
       : mailbox(std::move(mailbox_in)),
         caller(std::move(caller_in)),
         tag(tag_in),
         size(size_in),
-        id(std::move(id_in)) {}
+        id(std::move(id_in)),
+        visit(std::move(visit_in)) {}
   State(const State&) = delete;
   State& operator=(const State&) = delete;
   ~State() {
@@ -130,7 +137,8 @@ struct Later::State {
   void fail(const Error& error) {
     if (!answered.exchange(true)) refuse(error);
   }
-  void refuse(const Error& error) {
+  void refuse(Error error) {
+    if (visit) error = std::exchange(visit, nullptr)->public_error(std::move(error));
     std::string text;
     if (id) append_error(text, *id, error);
     mailbox->put({std::move(caller), tag, size, std::move(text), error.code});
@@ -139,6 +147,8 @@ struct Later::State {
   void result(std::string_view object) {
     if (answered.exchange(true)) return;
     if (caller->barred()) return refuse(token_removed());
+    if (visit && visit->ended()) return refuse(token_required());
+    visit.reset();
     std::string text;
     if (id) {
       begin_result(text, *id);
@@ -153,15 +163,18 @@ struct Later::State {
   uint64_t tag;
   AnswerSize size;
   std::optional<std::string> id;  ///< Nothing: a notification.
+  std::shared_ptr<Visit> visit;   ///< Released with the response.
   std::atomic<bool> answered{false};
 };
 
 Later::Later(std::shared_ptr<Mailbox> mailbox, std::shared_ptr<Caller> caller, uint64_t tag,
-             AnswerSize size, std::optional<std::string> id)
+             AnswerSize size, std::optional<std::string> id, std::shared_ptr<Visit> visit)
     : state_(std::make_shared<State>(std::move(mailbox), std::move(caller), tag, size,
-                                     std::move(id))) {}
+                                     std::move(id), std::move(visit))) {}
 void Later::result(std::string_view object) const { state_->result(object); }
-bool Later::left() const { return state_->caller->left(); }
+bool Later::left() const {
+  return state_->caller->left() || (state_->visit && state_->visit->ended());
+}
 bool Later::cancelled() const { return state_->caller->cancelled(); }
 bool Later::behind() const { return state_->caller->behind(); }
 void Later::fail(const Error& error) const { state_->fail(error); }
@@ -204,7 +217,7 @@ void Request::take_back() { out_.resize(mark_); }
 
 Later Request::later(AnswerSize size) {
   later_ = size;
-  return {context_.mailbox, context_.caller, context_.tag, size, id_};
+  return {context_.mailbox, context_.caller, context_.tag, size, id_, context_.visit};
 }
 
 }  // namespace ptwop::rpc

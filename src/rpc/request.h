@@ -14,7 +14,9 @@
 
 namespace ptwop::rpc {
 
-inline constexpr size_t kParamsMax = 9;
+inline constexpr size_t kParamsMax = 10;
+
+class Visit;
 
 /// The parameters of one request in the order of the method's row; null where absent.
 using Bound = std::array<const json::Value*, kParamsMax>;
@@ -24,6 +26,9 @@ using Bound = std::array<const json::Value*, kParamsMax>;
 /// absent but for the type `value`.
 Result<Bound> bind_params(const Method& method, const json::Value* params);
 
+/// Returns the value of the parameter `name`, or null if it is absent or the method has none.
+const json::Value* bound_param(const Method& method, const Bound& bound, std::string_view name);
+
 Error token_removed();  ///< What its user is told.
 
 /// An answer that comes later, from any thread. Copies share one answer: the first call gives it.
@@ -32,7 +37,7 @@ Error token_removed();  ///< What its user is told.
 class Later {
  public:
   Later(std::shared_ptr<Mailbox> mailbox, std::shared_ptr<Caller> caller, uint64_t tag,
-        AnswerSize size, std::optional<std::string> id);
+        AnswerSize size, std::optional<std::string> id, std::shared_ptr<Visit> visit = nullptr);
 
   void result(std::string_view object) const;  ///< One JSON object.
   void fail(const Error& error) const;
@@ -73,6 +78,7 @@ class Request {
     const std::shared_ptr<Mailbox>& mailbox;
     const std::shared_ptr<Caller>& caller;
     uint64_t tag;
+    std::shared_ptr<Visit> visit = nullptr;
   };
   Request(const Context& context, const Method& method, const Bound& bound,
           const std::optional<std::string>& id, std::string& out)
@@ -102,6 +108,12 @@ class Request {
     return its ? *its : AccessToken{};
   }
   bool on_socket() const { return !context_.caller->token(); }  ///< Else it came by a token.
+  /// Null unless the caller has no token, and uses an open channel.
+  const std::shared_ptr<Visit>& visit() const { return context_.visit; }
+  /// The thread for this caller's reads from the store.
+  const Backend::Reader& reader() const {
+    return context_.visit ? backend.read_for_visitor : backend.read;
+  }
   /// See Caller::ended.
   auto ended() const { return context_.caller->ended(); }
 

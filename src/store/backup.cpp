@@ -32,9 +32,15 @@ constexpr size_t kPieceBytes = 256 << 10;
 constexpr size_t kNamedMax = 10;
 // Of the folder's own files; those of its database stand in rocksdb/.
 constexpr std::array kSmallFiles = {"FORMAT", "store.key", "identity"};
-/// Listed as "extra" instead of "file". Older releases skip such a line, but refuse a backup with a
-/// "file" that they do not know.
-constexpr std::string_view kTokensName = kHttpTokens;
+/// Files that may be missing, and that the daemon may replace during a backup.
+constexpr std::array kExtraFiles = {kHttpTokens, kOpenChannels};
+
+/// Returns the first word of the file's line in the list. Older releases skip a line with a word
+/// that they do not know, but refuse a backup with a file name that they do not know.
+std::string_view list_word(std::string_view name) {
+  if (name == kOpenChannels) return "gateway";
+  return name == kHttpTokens ? "extra" : "file";
+}
 
 struct File {
   std::string name;  ///< Below the data folder.
@@ -62,7 +68,7 @@ bool is_did(std::string_view text) {
 /// What a backup may hold, and so what a restore may write.
 bool is_name(std::string_view name) {
   if (std::find(kSmallFiles.begin(), kSmallFiles.end(), name) != kSmallFiles.end()) return true;
-  if (name == kTokensName) return true;
+  if (std::find(kExtraFiles.begin(), kExtraFiles.end(), name) != kExtraFiles.end()) return true;
   if (!name.starts_with("rocksdb/")) return false;
   name.remove_prefix(8);
   return !name.empty() && name.size() <= 64 && name[0] != '.' &&
@@ -77,8 +83,7 @@ std::string write_list(const List& list) {
   out += fmt::format("made by ptwopd {}\nidentity {}\ntime_ms {}\n", PTWOP_VERSION, list.identity,
                      list.made_ms);
   for (const File& file : list.files)
-    out += fmt::format("{} {} {} {}\n", file.name == kTokensName ? "extra" : "file", file.hash,
-                       file.size, file.name);
+    out += fmt::format("{} {} {} {}\n", list_word(file.name), file.hash, file.size, file.name);
   return out + fmt::format("sha256 {}\n", hex(ipld::sha256(out)));
 }
 
@@ -126,7 +131,7 @@ Result<List> read_list(const std::string& path) {
     const std::string_view word = cut(line, ' ');
     if (word == "identity") list.identity = line;
     if (word == "time_ms") list.made_ms = number_from(line).value_or(0);
-    if (word != "file" && word != "extra") continue;
+    if (word != "file" && word != "extra" && word != "gateway") continue;
     const std::string_view hash = cut(line, ' ');
     const auto bytes = number_from(cut(line, ' '));
     if (!is_hash(hash) || !bytes || !is_name(line) || !names.insert(line).second)
@@ -305,14 +310,15 @@ Result<std::vector<Source>> sources_of(const DataFolder& folder, RocksStore& sto
   PTWOP_TRY(const auto files, store.snapshot(snapshot.path));
   for (const SnapshotFile& file : files)
     sources.push_back({"rocksdb/" + file.name, snapshot.path + '/' + file.name, file.size, true});
-  // The daemon may replace the tokens during the copy. A link keeps one version of them.
-  const std::string tokens = snapshot.path + '/' + kHttpTokens;
-  struct stat info {};
-  if (::link(folder.in(kHttpTokens).c_str(), tokens.c_str()) == 0 &&
-      ::stat(tokens.c_str(), &info) == 0)
-    sources.push_back({kHttpTokens, tokens, static_cast<uint64_t>(info.st_size)});
-  else if (errno != ENOENT)
-    return files::system_error("link", tokens);
+  for (const char* name : kExtraFiles) {
+    // A link keeps one version of the file.
+    const std::string link = snapshot.path + '/' + name;
+    struct stat info {};
+    if (::link(folder.in(name).c_str(), link.c_str()) == 0 && ::stat(link.c_str(), &info) == 0)
+      sources.push_back({name, link, static_cast<uint64_t>(info.st_size)});
+    else if (errno != ENOENT)
+      return files::system_error("link", link);
+  }
   return sources;
 }
 
@@ -324,7 +330,8 @@ void take_back(const DataFolder& folder) {
   fs::remove_all(folder.in("rocksdb"), ignored);
   for (const std::string name : kSmallFiles)
     for (const std::string& file : {name, name + ".new"}) fs::remove(folder.in(file), ignored);
-  for (const char* suffix : {"", ".new"}) fs::remove(folder.in(kHttpTokens) + suffix, ignored);
+  for (const char* name : kExtraFiles)
+    for (const char* suffix : {"", ".new"}) fs::remove(folder.in(name) + suffix, ignored);
   fs::remove(folder.in(kRestored), ignored);
   fs::remove(folder.in(kRestoring), ignored);
 }
@@ -422,7 +429,8 @@ Result<RestoreDone> restore_into(const DataFolder& folder, const std::string& fr
     ++done.files;
     done.bytes += file.size;
     done.has_key |= file.name == "identity";
-    done.has_tokens |= file.name == kTokensName;
+    done.has_tokens |= file.name == kHttpTokens;
+    done.has_open_channels |= file.name == kOpenChannels;
   }
   const size_t count = wrong.size();
   if (count > kNamedMax) wrong.resize(kNamedMax);

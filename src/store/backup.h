@@ -16,6 +16,8 @@ namespace ptwop::store {
 
 /// The file in the data folder that holds the HTTP access tokens.
 inline constexpr const char* kHttpTokens = "http-tokens";
+/// The file in the data folder that lists the channels that are open without a token.
+inline constexpr const char* kOpenChannels = "open-channels";
 
 struct BackupDone {
   uint64_t files = 0, bytes = 0;                ///< Of the whole backup.
@@ -40,6 +42,7 @@ struct RestoreDone {
   bool has_key = false;     ///< The private key came with it.
   bool replaced = false;    ///< What was in the folder is in `kReplaced` now.
   bool has_tokens = false;  ///< The HTTP access tokens came with it.
+  bool has_open_channels = false;
 };
 
 /// Whether what is in a data folder may make room.

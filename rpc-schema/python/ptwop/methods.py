@@ -9,7 +9,7 @@ from ptwop.values import Value
 Call = Callable[[str, dict[str, Any]], Any]
 AsyncCall = Callable[[str, dict[str, Any]], Awaitable[Any]]
 
-READS = frozenset(["channel.changes", "channel.clock", "channel.info", "channel.list", "channel.members", "channel.wait", "count.get", "count.list", "doc.get", "doc.history", "doc.list", "identity.show", "kv.get", "kv.history", "kv.list", "log.get", "log.list", "query.close", "query.next", "query.run", "raft.aside", "raft.get", "raft.list", "raft.status", "rpc.discover", "sql.partitions", "sql.query", "system.health", "system.info", "system.ready", "system.stats"])
+READS = frozenset(["channel.changes", "channel.clock", "channel.info", "channel.list", "channel.members", "channel.wait", "count.get", "count.list", "doc.get", "doc.history", "doc.list", "gateway.describe", "identity.show", "kv.get", "kv.history", "kv.list", "log.get", "log.list", "query.close", "query.next", "query.run", "raft.aside", "raft.get", "raft.list", "raft.status", "rpc.discover", "sql.partitions", "sql.query", "system.health", "system.info", "system.ready", "system.stats"])
 ONCE = frozenset(["channel.revert", "count.add", "doc.batch", "doc.patch", "doc.put", "kv.batch", "kv.put", "log.add", "raft.del", "raft.lock", "raft.put", "raft.txn", "sql.exec"])  # These take an idempotency key (`request`).
 
 
@@ -377,6 +377,65 @@ class DocPatchResult(TypedDict):
 
 class DocPutResult(TypedDict):
     at: str
+
+
+class GatewayCloseResult(TypedDict):
+    was_open: bool
+
+
+class GatewayDescribeResult(TypedDict):
+    address: str
+    type: str | None
+    now_ms: int
+    open: GatewayDescribeResultOpen | None
+
+
+class GatewayDescribeResultOpen(TypedDict):
+    write: bool
+    prefixes: List[str] | None
+    record_bytes: int
+    author_rate: int
+    client_rate: int
+    author_bytes: int
+    client_bytes: int
+    total_bytes: int
+
+
+class GatewayListResult(TypedDict):
+    channels: List[GatewayListResultChannels]
+
+
+class GatewayListResultChannels(TypedDict):
+    name: str
+    address: str
+    type: str
+    write: bool
+    prefixes: List[str] | None
+    record_bytes: int
+    author_rate: int
+    client_rate: int
+    author_bytes: int
+    client_bytes: int
+    total_bytes: int
+    used_bytes: int
+    exhausted: bool
+
+
+class GatewayOpenResult(TypedDict):
+    name: str
+    address: str
+    type: str
+    write: bool
+    prefixes: List[str] | None
+    record_bytes: int
+    author_rate: int
+    client_rate: int
+    author_bytes: int
+    client_bytes: int
+    total_bytes: int
+    used_bytes: int
+    exhausted: bool
+    warning: NotRequired[str]
 
 
 class IdentityExportResult(TypedDict):
@@ -877,6 +936,7 @@ class TokenListResultTokens(TypedDict):
     name: str
     role: str
     channels: List[str] | None
+    prefixes: NotRequired[List[str]]
     expires_ms: int | None
 
 
@@ -1021,6 +1081,27 @@ class Doc:
     def put(self, channel: str, id: str, value: dict[str, Value], *, ttl_ms: int | None = None, request: str | None = None, if_version: int | None = None, held: bool | None = None) -> DocPutResult:
         """Create or replace a document."""
         return cast("DocPutResult", self._call("doc.put", {"channel": channel, "id": id, "value": value, "ttl_ms": ttl_ms, "request": request, "if_version": if_version, "held": held}))
+
+
+class Gateway:
+    def __init__(self, call: Call) -> None:
+        self._call = call
+
+    def close(self, channel: str) -> GatewayCloseResult:
+        """Close a channel to HTTP clients without a token."""
+        return cast("GatewayCloseResult", self._call("gateway.close", {"channel": channel}))
+
+    def describe(self, channel: str) -> GatewayDescribeResult:
+        """Show what a client may do with a channel without a token."""
+        return cast("GatewayDescribeResult", self._call("gateway.describe", {"channel": channel}))
+
+    def list(self) -> GatewayListResult:
+        """List the open channels, their limits and today's usage."""
+        return cast("GatewayListResult", self._call("gateway.list", {}))
+
+    def open(self, channel: str, *, write: bool | None = None, prefixes: List[str] | None = None, allow_private: bool | None = None, record_bytes: int | None = None, author_rate: int | None = None, client_rate: int | None = None, author_bytes: int | None = None, client_bytes: int | None = None, total_bytes: int | None = None) -> GatewayOpenResult:
+        """Open a channel to HTTP clients without a token."""
+        return cast("GatewayOpenResult", self._call("gateway.open", {"channel": channel, "write": write, "prefixes": prefixes, "allow_private": allow_private, "record_bytes": record_bytes, "author_rate": author_rate, "client_rate": client_rate, "author_bytes": author_bytes, "client_bytes": client_bytes, "total_bytes": total_bytes}))
 
 
 class Identity:
@@ -1255,9 +1336,9 @@ class Token:
     def __init__(self, call: Call) -> None:
         self._call = call
 
-    def add(self, name: str, role: str, *, channels: List[str] | None = None, ttl_ms: int | None = None) -> TokenAddResult:
+    def add(self, name: str, role: str, *, channels: List[str] | None = None, ttl_ms: int | None = None, prefixes: List[str] | None = None) -> TokenAddResult:
         """Create an access token for the HTTP API."""
-        return cast("TokenAddResult", self._call("token.add", {"name": name, "role": role, "channels": channels, "ttl_ms": ttl_ms}))
+        return cast("TokenAddResult", self._call("token.add", {"name": name, "role": role, "channels": channels, "ttl_ms": ttl_ms, "prefixes": prefixes}))
 
     def link(self, *, role: str | None = None) -> TokenLinkResult:
         """Create a sign-in link for the web page."""
@@ -1277,6 +1358,7 @@ class Methods:
         self.channel = Channel(call)
         self.count = Count(call)
         self.doc = Doc(call)
+        self.gateway = Gateway(call)
         self.identity = Identity(call)
         self.kv = Kv(call)
         self.log = Log(call)
@@ -1425,6 +1507,27 @@ class AsyncDoc:
     async def put(self, channel: str, id: str, value: dict[str, Value], *, ttl_ms: int | None = None, request: str | None = None, if_version: int | None = None, held: bool | None = None) -> DocPutResult:
         """Create or replace a document."""
         return cast("DocPutResult", await self._call("doc.put", {"channel": channel, "id": id, "value": value, "ttl_ms": ttl_ms, "request": request, "if_version": if_version, "held": held}))
+
+
+class AsyncGateway:
+    def __init__(self, call: AsyncCall) -> None:
+        self._call = call
+
+    async def close(self, channel: str) -> GatewayCloseResult:
+        """Close a channel to HTTP clients without a token."""
+        return cast("GatewayCloseResult", await self._call("gateway.close", {"channel": channel}))
+
+    async def describe(self, channel: str) -> GatewayDescribeResult:
+        """Show what a client may do with a channel without a token."""
+        return cast("GatewayDescribeResult", await self._call("gateway.describe", {"channel": channel}))
+
+    async def list(self) -> GatewayListResult:
+        """List the open channels, their limits and today's usage."""
+        return cast("GatewayListResult", await self._call("gateway.list", {}))
+
+    async def open(self, channel: str, *, write: bool | None = None, prefixes: List[str] | None = None, allow_private: bool | None = None, record_bytes: int | None = None, author_rate: int | None = None, client_rate: int | None = None, author_bytes: int | None = None, client_bytes: int | None = None, total_bytes: int | None = None) -> GatewayOpenResult:
+        """Open a channel to HTTP clients without a token."""
+        return cast("GatewayOpenResult", await self._call("gateway.open", {"channel": channel, "write": write, "prefixes": prefixes, "allow_private": allow_private, "record_bytes": record_bytes, "author_rate": author_rate, "client_rate": client_rate, "author_bytes": author_bytes, "client_bytes": client_bytes, "total_bytes": total_bytes}))
 
 
 class AsyncIdentity:
@@ -1659,9 +1762,9 @@ class AsyncToken:
     def __init__(self, call: AsyncCall) -> None:
         self._call = call
 
-    async def add(self, name: str, role: str, *, channels: List[str] | None = None, ttl_ms: int | None = None) -> TokenAddResult:
+    async def add(self, name: str, role: str, *, channels: List[str] | None = None, ttl_ms: int | None = None, prefixes: List[str] | None = None) -> TokenAddResult:
         """Create an access token for the HTTP API."""
-        return cast("TokenAddResult", await self._call("token.add", {"name": name, "role": role, "channels": channels, "ttl_ms": ttl_ms}))
+        return cast("TokenAddResult", await self._call("token.add", {"name": name, "role": role, "channels": channels, "ttl_ms": ttl_ms, "prefixes": prefixes}))
 
     async def link(self, *, role: str | None = None) -> TokenLinkResult:
         """Create a sign-in link for the web page."""
@@ -1681,6 +1784,7 @@ class AsyncMethods:
         self.channel = AsyncChannel(call)
         self.count = AsyncCount(call)
         self.doc = AsyncDoc(call)
+        self.gateway = AsyncGateway(call)
         self.identity = AsyncIdentity(call)
         self.kv = AsyncKv(call)
         self.log = AsyncLog(call)

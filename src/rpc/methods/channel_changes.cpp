@@ -60,9 +60,13 @@ struct TimedView : engine::WatchView {
 /// The state of one channel.changes call. It may wait several times before a change matches.
 struct Call : std::enable_shared_from_this<Call> {
   Call(const Request& request, Later its_later, engine::ChannelRef its_channel)
-      : backend(request.backend), later(std::move(its_later)), channel(std::move(its_channel)) {}
+      : backend(request.backend),
+        read(request.reader()),
+        later(std::move(its_later)),
+        channel(std::move(its_channel)) {}
 
   Backend& backend;
+  const Backend::Reader& read;
   Later later;
   engine::ChannelRef channel;
   Since since;
@@ -88,7 +92,7 @@ struct Call : std::enable_shared_from_this<Call> {
             // Reading SQL rows takes bounded time, so HTTP clients need not use the throttled
             // queue.
             self->has_rows() ? void(self->backend.ask(std::move(task), false))
-                             : self->backend.read(std::move(task));
+                             : self->read(std::move(task));
           },
           [self] { return self->later.left(); });
     });

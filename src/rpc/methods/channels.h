@@ -60,8 +60,8 @@ Result<void> read_point(Request& request, const engine::ChannelRef& channel, std
   const Result<void> outcome = render(memory, key, request.result());
   if (outcome.ok() || outcome.error().code != Code::overloaded) return outcome;
   request.take_back();
-  request.backend.read([later = request.later(AnswerSize::large), &store, channel, wall_ms,
-                        key = std::string(key), render] {
+  request.reader()([later = request.later(AnswerSize::large), &store, channel, wall_ms,
+                    key = std::string(key), render] {
     std::string object;
     const engine::LatestState any(store, *channel, wall_ms);
     const Result<void> read = render(any, key, object);
@@ -75,8 +75,8 @@ Result<void> read_point(Request& request, const engine::ChannelRef& channel, std
 template <class Render>
 void read_scan(Request& request, const engine::ChannelRef& channel, Render render) {
   const engine::StateStore& store = *request.backend.store;
-  request.backend.read([later = request.later(AnswerSize::large), &store, channel,
-                        wall_ms = request.backend.clock->wall_ms(), render] {
+  request.reader()([later = request.later(AnswerSize::large), &store, channel,
+                    wall_ms = request.backend.clock->wall_ms(), render] {
     std::string object;
     const engine::LatestState any(store, *channel, wall_ms);
     const Result<void> read = render(any, object);

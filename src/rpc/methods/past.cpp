@@ -47,14 +47,14 @@ Result<void> check_retained(const engine::ChannelView& channel, uint64_t time_ms
 void read_with_history(Request& request, const engine::ChannelRef& channel,
                        std::optional<uint64_t> as_of, RenderView render) {
   Backend& backend = request.backend;
-  backend.submit([later = request.later(AnswerSize::large), &backend, channel, as_of,
-                  render = std::move(render)](engine::Engine& engine) mutable {
+  backend.submit([later = request.later(AnswerSize::large), &backend, &read = request.reader(),
+                  channel, as_of, render = std::move(render)](engine::Engine& engine) mutable {
     const auto store = backend.store->as_now();
     const std::shared_ptr<types::NodeSource> source = engine.source(channel, store);
     if (!source)
       return later.fail(
           fail(Code::no_channel, "This replica left the channel during the request."));
-    backend.read([later, &backend, channel, as_of, store, source, render = std::move(render)] {
+    read([later, &backend, channel, as_of, store, source, render = std::move(render)] {
       engine::StateView now(*store, channel->number);
       std::string object;
       Result<void> done;

@@ -6,6 +6,7 @@
 #include "base/json_lazy.h"
 #include "base/limits.h"
 #include "rpc/access_tokens.h"
+#include "rpc/key_prefixes.h"
 #include "rpc/methods/channels.h"
 
 namespace ptwop::rpc {
@@ -43,6 +44,9 @@ Result<void> token_add(Request& request) {
   if (request.has(3)) {
     if (request.integer(3) < 1) return fail(Code::invalid_params, "\"ttl_ms\" must be at least 1.");
     token.expires_ms = request.backend.clock->wall_ms() + static_cast<uint64_t>(request.integer(3));
+  }
+  if (request.has(4)) {
+    PTWOP_TRY(token.prefixes, prefixes_from(request.value(4)));
   }
   request.backend.work([&tokens = request.backend.tokens, token, later = request.later()] {
     auto secret = tokens.add(token);
@@ -94,6 +98,7 @@ Result<void> token_list(Request& request) {
       for (const std::string& address : token.channels) w.string(address);
       w.end_array();
     }
+    if (!token.prefixes.empty()) write_prefixes(w, token.prefixes);
     w.key("expires_ms");
     token.expires_ms ? w.number(token.expires_ms) : w.null();
     w.end_object();

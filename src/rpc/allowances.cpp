@@ -1,0 +1,117 @@
+#include "rpc/allowances.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cmath>
+
+namespace ptwop::rpc {
+namespace {
+
+constexpr uint64_t kUtcDayMs = 24ull * 3600 * 1000;
+constexpr double kRateWindowMs = 60'000;
+constexpr uint64_t kSavedAheadBytesMax = 1 << 20;
+
+/// Returns an account's `full_at_ms` after one more record (the generic cell rate algorithm).
+double after_one_more(double full_at_ms, uint64_t rate, uint64_t mono_ms) {
+  return std::max(full_at_ms, static_cast<double>(mono_ms)) +
+         kRateWindowMs / static_cast<double>(rate);
+}
+
+Result<void> check_rate(double full_at_ms, uint64_t rate, uint64_t mono_ms, std::string_view who) {
+  const double early_ms = std::floor(after_one_more(full_at_ms, rate, mono_ms) - kRateWindowMs -
+                                     static_cast<double>(mono_ms));
+  if (early_ms < 1) return {};
+  return rate_limited(
+      fmt::format("This gateway accepts {} records per minute from one {}. Nothing was written.",
+                  rate, who),
+      static_cast<uint64_t>(early_ms));
+}
+
+}  // namespace
+
+Error rate_limited(std::string_view why, uint64_t retry_ms) {
+  Error error =
+      fail(Code::rate_limited, fmt::format("{} Try again in {} s.", why, (retry_ms + 999) / 1000));
+  error.data = fmt::format(R"("retry_ms":{})", retry_ms);
+  return error;
+}
+
+Allowances::Account Allowances::Accounts::peek(const std::string& name) const {
+  for (const auto* accounts : {&recent_, &older_})
+    if (const auto found = accounts->find(name); found != accounts->end()) return found->second;
+  return {};
+}
+
+Allowances::Account& Allowances::Accounts::use(const std::string& name) {
+  if (const auto found = recent_.find(name); found != recent_.end()) return found->second;
+  const Account account = peek(name);
+  if (recent_.size() == kRemembered) older_ = std::exchange(recent_, {});
+  return recent_[name] = account;
+}
+
+Result<void> Allowances::attempt(const WriteLimits& limits, const std::string& client) {
+  const uint64_t mono_ms = clock_.mono_ms();
+  const std::lock_guard lock(mutex_);
+  Account& account = clients_.use(client);
+  PTWOP_CHECK(check_rate(account.full_at_ms, limits.client_rate, mono_ms, "client address"));
+  account.full_at_ms = after_one_more(account.full_at_ms, limits.client_rate, mono_ms);
+  return {};
+}
+
+Result<void> Allowances::fits(const WriteLimits& limits, const Cost& cost) {
+  const uint64_t bytes_max =
+      std::min({limits.record_bytes, limits.author_bytes, limits.client_bytes, limits.total_bytes});
+  if (cost.bytes > bytes_max)
+    return fail(Code::too_large, fmt::format("The record has {} bytes, and this gateway accepts at "
+                                             "most {}. Nothing was written.",
+                                             cost.bytes, bytes_max));
+  const uint64_t wall_ms = clock_.wall_ms();
+  const auto check_daily = [&](Daily used, uint64_t limit, std::string_view whose) -> Result<void> {
+    if (used.on(wall_ms / kUtcDayMs) + cost.bytes <= limit) return {};
+    return rate_limited(fmt::format("This gateway accepts {} bytes per day {}, and they are used "
+                                    "up. Nothing was written.",
+                                    limit, whose),
+                        kUtcDayMs - wall_ms % kUtcDayMs);
+  };
+  if (auto total = check_daily(total_, limits.total_bytes, "for this channel"); !total) {
+    refused_bytes_ = cost.bytes;
+    return total;
+  }
+  const Account author = authors_.peek(cost.author);
+  PTWOP_CHECK(check_daily(author.stored, limits.author_bytes, "from one author"));
+  PTWOP_CHECK(check_daily(clients_.peek(cost.client).stored, limits.client_bytes,
+                          "from one client address"));
+  return check_rate(author.full_at_ms, limits.author_rate, clock_.mono_ms(), "author");
+}
+
+Result<void> Allowances::check(const WriteLimits& limits, const Cost& cost) {
+  const std::lock_guard lock(mutex_);
+  return fits(limits, cost);
+}
+
+Result<bool> Allowances::spend(const WriteLimits& limits, const Cost& cost) {
+  const std::lock_guard lock(mutex_);
+  PTWOP_CHECK(fits(limits, cost));
+  const uint64_t today = clock_.wall_ms() / kUtcDayMs;
+  Account& author = authors_.use(cost.author);
+  author.full_at_ms = after_one_more(author.full_at_ms, limits.author_rate, clock_.mono_ms());
+  for (Daily* used : {&total_, &author.stored, &clients_.use(cost.client).stored})
+    *used = {today, used->on(today) + cost.bytes};
+  if (total_.bytes <= to_save_.on(today)) return false;
+  to_save_ = {today, total_.bytes + std::min(limits.total_bytes / 100, kSavedAheadBytesMax)};
+  return true;
+}
+
+Allowances::Usage Allowances::usage(const WriteLimits& limits) const {
+  const std::lock_guard lock(mutex_);
+  const uint64_t bytes = total_.on(clock_.wall_ms() / kUtcDayMs);
+  return {bytes, bytes > 0 && bytes + refused_bytes_ > limits.total_bytes};
+}
+
+Allowances::Daily Allowances::to_save() const {
+  const std::lock_guard lock(mutex_);
+  return to_save_;
+}
+
+}  // namespace ptwop::rpc

@@ -1,0 +1,95 @@
+// The rate and byte limits on writes without an access token, and what has been used of them.
+#pragma once
+#include <array>
+#include <cstdint>
+#include <mutex>
+#include <string>
+#include <string_view>
+#include <unordered_map>
+#include <utility>
+
+#include "base/clock.h"
+#include "base/result.h"
+
+namespace ptwop::rpc {
+
+/// Rates are records per minute, and a minute's worth may come at once. The other limits are bytes,
+/// per record or per UTC day. The defaults are in the schema of gateway.open.
+struct WriteLimits {
+  uint64_t record_bytes = 0, author_rate = 0, client_rate = 0;
+  uint64_t author_bytes = 0, client_bytes = 0, total_bytes = 0;
+};
+
+/// The limits by name, in the order of gateway.open's parameters.
+inline constexpr std::array<std::pair<std::string_view, uint64_t WriteLimits::*>, 6> kWriteLimits =
+    {{{"record_bytes", &WriteLimits::record_bytes},
+      {"author_rate", &WriteLimits::author_rate},
+      {"client_rate", &WriteLimits::client_rate},
+      {"author_bytes", &WriteLimits::author_bytes},
+      {"client_bytes", &WriteLimits::client_bytes},
+      {"total_bytes", &WriteLimits::total_bytes}}};
+
+/// Returns a rate_limited error that tells the client to retry after `retry_ms`.
+Error rate_limited(std::string_view why, uint64_t retry_ms);
+
+/// The usage of one open channel. Thread-safe.
+class Allowances {
+ public:
+  /// Bytes stored on one UTC day, counted from 1970.
+  struct Daily {
+    uint64_t day = 0, bytes = 0;
+    uint64_t on(uint64_t today) const { return day == today ? bytes : 0; }
+  };
+  /// One record, and the client address that it came from.
+  struct Cost {
+    std::string client, author;
+    uint64_t bytes = 0;
+  };
+  struct Usage {
+    uint64_t bytes = 0;      ///< Stored today.
+    bool exhausted = false;  ///< The daily total is used up.
+  };
+  /// So many authors are remembered at least, and twice as many at most; likewise clients. The
+  /// least recently active ones are forgotten, and start again as new ones would.
+  static constexpr size_t kRemembered = 32'768;
+
+  /// `saved` is the last value of to_save() before a restart.
+  Allowances(const Clock& clock, Daily saved) : clock_(clock), total_(saved), to_save_(saved) {}
+
+  /// Counts one attempt against the client's rate, whatever becomes of it. Error: rate_limited.
+  Result<void> attempt(const WriteLimits& limits, const std::string& client);
+  /// Checks that the record would fit, and uses up nothing. So its author need not be verified yet.
+  /// Errors: too_large, rate_limited.
+  Result<void> check(const WriteLimits& limits, const Cost& cost);
+  /// Like check(), but uses up the allowances. Call it only for a verified record that is about to
+  /// be stored. Returns true if to_save() has changed.
+  Result<bool> spend(const WriteLimits& limits, const Cost& cost);
+
+  Usage usage(const WriteLimits& limits) const;
+  /// The daily total, rounded up so that it rarely changes and a restart never lowers it.
+  Daily to_save() const;
+
+ private:
+  struct Account {
+    double full_at_ms = 0;  ///< Monotonic time at which its rate allowance is whole again.
+    Daily stored;
+  };
+  class Accounts {
+   public:
+    Account peek(const std::string& name) const;
+    Account& use(const std::string& name);
+
+   private:
+    std::unordered_map<std::string, Account> recent_, older_;
+  };
+  /// The caller must hold `mutex_`.
+  Result<void> fits(const WriteLimits& limits, const Cost& cost);
+
+  const Clock& clock_;
+  mutable std::mutex mutex_;
+  Accounts authors_, clients_;
+  Daily total_, to_save_;
+  uint64_t refused_bytes_ = 1;  ///< The size of the last record that exceeded the total.
+};
+
+}  // namespace ptwop::rpc

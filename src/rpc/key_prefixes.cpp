@@ -1,0 +1,146 @@
+#include "rpc/key_prefixes.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <array>
+
+#include "base/json_lazy.h"
+#include "base/limits.h"
+#include "ipld/dag_cbor.h"
+#include "rpc/reply.h"
+
+namespace ptwop::rpc {
+namespace {
+
+constexpr size_t kPrefixesMax = 64;
+
+struct KeyedMethod {
+  std::string_view name;
+  std::string_view param;  ///< The parameter that names its keys. Empty if it touches none.
+};
+
+constexpr std::array<KeyedMethod, 23> kKeyedMethods = {{
+    {"channel.changes", "prefix"},
+    {"channel.list", ""},
+    {"channel.wait", ""},
+    {"count.add", "key"},
+    {"count.get", "key"},
+    {"count.list", "prefix"},
+    {"doc.batch", "ops"},
+    {"doc.del", "id"},
+    {"doc.get", "id"},
+    {"doc.list", "prefix"},
+    {"doc.patch", "id"},
+    {"doc.put", "id"},
+    {"gateway.describe", ""},
+    {"kv.batch", "ops"},
+    {"kv.del", "key"},
+    {"kv.get", "key"},
+    {"kv.list", "prefix"},
+    {"kv.put", "key"},
+    {"owned.relay", "record"},
+    {"raft.del", "key"},
+    {"raft.get", "key"},
+    {"raft.list", "prefix"},
+    {"raft.put", "key"},
+}};
+
+Result<void> check_within(const Prefixes& prefixes, std::string_view key, std::string_view what) {
+  if (std::ranges::any_of(prefixes, [&](const std::string& one) { return key.starts_with(one); }))
+    return {};
+  return fail(Code::not_permitted,
+              fmt::format("Access is limited to keys that start with \"{}\", and the {} \"{}\" "
+                          "does not. The request was not carried out.",
+                          fmt::join(prefixes, "\" or \""), what, shown(key)));
+}
+
+/// Checks operations such as {"put": {"key": …}}. Their method refuses malformed ones.
+Result<void> check_ops_within(const Prefixes& prefixes, const json::Value& ops) {
+  for (const json::Value& op : json::Items(ops))
+    for (const json::Member& verb : json::Members(op))
+      for (const auto& [name, value] : json::Members(verb.value))
+        if ((name == "key" || name == "id") && value.is(json::Kind::string))
+          PTWOP_CHECK(check_within(prefixes, value.text, "key"));
+  return {};
+}
+
+}  // namespace
+
+Result<std::string> key_of_record(std::string_view text) {
+  const Bytes bytes = from_base64url(text).value_or("");
+  ipld::CborReader in(bytes);
+  in.array();
+  in.text();
+  std::string key(in.text());
+  if (in.ok()) return key;
+  return fail(Code::invalid_params,
+              "\"record\" must be a signed record in base64url. Nothing was written.");
+}
+
+Result<Prefixes> prefixes_from(const json::Value& list) {
+  const Error invalid = fail(
+      Code::invalid_params,
+      fmt::format("\"prefixes\" must be a list of 1 to {} strings of 1 to {} bytes. Omit it to "
+                  "allow all keys.",
+                  kPrefixesMax, limits::kKeyBytesMax));
+  Prefixes out;
+  for (const json::Value& item : json::Items(list)) {
+    if (!item.is(json::Kind::string) || item.text.empty() ||
+        item.text.size() > limits::kKeyBytesMax || out.size() == kPrefixesMax)
+      return invalid;
+    out.push_back(item.text);
+  }
+  if (out.empty()) return invalid;
+  std::ranges::sort(out);
+  out.erase(std::unique(out.begin(), out.end()), out.end());
+  return out;
+}
+
+void write_prefixes(json::Writer& w, const Prefixes& prefixes) {
+  w.key("prefixes");
+  if (prefixes.empty()) return void(w.null());
+  w.array();
+  for (const std::string& prefix : prefixes) w.string(prefix);
+  w.end_array();
+}
+
+bool has_keys(const types::Type& type) {
+  constexpr std::array<std::string_view, 5> kTypes = {"kv", "owned", "doc", "count", "raft"};
+  return std::ranges::find(kTypes, type.name()) != kTypes.end();
+}
+
+Result<void> check_prefixes(const Prefixes& prefixes, const Method& method, const Bound& bound,
+                            const engine::ChannelRef& channel) {
+  if (prefixes.empty()) return {};
+  const auto* const keyed = std::ranges::find(kKeyedMethods, method.name, &KeyedMethod::name);
+  if (keyed == kKeyedMethods.end())
+    return fail(Code::not_permitted,
+                fmt::format("Access is limited to key prefixes, and {} cannot be limited to them. "
+                            "Use a token without prefixes.",
+                            method.name));
+  if (keyed->param.empty()) return {};
+  if (const types::Type* type = channel ? channel->type.load() : nullptr; type && !has_keys(*type))
+    return fail(Code::not_permitted,
+                "Access is limited to key prefixes, and this channel has no keys. Use a token "
+                "without prefixes.");
+  const json::Value* const value = bound_param(method, bound, keyed->param);
+  if (keyed->param == "ops") return check_ops_within(prefixes, *value);
+  if (keyed->param == "record") {
+    PTWOP_TRY(const std::string key, key_of_record(value->text));
+    return check_within(prefixes, key, "key");
+  }
+  return check_within(prefixes, value ? std::string_view(value->text) : "", keyed->param);
+}
+
+std::optional<std::string> confined_idempotency_key(const Prefixes& prefixes,
+                                                    std::string_view key) {
+  if (key.empty() || key.size() > limits::kRequestIdBytesMax) return std::nullopt;
+  std::string all;
+  json::Writer w(all);
+  write_prefixes(w.object(), prefixes);
+  return base64url(ipld::sha256(all.append(key)));
+}
+
+}  // namespace ptwop::rpc

@@ -1,0 +1,35 @@
+// Confines an access token or an open channel to the keys with certain prefixes.
+#pragma once
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "rpc/request.h"
+
+namespace ptwop::rpc {
+
+using Prefixes = std::vector<std::string>;
+
+/// Reads the parameter `prefixes`. Error: invalid_params.
+Result<Prefixes> prefixes_from(const json::Value& list);
+/// Writes the member `prefixes`: null if there are none.
+void write_prefixes(json::Writer& w, const Prefixes& prefixes);
+
+/// Whether the entries of this channel type have keys that their writers choose.
+bool has_keys(const types::Type& type);
+
+/// Returns the key in a signed record, without validating the rest. Error: invalid_params.
+Result<std::string> key_of_record(std::string_view text);
+
+/// Checks that the call can only touch keys that start with one of `prefixes`. A method that is not
+/// known to stay within its keys is refused. `channel` is the one that the call names, or null.
+/// Errors: not_permitted; invalid_params for a malformed signed record.
+Result<void> check_prefixes(const Prefixes& prefixes, const Method& method, const Bound& bound,
+                            const engine::ChannelRef& channel);
+
+/// Returns the idempotency key to use in place of `key`, or nullopt if `key` is invalid. A retry
+/// gets the first call's result, so callers with different prefixes must not share these keys.
+std::optional<std::string> confined_idempotency_key(const Prefixes& prefixes, std::string_view key);
+
+}  // namespace ptwop::rpc

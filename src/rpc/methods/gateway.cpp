@@ -1,0 +1,162 @@
+// The gateway.* methods, which open channels to HTTP clients without an access token.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+
+#include "base/limits.h"
+#include "rpc/key_prefixes.h"
+#include "rpc/methods/channels.h"
+
+namespace ptwop::rpc {
+namespace {
+
+constexpr size_t kWriteParam = 1, kPrefixesParam = 2, kAllowPrivateParam = 3, kFirstLimitParam = 4;
+constexpr int64_t kWriteLimitMax = (int64_t{1} << 53) - 1;
+
+Result<WriteLimits> write_limits_from(const Request& request) {
+  WriteLimits out;
+  size_t index = kFirstLimitParam;
+  for (const auto& [name, limit] : kWriteLimits) {
+    const int64_t most =
+        limit == &WriteLimits::record_bytes ? int64_t{limits::kValueBytesMax} : kWriteLimitMax;
+    const int64_t value = request.integer(index++);
+    if (value < 1 || value > most)
+      return fail(Code::invalid_params, fmt::format("\"{}\" must be from 1 to {}.", name, most));
+    out.*limit = static_cast<uint64_t>(value);
+  }
+  return out;
+}
+
+Result<void> check_can_open(const engine::ChannelView& channel, const Opening& opening) {
+  // Reads of `raft` and `sql` channels involve other daemons or run the caller's code.
+  constexpr std::array<std::string_view, 5> kOpenTypes = {"kv", "owned", "doc", "log", "count"};
+  const types::Type& type = *channel.type.load();
+  const auto refuse = [&](std::string_view rule) {
+    return fail(Code::wrong_type,
+                fmt::format("The channel \"{}\" is of type {}, and {}. Nothing was changed.",
+                            channel.name, type.name(), rule));
+  };
+  if (std::ranges::find(kOpenTypes, type.name()) == kOpenTypes.end())
+    return refuse("only kv, owned, doc, log and count channels can be opened");
+  if (opening.write && type.name() != "owned")
+    return refuse("only owned channels can be opened for writing");
+  if (!opening.prefixes.empty() && !has_keys(type)) return refuse("has no keys to limit by prefix");
+  return {};
+}
+
+void write_open_channel(json::Writer& w, const engine::ChannelView& channel,
+                        const Opening& opening) {
+  render_opened(w, channel);
+  opening.write_settings(w);
+  const Allowances::Usage usage = opening.allowances->usage(opening.limits);
+  w.key("used_bytes").number(usage.bytes).key("exhausted").boolean(usage.exhausted);
+}
+
+std::string_view opening_warning(const Backend& backend, const engine::ChannelView& channel,
+                                 const Opening& opening) {
+  if (!backend.serves_http)
+    return "The HTTP server is off, so nobody can reach the channel yet. Start ptwopd with --http "
+           "127.0.0.1:8421.";
+  if (opening.write && !channel.writable)
+    return "Writes will fail until an admin of the channel grants this daemon the role write.";
+  return "";
+}
+
+Result<engine::ChannelRef> joined_channel(const Request& request) {
+  const std::string_view name = request.text(kChannelParam);
+  PTWOP_CHECK(check_channel(name));
+  if (engine::ChannelRef channel = request.backend.directory->find(name)) return channel;
+  return no_channel(name);
+}
+
+/// Saves the openings and responds with `result`. The change is in effect before that, because a
+/// backup can occupy the files' thread for long. If saving fails, `opening` ends up closed.
+void save_openings(Request& request, OpeningRef opening, std::string result) {
+  // A turn of the engine ends the waiting calls of an opening that is gone.
+  request.backend.submit([](engine::Engine&) {});
+  request.backend.work([&openings = request.backend.openings, opening = std::move(opening),
+                        result = std::move(result), later = request.later()] {
+    const auto saved = openings.save();
+    if (saved) return later.result(result);
+    if (opening) openings.close(opening);
+    later.fail(fail(saved.error().code,
+                    fmt::format("The change could not be saved: {}. The channel is closed now, but "
+                                "a restart restores its earlier state. Try again.",
+                                saved.error().message)));
+  });
+}
+
+}  // namespace
+
+Result<void> gateway_open(Request& request) {
+  const auto opening = std::make_shared<Opening>();
+  opening->write = request.boolean(kWriteParam);
+  if (request.has(kPrefixesParam)) {
+    PTWOP_TRY(opening->prefixes, prefixes_from(request.value(kPrefixesParam)));
+  }
+  PTWOP_TRY(opening->limits, write_limits_from(request));
+  PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request));
+  PTWOP_CHECK(check_can_open(*channel, *opening));
+  if (!channel->is_public && !request.boolean(kAllowPrivateParam))
+    return Error{
+        Code::invalid_params,
+        fmt::format("The channel \"{}\" is private, and opening it lets anyone who reaches "
+                    "the HTTP server read it. Nothing was changed. To confirm, set "
+                    "\"allow_private\", or give ptwopctl --yes.",
+                    channel->name),
+        R"("private":true)"};
+  opening->address = channel->address;
+  opening->number = channel->number;
+  Backend& backend = request.backend;
+  backend.openings.open(opening, *backend.clock);
+  std::string result;
+  json::Writer w(result);
+  write_open_channel(w.object(), *channel, *opening);
+  if (const std::string_view warning = opening_warning(backend, *channel, *opening);
+      !warning.empty())
+    w.key("warning").string(warning);
+  w.end_object();
+  save_openings(request, opening, std::move(result));
+  return {};
+}
+
+Result<void> gateway_close(Request& request) {
+  PTWOP_TRY(const engine::ChannelRef channel, joined_channel(request));
+  const OpeningRef opening = request.backend.openings.find(channel);
+  if (opening) request.backend.openings.close(opening);
+  // Saves even if the channel was closed already, because an earlier attempt may have failed to.
+  save_openings(request, nullptr, fmt::format(R"({{"was_open":{}}})", opening != nullptr));
+  return {};
+}
+
+Result<void> gateway_list(Request& request) {
+  json::Writer w(request.result());
+  w.object().key("channels").array();
+  for (const auto& [name, channel] : request.backend.directory->all())
+    if (const OpeningRef opening = request.backend.openings.find(channel)) {
+      write_open_channel(w.object(), *channel, *opening);
+      w.end_object();
+    }
+  w.end_array().end_object();
+  return {};
+}
+
+Result<void> gateway_describe(Request& request) {
+  PTWOP_TRY(const engine::ChannelRef channel, joined_channel(request));
+  const types::Type* type = channel->type.load();
+  json::Writer w(request.result());
+  w.object().key("address").string(channel->address);
+  w.key("type").string_or_null(type ? type->name() : "");
+  w.key("now_ms").number(request.backend.clock->wall_ms()).key("open");
+  if (const OpeningRef opening = request.backend.openings.find(channel)) {
+    opening->write_settings(w.object());
+    w.end_object();
+  } else {
+    w.null();
+  }
+  w.end_object();
+  return {};
+}
+
+}  // namespace ptwop::rpc

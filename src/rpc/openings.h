@@ -1,0 +1,62 @@
+// The channels that HTTP clients may use without an access token. They are stored in a file in the
+// data folder.
+#pragma once
+#include <atomic>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <vector>
+
+#include "base/json.h"
+#include "engine/directory.h"
+#include "rpc/allowances.h"
+
+namespace ptwop::rpc {
+
+/// What gateway.open allowed for one channel. Only `state` changes afterwards.
+struct Opening {
+  enum class State : uint8_t { open, replaced, closed };
+
+  std::string address;
+  /// The replica's ChannelView::number. A channel that is left and joined again has another one, so
+  /// it is closed, whichever version of the daemon left it.
+  uint32_t number = 0;
+  bool write = false;
+  std::vector<std::string> prefixes;  ///< Empty means all keys.
+  WriteLimits limits;
+  std::shared_ptr<Allowances> allowances;
+  mutable std::atomic<State> state = State::open;
+
+  /// Writes `write`, `prefixes` and the limits into an open object.
+  void write_settings(json::Writer& w) const;
+};
+using OpeningRef = std::shared_ptr<const Opening>;
+
+/// Thread-safe.
+class Openings {
+ public:
+  /// Loads the openings from `path`, where save() writes. A missing file means none. Errors:
+  /// corrupt, or an I/O error; nothing is open then.
+  Result<void> load(std::string path, const Clock& clock);
+  /// Writes the openings and their daily totals to the file. Call it on the files' thread only.
+  Result<void> save() const;
+
+  /// Adds `opening`. If the channel was open, it replaces that opening and takes over its usage.
+  void open(const std::shared_ptr<Opening>& opening, const Clock& clock);
+  /// Removes `opening`, unless it has been replaced.
+  void close(const OpeningRef& opening);
+
+  /// Returns null if the channel is null or not open.
+  OpeningRef find(const engine::ChannelRef& channel) const;
+  /// Returns the openings, and forgets those whose channel was left. `directory` is null while the
+  /// daemon starts or stops.
+  std::vector<OpeningRef> all(const engine::Directory* directory);
+
+ private:
+  mutable std::mutex mutex_;
+  std::string path_;
+  std::map<std::string, OpeningRef> by_address_;
+};
+
+}  // namespace ptwop::rpc
