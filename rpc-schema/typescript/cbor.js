@@ -109,10 +109,11 @@ export class Reader {
 
   item(depth = 0) {
     const major = this.#bytes[this.#at] >> 5;
-    if (major === UINT) return this.head(major);
     if (major === TEXT) return this.text();
     if (major === SIMPLE) return this.#simple();
     const count = this.head(major);
+    check(count < 2 ** 63);
+    if (major === UINT) return count;
     if (major === NEGATIVE) return count < Number.MAX_SAFE_INTEGER ? -1 - count : -1n - BigInt(count);
     if (major === BYTES) return { "/": { bytes: toBase64(this.#take(count)) } };
     if (major === TAG) {

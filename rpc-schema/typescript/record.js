@@ -6,6 +6,7 @@ import { fromJson } from "./values.js";
 const CONTEXT = utf8("ptwop/record/1\0");
 const SIGNATURE_HEAD = [0x58, 64], SIGNATURE_ITEM_BYTES = 66;
 const ED25519_CODEC = [0xed, 1];
+const ORDER_8_Y = 0x5fc536d880238b13933c6d305acdfd5f098eff289f4c345b027b2c28f95e826n;
 const DID = /^did:key:z6Mk\w{44}$/;
 export const ADDRESS = /^\/ptwop\/b[a-z2-7]+$/;
 
@@ -17,6 +18,12 @@ export function subtle() {
 export const didOf = (publicKey) => `did:key:z${toBase58([...ED25519_CODEC, ...publicKey])}`;
 export const isTime = (ms) => Number.isSafeInteger(ms) && ms > 0;
 export const isKey = (key) => typeof key === "string" && key !== "" && utf8(key).length <= 1024;
+
+/** Anybody can sign for a point of small order. Daemons refuse such keys, but WebCrypto may not. */
+function isWeak(publicKey) {
+  const prime = 2n ** 255n - 19n, y = BigInt.asUintN(255, publicKey.reduceRight((sum, byte) => sum << 8n | BigInt(byte), 0n));
+  return y >= prime || [0n, 1n, ORDER_8_Y].some((weak) => y === weak || y === prime - weak);
+}
 
 /** Signs `fields`, which are a record's items up to the signature. */
 export async function signFields(privateKey, address, fields) {
@@ -35,7 +42,7 @@ export async function openRecord(address, record, writer) {
   const author = key[0] === "~" ? /^~([^/]*)\//.exec(key)?.[1] : writer;
   const named = DID.test(author) ? fromRadix(author.slice("did:key:z".length), BASE58) : [], publicKey = named.slice(2);
   const valid = ["del4", "put5", "put6"].includes(operation + count) && operation.length === 3 && isKey(key) && isTime(time_ms)
-    && SIGNATURE_HEAD.every((byte, i) => byte === tail[i]) && didOf(publicKey) === author
+    && SIGNATURE_HEAD.every((byte, i) => byte === tail[i]) && didOf(publicKey) === author && !isWeak(publicKey)
     && await subtle().verify("Ed25519", await subtle().importKey("raw", publicKey, "Ed25519", false, ["verify"]), tail.subarray(2),
                              concat([CONTEXT, signed, encode(address)]));
   if (!valid) throw new TypeError("The record is malformed, or the key's author did not sign it for this channel.");

@@ -2,6 +2,7 @@
 
 import contextlib
 import functools
+import gzip
 import http.server
 import json
 import shutil
@@ -25,6 +26,11 @@ export async function use(where, token) {
   const seen = (await changes.next()).value.value;
   const refused = await db.kv.put("notes", "date", new Date()).catch((error) => error.name);
   const missing = await db.kv.get("notes", "none").catch((error) => error.kind);
+  if (globalThis.document) {
+    const mirror = await db.mirror("notes");
+    await mirror.loaded();
+    if (!mirror.get("id")) throw new Error("The mirror lacks the key.");
+  }
   await db.close();
   return [typeof at, seen.map(String), refused, missing];
 }
@@ -32,7 +38,7 @@ globalThis.use = use;
 """
 EXPECTED = ["string", [str(2**62 + 1), "255", "😀"], "TypeError", "not_found"]
 TYPED = """
-import { Client } from "ptwop";
+import { Author, Client, verifyRecord } from "ptwop";
 
 const db = new Client("", { bigint: true });
 await db.count.add("visits", { by: 1n });
@@ -41,6 +47,15 @@ export const expires: number | undefined = (await db.kv.get("notes", "a")).expir
 db.changes("notes", { signal: AbortSignal.timeout(1) });
 // @ts-expect-error A Date is not a value.
 await db.kv.put("notes", "a", new Date());
+
+const me = await Author.load();
+export const signer: string = (await verifyRecord("", await me.sign("", me.prefix, 1n, { expires_ms: 1 }))).author;
+const board = await db.mirror("board", { prefix: "~", author: me, gateways: ["https://b.example", db] });
+await board.put(me.prefix, { text: "hi" }, { ttl_ms: 1 });
+export const authors: Array<string | undefined> = board.list({ prefix: "~" }).map((entry) => entry.author);
+export const stop: () => void = board.subscribe((event) => event.type === "rejected" && console.log(event.error.kind));
+// @ts-expect-error Only some events have a key.
+board.subscribe((event) => event.key);
 """
 
 
@@ -110,6 +125,10 @@ class Bundles(unittest.TestCase):
         self.tool("esbuild", "app.js", "--bundle", "--platform=node", "--outfile=server.cjs")
         script = "require('./server.cjs').use(process.argv[1]).then((seen) => console.log(JSON.stringify(seen)))"
         self.assertEqual(json.loads(self.command("node", "-e", script, self.daemon.socket_path)), EXPECTED)
+
+    def test_the_whole_client_is_under_20_kb(self):
+        self.tool("esbuild", "node_modules/ptwop/index.js", "--bundle", "--format=esm", "--minify", "--outfile=whole.js")
+        self.assertLess(len(gzip.compress((self.app / "whole.js").read_bytes())), 20_000)
 
     def test_types(self):
         self.tool("tsc", "--noEmit", "--strict", "--target", "es2022", "--module", "nodenext", "typed.ts")
