@@ -195,9 +195,12 @@ class Owned(Case):
         self.open()
         self.do("await m.loaded(); await m.put(p + 'mine', 1); globalThis.sizes = new Set(); m.subscribe(() => sizes.add(m.list().length))")
         content = self.call("channel.changes", records=True)
-        pages = [{**content, "changes": [], "more": True, "anew": True}, {**content, "changes": content["changes"][:1], "more": True},
-                 {**content, "changes": content["changes"][1:2]}]
-        self.a.faults["channel.changes"] = lambda params, forward: {"result": pages.pop(0)} if pages else forward()
+        a, b, _ = sorted(content["changes"], key=lambda change: change["key"])
+        pages = {content["at"]: {"changes": [], "at": "1", "more": True, "anew": True},
+                 "1": {"changes": [a], "at": "2", "more": True, "anew": False},
+                 "2": {"changes": [b], "at": "3", "more": False, "anew": False},
+                 "3": {"changes": [], "at": "3", "more": False, "anew": False}}
+        self.a.faults["channel.changes"] = lambda params, forward: {"result": pages.get(params["since"], pages[content["at"]])}
         self.wait("!m.list().some(({ key }) => key.endsWith('/c'))")
         self.assertEqual(self.do("return [shown(), Math.min(...sizes), m.status.queued]"), [{"a": 1, "b": 1, "mine": 1}, 3, 1])
         self.assertTrue(self.do("return events.findLast(({ type }) => type === 'change').keys.every((key) => key.endsWith('/c'))"))
