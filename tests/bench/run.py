@@ -33,6 +33,7 @@ import databases  # noqa: E402
 import generator  # noqa: E402
 import growth  # noqa: E402
 import kubo_nodes  # noqa: E402
+import mirror  # noqa: E402
 import order  # noqa: E402
 import space  # noqa: E402
 import wide_area  # noqa: E402
@@ -49,7 +50,7 @@ LIVE_LAG_S = 1.0
 STREAMS = 1_000
 LIST_BYTES = 16 << 20  # after which a writer begins a new one
 SECTIONS = ("reads", "writes", "encryption", "growth", "memory", "visible", "replicated", "cold", "live", "gap", "million", "http", "order", "databases",
-            "space")
+            "space", "mirror")
 ON_REQUEST = ("networks", "traffic")  # they need root
 
 
@@ -290,6 +291,15 @@ class Bench:
         ratio = ratio_of(found[False], found[True])
         self.table.add(f"durable `kv.put`, {CONNECTIONS} connections, encrypted", per_s(statistics.median(found[False])),
                        f"a `public` channel {per_s(statistics.median(found[True]))}", f"{ratio:.2f}×", "≥ 0.85×", ratio >= 0.85)
+
+    def mirror(self):
+        if not mirror.AVAILABLE:
+            say("  skipped: Chromium is not installed")
+            return
+        count = mirror.RECORDS // self.scale
+        first, whole = mirror.start_ms(self.fresh("mirror"), count, self.rounds)
+        self.table.add(f"a mirror's start with {count:,} records: first read; all values", f"{first:.0f} ms; {whole:.0f} ms", "", "",
+                       f"≤ {mirror.GOAL_MS} ms", first <= mirror.GOAL_MS)
 
     def growth(self):
         values = [value_of(number) for number in range(growth.SIZE // self.scale)]
@@ -729,7 +739,7 @@ def main():
     with tempfile.TemporaryDirectory(prefix="ptwop-bench-", dir=options.folder) as folder:
         bench = Bench(folder, options.quick)
         for section in ("reads", "writes", "encryption", "growth", "memory", "cold", "live", "gap", "million", "http", "order", "databases", "space",
-                        *ON_REQUEST):
+                        "mirror", *ON_REQUEST):
             if section in sections:
                 say(section)
                 getattr(bench, section)()

@@ -196,10 +196,10 @@ class Owned(Case):
         self.do("await m.loaded(); await m.put(p + 'mine', 1); globalThis.sizes = new Set(); m.subscribe(() => sizes.add(m.list().length))")
         content = self.call("channel.changes", records=True)
         a, b, _ = sorted(content["changes"], key=lambda change: change["key"])
-        pages = {content["at"]: {"changes": [], "at": "1", "more": True, "anew": True},
-                 "1": {"changes": [a], "at": "2", "more": True, "anew": False},
-                 "2": {"changes": [b], "at": "3", "more": False, "anew": False},
-                 "3": {"changes": [], "at": "3", "more": False, "anew": False}}
+        pages = {content["at"]: {"changes": [], "at": "page 1", "more": True, "anew": True},
+                 "page 1": {"changes": [a], "at": "page 2", "more": True, "anew": False},
+                 "page 2": {"changes": [b], "at": "page 3", "more": False, "anew": False},
+                 "page 3": {"changes": [], "at": "page 3", "more": False, "anew": False}}
         self.a.faults["channel.changes"] = lambda params, forward: {"result": pages.get(params["since"], pages[content["at"]])}
         self.wait("!m.list().some(({ key }) => key.endsWith('/c'))")
         self.assertEqual(self.do("return [shown(), Math.min(...sizes), m.status.queued]"), [{"a": 1, "b": 1, "mine": 1}, 3, 1])
@@ -310,7 +310,7 @@ class Owned(Case):
         def carry(source, target):
             path = str(self.folder / f"{time.monotonic()}.car")
             source.call("channel.export", channel=self.address, to=path)
-            target.call("channel.import", **{"from": path})
+            target.call("channel.import", name="board", **{"from": path})
         self.call("channel.grant", id=other.call("identity.show")["id"], role="write")
         self.open()
         self.do("await m.put(p + 'gone', 1); await m.flush()")
