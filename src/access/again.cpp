@@ -1,5 +1,6 @@
 #include "access/again.h"
 
+#include "access/admin_list.h"
 #include "access/excerpt.h"
 #include "base/mutant.h"
 #include "ipld/dag_cbor.h"
@@ -52,7 +53,8 @@ Result<std::vector<Repeated>> read_again(const list::Node& outer, const std::vec
     PTWOP_CHECK(r.finish("again"));
     PTWOP_TRY(list::Node node, list::decode_copy(block));
     const bool own = node.list.writer == outer.list.writer;
-    const bool may = excerpts ? own || by_admin : own != settles;
+    const bool may =
+        (excerpts ? own || by_admin : own != settles) && (by_admin || !is_admin_list(node.list));
     if (node.channel != outer.channel || (!may && !PTWOP_MUTANT(anybodys_again)) ||
         (node.excerpt > 0) != excerpts || node.list.control != outer.list.control ||
         (node.id == outer.id && !PTWOP_MUTANT(again_in_place)) ||

@@ -28,21 +28,23 @@ std::string did_from(const PublicKey& key) {
   return std::string(kDidPrefix) + ipld::to_base58(Bytes(kMulticodec) + Bytes(key.view()));
 }
 
-Result<PublicKey> key_from_did(std::string_view did) {
-  const auto refuse = [&] {
-    return fail(Code::invalid_params, "not an Ed25519 did:key (expected did:key:z6Mk…)");
-  };
-  if (did.size() > kDidBytesMax || !did.starts_with(kDidPrefix)) return refuse();
+// Only one text decodes to these bytes, because they do not begin with a zero.
+std::optional<PublicKey> parse_did(std::string_view did) {
+  if (did.size() > kDidBytesMax || !did.starts_with(kDidPrefix)) return std::nullopt;
   const auto bytes = ipld::from_base58(did.substr(kDidPrefix.size()));
   if (!bytes || bytes->size() != kMulticodec.size() + PublicKey::kSize ||
       !bytes->starts_with(kMulticodec))
-    return refuse();
-  const auto key = PublicKey::from(BytesView(*bytes).substr(kMulticodec.size()));
+    return std::nullopt;
+  return PublicKey::from(BytesView(*bytes).substr(kMulticodec.size()));
+}
+
+Result<PublicKey> key_from_did(std::string_view did) {
+  const auto key = parse_did(did);
   // Refuses small order and off-curve points, to which nothing could be sealed.
   unsigned char x25519[crypto_scalarmult_curve25519_BYTES];
-  if (did_from(key) != did || crypto_sign_ed25519_pk_to_curve25519(x25519, key.raw.data()) != 0)
-    return refuse();
-  return key;
+  if (!key || crypto_sign_ed25519_pk_to_curve25519(x25519, key->raw.data()) != 0)
+    return fail(Code::invalid_params, "not an Ed25519 did:key (expected did:key:z6Mk…)");
+  return *key;
 }
 
 bool verify(const PublicKey& key, std::string_view kind, BytesView bytes,

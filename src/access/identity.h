@@ -17,6 +17,9 @@ std::string did_from(const PublicKey& key);
 /// Refuses any other multicodec, length, or text that is not the canonical form, and keys of small
 /// order.
 Result<PublicKey> key_from_did(std::string_view did);
+/// Like key_from_did, but much faster, because it does not check that the key is a valid point.
+/// `verify` rejects the signatures of an invalid one.
+std::optional<PublicKey> parse_did(std::string_view did);
 
 /// What is signed: `"ptwop/<kind>/1\0"` and `bytes`.
 Bytes signed_text(std::string_view kind, BytesView bytes);

@@ -89,15 +89,23 @@ Result<void> ChangeFeed::emit_row(BytesView row, const std::optional<Bytes>& sto
   if (stored) {
     PTWOP_TRY(change.shown, type_.show(*state_, row, *stored, now_ms_));
   }
-  if (change.shown) {
+  if (!change.shown && !by) return {};
+  if (type_.is_signed()) {
+    if (stored) {
+      PTWOP_TRY(types::SignedWrite write, type_.signed_write(*stored));
+      change.writer = write.writer;
+      change.time_ms = write.time_ms;
+      change.record = std::move(write.record);
+      bytes_ += change.record.size();
+    }
+  } else if (change.shown) {
     change.writer = change.shown->writer;
     change.time_ms = change.shown->time_ms;
     bytes_ += change.shown->value.size();
-  } else if (by) {
+  } else {
     if (by->writer != list::PublicKey{}) change.writer = by->writer;
     change.time_ms = by->time_ms;
   }
-  if (!change.shown && !by) return {};
   touched_.insert({Bytes(row)});
   changes_.push_back(std::move(change));
   return {};
@@ -217,7 +225,7 @@ Result<bool> ChangeFeed::emit_node(FeedCursor& at, const list::ListId& list, con
   for (; next < written.touched.size() && !full(); ++next) {
     if (!back && next < written.redundant.size() && written.redundant[next]) continue;
     const types::Touched& touched = written.touched[next];
-    if (!type_.place_name(touched.row).starts_with(prefix_)) continue;
+    if (touched.is_prefix || !type_.place_name(touched.row).starts_with(prefix_)) continue;
     if (parts_ && !touched.part.empty()) {
       emit_part(touched);
       continue;

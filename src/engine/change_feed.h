@@ -57,6 +57,7 @@ struct PlaceChange {
   /// Author of the latest write to the key, if known.
   std::optional<list::PublicKey> writer;
   uint64_t time_ms = 0;
+  Bytes record;  ///< The signed record in effect, if there is one.
 };
 
 /// Reads parts of a value, for types that track changes within a value (types::Touched).

@@ -29,6 +29,11 @@ const Kv& kv() {
 
 const CrdtType& kv_type() { return kv(); }
 
+const KvFormat& kv_format() {
+  static const KvFormat format{kv(), kv_entry_from, kv_siblings, kv_history};
+  return format;
+}
+
 Bytes kv_put_op(std::string_view key, BytesView value_cbor, std::optional<uint64_t> expires_ms) {
   ipld::CborWriter out;
   out.array(expires_ms ? 4 : 3).text(kPut).text(key).raw(value_cbor);
@@ -42,7 +47,7 @@ Bytes kv_del_op(std::string_view key) {
   return out.take();
 }
 
-uint64_t KvEntry::version() const { return version_of(mark_of(id)); }
+uint64_t KvEntry::version() const { return version_of(signed_ms ? record_mark : mark_of(id)); }
 
 Result<KvEntry> kv_entry_from(Bytes stored) {
   const auto winner = winner_from(stored);
@@ -53,10 +58,11 @@ Result<KvEntry> kv_entry_from(Bytes stored) {
   return entry;
 }
 
-Result<std::optional<KvEntry>> kv_get(const StateReader& state, std::string_view key) {
+Result<std::optional<KvEntry>> kv_get(const StateReader& state, std::string_view key,
+                                      const KvFormat& format) {
   PTWOP_TRY(auto stored, state.get(Space::state, key));
   if (!stored) return std::optional<KvEntry>();
-  PTWOP_TRY(auto entry, kv_entry_from(std::move(*stored)));
+  PTWOP_TRY(auto entry, format.entry_from(std::move(*stored)));
   return std::optional(std::move(entry));
 }
 
@@ -93,14 +99,14 @@ Result<std::optional<KvHistory>> kv_history(const StateReader& state, const Node
 
 Result<KvPage> kv_list(const StateReader& state, std::string_view prefix,
                        const std::optional<std::string>& after, size_t limit, bool reverse,
-                       uint64_t now_ms) {
+                       uint64_t now_ms, const KvFormat& format) {
   KvPage page;
   size_t bytes = 0;
   bool damaged = false;
   const KeyRange range = page_range(prefix, after, reverse);
   PTWOP_CHECK(state.scan(
       Space::state, range.from, range.until, reverse, [&](BytesView key, BytesView value) {
-        auto entry = kv_entry_from(Bytes(value));
+        auto entry = format.entry_from(Bytes(value));
         damaged = !entry.ok();
         if (damaged) return false;
         if (!entry->live(now_ms)) return true;
@@ -109,7 +115,7 @@ Result<KvPage> kv_list(const StateReader& state, std::string_view prefix,
         page.entries.emplace_back(key, std::move(*entry));
         return true;
       }));
-  if (damaged) return corrupt_state("kv");
+  if (damaged) return corrupt_state(format.type.name());
   return page;
 }
 

@@ -19,16 +19,15 @@ struct KvEntry {
   bool deleted = false;
   uint64_t expires_ms = 0;  ///< 0: never
   Bytes value;              ///< DAG-CBOR; empty if deleted
-  uint64_t time_ms() const { return id.time >> 16; }
+  /// Of a signed record: its time, and what its version is derived from.
+  uint64_t signed_ms = 0, record_mark = 0;
+  uint64_t time_ms() const { return signed_ms ? signed_ms : id.time >> 16; }
   uint64_t version() const;
   bool live(uint64_t now_ms) const { return !deleted && (expires_ms == 0 || now_ms < expires_ms); }
 };
 
 /// The entry in a state value.
 Result<KvEntry> kv_entry_from(Bytes state_value);
-
-/// The winner by key, live or not; nothing when no operation named the key.
-Result<std::optional<KvEntry>> kv_get(const StateReader& state, std::string_view key);
 
 /// The winner first, then every concurrent loser: the last operation on the key of each other list,
 /// unless a remaining one's node had seen it. Live or not: the caller filters expired ones.
@@ -45,6 +44,19 @@ Result<std::optional<KvHistory>> kv_history(const StateReader& state, const Node
                                             std::string_view key,
                                             const std::optional<std::string>& after, size_t limit);
 
+/// A key-value type, `kv` or `owned`, and the reads that depend on how it stores its rows.
+struct KvFormat {
+  const CrdtType& type;
+  decltype(kv_entry_from)& entry_from;
+  decltype(kv_siblings)& siblings;
+  decltype(kv_history)& history;
+};
+const KvFormat& kv_format();
+
+/// The winner by key, live or not; nothing when no operation named the key.
+Result<std::optional<KvEntry>> kv_get(const StateReader& state, std::string_view key,
+                                      const KvFormat& format = kv_format());
+
 struct KvPage {
   std::vector<std::pair<std::string, KvEntry>> entries;
   bool more = false;
@@ -53,6 +65,6 @@ struct KvPage {
 /// keys. A page also ends once its values exceed limits::kPageBytesMax.
 Result<KvPage> kv_list(const StateReader& state, std::string_view prefix,
                        const std::optional<std::string>& after, size_t limit, bool reverse,
-                       uint64_t now_ms);
+                       uint64_t now_ms, const KvFormat& format = kv_format());
 
 }  // namespace ptwop::types

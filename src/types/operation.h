@@ -31,22 +31,25 @@ struct OpContext {
 /// The kinds of argument that can follow an operation's name.
 enum class Item : uint8_t {
   none,
-  key,      ///< 1 to limits::kKeyBytesMax bytes of UTF-8.
-  value,    ///< Any IPLD data, up to limits::kValueBytesMax.
-  integer,  ///< A signed 64-bit integer.
-  time_ms,  ///< A non-zero time in milliseconds.
-  entry,    ///< The id of another operation (keys.h).
-  object,   ///< A value that is a map.
-  patch,    ///< A map whose paths fit kPathBytesMax (merge_patch.h).
-  upon,     ///< The base stamp of a patch (document.h).
-  holder    ///< The public key of an ephemeral document's holder.
+  key,        ///< 1 to limits::kKeyBytesMax bytes of UTF-8.
+  value,      ///< Any IPLD data, up to limits::kValueBytesMax.
+  integer,    ///< A signed 64-bit integer.
+  time_ms,    ///< A non-zero time in milliseconds.
+  entry,      ///< The id of another operation (keys.h).
+  object,     ///< A value that is a map.
+  patch,      ///< A map whose paths fit kPathBytesMax (merge_patch.h).
+  upon,       ///< The base stamp of a patch (document.h).
+  holder,     ///< A public key: an ephemeral document's holder, or an author.
+  signed_ms,  ///< A record's time in milliseconds, from 1 to kRecordMsMax (record.h).
+  signature,  ///< 64 bytes.
+  hash        ///< 32 bytes.
 };
 
 /// The format of an operation. For example, {"put", {Item::key, Item::value}} describes the
 /// DAG-CBOR array ["put", key, value].
 struct Form {
   std::string_view word;
-  std::array<Item, 3> items{};
+  std::array<Item, 5> items{};
   size_t size() const {  ///< Number of arguments.
     return static_cast<size_t>(std::ranges::find(items, Item::none) - items.begin());
   }
@@ -63,6 +66,8 @@ struct Operation {
   std::optional<uint64_t> upon;
   list::PublicKey holder;
   uint64_t stamp = 0;  ///< Explicit stamp (lww.h); 0: none.
+  uint64_t signed_ms = 0;
+  BytesView hash;
 };
 
 }  // namespace ptwop::types

@@ -8,6 +8,7 @@
 #include "types/keys.h"
 #include "types/lww.h"
 #include "types/merge_patch.h"
+#include "types/record.h"
 
 namespace ptwop::types {
 namespace {
@@ -45,6 +46,16 @@ void read_item(ipld::CborReader& in, Item item, Operation& op) {
     case Item::holder:
       if (const BytesView key = in.bytes(list::PublicKey::kSize); in.ok())
         op.holder = list::PublicKey::from(key);
+      break;
+    case Item::signed_ms:
+      op.signed_ms = in.unsigned_integer();
+      if (op.signed_ms == 0 || op.signed_ms > kRecordMsMax) in.fail();
+      break;
+    case Item::signature:
+      in.bytes(list::Signature::kSize);
+      break;
+    case Item::hash:
+      op.hash = in.bytes(32);
       break;
   }
 }

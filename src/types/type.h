@@ -68,6 +68,13 @@ struct VisibleValue {
   bool held = false;        ///< It is there only while somebody holds it.
 };
 
+/// The write in effect for a row of a type with signed records, whether or not it shows a value.
+struct SignedWrite {
+  list::PublicKey writer;  ///< The record's author, or the admin that deleted it.
+  uint64_t time_ms = 0;    ///< The signed time.
+  Bytes record;            ///< Empty if an admin has hidden it.
+};
+
 /// Places that exist only while somebody holds them, as a type has them.
 class EphemeralRules {
  public:
@@ -89,6 +96,7 @@ class EphemeralRules {
 struct Touched {
   Bytes row;
   Bytes part = {};  ///< Empty: any of it.
+  bool is_prefix = false;  ///< It stands for all rows that begin with `row`.
   auto operator<=>(const Touched&) const = default;
 };
 
@@ -124,6 +132,11 @@ class Type {
   /// Returns the time from which `show` finds nothing in this row: 0 for a deletion, and UINT64_MAX
   /// if the row stays visible or is damaged.
   virtual uint64_t gone_ms(BytesView /*stored*/) const { return UINT64_MAX; }
+  /// True if authors sign their writes (record.h). Such a type keeps its tombstones for good.
+  virtual bool is_signed() const { return false; }
+  virtual Result<SignedWrite> signed_write(BytesView /*stored*/) const {
+    return fail(Code::internal, "this channel type has no signed records");
+  }
 };
 
 /// A type whose operations commute: replicas reach the same state in any order of arrival, and an
@@ -170,6 +183,8 @@ class CrdtType : public Type {
   void add_touched(const OpId& id, BytesView op, std::vector<Touched>& touched) const override {
     if (const auto read = this->read(op)) touched.push_back({row_of(id, *read)});
   }
+  /// Returns the prefix of the other rows that `op` hides or shows, or nothing if there are none.
+  virtual Bytes hidden_prefix(const Operation& /*op*/) const { return {}; }
   /// Null: there are no such places.
   virtual const EphemeralRules* ephemeral_rules() const { return nullptr; }
   /// A row as it was (past.h): what the operations on it up to that time make of it goes into

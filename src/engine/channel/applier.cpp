@@ -121,7 +121,9 @@ std::optional<std::vector<Bytes>> Applier::open_ops(const list::Node& node) cons
     return is_sound(type, op, node.list.incarnation) ||
            type.unknown(op) == types::CrdtType::Unknown::passed_over;
   };
-  if (!std::ranges::all_of(*ops, is_valid) && !PTWOP_MUTANT(trust_operations)) {
+  const bool valid =
+      std::ranges::all_of(*ops, is_valid) && (!type.is_signed() || records_.is_valid(node, *ops));
+  if (!valid && !PTWOP_MUTANT(trust_operations)) {
     world_.refuse("void");
     ops->clear();
   }

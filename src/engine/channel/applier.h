@@ -6,6 +6,7 @@
 #include <map>
 #include <memory>
 
+#include "engine/channel/authorship.h"
 #include "engine/channel/roles.h"
 #include "engine/channel/stamps.h"
 #include "engine/turn/transaction.h"
@@ -132,6 +133,7 @@ class Applier : ChannelPart {
 
   Roles& roles_;
   Stamps& stamps_;
+  RecordChecker records_{core_};
   /// Keys in the state. Set only if the state was empty when the bulk fetch began.
   std::unique_ptr<KeyFilter> keys_;
   bool fetches_ = false;  ///< Whether a bulk fetch was running in the last turn.

@@ -209,7 +209,8 @@ ChannelInfo Channel::info() const {
   if (core_.membership) {
     const access::KeepOp kept = core_.membership->kept();
     out.kept = {kept.history_ms, kept.keep_ms ? std::optional(kept.keep_ms) : std::nullopt};
-    if (kept.forgets() && !core_.is_sum()) out.kept.tombstone_ms = core_.membership->tombstone_ms();
+    if (kept.forgets() && !core_.is_sum() && !core_.is_signed())
+      out.kept.tombstone_ms = core_.membership->tombstone_ms();
     if (kept.forgets()) out.older = unready().older;
     out.not_for_older = has_new_forms();
   }

@@ -1,5 +1,6 @@
 #include "engine/channel/core.h"
 
+#include "access/admin_list.h"
 #include "base/mutant.h"
 
 namespace ptwop::engine {
@@ -44,8 +45,10 @@ void ChannelCore::note_added(const std::vector<Bytes>& ops) {
 
 void ChannelCore::note_change(const types::CrdtType& type, const types::OpId& id, BytesView op) {
   if (!places_watched) return;
-  if (const auto read = type.read(op))
-    changed_places.insert(type.place_name(type.row_of(id, *read)));
+  const auto read = type.read(op);
+  if (!read) return;
+  changed_places.insert(type.place_name(type.row_of(id, *read)));
+  all_places_changed |= !type.hidden_prefix(*read).empty();
 }
 
 const types::CrdtType* ChannelCore::type() const {
@@ -56,6 +59,16 @@ const types::CrdtType* ChannelCore::type() const {
 bool ChannelCore::is_sum() const {
   const types::CrdtType* known = type();
   return known && known->is_sum();
+}
+
+bool ChannelCore::is_signed() const {
+  const types::CrdtType* known = type();
+  return known && known->is_signed();
+}
+
+bool ChannelCore::may_reappend(const list::Node& node) const {
+  return (node.list.writer == world.me.key() && !access::is_admin_list(node.list)) ||
+         membership->is_admin(world.me.key());
 }
 
 bool ChannelCore::is_member(const list::PublicKey& key) const {

@@ -86,6 +86,10 @@ struct ChannelCore {
   const types::CrdtType* type() const;
   /// True if the channel's type stores sums, as `count` does.
   bool is_sum() const;
+  /// True if authors sign the channel's writes, as in `owned`.
+  bool is_signed() const;
+  /// True if this daemon's role lets it re-append the data node `node`, or an excerpt of it.
+  bool may_reappend(const list::Node& node) const;
   bool is_member(const list::PublicKey& key) const;
   /// True if `key` is this daemon, or a daemon that it has an open stream to.
   bool reaches(const list::PublicKey& key) const;

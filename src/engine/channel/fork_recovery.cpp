@@ -116,8 +116,7 @@ bool ForkRecovery::repeat(const list::Node& node, std::vector<access::Repeated>&
   }
   const uint64_t stamp = stamps_.next_time(0);
   for (const access::Repeated& one : inner) {
-    if (one.node.list.writer != world_.me.key() && !membership_->is_admin(world_.me.key()))
-      continue;
+    if (!core_.may_reappend(one.node)) continue;
     const auto known = repeated_by_us(one.node.at());
     if (!known) core_.break_turn(known.error());
     if (!known || (*known && !PTWOP_MUTANT(again_and_again))) continue;
@@ -142,7 +141,9 @@ Result<Settled> ForkRecovery::settle(const list::ListId& id, uint64_t upto) {
             : "this daemon's own lists need no settling: nodes cut off by a fork are re-appended "
               "automatically");
   std::vector<access::Repeated> branch;
-  const uint64_t last = std::min(upto, record.held.number);
+  // Beyond its limit, the nodes of a list may claim an admin's rights that their writer never had.
+  const uint64_t last =
+      std::min({upto, record.held.number, core_.is_signed() ? record.limit : UINT64_MAX});
   for (uint64_t number = record.cut + (PTWOP_MUTANT(settles_too_little) ? 1 : 0); number <= last;
        ++number) {
     PTWOP_TRY(list::Node node, lists_.node(id, number));

@@ -3,6 +3,7 @@
 #include "access/again.h"
 #include "engine/lists/side_list.h"
 #include "engine/records.h"
+#include "types/keys.h"
 
 namespace ptwop::engine {
 
@@ -13,7 +14,24 @@ Result<std::optional<History::Written>> History::node(const list::ListId& list,
   PTWOP_TRY(const list::Node node, list::decode(*block));
   Written out{node.list.writer, node.time >> 16, {}, block->size()};
   if (!is_side_list(node.list, node.time)) PTWOP_CHECK(add_touched(node, out));
+  PTWOP_CHECK(expand_prefixes(out));
   return std::optional(std::move(out));
+}
+
+// The rows are appended, so that the other entries keep their indices in `redundant`.
+Result<void> History::expand_prefixes(Written& out) const {
+  const StateView rows(*store_, channel_);
+  for (size_t index = 0, count = out.touched.size(); index < count; ++index) {
+    if (!out.touched[index].is_prefix) continue;
+    const Bytes prefix = out.touched[index].row;
+    PTWOP_CHECK(rows.scan(types::Space::state, prefix, types::after_prefix(prefix), false,
+                          [&](BytesView row, BytesView) {
+                            out.touched.push_back({Bytes(row)});
+                            out.bytes += row.size();
+                            return true;
+                          }));
+  }
+  return {};
 }
 
 Result<uint64_t> History::forgotten(const list::ListId& list) const {

@@ -68,6 +68,8 @@ class History {
   void add_rows(const list::Node& node, const std::vector<Bytes>& ops, Written& out) const;
   /// Adds the rows of a plain node, or of the nodes that a carrier re-appends.
   void add_parts(const list::Node& node, Written& out) const;
+  /// Replaces each prefix in `out.touched` with the rows that begin with it.
+  Result<void> expand_prefixes(Written& out) const;
   Result<bool> is_redundant(const list::Node& copy, const std::optional<list::Node>& held) const;
 
   const uint64_t traceless_ms_;

@@ -31,6 +31,8 @@ void Writer::write(Write&& write) {
   if (ops.empty()) return refuse(fail(Code::not_found, "the write contains no operations"));
   if (keeper && ops.size() > 1)  // it begins anew: who held it before holds it no more
     if (const auto op = type.read(ops.front())) core_.keepers[std::string(op->key)] = {keeper};
+  if (type.is_signed())
+    if (const auto ok = signer_.complete(state, ops); !ok) return refuse(ok.error());
   size_t bytes = 0;
   for (const Bytes& op : ops) {
     if (const auto ok = type.read(op); !ok) return refuse(ok.error());

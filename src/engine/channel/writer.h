@@ -108,6 +108,8 @@ class Writer : ChannelPart {
   /// Starts a new data list unless the current one was opened under this daemon's admin grant.
   void prepare_to_settle();
   void check_own(bool control);
+  /// True if this daemon's data lists must be admin lists (access/admin_list.h).
+  bool writes_as_admin() const;
   /// True if the data list is large enough to be ended, so that it can be compacted.
   bool is_full(const ListRecord& list) const;
   /// True if the data list is from an earlier period, and a sweep may have to compact it.
@@ -118,6 +120,7 @@ class Writer : ChannelPart {
   Roles& roles_;
   Stamps& stamps_;
   Applier& applier_;
+  RecordSigner signer_{core_};
   std::optional<OpenNode> open_;
   Own own_[2];  ///< This daemon's current lists: [0] data, [1] control.
   std::map<Side, SideList> sides_;

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <map>
 
+#include "access/admin_list.h"
 #include "access/excerpt.h"
 #include "base/mutant.h"
 #include "engine/lists/periods.h"
@@ -34,7 +35,13 @@ bool Writer::can_continue(const list::ListId& id, const ListRecord& list) const 
          (list.time >> 16) <= world_.wall_ms() + limits::kFutureMs;
 }
 
+bool Writer::writes_as_admin() const {
+  return core_.is_signed() && membership_->is_admin(world_.me.key());
+}
+
 void Writer::check_own(bool control) {
+  if (!control && access::is_admin_list(core_.own_list(false)) != writes_as_admin())
+    return renew_own(control);
   const Own& own = own_[control];
   const ListState* state = lists_.find(own.id);
   if (lists_.waits(own.id) || again_.any(own.id)) return renew_own(control);
@@ -62,6 +69,7 @@ Writer::SideList& Writer::side_list(Side kind) {
     return side;
   Bytes prefix(kind == Side::copies ? kCopyList : access::kExcerptList);
   if (kind == Side::tombstones) prefix.assign(kStampedList.begin(), kStampedList.end());
+  if (kind == Side::tombstones && core_.is_signed()) prefix = access::kAdminList;
   side = {core_.own_list(false)};
   do {
     side.name.incarnation = list::Incarnation::from(
@@ -118,12 +126,15 @@ Result<void> Writer::find_seen() {
 // to its files once, but rewrites others repeatedly.
 void Writer::renew_own(bool control, bool stamped) {
   const uint64_t last = read_be64(own_[control].id.view());
+  const bool as_admin = !control && writes_as_admin();
   std::map<uint64_t, list::ListName> found;  // Candidates, by distance from the old ID.
   for (size_t tried = 0; tried < kIdsTried || found.empty(); ++tried) {
     list::ListName name = core_.own_list(control);
     world_.ports.entropy.fill(name.incarnation.raw.data(), list::Incarnation::kSize);
     if (stamped) std::ranges::copy(kStampedList, name.incarnation.raw.begin());
-    if ((!stamped && may_carry_stamps(name.incarnation)) || is_side_list(name, UINT64_MAX))
+    if (as_admin) std::ranges::copy(access::kAdminList, name.incarnation.raw.begin());
+    if ((!stamped && may_carry_stamps(name.incarnation)) || is_side_list(name, UINT64_MAX) ||
+        access::is_admin_list(name) != as_admin)
       continue;
     found.emplace(read_be64(list::list_id(record_.cid, name).view()) - last, name);
   }
@@ -208,6 +219,8 @@ Result<void> Writer::open_node_for(const types::CrdtType& type, const types::Sta
     open_node();
   }
   open_->stamped = stamped;
+  if (!type.is_signed()) return {};
+  for (const Bytes& op : ops) PTWOP_CHECK(check_rights(open_->node, *type.read(op)));
   return {};
 }
 

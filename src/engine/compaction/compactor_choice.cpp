@@ -166,7 +166,7 @@ Result<std::optional<Compactor::Job>> Compactor::choose() {
     const uint64_t due_ms = cutoff == due_purge_ms() ? cutoff : cutoff + window_ms();
     window = {cutoff, membership_->entries_since_ms(due_ms)};
   }
-  if (!core_.is_sum())
+  if (!core_.is_sum() && !core_.is_signed())
     window.horizon_ms = std::min(window.since_ms, earlier_by(now_ms, membership_->tombstone_ms()));
   window.stamp_max = stamps_.stamp_max();
   return next;

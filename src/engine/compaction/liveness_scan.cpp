@@ -198,7 +198,7 @@ Result<void> LivenessScan::conclude(const Applier::Part& part) {
   if (copied) return {};
   const size_t least = can_shrink ? excerpt_size(part, findings_.excerpt) : SIZE_MAX;
   copy_whole(node, least);
-  if (can_shrink && node.list.writer == world_.me.key() &&
+  if (can_shrink && node.list.writer == world_.me.key() && core_.may_reappend(node) &&
       (!findings_.dead_values.empty() || least < list::approximate_size(node)))
     result_.excerpts[{number_, node.cid}] = std::move(findings_.excerpt);
   return {};

@@ -87,7 +87,8 @@ void Rescue::reappend(Nodes& orphans, bool as_admin) {
     const ListState* list = lists_.find(node.id);
     const bool revoked = list && list->record.limit < list->record.compacted.number &&
                          !membership_->is_compacted({node.id, list->record.compacted});
-    return revoked || node.time >= time || !(as_admin || node.list.writer == world_.me.key());
+    return revoked || node.time >= time || !core_.may_reappend(node) ||
+           !(as_admin || node.list.writer == world_.me.key());
   });
   const Nodes ours(std::make_move_iterator(rest.begin()), std::make_move_iterator(rest.end()));
   orphans.erase(rest.begin(), rest.end());
@@ -179,6 +180,12 @@ bool Rescue::is_suspect(const list::Node& node) const {
              UINT64_MAX;
 }
 
+bool Rescue::has_admin_rights(const list::Node& node) const {
+  const auto compacted = membership_->compactions().find(node.id);
+  return core_.is_signed() && compacted != membership_->compactions().end() &&
+         membership_->settles(node.list.writer, compacted->second.op.grant);
+}
+
 Result<Rescue::Taken> Rescue::take_node(BytesView block, bool from_writer, Nodes& parts) {
   const auto node = list::decode_copy(block);
   if (!node || node->channel != record_.cid || node->list.control || !signature_ok(*node) ||
@@ -194,7 +201,9 @@ Result<Rescue::Taken> Rescue::take_node(BytesView block, bool from_writer, Nodes
   if (!ops) return Taken::refused;
   auto opened = applier_.parts_of(*node, *ops);
   if (!opened) return Taken::refused;
-  // A member that may write gains nothing from a replay: it could write the value anyway.
+  // A member that may write gains nothing from a replay: it could write the value anyway. That
+  // does not hold for a former admin's list.
+  from_writer &= !has_admin_rights(*node);
   NodeCheck check = make_check();
   const uint64_t keep_from_ms = from_writer || PTWOP_MUTANT(old_offer_accepted) ? 0
                                 : is_suspect(*node)                             ? UINT64_MAX
@@ -266,13 +275,16 @@ Result<void> Rescue::take_receipt(const std::vector<list::At>& copies,
   }
   // An orphan normally ends when its copy or a superseding write arrives. Neither will if the
   // receiver has discarded it.
-  if (membership_->may_write(world_.me.key())) return {};
+  const bool may_write = membership_->may_write(world_.me.key());
+  if (may_write && !core_.is_signed()) return {};
   writer_.close_node();
   NodeCheck check = make_check();
   for (const uint64_t index : discarded) {
     if (index >= nodes.size()) continue;
     const access::Repeated& one = nodes[index];
-    if (!again_.is_orphan(one.node) || !is_suspect(one.node)) continue;
+    if (!again_.is_orphan(one.node) || !is_suspect(one.node) ||
+        (may_write && !has_admin_rights(one.node)))
+      continue;
     PTWOP_CHECK(check.remove_orphan(one, false));
     applier_.note_late(one.node);
   }

@@ -52,6 +52,8 @@ class Rescue : ChannelPart {
                             const std::vector<uint64_t>& discarded);
   /// True if a node could be a replay of deleted data, or a forgery by a revoked writer.
   bool is_suspect(const list::Node& node) const;
+  /// True if `node` is in a compacted list of an `owned` channel that an admin opened.
+  bool has_admin_rights(const list::Node& node) const;
 
   Stamps& stamps_;
   Applier& applier_;

@@ -65,9 +65,9 @@ Result<void> expect_version(Write& write, std::string_view key, const json::Valu
 Result<void> submit_if(Request& request, Write write, VersionAt version_at) {
   if (write.expected.empty()) return submit_write(request, std::move(write));
   PTWOP_CHECK(channel_to_read(request, *write.type));  // versions need read access
-  write.admit = [expected = std::move(write.expected), then = std::move(write.admit), version_at,
-                 &clock = *request.backend.clock](const types::StateReader& state,
-                                                  std::vector<Bytes>& ops) -> Result<void> {
+  write.admit = [expected = std::move(write.expected), then = std::move(write.admit),
+                 version_at = std::move(version_at), &clock = *request.backend.clock](
+                    const types::StateReader& state, std::vector<Bytes>& ops) -> Result<void> {
     std::set<std::pair<std::string_view, uint64_t>> checked;  // a check may read a large value
     for (const auto& [key, version] : expected) {
       if (!checked.emplace(key, version).second) continue;

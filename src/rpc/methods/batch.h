@@ -26,8 +26,8 @@ Result<std::string_view> op_key(std::string_view name, const json::Value* key);
 /// is absent or null.
 Result<void> expect_version(Write& write, std::string_view key, const json::Value* if_version);
 /// Returns the current version of `key`, or 0 if it has no value.
-using VersionAt = Result<uint64_t> (*)(const types::StateReader& state, std::string_view key,
-                                       uint64_t now_ms);
+using VersionAt = std::function<Result<uint64_t>(const types::StateReader& state,
+                                                 std::string_view key, uint64_t now_ms)>;
 /// Like submit_write, but the write fails with other_version unless every key in `write.expected`
 /// has its expected version.
 Result<void> submit_if(Request& request, Write write, VersionAt version_at);

@@ -156,6 +156,10 @@ Result<void> check_keeping(const engine::Retention& kept, const types::Type& typ
   if (kept.keep_ms && type.name() != "log")
     return fail(Code::wrong_type,
                 "\"keep_ms\" applies only to log channels. In kv, set a time to live on each key.");
+  if (kept.tombstone_ms && type.is_signed())
+    return fail(Code::wrong_type,
+                "\"tombstone_ms\" cannot be set: an owned channel keeps its tombstones for good, "
+                "so that a deleted record cannot be relayed again.");
   if (kept.tombstone_ms && !forgets(type))
     return fail(Code::wrong_type, "\"tombstone_ms\" applies only to kv, doc and log channels.");
   return {};

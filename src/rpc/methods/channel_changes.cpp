@@ -73,6 +73,7 @@ struct Call : std::enable_shared_from_this<Call> {
   std::string prefix;
   size_t limit = 0;
   bool waits = false;
+  bool records = false;          ///< Report signed records in place of their values.
   uint64_t until_ms = 0;         ///< Deadline, on the monotonic clock.
   std::optional<FeedCursor> at;  ///< Set by `init_cursor`.
   bool anew = false;
@@ -103,16 +104,19 @@ struct Call : std::enable_shared_from_this<Call> {
   void respond_or_wait(const TimedView& now);
 };
 
-Result<void> append(std::string& out, std::string_view word, const engine::PlaceChange& change) {
+Result<void> append(std::string& out, std::string_view word, const engine::PlaceChange& change,
+                    bool records) {
   json::Writer w(out);
   w.object().key(word).string(change.place);
+  const bool has_record = records && !change.record.empty();
+  if (has_record) w.key("record").string(base64url(change.record));
   if (change.part) {
     out += *change.part;
-  } else if (change.shown) {
+  } else if (!change.shown) {
+    w.key("deleted").boolean(true);
+  } else if (!has_record) {
     w.key("value");
     PTWOP_CHECK(ipld::append_json_from_cbor(out, change.shown->value));
-  } else {
-    w.key("deleted").boolean(true);
   }
   if (change.writer) {
     out += R"(,"writer":)";
@@ -173,7 +177,8 @@ void Call::respond_or_wait(const TimedView& now) {
   const std::string_view word = channel->type.load()->place_word();
   for (const engine::PlaceChange& change : changes.told()) {
     if (answer.back() == '}') answer += ',';
-    if (const auto done = append(answer, word, change); !done) return later.fail(done.error());
+    if (const auto done = append(answer, word, change, records); !done)
+      return later.fail(done.error());
   }
   answer += fmt::format(R"(],"at":"{}","more":{},"anew":{}}})",
                         base64url(encode_feed_cursor(*at, channel->cid)), !*all, anew);
@@ -200,6 +205,7 @@ Result<void> channel_changes(Request& request) {
   call->limit = static_cast<size_t>(limit);
   call->until_ms = request.backend.clock->mono_ms() + static_cast<uint64_t>(wait_ms);
   call->waits = wait_ms > 0;
+  call->records = request.boolean(5);
   call->follow({}, 0);
   return {};
 }

@@ -30,6 +30,9 @@ constexpr size_t kRowsPerScan = 10'000;
 std::string_view instead_of_reverting(std::string_view type) {
   if (type == "log") return "it cannot be reverted. Delete the wrong entries with log.del";
   if (type == "count") return "it cannot be reverted. Correct the totals with count.add";
+  if (type == "owned")
+    return "it cannot be reverted, because only its authors can sign their records again. Read the "
+           "old values with as_of";
   return "it keeps no history. Write the old values again, or restore them from a backup";
 }
 

@@ -1,3 +1,5 @@
+// The kv.* methods, for `kv` and `owned` channels. Writes are `kv` operations in both: the engine
+// signs them in an `owned` channel.
 #include "types/kv.h"
 
 #include <fmt/format.h>
@@ -9,6 +11,7 @@
 #include "rpc/methods/batch.h"
 #include "rpc/methods/past.h"
 #include "rpc/reply.h"
+#include "types/owned.h"
 
 namespace ptwop::rpc {
 namespace {
@@ -17,10 +20,22 @@ Error not_there(std::string_view key) {
   return fail(Code::not_found, fmt::format("There is no key \"{}\".", shown(key)));
 }
 
-Result<uint64_t> version_at(const types::StateReader& state, std::string_view key,
-                            uint64_t now_ms) {
-  PTWOP_TRY(const auto entry, types::kv_get(state, key));
-  return entry && entry->live(now_ms) ? entry->version() : 0;
+using types::KvFormat;
+
+/// Returns the format of `kv` unless the request's channel is `owned`. A missing channel or another
+/// type is reported later, in the usual order of errors.
+const KvFormat& format_of(const Request& request) {
+  const engine::ChannelRef channel = request.backend.directory->find(request.text(kChannelParam));
+  return channel && channel->type.load() == &types::owned_type() ? types::owned_format()
+                                                                 : types::kv_format();
+}
+
+VersionAt version_in(const KvFormat& format) {
+  return [&format](const types::StateReader& state, std::string_view key,
+                   uint64_t now_ms) -> Result<uint64_t> {
+    PTWOP_TRY(const auto entry, types::kv_get(state, key, format));
+    return entry && entry->live(now_ms) ? entry->version() : 0;
+  };
 }
 
 /// Appends `"writer":…,"time_ms":…`.
@@ -66,8 +81,9 @@ Result<void> append_siblings(std::string& out, const std::vector<types::KvEntry>
   return {};
 }
 
-Result<void> render_value(const ReadView& view, std::string_view key, std::string& out) {
-  PTWOP_TRY(const auto entry, types::kv_get(view.state, key));
+Result<void> render_value(const KvFormat& format, const ReadView& view, std::string_view key,
+                          std::string& out) {
+  PTWOP_TRY(const auto entry, types::kv_get(view.state, key, format));
   if (!entry || !entry->live(view.now_ms)) return not_there(key);
   out += '{';
   PTWOP_CHECK(append_entry(out, *entry));
@@ -77,8 +93,9 @@ Result<void> render_value(const ReadView& view, std::string_view key, std::strin
   return {};
 }
 
-Result<void> render_siblings(const ReadView& view, std::string_view key, std::string& out) {
-  PTWOP_TRY(const auto entries, types::kv_siblings(view.state, *view.source, key));
+Result<void> render_siblings(const KvFormat& format, const ReadView& view, std::string_view key,
+                             std::string& out) {
+  PTWOP_TRY(const auto entries, format.siblings(view.state, *view.source, key));
   const uint64_t now_ms = view.now_ms;
   if (!entries.empty() && entries.front().live(now_ms)) {
     out += '{';
@@ -95,9 +112,10 @@ Result<void> render_siblings(const ReadView& view, std::string_view key, std::st
   return error;
 }
 
-Result<void> render_page(const ReadView& view, const Page& page, bool details, std::string& out) {
+Result<void> render_page(const KvFormat& format, const ReadView& view, const Page& page,
+                         bool details, std::string& out) {
   PTWOP_TRY(const auto found, types::kv_list(view.state, page.prefix, page.after, page.limit,
-                                             page.reverse, view.now_ms));
+                                             page.reverse, view.now_ms, format));
   const auto next = found.more ? std::optional(found.entries.back().first) : view.stopped();
   out += R"({"entries":[)";
   for (const auto& [key, entry] : found.entries) {
@@ -108,7 +126,7 @@ Result<void> render_page(const ReadView& view, const Page& page, bool details, s
       out += ',';
       append_origin(out, entry);
       append_version(out, entry);
-      PTWOP_TRY(const auto all, types::kv_siblings(view.state, *view.source, key));
+      PTWOP_TRY(const auto all, format.siblings(view.state, *view.source, key));
       const bool conflict = std::ranges::any_of(all, [&](const types::KvEntry& one) {
         return one.id != all.front().id && (one.deleted || one.live(view.now_ms));
       });
@@ -146,10 +164,11 @@ Result<void> append_op(Write& write, const Clock& clock, const json::Value& op) 
 }
 
 /// Gives the put the expiry that the key has when the engine runs the write.
-engine::Engine::Admit with_current_expiry(const Clock& clock, std::string key, Bytes value) {
-  return [&clock, key = std::move(key), value = std::move(value)](
+engine::Engine::Admit with_current_expiry(const KvFormat& format, const Clock& clock,
+                                          std::string key, Bytes value) {
+  return [&format, &clock, key = std::move(key), value = std::move(value)](
              const types::StateReader& state, std::vector<Bytes>& ops) -> Result<void> {
-    PTWOP_TRY(const auto entry, types::kv_get(state, key));
+    PTWOP_TRY(const auto entry, types::kv_get(state, key, format));
     if (entry && entry->live(clock.wall_ms()) && entry->expires_ms)
       ops = {types::kv_put_op(key, value, entry->expires_ms)};
     return {};
@@ -166,7 +185,8 @@ Result<void> kv_put(Request& request) {
   PTWOP_TRY(const auto expires,
             expiry(*request.backend.clock, request.has(3) ? &request.value(3) : nullptr));
   PTWOP_CHECK(check_request_id(request, 4));
-  Write write{std::string(channel),         &types::kv_type(),   {},
+  const KvFormat& format = format_of(request);
+  Write write{std::string(channel),         &format.type,        {},
               std::string(request.text(4)), check_key_size(key), {}};
   if (write.size.ok()) write.size = check_value_size(value);
   if (write.size.ok()) write.ops.push_back(types::kv_put_op(key, value, expires));
@@ -175,70 +195,77 @@ Result<void> kv_put(Request& request) {
     if (expires)
       return fail(Code::invalid_params,
                   R"(Give "ttl_ms" or "keep_ttl", not both: nothing was written.)");
-    PTWOP_CHECK(channel_to_read(request, types::kv_type()));  // the expiry has to be readable
-    write.admit = with_current_expiry(*request.backend.clock, std::string(key), value);
+    PTWOP_CHECK(channel_to_read(request, format.type));  // the expiry has to be readable
+    write.admit = with_current_expiry(format, *request.backend.clock, std::string(key), value);
   }
-  return submit_if(request, std::move(write), version_at);
+  return submit_if(request, std::move(write), version_in(format));
 }
 
 Result<void> kv_get(Request& request) {
   const std::string_view key = request.text(1);
   PTWOP_CHECK(check_key(key));
   PTWOP_TRY(const auto as_of, moment(request, 3));
-  PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, types::kv_type()));
+  const KvFormat& format = format_of(request);
+  PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, format.type));
   PTWOP_CHECK(check_key_size(key));
   if (const bool siblings = request.boolean(2); siblings || as_of) {
     read_with_history(
         request, channel, as_of,
-        [siblings, wanted = std::string(key)](const ReadView& view, std::string& out) {
-          return siblings ? render_siblings(view, wanted, out) : render_value(view, wanted, out);
+        [&format, siblings, wanted = std::string(key)](const ReadView& view, std::string& out) {
+          return siblings ? render_siblings(format, view, wanted, out)
+                          : render_value(format, view, wanted, out);
         });
     return {};
   }
-  return read_point(request, channel, key,
-                    [clock = request.backend.clock](const types::StateReader& state,
-                                                    std::string_view wanted, std::string& out) {
-                      return render_value({state, clock->wall_ms()}, wanted, out);
-                    });
+  return read_point(
+      request, channel, key,
+      [&format, clock = request.backend.clock](const types::StateReader& state,
+                                               std::string_view wanted, std::string& out) {
+        return render_value(format, {state, clock->wall_ms()}, wanted, out);
+      });
 }
 
 Result<void> kv_del(Request& request) {
   const std::string_view channel = request.text(kChannelParam), key = request.text(1);
   PTWOP_CHECK(check_channel(channel));
   PTWOP_CHECK(check_key(key));
-  Write write{std::string(channel), &types::kv_type(), {}, {}, check_key_size(key), {}};
+  const KvFormat& format = format_of(request);
+  Write write{std::string(channel), &format.type, {}, {}, check_key_size(key), {}};
   if (write.size.ok()) write.ops.push_back(types::kv_del_op(key));
   // An expired put is no key any more; only the caller has a clock, so the type would let it pass.
-  write.admit = [clock = request.backend.clock, key = std::string(key)](
+  write.admit = [&format, clock = request.backend.clock, key = std::string(key)](
                     const types::StateReader& state, std::vector<Bytes>&) -> Result<void> {
-    PTWOP_TRY(const auto entry, types::kv_get(state, key));
+    PTWOP_TRY(const auto entry, types::kv_get(state, key, format));
     if (!entry || !entry->live(clock->wall_ms())) return not_there(key);
     return {};
   };
   PTWOP_CHECK(expect_version(write, key, request.has(2) ? &request.value(2) : nullptr));
-  return submit_if(request, std::move(write), version_at);
+  return submit_if(request, std::move(write), version_in(format));
 }
 
 Result<void> kv_batch(Request& request) {
   const std::string_view channel = request.text(kChannelParam);
   PTWOP_CHECK(check_channel(channel));
   PTWOP_CHECK(check_request_id(request, 2));
-  Write write{std::string(channel), &types::kv_type(), {}, std::string(request.text(2)), {}, {}};
+  const KvFormat& format = format_of(request);
+  Write write{std::string(channel), &format.type, {}, std::string(request.text(2)), {}, {}};
   PTWOP_CHECK(read_ops(request, write, append_op));
   // A delete of what is not there is no error in a batch.
   write.admit = [](const types::StateReader&, std::vector<Bytes>&) { return Result<void>(); };
-  return submit_if(request, std::move(write), version_at);
+  return submit_if(request, std::move(write), version_in(format));
 }
 
 Result<void> kv_history(Request& request) {
   PTWOP_CHECK(check_key(request.text(1)));
+  const KvFormat& format = format_of(request);
   PTWOP_TRY(const Page page,
-            page_to_read(request, types::kv_type(), {.prefix = 1, .after = 2, .limit = 3}));
+            page_to_read(request, format.type, {.prefix = 1, .after = 2, .limit = 3}));
   PTWOP_CHECK(check_key_size(page.prefix));
   read_with_history(
-      request, page.channel, {}, [page](const ReadView& view, std::string& out) -> Result<void> {
+      request, page.channel, {},
+      [&format, page](const ReadView& view, std::string& out) -> Result<void> {
         PTWOP_TRY(const auto history,
-                  types::kv_history(view.state, *view.source, page.prefix, page.after, page.limit));
+                  format.history(view.state, *view.source, page.prefix, page.after, page.limit));
         if (!history) return not_there(page.prefix);
         out += R"({"entries":[)";
         for (const types::KvEntry& entry : history->entries) {
@@ -259,20 +286,21 @@ Result<void> kv_history(Request& request) {
 
 Result<void> kv_list(Request& request) {
   PTWOP_TRY(const auto as_of, moment(request, 6));
-  PTWOP_TRY(const Page page, page_to_read(request, types::kv_type(),
+  const KvFormat& format = format_of(request);
+  PTWOP_TRY(const Page page, page_to_read(request, format.type,
                                           {.prefix = 1, .after = 2, .limit = 3, .reverse = 4}));
   if (const bool details = request.boolean(5); details || as_of) {
     read_with_history(request, page.channel, as_of,
-                      [page, details](const ReadView& view, std::string& out) {
-                        return render_page(view, page, details, out);
+                      [&format, page, details](const ReadView& view, std::string& out) {
+                        return render_page(format, view, page, details, out);
                       });
     return {};
   }
-  read_scan(
-      request, page.channel,
-      [page, &clock = *request.backend.clock](const types::StateReader& state, std::string& out) {
-        return render_page({state, clock.wall_ms()}, page, false, out);
-      });
+  read_scan(request, page.channel,
+            [&format, page, &clock = *request.backend.clock](const types::StateReader& state,
+                                                             std::string& out) {
+              return render_page(format, {state, clock.wall_ms()}, page, false, out);
+            });
   return {};
 }
 

@@ -1,0 +1,102 @@
+#include "engine/channel/authorship.h"
+
+#include <fmt/format.h>
+
+#include "access/admin_list.h"
+#include "base/limits.h"
+#include "types/owned.h"
+#include "types/record.h"
+
+namespace ptwop::engine {
+namespace {
+
+constexpr size_t kRecentNodesMax = 1024;
+
+Error needs_admin(std::string_view own_prefix) {
+  return fail(Code::not_admin,
+              fmt::format("only the channel's admins may block authors or write keys without '~', "
+                          "so nothing was written; this daemon's own keys begin with {}",
+                          own_prefix));
+}
+
+Result<void> check_not_blocked(const types::StateReader& state, const list::PublicKey& author) {
+  PTWOP_TRY(const bool blocked, types::is_blocked(state, author));
+  if (!blocked) return {};
+  return fail(Code::blocked,
+              "an admin of the channel has blocked this author: nothing was written");
+}
+
+}  // namespace
+
+Result<void> check_rights(const list::Node& node, const types::Operation& op) {
+  PTWOP_TRY(const auto owner, types::owner_of(op.key));
+  if (op.time_ms > types::kRecordMsMax)
+    return fail(Code::invalid_params, "the expiry is out of range: nothing was written");
+  if (!(owner && types::is_record(op)) && !access::is_admin_list(node.list))
+    return needs_admin(types::author_prefix(node.list.writer));
+  // A tombstone's node is dated 1970, and its time is that of a record which passed this check.
+  if (op.word == "erased" || op.signed_ms <= node.time_ms() + limits::kFutureMs) return {};
+  Error error = fail(Code::future_time,
+                     "the signed time is more than 5 minutes ahead of the daemon's clock, so "
+                     "nothing was written; correct the clock that is wrong, or try again later");
+  error.data = fmt::format(R"("now_ms":{})", node.time_ms());
+  return error;
+}
+
+bool RecordChecker::is_valid(const list::Node& node, const std::vector<Bytes>& ops) const {
+  if (const auto known = recent_.find(node.cid); known != recent_.end()) return known->second;
+  const bool valid = std::ranges::all_of(ops, [&](const Bytes& encoded) {
+    const auto op = types::owned_type().read(encoded);
+    if (!op) return true;
+    if (!check_rights(node, *op)) return false;
+    return !types::is_record(*op) ||
+           types::is_signed_by(types::owner_of(op->key)->value_or(node.list.writer),
+                               core_.view->address, encoded);
+  });
+  if (recent_.size() >= kRecentNodesMax) recent_.clear();
+  return recent_[node.cid] = valid;
+}
+
+Result<void> RecordSigner::complete(const types::StateReader& state, std::vector<Bytes>& ops) {
+  const uint64_t now_ms = world_.wall_ms();
+  if (membership_->readable()) unapplied_.clear();
+  std::erase_if(unapplied_, [now_ms](const auto& entry) { return entry.second < now_ms; });
+  for (Bytes& encoded : ops) {
+    const auto op = types::owned_type().read(encoded);
+    if (!op) {
+      PTWOP_TRY(encoded, complete_draft(state, encoded));
+    } else if (types::is_record(*op)) {
+      PTWOP_TRY(const types::Record record, types::read_record(encoded));
+      PTWOP_CHECK(check_not_blocked(state, record.author));
+    } else if (op->key.empty()) {
+      PTWOP_TRY(const uint64_t time_ms, next_time_ms(state, types::owned_type().row_of({}, *op)));
+      encoded = types::owned_block_op(op->holder, op->word == "block", time_ms);
+    }
+  }
+  return {};
+}
+
+Result<Bytes> RecordSigner::complete_draft(const types::StateReader& state, BytesView draft) {
+  PTWOP_TRY(const types::Operation write, types::kv_type().read(draft));
+  PTWOP_TRY(const auto owner, types::owner_of(write.key));
+  const list::PublicKey& me = world_.me.key();
+  const bool is_foreign = owner && *owner != me;
+  if (is_foreign && !(write.value.empty() && membership_->is_admin(me)))
+    return fail(Code::not_author,
+                fmt::format("the key belongs to another author, so nothing was written; this "
+                            "daemon's own keys begin with {}",
+                            types::author_prefix(me)));
+  if (owner == me) PTWOP_CHECK(check_not_blocked(state, me));
+  PTWOP_TRY(const uint64_t time_ms, next_time_ms(state, Bytes(write.key)));
+  if (!is_foreign) return types::sign_record(world_.me, core_.view->address, write, time_ms);
+  // `hide` wins a tie, so it need not be later. The record may be as far ahead as is allowed.
+  return types::owned_hide_op(write.key, std::max(world_.wall_ms(), time_ms - 1));
+}
+
+Result<uint64_t> RecordSigner::next_time_ms(const types::StateReader& state, const Bytes& row) {
+  PTWOP_TRY(const uint64_t stored_ms, types::owned_time_ms(state, row));
+  uint64_t& last_ms = unapplied_[row];
+  return last_ms = std::max({world_.wall_ms(), stored_ms + 1, last_ms + 1});
+}
+
+}  // namespace ptwop::engine

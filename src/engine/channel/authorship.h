@@ -1,0 +1,45 @@
+// Enforces who may write what in an `owned` channel (types/owned.h), and signs this daemon's own
+// records. Engine thread only.
+#pragma once
+#include <map>
+
+#include "engine/channel/core.h"
+
+namespace ptwop::engine {
+
+/// Checks everything that `op` needs to be valid in `node`, except for its signature. The result
+/// depends on these two alone, so it is the same for a re-appended copy or an excerpt.
+/// Errors: invalid_params, not_admin, future_time.
+Result<void> check_rights(const list::Node& node, const types::Operation& op);
+
+/// Validates the nodes of an `owned` channel. A node with one invalid operation is void.
+class RecordChecker : ChannelPart {
+ public:
+  explicit RecordChecker(ChannelCore& core) : ChannelPart(core) {}
+  /// `ops` are the operations of `node`. Those that the type cannot read are skipped.
+  bool is_valid(const list::Node& node, const std::vector<Bytes>& ops) const;
+
+ private:
+  mutable std::map<ipld::Cid, bool> recent_;  ///< A node is often opened several times in a row.
+};
+
+/// Turns local writes into the operations of an `owned` channel.
+class RecordSigner : ChannelPart {
+ public:
+  explicit RecordSigner(ChannelCore& core) : ChannelPart(core) {}
+  /// Replaces each `kv` operation in `ops` with a signed record, or with `hide` if an admin deletes
+  /// another author's key, and gives `block` and `unblock` their time. Records stay as they are:
+  /// the caller must have verified their signatures.
+  /// Errors: invalid_params, not_author, not_admin, blocked.
+  Result<void> complete(const types::StateReader& state, std::vector<Bytes>& ops);
+
+ private:
+  Result<Bytes> complete_draft(const types::StateReader& state, BytesView draft);
+  /// Returns the earliest time that outranks all that is known of `row`, and is not in the past.
+  Result<uint64_t> next_time_ms(const types::StateReader& state, const Bytes& row);
+
+  /// By row, the times signed that the state may not show: within a batch, or without a read key.
+  std::map<Bytes, uint64_t> unapplied_;
+};
+
+}  // namespace ptwop::engine

@@ -1,0 +1,128 @@
+// The owned.* methods. The kv.* methods do everything else in an `owned` channel.
+#include "types/owned.h"
+
+#include <fmt/format.h>
+
+#include "base/limits.h"
+#include "ipld/dag_json.h"
+#include "rpc/methods/channels.h"
+#include "types/record.h"
+
+namespace ptwop::rpc {
+namespace {
+
+using types::Standing;
+
+/// A record may hold only what kv.put could write, so that every client can read it.
+Result<void> check_expressible(BytesView value) {
+  if (value.empty()) return {};
+  std::string text = "[[";  // A request's envelope takes two of the levels that JSON may have.
+  PTWOP_CHECK(ipld::append_json_from_cbor(text, value));
+  if (const auto parsed = json::parse(text + "]]"))
+    if (const auto again = ipld::cbor_from_json(*parsed); again && again->ends_with(value))
+      return {};
+  return fail(Code::invalid_params,
+              "The record's value cannot be expressed in JSON, so nothing was written. Avoid "
+              "integers beyond 64 bits with sign, the map key \"/\" and more than 62 levels.");
+}
+
+std::string relay_result(const Standing& standing, std::string_view at) {
+  constexpr std::string_view kStatus[] = {"stored", "duplicate", "superseded"};
+  std::string out;
+  json::Writer w(out);
+  w.object().key("status").string(kStatus[static_cast<size_t>(standing.kind)]);
+  w.key("time_ms").number(standing.time_ms);
+  if (!at.empty()) w.key("at").string(at);
+  w.end_object();
+  return out;
+}
+
+/// Writes a verified record, unless it would change nothing. Engine thread only.
+void relay(engine::Engine& engine, const std::string& address, Bytes record, uint64_t time_ms,
+           const Later& later) {
+  const auto standing = std::make_shared<Standing>(Standing{Standing::Kind::wins, time_ms});
+  const auto admit = [standing](const types::StateReader& state,
+                                std::vector<Bytes>& ops) -> Result<void> {
+    PTWOP_TRY(*standing, types::standing_of(state, ops.front()));
+    if (standing->kind == Standing::Kind::wins) return {};
+    return fail(Code::exists, "the record changes nothing");
+  };
+  const auto done = [standing, later](const Result<engine::Written>& written) {
+    if (!written && written.error().code != Code::exists) return later.fail(written.error());
+    later.result(relay_result(*standing, written ? std::string_view(written->at) : ""));
+  };
+  engine.write(address, types::owned_type(), {std::move(record)}, {}, done, admit);
+}
+
+Result<void> set_blocked(Request& request, bool blocked) {
+  const std::string_view channel = request.text(kChannelParam);
+  PTWOP_CHECK(check_channel(channel));
+  const auto author = access::parse_did(request.text(1));
+  if (!author)
+    return fail(
+        Code::invalid_params,
+        "\"author\" must be a did:key (did:key:z6Mk…), such as the \"writer\" of a record.");
+  // The engine replaces the time.
+  return submit_write(request, {.channel = std::string(channel),
+                                .type = &types::owned_type(),
+                                .ops = {types::owned_block_op(*author, blocked, 1)}});
+}
+
+}  // namespace
+
+// The signature is verified here, so that relayed records take little of the engine's time.
+Result<void> owned_relay(Request& request) {
+  const std::string_view name = request.text(kChannelParam);
+  PTWOP_CHECK(check_channel(name));
+  auto bytes = from_base64url(request.text(1));
+  if (!bytes) return fail(Code::invalid_params, "\"record\" must be base64url without padding.");
+  const engine::ChannelRef channel = request.backend.directory->find(name);
+  if (!channel) return no_channel(name);
+  if (bytes->size() > limits::kBatchBytesMax)
+    return fail(Code::too_large, fmt::format("The record has {} bytes, and at most {} are allowed.",
+                                             bytes->size(), limits::kBatchBytesMax));
+  PTWOP_TRY(const types::Record record, types::read_record(*bytes));
+  if (!types::is_signed_by(record.author, channel->address, *bytes))
+    return fail(Code::not_author,
+                fmt::format("The record was not signed for {} by the author that its key names. "
+                            "Nothing was written.",
+                            channel->address));
+  PTWOP_CHECK(check_expressible(record.value));
+  request.backend.submit([channel, time_ms = record.time_ms, bytes = std::move(*bytes),
+                          later = request.later()](engine::Engine& engine) mutable {
+    relay(engine, channel->address, std::move(bytes), time_ms, later);
+  });
+  return {};
+}
+
+Result<void> owned_block(Request& request) { return set_blocked(request, true); }
+Result<void> owned_unblock(Request& request) { return set_blocked(request, false); }
+
+Result<void> owned_blocked(Request& request) {
+  PTWOP_TRY(const Page page, page_to_read(request, types::owned_type(), {.after = 1, .limit = 2}));
+  const engine::StateStore& store = *request.backend.store;
+  // read_scan() would omit these rows, because they show no value.
+  request.backend.read([later = request.later(AnswerSize::large), &store, page] {
+    const auto snapshot = store.as_now();
+    if (const auto joined = engine::check_joined(*snapshot, page.channel->number); !joined)
+      return later.fail(joined.error());
+    auto found = types::blocked_authors(engine::StateView(*snapshot, page.channel->number),
+                                        page.after, page.limit + 1);
+    if (!found) return later.fail(found.error());
+    std::optional<std::string> last;
+    if (found->size() > page.limit) {
+      found->pop_back();
+      last = found->back().author.view();
+    }
+    std::string out = R"({"entries":[)";
+    for (const types::BlockedAuthor& one : *found)
+      out += fmt::format(R"({}{{"author":"{}","writer":"{}","time_ms":{}}})",
+                         out.back() == '}' ? "," : "", access::did_from(one.author),
+                         access::did_from(one.admin), one.time_ms);
+    end_page(out, page, last);
+    later.result(out);
+  });
+  return {};
+}
+
+}  // namespace ptwop::rpc
