@@ -88,6 +88,19 @@ class Nginx(fixtures.FolderCase):
         self.assertEqual(status, 200)
         self.assertIn(b'b","value":1', self.curl(re.search(rb"Link: <(.*?)>", page)[1].decode())[1])
 
+    def test_each_visitor_has_its_own_limits(self):
+        self.start_nginx()
+        self.one.call("channel.create", name="board", type="owned", public=True)
+        self.one.call("gateway.open", channel="board", write=True, client_rate=1)
+
+        def status(source, *flags):
+            """A malformed record counts against the client's rate too."""
+            command = self.command("/owned/board", "--interface", source, "--json", '{"record": "x"}', "-w", "%{http_code}", *flags)
+            command[command.index(f"Authorization: Bearer {self.token}")] = "Origin: https://app.test"
+            return int(subprocess.run(command, capture_output=True, check=True).stdout[-3:])
+
+        self.assertEqual([status("127.0.0.2"), status("127.0.0.2", "-H", "X-Forwarded-For: 192.0.2.1"), status("127.0.0.3")], [400, 429, 400])
+
     def follow(self):
         self.one.call("kv.put", channel="notes", key="first", value=1)
         with subprocess.Popen(self.command("/changes/notes", "-N", "-H", "Accept: text/event-stream"), stdout=subprocess.PIPE) as curl:
