@@ -14,6 +14,7 @@ export interface Change {
   key?: any;
   id?: string;
   value?: Value;
+  record?: string;
   deleted?: boolean;
   writer?: string;
   time_ms?: number;
@@ -549,6 +550,31 @@ export interface LogListResult {
   next: string | null;
 }
 
+export interface OwnedBlockResult {
+  at: string;
+}
+
+export interface OwnedBlockedResult {
+  entries: Array<OwnedBlockedResultEntries>;
+  next: string | null;
+}
+
+export interface OwnedBlockedResultEntries {
+  author: string;
+  writer: string;
+  time_ms: number;
+}
+
+export interface OwnedRelayResult {
+  status: Value;
+  time_ms: number;
+  at?: string;
+}
+
+export interface OwnedUnblockResult {
+  at: string;
+}
+
 export interface QueryCloseResult {
   closed: boolean;
 }
@@ -941,7 +967,7 @@ export interface TokenRemoveResult {
 export interface Methods {
   channel: {
     /** Read a channel's change feed. */
-    changes(channel: string, more?: { since?: string | Array<string>; prefix?: string; limit?: number; wait_ms?: number }): Promise<ChannelChangesResult>;
+    changes(channel: string, more?: { since?: string | Array<string>; prefix?: string; limit?: number; wait_ms?: number; records?: boolean }): Promise<ChannelChangesResult>;
     /** Get this replica's version vector as position tokens. */
     clock(channel: string): Promise<ChannelClockResult>;
     /** Create a channel. */
@@ -1050,6 +1076,16 @@ export interface Methods {
     get(channel: string, id: string): Promise<LogEntry>;
     /** List log entries in order. */
     list(channel: string, more?: { after?: string; limit?: number; reverse?: boolean }): Promise<LogListResult>;
+  };
+  owned: {
+    /** Hide all records of an author. */
+    block(channel: string, author: string): Promise<OwnedBlockResult>;
+    /** List the blocked authors. */
+    blocked(channel: string, more?: { after?: string; limit?: number }): Promise<OwnedBlockedResult>;
+    /** Write a record that its author has signed. */
+    relay(channel: string, record: string): Promise<OwnedRelayResult>;
+    /** Show a blocked author's records again. */
+    unblock(channel: string, author: string): Promise<OwnedUnblockResult>;
   };
   query: {
     /** Close a cursor before its last row. */

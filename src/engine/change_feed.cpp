@@ -95,7 +95,8 @@ Result<void> ChangeFeed::emit_row(BytesView row, const std::optional<Bytes>& sto
       PTWOP_TRY(types::SignedWrite write, type_.signed_write(*stored));
       change.writer = write.writer;
       change.time_ms = write.time_ms;
-      change.record = std::move(write.record);
+      // An expired record still holds its value.
+      if (change.shown || type_.gone_ms(*stored) == 0) change.record = std::move(write.record);
       bytes_ += change.record.size();
     }
   } else if (change.shown) {

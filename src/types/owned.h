@@ -23,6 +23,8 @@ Bytes owned_block_op(const list::PublicKey& author, bool blocked, uint64_t time_
 /// Returns the signed time of the operation in effect for a row (CrdtType::row_of), or 0.
 Result<uint64_t> owned_time_ms(const StateReader& state, BytesView row);
 Result<bool> is_blocked(const StateReader& state, const list::PublicKey& author);
+/// Error: blocked.
+Result<void> check_not_blocked(const StateReader& state, const list::PublicKey& author);
 
 /// What applying a record would do.
 struct Standing {

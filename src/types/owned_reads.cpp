@@ -72,6 +72,13 @@ Result<bool> is_blocked(const StateReader& state, const list::PublicKey& author)
   return row.blocks();
 }
 
+Result<void> check_not_blocked(const StateReader& state, const list::PublicKey& author) {
+  PTWOP_TRY(const bool blocked, is_blocked(state, author));
+  if (!blocked) return {};
+  return fail(Code::blocked,
+              "An admin of the channel has blocked this author. Nothing was written.");
+}
+
 Result<Standing> standing_of(const StateReader& state, BytesView record) {
   using enum Standing::Kind;
   PTWOP_TRY(const Operation op, owned_type().read(record));

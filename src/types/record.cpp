@@ -1,5 +1,6 @@
 #include "types/record.h"
 
+#include "base/limits.h"
 #include "ipld/dag_cbor.h"
 #include "types/owned.h"
 
@@ -42,6 +43,14 @@ Result<Record> read_record(BytesView record) {
                 "The record's key does not begin with \"~\", so it belongs to the channel's admins "
                 "and cannot be relayed. Nothing was written.");
   return Record{op->key, *owner, op->signed_ms, op->value};
+}
+
+Result<void> check_signed_time(uint64_t signed_ms, uint64_t now_ms) {
+  if (signed_ms <= now_ms + limits::kFutureMs) return {};
+  return Error{Code::future_time,
+               "The signed time is more than 5 minutes ahead of the daemon's clock, so nothing was "
+               "written. Correct the clock that is wrong, or try again later.",
+               R"("now_ms":)" + std::to_string(now_ms)};
 }
 
 Bytes sign_record(const access::Identity& author, std::string_view address, const Operation& write,

@@ -26,6 +26,9 @@ struct Record {
 /// of the admins.
 Result<Record> read_record(BytesView record);
 
+/// Error: future_time, if `signed_ms` is too far ahead of `now_ms`, the time of the carrying node.
+Result<void> check_signed_time(uint64_t signed_ms, uint64_t now_ms);
+
 /// Signs the key, value and expiry of `write` for the channel `address`. A write without a value is
 /// a deletion.
 Bytes sign_record(const access::Identity& author, std::string_view address, const Operation& write,

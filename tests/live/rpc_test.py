@@ -179,7 +179,8 @@ class Methods(OfflineCase):
 
     # What cannot be provoked on a healthy daemon without Kubo. sync_test.py has those of roles.
     TESTED_IN_OTHER_SUITES = {"starting", "shutting_down", "no_read_key", "no_write_role", "not_admin", "disk_full", "forgotten", "overloaded",
-                              "corrupt", "unreachable", "no_majority", "outcome_unknown", "outdated"}
+                              "corrupt", "unreachable", "no_majority", "outcome_unknown", "outdated",
+                              "not_author", "blocked", "future_time", "rate_limited"}
 
     def test_every_error_of_every_method(self):
         self.daemon.call("channel.create", name="errors", type="count")
@@ -214,6 +215,7 @@ class Methods(OfflineCase):
             ("query.next", "too_large"): None,  # query_test.py
             ("query.next", "timed_out"): None,
             ("kv.batch", "too_large"): {"channel": "kv", "ops": [{"put": {"key": "k", "value": large}}]},
+            ("owned.relay", "too_large"): {"channel": "owned", "record": "A" * (1300 << 10)},
             ("log.add", "too_large"): {"channel": "log", "value": large},
             ("channel.grant", "too_large"): None,  # for the 4,097th reader: unit access
             ("log.del", "too_large"): None,  # nothing of it can be: another id is no id

@@ -9,7 +9,7 @@ from ptwop.values import Value
 Call = Callable[[str, dict[str, Any]], Any]
 AsyncCall = Callable[[str, dict[str, Any]], Awaitable[Any]]
 
-READS = frozenset(["channel.changes", "channel.clock", "channel.info", "channel.list", "channel.members", "channel.wait", "count.get", "count.list", "doc.get", "doc.history", "doc.list", "gateway.describe", "identity.show", "kv.get", "kv.history", "kv.list", "log.get", "log.list", "query.close", "query.next", "query.run", "raft.aside", "raft.get", "raft.list", "raft.status", "rpc.discover", "sql.partitions", "sql.query", "system.health", "system.info", "system.ready", "system.stats"])
+READS = frozenset(["channel.changes", "channel.clock", "channel.info", "channel.list", "channel.members", "channel.wait", "count.get", "count.list", "doc.get", "doc.history", "doc.list", "gateway.describe", "identity.show", "kv.get", "kv.history", "kv.list", "log.get", "log.list", "owned.blocked", "query.close", "query.next", "query.run", "raft.aside", "raft.get", "raft.list", "raft.status", "rpc.discover", "sql.partitions", "sql.query", "system.health", "system.info", "system.ready", "system.stats"])
 ONCE = frozenset(["channel.revert", "count.add", "doc.batch", "doc.patch", "doc.put", "kv.batch", "kv.put", "log.add", "raft.del", "raft.lock", "raft.put", "raft.txn", "sql.exec"])  # These take an idempotency key (`request`).
 
 
@@ -26,6 +26,7 @@ class Change(TypedDict):
     key: NotRequired[Any]
     id: NotRequired[str]
     value: NotRequired[Value]
+    record: NotRequired[str]
     deleted: NotRequired[bool]
     writer: NotRequired[str]
     time_ms: NotRequired[int]
@@ -556,6 +557,31 @@ class LogListResult(TypedDict):
     next: str | None
 
 
+class OwnedBlockResult(TypedDict):
+    at: str
+
+
+class OwnedBlockedResult(TypedDict):
+    entries: List[OwnedBlockedResultEntries]
+    next: str | None
+
+
+class OwnedBlockedResultEntries(TypedDict):
+    author: str
+    writer: str
+    time_ms: int
+
+
+class OwnedRelayResult(TypedDict):
+    status: Value
+    time_ms: int
+    at: NotRequired[str]
+
+
+class OwnedUnblockResult(TypedDict):
+    at: str
+
+
 class QueryCloseResult(TypedDict):
     closed: bool
 
@@ -948,9 +974,9 @@ class Channel:
     def __init__(self, call: Call) -> None:
         self._call = call
 
-    def changes(self, channel: str, *, since: str | List[str] | None = None, prefix: str | None = None, limit: int | None = None, wait_ms: int | None = None) -> ChannelChangesResult:
+    def changes(self, channel: str, *, since: str | List[str] | None = None, prefix: str | None = None, limit: int | None = None, wait_ms: int | None = None, records: bool | None = None) -> ChannelChangesResult:
         """Read a channel's change feed."""
-        return cast("ChannelChangesResult", self._call("channel.changes", {"channel": channel, "since": since, "prefix": prefix, "limit": limit, "wait_ms": wait_ms}))
+        return cast("ChannelChangesResult", self._call("channel.changes", {"channel": channel, "since": since, "prefix": prefix, "limit": limit, "wait_ms": wait_ms, "records": records}))
 
     def clock(self, channel: str) -> ChannelClockResult:
         """Get this replica's version vector as position tokens."""
@@ -1175,6 +1201,27 @@ class Log:
         return cast("LogListResult", self._call("log.list", {"channel": channel, "after": after, "limit": limit, "reverse": reverse}))
 
 
+class Owned:
+    def __init__(self, call: Call) -> None:
+        self._call = call
+
+    def block(self, channel: str, author: str) -> OwnedBlockResult:
+        """Hide all records of an author."""
+        return cast("OwnedBlockResult", self._call("owned.block", {"channel": channel, "author": author}))
+
+    def blocked(self, channel: str, *, after: str | None = None, limit: int | None = None) -> OwnedBlockedResult:
+        """List the blocked authors."""
+        return cast("OwnedBlockedResult", self._call("owned.blocked", {"channel": channel, "after": after, "limit": limit}))
+
+    def relay(self, channel: str, record: str) -> OwnedRelayResult:
+        """Write a record that its author has signed."""
+        return cast("OwnedRelayResult", self._call("owned.relay", {"channel": channel, "record": record}))
+
+    def unblock(self, channel: str, author: str) -> OwnedUnblockResult:
+        """Show a blocked author's records again."""
+        return cast("OwnedUnblockResult", self._call("owned.unblock", {"channel": channel, "author": author}))
+
+
 class Query:
     def __init__(self, call: Call) -> None:
         self._call = call
@@ -1362,6 +1409,7 @@ class Methods:
         self.identity = Identity(call)
         self.kv = Kv(call)
         self.log = Log(call)
+        self.owned = Owned(call)
         self.query = Query(call)
         self.raft = Raft(call)
         self.rpc = Rpc(call)
@@ -1374,9 +1422,9 @@ class AsyncChannel:
     def __init__(self, call: AsyncCall) -> None:
         self._call = call
 
-    async def changes(self, channel: str, *, since: str | List[str] | None = None, prefix: str | None = None, limit: int | None = None, wait_ms: int | None = None) -> ChannelChangesResult:
+    async def changes(self, channel: str, *, since: str | List[str] | None = None, prefix: str | None = None, limit: int | None = None, wait_ms: int | None = None, records: bool | None = None) -> ChannelChangesResult:
         """Read a channel's change feed."""
-        return cast("ChannelChangesResult", await self._call("channel.changes", {"channel": channel, "since": since, "prefix": prefix, "limit": limit, "wait_ms": wait_ms}))
+        return cast("ChannelChangesResult", await self._call("channel.changes", {"channel": channel, "since": since, "prefix": prefix, "limit": limit, "wait_ms": wait_ms, "records": records}))
 
     async def clock(self, channel: str) -> ChannelClockResult:
         """Get this replica's version vector as position tokens."""
@@ -1601,6 +1649,27 @@ class AsyncLog:
         return cast("LogListResult", await self._call("log.list", {"channel": channel, "after": after, "limit": limit, "reverse": reverse}))
 
 
+class AsyncOwned:
+    def __init__(self, call: AsyncCall) -> None:
+        self._call = call
+
+    async def block(self, channel: str, author: str) -> OwnedBlockResult:
+        """Hide all records of an author."""
+        return cast("OwnedBlockResult", await self._call("owned.block", {"channel": channel, "author": author}))
+
+    async def blocked(self, channel: str, *, after: str | None = None, limit: int | None = None) -> OwnedBlockedResult:
+        """List the blocked authors."""
+        return cast("OwnedBlockedResult", await self._call("owned.blocked", {"channel": channel, "after": after, "limit": limit}))
+
+    async def relay(self, channel: str, record: str) -> OwnedRelayResult:
+        """Write a record that its author has signed."""
+        return cast("OwnedRelayResult", await self._call("owned.relay", {"channel": channel, "record": record}))
+
+    async def unblock(self, channel: str, author: str) -> OwnedUnblockResult:
+        """Show a blocked author's records again."""
+        return cast("OwnedUnblockResult", await self._call("owned.unblock", {"channel": channel, "author": author}))
+
+
 class AsyncQuery:
     def __init__(self, call: AsyncCall) -> None:
         self._call = call
@@ -1788,6 +1857,7 @@ class AsyncMethods:
         self.identity = AsyncIdentity(call)
         self.kv = AsyncKv(call)
         self.log = AsyncLog(call)
+        self.owned = AsyncOwned(call)
         self.query = AsyncQuery(call)
         self.raft = AsyncRaft(call)
         self.rpc = AsyncRpc(call)

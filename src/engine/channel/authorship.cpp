@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include "access/admin_list.h"
-#include "base/limits.h"
 #include "types/owned.h"
 #include "types/record.h"
 
@@ -19,13 +18,6 @@ Error needs_admin(std::string_view own_prefix) {
                           own_prefix));
 }
 
-Result<void> check_not_blocked(const types::StateReader& state, const list::PublicKey& author) {
-  PTWOP_TRY(const bool blocked, types::is_blocked(state, author));
-  if (!blocked) return {};
-  return fail(Code::blocked,
-              "an admin of the channel has blocked this author: nothing was written");
-}
-
 }  // namespace
 
 Result<void> check_rights(const list::Node& node, const types::Operation& op) {
@@ -35,12 +27,8 @@ Result<void> check_rights(const list::Node& node, const types::Operation& op) {
   if (!(owner && types::is_record(op)) && !access::is_admin_list(node.list))
     return needs_admin(types::author_prefix(node.list.writer));
   // A tombstone's node is dated 1970, and its time is that of a record which passed this check.
-  if (op.word == "erased" || op.signed_ms <= node.time_ms() + limits::kFutureMs) return {};
-  Error error = fail(Code::future_time,
-                     "the signed time is more than 5 minutes ahead of the daemon's clock, so "
-                     "nothing was written; correct the clock that is wrong, or try again later");
-  error.data = fmt::format(R"("now_ms":{})", node.time_ms());
-  return error;
+  if (op.word == "erased") return {};
+  return types::check_signed_time(op.signed_ms, node.time_ms());
 }
 
 bool RecordChecker::is_valid(const list::Node& node, const std::vector<Bytes>& ops) const {
@@ -67,7 +55,7 @@ Result<void> RecordSigner::complete(const types::StateReader& state, std::vector
       PTWOP_TRY(encoded, complete_draft(state, encoded));
     } else if (types::is_record(*op)) {
       PTWOP_TRY(const types::Record record, types::read_record(encoded));
-      PTWOP_CHECK(check_not_blocked(state, record.author));
+      PTWOP_CHECK(types::check_not_blocked(state, record.author));
     } else if (op->key.empty()) {
       PTWOP_TRY(const uint64_t time_ms, next_time_ms(state, types::owned_type().row_of({}, *op)));
       encoded = types::owned_block_op(op->holder, op->word == "block", time_ms);
@@ -86,7 +74,7 @@ Result<Bytes> RecordSigner::complete_draft(const types::StateReader& state, Byte
                 fmt::format("the key belongs to another author, so nothing was written; this "
                             "daemon's own keys begin with {}",
                             types::author_prefix(me)));
-  if (owner == me) PTWOP_CHECK(check_not_blocked(state, me));
+  if (owner == me) PTWOP_CHECK(types::check_not_blocked(state, me));
   PTWOP_TRY(const uint64_t time_ms, next_time_ms(state, Bytes(write.key)));
   if (!is_foreign) return types::sign_record(world_.me, core_.view->address, write, time_ms);
   // `hide` wins a tie, so it need not be later. The record may be as far ahead as is allowed.

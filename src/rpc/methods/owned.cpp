@@ -6,6 +6,7 @@
 #include "base/limits.h"
 #include "ipld/dag_json.h"
 #include "rpc/methods/channels.h"
+#include "rpc/visitors.h"
 #include "types/record.h"
 
 namespace ptwop::rpc {
@@ -38,13 +39,15 @@ std::string relay_result(const Standing& standing, std::string_view at) {
 }
 
 /// Writes a verified record, unless it would change nothing. Engine thread only.
-void relay(engine::Engine& engine, const std::string& address, Bytes record, uint64_t time_ms,
+void relay(engine::Engine& engine, const std::string& address, Bytes record,
+           const list::PublicKey& author, uint64_t time_ms, const std::shared_ptr<Visit>& visit,
            const Later& later) {
   const auto standing = std::make_shared<Standing>(Standing{Standing::Kind::wins, time_ms});
-  const auto admit = [standing](const types::StateReader& state,
-                                std::vector<Bytes>& ops) -> Result<void> {
+  const auto admit = [standing, visit, &author](const types::StateReader& state,
+                                                std::vector<Bytes>& ops) -> Result<void> {
+    PTWOP_CHECK(types::check_not_blocked(state, author));
     PTWOP_TRY(*standing, types::standing_of(state, ops.front()));
-    if (standing->kind == Standing::Kind::wins) return {};
+    if (standing->kind == Standing::Kind::wins) return visit ? visit->spend() : Result<void>();
     return fail(Code::exists, "the record changes nothing");
   };
   const auto done = [standing, later](const Result<engine::Written>& written) {
@@ -78,6 +81,9 @@ Result<void> owned_relay(Request& request) {
   if (!bytes) return fail(Code::invalid_params, "\"record\" must be base64url without padding.");
   const engine::ChannelRef channel = request.backend.directory->find(name);
   if (!channel) return no_channel(name);
+  // A member with the role `send` may relay without a read key.
+  if (channel->type.load() != &types::owned_type())
+    PTWOP_CHECK(channel_to_read(request, types::owned_type()));
   if (bytes->size() > limits::kBatchBytesMax)
     return fail(Code::too_large, fmt::format("The record has {} bytes, and at most {} are allowed.",
                                              bytes->size(), limits::kBatchBytesMax));
@@ -88,9 +94,11 @@ Result<void> owned_relay(Request& request) {
                             "Nothing was written.",
                             channel->address));
   PTWOP_CHECK(check_expressible(record.value));
-  request.backend.submit([channel, time_ms = record.time_ms, bytes = std::move(*bytes),
+  PTWOP_CHECK(types::check_signed_time(record.time_ms, request.backend.clock->wall_ms()));
+  request.backend.submit([channel, author = record.author, time_ms = record.time_ms,
+                          bytes = std::move(*bytes), visit = request.visit(),
                           later = request.later()](engine::Engine& engine) mutable {
-    relay(engine, channel->address, std::move(bytes), time_ms, later);
+    relay(engine, channel->address, std::move(bytes), author, time_ms, visit, later);
   });
   return {};
 }
