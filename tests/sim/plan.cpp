@@ -102,9 +102,11 @@ class Planner {
 
   void channels() {
     const size_t count = 1 + random_.below(3);
+    auto unsigned_types = types::crdt_types();  // Signed records have their own simulator.
+    std::erase_if(unsigned_types, [](const types::CrdtType* type) { return type->is_signed(); });
     for (size_t c = 0; c < count; ++c) {
       ChannelPlan channel;
-      channel.type = random_.pick(types::crdt_types())->name();
+      channel.type = random_.pick(unsigned_types)->name();
       channel.is_public = random_.percent(50);
       channel.creator = random_.percent(50) ? busy_ : random_.below(plan_.replicas);
       channel.hostile_member = hostile_ && random_.percent(60);
