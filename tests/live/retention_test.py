@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import time
 
 from daemon import RpcError, wait_until
 from fixtures import identity
@@ -32,6 +33,8 @@ class Erasure(RetentionCase):
         call("kv.put", channel="kv", key="overwritten", value="new")
         call("kv.put", channel="kv", key="expired", value=secret("kv", "expired"), ttl_ms=1)
         call("kv.batch", channel="kv", ops=[put("batched", secret("kv", "batched")), put("beside", "live")])
+        batch_ms = call("kv.get", channel="kv", key="beside")["time_ms"]
+        wait_until(lambda: time.time() * 1000 >= batch_ms + 1)  # so that as_of can tell the batch from the deletion
         call("kv.del", channel="kv", key="batched")
 
         call("doc.put", channel="doc", id="deleted", value={"password": secret("doc", "deleted")})
