@@ -4,6 +4,7 @@ import contextlib
 import json
 import pathlib
 import sqlite3
+import statistics
 import threading
 import unittest
 
@@ -30,17 +31,20 @@ class Alone(fixtures.FolderCase):
         self.one.call("channel.create", name="shop", type="sql")
 
     def test_other_partitions_do_not_slow_a_write_down(self):
-        def write(partitions):
-            before = self.one.cpu_seconds()
-            for partition in partitions:
-                execute(self.one, "insert into t values (1)", partition=partition, timeout_ms=60_000)
-            return self.one.cpu_seconds() - before
+        def cost(daemon):
+            before = daemon.cpu_seconds()
+            for _ in range(300):
+                execute(daemon, "insert into t values (1)", partition="first", timeout_ms=60_000)
+            return daemon.cpu_seconds() - before
 
-        self.one.call("sql.migrate", channel="shop", version=1, statements=[{"sql": "create table t(v)"}])
-        alone = write(["first"] * 300)
+        alone = self.daemon("alone", None)
+        alone.call("channel.create", name="shop", type="sql")
+        for daemon in (alone, self.one):
+            daemon.call("sql.migrate", channel="shop", version=1, statements=[{"sql": "create table t(v)"}])
         self.one.pipeline([("sql.exec", {"channel": "shop", "partition": f"p{number}", "statements": [{"sql": "select 1"}], "timeout_ms": 60_000})
                            for number in range(1000)])
-        self.assertLess(min(write(["first"] * 300) for _ in range(3)), 2 * alone)
+        # CPU time varies with the machine's load, so the two daemons take turns.
+        self.assertLess(statistics.median(cost(self.one) / cost(alone) for _ in range(5)), 2)
 
     def test_a_transaction_is_whole(self):
         made = execute(self.one, "create table stock(item text primary key, left_over integer check (left_over >= 0))", ("insert into stock values (?, ?), (?, ?)", ["tea", 2, "cup", 1]))
