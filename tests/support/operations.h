@@ -19,6 +19,8 @@ struct Items {
   Bytes object;  ///< DAG-CBOR, with members.
   uint64_t upon = 0;
   list::PublicKey holder;
+  uint64_t signed_ms = 1;
+  char filler = 0;  ///< The bytes of a signature or hash.
 };
 
 inline Bytes operation(const types::Form& form, const Items& items) {
@@ -33,6 +35,9 @@ inline Bytes operation(const types::Form& form, const Items& items) {
     if (item == types::Item::object || item == types::Item::patch) out.raw(items.object);
     if (item == types::Item::upon) out.unsigned_integer(items.upon);
     if (item == types::Item::holder) out.bytes(items.holder.view());
+    if (item == types::Item::signed_ms) out.unsigned_integer(items.signed_ms);
+    if (item == types::Item::signature) out.bytes(Bytes(64, items.filler));
+    if (item == types::Item::hash) out.bytes(Bytes(32, items.filler));
   }
   return out.take();
 }

@@ -28,7 +28,7 @@ const OPEN = {kv: keyEditor("kv"), doc: editDocument, count: editCount, log: sho
 
 /** Builds the tab. It follows the channel's changes until `signal` aborts. */
 export function entries(channel, signal) {
-  const {name, type, writable} = channel, place = PLACE[type];
+  const {name, writable} = channel, type = channel.type === "owned" ? "kv" : channel.type, place = PLACE[type];
   const known = new Map();
   const list = h("ul", {class: "list"}), more = h("div", {});
   const search = h("input", {type: "search", id: "search", autocomplete: "off"});

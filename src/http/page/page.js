@@ -65,7 +65,7 @@ async function channels(chosen) {
   const list = h("ul", {class: "list"}, all.map((one) => h("li", {}, h("button", {"aria-current": one.name === chosen ? "true" : null, onclick: () => go(`channel=${encodeURIComponent(one.name)}`)},
     h("span", {}, one.name), h("span", {class: "dim small"}, one.readable ? one.type : "locked")))));
   const name = h("input", {id: "name", autocomplete: "off"});
-  const type = h("select", {"aria-label": "Type"}, ["kv", "doc", "log", "count", "raft", "sql"].map((kind) => h("option", {}, kind)));
+  const type = h("select", {"aria-label": "Type"}, ["kv", "owned", "doc", "log", "count", "raft", "sql"].map((kind) => h("option", {}, kind)));
   const make = h("details", {}, h("summary", {}, "New channel"), h("label", {for: "name"}, "Name"), h("div", {class: "row"}, h("div", {class: "wide"}, name), type,
     action("Create", async () => { await call("channel.create", {name: name.value, type: type.value}); go(`channel=${encodeURIComponent(name.value)}`); }, {class: "main"})));
   return h("div", {class: "columns"}, h("aside", {}, h("h2", {}, "Channels"), list, make),

@@ -10,6 +10,7 @@
 #include "types/kv.h"
 #include "types/log.h"
 #include "types/lww.h"
+#include "types/record.h"
 
 using namespace ptwop;
 using namespace ptwop::test;
@@ -39,14 +40,22 @@ Bytes random_op(const types::CrdtType& type, Random& random, const std::vector<t
   const auto* form = &forms[random() % forms.size()];
   while (patches && form->word != "patch" && (form->word[0] == '!' || random() % 3))
     form = &forms[random() % forms.size()];
-  const Bytes op = operation(*form, {.key = kKeys[random() % (patches ? 1 : std::size(kKeys))],
-                                     .value = cbor(std::to_string(random() % 1000)),
-                                     .integer = kIntegers[random() % std::size(kIntegers)],
-                                     .time_ms = 1 + random() % 5,
-                                     .entry = ids[random() % ids.size()],
-                                     .object = kObjects[random() % std::size(kObjects)],
-                                     .upon = tick * (random() % 20),
-                                     .holder = writer_of(1 + static_cast<int>(random() % kLists))});
+  Items items{.key = kKeys[random() % (patches ? 1 : std::size(kKeys))],
+              .value = cbor(std::to_string(random() % 1000)),
+              .integer = kIntegers[random() % std::size(kIntegers)],
+              .time_ms = 1 + random() % 5,
+              .entry = ids[random() % ids.size()],
+              .object = kObjects[random() % std::size(kObjects)],
+              .upon = tick * (random() % 20),
+              .holder = writer_of(1 + static_cast<int>(random() % kLists))};
+  if (type.is_signed()) {
+    // Few values and times, so that records tie and are replayed.
+    items.value = cbor(std::to_string(random() % 2));
+    items.signed_ms = 1 + random() % 4;
+    items.holder = writer_of(1 + static_cast<int>(random() % 2));
+    items.key = random() % 4 ? types::author_prefix(items.holder) + kKeys[random() % 2] : "a";
+  }
+  const Bytes op = operation(*form, items);
   if (!type.is_lww() || random() % 3) return op;
   // Any stamp that somebody may write: around the times of the nodes, or the last there is.
   return types::with_stamp(op, random() % 8 ? tick * (1 + random() % 20) : UINT64_MAX);
@@ -234,6 +243,15 @@ TEST_CASE("what has had its day can go: nobody sees a difference, whatever comes
           return stored && stored->del != types::Rank{} &&
                  types::written_ms(stored->del) < since_ms;
         });
+      // Unblocking an author does not bring back the records that were erased.
+      std::erase_if(rows, [&](const Bytes& row) {
+        const auto owner = type->is_signed() ? types::owner_of(row) : fail(Code::wrong_type, "");
+        return owner && *owner && std::ranges::any_of(all, [&](const Placed& one) {
+                 const auto op = type->read(one.op);
+                 return op->word == "block" && op->holder == **owner &&
+                        one.at.id.time >> 16 < since_ms;
+               });
+      });
       for (const Placed* one : late) {
         whole.apply(*one);
         lean.apply(*one);
