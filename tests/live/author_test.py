@@ -9,7 +9,10 @@ import unittest
 import unittest.mock
 
 import record_vectors
-from daemon import REPO
+from daemon import REPO, wait_until
+from fixtures import FolderCase
+from kubo_nodes import free_port
+from scripted_proxy import ScriptedProxy, replace_answer
 
 sys.path.insert(0, str(REPO / "rpc-schema/python"))
 import ptwop  # noqa: E402
@@ -113,6 +116,53 @@ class Authors(unittest.TestCase):
                               cwd=REPO / "rpc-schema/python", capture_output=True, text=True)
         self.assertEqual(done.stdout, "Client\n")
         self.assertRegex(done.stderr.splitlines()[-1], "^ImportError: .*pip install .PyNaCl")
+
+
+class InADaemon(FolderCase):
+    """The daemon is the creator of the vectors' channel."""
+
+    def setUp(self):
+        super().setUp()
+        self.port = free_port()
+        self.one = self.daemon("one", None, extra=["--http", f"127.0.0.1:{self.port}"])
+        (self.folder / "key").touch(0o600)
+        (self.folder / "key").write_bytes(bytes.fromhex(VECTORS["authors"]["creator"]["seed_hex"]))
+        (self.folder / "board.car").write_bytes(bytes.fromhex(VECTORS["channel_car_hex"]))
+        self.one.call("identity.import", **{"from": str(self.folder / "key")})
+        wait_until(lambda: not self.one.running())
+        self.one.kill()
+        self.one.start()
+        self.one.call("channel.import", **{"from": str(self.folder / "board.car")}, name="board")
+
+    def test_it_accepts_the_valid_records_and_no_others(self):
+        for one in VECTORS["invalid"]:
+            with self.subTest(one["name"]):
+                self.assertEqual(self.one.refusal("owned.relay", channel=ADDRESS, record=one["record"]).data["kind"], one["error"])
+        for one in VALID:
+            with self.subTest(one["name"]):
+                self.assertEqual(self.one.call("owned.relay", channel=ADDRESS, record=one["record"])["status"], "stored")
+        visible = [one for one in VALID if one["name"] not in ("expired", "deletion", VECTORS["tie"]["loser"]["name"])]
+        self.assertEqual({entry["key"]: exact(entry["value"]) for entry in self.one.call("kv.list", channel=ADDRESS)["entries"]},
+                         {one["key"]: exact(json.loads(one["value_json"])) for one in visible})
+
+    def test_it_signs_the_same_bytes_as_the_client(self):
+        creator = AUTHORS["creator"]
+        values = {f"{creator.prefix}{i}": json.loads(one.get("value_json", "0")) for i, one in enumerate(VALID)}
+        self.one.call("kv.batch", channel=ADDRESS, ops=[{"put": {"key": key, "value": value}} for key, value in values.items()])
+        changes = self.one.call("channel.changes", channel=ADDRESS, records=True)["changes"]
+        self.assertEqual(len(changes), len(values))
+        for change in changes:
+            self.assertEqual(change["record"], creator.sign(ADDRESS, change["key"], values[change["key"]], change["time_ms"]))
+
+    def test_the_client_needs_no_token_and_retries_a_relay(self):
+        self.one.call("gateway.open", channel="board", write=True)
+        with ScriptedProxy(self.port) as proxy, ptwop.Client(proxy.url) as db:
+            address = db.gateway.describe("board")["address"]
+            proxy.script.append(replace_answer(502))
+            self.assertEqual(db.owned.relay(address, ALICE.sign(address, ALICE.prefix, b"hello"))["status"], "duplicate")
+        with ptwop.Client(f"http://127.0.0.1:{self.port}") as db:
+            (change,) = db.channel.changes(address, prefix="~", records=True)["changes"]
+        self.assertEqual(ptwop.Record.verify(address, change["record"]).value, b"hello")
 
 
 if __name__ == "__main__":
