@@ -31,6 +31,23 @@ class Types(sync_test.Types):
         self.assertEqual(self.b.call("kv.get", channel=f"{self.name} beside", key="k")["value"], 1)
 
 
+class Owned(TrioCase):
+    def test_an_older_daemon_carries_the_channel_without_showing_it(self):
+        """The second new daemon joins only after the first has stopped, so b is its only source."""
+        first = self.trio.daemon("first", self.trio.k1)
+        share(self.name, "owned", first, self.b, role="read", public=True)
+        address, key = first.call("channel.info", channel=self.name)["address"], f"~{identity(first)}/post"
+        at = first.call("kv.put", channel=self.name, key=key, value="hello")["at"]
+        wait_for(self.b, self.name, at)
+        for method, params in (("kv.get", {"key": key}), ("kv.list", {}), ("kv.put", {"key": key, "value": "forged"})):
+            self.assertEqual(self.b.refusal(method, channel=self.name, **params).data["kind"], "wrong_type")
+        first.stop()
+        self.c.call("channel.join", address=address, name=self.name)
+        wait_for(self.c, self.name, at)
+        found = self.c.call("kv.get", channel=self.name, key=key)
+        self.assertEqual((found["value"], f"~{found['writer']}/post"), ("hello", key))
+
+
 class Roles(sync_test.Roles):
     pass
 
