@@ -6,11 +6,11 @@ import unittest
 
 import fixtures
 import released
-from daemon import PTWOPCTL, Daemon, wait_until
+from daemon import PTWOPCTL, Daemon, RpcError, wait_until
 
 WRITES = {"kv": ("kv.put", {"key": "written on", "value": 1}), "log": ("log.add", {"value": "written on"}),
           "count": ("count.add", {"key": "written on"}), "doc": ("doc.put", {"id": "written on", "value": {}}),
-          "raft": ("raft.put", {"key": "written on", "value": 1}),
+          "raft": ("raft.put", {"key": "written on", "value": 1}), "owned": ("kv.put", {"key": "written on", "value": 1}),
           "sql": ("sql.exec", {"statements": [{"sql": "INSERT INTO people VALUES (1000, 'written on', NULL)"}]})}
 
 
@@ -54,11 +54,21 @@ class Released(fixtures.FolderCase):
         # They start together, because each first waits a few seconds for the other members.
         daemons = [(self.daemon(folder.name, None, extra=["--trust-clock-after", "0"]), expected) for folder, expected in self.unpacked()]
         for daemon, expected in daemons:
-            names = [name for name, before in expected["channels"].items() if before["type"] in ("kv", "doc", "log")]
+            names = [name for name, before in expected["channels"].items() if before["type"] in ("kv", "doc", "log", "owned")]
             purges = daemon.pipeline([("channel.purge", {"channel": name, "timeout_ms": 80_000}) for name in names])
             for name, purge in zip(names, purges):
                 self.assertTrue(purge["done"], name)
                 self.same(released.show(daemon, name)["entries"], expected["channels"][name]["entries"])
+
+    def test_replaying_old_records_changes_nothing(self):
+        state = released.STATES / "owned"
+        released.unpack(state, self.folder / "owned")
+        daemon = self.started(self.folder / "owned")
+        for name, records in json.loads((state / "replays.json").read_text()).items():
+            outcomes = daemon.pipeline(("owned.relay", {"channel": name, "record": record}) for record in records)
+            self.assertEqual({one.data["kind"] if isinstance(one, RpcError) else one["status"] for one in outcomes},
+                             {"duplicate", "superseded", "blocked"})
+        self.same(released.show_all(daemon), released.expected(state))
 
     def test_backup(self):
         for folder, expected in self.unpacked():

@@ -4,6 +4,7 @@
 tests/released/NAME/ has `released.tar.xz` (the data folder `data`, its backup `backup`, channels as `CHANNEL.car`) and
 `expected.json`. With each new data format one more is added, made by the version that is released:
 `PTWOP_BUILD=build tests/support/released.py tests/released/NAME`. (The data of `format-2` says format 3.)
+A state whose NAME starts with `owned` has only `owned` channels, and in `replays.json` the records that were relayed to each.
 """
 
 import json
@@ -11,13 +12,15 @@ import pathlib
 import sys
 import tarfile
 import tempfile
+import time
 
 from daemon import REPO, Daemon, wait_until
 
 STATES = REPO / "tests/released"
 OF_A_CHANNEL = ("address", "type", "nodes", "readable", "writable")
 OF_AN_ENTRY = {"log": ("id", "value", "writer", "time_ms"), "kv": ("key", "value"), "count": ("key", "value"),
-               "doc": ("id", "value", "writer", "time_ms"), "raft": ("key", "value", "version")}
+               "doc": ("id", "value", "writer", "time_ms"), "raft": ("key", "value", "version"),
+               "owned": ("key", "value", "writer", "time_ms")}
 VALUES = [None, True, 0, -1, 2**63 - 1, -(2**63), 1.5, -0.0, 1e300, "", 'ü\n"\\', "日本語", [1, [2, {"a": None}]],
           {"b": {"/": {"bytes": "aGVsbG8"}}}, "x" * 5000]
 
@@ -46,7 +49,10 @@ def show(daemon, name):
         answer = daemon.call("sql.query", channel=name, sql="SELECT * FROM people ORDER BY id", partition="*")
         entries = [dict(zip(answer["columns"], row)) for row in answer["rows"]]
     while info["type"] != "sql":
-        page = daemon.call(f"{info['type']}.list", channel=name, limit=1000, **after)
+        if info["type"] == "owned":
+            page = daemon.call("kv.list", channel=name, limit=1000, details=True, **after)
+        else:
+            page = daemon.call(f"{info['type']}.list", channel=name, limit=1000, **after)
         entries += page["entries"]
         if not page["next"]:
             break
@@ -109,19 +115,50 @@ def write(daemon):
     daemon.call("doc.put", channel="config", id="held 1", value={"i": "again"})
 
 
+def write_owned(daemon):
+    """A purged public channel and a private one, each with every kind of operation. Returns their relayed records."""
+    sys.path.insert(0, str(REPO / "rpc-schema/python"))
+    from ptwop import Author
+
+    replays = {}
+    for name, public in (("board", True), ("private board", False)):
+        address = daemon.call("channel.create", name=name, type="owned", public=public)["address"]
+        ada, bob, spammer, pardoned = authors = [Author.create() for _ in range(4)]
+        records = [author.sign(address, f"{author.prefix}post/{i % 5}/ß", VALUES[(i + 4 * number) % len(VALUES)])
+                   for number, author in enumerate(authors) for i in range(8)]
+        records += [ada.sign_deletion(address, f"{ada.prefix}post/1/ß"), ada.sign(address, ada.prefix + "expires", 1, expires_ms=2**53 - 1),
+                    ada.sign(address, f"{ada.prefix}post/2/ß", "expired", expires_ms=int(time.time() * 1000))]
+        for record in records:
+            assert daemon.call("owned.relay", channel=name, record=record)["status"] == "stored"
+        daemon.call("kv.del", channel=name, key=f"{bob.prefix}post/3/ß")
+        for method, author in (("owned.block", spammer), ("owned.block", pardoned), ("owned.unblock", pardoned)):
+            daemon.call(method, channel=name, author=author.did)
+        for key in ("title", "rules", f"~{daemon.call('identity.show')['id']}/profile"):
+            daemon.call("kv.put", channel=name, key=key, value=key)
+        daemon.call("kv.del", channel=name, key="rules")
+        replays[name] = records
+    assert daemon.call("channel.purge", channel="board", timeout_ms=80_000)["done"]
+    return replays
+
+
 def make(state):
     state.mkdir(parents=True)
-    with tempfile.TemporaryDirectory() as folder, Daemon(folder) as daemon:
+    with tempfile.TemporaryDirectory() as folder, Daemon(folder, extra=["--trust-clock-after", "0"]) as daemon:
         folder = pathlib.Path(folder)
-        write(daemon)
+        if state.name.startswith("owned"):
+            exported = write_owned(daemon)
+            (state / "replays.json").write_text(json.dumps(exported, indent=1) + "\n")
+        else:
+            write(daemon)
+            exported = ("settings", "events", "config")
         daemon.restart()  # so that there are sorted files, too
         daemon.call("system.backup", to=str(folder / "backup"))
-        for name in ("settings", "events", "config"):
+        for name in exported:
             daemon.call("channel.export", channel=name, to=str(folder / f"{name}.car"))
         (state / "expected.json").write_text(json.dumps(show_all(daemon), indent=1) + "\n")
         daemon.stop()
         with tarfile.open(state / "released.tar.xz", "w:xz") as archive:
-            for name in ("data", "backup", "settings.car", "events.car", "config.car"):
+            for name in ("data", "backup", *(f"{name}.car" for name in exported)):
                 archive.add(folder / name, name)
 
 
