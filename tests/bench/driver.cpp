@@ -3,14 +3,19 @@
 //   bench_driver loop NAME=VALUE … redis=SOCKET ptwop=SOCKET sqlite=SOCKET http=SOCKET
 //           nginx=SOCKET
 //       rounds that alternate between the servers named
-//       op=get|put|select connections= depth= count= keys= first= in_order=1 value= rounds=
-//       channel= token=
+//       op=get|put|select|relay connections= depth= count= keys= first= in_order=1 value= rounds=
+//       channel= token= records=FILE (one per line)
+//   bench_driver verify count= bytes=
+//       Ed25519 signatures that libsodium verifies per second, over messages of that size
 //   bench_driver visible|replicated a=SOCKET b=SOCKET NAME=VALUE …
 //       channel= count= value= api_a=PORT api_b=PORT topic=
 #include <fmt/format.h>
 #include <fmt/ranges.h>
+#include <sodium.h>
 
+#include <array>
 #include <charconv>
+#include <fstream>
 #include <map>
 #include <string>
 #include <string_view>
@@ -51,11 +56,9 @@ void set(const Arguments& arguments, std::string_view name, std::string& text) {
 
 Load load_of(const Arguments& arguments) {
   Load load;
-  static const std::map<std::string_view, Op> kOps = {{"get", Op::get},
-                                                      {"put", Op::put},
-                                                      {"cache", Op::cache},
-                                                      {"add", Op::add},
-                                                      {"select", Op::select}};
+  static const std::map<std::string_view, Op> kOps = {{"get", Op::get},       {"put", Op::put},
+                                                      {"cache", Op::cache},   {"add", Op::add},
+                                                      {"select", Op::select}, {"relay", Op::relay}};
   std::string op = "get";
   int in_order = 0;
   set(arguments, "op", op);
@@ -79,6 +82,40 @@ struct Series {
   std::vector<double> p50_us, p99_us, per_s;
 };
 
+std::vector<std::string> lines_of(const std::string& path) {
+  std::ifstream file(path);
+  if (!file) give_up("cannot read " + path);
+  std::vector<std::string> lines;
+  for (std::string line; std::getline(file, line);) lines.push_back(line);
+  return lines;
+}
+
+void measure_verify(const Arguments& arguments) {
+  size_t count = 1000, bytes = 200;
+  set(arguments, "count", count);
+  set(arguments, "bytes", bytes);
+  if (sodium_init() < 0) give_up("libsodium did not start");
+  std::array<unsigned char, crypto_sign_PUBLICKEYBYTES> public_key{};
+  std::array<unsigned char, crypto_sign_SECRETKEYBYTES> secret_key{};
+  crypto_sign_keypair(public_key.data(), secret_key.data());
+  // Each signature differs, because the processor would learn the branches of a repeated one.
+  struct Signed {
+    std::vector<unsigned char> message;
+    std::array<unsigned char, crypto_sign_BYTES> signature;
+  };
+  std::vector<Signed> all(count, Signed{std::vector<unsigned char>(bytes), {}});
+  for (auto& [message, signature] : all) {
+    randombytes_buf(message.data(), bytes);
+    crypto_sign_detached(signature.data(), nullptr, message.data(), bytes, secret_key.data());
+  }
+  const auto started = std::chrono::steady_clock::now();
+  for (const auto& [message, signature] : all)
+    if (crypto_sign_verify_detached(signature.data(), message.data(), bytes, public_key.data()) !=
+        0)
+      give_up("a signature does not verify");
+  fmt::print("{{\"per_s\":{:.0f}}}\n", static_cast<double>(count) / seconds_since(started));
+}
+
 void measure_loop(const Arguments& arguments) {
   const Load load = load_of(arguments);
   size_t rounds = 1;
@@ -95,7 +132,10 @@ void measure_loop(const Arguments& arguments) {
     set(arguments, name, target.socket_path);
     set(arguments, "channel", target.channel);
     set(arguments, "token", target.token);
-    if (!target.socket_path.empty()) series.try_emplace(name, target, load);
+    if (target.socket_path.empty()) continue;
+    if (const auto file = arguments.find("records"); file != arguments.end())
+      target.records = lines_of(file->second);
+    series.try_emplace(name, std::move(target), load);
   }
   for (size_t i = 0; i < rounds; ++i) {
     for (auto& [name, one] : series) {
@@ -134,10 +174,12 @@ int main(int count, char** words) {
   const auto arguments = bench::parse(count, words);
   if (kind == "loop")
     bench::measure_loop(arguments);
+  else if (kind == "verify")
+    bench::measure_verify(arguments);
   else if (kind == "visible")
     bench::measure_visible(bench::pair_of(arguments));
   else if (kind == "replicated")
     bench::measure_replicated(bench::pair_of(arguments));
   else
-    bench::give_up("the first word is loop, visible or replicated");
+    bench::give_up("the first word is loop, verify, visible or replicated");
 }

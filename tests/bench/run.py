@@ -35,6 +35,7 @@ import growth  # noqa: E402
 import kubo_nodes  # noqa: E402
 import mirror  # noqa: E402
 import order  # noqa: E402
+import signed  # noqa: E402
 import space  # noqa: E402
 import wide_area  # noqa: E402
 
@@ -50,7 +51,7 @@ LIVE_LAG_S = 1.0
 STREAMS = 1_000
 LIST_BYTES = 16 << 20  # after which a writer begins a new one
 SECTIONS = ("reads", "writes", "encryption", "growth", "memory", "visible", "replicated", "cold", "live", "gap", "million", "http", "order", "databases",
-            "space", "mirror")
+            "owned", "space", "mirror")
 ON_REQUEST = ("networks", "traffic")  # they need root
 
 
@@ -419,6 +420,41 @@ class Bench:
             self.catch_up(newcomer, at)
             yield node, newcomer, time.monotonic() - started
 
+    # --- signed records -----------------------------------------------------------------------------------------------
+
+    def owned(self):
+        self.signed_writes(10_000 // self.scale)
+        count = 100_000 // self.scale
+        entries = signed.entries(count, value_of)
+        self.table.compare(f"first sync of {count:,} records by {count // signed.RECORDS_PER_AUTHOR:,} authors",
+                           [self.first_sync_s(kind, entries) for kind in ("owned", "kv")], "a `kv` channel", lambda seconds: f"{seconds:.2f} s")
+
+    def signed_writes(self, count):
+        listener, file = self.fresh("listener"), self.fresh("records")
+        with ptwop.Daemon(self.fresh("gateway"), extra=["--http", f"unix:{listener}"]) as one:
+            address = one.call("channel.create", name="bench", type="owned", public=True)["address"]
+            one.call("gateway.open", channel="bench", write=True, **signed.NO_LIMITS)
+            records = signed.records(address, signed.entries(count * self.rounds, value_of))
+            writes, verifications = [], []
+            for first in range(0, len(records), count):
+                file.write_text("\n".join(records[first:first + count]))
+                writes += driver("loop", op="relay", http=listener, records=file, in_order=1, connections=CONNECTIONS, count=count)["http"]["per_s"]
+                verifications.append(driver("verify", count=count, bytes=len(records[0]) * 3 // 4)["per_s"])
+            must_have(one, len(records), "~")
+        self.table.compare(f"signed writes through a gateway, {CONNECTIONS} connections", map(statistics.median, (writes, verifications)),
+                           "Ed25519 verifications on one core", per_s, at_least=0.5)
+
+    def first_sync_s(self, kind, entries):
+        with self.beside_own_kubo("source") as (source, writer):
+            address, at = signed.fill(writer, kind, entries)
+            ptwop.wait_until(lambda: writer.call("system.info")["outbox"] == 0, timeout_s=300)
+            times = []
+            for _ in range(3):
+                with self.newcomer(source, writer, address, at) as (_, newcomer, took):
+                    must_have(newcomer, len(entries), "~")
+                    times.append(took)
+        return statistics.median(times)
+
     # --- over HTTP ----------------------------------------------------------------------------------------------------
 
     def http(self):
@@ -738,7 +774,7 @@ def main():
     load_before = os.getloadavg()[0]
     with tempfile.TemporaryDirectory(prefix="ptwop-bench-", dir=options.folder) as folder:
         bench = Bench(folder, options.quick)
-        for section in ("reads", "writes", "encryption", "growth", "memory", "cold", "live", "gap", "million", "http", "order", "databases", "space",
+        for section in ("reads", "writes", "encryption", "growth", "memory", "cold", "live", "gap", "million", "http", "order", "databases", "owned", "space",
                         "mirror", *ON_REQUEST):
             if section in sections:
                 say(section)

@@ -54,8 +54,17 @@ void append_request(std::string& out, const Target& target, Op op, uint64_t key,
                    value.size(), value);
     return;
   }
+  if (target.protocol == Protocol::http && op == Op::relay) {
+    if (key >= target.records.size()) give_up("the file has too few records");
+    const std::string body = fmt::format(R"({{"record":"{}"}})", target.records[key]);
+    fmt::format_to(to,
+                   "POST /owned/{} HTTP/1.1\r\nHost: localhost\r\n"
+                   "Content-Type: application/json\r\nContent-Length: {}\r\n\r\n{}",
+                   target.channel, body.size(), body);
+    return;
+  }
   if (target.protocol == Protocol::http) {
-    if (op != Op::get) give_up("over HTTP only gets are measured");
+    if (op != Op::get) give_up("over HTTP only gets and relays are measured");
     fmt::format_to(to,
                    "GET /kv/{}/{} HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {}\r\n\r\n",
                    target.channel, name, target.token);

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace bench {
 
@@ -15,15 +16,17 @@ double seconds_since(SteadyTime start);
 [[noreturn]] void give_up(std::string_view why);
 
 enum class Protocol : uint8_t { ptwop, redis, http };
-/// `cache`: a put for a minute; `select`: a row of the table t, by its id.
-enum class Op : uint8_t { get, put, cache, add, select };
+/// `cache`: a put for a minute; `select`: a row of the table t, by its id; `relay`: a signed
+/// record over HTTP, without a token.
+enum class Op : uint8_t { get, put, cache, add, select, relay };
 
 /// A server at a unix socket.
 struct Target {
   Protocol protocol = Protocol::ptwop;
   std::string socket_path;
-  std::string channel = "bench";  ///< Redis has none.
-  std::string token;              ///< For HTTP.
+  std::string channel = "bench";     ///< Redis has none.
+  std::string token;                 ///< For HTTP.
+  std::vector<std::string> records;  ///< For `relay`, indexed by the key's number.
 };
 
 /// A JSON string of `bytes` characters that follows from `key`: random, so that compression finds
