@@ -9,6 +9,8 @@ import sys
 import tempfile
 import time
 
+import demo_board
+
 REPO = pathlib.Path(__file__).resolve().parents[1]
 sys.path.insert(0, str(REPO / "tests/support"))
 import daemon as ptwop  # noqa: E402
@@ -110,10 +112,16 @@ def main():
         binary = kubo_nodes.find_ipfs()
         nodes = {name: start(kubo_nodes.KuboNode(binary, folder / f"kubo-{name}")) for name in "AB"}
         kubo_nodes.connect(nodes["A"], nodes["B"])
-        daemons = {name: start(ptwop.Daemon(folder / name, kubo=nodes[name])) for name in "AB"}
+        board = "--board" in sys.argv[1:]
+        http = {name: f"127.0.0.1:{kubo_nodes.free_port()}" for name in "AB" if board}
+        daemons = {name: start(ptwop.Daemon(folder / name, kubo=nodes[name], extra=["--http", http[name]] if board else []))
+                   for name in "AB"}
         for name, one in daemons.items():
             info = ptwop.wait_until(lambda: (info := one.call("system.info"))["kubo"]["state"] == "connected" and info)
             say(f"  {name}: {info['identity']}, connected to Kubo {info['kubo']['version']}")
+        if board:
+            demo_board.run(folder, daemons, [f"http://{address}" for address in http.values()], os.path.relpath(ptwop.PTWOPCTL))
+            sys.exit("Both daemons exited; the other processes were stopped.")
         share_channel(daemons["A"], daemons["B"])
         show_writes("AB", daemons["A"], daemons["B"])
         show_writes("BA", daemons["B"], daemons["A"])
