@@ -77,7 +77,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
         def forward():
             with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.server.daemon_port, timeout=PATIENCE_S)) as daemon:
-                daemon.request("POST", self.path, body, {name: self.headers[name] for name in ("Authorization", "Content-Type")})
+                daemon.request("POST", self.path, body, {name: self.headers[name] for name in ("Authorization", "Content-Type") if name in self.headers})
                 return daemon.getresponse().read()
 
         step = self.server.script.popleft() if self.server.script else None
