@@ -4,7 +4,8 @@ import base64
 import sys
 import time
 
-from daemon import REPO
+from daemon import REPO, Daemon
+from fixtures import identity
 from gateway_case import FOREIGN, GatewayCase, call, kind_of
 
 sys.path.insert(0, str(REPO / "rpc-schema/python"))
@@ -126,3 +127,20 @@ class Writes(GatewayCase):
         self.assertEqual(self.relay(self.record()), "rate_limited")
         self.daemon.call("gateway.open", **settings | {"total_bytes": 10 * size})
         self.assertEqual(self.relay(self.record()), "stored")
+
+    def test_a_gateway_without_the_read_key_stores_nothing(self):
+        admin, stick = self.stack.enter_context(Daemon(self.folder / "admin")), str(self.folder / "stick.car")
+        self.name, member = "keyless", {"channel": "keyless", "id": identity(self.daemon)}
+        self.target = admin.call("channel.create", name=self.name, type="owned")["address"]
+
+        def grant(role):
+            admin.call("channel.grant", **member, role=role)
+            admin.call("channel.export", channel=self.name, to=stick + role)
+            self.daemon.call("channel.import", **{"from": stick + role}, name=self.name)
+
+        grant("write")
+        self.daemon.call("gateway.open", channel=self.name, write=True, allow_private=True)
+        admin.call("channel.revoke", **member)
+        grant("send")
+        self.assertEqual(self.relay(self.record()), "no_read_key")
+        self.assertEqual(self.daemon.call("owned.relay", channel=self.name, record=self.record())["status"], "stored")

@@ -81,8 +81,9 @@ Result<void> owned_relay(Request& request) {
   if (!bytes) return fail(Code::invalid_params, "\"record\" must be base64url without padding.");
   const engine::ChannelRef channel = request.backend.directory->find(name);
   if (!channel) return no_channel(name);
-  // A member with the role `send` may relay without a read key.
-  if (channel->type.load() != &types::owned_type())
+  // A member with the role `send` may relay without a read key, but not for a visitor: the engine
+  // then skips `admit`, which applies the limits.
+  if (request.visit() || channel->type.load() != &types::owned_type())
     PTWOP_CHECK(channel_to_read(request, types::owned_type()));
   if (bytes->size() > limits::kBatchBytesMax)
     return fail(Code::too_large, fmt::format("The record has {} bytes, and at most {} are allowed.",
