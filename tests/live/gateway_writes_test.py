@@ -144,3 +144,14 @@ class Writes(GatewayCase):
         grant("send")
         self.assertEqual(self.relay(self.record()), "no_read_key")
         self.assertEqual(self.daemon.call("owned.relay", channel=self.name, record=self.record())["status"], "stored")
+
+    def test_the_feed_lists_an_authors_keys_once_per_node(self):
+        self.board()
+        author = Author.create()
+        self.relay_all([self.record(author, key) for key in "abc"])
+        at, more, reported = self.ask("GET", f"/changes/{self.name}")[2]["at"], True, 0
+        nodes = {one["at"] for one in self.daemon.pipeline([("owned.block", {"channel": self.name, "author": author.did})] * 50)}
+        while more:
+            page = self.ask("GET", f"/changes/{self.name}?limit=1&since={at}")[2]
+            at, more, reported = page["at"], page["more"], reported + len(page["changes"])
+        self.assertEqual(reported, 3 * len(nodes))

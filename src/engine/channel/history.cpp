@@ -1,5 +1,7 @@
 #include "engine/channel/history.h"
 
+#include <set>
+
 #include "access/again.h"
 #include "engine/lists/side_list.h"
 #include "engine/records.h"
@@ -21,9 +23,10 @@ Result<std::optional<History::Written>> History::node(const list::ListId& list,
 // The rows are appended, so that the other entries keep their indices in `redundant`.
 Result<void> History::expand_prefixes(Written& out) const {
   const StateView rows(*store_, channel_);
-  for (size_t index = 0, count = out.touched.size(); index < count; ++index) {
-    if (!out.touched[index].is_prefix) continue;
-    const Bytes prefix = out.touched[index].row;
+  std::set<Bytes> prefixes;  // Any writer's node can repeat one many times, even a void node.
+  for (const types::Touched& touched : out.touched)
+    if (touched.is_prefix) prefixes.insert(touched.row);
+  for (const Bytes& prefix : prefixes) {
     PTWOP_CHECK(rows.scan(types::Space::state, prefix, types::after_prefix(prefix), false,
                           [&](BytesView row, BytesView) {
                             out.touched.push_back({Bytes(row)});
