@@ -112,6 +112,13 @@ class Reading(GatewayCase):
                 one.sendall(b"POST /rpc HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n" + framing)
                 self.assertTrue(one.recv(4096).startswith(b"HTTP/1.1 413 "))
 
+    def test_point_reads_leave_the_event_loop(self):
+        """A batch's responses come in the order in which its calls finish."""
+        name = self.opened()
+        self.daemon.call("kv.put", channel=name, key="a", value=1)
+        batch = [call("kv.get", channel=name, key="a"), call("gateway.describe", channel=name) | {"id": 2}]
+        self.assertEqual([reply["id"] for reply in self.ask("POST", "/rpc", batch)[2]], [2, 1])
+
     def test_waits_are_bounded(self):
         name, token = self.opened(), self.daemon.call("token.add", name="crowd", role="read")["token"]
         at = self.ask("GET", f"/changes/{name}")[2]["at"]

@@ -48,7 +48,8 @@ Result<engine::ChannelRef> channel_to_read(const Request& request);
 /// Appends the did:key as a JSON string. Kept for the next time: base58 is slow.
 void append_writer(std::string& out, const list::PublicKey& writer);
 
-/// A point read: at once when the data is in memory, else on the reader's thread.
+/// A point read: at once when the data is in memory, else on the reader's thread. A visitor's read
+/// always goes to the visitors' thread, because rendering a large value would delay other clients.
 /// `render(const types::StateReader&, std::string_view key, std::string& out) -> Result<void>`
 /// appends one object; it is copied to the other thread, so it holds nothing of the request.
 template <class Render>
@@ -56,10 +57,12 @@ Result<void> read_point(Request& request, const engine::ChannelRef& channel, std
                         Render render) {
   const engine::StateStore& store = *request.backend.store;
   const uint64_t wall_ms = request.backend.clock->wall_ms();
-  const engine::LatestState memory(store, *channel, wall_ms, engine::ReadMode::memory);
-  const Result<void> outcome = render(memory, key, request.result());
-  if (outcome.ok() || outcome.error().code != Code::overloaded) return outcome;
-  request.take_back();
+  if (!request.visit()) {
+    const engine::LatestState memory(store, *channel, wall_ms, engine::ReadMode::memory);
+    const Result<void> outcome = render(memory, key, request.result());
+    if (outcome.ok() || outcome.error().code != Code::overloaded) return outcome;
+    request.take_back();
+  }
   request.reader()([later = request.later(AnswerSize::large), &store, channel, wall_ms,
                     key = std::string(key), render] {
     std::string object;
