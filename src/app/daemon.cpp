@@ -13,6 +13,7 @@
 #include <csignal>
 #include <filesystem>
 
+#include "app/fair_worker.h"
 #include "app/identity_file.h"
 #include "app/inbox.h"
 #include "app/notify.h"
@@ -104,7 +105,7 @@ class Daemon {
   Inbox inbox_;
   Worker engine_worker_;
   Worker reader_worker_;
-  Worker visitor_worker_{"ptwop-visitors", nullptr};  ///< Reads for clients without a token.
+  FairWorker visitor_worker_{"ptwop-visitors"};  ///< Reads for clients without a token.
   std::atomic<bool> ending_ = false;
   kubo::Look look_{loop_, kubo_, [this] { return ending_.load(); }};
   Worker files_worker_;  ///< What takes long.
@@ -141,8 +142,8 @@ Daemon::Daemon(const Config& config, store::DataFolder folder, access::Identity 
   backend_.streams_refused = [this] { return kubo_.snapshot().streams_refused; };
   backend_.messages_dropped = [this] { return inbox_.dropped(); };
   backend_.read = [this](std::function<void()> job) { reader_worker_.run(std::move(job)); };
-  backend_.read_for_visitor = [this](std::function<void()> job) {
-    visitor_worker_.run(std::move(job));
+  backend_.read_for_visitor = [this](const std::string& client, std::function<void()> job) {
+    visitor_worker_.run(client, std::move(job));
   };
   backend_.work = [this](std::function<void()> job) {
     files_worker_.run([this, job = std::move(job)] {

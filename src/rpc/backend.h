@@ -101,7 +101,8 @@ struct Backend {
   using Reader = std::function<void(std::function<void()>)>;
   Reader read;
   /// Like `read`, for callers without a token. They have their own thread, so nobody else waits.
-  Reader read_for_visitor;
+  /// Client addresses take turns on it.
+  std::function<void(const std::string& client, std::function<void()>)> read_for_visitor;
   /// Runs it on the files' thread: backup, export, import, verify, one after the other; the same.
   std::function<void(std::function<void()>)> work;
   /// Runs it beside all else, on one of a few threads; the same. Of `guests`, who are no users of

@@ -208,6 +208,11 @@ bool Request::boolean(size_t index) const {
   return bound_[index] ? bound_[index]->boolean : method_.params[index].fallback == "true";
 }
 
+Backend::Reader Request::reader() const {
+  if (!context_.visit) return backend.read;
+  return std::bind_front(backend.read_for_visitor, context_.visit->client());
+}
+
 std::string& Request::result() {
   if (id_) begin_result(out_, *id_);
   return out_;

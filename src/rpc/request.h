@@ -111,9 +111,7 @@ class Request {
   /// Null unless the caller has no token, and uses an open channel.
   const std::shared_ptr<Visit>& visit() const { return context_.visit; }
   /// The thread for this caller's reads from the store.
-  const Backend::Reader& reader() const {
-    return context_.visit ? backend.read_for_visitor : backend.read;
-  }
+  Backend::Reader reader() const;
   /// See Caller::ended.
   auto ended() const { return context_.caller->ended(); }
 

@@ -71,6 +71,7 @@ class Visit {
   Visit(const Visit&) = delete;
   Visit& operator=(const Visit&) = delete;
 
+  const std::string& client() const { return visitor_->client; }
   /// The channel has been closed, or opened with other settings.
   bool ended() const { return opening_->state != Opening::State::open; }
   /// Returns the error to respond with: `error` without this machine's details, or why the visit

@@ -66,7 +66,7 @@ struct Call : std::enable_shared_from_this<Call> {
         channel(std::move(its_channel)) {}
 
   Backend& backend;
-  const Backend::Reader& read;
+  const Backend::Reader read;
   Later later;
   engine::ChannelRef channel;
   Since since;

@@ -47,7 +47,7 @@ Result<void> check_retained(const engine::ChannelView& channel, uint64_t time_ms
 void read_with_history(Request& request, const engine::ChannelRef& channel,
                        std::optional<uint64_t> as_of, RenderView render) {
   Backend& backend = request.backend;
-  backend.submit([later = request.later(AnswerSize::large), &backend, &read = request.reader(),
+  backend.submit([later = request.later(AnswerSize::large), &backend, read = request.reader(),
                   channel, as_of, render = std::move(render)](engine::Engine& engine) mutable {
     const auto store = backend.store->as_now();
     const std::shared_ptr<types::NodeSource> source = engine.source(channel, store);
