@@ -248,6 +248,7 @@ Result<bool> ChangeFeed::emit_expired(FeedCursor& at) {
     more = false;
     PTWOP_CHECK(types::each_expiry(*state_, at.wall_ms, at.expired, at.latest_ms,
                                    [&](BytesView row, uint64_t at_ms) {
+                                     if (!type_.place_name(row).starts_with(prefix_)) return true;
                                      more = expired.size() == kRowsAhead;
                                      if (!more) expired.push_back({Bytes(row), at_ms});
                                      return !more;
