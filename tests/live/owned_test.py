@@ -83,7 +83,7 @@ class OneDaemon(Board, HttpCase):
         for entry in (found, *self.call("kv.list", details=True)["entries"]):
             self.assertEqual({field: entry[field] for field in expected}, expected)
         rows = self.daemon.call("query.run", sql=f'SELECT key, value, writer, time_ms FROM "{self.name}" WHERE writer = ?', args=[self.ada.did])["rows"]
-        self.assertEqual(rows, [[self.post, *expected.values()]])
+        self.assertEqual(rows, [[self.post, '"hello"', self.ada.did, self.past_ms]])
 
     def test_the_daemon_signs_with_its_identity(self):
         for key in (self.own + "a", "title"):

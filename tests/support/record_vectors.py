@@ -179,9 +179,9 @@ def invalid_records(address, alice, bob, creator):
         "altered signature": cbor([*put, bytes([signature[0] ^ 1]) + signature[1:]]),
         "signature with S + L": cbor([*put, plus_order]),
         "signed without the context": cbor([*put, alice.sign(cbor([*put, address]))]),
+        "small-order key": cbor(["put", f"~{did_of(neutral)}/a", TIME_MS, "hello", neutral + bytes(32)]),
     }
     malformed = {
-        "small-order key": cbor(["put", f"~{did_of(neutral)}/a", TIME_MS, "hello", neutral + bytes(32)]),
         "prefix without a slash": signed(["put", "~" + alice.did, TIME_MS, "hello"]),
         "prefix without a DID": signed(["put", "~alice/a", TIME_MS, "hello"]),
         "prefix with a padded DID": signed(["put", alice.prefix.replace(":z", ":z1") + "a", TIME_MS, "hello"]),

@@ -32,7 +32,7 @@ function toElement(post) {
   // textContent never parses markup.
   $(".avatar", item).textContent = [...name][0];
   $(".name", item).textContent = name;
-  $(".author", item).textContent = post.author.slice(-8);
+  $(".author", item).textContent = post.author.slice(-16);
   $(".time", item).textContent = post.pending ? "not sent yet" : time + (post.edited ? " · edited" : "");
   $(".text", item).textContent = post.text;
   $(".author", item).title = post.key;

@@ -4,7 +4,7 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
-#include "ipld/dag_json.h"
+#include "ipld/dag_cbor.h"
 #include "rpc/methods/channels.h"
 #include "rpc/visitors.h"
 #include "types/record.h"
@@ -14,14 +14,23 @@ namespace {
 
 using types::Standing;
 
+/// Reads one item. False if a request could not hold it in `levels` levels of JSON brackets.
+bool fits_json(ipld::CborReader& in, size_t levels) {
+  using enum ipld::CborKind;
+  const ipld::CborKind kind = in.peek();
+  if (kind == uint || kind == nint) return in.magnitude() <= INT64_MAX;
+  const size_t own_levels = kind == bytes ? 2 : kind == link || kind == array || kind == map;
+  if (own_levels > levels) return false;
+  if (kind != array && kind != map) return !in.item().empty();
+  for (size_t left = kind == map ? in.map() : in.array(); left > 0; --left)
+    if ((kind == map && in.key() == "/") || !fits_json(in, levels - 1)) return false;
+  return true;
+}
+
 /// A record may hold only what kv.put could write, so that every client can read it.
 Result<void> check_expressible(BytesView value) {
-  if (value.empty()) return {};
-  std::string text = "[[";  // A request's envelope takes two of the levels that JSON may have.
-  PTWOP_CHECK(ipld::append_json_from_cbor(text, value));
-  if (const auto parsed = json::parse(text + "]]"))
-    if (const auto again = ipld::cbor_from_json(*parsed); again && again->ends_with(value))
-      return {};
+  ipld::CborReader in(value);
+  if (value.empty() || fits_json(in, limits::kRequestDepthMax - 2)) return {};
   return fail(Code::invalid_params,
               "The record's value cannot be expressed in JSON, so nothing was written. Avoid "
               "integers beyond 64 bits with sign, the map key \"/\" and more than 62 levels.");
