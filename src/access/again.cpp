@@ -53,8 +53,8 @@ Result<std::vector<Repeated>> read_again(const list::Node& outer, const std::vec
     PTWOP_CHECK(r.finish("again"));
     PTWOP_TRY(list::Node node, list::decode_copy(block));
     const bool own = node.list.writer == outer.list.writer;
-    const bool may =
-        (excerpts ? own || by_admin : own != settles) && (by_admin || !is_admin_list(node.list));
+    const bool may = (excerpts ? own || by_admin : own != settles) &&
+                     (by_admin || !is_admin_list(node.list) || PTWOP_MUTANT(admin_node_carried));
     if (node.channel != outer.channel || (!may && !PTWOP_MUTANT(anybodys_again)) ||
         (node.excerpt > 0) != excerpts || node.list.control != outer.list.control ||
         (node.id == outer.id && !PTWOP_MUTANT(again_in_place)) ||

@@ -492,7 +492,9 @@ Limit Membership::limit_of_role(const list::ListId& list, const list::ListName& 
       old == old_creators_.end() || name.control ? UINT64_MAX : cut(list, {old->second});
   if (name.writer == manifest_.creator) return {last, last != UINT64_MAX};
   Limit out{0, false};
-  const Role needed = name.control || is_admin_list(name) ? Role::admin : Role::send;
+  const Role needed = name.control || (is_admin_list(name) && !PTWOP_MUTANT(anybodys_admin_list))
+                          ? Role::admin
+                          : Role::send;
   const auto take = [&](const Grant& g) {
     if (g.id != name.writer || g.role < needed) return;
     out.number = std::max(out.number, g.undone_by ? 0 : std::min(last, cut(list, g.closed_by)));

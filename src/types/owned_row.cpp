@@ -1,5 +1,6 @@
 #include "types/owned_row.h"
 
+#include "base/mutant.h"
 #include "ipld/cid.h"
 #include "types/record.h"
 
@@ -21,7 +22,7 @@ Bytes inverted(Bytes bytes) {
 OwnedRank OwnedRank::of(const OpId& id, const Operation& op, BytesView encoded) {
   OwnedRank rank{.time_ms = op.signed_ms, .is_tombstone = op.word == "erased", .id = id};
   if (is_record(op))
-    rank.hash = RecordHash::from(ipld::sha256(encoded));
+    rank.hash = RecordHash::from(ipld::sha256(PTWOP_MUTANT(tie_unbroken) ? "" : encoded));
   else if (rank.is_tombstone)
     rank.hash = RecordHash::from(op.hash);
   else if (op.word != "unblock")

@@ -10,10 +10,14 @@ test('sim groups', group_sim, args: ['--count', '1000'], suite: 'sim', timeout: 
 test('sim group mutants', group_sim, args: ['--count', '1000', '--mutants', files('group_mutants.txt')], suite: 'sim', timeout: 600)
 
 sql_sim = executable('sql_sim', 'sql.cpp', 'sql_clients.cpp', 'sql_history.cpp', 'sql_replicas.cpp', 'disk.cpp', 'pool.cpp', 'random.cpp',
-  'signatures.cpp', '../support/replicas.cpp',
+  'seeds_main.cpp', 'signatures.cpp', '../support/replicas.cpp',
   dependencies: [sqldb_dep, sqlite_dep, cli11_dep, sodium_dep, threads_dep, cpp.find_library('dl', required: false)])
+owned_sim = executable('owned_sim', 'owned.cpp', 'owned_authors.cpp', 'owned_model.cpp', 'pool.cpp', 'random.cpp', 'seeds_main.cpp',
+  'signatures.cpp', '../support/replicas.cpp',
+  dependencies: [engine_dep, cli11_dep, sodium_dep, threads_dep, cpp.find_library('dl', required: false)])
 if not get_option('mutants')
   test('sim sql', sql_sim, suite: 'sim', timeout: 600)
+  test('sim owned', owned_sim, suite: 'sim', timeout: 600)
 endif
 
 executable('older_sim', 'older.cpp', 'older_daemon.cpp', 'disk.cpp', 'pool.cpp', 'random.cpp', 'signatures.cpp', export_dynamic: true,
@@ -28,6 +32,7 @@ if get_option('mutants')
     include_directories: include_directories('../support'), override_options: ['optimization=0', 'unity=off'],
     dependencies: [engine_dep]), suite: 'sim', timeout: 1200)
   test('sim sql mutants', sql_sim, args: ['--mutants', files('sql_mutants.txt'), '--count', '500'], suite: 'sim', timeout: 1200)
+  test('sim owned mutants', owned_sim, args: ['--mutants', files('owned_mutants.txt'), '--count', '500'], suite: 'sim', timeout: 1200)
 elif get_option('b_sanitize') != 'none'
   test('sim short', sim, args: ['--fixed', '50', '--fresh', '50'], suite: 'sim', timeout: 1200)
 else

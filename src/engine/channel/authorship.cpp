@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "access/admin_list.h"
+#include "base/mutant.h"
 #include "types/owned.h"
 #include "types/record.h"
 
@@ -36,8 +37,8 @@ bool RecordChecker::is_valid(const list::Node& node, const std::vector<Bytes>& o
   const bool valid = std::ranges::all_of(ops, [&](const Bytes& encoded) {
     const auto op = types::owned_type().read(encoded);
     if (!op) return true;
-    if (!check_rights(node, *op)) return false;
-    return !types::is_record(*op) ||
+    if (!check_rights(node, *op)) return PTWOP_MUTANT(rights_unchecked);
+    return !types::is_record(*op) || PTWOP_MUTANT(record_unverified) ||
            types::is_signed_by(types::owner_of(op->key)->value_or(node.list.writer),
                                core_.view->address, encoded);
   });

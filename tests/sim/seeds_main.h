@@ -1,0 +1,22 @@
+// The command line of a simulator whose runs are determined by one seed each:
+//
+//   PROGRAM --from S --count N    the seeds S, S+1, …
+//   PROGRAM --seed S --trace      one of them, and what happened in it
+//   PROGRAM --mutants FILE        (option `mutants` only) which deliberate bugs are caught
+#pragma once
+#include "pool.h"
+
+namespace ptwop::sim {
+
+struct Simulator {
+  std::string description;
+  uint64_t seeds = 0;  ///< The number that runs by default.
+  std::function<SeedResult(uint64_t seed, bool trace)> run_seed;
+  /// Describes the work done, given the sum of all seeds' counters.
+  std::function<std::string(const SeedResult& sum)> summary;
+};
+
+/// Returns the program's exit status.
+int seeds_main(int argc, char** argv, const Simulator& simulator);
+
+}  // namespace ptwop::sim
