@@ -27,6 +27,9 @@ int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     for (const char* write : {R"("kv.put","params":{"channel":"kv","key":"a","value":1)",
                               R"("kv.put","params":{"channel":"kv","key":"b","value":1,"ttl_ms":1)",
                               R"("kv.put","params":{"channel":"kv","key":"c","value":[2])",
+                              R"("kv.put","params":{"channel":"owned","key":"a","value":1)",
+                              R"("kv.del","params":{"channel":"owned","key":"a")",
+                              R"("kv.put","params":{"channel":"owned","key":"b","value":1)",
                               R"("doc.put","params":{"channel":"doc","id":"a","value":{"b":1})",
                               R"("log.add","params":{"channel":"log","value":1)",
                               R"("count.add","params":{"channel":"count","key":"a")"})

@@ -18,6 +18,7 @@ foreach name, rooms : {
   'pack': [list_dep],
   'pages': [types_dep],
   'query': [rpc_dep, engine_dep],
+  'record': [types_dep, access_dep],
   'replica': [engine_dep],
   'request': [rpc_dep, engine_dep],
   'session': [lane_dep],

@@ -9,6 +9,7 @@ int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   static const bool filled = [] {
     for (const char* request :
          {R"("kv.put","params":{"channel":"kv","key":"a","value":{"n":[1,"x"]})",
+          R"("kv.put","params":{"channel":"owned","key":"a","value":{"n":2})",
           R"("doc.batch","params":{"channel":"doc","ops":[{"put":{"id":"a","value":{"p":1}}},)"
           R"({"put":{"id":"b","value":{"p":"x"}}},{"put":{"id":"c","value":{}}}])",
           R"("doc.index","params":{"channel":"doc","path":"/p")",

@@ -3,6 +3,7 @@
 // after a restart.
 #include <fuzzer/FuzzedDataProvider.h>
 
+#include "access/admin_list.h"
 #include "access/again.h"
 #include "access/control.h"
 #include "access/manifest.h"
@@ -14,6 +15,7 @@
 #include "operations.h"
 #include "ports.h"
 #include "types/lww.h"
+#include "types/record.h"
 
 using namespace ptwop;
 
@@ -86,10 +88,25 @@ struct Fuzzed {
     return at;
   }
 
-  /// An operation: any bytes, one of some type, with a stamp or without, one of control, or a node
-  /// written again.
+  /// A record with a valid signature, which random bytes never have.
+  Bytes record() {
+    const access::Identity author = identity(in.ConsumeBool() ? 'c' : 'x');
+    const std::string key = (in.ConsumeBool() ? types::author_prefix(author.key()) : "") +
+                            in.PickValueInArray({"a", "b"});
+    const Bytes value = ipld::CborWriter().unsigned_integer(in.ConsumeIntegral<uint8_t>()).take();
+    types::Operation write;
+    write.key = key;
+    if (in.ConsumeBool()) write.value = value;
+    return types::sign_record(author, "/ptwop/" + manifest.cid.text(), write,
+                              in.ConsumeIntegralInRange<uint64_t>(1, 3));
+  }
+
+  /// An operation: any bytes, one of some type, with a stamp or without, one of control, a node
+  /// written again, or a signed record.
   Bytes op() {
-    switch (in.ConsumeIntegralInRange(0, 3)) {
+    switch (in.ConsumeIntegralInRange(0, 4)) {
+      case 4:
+        return record();
       case 0:
         return in.ConsumeRandomLengthString(64);
       case 1: {
@@ -118,7 +135,8 @@ struct Fuzzed {
          .entry = {node.time, node.id, node.number, 0},
          .object = ipld::CborWriter().map(1).key(in.ConsumeBool() ? "a" : "b").null().take(),
          .upon = in.ConsumeIntegral<uint64_t>(),
-         .holder = in.ConsumeBool() ? member.key() : engine->identity().key()});
+         .holder = in.ConsumeBool() ? member.key() : engine->identity().key(),
+         .signed_ms = in.ConsumeIntegralInRange<uint64_t>(0, 3)});
     return in.ConsumeIntegralInRange(0, 3) ? op
                                            : types::with_stamp(op, in.ConsumeIntegral<uint64_t>());
   }
@@ -128,6 +146,8 @@ struct Fuzzed {
     n.channel = manifest.cid;
     n.list = {member.key(), {}, in.ConsumeIntegralInRange(0, 3) == 0};
     n.list.incarnation.raw[0] = in.ConsumeIntegralInRange<uint8_t>(0, 3);
+    if (n.list.incarnation.raw[0] == 3)
+      std::ranges::copy(access::kAdminList, n.list.incarnation.raw.begin());
     const list::Node* last = nullptr;
     for (const list::Node& other : nodes)
       if (other.list == n.list && (!last || in.ConsumeIntegralInRange(0, 7) != 0)) last = &other;

@@ -15,6 +15,8 @@
 #include "ports.h"
 #include "types/kv.h"
 #include "types/lww.h"
+#include "types/owned_row.h"
+#include "types/record.h"
 
 using namespace ptwop;
 
@@ -28,6 +30,26 @@ void seed(const char* target, BytesView bytes) {
   std::ofstream(folder / target / std::to_string(++written), std::ios::binary) << bytes;
 }
 
+void record_seeds(const access::Identity& author) {
+  constexpr uint64_t kTimeMs = 1'700'000'000'000;
+  const std::string key = types::author_prefix(author.key()) + "posts/1";
+  const auto record = [&](BytesView write) {
+    return types::sign_record(author, "/ptwop/seeds", *types::kv_type().read(write), kTimeMs);
+  };
+  const Bytes value = ipld::CborWriter().map(1).key("a").array(2).real(1.5).text("b").take();
+  ipld::CborWriter erased;
+  erased.array(4).text("erased").text(key).unsigned_integer(kTimeMs).bytes(Bytes(32, 'h'));
+  seed("record", key);
+  for (const Bytes& op :
+       {record(types::kv_put_op(key, value, {})), record(types::kv_put_op(key, value, kTimeMs)),
+        record(types::kv_put_op("title", value, {})), record(types::kv_del_op(key)), erased.out(),
+        types::owned_hide_op(key, kTimeMs), types::owned_block_op(author.key(), true, kTimeMs),
+        types::owned_block_op(author.key(), false, kTimeMs)}) {
+    seed("record", op);
+    seed("record", types::OwnedRow::of({}, *types::owned_type().read(op), op).bytes());
+  }
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -36,6 +58,7 @@ int main(int argc, char** argv) {
   fuzz::Chance chance;
   const access::Identity me = std::move(*access::Identity::from_seed(Bytes(32, 'm')));
   const access::Identity other = std::move(*access::Identity::from_seed(Bytes(32, 'o')));
+  record_seeds(me);
   for (const char* text :
        {"{\"a\":[1,-2,3.5,null,true,\"\\u00e9\"],\"bb\":{\"/\":{\"bytes\":\"AQID\"}}}", "[]",
         "18446744073709551615",
