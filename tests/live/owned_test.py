@@ -73,6 +73,16 @@ class OneDaemon(Board, HttpCase):
     def path(self, key):
         return f"/kv/{self.name}/{urllib.parse.quote(key)}"
 
+    def test_the_deepest_value_does_not_break_readers(self):
+        value = 2**63 - 1
+        for _ in range(62):
+            value = [value]
+        self.assertEqual(self.relay(self.signed(value)), "stored")
+        self.assertEqual(self.shown(), {self.post: value})
+        for command in (["kv", "list"], ["channel", "changes"]):
+            self.assertIn(str(2**63 - 1), self.daemon.ctl("--json", *command, self.name).stdout)
+        self.assertEqual(self.daemon.call("query.run", sql=f'SELECT json_array_length(value) FROM "{self.name}"')["rows"], [[1]])
+
     def test_reads_name_the_author_and_the_signed_time(self):
         result = self.call("owned.relay", record=self.signed("hello"))
         self.assertEqual((result["status"], result["time_ms"]), ("stored", self.past_ms))
