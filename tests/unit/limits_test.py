@@ -27,6 +27,7 @@ ROWS = {
     "rpc/allowances.cpp": ["record written without a token"],
     "rpc/methods/batch.cpp": ["`kv.batch`"],
     "rpc/methods/channels.cpp": ["key, document ID", "value or document"],
+    "rpc/methods/owned.cpp": ["signed record"],
     "rpc/methods/doc.cpp": ["field names along one path", "patches of one write"],
     "rpc/methods/query.cpp": ["queries waiting"],
     "rpc/methods/raft.cpp": ["`raft.txn`", "kept for a retry"],
