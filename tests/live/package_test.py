@@ -94,7 +94,9 @@ class Package(fixtures.FolderCase):
 
     def test_the_manual_is_included(self):
         listed = subprocess.run(["dpkg-deb", "--contents", self.packages["deb"]], check=True, capture_output=True, text=True).stdout
-        self.assertEqual(set(re.findall(r"/usr/share/doc/ptwopdb/manual/(\S+)", listed)), {page.name for page in (REPO / "src/manual").iterdir()})
+        manual = REPO / "src/manual"
+        self.assertEqual({name.rstrip("/") for name in re.findall(r"/usr/share/doc/ptwopdb/manual/(\S+)", listed)},
+                         {str(path.relative_to(manual)) for path in manual.rglob("*")})
 
     def test_lintian(self):
         if not shutil.which("lintian"):
