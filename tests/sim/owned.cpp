@@ -52,6 +52,7 @@ class OwnedWorld {
       for (uint64_t left = random_.between(10, 50); left > 0; --left) step();
       agree();
       if (random_.percent(35)) revoke(random_.between(1, kOwnedReplicas - 1));
+      if (random_.percent(15)) change_hostile_role(authors_.hostile[random_.percent(70)]);
       if (forgets_ && random_.percent(50)) compact();
     }
     out.acknowledged = acknowledged_;
@@ -78,9 +79,7 @@ class OwnedWorld {
       net_[i].join(channel_->address, "c");
       grant(i);
     }
-    for (HostileMember& member : authors_.hostile)
-      member.grant = *list::At::from_token(
-          must(net_[0].grant("c", member.identity.did(), member.is_admin ? "admin" : "write")));
+    for (HostileMember& member : authors_.hostile) grant(member);
     if (forgets_) net_[0]->keep("c", {kHistoryMs, {}, {}}, [](auto kept) { must(kept); });
     net_[0]->turn();
     agree();
@@ -90,6 +89,25 @@ class OwnedWorld {
     is_admin_[i] = random_.percent(35);
     trace(fmt::format("{} is granted {}", i, is_admin_[i] ? "admin" : "write"));
     must(net_[0].grant("c", net_[i].did(), is_admin_[i] ? "admin" : "write"));
+  }
+
+  void grant(HostileMember& member) {
+    member.grant = *list::At::from_token(
+        must(net_[0].grant("c", member.identity.did(), member.is_admin ? "admin" : "write")));
+  }
+
+  /// Swaps the roles `admin` and `write`. The member then opens lists under its revoked grant.
+  void change_hostile_role(HostileMember& member) {
+    trace(member.is_admin ? "a hostile admin is demoted" : "a hostile gateway is promoted");
+    net_[0]->revoke("c", member.identity.did(), [](auto at) { must(at); });
+    net_[0]->turn();
+    const HostileMember before{must(access::Identity::from_seed(member.identity.seed())),
+                               member.is_admin, member.grant};
+    member.is_admin = !member.is_admin;
+    grant(member);
+    agree();
+    for (size_t i = 0; i < kOwnedReplicas; ++i) deliver(i, authors_.attack(before, wall_ms(i)));
+    agree();
   }
 
   void step() {
@@ -186,14 +204,19 @@ class OwnedWorld {
 
   void attack(size_t i) {
     const HostileMember& member = authors_.hostile[random_.percent(30)];
-    std::vector<Bytes> blocks;
-    for (const list::Node& node : authors_.attack(member, wall_ms(i))) {
+    const std::vector<list::Node> nodes = authors_.attack(member, wall_ms(i));
+    for (const list::Node& node : nodes) {
       const bool valid = model_.add(node, member.is_admin);
-      trace_node(fmt::format("{} gets from the hostile {} ({})", i,
+      trace_node(fmt::format("{} gets from a hostile {} ({})", i,
                              member.is_admin ? "admin" : "gateway", valid ? "valid" : "void"),
                  node);
-      blocks.push_back(list::encode(node));
     }
+    deliver(i, nodes);
+  }
+
+  void deliver(size_t i, const std::vector<list::Node>& nodes) {
+    std::vector<Bytes> blocks;
+    for (const list::Node& node : nodes) blocks.push_back(list::encode(node));
     net_[i]->import_blocks(channel_->cid, std::move(blocks), [](auto imported) { must(imported); });
     net_[i]->turn();
   }
@@ -248,7 +271,8 @@ class OwnedWorld {
     if (random_.percent(50)) purge(0);
     for (int left = 3; left > 0; --left) {
       net_.run_ms(5'000);
-      net_.now_ms += random_.percent(50) ? kHistoryMs : test::kHourMs;
+      // Other types drop their tombstones within 400 days.
+      net_.now_ms += random_.pick<uint64_t>({kHistoryMs, test::kHourMs, 400 * 24 * test::kHourMs});
     }
     net_.run_ms(5'000);
     agree();

@@ -1,5 +1,7 @@
 #include "owned_authors.h"
 
+#include <algorithm>
+
 #include "access/admin_list.h"
 #include "access/again.h"
 
