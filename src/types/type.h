@@ -95,7 +95,7 @@ class EphemeralRules {
 /// for, in the type's own words.
 struct Touched {
   Bytes row;
-  Bytes part = {};  ///< Empty: any of it.
+  Bytes part = {};         ///< Empty: any of it.
   bool is_prefix = false;  ///< It stands for all rows that begin with `row`.
   auto operator<=>(const Touched&) const = default;
 };
