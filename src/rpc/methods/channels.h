@@ -59,7 +59,7 @@ Result<void> read_point(Request& request, const engine::ChannelRef& channel, std
   const uint64_t wall_ms = request.backend.clock->wall_ms();
   if (!request.visit()) {
     const engine::LatestState memory(store, *channel, wall_ms, engine::ReadMode::memory);
-    const Result<void> outcome = render(memory, key, request.result());
+    Result<void> outcome = render(memory, key, request.result());
     if (outcome.ok() || outcome.error().code != Code::overloaded) return outcome;
     request.take_back();
   }
