@@ -147,6 +147,8 @@ def make(state):
         folder = pathlib.Path(folder)
         if state.name.startswith("owned"):
             exported = write_owned(daemon)
+            print("Waiting ten minutes, after which channel.info no longer counts the purged nodes", flush=True)
+            time.sleep(601)
             (state / "replays.json").write_text(json.dumps(exported, indent=1) + "\n")
         else:
             write(daemon)
