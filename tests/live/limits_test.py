@@ -54,6 +54,7 @@ class EveryMethod(limit_case.LimitCase):
         self.serial = itertools.count()
         self.daemon.call("channel.create", name="visits", type="count")  # the example of query.run names it
         self.together(lambda client: client.call("channel.create", name=client.channel("shop"), type="sql"))
+        self.together(lambda client: client.call("channel.create", name=client.channel("board"), type="owned"))
         self.assertEqual(set(self.document["x-example-order"]), set(self.schemas.methods))
         for method in self.document["x-example-order"]:
             served = set()
