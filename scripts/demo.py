@@ -96,6 +96,7 @@ class Guardian:
 
 
 def main():
+    signal.signal(signal.SIGINT, signal.default_int_handler)  # A background job inherits it as ignored.
     for name in (signal.SIGTERM, signal.SIGHUP):
         signal.signal(name, lambda number, _: sys.exit(128 + number))
     with contextlib.ExitStack() as stack:

@@ -74,10 +74,15 @@ $("form").onsubmit = async (event) => {
   if (!text) return;
   $("#error").textContent = "";
   $("#send").disabled = true;
+  const post = editing;
+  edit(null);  // Before the write, because a refusal can arrive first and puts the text back.
   try {
     if (name !== nameOf(me.did)) await board.put(`${me.prefix}name`, name);
-    await board.put(editing?.key ?? `${me.prefix}posts/${crypto.randomUUID()}`, { text, posted_ms: editing?.posted_ms });
-    edit(null);
+    await board.put(post?.key ?? `${me.prefix}posts/${crypto.randomUUID()}`, { text, posted_ms: post?.posted_ms });
+  } catch (error) {
+    edit(post);
+    $("#text").value = text;
+    throw error;
   } finally {
     $("#send").disabled = false;
   }
