@@ -38,9 +38,11 @@ class Owned(TrioCase):
         share(self.name, "owned", first, self.b, role="read", public=True)
         address, key = first.call("channel.info", channel=self.name)["address"], f"~{identity(first)}/post"
         at = first.call("kv.put", channel=self.name, key=key, value="hello")["at"]
-        wait_for(self.b, self.name, at)
-        for method, params in (("kv.get", {"key": key}), ("kv.list", {}), ("kv.put", {"key": key, "value": "forged"})):
-            self.assertEqual(self.b.refusal(method, channel=self.name, **params).data["kind"], "wrong_type")
+        wait_for(first, self.name, at, peer=identity(self.b))  # b holds the node, but never applies it
+        # To a read, that release reports an unknown type as a missing manifest.
+        for method, params, kind in (("kv.get", {"key": key}, "no_manifest"), ("kv.list", {}, "no_manifest"),
+                                     ("kv.put", {"key": key, "value": "forged"}, "wrong_type")):
+            self.assertEqual(self.b.refusal(method, channel=self.name, **params).data["kind"], kind)
         first.stop()
         self.c.call("channel.join", address=address, name=self.name)
         wait_for(self.c, self.name, at)
