@@ -50,6 +50,7 @@ export interface ChannelImportResult {
   refused: number;
   cut_off: number;
   waiting: number;
+  length_unknown?: boolean;
 }
 
 export interface ChannelInfoResult {
@@ -970,6 +971,13 @@ export interface SystemBackupResult {
   copied_files: number;
   copied_bytes: number;
   private_key: boolean;
+  keep?: number;
+  older?: Array<SystemBackupResultOlder>;
+}
+
+export interface SystemBackupResultOlder {
+  path: string;
+  damaged: boolean;
 }
 
 export interface SystemHealthResult {
@@ -1278,7 +1286,7 @@ export interface Methods {
   };
   system: {
     /** Back up the data folder while the daemon runs. */
-    backup(to: string): Promise<SystemBackupResult>;
+    backup(to: string, more?: { keep?: number }): Promise<SystemBackupResult>;
     /** Check the disk, the identity and every Raft group. */
     health(): Promise<SystemHealthResult>;
     /** Show the version, identity, Kubo status and pending work. */

@@ -74,7 +74,7 @@ class Daemon {
   using EngineJob = std::function<void(engine::Engine&)>;
   void to_engine(EngineJob job);
   void hand_over();
-  Result<rpc::BackupDone> back_up(const std::string& to);
+  Result<rpc::BackupDone> back_up(const std::string& to, uint64_t keep);
   using ImportDone = std::function<void(Result<rpc::Imported>)>;
   void import_identity(const std::string& from, ImportDone done);
   Result<std::string> rotate_identity();
@@ -155,7 +155,7 @@ Daemon::Daemon(const Config& config, store::DataFolder folder, access::Identity 
   };
   backend_.kubo_blocks = &look_;
   backend_.ending = [this] { return ending_.load(); };
-  backend_.backup = [this](const std::string& to) { return back_up(to); };
+  backend_.backup = [this](const std::string& to, uint64_t keep) { return back_up(to, keep); };
   backend_.export_identity = [this](const std::string& to, bool clear) {
     return export_identity(folder_, engine_->identity(), to, clear);
   };
@@ -279,17 +279,17 @@ void Daemon::follow_kubo() {
 }
 
 // On the files' thread.
-Result<rpc::BackupDone> Daemon::back_up(const std::string& to) {
+Result<rpc::BackupDone> Daemon::back_up(const std::string& to, uint64_t keep) {
   const auto progress = [this](uint64_t done, uint64_t all) {
     backend_.progress->tell(done, all);
     return !ending_;
   };
-  PTWOP_TRY(const auto done,
-            store::back_up(folder_, *store_, backend_.identity, to, clock_.wall_ms(), progress));
+  PTWOP_TRY(const auto done, store::back_up(folder_, *store_, backend_.identity, to,
+                                            clock_.wall_ms(), progress, {.keep = keep}));
   log::info("app", "backed up",
             {{"to", to}, {"bytes", done.bytes}, {"copied_bytes", done.copied_bytes}});
-  return rpc::BackupDone{done.files, done.bytes, done.copied_files, done.copied_bytes,
-                         done.identity};
+  return rpc::BackupDone{done.files,    done.bytes, done.copied_files, done.copied_bytes,
+                         done.identity, done.keep,  done.older,        done.damaged};
 }
 
 // On the files' thread. While the engine looks whether there are channels nobody may make one, and

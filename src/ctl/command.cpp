@@ -65,6 +65,7 @@ Result<Call> read_call(const Options& options, Input& input) {
     return wrong(fmt::format("{} cannot be used with {}.", flag, words_of(*method)));
   std::vector<Word> words(options.words.begin() + 2, options.words.end());
   if (!options.role.empty()) words.push_back({"role=" + options.role});
+  if (options.keep) words.push_back({"keep=" + *options.keep});
   if (options.to) words.push_back({"to=" + *options.to});
   PTWOP_TRY(Arguments arguments, read_arguments(*method, words, options.value_as, input));
   json::Value& params = arguments.params;

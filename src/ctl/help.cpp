@@ -26,9 +26,11 @@ constexpr std::array kExtras = {
           "Checks the daemon and its socket, Kubo, pubsub, p2p streams, clocks, disk space, peers\n"
           "and each channel. Exits with 0 if there is no problem, and with 1 otherwise.\n\n"
           "See manual/troubleshoot.md."},
-    Extra{"backup", "backup TO", "Back up the data folder while the daemon runs",
+    Extra{"backup", "backup TO [--keep N]", "Back up the data folder while the daemon runs",
           "Same as `system backup`. TO is a new folder or a previous backup. A previous backup is\n"
           "updated incrementally, and stays usable until the update is complete.\n\n"
+          "--keep N keeps the newest N generations, which share unchanged files. The folder\n"
+          "remembers N. Each older generation is a file TO/BACKUP-TIME-NUMBER.\n\n"
           "The backup contains the private key, unless that is stored outside the data folder.\n"
           "Protect the backup as you protect the key. See manual/backup.md."},
     Extra{
@@ -36,6 +38,7 @@ constexpr std::array kExtras = {
         "Runs ptwopd --restore FROM, with --data DIR if DIR is given. The data folder must be\n"
         "missing, empty or without channels, and no daemon may be using it. Existing files are\n"
         "moved to its subfolder before-restore/.\n\n"
+        "FROM is a backup folder, or one of its BACKUP-* files for an older generation.\n\n"
         "Every file is verified against its hash. If one is corrupt, it is named and nothing is\n"
         "restored.\n\n"
         "The restored daemon starts a new log in each channel, so its writes cannot conflict with\n"

@@ -33,6 +33,7 @@ constexpr std::array kFlags = {
     Flag{"--sync", Takes::optional, "PEER",
          "After a write, wait until PEER (a did:key), or any peer, has it"},
     Flag{"--repair", Takes::nothing, "", "With channel verify: repair the damage where possible"},
+    Flag{"--keep", Takes::required, "N", "With backup: keep the newest N generations"},
     Flag{"--partition", Takes::required, "NAME",
          "With sql CHANNEL: the partition to use (default main)"},
     Flag{"--stale", Takes::nothing, "",
@@ -113,6 +114,7 @@ Result<void> apply(Options& options, std::string_view flag,
   if ((flag == "--partition" || flag == "--state" || flag == "--exec" || flag == "--check") &&
       value->empty())
     return wrong(fmt::format("{} must not be empty.", flag));
+  if (flag == "--keep") options.keep = value;
   if (flag == "--to") options.to = value;
   if (flag == "--yes") options.yes = true;
   if (flag == "--role") options.role = *value;
@@ -177,6 +179,7 @@ std::string_view misplaced_flag(const Options& options, std::string_view command
   if (command != "watch" && !options.exec.empty()) return "--exec";
   if (command != "keep" && !options.check.empty()) return "--check";
   if (command != "keep" && command != "lock" && options.every_ms) return "--every";
+  if (command != "system.backup" && options.keep) return "--keep";
   if (command != "lock" && options.hold_ms) return "--hold";
   if (command != "channel.revert" && options.to) return "--to";
   if (command != "channel.revert" && command != "gateway.open" && options.yes) return "--yes";

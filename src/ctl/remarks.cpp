@@ -12,7 +12,21 @@
 namespace ptwop::ctl {
 namespace {
 
+std::string about_backup(const json::Value& result) {
+  std::string paths;
+  if (const json::Value* older = result.find("older"))
+    for (const json::Value& generation : older->items)
+      if (member_true(generation, "damaged"))
+        paths += "\n  " + clean(member_text(generation, "path"));
+  if (paths.empty()) return "";
+  return "The new backup is intact, but check its disk. These older generations are damaged:" +
+         paths;
+}
+
 std::string about_import(const json::Value& result) {
+  if (member_true(result, "length_unknown") && member_integer(result, "nodes") == 0)
+    return "The file holds only the channel's manifest. Unless it is an empty export from an older "
+           "version, it is truncated: copy it again.";
   std::string out;
   if (const int64_t spoiled = member_integer(result, "refused"); spoiled > 0)
     out = fmt::format(
@@ -112,6 +126,7 @@ std::string remark(const Call& call, const json::Value& result, Connection& conn
     return fmt::format("The result is incomplete: these partitions are unreachable: {}.",
                        clean_json(to_json(*omitted)));
   if (call.method == "channel.import") return about_import(result);
+  if (call.method == "system.backup") return about_backup(result);
   if (call.method == "channel.purge") return about_purge(call, result);
   if (call.method == "sql.migrate") return about_migration(result);
   if (call.method == "channel.export") return about_export(call, connection);

@@ -41,6 +41,8 @@ struct BackupDone {
   uint64_t files = 0, bytes = 0;                ///< Of the whole backup.
   uint64_t copied_files = 0, copied_bytes = 0;  ///< Now.
   bool identity = false;                        ///< The private key is in it.
+  uint64_t keep = 1;
+  std::vector<std::string> older, damaged;  ///< Paths of older generations.
 };
 
 struct Imported {
@@ -118,8 +120,8 @@ struct Backend {
   /// The daemon is to end: what takes long gives up. From any thread.
   std::function<bool()> ending;
   std::shared_ptr<WorkProgress> progress = std::make_shared<WorkProgress>();
-  /// On the files' thread.
-  std::function<Result<BackupDone>(const std::string& to)> backup;
+  /// On the files' thread. `keep` is 0 if the caller gave none.
+  std::function<Result<BackupDone>(const std::string& to, uint64_t keep)> backup;
   /// Writes the private key to a new file. On the files' thread.
   std::function<Result<void>(const std::string& to, bool clear)> export_identity;
   /// Reads a key file and keeps it for the next start; `done` gets whose it is. If it was taken,

@@ -1,7 +1,8 @@
 // A copy of the whole data folder while it is in use, brought up to date step by step, and a data
 // folder made from it again.
 //
-//   TO/BACKUP          which files belong to it, with their hashes; replaced last, and whole
+//   TO/BACKUP          the newest generation: a list of files and hashes; replaced last
+//   TO/BACKUP-TIME-N   the list of the older generation number N
 //   TO/files/<sha256>  the files' bytes as they are on disk: what is encrypted stays so
 //
 // It is not laid out as a data folder, so that nobody starts a daemon on it by mistake: that would
@@ -25,17 +26,30 @@ struct BackupDone {
   uint64_t files = 0, bytes = 0;                ///< Of the whole backup.
   uint64_t copied_files = 0, copied_bytes = 0;  ///< Now: the rest was there from last time.
   bool identity = false;                        ///< The private key is in it.
+  uint64_t keep = 1;                            ///< How many generations the folder keeps.
+  std::vector<std::string> older;               ///< The lists of older generations, oldest first.
+  std::vector<std::string> damaged;             ///< Those of `older` that cannot be restored.
+};
+
+struct BackupOptions {
+  /// How many generations to keep, including the new one. With 0, as many as last time, or one.
+  uint64_t keep = 0;
+  /// Verifies the data folder; may be empty. Called after copying, while `kSnapshot` still exists,
+  /// and before the new list replaces the old one. Its error fails the backup.
+  std::function<Result<void>()> check_source = {};
 };
 
 /// Told how far it has come; false: give up.
 using Progress = std::function<bool(uint64_t done_bytes, uint64_t bytes)>;
 
-/// Writes what `to` (absolute, made if it is missing) lacks. `identity`: the folder's did:key. All
-/// that was committed before the call is in it. Interrupted, the backup that was there before stays
-/// as it was. One at a time. Errors: invalid_params (no place for a backup), exists (there is
-/// something else), disk_full, shutting_down (given up), corrupt, internal.
+/// Adds a generation to the folder `to` (absolute, made if it is missing), with all that was
+/// committed before the call. `identity` is the data folder's did:key. Every file of the backup,
+/// copied or reused, is read from the disk and verified. A backup that fails or is interrupted
+/// leaves the earlier ones usable. One at a time. Errors: invalid_params (no place for a backup),
+/// exists (there is something else), disk_full, shutting_down (given up), corrupt, internal.
 Result<BackupDone> back_up(const DataFolder& folder, RocksStore& store, const std::string& identity,
-                           const std::string& to, uint64_t wall_ms, const Progress& progress);
+                           const std::string& to, uint64_t wall_ms, const Progress& progress,
+                           const BackupOptions& options = {});
 
 struct RestoreDone {
   uint64_t files = 0, bytes = 0;
@@ -50,8 +64,9 @@ struct RestoreDone {
 /// Whether what is in a data folder may make room.
 using IsUnused = std::function<bool(const DataFolder& folder)>;
 
-/// Makes the data folder `data`, which is missing, empty or unused, from a backup. Every file is
-/// held against its hash; if anything is wrong it is named, and the folder is as it was. Errors:
+/// Makes the data folder `data`, which is missing, empty or unused, from a backup. `from` is the
+/// backup's folder for its newest generation, or the list of any generation. Every file is verified
+/// against its hash; if anything is wrong it is named, and the folder is as it was. Errors:
 /// not_found (no backup there), corrupt, exists (not empty, or in use), disk_full, internal.
 Result<RestoreDone> restore(const std::string& from, const std::string& data,
                             const IsUnused& is_unused = {});

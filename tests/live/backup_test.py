@@ -1,6 +1,7 @@
 """Backups of a data folder in use, and what a daemon does that was restored from one."""
 
 import contextlib
+import json
 import os
 import pathlib
 import shutil
@@ -19,6 +20,11 @@ setUpModule = fixtures.set_up_trio
 
 def size_of(folder):
     return sum(path.stat().st_size for path in pathlib.Path(folder).rglob("*") if path.is_file())
+
+
+def flip_last_bit(path):
+    data = path.read_bytes()
+    path.write_bytes(data[:-1] + bytes([data[-1] ^ 1]))
 
 
 def restore(source, data, program=(PTWOPCTL, "restore")):
@@ -157,6 +163,49 @@ class Alone(fixtures.FolderCase):
             self.assertEqual(stat.S_IMODE(path.stat().st_mode), 0o700 if path.is_dir() else 0o600, path)
         restored.start()
         self.assertEqual(keys(restored, "kv"), keys(self.daemon, "kv"))
+
+    def test_damaged_copies_are_replaced(self):
+        self.daemon.call("system.backup", to=str(self.to))
+        for path in (self.to / "files").iterdir():
+            flip_last_bit(path)
+        self.daemon.call("system.backup", to=str(self.to))
+        done = restore(self.to, self.folder / "again")
+        self.assertEqual(done.returncode, 0, done.stderr)
+
+    def back_up_day(self, day, *flags):
+        """Returns the result and the standard error."""
+        self.daemon.call("kv.put", channel="kv", key="day", value=day)
+        done = self.daemon.ctl("backup", self.to, *flags)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        return json.loads(done.stdout), done.stderr
+
+    def test_generations(self):
+        self.back_up_day(1)
+        self.back_up_day(2, "--keep", "3")
+        self.back_up_day(3)
+        result, warning = self.back_up_day(4)
+        older = [one["path"] for one in result["older"]]
+        self.assertEqual((result["keep"], warning), (3, ""))
+        self.assertEqual(older, sorted(map(str, self.to.glob("BACKUP-*"))))
+        for day, source in zip((2, 3, 4), [*older, self.to], strict=True):
+            restored = Daemon(self.folder / f"day{day}")
+            self.addCleanup(restored.kill)
+            self.assertEqual(restore(source, restored.data).returncode, 0)
+            self.assertEqual(restored.start().call("kv.get", channel="kv", key="day")["value"], day)
+        for wrong in ("0", "-1", "1001", "many"):
+            self.assertNotEqual(self.daemon.ctl("backup", self.to, "--keep", wrong).returncode, 0, wrong)
+        result, _ = self.back_up_day(5, "--keep", "1")
+        self.assertEqual(sorted(os.listdir(self.to)), ["BACKUP", "files"])
+        self.assertEqual(size_of(self.to / "files"), result["bytes"])
+
+    def test_a_damaged_generation_is_reported(self):
+        self.back_up_day(1, "--keep", "3")
+        for path in (self.to / "files").iterdir():
+            flip_last_bit(path)
+        for day, damaged in ((2, [True]), (3, [True, False]), (4, [False, False])):
+            result, warning = self.back_up_day(day)
+            self.assertEqual([one["damaged"] for one in result["older"]], damaged)
+            self.assertEqual([one["path"] in warning for one in result["older"]], damaged)
 
     def test_refused(self):
         self.daemon.call("system.backup", to=str(self.to))

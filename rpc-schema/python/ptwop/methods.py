@@ -62,6 +62,7 @@ class ChannelImportResult(TypedDict):
     refused: int
     cut_off: int
     waiting: int
+    length_unknown: NotRequired[bool]
 
 
 class ChannelInfoResult(TypedDict):
@@ -976,6 +977,13 @@ class SystemBackupResult(TypedDict):
     copied_files: int
     copied_bytes: int
     private_key: bool
+    keep: NotRequired[int]
+    older: NotRequired[List[SystemBackupResultOlder]]
+
+
+class SystemBackupResultOlder(TypedDict):
+    path: str
+    damaged: bool
 
 
 class SystemHealthResult(TypedDict):
@@ -1504,9 +1512,9 @@ class System:
     def __init__(self, call: Call) -> None:
         self._call = call
 
-    def backup(self, to: str) -> SystemBackupResult:
+    def backup(self, to: str, *, keep: int | None = None) -> SystemBackupResult:
         """Back up the data folder while the daemon runs."""
-        return cast("SystemBackupResult", self._call("system.backup", {"to": to}))
+        return cast("SystemBackupResult", self._call("system.backup", {"to": to, "keep": keep}))
 
     def health(self) -> SystemHealthResult:
         """Check the disk, the identity and every Raft group."""
@@ -1998,9 +2006,9 @@ class AsyncSystem:
     def __init__(self, call: AsyncCall) -> None:
         self._call = call
 
-    async def backup(self, to: str) -> SystemBackupResult:
+    async def backup(self, to: str, *, keep: int | None = None) -> SystemBackupResult:
         """Back up the data folder while the daemon runs."""
-        return cast("SystemBackupResult", await self._call("system.backup", {"to": to}))
+        return cast("SystemBackupResult", await self._call("system.backup", {"to": to, "keep": keep}))
 
     async def health(self) -> SystemHealthResult:
         """Check the disk, the identity and every Raft group."""

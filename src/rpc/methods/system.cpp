@@ -128,19 +128,27 @@ void render_backup(json::Writer& w, const BackupDone& done) {
   w.key("copied_files").number(done.copied_files);
   w.key("copied_bytes").number(done.copied_bytes);
   w.key("private_key").boolean(done.identity);
+  if (done.keep == 1) return;
+  w.key("keep").number(done.keep).key("older").array();
+  for (const std::string& path : done.older) {
+    const bool damaged = std::ranges::count(done.damaged, path) > 0;
+    w.object().key("path").string(path).key("damaged").boolean(damaged).end_object();
+  }
+  w.end_array();
 }
 
 }  // namespace
 
 Result<void> system_backup(Request& request) {
   PTWOP_CHECK(check_path(request.text(0)));
-  request.backend.work(
-      [&backend = request.backend, later = request.later(), to = std::string(request.text(0))] {
-        backend.progress->begin("system.backup");
-        const auto done = backend.backup(to);
-        backend.progress->end();
-        later.done<BackupDone>(render_backup)(done);
-      });
+  const auto keep = static_cast<uint64_t>(request.has(1) ? request.integer(1) : 0);
+  request.backend.work([&backend = request.backend, later = request.later(), keep,
+                        to = std::string(request.text(0))] {
+    backend.progress->begin("system.backup");
+    const auto done = backend.backup(to, keep);
+    backend.progress->end();
+    later.done<BackupDone>(render_backup)(done);
+  });
   return {};
 }
 

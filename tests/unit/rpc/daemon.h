@@ -150,9 +150,9 @@ struct Backing {
     backend.directory = &engine.directory();
     backend.store = &store;
     backend.ending = [this] { return ending.load(); };
-    backend.backup = [](const std::string& to) -> Result<rpc::BackupDone> {
+    backend.backup = [](const std::string& to, uint64_t) -> Result<rpc::BackupDone> {
       std::filesystem::create_directory(to);
-      return rpc::BackupDone{9, 41822, 9, 41822, true};
+      return rpc::BackupDone{9, 41822, 9, 41822, true, 1, {}, {}};
     };
     backend.export_identity = [](const std::string& to, bool) -> Result<void> {
       std::ofstream(to) << "a key";

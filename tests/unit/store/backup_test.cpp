@@ -1,5 +1,6 @@
 #include "store/backup.h"
 
+#include <map>
 #include <thread>
 
 #include "faulty_disk.h"
@@ -19,8 +20,8 @@ struct Backed : Rig {
     spill(folder->in("store.key"), "sealed");
     spill(folder->in("identity"), std::string(32, 'i'));
   }
-  Result<BackupDone> back_up(const Progress& progress = go_on) {
-    return store::back_up(*folder, *store, "did:key:me", to, 1'700'000'000'000, progress);
+  Result<BackupDone> back_up(const Progress& progress = go_on, const BackupOptions& options = {}) {
+    return store::back_up(*folder, *store, "did:key:me", to, 1'700'000'000'000, progress, options);
   }
   void fill(int from, int until, bool sync = true) {
     engine::Changes changes;
@@ -281,6 +282,80 @@ TEST_CASE_FIXTURE(Backed, "what is unused makes room, and comes back if nothing 
   CHECK(slurp(again + "/identity") == "another");
   CHECK_FALSE(fs::exists(again + "/" + kReplaced));
   const Opened opened(again);
+}
+
+TEST_CASE_FIXTURE(Backed, "a backup that fails leaves the folder exactly as it was") {
+  const auto contents = [&] {
+    std::map<std::string, std::string> all;
+    for (const auto& entry : fs::recursive_directory_iterator(to))
+      if (entry.is_regular_file()) all[entry.path()] = slurp(entry.path());
+    return all;
+  };
+  for (int i = 0; i < 2; ++i) {
+    fill(i, i + 1);
+    REQUIRE(back_up(go_on, {.keep = 2}).ok());
+  }
+  const auto before = contents();
+  fill(2, 500);
+  BackupOptions options{.keep = 1};
+  Progress progress = go_on;
+  SUBCASE("the source is damaged") {
+    options.check_source = [&]() -> Result<void> {
+      CHECK(contents().size() > before.size());
+      return fail(Code::corrupt, "bad checksum");
+    };
+  }
+  SUBCASE("the source has lost its key") { fs::remove(folder->in("store.key")); }
+  SUBCASE("the disk changes a copy") {
+    progress = [&](uint64_t, uint64_t) {
+      std::fstream(to + "/files/copy.new", std::ios::in | std::ios::out) << "changed";
+      return true;
+    };
+  }
+  const auto done = back_up(progress, options);
+  REQUIRE_FALSE(done.ok());
+  CHECK(done.error().code == Code::corrupt);
+  CHECK(done.error().message.ends_with("earlier backup is unchanged."));
+  CHECK((contents() == before));
+}
+
+TEST_CASE_FIXTURE(Backed, "generations keep their order when the clock goes back") {
+  std::vector<std::string> older;
+  for (int i = 0; i < 5; ++i) {
+    fill(i, i + 1);
+    REQUIRE(store->compact().ok());
+    const auto done = store::back_up(*folder, *store, "did:key:me", to,
+                                     static_cast<uint64_t>(9 - i) * 1000, go_on, {.keep = 3});
+    REQUIRE(done.ok());
+    older = done->older;
+  }
+  REQUIRE(older.size() == 2);
+  CHECK(older[0] == to + "/BACKUP-1970-01-01T000007Z-3");
+  REQUIRE(restore(older[0], again).ok());
+  const Opened opened(again);
+  CHECK(value_of(*opened.store, Table::nodes, "k2").ends_with("v2"));
+  CHECK(value_of(*opened.store, Table::nodes, "k3") == "-");
+}
+
+TEST_CASE_FIXTURE(Backed, "older generations survive trouble with the newest list") {
+  for (int i = 0; i < 2; ++i) {
+    fill(i, i + 1);
+    REQUIRE(back_up(go_on, {.keep = 4}).ok());
+  }
+  size_t damaged = 0;
+  SUBCASE("it is damaged") {
+    spill(to + "/BACKUP", "noise");
+    damaged = 1;
+  }
+  SUBCASE("a crash came after it was copied") {
+    fs::copy(to + "/BACKUP", to + "/BACKUP-2023-11-14T221320Z-2");
+  }
+  const auto done = back_up();
+  REQUIRE(done.ok());
+  CHECK(done->keep == 4);
+  CHECK(done->damaged.size() == damaged);
+  REQUIRE(done->older.size() == 2);
+  CHECK(restore(done->older[0], again).ok());
 }
 
 TEST_CASE_FIXTURE(Backed, "places that are none for a backup") {

@@ -1,0 +1,149 @@
+#include "store/backup_list.h"
+
+#include <fcntl.h>
+#include <fmt/chrono.h>
+#include <fmt/format.h>
+#include <sys/file.h>
+
+#include <algorithm>
+#include <cctype>
+#include <charconv>
+#include <set>
+
+#include "ipld/cid.h"
+
+namespace ptwop::store {
+namespace {
+
+constexpr std::string_view kFirstLine = "ptwopdb backup 1\n";
+constexpr std::string_view kOlderPrefix = "BACKUP-";
+constexpr size_t kListBytesMax = 64 << 20;
+
+/// Returns the first word of the file's line in the list. Older releases skip a line with a word
+/// that they do not know, but refuse a backup with a file name that they do not know.
+std::string_view list_word(std::string_view name) {
+  if (name == kOpenChannels) return "gateway";
+  if (name == kMemberNames) return "names";
+  return name == kHttpTokens ? "extra" : "file";
+}
+
+bool is_hash(std::string_view text) {
+  return text.size() == 64 && text.find_first_not_of("0123456789abcdef") == text.npos;
+}
+
+/// It is shown to people.
+bool is_did(std::string_view text) {
+  return text.starts_with("did:key:") && text.size() <= 256 &&
+         std::all_of(text.begin() + 8, text.end(),
+                     [](unsigned char c) { return std::isalnum(c) != 0; });
+}
+
+/// What a backup may hold, and so what a restore may write.
+bool is_name(std::string_view name) {
+  if (std::find(kSmallFiles.begin(), kSmallFiles.end(), name) != kSmallFiles.end()) return true;
+  if (std::find(kExtraFiles.begin(), kExtraFiles.end(), name) != kExtraFiles.end()) return true;
+  if (!name.starts_with("rocksdb/")) return false;
+  name.remove_prefix(8);
+  return !name.empty() && name.size() <= 64 && name[0] != '.' &&
+         std::all_of(name.begin(), name.end(), [](unsigned char c) {
+           return (c >= '0' && c <= '9') || (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') ||
+                  c == '.' || c == '-' || c == '_';
+         });
+}
+
+/// The part up to the next `end`, which is taken off as well.
+std::string_view cut(std::string_view& text, char end) {
+  const size_t at = std::min(text.find(end), text.size());
+  const std::string_view part = text.substr(0, at);
+  text.remove_prefix(std::min(at + 1, text.size()));
+  return part;
+}
+
+std::optional<uint64_t> number_from(std::string_view text) {
+  uint64_t value = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
+  if (error != std::errc() || end != text.data() + text.size() || text.empty()) return {};
+  return value;
+}
+
+Error damaged(const std::string& path) {
+  return fail(Code::corrupt, fmt::format("{} is damaged", path));
+}
+
+}  // namespace
+
+const char* BackupList::missing_file() const {
+  for (const char* name : {"FORMAT", "store.key", "rocksdb/CURRENT"})
+    if (std::ranges::find(files, std::string_view(name), &BackupFile::name) == files.end())
+      return name;
+  return nullptr;
+}
+
+std::string encode_backup_list(const BackupList& list) {
+  std::string out(kFirstLine);
+  out += fmt::format("made by ptwopd {}\nidentity {}\ntime_ms {}\n", PTWOP_VERSION, list.identity,
+                     list.made_ms);
+  out += fmt::format("generation {}\nkeep {}\n", list.generation, list.keep);
+  for (const BackupFile& file : list.files)
+    out += fmt::format("{} {} {} {}\n", list_word(file.name), file.hash, file.size, file.name);
+  return out + fmt::format("sha256 {}\n", hex(ipld::sha256(out)));
+}
+
+Result<BackupList> read_backup_list(const std::string& path) {
+  PTWOP_TRY(auto input, files::Input::open(path, false));
+  if (input.size() > kListBytesMax) return damaged(path);
+  std::string text(input.size(), '\0');
+  PTWOP_TRY(const size_t size, input.read(text.data(), text.size()));
+  text.resize(size);
+  if (!text.starts_with("ptwopdb backup ")) return damaged(path);
+  if (!text.starts_with(kFirstLine))
+    return fail(Code::corrupt,
+                fmt::format("{} was made by another version of PtwopDB, and this ptwopd {} cannot "
+                            "read it: use that version",
+                            path, PTWOP_VERSION));
+  const size_t last = text.rfind("sha256 ");
+  if (last == text.npos ||
+      text.substr(last) !=
+          fmt::format("sha256 {}\n", hex(ipld::sha256(BytesView(text).substr(0, last)))))
+    return damaged(path);
+  BackupList list;
+  std::set<std::string_view> names;
+  std::string_view rest = std::string_view(text).substr(0, last);
+  while (!rest.empty()) {
+    std::string_view line = cut(rest, '\n');
+    const std::string_view word = cut(line, ' ');
+    if (word == "identity") list.identity = line;
+    if (word == "time_ms") list.made_ms = number_from(line).value_or(0);
+    if (word == "generation") list.generation = number_from(line).value_or(1);
+    if (word == "keep") list.keep = number_from(line).value_or(1);
+    if (word != "file" && word != "extra" && word != "gateway" && word != "names") continue;
+    const std::string_view hash = cut(line, ' ');
+    const auto bytes = number_from(cut(line, ' '));
+    if (!is_hash(hash) || !bytes || !is_name(line) || !names.insert(line).second)
+      return damaged(path);
+    list.files.push_back({std::string(line), std::string(hash), *bytes});
+  }
+  if (!is_did(list.identity)) return damaged(path);
+  return list;
+}
+
+std::string older_list_name(uint64_t made_ms, uint64_t generation) {
+  return fmt::format("{}{:%FT%H%M%S}Z-{}", kOlderPrefix,
+                     fmt::gmtime(static_cast<std::time_t>(made_ms / 1000)), generation);
+}
+
+std::optional<uint64_t> generation_in(std::string_view name) {
+  const size_t at = name.rfind("Z-");
+  if (!name.starts_with(kOlderPrefix) || at == name.npos) return std::nullopt;
+  return number_from(name.substr(at + 2));
+}
+
+Result<files::Fd> lock_backup(const std::string& path, int how) {
+  files::Fd fd(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (!fd) return files::system_error("open", path);
+  if (::flock(fd.get(), how | LOCK_NB) != 0)
+    return fail(Code::exists, fmt::format("another backup or restore is using {}", path));
+  return fd;
+}
+
+}  // namespace ptwop::store

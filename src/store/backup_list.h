@@ -1,0 +1,47 @@
+// The files of a backup folder (see backup.h), for the code that writes and restores it.
+#pragma once
+#include <array>
+
+#include "base/files.h"
+#include "store/backup.h"
+
+namespace ptwop::store {
+
+inline constexpr const char* kNewestList = "BACKUP";
+inline constexpr size_t kCopyBytes = 256 << 10;
+/// The data folder's own files. Those of its database are in rocksdb/.
+inline constexpr std::array kSmallFiles = {"FORMAT", "store.key", "identity"};
+/// Files that may be missing, and that the daemon may replace during a backup.
+inline constexpr std::array kExtraFiles = {kHttpTokens, kOpenChannels, kMemberNames};
+
+struct BackupFile {
+  std::string name;  ///< Below the data folder.
+  std::string hash;  ///< SHA-256, hex.
+  uint64_t size = 0;
+};
+
+/// One generation of a backup.
+struct BackupList {
+  std::string identity;
+  uint64_t made_ms = 0;
+  uint64_t generation = 1;  ///< Orders the generations, because the clock may go back.
+  uint64_t keep = 1;        ///< How many generations the folder keeps.
+  std::vector<BackupFile> files;
+
+  /// Returns the name of a file that every data folder needs and this list lacks, or null.
+  const char* missing_file() const;
+};
+
+std::string encode_backup_list(const BackupList& list);
+/// Errors: not_found, corrupt, invalid_params (not a regular file), internal.
+Result<BackupList> read_backup_list(const std::string& path);
+
+/// Returns the file name that a list gets once it is no longer the newest.
+std::string older_list_name(uint64_t made_ms, uint64_t generation);
+/// Returns the generation in such a name, or nothing for any other name.
+std::optional<uint64_t> generation_in(std::string_view name);
+
+/// Locks a backup folder with LOCK_EX or LOCK_SH. Fails with `exists` if it is in use.
+Result<files::Fd> lock_backup(const std::string& path, int how);
+
+}  // namespace ptwop::store

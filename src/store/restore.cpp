@@ -1,0 +1,174 @@
+// Makes a data folder from a backup.
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+
+#include <algorithm>
+#include <filesystem>
+
+#include "ipld/cid.h"
+#include "store/backup_list.h"
+
+namespace ptwop::store {
+namespace {
+
+namespace fs = std::filesystem;
+
+constexpr size_t kNamedMax = 10;
+
+/// All that a restore made in a folder that was empty.
+void take_back(const DataFolder& folder) {
+  std::error_code ignored;
+  fs::remove_all(folder.in("rocksdb"), ignored);
+  for (const std::string name : kSmallFiles)
+    for (const std::string& file : {name, name + ".new"}) fs::remove(folder.in(file), ignored);
+  for (const char* name : kExtraFiles)
+    for (const char* suffix : {"", ".new"}) fs::remove(folder.in(name) + suffix, ignored);
+  fs::remove(folder.in(kRestored), ignored);
+  fs::remove(folder.in(kRestoring), ignored);
+}
+
+/// Moves all that is in a data folder into `kReplaced`, or back. Without `FORMAT` what an
+/// interruption leaves is not taken for data.
+Result<void> move_all(const DataFolder& folder, bool back) {
+  const std::string replaced = folder.in(kReplaced);
+  const std::string& from = back ? replaced : folder.path();
+  const std::string& to = back ? folder.path() : replaced;
+  std::error_code error;
+  std::vector<std::string> names;
+  for (const auto& entry : fs::directory_iterator(from, error))
+    if (const std::string name = entry.path().filename(); name != "LOCK" && name != kReplaced)
+      names.push_back(name);
+  std::partition(names.begin(), names.end(),
+                 [back](const std::string& name) { return (name == "FORMAT") != back; });
+  for (const std::string& name : names) {
+    if (error) break;
+    fs::rename(fs::path(from) / name, fs::path(to) / name, error);
+  }
+  if (error)
+    return fail(Code::internal, fmt::format("cannot move {} to {}: {}", from, to, error.message()));
+  if (!files::sync_folder(replaced) || !files::sync_folder(folder.path()))
+    return files::system_error("sync", folder.path());
+  return {};
+}
+
+/// True: what was there had to make room.
+Result<bool> make_empty(const DataFolder& folder, const IsUnused& is_unused) {
+  if (folder.has(kRestoring)) {  // the last one was interrupted
+    take_back(folder);
+    PTWOP_CHECK(folder.remove(kRestoring));
+  }
+  std::error_code error;
+  std::string found;
+  for (const auto& entry : fs::directory_iterator(folder.path(), error))
+    if (const std::string name = entry.path().filename(); name != "LOCK" && name != kReplaced)
+      found = name;
+  if (error) return fail(Code::internal, error.message());
+  if (found.empty()) return false;
+  const std::string replaced = folder.in(kReplaced);
+  if (folder.has(kReplaced) || !is_unused || !is_unused(folder))
+    return fail(Code::exists,
+                fmt::format("the data folder {} is not empty (it contains {}): choose another "
+                            "folder, or move this one away; nothing was changed",
+                            folder.path(), found));
+  if (::mkdir(replaced.c_str(), 0700) != 0) return files::system_error("make", replaced);
+  PTWOP_CHECK(move_all(folder, false));
+  return true;
+}
+
+/// The folder as a restore that failed found it.
+void put_back(const DataFolder& folder, bool replaced) {
+  take_back(folder);
+  if (!replaced) return;
+  std::error_code ignored;
+  if (move_all(folder, true)) fs::remove(folder.in(kReplaced), ignored);
+}
+
+/// Copies one file if it is what its hash says; else says what is wrong with it.
+Result<std::string> restore_file(const std::string& from, const BackupFile& file,
+                                 const std::string& to) {
+  auto input = files::Input::open(from + "/files/" + file.hash, false);
+  if (!input) return std::string("missing");
+  if (input->size() != file.size)
+    return fmt::format("{} bytes long instead of {}", input->size(), file.size);
+  PTWOP_TRY(auto output, files::NewFile::make(to));
+  ipld::Sha256 hash;
+  Bytes piece(kCopyBytes, '\0');
+  for (;;) {
+    const auto got = input->read(piece.data(), piece.size());
+    if (!got) return got.error().message;
+    if (*got == 0) break;
+    hash.add(BytesView(piece).substr(0, *got));
+    PTWOP_CHECK(output.write(BytesView(piece).substr(0, *got)));
+  }
+  if (hex(hash.finish()) != file.hash) return std::string("changed");
+  PTWOP_CHECK(output.finish());
+  return std::string();
+}
+
+Result<RestoreDone> restore_into(const DataFolder& folder, const std::string& from,
+                                 const BackupList& list) {
+  PTWOP_CHECK(folder.write(kRestoring, ""));
+  if (::mkdir(folder.in("rocksdb").c_str(), 0700) != 0)
+    return files::system_error("make", folder.in("rocksdb"));
+  std::vector<std::string> wrong;
+  RestoreDone done;
+  for (const BackupFile& file : list.files) {
+    // What makes it a data folder comes last.
+    const std::string to = folder.in(file.name == "FORMAT" ? "FORMAT.new" : file.name);
+    PTWOP_TRY(const std::string why, restore_file(from, file, to));
+    if (!why.empty())
+      wrong.push_back(fmt::format("{} ({}/files/{}): {}", file.name, from, file.hash, why));
+    ++done.files;
+    done.bytes += file.size;
+    done.has_key |= file.name == "identity";
+    done.has_tokens |= file.name == kHttpTokens;
+    done.has_open_channels |= file.name == kOpenChannels;
+  }
+  const size_t count = wrong.size();
+  if (count > kNamedMax) wrong.resize(kNamedMax);
+  if (count > 0)
+    return fail(
+        Code::corrupt,
+        fmt::format("the backup in {} is damaged, and nothing was restored: {}{}", from,
+                    fmt::join(wrong, "; "),
+                    count > kNamedMax ? fmt::format("; and {} more", count - kNamedMax) : ""));
+  PTWOP_CHECK(folder.write(kRestored, fmt::format("from the backup of {}\n", list.made_ms)));
+  if (::rename(folder.in("FORMAT.new").c_str(), folder.in("FORMAT").c_str()) != 0)
+    return files::system_error("rename", folder.in("FORMAT.new"));
+  PTWOP_CHECK(folder.remove(kRestoring));
+  done.made_ms = list.made_ms;
+  done.identity = list.identity;
+  return done;
+}
+
+}  // namespace
+
+Result<RestoreDone> restore(const std::string& from, const std::string& data,
+                            const IsUnused& is_unused) {
+  std::error_code ignored;
+  const bool is_list = fs::is_regular_file(from, ignored);
+  const std::string backup = is_list ? fs::absolute(from, ignored).parent_path().string() : from;
+  auto list = read_backup_list(is_list ? from : from + '/' + kNewestList);
+  if (!list && list.error().code == Code::not_found)
+    return fail(Code::not_found,
+                fmt::format("{} holds no backup: there is no file {} in it; nothing "
+                            "was changed",
+                            from, kNewestList));
+  if (!list) return fail(list.error().code, list.error().message + "; nothing was changed");
+  if (const char* name = list->missing_file())
+    return fail(Code::corrupt,
+                fmt::format("the backup in {} is missing {}; nothing was changed", from, name));
+  PTWOP_TRY(const files::Fd lock, lock_backup(backup, LOCK_SH));
+  PTWOP_TRY(const DataFolder folder, DataFolder::lock(data));
+  PTWOP_TRY(const bool replaced, make_empty(folder, is_unused));
+  auto done = restore_into(folder, backup, *list);
+  if (done)
+    done->replaced = replaced;
+  else
+    put_back(folder, replaced);
+  return done;
+}
+
+}  // namespace ptwop::store
