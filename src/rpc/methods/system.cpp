@@ -142,6 +142,9 @@ void render_backup(json::Writer& w, const BackupDone& done) {
 Result<void> system_backup(Request& request) {
   PTWOP_CHECK(check_path(request.text(0)));
   const auto keep = static_cast<uint64_t>(request.has(1) ? request.integer(1) : 0);
+  constexpr uint64_t kKeepMax = 1000;
+  if (request.has(1) && (keep < 1 || keep > kKeepMax))
+    return fail(Code::invalid_params, fmt::format("\"keep\" must be from 1 to {}.", kKeepMax));
   request.backend.work([&backend = request.backend, later = request.later(), keep,
                         to = std::string(request.text(0))] {
     backend.progress->begin("system.backup");
