@@ -177,7 +177,7 @@ class Stick(Case):
         (own,) = lists_of(self.b, "c", self.b)
         one = self.export(self.a, list=own)
         _, blocks = sections(self.stick.read_bytes())
-        self.assertEqual(len(blocks), one["nodes"] + 1)
+        self.assertEqual(len(blocks), one["nodes"] + 2)
         self.assertEqual(self.take(late)["taken"], one["nodes"])
         self.export(self.a)
         self.take(late)
@@ -303,7 +303,7 @@ class Hostile(Case):
 
     def test_the_format_is_the_standard(self):
         self.assertEqual(joined(self.header, self.blocks), self.good)
-        self.assertEqual(len(self.blocks), self.done["nodes"] + 1)
+        self.assertEqual(len(self.blocks), self.done["nodes"] + 2)  # with the manifest and the length
         for cid, data in self.blocks:
             self.assertEqual(cid, cid_of(data))
         self.assertIn(self.blocks[0][0], self.header)
@@ -328,8 +328,21 @@ class Hostile(Case):
                       self.a.folder / "x" / ".." / "data" / "x.car", self.folder / "no" / "x.car", self.folder):
             self.assertEqual(self.a.refusal("channel.export", channel="c", to=str(place)).code, -32602, place)
 
-    def test_cut_off(self):
-        """What is whole is taken; the rest is another try."""
+    def test_a_truncated_file_is_refused_before_anything_is_imported(self):
+        after_manifest = len(joined(self.header, self.blocks[:1]))
+        for size in set(range(len(self.good))) - {after_manifest}:
+            self.write(self.good[:size])
+            self.refused(502, self.b, name="c")
+        self.assertEqual(self.b.call("channel.list")["channels"], [])
+        # These are exactly the bytes of an older release's empty export, which must still import.
+        self.write(self.good[:after_manifest])
+        self.assertIn("truncated", self.b.ctl("channel", "import", self.stick, "c").stderr)
+        self.write(self.good)
+        self.assertNotIn("length_unknown", self.take(self.b))
+
+    def test_cut_off_without_a_length(self):
+        """As older releases wrote it. What is whole is taken; the rest is another try."""
+        self.good = joined(self.header, self.blocks[:1] + self.blocks[2:])
         for size in (len(self.good) - 1, len(self.good) // 2):
             self.write(self.good[:size])
             message = self.refused(502, self.b, name="c")
@@ -353,7 +366,7 @@ class Hostile(Case):
                (b"\x01\x55\x12\x20" + bytes(32), b"raw"), *foreign]
         blocks = self.blocks[:-1]
         for one in bad:
-            blocks.insert(random.Random(len(blocks)).randrange(1, len(blocks)), one)
+            blocks.insert(random.Random(len(blocks)).randrange(2, len(blocks)), one)
         self.write(joined(self.header, blocks))
         done = self.take(self.b, name="c")
         self.assertEqual(done["refused"], len(bad), done)
@@ -367,9 +380,9 @@ class Hostile(Case):
 
     def test_in_any_order(self):
         """Nodes that come before what they follow are taken when that is here: at the latest by the next import."""
-        shuffled = self.blocks[1:]
+        shuffled = self.blocks[2:]
         random.Random(3).shuffle(shuffled)
-        self.write(joined(self.header, self.blocks[:1] + shuffled))
+        self.write(joined(self.header, self.blocks[:2] + shuffled))
         for _ in range(3):
             self.take(self.b, name="c")
         self.clocks_equal(self.a, self.b)

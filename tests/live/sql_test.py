@@ -411,6 +411,17 @@ class Files(fixtures.FolderCase):
                 self.one.call("sql.import", channel="shop", file=str(file), partition=setting, replace=True)
                 self.assertEqual(ask(self.one, "select b from t", partition=setting), [[1234567]])
 
+    def test_a_truncated_export_is_refused(self):
+        execute(self.one, "create table cut as select randomblob(20000) as a")
+        execute(self.one, "create table freed as select randomblob(20000) as a")
+        execute(self.one, "drop table freed")
+        file = self.folder / "export.db"
+        self.one.call("sql.export", channel="shop", file=str(file))
+        whole = file.read_bytes()
+        for size in (page + offset for page in range(0, len(whole), 4096) for offset in (0, 1, 99, 100, 2048, 4095)):
+            file.write_bytes(whole[:size])
+            self.assertEqual(self.one.refusal("sql.import", channel="shop", file=str(file), replace=True).code, 502, size)
+
     def test_a_wal_or_hot_journal_is_found_through_a_link(self):
         for mode, suffix, word in (("wal", "-wal", "WAL"), ("delete", "-journal", "unfinished transaction")):
             used, copy, link = (self.folder / f"{mode}-{name}" for name in ("used", "copy", "link"))

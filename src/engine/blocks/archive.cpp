@@ -48,12 +48,14 @@ class Archive {
       size_t bytes = 0;
       PTWOP_CHECK(store_.scan(Table::nodes, node_key(channel_.number, id, next),
                               node_key(channel_.number, id, list.held.number + 1), false,
-                              [&](BytesView, BytesView block) {
+                              [&](BytesView key, BytesView block) {
+                                if (key != node_key(channel_.number, id, next + piece.size()))
+                                  return false;
                                 piece.emplace_back(block);
                                 bytes += block.size();
                                 return bytes < kPieceBytes;
                               }));
-      if (piece.empty()) return channel_left(channel_.name);
+      if (piece.empty()) return fail_for_missing(id, next);
       for (const Bytes& block : piece) PTWOP_CHECK(take_(block));
       next += piece.size();
       done_.nodes += piece.size();
@@ -66,6 +68,22 @@ class Archive {
     if (!other) return {};
     ++done_.nodes;
     return take_(*other);
+  }
+
+  /// Returns the error for a node that is not in the store. It may have been erased meanwhile.
+  Result<void> fail_for_missing(const list::ListId& id, uint64_t number) const {
+    PTWOP_TRY(const auto lists, read_lists(store_, channel_.number));
+    PTWOP_TRY(const auto record, store_.get(Table::meta, meta_key('c', channel_.number)));
+    if (!record) return channel_left(channel_.name);
+    const auto now = lists.find(id);
+    if (now == lists.end() || number <= now->second.compacted.number ||
+        number > now->second.held.number)
+      return fail(
+          Code::internal,
+          "A list was compacted or cut during the export. Nothing was exported. Try again.");
+    return fail(Code::corrupt, fmt::format("Node {} of list {} is missing from the store. Nothing "
+                                           "was exported. Run channel verify with --repair.",
+                                           number, hex(id.view())));
   }
 
   Result<void> read_orphans() {

@@ -1,10 +1,15 @@
 // channel.export and channel.import: a channel as a CAR file. On the files' thread.
+#include <fcntl.h>
 #include <fmt/format.h>
+#include <unistd.h>
+
+#include <charconv>
 
 #include "base/files.h"
 #include "engine/blocks/archive.h"
 #include "engine/engine.h"
 #include "ipld/car.h"
+#include "ipld/dag_cbor.h"
 #include "rpc/methods/channels.h"
 #include "rpc/methods/work.h"
 #include "rpc/reply.h"
@@ -19,6 +24,30 @@ constexpr size_t kWriteBytes = 256 << 10;
 constexpr size_t kBatchBlocksMax = 256;
 constexpr size_t kBatchBytesMax = 1 << 20;
 
+constexpr const char* kPartSuffix = ".ptwop-part";
+
+/// Returns the CAR section that follows the manifest: ["length", the file's size as 20 digits].
+/// Its size is fixed, so that it can be filled in last. It cannot come earlier, because older
+/// releases require a header with one root, and then the manifest.
+Bytes length_section(uint64_t bytes) {
+  const Bytes block =
+      ipld::CborWriter().array(2).text("length").text(fmt::format("{:020}", bytes)).take();
+  Bytes out;
+  append_car_block(out, ipld::Cid::of(block), block);
+  return out;
+}
+
+/// Returns the length that such a block states, or nothing for a damaged or different block.
+std::optional<uint64_t> stated_length(const ipld::CarBlock& block) {
+  ipld::CborReader in(block.bytes);
+  in.array(2);
+  if (in.text() != "length" || ipld::Cid::of(block.bytes).bytes() != block.cid) return std::nullopt;
+  const std::string_view digits = in.text();
+  uint64_t bytes = 0;
+  const auto parsed = std::from_chars(digits.data(), digits.data() + digits.size(), bytes);
+  return parsed.ec == std::errc() ? std::optional(bytes) : std::nullopt;
+}
+
 // --- export --------------------------------------------------------------------------------------
 
 struct Export {
@@ -26,13 +55,22 @@ struct Export {
   engine::ArchiveOf of;
 };
 
+Result<void> overwrite(const std::string& path, size_t offset, BytesView bytes) {
+  const files::Fd fd(::open(path.c_str(), O_WRONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK));
+  if (!fd || ::lseek(fd.get(), static_cast<off_t>(offset), SEEK_SET) < 0 ||
+      !files::write_all(fd.get(), bytes))
+    return path_error(files::system_error("write", path));
+  return {};
+}
+
 Result<std::string> run_export(Backend& backend, const Export& what,
                                const engine::ChannelRef& channel) {
   PTWOP_CHECK(check_outside(backend, what.to));
-  auto file = files::NewFile::make(what.to, ".ptwop-part");
+  auto file = files::NewFile::make(what.to, kPartSuffix);
   if (!file) return path_error(file.error());
   Shown shown(backend, "channel.export");
   Bytes buffer = ipld::car_header({channel->cid});
+  size_t length_at = 0;
   const auto flush = [&]() -> Result<void> {
     PTWOP_CHECK(file->write(buffer));
     buffer.clear();
@@ -43,11 +81,16 @@ Result<std::string> run_export(Backend& backend, const Export& what,
       const auto done,
       engine::read_archive(*backend.store, *channel, what.of, [&](BytesView block) -> Result<void> {
         append_car_block(buffer, ipld::Cid::of(block), block);
+        if (length_at == 0) {  // that was the manifest
+          length_at = buffer.size();
+          buffer += length_section(0);
+        }
         if (backend.ending()) return ending();
         if (buffer.size() < kWriteBytes) return {};
         return flush();
       }));
   PTWOP_CHECK(flush());
+  PTWOP_CHECK(overwrite(what.to + kPartSuffix, length_at, length_section(file->written())));
   if (const auto finished = file->finish(); !finished) return path_error(finished.error());
   std::string out;
   json::Writer(out)
@@ -74,9 +117,15 @@ class Import {
     if (!file) return path_error(file.error());
     Shown shown(backend_, "channel.import");
     ipld::CarReader car([&](char* to, size_t size) { return file->read(to, size); });
-    PTWOP_CHECK(open_channel(car));
+    PTWOP_TRY(const Bytes manifest, read_manifest(car));
+    PTWOP_TRY(const auto first_node, check_length(car, file->size()));
+    PTWOP_TRY(channel_, ask_engine<engine::ChannelRef>(
+                            backend_, [manifest, name = name_](Engine& engine, auto done) {
+                              engine.import_channel(manifest, name, done);
+                            }));
     PTWOP_CHECK(send());  // nothing yet: how much is here before
     const uint64_t before = held_;
+    if (first_node) take(*first_node);
     while (true) {
       PTWOP_TRY(const auto block, next(car));
       if (!block) break;
@@ -90,6 +139,10 @@ class Import {
       if (backend_.ending()) return ending();
       PTWOP_CHECK(send());
     } while (behind_);
+    if (car.position() < length_.value_or(0))
+      return fail(Code::corrupt,
+                  fmt::format("{} was truncated while it was read. {} blocks were imported.", from_,
+                              blocks_));
     return render(held_ - before);
   }
 
@@ -104,7 +157,7 @@ class Import {
                             sent ? blocks_ : blocks_ - batch_.size()));
   }
 
-  Result<void> open_channel(ipld::CarReader& car) {
+  Result<Bytes> read_manifest(ipld::CarReader& car) {
     auto roots = car.roots();
     if (!roots) return fail(roots.error().code, from_ + ": " + roots.error().message);
     const auto root = roots->size() == 1 ? ipld::Cid::from_bytes(roots->front())
@@ -114,13 +167,23 @@ class Import {
         ipld::Cid::of((*first)->bytes) != *root)
       return fail(Code::corrupt,
                   from_ + " is not a channel export: it does not begin with a channel's manifest.");
-    auto opened = ask_engine<engine::ChannelRef>(
-        backend_, [manifest = Bytes((*first)->bytes), name = name_](Engine& engine, auto done) {
-          engine.import_channel(manifest, name, done);
-        });
-    if (!opened) return opened.error();
-    channel_ = *opened;
-    return {};
+    return Bytes((*first)->bytes);
+  }
+
+  /// Reads the block after the manifest, and fails if it shows that the file is truncated. Older
+  /// releases state no length: then the block is a node, and is returned.
+  Result<std::optional<ipld::CarBlock>> check_length(ipld::CarReader& car, uint64_t file_bytes) {
+    auto block = car.next();
+    if (!block)
+      return fail(block.error().code,
+                  fmt::format("{}: {} Nothing was imported.", from_, block.error().message));
+    if (*block) length_ = stated_length(**block);
+    if (!length_) return block;
+    if (file_bytes < *length_)
+      return fail(Code::corrupt, fmt::format("{} is truncated: it ends after {} of its {} bytes. "
+                                             "Nothing was imported. Copy the file again.",
+                                             from_, file_bytes, *length_));
+    return std::optional<ipld::CarBlock>();
   }
 
   void take(const ipld::CarBlock& block) {
@@ -167,14 +230,16 @@ class Import {
         .key("cut_off")
         .number(cut_off_)
         .key("waiting")
-        .number(blocks_ - std::min(blocks_, taken + known))
-        .end_object();
+        .number(blocks_ - std::min(blocks_, taken + known));
+    if (!length_) w.key("length_unknown").boolean(true);
+    w.end_object();
     return out;
   }
 
   Backend& backend_;
   const std::string from_, name_;
   engine::ChannelRef channel_;
+  std::optional<uint64_t> length_;  ///< As the file states it.
   std::vector<Bytes> batch_;
   size_t batch_bytes_ = 0;
   uint64_t blocks_ = 0, here_ = 0, refused_ = 0, cut_off_ = 0, held_ = 0;

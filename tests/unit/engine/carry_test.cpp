@@ -262,6 +262,27 @@ TEST_CASE("parts of a channel") {
   CHECK(refused({}, *channel) == Code::no_channel);
 }
 
+TEST_CASE("an export fails if the store has lost a node") {
+  for (size_t lost = 0; lost < 3; ++lost) {
+    Carry c;
+    for (int i = 0; i < 3; ++i) c.add(0, 1);
+    auto& store = c.net[0].store();
+    std::vector<Bytes> keys;
+    const auto collect = [&](BytesView key, BytesView) {
+      keys.emplace_back(key);
+      return true;
+    };
+    REQUIRE(store.scan(engine::Table::nodes, "", "", false, collect).ok());
+    REQUIRE(
+        store.commit({{engine::Change::Kind::erase, engine::Table::nodes, keys.at(lost), {}}}, true)
+            .ok());
+    const auto read = engine::read_archive(store, *c.net[0]->directory().find("c"), {},
+                                           [](BytesView) -> Result<void> { return {}; });
+    REQUIRE_FALSE(read.ok());
+    CHECK(read.error().code == Code::corrupt);
+  }
+}
+
 TEST_CASE("what is no channel, and names that are none") {
   Carry c;
   const auto outcome = [&](Bytes manifest, const std::string& name) {
