@@ -107,6 +107,15 @@ class Package(fixtures.FolderCase):
         self.machine.run("ptwopctl status && dpkg --purge ptwopdb")
         self.assertEqual(self.links(), [])
 
+    def test_the_backup_timer_is_off_until_it_is_enabled(self):
+        state = "systemctl is-enabled ptwopd-backup.timer; systemctl is-active ptwopd-backup.timer"
+        self.machine.run("dpkg -i /ptwopdb.deb && systemctl enable --now ptwopd && dpkg -i /ptwopdb.deb")
+        self.assertEqual(self.machine.run(state, check=False).stdout.split(), ["disabled", "inactive"])
+        self.machine.run("systemctl enable --now ptwopd-backup.timer && dpkg --remove ptwopdb && dpkg -i /ptwopdb.deb")
+        self.assertEqual(self.machine.run(state).stdout.split(), ["enabled", "active"])
+        self.machine.run("systemctl start ptwopd-backup && dpkg --purge ptwopdb && test -f /var/backups/ptwop/BACKUP")
+        self.assertEqual(self.links(), [])
+
     def test_policy_rc_d_can_forbid_stops_and_starts(self):
         self.machine.run("dpkg -i /ptwopdb.deb && systemctl enable --now ptwopd")
         before = self.pid()

@@ -48,10 +48,10 @@ class Units(unittest.TestCase):
     def verify(self, folder, *arguments, environment=None):
         """What `verify` complains about, with a program in place of ours, which need not be installed."""
         for unit in folder.iterdir():
-            if unit.suffix in (".service", ".socket"):
-                text = unit.read_text().replace("ExecStart=ptwopd", "ExecStart=/bin/true")
+            if unit.suffix in (".service", ".socket", ".timer"):
+                text = re.sub("ExecStart=ptwop(d|ctl)", "ExecStart=/bin/true", unit.read_text())
                 (self.folder / unit.name).write_text(re.sub("^Documentation=.*$", "", text, flags=re.MULTILINE))
-        said = analyze(*arguments, "verify", *self.folder.glob("ptwopd.*"), environment=environment)
+        said = analyze(*arguments, "verify", *self.folder.glob("ptwopd*"), environment=environment)
         return [line for line in said.stderr.splitlines() if "ptwopd" in line]
 
     def test_exposure(self):
@@ -157,6 +157,8 @@ class Booted(fixtures.FolderCase):
                                                 check=False).returncode, interval_s=0.5)
         self.machine.run(as_if_logged_in + self.documented("systemctl --user enable --now ptwopd"), "alice")
         self.machine.run(as_if_logged_in + "ptwopctl channel create notes kv", "alice")
+        self.machine.run(as_if_logged_in + self.documented("systemctl --user enable --now ptwopd-backup.timer"), "alice")
+        self.machine.run(as_if_logged_in + "systemctl --user start ptwopd-backup && test -f ~alice/ptwop-backup/BACKUP", "alice")
 
     def test_the_socket_alone(self):
         """Whoever connects first starts the daemon, and waits for it."""
@@ -206,6 +208,14 @@ class Booted(fixtures.FolderCase):
         self.edit(self.documented("LoadCredentialEncrypted=ptwop-passphrase:/etc/ptwop/passphrase.cred"))
         self.typed("systemctl start ptwopd")
         self.assertEqual(self.call("identity.show")["id"], identity)
+
+    def test_the_backup_timer(self):
+        self.install()
+        self.assertEqual(self.machine.run("systemctl is-enabled ptwopd-backup.timer", check=False).stdout, "disabled\n")
+        self.typed("systemctl enable --now ptwopd-backup.timer")
+        for _ in range(2):
+            self.typed("systemctl start ptwopd-backup")
+        self.machine.run("ptwopctl restore /var/backups/ptwop/BACKUP-*Z-1 /tmp/restored")
 
     def test_backup_and_restore(self):
         restore = "sudo -u ptwop ptwopctl restore /srv/backup/ptwop /var/lib/ptwop"
