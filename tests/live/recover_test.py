@@ -80,6 +80,21 @@ class Procedures(ConsoleCase):
         self.follow_page()
         self.check_that_it_votes(self.three)
 
+    def test_get_a_dropped_table_back(self):
+        def execute(sql):
+            wait_until(lambda: ask(self.one, "sql.exec", request=sql, statements=[{"sql": sql}]))
+
+        execute("create index by_pieces on stock(pieces)")
+        self.one.call("system.backup", to=str(self.folder / "backup"), keep=7)
+        execute("drop table stock")
+        execute("create table later(a)")
+        self.one.call("system.backup", to=str(self.folder / "backup"))
+        self.follow_page()
+        self.write(self.one, "next")
+        self.holds(self.two, ["early", "next"])
+        names = ask(self.two, "sql.query", sql="select name from sqlite_schema")["rows"]
+        self.assertLessEqual({"by_pieces", "later"}, {name for name, in names})
+
     def test_replace_a_lost_folder(self):
         self.three.call("identity.export", to=str(self.folder / "key"), clear=True)
         self.write(self.three, "late")
