@@ -79,7 +79,7 @@ class Archive {
     if (now == lists.end() || number <= now->second.compacted.number ||
         number > now->second.held.number)
       return fail(
-          Code::internal,
+          Code::overloaded,
           "A list was compacted or cut during the export. Nothing was exported. Try again.");
     return fail(Code::corrupt, fmt::format("Node {} of list {} is missing from the store. Nothing "
                                            "was exported. Run channel verify with --repair.",

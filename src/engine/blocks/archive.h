@@ -25,7 +25,8 @@ struct ArchiveDone {
 };
 
 /// Gives every block to `take`, the manifest first; an error of `take` ends it. Errors: no_channel
-/// (it was left), no_manifest, not_found (no such list), corrupt, internal.
+/// (it was left), no_manifest, not_found (no such list), corrupt (a node is missing), overloaded (a
+/// list lost nodes to compaction meanwhile: start again), internal.
 Result<ArchiveDone> read_archive(const StateStore& store, const ChannelView& channel,
                                  const ArchiveOf& of,
                                  const std::function<Result<void>(BytesView block)>& take);

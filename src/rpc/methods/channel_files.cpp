@@ -63,8 +63,8 @@ Result<void> overwrite(const std::string& path, size_t offset, BytesView bytes) 
   return {};
 }
 
-Result<std::string> run_export(Backend& backend, const Export& what,
-                               const engine::ChannelRef& channel) {
+Result<std::string> write_export(Backend& backend, const Export& what,
+                                 const engine::ChannelRef& channel) {
   PTWOP_CHECK(check_outside(backend, what.to));
   auto file = files::NewFile::make(what.to, kPartSuffix);
   if (!file) return path_error(file.error());
@@ -103,6 +103,17 @@ Result<std::string> run_export(Backend& backend, const Export& what,
       .number(file->written())
       .end_object();
   return out;
+}
+
+/// Starts again if compaction erases nodes that the export has yet to read.
+Result<std::string> run_export(Backend& backend, const Export& what,
+                               const engine::ChannelRef& channel) {
+  constexpr int kAttemptsMax = 5;
+  for (int attempt = 1;; ++attempt) {
+    auto done = write_export(backend, what, channel);
+    if (done || done.error().code != Code::overloaded) return done;
+    if (attempt == kAttemptsMax) return fail(Code::internal, done.error().message);
+  }
 }
 
 // --- import --------------------------------------------------------------------------------------
