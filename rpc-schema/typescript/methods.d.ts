@@ -178,6 +178,7 @@ export interface ChannelPurgeResult {
   done: boolean;
   older?: Array<string>;
   unheard?: Array<string>;
+  set_aside?: Array<string>;
   stays?: Array<ChannelPurgeResultStays>;
 }
 
@@ -229,6 +230,7 @@ export interface ChannelVerifyResult {
   found: number;
   kubo: ChannelVerifyResultKubo;
   repaired: null | ChannelVerifyResultRepaired1;
+  rebuilding?: boolean;
   by_list: Array<ChannelVerifyResultByList>;
   problems: Array<ChannelVerifyResultProblems>;
   lacking: Array<string>;
@@ -983,7 +985,18 @@ export interface SystemBackupResultOlder {
 export interface SystemHealthResult {
   can_write: boolean;
   problems: Array<Problem>;
+  set_aside?: Array<string>;
+  repair?: SystemHealthResultRepair;
   channels: Array<SystemHealthResultChannels>;
+}
+
+export interface SystemHealthResultRepair {
+  running: boolean;
+  step: string;
+  done: number;
+  all: number;
+  report: Array<string>;
+  error?: string;
 }
 
 export interface SystemHealthResultChannels {
@@ -1035,6 +1048,11 @@ export interface SystemInfoResultClockJump {
 export interface SystemReadyResult {
   ready: boolean;
   reason: string;
+}
+
+export interface SystemRepairResult {
+  rebuilding: boolean;
+  accepted?: Array<string>;
 }
 
 export interface SystemStatsResult {
@@ -1293,6 +1311,8 @@ export interface Methods {
     info(): Promise<SystemInfoResult>;
     /** Check whether the daemon is ready. */
     ready(): Promise<SystemReadyResult>;
+    /** Check every file of the data folder, and start a repair if one is damaged. */
+    repair(more?: { accept_loss?: boolean }): Promise<SystemRepairResult>;
     /** Show statistics since the daemon started. */
     stats(): Promise<SystemStatsResult>;
     /** Stop the daemon. */

@@ -94,6 +94,7 @@ export const METHODS = {
   "system.health": {"given": [], "reads": true, "once": false},
   "system.info": {"given": [], "reads": true, "once": false},
   "system.ready": {"given": [], "reads": true, "once": false},
+  "system.repair": {"given": [], "reads": false, "once": false},
   "system.stats": {"given": [], "reads": true, "once": false},
   "system.stop": {"given": [], "reads": false, "once": false},
   "token.add": {"given": ["name", "role"], "reads": false, "once": false},

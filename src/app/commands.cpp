@@ -11,6 +11,7 @@
 
 #include "access/key_file.h"
 #include "app/identity_file.h"
+#include "app/repair.h"
 #include "app/system.h"
 #include "engine/directory.h"
 #include "store/backup.h"
@@ -94,6 +95,38 @@ int restore(const Config& config) {
                 config.data, store::kReplaced)
           : "");
   return kExitStopped;
+}
+
+int repair(const Config& config) {
+  ::umask(0077);
+  const auto run = [&config]() -> Result<std::string> {
+    if (sodium_init() < 0) return fail(Code::internal, "libsodium cannot start");
+    if (!std::filesystem::exists(config.data + "/store.key") &&
+        !std::filesystem::exists(config.data + "/rocksdb"))
+      return fail(Code::not_found, fmt::format("there is no data folder {}", config.data));
+    PTWOP_TRY(const auto folder, store::DataFolder::lock(config.data));
+    PTWOP_TRY(const bool restored, restore_format(folder));
+    PTWOP_CHECK(folder.check_format());
+    SystemEntropy entropy;
+    PTWOP_TRY(const auto identity,
+              load_identity(folder, entropy, ask_passphrase(config.passphrase_fd)));
+    PTWOP_CHECK(store::restore_store_key(folder, identity));
+    DiskMonitor monitor(folder);
+    PTWOP_CHECK(request_repair(folder, true, {}));
+    const rpc::RepairStatus status =
+        run_repair(config, folder, identity, monitor, [] { return false; });
+    for (const std::string& line : status.report) fmt::print("{}\n", line);
+    if (!status.error.empty()) return fail(Code::internal, "the repair failed: " + status.error);
+    return restored || !status.report.empty()
+               ? fmt::format(
+                     "{} is repaired. Start ptwopd, so that it catches up with the other members, "
+                     "and run ptwopctl doctor.",
+                     config.data)
+               : fmt::format("No file in {} is damaged.", config.data);
+  };
+  const auto done = run();
+  give_to_owner(config.data);
+  return done ? told({}, *done) : told(done.error(), "");
 }
 
 int change_passphrase(const Config& config) {

@@ -16,4 +16,7 @@ int export_identity(const Config& config);
 /// the exit code.
 int restore(const Config& config);
 
+/// --repair
+int repair(const Config& config);
+
 }  // namespace ptwop::app

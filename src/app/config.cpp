@@ -19,7 +19,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr uint64_t kTrustClockAfterDaysMax = 36'500;
+constexpr uint64_t kSettingDaysMax = 36'500;
 
 std::string env(const char* name) {
   const char* value = std::getenv(name);
@@ -142,6 +142,7 @@ Config parse(const std::vector<std::string>& arguments) {
   Config config;
   config.arguments = arguments;
   std::string level = "info", trust_after = format_duration(config.trust_clock_after_ms);
+  std::string scrub_every = format_duration(config.scrub_every_ms);
   CLI::App app("The PtwopDB daemon: a replicated database that syncs through a Kubo (IPFS) node.",
                "ptwopd");
   app.set_version_flag("--version", std::string("ptwopd ") + PTWOP_VERSION);
@@ -204,6 +205,14 @@ Config parse(const std::vector<std::string>& arguments) {
                  "data, such as 12h; 0 trusts it at once (default: 1d)")
       ->type_name("TIME")
       ->envname("PTWOP_TRUST_CLOCK_AFTER");
+  app.add_flag("--auto-repair", config.auto_repair,
+               "Repair a damaged data folder without an operator; never forces a new Raft group")
+      ->envname("PTWOP_AUTO_REPAIR");
+  app.add_option("--scrub-every", scrub_every,
+                 "Interval at which all checksums are verified in the background; 0 turns that off "
+                 "(default: 7d)")
+      ->type_name("TIME")
+      ->envname("PTWOP_SCRUB_EVERY");
   app.add_option("--log-level", level, "debug, info, warn or error")
       ->type_name("L")
       ->envname("PTWOP_LOG_LEVEL");
@@ -213,6 +222,8 @@ Config parse(const std::vector<std::string>& arguments) {
   app.add_option("--restore", config.restore,
                  "Restore this backup into the data folder, which must have no channels, and exit")
       ->type_name("FROM");
+  app.add_flag("--repair", config.repair, "Repair the data folder if it is damaged, and exit")
+      ->excludes("--restore");
   app.add_option("--passphrase-fd", config.passphrase_fd,
                  "Read the private key's passphrase from this file descriptor (default: the "
                  "systemd credential ptwop-passphrase, or a terminal prompt)")
@@ -262,13 +273,16 @@ Config parse(const std::vector<std::string>& arguments) {
     config.log_level = *parsed;
   else
     wrong = Wrong{"log-level", "the log level is one of debug, info, warn, error"};
-  if (const auto ms = trust_after == "0" ? 0 : parse_duration(trust_after, kTrustClockAfterDaysMax))
-    config.trust_clock_after_ms = *ms;
-  else
-    wrong = Wrong{"trust-clock-after",
-                  fmt::format("--trust-clock-after: must be 0, or a whole number with a unit "
-                              "(500ms, 90s, 10m, 12h, 1d) up to {}d",
-                              kTrustClockAfterDaysMax)};
+  const auto read_time = [&wrong](const char* name, const std::string& text, uint64_t& to) {
+    if (const auto ms = text == "0" ? 0 : parse_duration(text, kSettingDaysMax))
+      to = *ms;
+    else
+      wrong = Wrong{name, fmt::format("--{}: must be 0, or a whole number with a unit "
+                                      "(500ms, 90s, 10m, 12h, 1d) up to {}d",
+                                      name, kSettingDaysMax)};
+  };
+  read_time("trust-clock-after", trust_after, config.trust_clock_after_ms);
+  read_time("scrub-every", scrub_every, config.scrub_every_ms);
   if (!wrong) return config;
   const auto line = lines.find(std::string(wrong->setting));
   throw Failure{kExitConfig, line == lines.end()
@@ -333,6 +347,8 @@ std::string describe(const Config& config) {
   }
   if (config.no_connect) out += "no-connect = true\n";
   out += fmt::format("topics = {}\n", config.topics);
+  if (config.auto_repair) out += "auto-repair = true\n";
+  out += fmt::format("scrub-every = \"{}\"\n", format_duration(config.scrub_every_ms));
   out += fmt::format("trust-clock-after = \"{}\"\n", format_duration(config.trust_clock_after_ms));
   return out + fmt::format("log-level = \"{}\"\n", kLevels[static_cast<size_t>(config.log_level)]);
 }

@@ -33,6 +33,8 @@ constexpr std::array kKnown = {
     Known{"http-behind-proxy", Form::boolean, "true"},
     Known{"no-connect", Form::boolean, "true"},
     Known{"topics", Form::number, "300"},
+    Known{"auto-repair", Form::boolean, "true"},
+    Known{"scrub-every", Form::number, "\"7d\""},
     Known{"trust-clock-after", Form::number, "\"1d\""},
     Known{"log-level", Form::text, "\"info\""},
 };

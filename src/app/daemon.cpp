@@ -19,6 +19,8 @@
 #include "app/notify.h"
 #include "app/open_files.h"
 #include "app/passphrase.h"
+#include "app/repair.h"
+#include "app/scrubber.h"
 #include "app/sql_threads.h"
 #include "app/succession.h"
 #include "app/system.h"
@@ -57,13 +59,21 @@ void check_way_in(const Config& config) {
 
 class Daemon {
  public:
-  explicit Daemon(const Config& config, store::DataFolder folder, access::Identity identity);
-  int run();
+  Daemon(Config& config, const store::DataFolder& folder, DiskMonitor& disk,
+         access::Identity identity);
+  /// Returns the exit code, or nothing if a new Daemon is to take over for a repair.
+  std::optional<int> run();
 
  private:
   bool listen(std::optional<int> passed = {});
+  void load_small_files();
+  bool announce(const std::string& status);
+  void repair();
+  Result<void> start_repair(bool attended, const std::set<uint32_t>& suspects);
+  Result<void> check_disk();
+  void on_damage();
   void open_engine();
-  void on_ready(Result<void> opened);
+  void on_ready(Result<void> opened, bool damaged);
   void watch_signals();
   void reload();
   void stop();
@@ -79,17 +89,21 @@ class Daemon {
   void import_identity(const std::string& from, ImportDone done);
   Result<std::string> rotate_identity();
 
-  Config config_;
+  Config& config_;
   /// Who connects there woke us and expects to wait, not to be told that we are starting: it is
   /// served when we are ready.
   const std::optional<int> passed_ = passed_socket();
   const OpenFiles files_ = raise_open_files();
-  store::DataFolder folder_;
+  const store::DataFolder& folder_;
+  DiskMonitor& disk_;
   SystemClock clock_;
   SystemEntropy entropy_;
   asio::io_context loop_{1};
   asio::signal_set signals_{loop_, SIGINT, SIGTERM, SIGHUP};
   asio::steady_timer watchdog_{loop_};
+  std::optional<asio::steady_timer> auto_repair_;  ///< Set while one is due.
+  std::optional<rpc::RepairStatus> repaired_;      ///< Reported once the database is open again.
+  bool announced_ = false, restarts_ = false;
   rpc::Backend backend_;
   rpc::Server server_{loop_, backend_, files_.clients()};
   std::unique_ptr<http::Server> http_server_;  ///< Null unless --http is set.
@@ -97,6 +111,7 @@ class Daemon {
   kubo::Adapter adapter_{loop_, kubo_};
   std::optional<access::Identity> identity_;  ///< Until the engine takes it.
   std::unique_ptr<store::RocksStore> store_;
+  std::optional<Scrubber> scrubber_;
   std::unique_ptr<engine::Engine> engine_;  ///< Used by the engine's thread only.
   uint64_t tick_at_ms_ = 0;
   std::optional<uint64_t> turn_began_ms_;
@@ -113,9 +128,11 @@ class Daemon {
   int exit_code_ = kExitStopped;
 };
 
-Daemon::Daemon(const Config& config, store::DataFolder folder, access::Identity identity)
+Daemon::Daemon(Config& config, const store::DataFolder& folder, DiskMonitor& disk,
+               access::Identity identity)
     : config_(config),
-      folder_(std::move(folder)),
+      folder_(folder),
+      disk_(disk),
       kubo_(loop_,
             {.address = config.kubo,
              .auth_file = config.kubo_auth_file,
@@ -164,6 +181,11 @@ Daemon::Daemon(const Config& config, store::DataFolder folder, access::Identity 
   };
   backend_.rotate_identity = [this] { return rotate_identity(); };
   backend_.stop = [this] { asio::post(loop_, [this] { stop(); }); };
+  backend_.disk = {
+      .status = [this] { return disk_.status(); },
+      .set_aside = [this] { return set_aside_folders(folder_); },
+      .check = [this] { return check_disk(); },
+      .start_repair = [this](const auto& suspects) { return start_repair(true, suspects); }};
 }
 
 // On the loop's thread. What all connections that are ready bring goes over together: fewer and
@@ -284,8 +306,12 @@ Result<rpc::BackupDone> Daemon::back_up(const std::string& to, uint64_t keep) {
     backend_.progress->tell(done, all);
     return !ending_;
   };
+  const auto check_source = [&]() -> Result<void> {
+    PTWOP_CHECK(check_disk());
+    return check_may_replace_backup(*store_, to);
+  };
   PTWOP_TRY(const auto done, store::back_up(folder_, *store_, backend_.identity, to,
-                                            clock_.wall_ms(), progress, {.keep = keep}));
+                                            clock_.wall_ms(), progress, {keep, check_source}));
   log::info("app", "backed up",
             {{"to", to}, {"bytes", done.bytes}, {"copied_bytes", done.copied_bytes}});
   return rpc::BackupDone{done.files,    done.bytes, done.copied_files, done.copied_bytes,
@@ -369,7 +395,7 @@ bool Daemon::listen(std::optional<int> passed) {
   return false;
 }
 
-int Daemon::run() {
+void Daemon::load_small_files() {
   if (const auto tokens = backend_.tokens.open(folder_.in(store::kHttpTokens)); !tokens)
     log::error("app", "cannot load the HTTP access tokens", {{"why", tokens.error().message}});
   if (const auto open = backend_.openings.load(folder_.in(store::kOpenChannels), clock_); !open)
@@ -377,6 +403,11 @@ int Daemon::run() {
                {{"why", open.error().message}});
   if (const auto names = backend_.member_names.load(folder_.in(store::kMemberNames)); !names)
     log::error("app", "cannot load the members' names", {{"why", names.error().message}});
+  disk_.check_small_files();
+}
+
+std::optional<int> Daemon::run() {
+  load_small_files();
   if (passed_)
     config_.socket = "passed in by systemd";
   else if (!listen())
@@ -387,17 +418,94 @@ int Daemon::run() {
              {"data", config_.data},
              {"socket", config_.socket},
              {"identity", backend_.identity}});
+  if (is_repair_requested(folder_)) {
+    disk_.set_repair({});
+    backend_.reason = rpc::kRepairingReason;
+    if (!announce(backend_.reason)) return exit_code_;
+    engine_worker_.run([this] { repair(); });
+  }
   engine_worker_.run([this] { open_engine(); });
   loop_.run();
-  return exit_code_;
+  // A signal may have arrived while the daemon was stopping.
+  signals_.async_wait([this](const auto&, int signal) { restarts_ &= signal == SIGHUP; });
+  loop_.restart();
+  loop_.poll();
+  return restarts_ ? std::nullopt : std::optional(exit_code_);
+}
+
+/// Ends the start for systemd and for clients that wait on its socket. Returns false on a failure.
+bool Daemon::announce(const std::string& status) {
+  if (!std::exchange(announced_, true)) {
+    if (passed_ && !listen(passed_)) return false;
+    beat();
+  }
+  notify_ready(status);
+  return true;
+}
+
+// On the engine's thread, before the store is opened.
+void Daemon::repair() {
+  repaired_ = run_repair(config_, folder_, *identity_, disk_, backend_.ending);
+  for (const std::string& line : repaired_->report) log::warn("repair", line);
+  if (!repaired_->error.empty()) log::error("repair", "the repair failed: " + repaired_->error);
+  load_small_files();
+}
+
+// On the files' thread.
+Result<void> Daemon::start_repair(bool attended, const std::set<uint32_t>& suspects) {
+  if (const auto last = disk_.status().repair; last && last->running) return {};
+  PTWOP_CHECK(request_repair(folder_, attended, suspects));
+  disk_.set_repair({});
+  asio::post(loop_, [this] {
+    restarts_ = backend_.phase != rpc::Phase::stopping;
+    stop();
+  });
+  return {};
+}
+
+// On the files' thread.
+Result<void> Daemon::check_disk() {
+  auto intact = disk_.check(*store_, [this](uint64_t done, uint64_t all) -> Result<void> {
+    backend_.progress->tell(done, all);
+    return ending_ ? fail(Code::shutting_down, "The daemon is stopping.") : Result<void>();
+  });
+  if (!intact) on_damage();
+  return intact;
+}
+
+// From any thread. Schedules an automatic repair if one is needed.
+void Daemon::on_damage() {
+  if (!config_.auto_repair) return;
+  asio::post(loop_, [this] {
+    if (auto_repair_ || ending_ || disk_.status().damage.empty()) return;
+    auto_repair_.emplace(loop_, std::chrono::milliseconds(disk_.next_repair_pause_ms()));
+    auto_repair_->async_wait([this](const boost::system::error_code& cancelled) {
+      if (cancelled) return;
+      auto_repair_.reset();
+      backend_.work([this] {
+        if (const auto started = start_repair(false, {}); !started)
+          log::error("repair", "cannot start a repair", {{"why", started.error().message}});
+        on_damage();
+      });
+    });
+  });
 }
 
 // On the engine's thread: opening may take a while, and whoever connects meanwhile is told so.
 void Daemon::open_engine() {
-  const auto open = [this]() -> Result<void> {
+  bool has_key = false;
+  const auto open = [&]() -> Result<void> {
+    if (is_repair_requested(folder_))
+      return fail(Code::internal, "a repair is unfinished: check the disk, and start ptwopd again");
     PTWOP_TRY(const access::Secret key, store::load_store_key(folder_, *identity_, entropy_));
-    PTWOP_TRY(store_,
-              store::open_store(folder_, {.key = key, .open_files_max = files_.database()}));
+    has_key = true;
+    const auto note_damage = [this](const std::string& cause) {
+      disk_.set_store_damage(cause);
+      on_damage();
+    };
+    PTWOP_TRY(store_, store::open_store(folder_, {.key = key,
+                                                  .open_files_max = files_.database(),
+                                                  .on_damage = note_damage}));
     auto engine = std::make_unique<engine::Engine>(
         engine::Ports{*store_, adapter_, adapter_, clock_, entropy_, &adapter_,
                       [this](const auto& answering) { server_.together(answering); },
@@ -415,11 +523,20 @@ void Daemon::open_engine() {
     return {};
   };
   auto opened = open();
-  asio::post(loop_, [this, opened = std::move(opened)] { on_ready(opened); });
+  const bool damaged = has_key && !opened && opened.error().code == Code::corrupt;
+  if (damaged) disk_.set_store_damage(opened.error().message);
+  asio::post(loop_, [this, opened = std::move(opened), damaged] { on_ready(opened, damaged); });
 }
 
-void Daemon::on_ready(Result<void> opened) {
+void Daemon::on_ready(Result<void> opened, bool damaged) {
   if (backend_.phase == rpc::Phase::stopping) return;
+  if (repaired_) disk_.set_repair(*repaired_);
+  on_damage();
+  if (damaged) {  // The daemon stays up, to report the damage and to be asked for a repair.
+    backend_.reason = rpc::kDamagedReason;
+    if (!announce(backend_.reason)) stop();
+    return;
+  }
   if (!opened) {
     log::error("app", opened.error().message, {{"data", config_.data}});
     exit_code_ = kExitOther;
@@ -432,15 +549,15 @@ void Daemon::on_ready(Result<void> opened) {
   backend_.databases = sql_.open(clock_, entropy_, *store_, backend_.submit, config_.data);
   backend_.phase = rpc::Phase::ready;
   backend_.reason.clear();
-  if (passed_ && !listen(passed_)) return stop();
+  if (!announce("serving")) return stop();
+  if (config_.scrub_every_ms > 0)
+    scrubber_.emplace(disk_, *store_, config_.scrub_every_ms, [this] { on_damage(); });
   if (config_.kubo == "none")
     log::info("app", "serving offline: Kubo is disabled (--kubo none)");
   else
     kubo_.start();
-  notify_ready("serving");
   follow_kubo();
   log::info("app", "ready");
-  beat();
 }
 
 // The watchdog hears from us while loop and engine go round. A disk that hangs is no reason to end:
@@ -451,6 +568,10 @@ void Daemon::beat() {
   watchdog_.expires_after(std::chrono::milliseconds(interval));
   watchdog_.async_wait([this](const boost::system::error_code& error) {
     if (error || backend_.phase == rpc::Phase::stopping) return;  // the store may be gone
+    if (backend_.is_closed_for_repair()) {
+      notify_watchdog();
+      return beat();
+    }
     if (engine_beat_ || store_->writing()) notify_watchdog();
     if (engine_beat_.exchange(false)) to_engine([this](engine::Engine&) { engine_beat_ = true; });
     beat();
@@ -490,19 +611,21 @@ void Daemon::reload() {
     else
       log::info("app", "reloaded");
   }
-  if (backend_.phase == rpc::Phase::ready) notify_ready("serving");
+  if (announced_) notify_ready(backend_.phase == rpc::Phase::ready ? "serving" : backend_.reason);
   follow_kubo();
 }
 
 void Daemon::stop() {
   if (backend_.phase == rpc::Phase::stopping) return;
-  log::info("app", "stopping");
-  notify_stopping();
+  log::info("app", restarts_ ? "restarting for a repair" : "stopping");
+  if (!restarts_) notify_stopping();
   backend_.phase = rpc::Phase::stopping;
   backend_.reason = "stopping";
   server_.stop_listening();
   if (http_server_) http_server_->stop_listening();
   watchdog_.cancel();
+  auto_repair_.reset();
+  scrubber_.reset();
   signals_.cancel();
   // What was taken is finished and answered; what comes from now on is refused.
   engine_jobs_.emplace_back([](engine::Engine& engine) { engine.resign(); });
@@ -520,14 +643,22 @@ void Daemon::stop() {
     http_server_.reset();
     server_.close();
     kubo_.stop();
+    if (store_) (void)store_->flush();  // If that fails, the log still has everything.
     store_.reset();
     log::info("app", "stopped");
   });
 }
 
+Result<store::DataFolder> open_folder(const Config& config) {
+  PTWOP_TRY(auto folder, store::DataFolder::lock(config.data));
+  if (config.auto_repair) PTWOP_CHECK(restore_format(folder));
+  PTWOP_CHECK(folder.check_format());
+  return folder;
+}
+
 }  // namespace
 
-int serve(const Config& config) {
+int serve(Config config) {
   std::signal(SIGPIPE, SIG_IGN);
   ::umask(0077);
   log::set_level(config.log_level);
@@ -535,7 +666,7 @@ int serve(const Config& config) {
     log::error("app", "libsodium cannot start");
     return kExitOther;
   }
-  auto folder = store::DataFolder::open(config.data);
+  auto folder = open_folder(config);
   if (!folder) {
     log::error("app", folder.error().message, {{"data", config.data}});
     return exit_code_of(folder.error());
@@ -553,15 +684,24 @@ int serve(const Config& config) {
     return answer;
   };
   auto identity = load_identity(*folder, entropy, ask);
+  if (identity)
+    if (const auto intact = store::restore_store_key(*folder, *identity); !intact)
+      identity = intact.error();
   SystemClock clock;
-  if (identity) identity = succeed(*folder, std::move(*identity), passphrase, clock, entropy);
+  if (identity && !is_repair_requested(*folder))
+    identity = succeed(*folder, std::move(*identity), passphrase, clock, entropy);
   passphrase.reset();
   if (!identity) {
     log::error("app", identity.error().message, {{"data", config.data}});
     return exit_code_of(identity.error());
   }
-  Daemon daemon(config, std::move(*folder), std::move(*identity));
-  return daemon.run();
+  DiskMonitor disk(*folder);
+  std::optional<int> exit_code;
+  while (!exit_code)
+    exit_code =
+        Daemon(config, *folder, disk, std::move(*access::Identity::from_seed(identity->seed())))
+            .run();
+  return *exit_code;
 }
 
 }  // namespace ptwop::app

@@ -5,6 +5,6 @@
 namespace ptwop::app {
 
 /// Serves until it is asked to stop. Returns the exit code.
-int serve(const Config& config);
+int serve(Config config);
 
 }  // namespace ptwop::app

@@ -22,19 +22,6 @@ constexpr const char* kReplaced = "replaced";  // the database of who the folder
 constexpr const char* kCredential = "ptwop-identity";
 constexpr const char* kStored = "the file `identity` in the data folder";
 
-/// A key file straight into locked memory; nothing where there is none. What is larger than any is
-/// cut short, and no key.
-Result<std::optional<Secret>> read_key(const std::string& path) {
-  auto file = files::Input::open(path);
-  if (!file && file.error().code == Code::not_found) return std::optional<Secret>();
-  if (!file) return file.error();
-  Secret bytes(access::kKeyFileBytesMax + 1);
-  PTWOP_TRY(const size_t size,
-            file->read(reinterpret_cast<char*>(bytes.data()), access::kKeyFileBytesMax + 1));
-  bytes.shrink(size);
-  return std::optional<Secret>(std::move(bytes));
-}
-
 Result<std::optional<Secret>> credential() {
   const char* const folder = std::getenv("CREDENTIALS_DIRECTORY");
   if (!folder) return std::optional<Secret>();
@@ -110,6 +97,17 @@ Result<void> take_place(const store::DataFolder& folder, BytesView file) {
 }
 
 }  // namespace
+
+Result<std::optional<Secret>> read_key(const std::string& path) {
+  auto file = files::Input::open(path);
+  if (!file && file.error().code == Code::not_found) return std::optional<Secret>();
+  if (!file) return file.error();
+  Secret bytes(access::kKeyFileBytesMax + 1);
+  PTWOP_TRY(const size_t size,
+            file->read(reinterpret_cast<char*>(bytes.data()), access::kKeyFileBytesMax + 1));
+  bytes.shrink(size);
+  return std::optional<Secret>(std::move(bytes));
+}
 
 Result<access::Identity> load_identity(const store::DataFolder& folder, Entropy& entropy,
                                        const AskPassphrase& ask) {

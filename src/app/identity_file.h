@@ -54,4 +54,8 @@ Result<std::optional<access::Identity>> read_successor(const store::DataFolder& 
 Result<void> put_in_place(const store::DataFolder& folder, const access::Identity& successor,
                           const std::optional<access::Secret>& passphrase, Entropy& entropy);
 
+/// Reads a key file into locked memory. Returns nothing if there is none. An oversized file is cut
+/// short, and is then no valid key.
+Result<std::optional<access::Secret>> read_key(const std::string& path);
+
 }  // namespace ptwop::app

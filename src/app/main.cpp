@@ -40,6 +40,7 @@ int main(int argc, char** argv) {
     return ptwop::app::kExitStopped;
   }
   if (!config->restore.empty()) return ptwop::app::restore(*config);
+  if (config->repair) return ptwop::app::repair(*config);
   if (config->set_passphrase || config->remove_passphrase)
     return ptwop::app::change_passphrase(*config);
   if (!config->export_identity.empty()) return ptwop::app::export_identity(*config);

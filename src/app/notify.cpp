@@ -1,6 +1,7 @@
 #include "app/notify.h"
 
 #ifdef PTWOP_SYSTEMD
+#include <fcntl.h>
 #include <sys/socket.h>
 #include <systemd/sd-daemon.h>
 #include <time.h>
@@ -38,7 +39,7 @@ std::optional<int> passed_socket() {
   if (sd_listen_fds(0) < 1) return std::nullopt;
   const int fd = SD_LISTEN_FDS_START;
   if (sd_is_socket_unix(fd, SOCK_STREAM, 1, nullptr, 0) <= 0) return std::nullopt;
-  return fd;
+  return ::fcntl(fd, F_DUPFD_CLOEXEC, 0);  // The original stays open for a restart after a repair.
 }
 
 #else

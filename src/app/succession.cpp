@@ -1,6 +1,7 @@
 #include "app/succession.h"
 
 #include "app/identity_file.h"
+#include "app/no_kubo.h"
 #include "base/log.h"
 #include "engine/engine.h"
 #include "store/rocks_store.h"
@@ -8,18 +9,6 @@
 
 namespace ptwop::app {
 namespace {
-
-/// For an engine that only writes down.
-class NoKubo final : public engine::Gossip, public engine::BlockStore {
-  void subscribe(const ipld::Cid&) override {}
-  void unsubscribe(const ipld::Cid&) override {}
-  void publish(const ipld::Cid&, Bytes) override {}
-  void put(uint64_t, std::vector<engine::Block>) override {}
-  void get(const ipld::Cid&) override {}
-  void pin(const ipld::Cid&, const ipld::Cid&) override {}
-  void unpin(const ipld::Cid&) override {}
-  void remove(std::vector<ipld::Cid>) override {}
-};
 
 Result<void> hand_over(const store::DataFolder& folder, BytesView key,
                        const access::Identity& identity, const list::PublicKey& next, Clock& clock,

@@ -162,7 +162,8 @@ Finding finding_of(std::string_view check, const json::Value& problem) {
 /// Adds the problems that system.health reports for a channel.
 void add_health(const Facts& facts, const json::Value& channel, std::vector<Finding>& out) {
   for (const json::Value& problem : member(facts.overview.health, "problems").items)
-    if (member_text(problem, "channel") == member_text(channel, "name"))
+    if (member_text(problem, "channel") == member_text(channel, "name") &&
+        member_text(problem, "kind") != "damaged")  // See add_contents.
       out.push_back(finding_of("channel", problem));
 }
 
@@ -191,7 +192,8 @@ void add_clock_jump(const Facts& facts, std::vector<Finding>& out) {
 
 Finding disk_finding(const Facts& facts) {
   for (const json::Value& problem : member(facts.overview.health, "problems").items)
-    if (member_text(problem, "channel").empty() && member_true(problem, "blocks_writes"))
+    if (member_text(problem, "channel").empty() &&
+        (member_true(problem, "blocks_writes") || member_text(problem, "kind") == "damaged"))
       return finding_of("disk", problem);
   const int64_t refused = member_integer(member(facts.overview.stats, "refused"), "disk_full");
   const std::string remedy = "Free some space there, or move the data folder (ptwopd --data).";
@@ -329,11 +331,20 @@ Finding cannot_connect_finding(const std::vector<Tried>& tried) {
 }
 
 std::vector<Finding> examine(const Facts& facts) {
+  // A daemon that reports its health before it is ready is damaged, and has not contacted Kubo.
+  if (!member_true(facts.overview.ready, "ready") &&
+      !member(facts.overview.health, "problems").items.empty())
+    return {socket_finding(facts), disk_finding(facts)};
   std::vector<Finding> out = {daemon_finding(facts), socket_finding(facts),  kubo_finding(facts),
                               pubsub_finding(facts), streams_finding(facts), clock_finding(facts)};
   add_network_findings(facts, out);
   add_clock_jump(facts, out);
   out.insert(out.end(), {disk_finding(facts), outbox_finding(facts)});
+  for (const json::Value& path : member(facts.overview.health, "set_aside").items)
+    out.push_back({"disk", Verdict::note,
+                   "a repair has kept the damaged files in " + clean(path.text),
+                   "Its file REPORT says what happened. Delete the folder once you have checked "
+                   "your data: it takes space, and keeps deleted values."});
   for (const json::Value& problem : member(facts.overview.health, "problems").items)
     if (member_text(problem, "kind") == "duplicate_identity")
       out.push_back(finding_of("identity", problem));

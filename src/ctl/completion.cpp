@@ -180,7 +180,8 @@ std::vector<std::string> candidates(std::span<const std::string> all,
     return out;
   }
   if (words.front() == "completion") return {"bash", "zsh", "fish"};
-  if (words.front() == "backup" || words.front() == "restore") return paths_like(words.back());
+  if (words.front() == "backup" || words.front() == "restore" || words.front() == "repair")
+    return paths_like(words.back());
   if (words.front() == "load" && words.size() == 3) return paths_like(words.back());
   if (words.front() == "watch" || words.front() == "keep" || words.front() == "lock" ||
       words.front() == "load" || words.front() == "dump")

@@ -44,6 +44,12 @@ constexpr std::array kExtras = {
         "The restored daemon starts a new log in each channel, so its writes cannot conflict with\n"
         "those it made after the backup. It fetches those from the other replicas. Do not start\n"
         "the original daemon again. See manual/recover.md."},
+    Extra{"repair", "repair [DIR]", "Check the data folder, and repair it if it is damaged",
+          "Verifies every file. If one is damaged, the daemon copies the readable data into a new\n"
+          "database, and fetches the rest from Kubo and from the other members. It serves no\n"
+          "requests meanwhile. The damaged files are kept. Exits with 1 if a problem remains.\n\n"
+          "With DIR, runs ptwopd --repair --data DIR, for a daemon that is stopped.\n"
+          "See manual/repair.md."},
     Extra{
         "identity passphrase", "identity passphrase set|remove|export FILE [DIR]",
         "Set or remove the private key's passphrase, or export an encrypted copy",
@@ -227,7 +233,7 @@ constexpr std::array<std::pair<std::string_view, std::string_view>, 10> kFirstCo
 /// under the task that names its first word, or else under the last task.
 struct Task {
   std::string_view title;
-  std::array<std::string_view, 10> commands;
+  std::array<std::string_view, 12> commands;
 };
 
 constexpr std::array kTasks = {
@@ -244,8 +250,8 @@ constexpr std::array kTasks = {
          {"watch", "channel changes", "channel clock", "channel wait"}},
     Task{"Manage voters", {"raft status", "raft add", "raft remove"}},
     Task{"Back up and recover",
-         {"backup", "restore", "system backup", "channel export", "channel import",
-          "channel verify", "channel revert", "raft restore", "raft aside"}},
+         {"backup", "restore", "repair", "system backup", "system repair", "channel export",
+          "channel import", "channel verify", "channel revert", "raft restore", "raft aside"}},
     Task{"Operate the daemon", {"status", "doctor", "page", "system"}},
     Task{"Scripting and help", {}},
 };

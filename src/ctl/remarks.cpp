@@ -113,6 +113,9 @@ std::string about_purge(const Call& call, const json::Value& result) {
         "Some lists of {} have to stay, and may still hold purged values. ptwopctl doctor names "
         "the remedy.\n",
         clean(member_text(call.params, "channel")));
+  for (const json::Value& path : member(result, "set_aside").items)
+    out += fmt::format("The damaged files in {} keep the values until you delete them.\n",
+                       clean(path.text));
   if (result.find("older")) out += "Members with older daemons may keep the values.\n";
   return out +
          "Other replicas erase when they hear of the purge. Backups and exports keep the values, "

@@ -16,6 +16,7 @@
 #include "ctl/progress.h"
 #include "ctl/remarks.h"
 #include "ctl/render.h"
+#include "ctl/repair.h"
 #include "ctl/reverting.h"
 #include "ctl/schemas.h"
 #include "ctl/sync.h"
@@ -72,6 +73,9 @@ class Request {
     const Result<Answer>& answer = *outcome;
     if (!answer) return lost(answer.error());
     if (!answer->ok) return refused(answer->body);
+    if (call_.method == "channel.verify" && !call_.direct &&
+        member_true(answer->body, "rebuilding"))
+      return verify_after_repair();
     // With --json, standard error holds nothing but the error object if the request fails.
     if (options_.json) warn_about_stray_words();
     show(answer->body);
@@ -90,6 +94,14 @@ class Request {
   }
 
  private:
+  int verify_after_repair() {
+    const int repaired = follow_repair(connection_, options_);
+    if (repaired == kUnreachable) return repaired;
+    Call again = call_;
+    set(again.params, "repair", boolean_value(false));
+    return std::max(repaired, Request(options_, again, connection_, out_).run());
+  }
+
   void warn_about_stray_words() const {
     for (const StrayWord& word : call_.stray_words) warn(stray_word_warning(word));
   }

@@ -26,6 +26,7 @@
 #include "ctl/name_book.h"
 #include "ctl/output.h"
 #include "ctl/render.h"
+#include "ctl/repair.h"
 #include "ctl/requests.h"
 #include "ctl/shell.h"
 #include "ctl/sql/entry.h"
@@ -196,6 +197,16 @@ int run_restore(std::span<const Word> words, Output& out) {
   return run_daemon({"--restore", words[0].text}, words.size() == 2 ? words[1].text : "", out);
 }
 
+int repair_folder(const Options& options, std::span<const Word> words, Output& out) {
+  if (words.size() > 1) return wrong_usage("Usage: ptwopctl repair [DIR]");
+  if (!words.empty()) return run_daemon({"--repair"}, words[0].text, out);
+  auto connection = Connection::open(options);
+  if (connection) return run_repair(*connection, options, out);
+  const int code = report_open_failure(connection.error());
+  note("If ptwopd cannot start, name its data folder: ptwopctl repair DIR");
+  return code;
+}
+
 int run_passphrase(std::span<const Word> words, Output& out) {
   const std::string verb = words.empty() ? "" : words[0].text;
   const size_t needed = verb == "export" ? 2 : 1;
@@ -218,6 +229,7 @@ int run_extra(const Options& options, Output& out) {
   if (name == "help") return print_help(rest, out);
   if (name == "completion") return print_completion(rest, out);
   if (name == "restore") return run_restore(rest, out);
+  if (name == "repair") return repair_folder(options, rest, out);
   if (name == "watch") return run_watch(options, out);
   if (name == "keep") return run_keep(options);
   if (name == "lock") return run_lock(options);

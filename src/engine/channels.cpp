@@ -83,11 +83,11 @@ std::vector<Channel*> Channels::take_due() {
 
 void Channels::set_aside(Channel& channel, const Error& why) {
   Damage& d = damage_[channel.view()->number];
-  d.error = fail(Code::corrupt,
-                 fmt::format("the local data of '{}' is damaged ({}): reads may be incomplete and "
-                             "writes are refused; try channel.verify with repair, or else "
-                             "channel.leave and channel.join to fetch it again from other replicas",
-                             channel.view()->name, why.message));
+  d.error =
+      fail(Code::corrupt,
+           fmt::format("the local data of '{}' is damaged ({}): reads may be incomplete and "
+                       "writes are refused; run ptwopctl repair, or channel.verify with repair",
+                       channel.view()->name, why.message));
   d.after_ms = std::clamp(2 * d.after_ms, kDamagedMs, kDamagedMsMax);
   d.again_at_ms = world_.now_ms() + d.after_ms;
   channel.set_aside(d.error);

@@ -44,6 +44,7 @@ Result<void> CrdtChannel::load() {
   PTWOP_CHECK(indexer_.load());
   PTWOP_CHECK(contacts_.load());
   PTWOP_CHECK(own_lists_only_.load());
+  PTWOP_CHECK(recovery_.load());
   if (core_.membership && core_.carries) eraser_.look();
   compactor_.start();
   applier_.set_behind(core_.membership && !core_.lists.unapplied().empty());
@@ -83,6 +84,7 @@ void CrdtChannel::apply() {
     if (core_.carries) compact();
     indexer_.advance();
   }
+  recovery_.advance();
   core_.lists.save();
   applier_.end_turn();
 }
@@ -92,8 +94,10 @@ void CrdtChannel::compact() {
   const uint64_t began_ms = world.now_ms();
   eraser_.advance();
   fork_recovery_.skip_erased();
-  rescue_.advance();
-  compactor_.advance();
+  if (!world.rebuilding) {
+    rescue_.advance();
+    compactor_.advance();
+  }
   world.stats.compaction_ms_max =
       std::max(world.stats.compaction_ms_max, world.now_ms() - began_ms);
   if (!applier_.behind()) apply_all();
@@ -192,7 +196,7 @@ uint64_t CrdtChannel::due_ms() const {
   if (core_.aside) return UINT64_MAX;
   const uint64_t now = core_.world.now_ms();
   const uint64_t bulk_due_ms = core_.membership ? core_.bulk.due_ms() : UINT64_MAX;
-  if (applier_.behind()) return now;
+  if (applier_.behind() || recovery_.is_busy()) return now;
   const bool waits = core_.lists.waiting() > 0 || applier_.waits(now) || fork_recovery_.waits();
   // An overdue key repair is waiting for other admins' control nodes, so poll instead of spinning.
   const uint64_t repair_due_ms =

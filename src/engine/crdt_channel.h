@@ -7,6 +7,7 @@
 #include "engine/compaction/compactor.h"
 #include "engine/compaction/rescue.h"
 #include "engine/indexer.h"
+#include "engine/repair/recovery.h"
 
 namespace ptwop::engine {
 
@@ -18,6 +19,10 @@ class CrdtChannel : public Channel {
   Result<void> load() override;
   void save() override;
   void begin_anew() override { writer_.begin_anew(); }
+  Recovery& recovery() override { return recovery_; }
+  bool has_local_work() const override {
+    return applier_.behind() || eraser_.is_busy() || recovery_.is_busy();
+  }
 
   void submit(Write write) override {
     if (write.keeper) ephemerals_.check_soon();
@@ -93,6 +98,7 @@ class CrdtChannel : public Channel {
   Eraser eraser_{core_, stamps_, applier_, writer_};
   Rescue rescue_{core_, stamps_, applier_, writer_, eraser_};
   Compactor compactor_{core_, stamps_, applier_, writer_, eraser_};
+  Recovery recovery_{core_, stamps_, applier_, writer_};
   Invitations invitations_{core_, roles_, writer_};
   Arrivals arrivals_{core_,
                      roles_,

@@ -242,10 +242,9 @@ void Engine::leave(const std::string& name, Done<uint64_t> done) {
     for (const Table table : {Table::nodes, Table::state, Table::index, Table::outbox})
       if (!PTWOP_MUTANT(leave_keeps_nodes) || table != Table::nodes)
         world.turn.txn.erase_prefix(table, channel_prefix(its));
-    for (const char kind : {'a', 'i', 'k', 'l', 'f', 'm', 'q', 'r', 't', 'u'})
+    for (const char kind : kManyRowKinds)
       world.turn.txn.erase_prefix(Table::meta, meta_key(kind, its));
-    for (const char kind : {'O', 'c', 'd', 'e', 'g', 'h', 'o', 's', 'y', 'z'})
-      world.turn.txn.erase(Table::meta, meta_key(kind, its));
+    for (const char kind : kSingleRowKinds) world.turn.txn.erase(Table::meta, meta_key(kind, its));
   }
   world.turn.sync_with_commit();
   e.left.push_back(number);

@@ -26,6 +26,8 @@
 
 namespace ptwop::engine {
 
+struct Rebuild;
+
 struct Member {
   std::string id;
   std::string role;
@@ -188,6 +190,12 @@ class Engine {
   /// backup, and what was written after it is elsewhere, so no list of our own is continued. Gives
   /// whether that is durable: not on a full disk, and then the next start has to say it again.
   Result<bool> open(bool restored = false);
+  /// Call instead of `open` for the rows that were salvaged from a damaged store. Makes them
+  /// consistent and durable, and returns one line for each affected channel. The engine must not be
+  /// used afterwards. On an error the store is unusable.
+  Result<std::vector<std::string>> rebuild(const Rebuild& input);
+  /// Stops waiting for the data that a repair could not bring back. Returns the affected channels.
+  void accept_losses(Done<std::vector<std::string>> done);
 
   const access::Identity& identity() const;
   Directory& directory();  ///< Safe from any thread.

@@ -23,6 +23,15 @@ HealthProblem twin_problem() {
               "identity.rotate. See manual/troubleshoot.md."};
 }
 
+std::optional<HealthProblem> damage_problem(Channel& channel) {
+  if (!channel.aside()) return channel.recovery().problem();
+  return HealthProblem{.kind = HealthProblem::Kind::damaged,
+                       .blocks_writes = true,
+                       .channel = channel.view()->name,
+                       .cause = "the channel is quarantined, because its local data is damaged",
+                       .advice = "Run ptwopctl repair."};
+}
+
 }  // namespace
 
 HealthMonitor::HealthMonitor(World& world, Channels& channels, Messaging& messaging)
@@ -53,6 +62,8 @@ void HealthMonitor::check_all(Done<Health> done) {
     Health& health = pending->health;
     health.problems = daemon_problems();
     health.can_write = std::ranges::none_of(health.problems, &HealthProblem::blocks_writes);
+    for (const auto& [number, channel] : channels_)
+      if (auto problem = damage_problem(*channel)) health.problems.push_back(std::move(*problem));
     std::ranges::sort(health.channels, {}, &ChannelHealth::name);
     for (const ChannelHealth& channel : health.channels)
       for (const HealthProblem& problem : channel.status.problems) {

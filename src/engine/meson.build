@@ -23,5 +23,7 @@ engine_lib = static_library('engine',
   'engine.cpp', 'events.cpp', 'governing.cpp', 'indexer.cpp', 'indexing.cpp', 'maintenance.cpp', 'messaging.cpp', 'raft_channel.cpp', 'records.cpp',
   'startup.cpp', 'stop_voting.cpp', 'turn.cpp', 'waiters.cpp', 'watchers.cpp',
   'consensus/assessment.cpp', 'consensus/health_check.cpp', 'consensus/health_probe.cpp', 'health_monitor.cpp',
+  'consensus/group_record.cpp', 'consensus/verify_groups.cpp', 'rebuilding.cpp',
+  'repair/essential_rows.cpp', 'repair/recovery.cpp', 'repair/row_repair.cpp', 'repair/row_repair_groups.cpp', 'repair/row_repair_lists.cpp',
   dependencies: [sync_dep, types_dep, access_dep, raft_dep])
 engine_dep = declare_dependency(link_with: engine_lib, dependencies: [sync_dep, types_dep, access_dep, raft_dep])

@@ -141,6 +141,8 @@ class BlockView {
                                                     bool fetch) = 0;
   /// Whether it is pinned recursively.
   virtual Result<bool> pinned(const ipld::Cid& cid) = 0;
+  /// Returns the DAG-CBOR blocks that are pinned recursively.
+  virtual Result<std::vector<ipld::Cid>> pins() = 0;
 };
 
 /// Where a replica's daemon is: its identity, and what its Kubo is called.

@@ -18,13 +18,14 @@ struct HealthProblem {
     disk_full,
     storage_failed,
     duplicate_identity,
-    outdated,  ///< This replica has stopped at a log operation that it does not know.
+    outdated,      ///< This replica has stopped at a log operation that it does not know.
+    damaged,       ///< A file of the data folder, or a channel's rows.
+    data_missing,  ///< A repair has not brought back everything.
   };
-  static constexpr std::array<std::string_view, 10> kKindNames = {
-      "no_leader",    "restored",          "voter_away",
-      "voter_behind", "voter_catching_up", "no_fault_tolerance",
-      "disk_full",    "storage_failed",    "duplicate_identity",
-      "outdated"};
+  static constexpr std::array<std::string_view, 12> kKindNames = {
+      "no_leader",          "restored",           "voter_away", "voter_behind",
+      "voter_catching_up",  "no_fault_tolerance", "disk_full",  "storage_failed",
+      "duplicate_identity", "outdated",           "damaged",    "data_missing"};
   static std::string_view name_of(Kind kind) { return kKindNames[static_cast<size_t>(kind)]; }
 
   Kind kind = Kind::no_leader;

@@ -173,6 +173,9 @@ void RaftChannel::apply() {
   }
   partitions_.follow(group_.state_machine().take_placement_changes());
   partitions_.advance();
+  // Every acknowledged write is on a quorum, so another leader has it.
+  if (recovery().has_loss() && !group_.is_salvaged() && !group_.is_sole_voter() && group_.leader())
+    recovery().confirm();
 }
 
 void RaftChannel::show() {

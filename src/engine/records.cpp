@@ -17,9 +17,13 @@ using list::write_position;
 
 }  // namespace
 
-list::ListId raft_log_id(const ipld::Cid& channel) {
-  return list::ListId::from(ipld::sha256("ptwop/order/1" + Bytes(channel.bytes())));
+list::ListId raft_log_id(const ipld::Cid& channel, std::string_view partition, uint64_t made) {
+  Bytes name = "ptwop/order/1" + Bytes(channel.bytes()) + Bytes(partition);
+  if (!partition.empty()) append_be64(name, made);
+  return list::ListId::from(ipld::sha256(name));
 }
+
+list::ListId kept_chunks_id() { return list::ListId::from(Bytes(list::ListId::kSize, '\xff')); }
 
 Error channel_left(const std::string& name) {
   return fail(Code::no_channel,
@@ -177,6 +181,34 @@ Result<PartitionRecord> decode_partition(BytesView bytes) {
   return record;
 }
 
+Bytes encode(const LossRecord& record) {
+  CborWriter w;
+  w.array(6).array(record.missing.size());
+  for (const list::At& at : record.missing) list::write_at(w, at);
+  w.boolean(record.uncertain).boolean(record.reported).boolean(record.accepted);
+  return w.unsigned_integer(record.saved_values).unsigned_integer(record.missing_when_saved).take();
+}
+
+Result<LossRecord> decode_loss(BytesView bytes) {
+  CborReader r(bytes);
+  LossRecord record;
+  r.array(6);
+  for (size_t left = r.array(); left > 0 && r.ok(); --left)
+    record.missing.push_back(list::read_at(r));
+  for (bool* flag : {&record.uncertain, &record.reported, &record.accepted}) *flag = r.boolean();
+  record.saved_values = r.unsigned_integer();
+  record.missing_when_saved = r.unsigned_integer();
+  PTWOP_CHECK(r.finish("loss record", Code::corrupt));
+  return record;
+}
+
+Result<bool> has_loss_records(const StoreReader& store) {
+  bool none = true;
+  PTWOP_CHECK(
+      store.scan(Table::meta, "L", "M", false, [&](BytesView, BytesView) { return none = false; }));
+  return !none;
+}
+
 Bytes encode(const RequestRecord& record) {
   CborWriter w;
   const auto& [id, value] = record.written.result;
@@ -216,9 +248,14 @@ Bytes channel_prefix(uint32_t channel) {
   return key;
 }
 
-Bytes node_key(uint32_t channel, const list::ListId& list, uint64_t number) {
+Bytes list_prefix(uint32_t channel, const list::ListId& list) {
   Bytes key = channel_prefix(channel);
-  key += list.view();
+  key.append(list.view());
+  return key;
+}
+
+Bytes node_key(uint32_t channel, const list::ListId& list, uint64_t number) {
+  Bytes key = list_prefix(channel, list);
   append_be64(key, number);
   return key;
 }
@@ -235,6 +272,23 @@ Bytes after_prefix(BytesView prefix) {
   while (!key.empty() && static_cast<unsigned char>(key.back()) == 0xff) key.pop_back();
   if (!key.empty()) ++key.back();
   return key;
+}
+
+Result<void> each_row(const StoreReader& store, Table table, BytesView prefix,
+                      const std::function<Result<void>(BytesView key, BytesView value)>& visit) {
+  for (Bytes from(prefix);;) {
+    std::vector<std::pair<Bytes, Bytes>> piece;
+    size_t bytes = 0;
+    PTWOP_CHECK(
+        store.scan(table, from, after_prefix(prefix), false, [&](BytesView key, BytesView value) {
+          piece.emplace_back(key, value);
+          bytes += key.size() + value.size();
+          return bytes < kPieceBytes;
+        }));
+    for (const auto& [key, value] : piece) PTWOP_CHECK(visit(key, value));
+    if (bytes < kPieceBytes) return {};
+    from = piece.back().first + '\0';
+  }
 }
 
 }  // namespace ptwop::engine

@@ -8,6 +8,10 @@
 //   outbox  channel list                      → what Kubo has of this list: its newest root, and
 //                                               what stands in it (blocks/outbox.cpp)
 //   meta    "O" channel                       → nothing: it was joined with carry=false
+//           "L" channel                       → LossRecord
+//           "D" channel list number(8)        → a detached node (repair/README.md); an orphan has
+//                                               the longer key that it had under "a"
+//           "S" channel row                   → the row's hash, and a write that salvages its value
 //           "c" channel                       → ChannelRecord
 //           "l" channel list                  → ListRecord
 //           "f" channel list                  → the other node of the lowest fork known
@@ -71,8 +75,19 @@ struct KeptKey {
 /// Of one scan by who reads much: the store is held meanwhile.
 inline constexpr size_t kPieceBytes = 1 << 20;
 
-/// Returns the id under which the channel's main Raft log is stored, in place of a list id.
-list::ListId raft_log_id(const ipld::Cid& channel);
+inline constexpr size_t kNumberBytes = 4;
+/// The kinds of rows in `meta` that go with their channel: one row each, or many.
+inline constexpr std::string_view kSingleRowKinds = "LOcdeghosyz", kManyRowKinds = "DSaiklfmqrtu";
+
+/// Returns the id under which a Raft log is stored, in place of a list id. By default that is the
+/// channel's main log.
+list::ListId raft_log_id(const ipld::Cid& channel, std::string_view partition = {},
+                         uint64_t made = 0);
+/// The same for the chunks of a kept snapshot.
+list::ListId kept_chunks_id();
+inline bool holds_raft_rows(const ipld::Cid& channel, const list::ListId& id) {
+  return id == raft_log_id(channel) || id == kept_chunks_id();
+}
 
 /// A channel that was there when the reading began.
 Error channel_left(const std::string& name);
@@ -145,6 +160,19 @@ struct PartitionRecord {
 Bytes encode(const PartitionRecord& record);
 Result<PartitionRecord> decode_partition(BytesView bytes);
 
+/// What a repair could not bring back (repair/recovery.h).
+struct LossRecord {
+  std::vector<list::At> missing;  ///< How far lists reached before. The tags are not known.
+  bool uncertain = false;         ///< Writes may be lost of which there is no trace.
+  bool reported = false;          ///< An operator has been told so.
+  bool accepted = false;          ///< The channel no longer waits for them.
+  uint64_t saved_values = 0;
+  uint64_t missing_when_saved = 0;  ///< In nodes.
+};
+Bytes encode(const LossRecord& record);
+Result<LossRecord> decode_loss(BytesView bytes);
+Result<bool> has_loss_records(const StoreReader& store);
+
 struct RequestRecord {
   uint64_t wall_ms = 0;  ///< When it was carried out.
   Written written;
@@ -153,6 +181,7 @@ Bytes encode(const RequestRecord& record);
 Result<RequestRecord> decode_request(BytesView bytes);
 
 Bytes channel_prefix(uint32_t channel);
+Bytes list_prefix(uint32_t channel, const list::ListId& list);
 Bytes node_key(uint32_t channel, const list::ListId& list, uint64_t number);
 Bytes meta_key(char kind, uint32_t channel, BytesView rest = {});
 inline Bytes scan_key(uint32_t channel, const list::ListId& list) {
@@ -161,5 +190,9 @@ inline Bytes scan_key(uint32_t channel, const list::ListId& list) {
 
 /// The first key after all that start with `prefix`; empty when there is none.
 Bytes after_prefix(BytesView prefix);
+
+/// Visits the rows whose keys start with `prefix`, until `visit` fails. It may write to the store.
+Result<void> each_row(const StoreReader& store, Table table, BytesView prefix,
+                      const std::function<Result<void>(BytesView key, BytesView value)>& visit);
 
 }  // namespace ptwop::engine

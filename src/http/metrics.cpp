@@ -99,18 +99,24 @@ class Metrics final : public Caller {
   using Caller::Caller;
 
   void start() override {
+    // The counters belong to the engine, which is closed then.
+    if (services_.backend.is_closed_for_repair()) return request_info();
     call(*rpc::find_method("system.stats"), json::object_value(), [this](const Outcome& stats) {
       if (!stats.error.empty()) return peer_.respond(problem_from(stats.error));
       for (const Metric& metric : kMetrics)
         append(text_, metric.name, metric.help,
                json::member_text(json::member_text(stats.result, metric.group), metric.member));
       append_refused(json::member_text(stats.result, "refused"));
-      call(*rpc::find_method("system.info"), json::object_value(),
-           [this](const Outcome& info) { on_info(info); });
+      request_info();
     });
   }
 
  private:
+  void request_info() {
+    call(*rpc::find_method("system.info"), json::object_value(),
+         [this](const Outcome& info) { on_info(info); });
+  }
+
   void append_refused(std::string_view refused) {
     text_ +=
         "# HELP ptwop_refused_total Rejected input from other replicas, by kind.\n"

@@ -5,6 +5,7 @@
 #include <mutex>
 #include <utility>
 
+#include "base/json.h"
 #include "base/log.h"
 #include "kubo/address.h"
 #include "kubo/api.h"
@@ -487,6 +488,24 @@ void Client::look_at_pin(const ipld::Cid& cid, std::function<void(Result<bool>)>
     if (body) return done(true);
     if (body.error().message.find("is not pinned") != std::string::npos) return done(false);
     done(body.error());
+  };
+  impl_->api.start(std::move(call));
+}
+
+void Client::list_pins(std::function<void(Result<std::vector<ipld::Cid>>)> done) {
+  if (!impl_ || !impl_->connected) return done(fail(Code::kubo_offline, "Kubo is unreachable"));
+  Call call;
+  call.path = "pin/ls?type=recursive";
+  call.timeout_ms = 120'000;
+  call.body_bytes_max = 128 << 20;  // More than a million pins.
+  call.done = [done = std::move(done)](const Result<Bytes>& body) {
+    const auto listed = body ? json::parse(*body) : body.error();
+    if (!listed) return done(listed.error());
+    std::vector<ipld::Cid> pins;
+    if (const json::Value* keys = listed->find("Keys"))
+      for (const auto& pin : keys->members)
+        if (const auto cid = ipld::Cid::from_text(pin.name)) pins.push_back(*cid);
+    done(std::move(pins));
   };
   impl_->api.start(std::move(call));
 }

@@ -127,6 +127,8 @@ class Client {
   void look(const ipld::Cid& cid, bool fetch, std::function<void(Result<Bytes>)> done);
   /// Whether it is pinned recursively. The same errors.
   void look_at_pin(const ipld::Cid& cid, std::function<void(Result<bool>)> done);
+  /// See engine::BlockView::pins.
+  void list_pins(std::function<void(Result<std::vector<ipld::Cid>>)> done);
 
   /// Before start(): who we are towards other daemons. Without it there are no streams.
   void open_streams(access::Identity me, Entropy& entropy);

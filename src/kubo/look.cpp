@@ -42,4 +42,13 @@ Result<bool> Look::pinned(const ipld::Cid& cid) {
   return std::move(*all[0]);
 }
 
+Result<std::vector<ipld::Cid>> Look::pins() {
+  const auto answers = std::make_shared<Answers<std::vector<ipld::Cid>>>(1);
+  boost::asio::post(loop_, [&client = client_, answers] {
+    client.list_pins([answers](auto pins) { answers->bring(0, std::move(pins)); });
+  });
+  PTWOP_TRY(auto all, answers->wait(ending_));
+  return std::move(*all[0]);
+}
+
 }  // namespace ptwop::kubo

@@ -17,6 +17,7 @@ class Look final : public engine::BlockView {
   Result<std::vector<Result<Bytes>>> blocks(const std::vector<ipld::Cid>& cids,
                                             bool fetch) override;
   Result<bool> pinned(const ipld::Cid& cid) override;
+  Result<std::vector<ipld::Cid>> pins() override;
 
  private:
   boost::asio::io_context& loop_;

@@ -13,6 +13,7 @@
 #include "engine/ports.h"
 #include "rpc/access_tokens.h"
 #include "rpc/clients.h"
+#include "rpc/disk.h"
 #include "rpc/member_names.h"
 #include "rpc/openings.h"
 
@@ -27,6 +28,11 @@ namespace ptwop::rpc {
 
 /// Which methods answer while starting (else: -32002) and stopping (-32000) their schemas say.
 enum class Phase : uint8_t { starting, ready, stopping };
+
+/// The values of Backend::reason while the database is closed because of damage.
+inline constexpr std::string_view kDamagedReason =
+    "its data folder is damaged; run ptwopctl repair";
+inline constexpr std::string_view kRepairingReason = "its data folder is being repaired";
 
 struct KuboSnapshot {
   bool connected = false;
@@ -134,6 +140,11 @@ struct Backend {
   /// Begins to stop the daemon: returns at once, and the answers of this turn of the loop are still
   /// sent.
   std::function<void()> stop;
+  Disk disk;
+
+  bool is_closed_for_repair() const;
+  /// The error for a request that cannot be served in the current phase.
+  Error unready() const;
 };
 
 }  // namespace ptwop::rpc

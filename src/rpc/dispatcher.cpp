@@ -140,7 +140,8 @@ Dispatcher::Outcome Dispatcher::run(const Method& method, const json::Value* par
   json::Value positional;
   auto bound = bind_any(method, params, positional);
   if (!bound.ok()) return refused(bound.error(), id, out);
-  if (!(handler_of(method).phases & in_phase(backend_.phase))) return refused(unready(), id, out);
+  if (!(handler_of(method).phases & in_phase(backend_.phase)))
+    return refused(backend_.unready(), id, out);
 
   json::Value idempotency_key;
   if (const AccessToken* token = caller->token()) {
@@ -166,7 +167,7 @@ Dispatcher::Outcome Dispatcher::run_for_visitor(const Method& method, const json
   ++visitor->calls;
   if (backend_.phase != Phase::ready) {
     visitor->reached = true;
-    return refused(unready(), id, out);
+    return refused(backend_.unready(), id, out);
   }
   const auto refuse = [&](const Error& error) {
     return refused(error.code == Code::not_permitted ? visitor->refuse(error) : error, id, out);
@@ -217,9 +218,10 @@ Result<void> Dispatcher::permitted(const Method& method, const Bound& bound,
     return fail(Code::not_permitted, fmt::format("{} is available on the unix socket only, because "
                                                  "it accesses this machine's files or keys.",
                                                  method.name));
-  if (!token.prefixes.empty() && backend_.phase != Phase::ready) return unready();
   const json::Value* const name = bound_param(method, bound, "channel");
   const bool restricted = !token.channels.empty() || !token.prefixes.empty();
+  if ((!token.prefixes.empty() || (name && restricted)) && backend_.phase != Phase::ready)
+    return backend_.unready();
   const engine::ChannelRef channel =
       name && restricted ? backend_.directory->find(name->text) : nullptr;
   const bool seen = channel && token.sees(channel->address);
@@ -234,14 +236,6 @@ Result<void> Dispatcher::permitted(const Method& method, const Bound& bound,
             method.name));
   if (seen) return {};
   return no_channel(name ? name->text : "");
-}
-
-Error Dispatcher::unready() const {
-  if (backend_.phase == Phase::stopping)
-    return fail(Code::shutting_down, "The daemon is stopping.");
-  return fail(
-      Code::starting,
-      fmt::format("The daemon is still starting: {}. Try again in a moment.", backend_.reason));
 }
 
 }  // namespace ptwop::rpc

@@ -36,7 +36,6 @@ class Dispatcher {
   Outcome call(const Method& method, const Bound& bound, const std::optional<std::string>& id,
                const Request::Context& context, std::string& out);
   Outcome refused(const Error& error, const std::optional<std::string>& id, std::string& out);
-  Error unready() const;
   Result<void> permitted(const Method& method, const Bound& bound, const AccessToken& token) const;
 
   Backend& backend_;

@@ -41,4 +41,11 @@ void append_error(std::string& out, std::string_view id, const Error& error) {
   out += '}';
 }
 
+void write_strings(json::Writer& w, std::string_view name,
+                   const std::vector<std::string>& strings) {
+  w.key(name).array();
+  for (const std::string& text : strings) w.string(text);
+  w.end_array();
+}
+
 }  // namespace ptwop::rpc

@@ -14,6 +14,7 @@
 #include <utility>
 
 #include "base/files.h"
+#include "base/spare_file.h"
 
 namespace ptwop::store {
 namespace {
@@ -97,24 +98,24 @@ Result<void> DataFolder::check_format() const {
   if (!text) {
     for (const char* name : {"rocksdb", "store.key"})
       if (std::filesystem::exists(in(name)))
-        return fail(Code::corrupt,
-                    fmt::format("the data folder {} contains {} but no FORMAT file: restore the "
-                                "whole folder from a backup; nothing was changed",
-                                path_, name));
+        return fail(Code::corrupt, fmt::format("the data folder {} contains {} but no FORMAT file: "
+                                               "run ptwopd --repair, or restore the "
+                                               "whole folder from a backup; nothing was changed",
+                                               path_, name));
     return write("FORMAT", format_text());
   }
   const auto version = format_from(*text);
   if (!version)
+    return fail(Code::corrupt, fmt::format("{} is damaged: run ptwopd --repair, or restore the "
+                                           "whole folder from a backup; nothing was changed",
+                                           in("FORMAT")));
+  if (*version < kOldestFormatVersion || *version > kFormatVersion)
     return fail(
         Code::corrupt,
-        fmt::format("{} is damaged: restore the whole folder from a backup; nothing was changed",
-                    in("FORMAT")));
-  if (*version < kOldestFormatVersion || *version > kFormatVersion)
-    return fail(Code::corrupt,
-                fmt::format("the data folder {} has format {} ({}), and this ptwopd {} reads "
-                            "format {}: run the version that made it, or name another folder with "
-                            "--data; nothing was changed",
-                            path_, *version, maker_from(*text), PTWOP_VERSION, kFormatVersion));
+        fmt::format("the data folder {} has format {} ({}), and this ptwopd {} reads "
+                    "format {}: run the version that made it, or name another folder with "
+                    "--data; if no such version made it, run ptwopd --repair; nothing was changed",
+                    path_, *version, maker_from(*text), PTWOP_VERSION, kFormatVersion));
   if (*version == kFormatVersion) return {};
   // A full disk must not keep the data from being read. The next start tries again.
   const auto raised = write("FORMAT", format_text());
@@ -138,6 +139,7 @@ bool DataFolder::has(std::string_view name) const {
 }
 
 Result<void> DataFolder::remove(std::string_view name) const {
+  PTWOP_CHECK(files::remove_spare(in(name)));
   if (::unlink(in(name).c_str()) != 0 && errno != ENOENT)
     return files::system_error("remove", in(name));
   if (!files::sync_folder(path_)) return files::system_error("sync", path_);
@@ -145,9 +147,7 @@ Result<void> DataFolder::remove(std::string_view name) const {
 }
 
 Result<void> DataFolder::write(std::string_view name, BytesView bytes) const {
-  PTWOP_TRY(auto file, files::NewFile::make(in(name)));
-  PTWOP_CHECK(file.write(bytes));
-  return file.finish();
+  return files::replace(in(name), bytes);
 }
 
 }  // namespace ptwop::store

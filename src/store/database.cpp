@@ -26,22 +26,17 @@ Bytes prefix_end(BytesView prefix) {
   return end;
 }
 
-/// Quarantines files that a crash left shorter than their encryption nonce. They hold no
-/// acknowledged data, and RocksDB cannot read them (list/README.md).
-Result<void> set_torn_aside(const fs::path& database, const fs::path& aside) {
+}  // namespace
+
+Result<void> set_torn_aside(const std::string& database, const std::string& aside) {
   std::error_code error;
   for (const auto& entry : fs::directory_iterator(database, error)) {
     const std::string name = entry.path().filename();
     if (!entry.is_regular_file(error)) continue;
     if (name.ends_with(".log")) trim_log(entry.path());
     if (fs::file_size(entry.path(), error) >= kNonceBytes) continue;
-    if (name == "LOCK") continue;
-    if (name == "CURRENT")  // without it RocksDB would create a new database here
-      return fail(Code::corrupt,
-                  fmt::format("{} is damaged: restore the data folder from a backup; "
-                              "nothing was changed",
-                              entry.path().string()));
-    fs::rename(entry.path(), aside / name, error);
+    if (name == "LOCK" || name == "SYNCED") continue;
+    fs::rename(entry.path(), fs::path(aside) / name, error);
     if (error)
       return fail(Code::internal, fmt::format("cannot quarantine {}: {}", name, error.message()));
     log::warn("store", "quarantined a truncated file", {{"file", name}});
@@ -49,12 +44,9 @@ Result<void> set_torn_aside(const fs::path& database, const fs::path& aside) {
   return {};
 }
 
-}  // namespace
-
 Result<std::unique_ptr<Database>> Database::open(
     const rocksdb::DBOptions& options, const std::vector<rocksdb::ColumnFamilyDescriptor>& tables,
-    const std::string& folder, const std::string& aside, bool read_only) {
-  PTWOP_CHECK(set_torn_aside(folder, aside));
+    const std::string& folder, bool read_only) {
   std::unique_ptr<Database> out(new Database);
 #if ROCKSDB_MAJOR >= 11
   std::unique_ptr<rocksdb::DB>& db = out->db_;
@@ -64,7 +56,7 @@ Result<std::unique_ptr<Database>> Database::open(
   const auto status =
       read_only ? rocksdb::DB::OpenForReadOnly(options, folder, tables, &out->families_, &db)
                 : rocksdb::DB::Open(options, folder, tables, &out->families_, &db);
-  if (!status.ok()) return error_from(status, fmt::format("open the database in {}", folder));
+  if (!status.ok()) return read_error(status, fmt::format("open the database in {}", folder));
 #if ROCKSDB_MAJOR < 11
   out->db_.reset(db);
 #endif
@@ -75,6 +67,18 @@ Database::~Database() {
   if (!db_) return;
   rocksdb::CancelAllBackgroundWork(db_.get(), true);
   for (auto* handle : families_) db_->DestroyColumnFamilyHandle(handle).PermitUncheckedError();
+}
+
+std::vector<rocksdb::LiveFileMetaData> Database::table_files() const {
+  std::vector<rocksdb::LiveFileMetaData> files;
+  db_->GetLiveFilesMetaData(&files);
+  return files;
+}
+
+void Database::set_automatic_compactions(bool on) const {
+  for (auto* family : families_)
+    db_->SetOptions(family, {{"disable_auto_compactions", on ? "false" : "true"}})
+        .PermitUncheckedError();
 }
 
 Result<void> Database::collect(rocksdb::WriteBatch& batch, const engine::Changes& changes) const {

@@ -18,13 +18,16 @@ inline constexpr size_t kKeyBytesMax = 4096;
 inline rocksdb::Slice slice(BytesView bytes) { return {bytes.data(), bytes.size()}; }
 inline BytesView view(const rocksdb::Slice& bytes) { return {bytes.data(), bytes.size()}; }
 
+/// Moves files that a crash left shorter than their encryption nonce to the folder `aside`. They
+/// hold no acknowledged data, and RocksDB cannot read them. Also removes the padding of logs.
+Result<void> set_torn_aside(const std::string& database, const std::string& aside);
+
 /// An open RocksDB database. The destructor closes it.
 class Database {
  public:
-  /// Opens the database in `folder`, after moving files truncated by a crash to the folder `aside`.
   static Result<std::unique_ptr<Database>> open(
       const rocksdb::DBOptions& options, const std::vector<rocksdb::ColumnFamilyDescriptor>& tables,
-      const std::string& folder, const std::string& aside, bool read_only);
+      const std::string& folder, bool read_only);
   ~Database();
 
   rocksdb::DB& db() const { return *db_; }
@@ -32,6 +35,9 @@ class Database {
   rocksdb::ColumnFamilyHandle* family(engine::Table table) const {
     return families_[1 + static_cast<size_t>(table)];
   }
+
+  std::vector<rocksdb::LiveFileMetaData> table_files() const;
+  void set_automatic_compactions(bool on) const;
 
   Result<void> collect(rocksdb::WriteBatch& batch, const engine::Changes& changes) const;
 

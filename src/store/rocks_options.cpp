@@ -15,6 +15,7 @@
 
 #include "base/log.h"
 #include "engine/ports.h"
+#include "store/database_files.h"
 
 namespace ptwop::store {
 namespace {
@@ -78,6 +79,9 @@ rocksdb::DBOptions database_options(rocksdb::Env* env,
   options.info_log = std::make_shared<LogLines>();
   options.create_if_missing = true;
   options.create_missing_column_families = true;
+  // Stops without an error at the first bad record. The stricter modes refuse a log that a power
+  // cut has torn, so SyncLedger checks first that no synced record is bad.
+  options.wal_recovery_mode = rocksdb::WALRecoveryMode::kPointInTimeRecovery;
   options.write_buffer_manager =
       std::make_shared<rocksdb::WriteBufferManager>(kMemtablesBytesMax, cache);
   options.max_total_wal_size = 2 * kMemtablesBytesMax;
@@ -128,6 +132,12 @@ Error error_from(const rocksdb::Status& status, std::string_view what) {
                     : passes                ? Code::overloaded
                                             : Code::internal;
   return fail(code, fmt::format("cannot {}: {}", what, text));
+}
+
+Error read_error(const rocksdb::Status& status, std::string_view what) {
+  Error error = error_from(status, what);
+  if (is_damage(status)) error.code = Code::corrupt;
+  return error;
 }
 
 }  // namespace ptwop::store

@@ -28,5 +28,7 @@ rocksdb::Status enable_file_deletions(rocksdb::DB& db);
 
 /// `what`: the attempt, as in "cannot <what>: …".
 Error error_from(const rocksdb::Status& status, std::string_view what);
+/// The same for a read. The error is `corrupt` if a file is damaged, missing or unreadable.
+Error read_error(const rocksdb::Status& status, std::string_view what = "read");
 
 }  // namespace ptwop::store

@@ -21,7 +21,10 @@
 #endif
 
 #include "base/log.h"
+#include "engine/repair/essential_rows.h"
+#include "store/damage_alarm.h"
 #include "store/database.h"
+#include "store/database_files.h"
 #include "store/encryption.h"
 #include "store/file_system.h"
 #include "store/memory_reads.h"
@@ -29,7 +32,9 @@
 #include "store/reclaimer.h"
 #include "store/rocks_options.h"
 #include "store/scan.h"
+#include "store/spare_rows.h"
 #include "store/store_key.h"
+#include "store/sync_ledger.h"
 #include "store/value_cache.h"
 
 namespace ptwop::store {
@@ -89,7 +94,10 @@ class RocksStore::Impl {
         path_(folder.in("rocksdb")),
         free_bytes_min_(options.free_bytes_min),
         open_files_max_(options.open_files_max),
-        files_(std::make_shared<FileSystem>(with_memory_reads(disk), options.key)),
+        spares_(folder, options.key),
+        alarm_(std::make_shared<DamageAlarm>(options.on_damage)),
+        ledger_(std::make_shared<SyncLedger>(disk, path_)),
+        files_(std::make_shared<FileSystem>(with_memory_reads(ledger_), options.key)),
         env_(rocksdb::NewCompositeEnv(files_)),
         // Two shards, so that each has room for a block with the largest value. Otherwise every
         // read of a small row in such a block decompresses the whole block.
@@ -102,7 +110,10 @@ class RocksStore::Impl {
     close();
   }
 
+  const SpareRows& spares() const { return spares_; }
+
   Result<void> open() {
+    PTWOP_CHECK(check_logs());
     auto opened = open_database(false);
     if (opened) {
       database_ = std::move(*opened);
@@ -142,7 +153,7 @@ class RocksStore::Impl {
     if (status.IsNotFound()) return std::optional<Bytes>();
     if (memory && status.IsAborted())
       return fail(Code::overloaded, "the data is not cached and requires a disk read");
-    if (!status.ok()) return error_from(status, "read");
+    if (!status.ok()) return alarm_->on_read_error(read_error(status));
     if (cached && memory) values_.insert(key, view(value), version);
     return std::optional<Bytes>(view(value));
   }
@@ -152,7 +163,7 @@ class RocksStore::Impl {
     if (const auto ahead = this->ahead()) ahead->over.wait(false);
     const std::shared_lock lock(database_mutex_);
     if (!database_) return closed();
-    return run_scan(*database_, gaps_, scan, visit);
+    return scan_locked(scan, visit);
   }
 
   /// By one of RocksDB's snapshots. After a failure the database is opened anew: then it is over.
@@ -174,7 +185,7 @@ class RocksStore::Impl {
       const auto status = store_.database_->db().Get(options(), store_.database_->family(table),
                                                      slice(key), &value);
       if (status.IsNotFound()) return std::optional<Bytes>();
-      if (!status.ok()) return error_from(status, "read");
+      if (!status.ok()) return store_.alarm_->on_read_error(read_error(status));
       return std::optional<Bytes>(view(value));
     }
     Result<void> scan(Table table, BytesView from, BytesView until, bool reverse,
@@ -189,7 +200,7 @@ class RocksStore::Impl {
    private:
     Result<void> run(const Scan& scan, const Visit& visit) const {
       const std::shared_lock lock(store_.database_mutex_);
-      return there() ? run_scan(*store_.database_, store_.gaps_, scan, visit) : over();
+      return there() ? store_.scan_locked(scan, visit) : over();
     }
     bool there() const { return store_.database_ && store_.opened_ == opened_; }
     static Error over() { return fail(Code::overloaded, "the database was reopened; try again"); }
@@ -215,6 +226,10 @@ class RocksStore::Impl {
     const std::lock_guard lock(commit_mutex_);
     PTWOP_CHECK(settle());
     PTWOP_CHECK(heal());
+    if (alarm_->take_failed_compaction()) {
+      database_->set_automatic_compactions(false);
+      compactions_stopped_ = true;
+    }
     size_t bytes = 0;
     bool prefix = false;
     for (const Change& change : changes) {
@@ -249,6 +264,31 @@ class RocksStore::Impl {
     return check_space(0);
   }
 
+  Result<void> check(const CheckStep& step) {
+    PTWOP_CHECK(check_logs());
+    const auto files = table_files();
+    uint64_t done = 0, bytes = 0;
+    for (const auto& file : files) bytes += file.size;
+    for (const auto& file : files) {
+      PTWOP_CHECK(step(std::exchange(done, done + file.size), bytes));
+      const auto status = check_table(*env_, path_ + file.name);
+      // A compaction may have replaced the file meanwhile.
+      if (!status.ok() &&
+          std::ranges::count(table_files(), file.name, &rocksdb::LiveFileMetaData::name) > 0)
+        return read_error(status, "read rocksdb" + file.name);
+    }
+    const std::shared_lock lock(database_mutex_);
+    if (!database_) return fail(Code::corrupt, closed().message);
+    if (compactions_stopped_.exchange(false)) database_->set_automatic_compactions(true);
+    return {};
+  }
+
+  Result<void> flush_if_writable() {
+    const std::shared_lock reading(database_mutex_);
+    if (!writable_) return {};
+    return database_ ? flush() : closed();
+  }
+
   Result<void> compact() {
     const std::shared_lock lock(database_mutex_);
     if (!database_) return closed();
@@ -262,11 +302,7 @@ class RocksStore::Impl {
   }
 
   Result<std::vector<SnapshotFile>> snapshot(const std::string& to) {
-    if (writable_) {  // the most of it while commits go on
-      const std::shared_lock reading(database_mutex_);
-      if (!database_) return closed();
-      PTWOP_CHECK(flush());
-    }
+    PTWOP_CHECK(flush_if_writable());  // the most of it while commits go on
     const std::lock_guard lock(commit_mutex_);
     if (written_.valid()) written_.wait();  // how it ended is for the next commit to hear
     if (failed_) return *failed_;
@@ -325,6 +361,35 @@ class RocksStore::Impl {
   }
 
  private:
+  /// The caller must hold `database_mutex_`.
+  Result<void> scan_locked(const Scan& scan, const Visit& visit) const {
+    const auto scanned = run_scan(*database_, gaps_, scan, visit);
+    return scanned ? scanned : alarm_->on_read_error(scanned.error());
+  }
+
+  std::vector<rocksdb::LiveFileMetaData> table_files() const {
+    const std::shared_lock lock(database_mutex_);
+    return database_ ? database_->table_files() : std::vector<rocksdb::LiveFileMetaData>();
+  }
+
+  /// Finds the damage that RocksDB would accept when it opens. It would then delete the evidence.
+  Result<void> check_logs() const {
+    auto damaged = ledger_->find_damaged();
+    const bool used = !files_of(path_, FileKind::table).empty() ||
+                      !files_of(path_, FileKind::log).empty() || !spares_.channels().empty();
+    if (used && !is_current_intact(*env_, path_)) damaged.emplace_back("CURRENT");
+    if (damaged.empty()) return {};
+    return fail(Code::corrupt,
+                fmt::format("the file rocksdb/{} is corrupt, truncated or missing", damaged[0]));
+  }
+
+  bool cut_log() {
+    const FileSystem::LogMark end = files_->log_mark();
+    if (end.path != mark_.path) ledger_->before_truncating(end.path, kNonceBytes);
+    ledger_->before_truncating(mark_.path, mark_.size);
+    return files_->cut_log(mark_);
+  }
+
   Result<void> write(const engine::Changes& changes, bool sync) {
     if (batch_.GetDataSize() > kBatchKeptBytes) batch_ = rocksdb::WriteBatch();
     batch_.Clear();  // and keeps its memory
@@ -407,7 +472,9 @@ class RocksStore::Impl {
   Result<std::unique_ptr<Database>> open_database(bool read_only) {
     auto options = database_options(env_.get(), cache_);
     options.max_open_files = static_cast<int>(open_files_max_);
-    return Database::open(options, column_families(cache_), path_, folder_ + "/aside", read_only);
+    options.listeners.push_back(alarm_);
+    PTWOP_CHECK(set_torn_aside(path_, folder_ + "/aside"));
+    return Database::open(options, column_families(cache_), path_, read_only);
   }
 
   /// What is not done by the end (or fails) is done at the next start or erasure.
@@ -434,8 +501,7 @@ class RocksStore::Impl {
       if (const auto status = database_->forget(notes); !status.ok())
         return void(give_up(error_from(status, "write")));
     }
-    const std::shared_lock reading(database_mutex_);
-    if (database_ && writable_) (void)flush();  // it is all in the log, too
+    (void)flush_if_writable();  // it is all in the log, too
   }
 
   /// True once nothing of a failed write can come back at the next open.
@@ -444,7 +510,7 @@ class RocksStore::Impl {
     ++opened_;
     gaps_.clear();
     // Closing pads a log whose last write failed with zeros, up to the length it would have had.
-    return !failed_ || files_->cut_log(mark_);
+    return !failed_ || cut_log();
   }
 
   /// Before the commit returns: what was read earlier is not read again.
@@ -496,10 +562,9 @@ class RocksStore::Impl {
   /// another one.
   Error give_up(Error error) {
     error.message +=
-        !files_->cut_log(mark_)
-            ? "; the write could not be rolled back yet, and writes are disabled until it is"
-            : fmt::format("; the write was rolled back, and reads continue; {}",
-                          when_again(error.code));
+        !cut_log() ? "; the write could not be rolled back yet, and writes are disabled until it is"
+                   : fmt::format("; the write was rolled back, and reads continue; {}",
+                                 when_again(error.code));
     log::error("store", "writing stopped", {{"cause", error.message}});
     failed_ = std::move(error);
     writable_ = false;
@@ -526,10 +591,11 @@ class RocksStore::Impl {
     healed_last_ = now;
     space_ = false;
     PTWOP_CHECK(check_space(0));
+    if (const auto intact = check_logs(); !intact) return alarm_->on_read_error(intact.error());
     cancel_reclaim_ = true;
     const auto lock = without_readers();
     cancel_reclaim_ = false;
-    if (!lock.owns_lock() || !files_->cut_log(mark_)) return *failed_;
+    if (!lock.owns_lock() || !cut_log()) return *failed_;
     if (!close()) return *failed_;
     auto opened = open_database(false);
     if (!opened) {
@@ -554,6 +620,9 @@ class RocksStore::Impl {
   const std::string path_;
   const uint64_t free_bytes_min_;
   const size_t open_files_max_;
+  const SpareRows spares_;
+  const std::shared_ptr<DamageAlarm> alarm_;
+  const std::shared_ptr<SyncLedger> ledger_;
   const std::shared_ptr<FileSystem> files_;
   const std::unique_ptr<rocksdb::Env> env_;
   const std::shared_ptr<rocksdb::Cache> cache_;
@@ -580,6 +649,7 @@ class RocksStore::Impl {
   uint64_t unchecked_bytes_ = 0;
   bool space_ = false;
   std::atomic<bool> writable_ = true;
+  std::atomic<bool> compactions_stopped_ = false;
 
   /// Notes that were written since the current run of `reclaim` began. Guarded by commit_mutex_.
   std::set<Bytes> asked_;
@@ -587,7 +657,9 @@ class RocksStore::Impl {
   Reclaimer reclaimer_{[this] { reclaim(); }};  ///< Last: it uses the rest.
 };
 
-RocksStore::RocksStore(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
+RocksStore::RocksStore(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {
+  impl_->spares().update_all(*this);
+}
 RocksStore::~RocksStore() = default;
 
 Result<std::optional<Bytes>> RocksStore::get(Table table, BytesView key,
@@ -608,8 +680,17 @@ uint64_t RocksStore::bytes_in(engine::Table table, BytesView from, BytesView unt
 }
 void RocksStore::reclaim(Table table, BytesView prefix) { impl_->ask_to_reclaim(table, prefix); }
 Result<void> RocksStore::commit(engine::Changes changes, bool sync) {
-  return impl_->commit(std::move(changes), sync);
+  const auto channels = engine::channels_with_new_essentials(changes);
+  PTWOP_CHECK(impl_->commit(std::move(changes), sync));
+  impl_->spares().update(*this, channels);
+  return {};
 }
+Result<void> RocksStore::check(const CheckStep& step) {
+  PTWOP_CHECK(impl_->check(step));
+  impl_->spares().update_all(*this);
+  return {};
+}
+Result<void> RocksStore::flush() { return impl_->flush_if_writable(); }
 Result<void> RocksStore::sync() { return impl_->sync(); }
 Result<void> RocksStore::check_writable() { return impl_->check_writable(); }
 Result<void> RocksStore::compact() { return impl_->compact(); }

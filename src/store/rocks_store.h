@@ -13,6 +13,8 @@ struct StoreOptions {
   /// Commits are refused before the disk has less than this left.
   uint64_t free_bytes_min = 16 << 20;
   size_t open_files_max = 256;  ///< Of sorted files; 20 at least.
+  /// Called from any thread with the cause whenever a read or a compaction meets damage.
+  std::function<void(const std::string&)> on_damage = nullptr;
 };
 
 /// A file of a snapshot.
@@ -53,6 +55,13 @@ class RocksStore final : public engine::StateStore {
   Result<void> sync() override;
   Result<void> check_writable() override;
 
+  /// Reads all files from the disk and verifies their checksums. Fails with `corrupt` at the first
+  /// damaged file. `step` is called before each table file, and its error ends the check. From any
+  /// thread.
+  using CheckStep = std::function<Result<void>(uint64_t done_bytes, uint64_t bytes)>;
+  Result<void> check(const CheckStep& step);
+  /// Moves all commits from the write-ahead log to table files, where damage costs fewer rows.
+  Result<void> flush();
   /// Writes everything out and rewrites the sorted files without what was erased. Slow; from any
   /// thread.
   Result<void> compact();

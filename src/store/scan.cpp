@@ -88,7 +88,7 @@ class Pass {
       if (!scan_.reverse) edge_ += '\0';
       if (!visit(key, value)) return false;
     }
-    if (!at->status().ok()) return error_from(at->status(), "read");
+    if (!at->status().ok()) return read_error(at->status());
     return true;
   }
 

@@ -5,20 +5,43 @@
 
 #include <filesystem>
 
+#include "base/log.h"
+#include "base/spare_file.h"
+
 namespace ptwop::store {
 namespace {
 constexpr std::string_view kKeyFile = "store.key";
 constexpr size_t kBoxBytes = kStoreKeyBytes + crypto_box_SEALBYTES;
+
+std::optional<access::Secret> unseal_key(BytesView sealed, const access::Identity& identity) {
+  for (size_t at = 0; at < sealed.size(); at += kBoxBytes)
+    if (auto key = identity.open(sealed.substr(at, kBoxBytes));
+        key && key->size() == kStoreKeyBytes)
+      return key;
+  return std::nullopt;
+}
+
 }  // namespace
+
+Result<void> restore_store_key(const DataFolder& folder, const access::Identity& identity) {
+  const auto spare = files::spare_if_damaged(folder.in(kKeyFile));
+  if (!spare) return {};
+  // A release without spare copies has changed the identity.
+  if (const auto sealed = files::read_all(folder.in(kKeyFile));
+      sealed && unseal_key(*sealed, identity))
+    return files::remove_spare(folder.in(kKeyFile));
+  if (!unseal_key(*spare, identity)) return {};
+  log::error("store", "restoring a damaged file from its spare copy",
+             {{"file", folder.in(kKeyFile)}});
+  return folder.write(kKeyFile, *spare);
+}
 
 Result<access::Secret> load_store_key(const DataFolder& folder, const access::Identity& identity,
                                       Entropy& entropy) {
   PTWOP_TRY(const auto sealed, folder.read(kKeyFile));
   if (sealed) {
-    std::optional<access::Secret> key;
-    for (size_t at = 0; !key && at < sealed->size(); at += kBoxBytes)
-      key = identity.open(BytesView(*sealed).substr(at, kBoxBytes));
-    if (!key || key->size() != kStoreKeyBytes)
+    auto key = unseal_key(*sealed, identity);
+    if (!key)
       return fail(Code::corrupt,
                   fmt::format("cannot decrypt {} with this folder's identity {}: restore the "
                               "matching identity and {} files; nothing was changed",

@@ -15,8 +15,8 @@ namespace {
 
 constexpr size_t kIndexedMax = 16, kIndexedBytesMax = 255;
 constexpr size_t kTextBytes = 256;  ///< Index keys truncate text to this length.
-constexpr BytesView kPaths("\0\x03", 2), kRows("\0\x04", 2), kRowsOf("\0\x05", 2);
-constexpr BytesView kBuilding("\0\x06", 2);
+constexpr BytesView kRows("\0\x04", 2), kRowsOf("\0\x05", 2);
+constexpr BytesView kPaths = kDocIndexSettings[0], kBuilding = kDocIndexSettings[1];
 
 double rounded(const Cell& number) {
   const auto* its = std::get_if<int64_t>(&number);

@@ -7,6 +7,7 @@
 //   5, id → the document's keys of kind 4 (a DAG-CBOR list of byte strings)
 //   6 → the paths whose index is being built. Exists only while DocIndexes::pending is set.
 #pragma once
+#include <array>
 #include <string>
 #include <variant>
 #include <vector>
@@ -14,6 +15,9 @@
 #include "types/type.h"
 
 namespace ptwop::types {
+
+/// The rows 3 and 6. All others follow from them and from the documents.
+inline constexpr std::array kDocIndexSettings{BytesView("\0\x03", 2), BytesView("\0\x06", 2)};
 
 /// A document field as a SQLite value. Missing and null fields are monostate, booleans are 0 or 1,
 /// and anything other than a number or text is JSON text.

@@ -190,6 +190,7 @@ class ChannelPurgeResult(TypedDict):
     done: bool
     older: NotRequired[List[str]]
     unheard: NotRequired[List[str]]
+    set_aside: NotRequired[List[str]]
     stays: NotRequired[List[ChannelPurgeResultStays]]
 
 
@@ -238,6 +239,7 @@ class ChannelVerifyResult(TypedDict):
     found: int
     kubo: ChannelVerifyResultKubo
     repaired: None | ChannelVerifyResultRepaired1
+    rebuilding: NotRequired[bool]
     by_list: List[ChannelVerifyResultByList]
     problems: List[ChannelVerifyResultProblems]
     lacking: List[str]
@@ -989,7 +991,18 @@ class SystemBackupResultOlder(TypedDict):
 class SystemHealthResult(TypedDict):
     can_write: bool
     problems: List[Problem]
+    set_aside: NotRequired[List[str]]
+    repair: NotRequired[SystemHealthResultRepair]
     channels: List[SystemHealthResultChannels]
+
+
+class SystemHealthResultRepair(TypedDict):
+    running: bool
+    step: str
+    done: int
+    all: int
+    report: List[str]
+    error: NotRequired[str]
 
 
 class SystemHealthResultChannels(TypedDict):
@@ -1041,6 +1054,11 @@ class SystemInfoResultClockJump(TypedDict):
 class SystemReadyResult(TypedDict):
     ready: bool
     reason: str
+
+
+class SystemRepairResult(TypedDict):
+    rebuilding: bool
+    accepted: NotRequired[List[str]]
 
 
 class SystemStatsResult(TypedDict):
@@ -1527,6 +1545,10 @@ class System:
     def ready(self) -> SystemReadyResult:
         """Check whether the daemon is ready."""
         return cast("SystemReadyResult", self._call("system.ready", {}))
+
+    def repair(self, *, accept_loss: bool | None = None) -> SystemRepairResult:
+        """Check every file of the data folder, and start a repair if one is damaged."""
+        return cast("SystemRepairResult", self._call("system.repair", {"accept_loss": accept_loss}))
 
     def stats(self) -> SystemStatsResult:
         """Show statistics since the daemon started."""
@@ -2021,6 +2043,10 @@ class AsyncSystem:
     async def ready(self) -> SystemReadyResult:
         """Check whether the daemon is ready."""
         return cast("SystemReadyResult", await self._call("system.ready", {}))
+
+    async def repair(self, *, accept_loss: bool | None = None) -> SystemRepairResult:
+        """Check every file of the data folder, and start a repair if one is damaged."""
+        return cast("SystemRepairResult", await self._call("system.repair", {"accept_loss": accept_loss}))
 
     async def stats(self) -> SystemStatsResult:
         """Show statistics since the daemon started."""

@@ -49,10 +49,6 @@ Result<Record> decode(BytesView bytes) {
   return record;
 }
 
-Bytes list_key(uint32_t channel, const list::ListId& list) {
-  return channel_prefix(channel) + Bytes(list.view());
-}
-
 }  // namespace
 
 Result<std::vector<Rooted>> stored_roots(const StateStore& store, std::optional<uint32_t> channel) {
@@ -71,7 +67,7 @@ Result<std::vector<Rooted>> stored_roots(const StateStore& store, std::optional<
 
 Result<Bytes> stored_root(const StateStore& store, PackItems& items, uint32_t channel,
                           const ipld::Cid& cid, const list::ListId& list) {
-  PTWOP_TRY(const auto stored, store.get(Table::outbox, list_key(channel, list)));
+  PTWOP_TRY(const auto stored, store.get(Table::outbox, list_prefix(channel, list)));
   PTWOP_TRY(const Record record, decode(stored.value_or("")));
   const uint64_t last = record.position.number;
   PTWOP_TRY(auto tail, items.all({channel, list, record.packed.number() + 1, last, last}));
@@ -134,7 +130,7 @@ uint64_t Outbox::put_off() const {
 Result<Bytes> Outbox::record_of(const Key& key) const {
   if (const auto it = saved_.find(key); it != saved_.end()) return it->second;
   PTWOP_TRY(const auto stored,
-            world_.ports.store.get(Table::outbox, list_key(key.first, key.second)));
+            world_.ports.store.get(Table::outbox, list_prefix(key.first, key.second)));
   return stored.value_or("");
 }
 
@@ -392,9 +388,9 @@ Outbox::Stored Outbox::on_stored(uint64_t ticket, bool ok) {
 void Outbox::save() {
   for (auto& [key, record] : std::exchange(saved_, {}))
     if (record.empty())
-      world_.turn.txn.erase(Table::outbox, list_key(key.first, key.second));
+      world_.turn.txn.erase(Table::outbox, list_prefix(key.first, key.second));
     else
-      world_.turn.txn.put(Table::outbox, list_key(key.first, key.second), std::move(record));
+      world_.turn.txn.put(Table::outbox, list_prefix(key.first, key.second), std::move(record));
 }
 
 void Outbox::on_dropped(const list::Node& node) {

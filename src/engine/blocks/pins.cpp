@@ -66,6 +66,26 @@ Result<ipld::Cid> stored_pin(const StateStore& store, uint32_t channel) {
   return pins.empty() ? ipld::Cid{} : pins.back();
 }
 
+Bytes encode_pins(const std::vector<ipld::Cid>& pins) {
+  ipld::CborWriter w;
+  w.array(pins.size());
+  for (const ipld::Cid& cid : pins) w.bytes(cid.bytes());
+  return w.take();
+}
+
+Result<std::multimap<ipld::Cid, Block>> find_own_pins(BlockView& kubo, const access::Identity& me) {
+  std::multimap<ipld::Cid, Block> own;
+  PTWOP_TRY(const auto pins, kubo.pins());
+  for (const ipld::Cid& cid : pins) {
+    PTWOP_TRY(const auto blocks, kubo.blocks({cid}, false));
+    const auto pin = read_pin_block(blocks[0] ? *blocks[0] : Bytes());
+    if (!pin) continue;
+    if (Block block = pin_block(me, pin->manifest, pin->roots); block.cid == cid)
+      own.emplace(pin->manifest, std::move(block));
+  }
+  return own;
+}
+
 Result<void> Pins::open() {
   pins_.clear();
   puts_.clear();
@@ -134,11 +154,9 @@ size_t Pins::count() const {
 }
 
 void Pins::record(uint32_t channel, const Pin& pin) {
-  ipld::CborWriter w;
-  w.array(pin.old.size() + 1);
-  for (const ipld::Cid& cid : pin.old) w.bytes(cid.bytes());
-  w.bytes(pin.next.bytes());
-  world_.turn.txn.put(Table::meta, meta_key('p', channel), w.take());
+  std::vector<ipld::Cid> all = pin.old;
+  all.push_back(pin.next);
+  world_.turn.txn.put(Table::meta, meta_key('p', channel), encode_pins(all));
 }
 
 void Pins::drop(const ipld::Cid& cid) {

@@ -23,6 +23,11 @@ Result<PinBlock> read_pin_block(BytesView block);
 /// Cid.
 Result<ipld::Cid> stored_pin(const StateStore& store, uint32_t channel);
 
+/// Returns the stored form of the blocks that may be pinned, newest last.
+Bytes encode_pins(const std::vector<ipld::Cid>& pins);
+/// Searches Kubo's pins for the blocks of `me`, and returns them by channel.
+Result<std::multimap<ipld::Cid, Block>> find_own_pins(BlockView& kubo, const access::Identity& me);
+
 class Pins {
  public:
   Pins(World& world, GarbageCollector& replaced) : world_(world), replaced_(replaced) {}

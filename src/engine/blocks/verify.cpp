@@ -254,7 +254,7 @@ class Lookup {
           }));
       if (!found) break;
       from = after_prefix(prefix + Bytes(found->view()));
-      if (*found == raft_log_id(channel_.cid)) continue;  // a Raft log has no list record
+      if (holds_raft_rows(channel_.cid, *found)) continue;  // these have no list record
       if (lists.contains(*found) || damaged_.contains(*found)) continue;
       PTWOP_TRY(const auto came, read_record(*found));
       if (!came)
@@ -382,7 +382,8 @@ Result<KuboChecked> check_kubo(const StateStore& store, const ChannelView& chann
 }
 
 Result<std::map<uint64_t, Bytes>> nodes_below(BlockView& kubo, const ipld::Cid& root,
-                                              uint64_t first, uint64_t last, size_t bytes_max) {
+                                              uint64_t first, uint64_t last, size_t bytes_max,
+                                              bool fetch) {
   struct Part {
     Kind kind;
     ipld::Cid cid;
@@ -419,7 +420,7 @@ Result<std::map<uint64_t, Bytes>> nodes_below(BlockView& kubo, const ipld::Cid& 
   while (!open.empty() && bytes < bytes_max) {
     const Part part = open.back();
     open.pop_back();
-    PTWOP_TRY(const auto blocks, kubo.blocks({part.cid}, true));
+    PTWOP_TRY(const auto blocks, kubo.blocks({part.cid}, fetch));
     if (!blocks[0]) continue;
     const Bytes& block = *blocks[0];
     if (part.kind == Kind::leaf) {

@@ -73,8 +73,9 @@ Result<KuboChecked> check_kubo(const StateStore& store, const ChannelView& chann
 
 /// Nodes first…last of a list as they stand below this root, wherever Kubo finds it: those that can
 /// be had, by number. Unchecked but for the hashes of the blocks they stand in. At most about
-/// `bytes_max` of them: the last ones.
+/// `bytes_max` of them: the last ones. Without `fetch`, Kubo does not ask the network.
 Result<std::map<uint64_t, Bytes>> nodes_below(BlockView& kubo, const ipld::Cid& root,
-                                              uint64_t first, uint64_t last, size_t bytes_max);
+                                              uint64_t first, uint64_t last, size_t bytes_max,
+                                              bool fetch = true);
 
 }  // namespace ptwop::engine

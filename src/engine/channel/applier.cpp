@@ -66,7 +66,7 @@ bool Applier::apply_next(const list::ListId& id, ListState& state) {
 // True if the node's causal dependencies (`seen`) are applied or have timed out. The timeout is per
 // awaited list, so a withheld node delays its dependents by ten seconds in total, not each.
 bool Applier::dependencies_met(const list::Node& node) {
-  if (PTWOP_MUTANT(ignore_seen)) return true;
+  if (world_.rebuilding || PTWOP_MUTANT(ignore_seen)) return true;
   const uint64_t now = world_.now_ms();
   bool all_met = true;
   for (const list::At& at : node.seen) {

@@ -12,6 +12,8 @@
 
 namespace ptwop::engine {
 
+class Recovery;
+
 class Channel {
  public:
   Channel(const Channel&) = delete;
@@ -27,6 +29,9 @@ class Channel {
   /// Ends this daemon's lists and starts new ones. Used after a restore from a backup, when the old
   /// lists may have later nodes elsewhere.
   virtual void begin_anew() = 0;
+  virtual Recovery& recovery() = 0;
+  /// True if further turns change the state even if nothing arrives.
+  virtual bool has_local_work() const = 0;
 
   // Steps of a turn.
   /// Submits a local write. The caller has checked the channel, type and role. The reply is queued

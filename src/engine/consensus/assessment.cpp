@@ -185,7 +185,7 @@ class Assessment {
     if (voters == std::vector{me_} && !storage_) {
       out_.problems.clear();  // there is no other voter to catch up from
       return block(ProblemKind::restored,
-                   "this copy is from a backup and may be missing later writes",
+                   "this copy is from a backup or a repair, and may be missing later writes",
                    "Connect it to the other members. If none of them has later writes, run "
                    "raft.add with this daemon's own id, or raft.restore with partition=*.");
     }

@@ -7,7 +7,6 @@
 #include "base/limits.h"
 #include "base/log.h"
 #include "engine/channel/source.h"
-#include "ipld/dag_cbor.h"
 
 namespace ptwop::engine {
 namespace {
@@ -61,16 +60,10 @@ void Group::save() {
   raft::Members members = core.members();
   if (next_key_ && members.voters == std::vector{world_.me.key()}) members.voters = {*next_key_};
   track_forgotten_version();
-  ipld::CborWriter out;
-  out.array(11).unsigned_integer(core.persistent().term);
-  out.bytes(core.persistent().voted ? core.persistent().voted->view() : "");
-  write_members(out, members);
-  out.unsigned_integer(core.committed()).unsigned_integer(core.log().last_time_ms());
-  out.unsigned_integer(core.log().base().term).unsigned_integer(core.log().base().index);
-  out.unsigned_integer(state_machine_.number())
-      .unsigned_integer(state_machine_.position().tag)
-      .boolean(core.lost_log());
-  turn_.txn.put(Table::meta, meta_key('g', home_.number), out.take());
+  const GroupRecord record{
+      core.persistent(), std::move(members),        core.committed(), core.log().last_time_ms(),
+      core.log().base(), state_machine_.position(), core.lost_log()};
+  turn_.txn.put(Table::meta, meta_key('g', home_.number), encode(record));
 }
 
 void Group::hand_over(const list::PublicKey& next) {
@@ -79,14 +72,8 @@ void Group::hand_over(const list::PublicKey& next) {
 }
 
 Result<list::Position> Group::applied_in(const StoreReader& store, uint32_t number) {
-  PTWOP_TRY(const auto stored, store.get(Table::meta, meta_key('g', number)));
-  if (!stored) return fail(Code::corrupt, "a partition's Raft state is missing");
-  ipld::CborReader in(*stored);
-  in.array(11);
-  for (int item = 0; item < 8; ++item) in.item();
-  const list::Position out{in.unsigned_integer(), in.unsigned_integer()};
-  return in.ok() ? Result<list::Position>(out)
-                 : fail(Code::corrupt, "a partition's Raft state is corrupt");
+  PTWOP_TRY(const GroupRecord record, read_group(store, number));
+  return record.applied;
 }
 
 Result<void> Group::load() {
@@ -96,20 +83,13 @@ Result<void> Group::load() {
   PTWOP_TRY(const auto stored, world_.ports.store.get(Table::meta, meta_key('g', home_.number)));
   start.lost_log = true;  // without stored state: this identity may have been a voter before
   if (stored) {
-    ipld::CborReader in(*stored);
-    in.array(11);
-    start.persistent.term = in.unsigned_integer();
-    if (const BytesView voted = in.bytes(); voted.size() == raft::Id::kSize)
-      start.persistent.voted = raft::Id::from(voted);
-    start.members = raft::read_members(in);
-    start.applied = in.unsigned_integer();
-    const uint64_t time_ms = in.unsigned_integer();
-    raft::Point base;
-    base.term = in.unsigned_integer();
-    base.index = in.unsigned_integer();
-    state_machine_.set({in.unsigned_integer(), in.unsigned_integer()});
-    start.lost_log = in.boolean();
-    PTWOP_CHECK(in.finish("group", Code::corrupt));
+    PTWOP_TRY(const GroupRecord record, decode_group(*stored));
+    start.persistent = record.persistent;
+    start.members = record.members;
+    start.applied = record.committed;
+    start.lost_log = record.lost_log;
+    state_machine_.set(record.applied);
+    const raft::Point& base = record.base;
     std::vector<raft::Entry> entries;
     bool damaged = false;
     PTWOP_CHECK(world_.ports.store.scan(
@@ -121,7 +101,7 @@ Result<void> Group::load() {
           return !damaged;
         }));
     if (damaged) return fail(Code::corrupt, "the channel's Raft log is corrupt");
-    start.log = raft::Log(base, time_ms, std::move(entries));
+    start.log = raft::Log(base, record.time_ms, std::move(entries));
   }
   stored_to_ = start.log.last_index();
   raft_.emplace(std::move(start));

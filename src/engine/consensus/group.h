@@ -19,6 +19,7 @@
 
 #include "engine/consensus/assessment.h"
 #include "engine/consensus/group_clock.h"
+#include "engine/consensus/group_record.h"
 #include "engine/consensus/proposals.h"
 #include "engine/consensus/snapshot_transfer.h"
 #include "engine/consensus/state_machine.h"
@@ -90,6 +91,8 @@ class Group : GroupPart {
   const std::vector<list::PublicKey>& voters() const { return raft_->members().voters; }
   bool votes(const list::PublicKey& id) const { return raft_->votes(id); }
   bool lost_log() const { return raft_->lost_log(); }
+  /// True while the state is one that a repair has salvaged. See kSalvagedBase.
+  bool is_salvaged() const { return raft_->log().base() == kSalvagedBase; }
   bool is_member(const list::PublicKey& id) const { return raft_->is_member(id); }
   /// True if the group is quiesced and has been idle for a minute, so it can be unloaded.
   bool asleep() const;

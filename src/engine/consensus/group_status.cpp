@@ -6,23 +6,9 @@ namespace {
 
 /// Reads a group's progress from the record that Group::save wrote.
 Result<ReplicaProgress> stored_progress(const StoreReader& store, uint32_t number, bool readable) {
-  PTWOP_TRY(const auto stored, store.get(Table::meta, meta_key('g', number)));
-  const Bytes record = stored.value_or(Bytes());
-  ipld::CborReader in(record);
-  const auto skip = [&](int items) {
-    for (int item = 0; item < items; ++item) in.item();
-  };
-  ReplicaProgress out;
-  in.array();
-  skip(4);
-  out.committed = in.unsigned_integer();
-  skip(3);
-  out.applied = in.unsigned_integer();
-  skip(1);
-  out.lost_log = in.boolean();
-  if (!in.ok()) return fail(Code::corrupt, "a partition's Raft state is corrupt");
-  if (!readable) out.applied = out.committed;
-  return out;
+  PTWOP_TRY(const GroupRecord group, read_group(store, number));
+  return ReplicaProgress{group.committed, readable ? group.applied.number : group.committed,
+                         group.lost_log};
 }
 
 }  // namespace

@@ -22,9 +22,7 @@ constexpr uint64_t kSizeReportBytes = 1 << 20;
 // --- local replicas ------------------------------------------------------------------------------
 
 GroupLocation Partitions::home_of(const std::string& name, uint64_t made, uint32_t number) const {
-  Bytes what = "ptwop/order/1" + Bytes(record_.cid.bytes()) + name;
-  append_be64(what, made);
-  const auto order = list::ListId::from(ipld::sha256(what));
+  const auto order = raft_log_id(record_.cid, name, made);
   return {number, number, order, 'P' + Bytes(order.view())};
 }
 

@@ -124,7 +124,7 @@ Bytes sign_snapshot(const ChannelCore& core, const Snapshot& snapshot) {
 }
 
 Bytes kept_chunk_key(uint32_t number, const ipld::Cid& cid) {
-  return channel_prefix(number) + Bytes(list::ListId::kSize, '\xff') + Bytes(cid.bytes());
+  return list_prefix(number, kept_chunks_id()) + Bytes(cid.bytes());
 }
 
 Result<Snapshot> snapshot_from(const ChannelCore& core, const list::PublicKey& maker,

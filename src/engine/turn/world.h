@@ -35,6 +35,9 @@ struct World {
   uint32_t next_number = 1;
   /// Set when a damaged node was repaired, so that caches derived from it are cleared.
   bool mended = false;
+  /// Set while a repair applies stored nodes again. They are not late, no other node can arrive,
+  /// and the state is too incomplete to compact.
+  bool rebuilding = false;
 
   // Health (engine/health_monitor.h).
   std::optional<Error> failed_commit;  ///< The store's last error, and its monotonic time.

@@ -265,11 +265,13 @@ Result<void> channel_purge(Request& request) {
                    engine::Engine& engine, const std::string& channel, const Later& later) {
         engine.purge(channel, timeout_ms, [=, &backend](const Result<engine::PurgeResult>& purge) {
           if (!purge) return later.fail(purge.error());
-          const auto render = [result = *purge](json::Writer& w, const engine::ChannelInfo& info) {
+          const auto render = [result = *purge, aside = backend.disk.set_aside()](
+                                  json::Writer& w, const engine::ChannelInfo& info) {
             w.key("at").string(result.at).key("before_ms").number(result.before_ms);
             w.key("done").boolean(result.done);
             render_unready(w, result.unready);
             render_stays(w, info.staying);
+            if (!aside.empty()) write_strings(w, "set_aside", aside);
           };
           backend.submit([=](engine::Engine& now) {
             now.info(channel, later.done<engine::ChannelInfo>(render));

@@ -12,13 +12,12 @@
 #include "types/doc.h"
 #include "types/keys.h"
 #include "types/kv.h"
-#include "types/merge_patch.h"
+#include "types/restate.h"
 
 namespace ptwop::rpc {
 namespace {
 
 using engine::Engine;
-using types::Space;
 
 constexpr size_t kPlacesShown = 200;
 constexpr size_t kShownBytes = 256 << 10;
@@ -110,36 +109,13 @@ class Revert {
   /// expired since and ephemeral documents are not restored. A dry run only records the change.
   Result<Bytes> compare(const types::StateReader& now, const types::StateReader& then,
                         const Bytes& row) {
-    PTWOP_TRY(const auto stored, now.get(Space::state, row));
-    PTWOP_TRY(const auto was_stored, then.get(Space::state, row));
-    if (stored == was_stored) return Bytes();
     const uint64_t now_ms = backend_.clock->wall_ms();
-    std::optional<types::VisibleValue> is, was;
-    if (was_stored) {
-      PTWOP_TRY(was, type_.show(then, row, *was_stored, now_ms));
-    }
-    if (stored) {
-      PTWOP_TRY(is, type_.show(now, row, *stored, now_ms));
-    }
-    if ((is && is->held) || (was && was->held) || (!is && !was)) return Bytes();
-    if (is && was && is->value == was->value && is->expires_ms == was->expires_ms) return Bytes();
-    if (!dry_) return operation(row, is, was);
+    PTWOP_TRY(Bytes op, types::restate_row(type_, then, now, row, now_ms));
+    if (!dry_ || op.empty()) return op;
+    PTWOP_TRY(const auto is, types::show_row(type_, now, row, now_ms));
+    PTWOP_TRY(const auto was, types::show_row(type_, then, row, now_ms));
     PTWOP_CHECK(show(row, is, was));
     return Bytes();
-  }
-
-  Bytes operation(const Bytes& row, const std::optional<types::VisibleValue>& is,
-                  const std::optional<types::VisibleValue>& was) const {
-    const bool doc = &type_ == &types::doc_type();
-    if (!was) return doc ? types::doc_del_op(row) : types::kv_del_op(row);
-    const auto expires =
-        was->expires_ms ? std::optional(was->expires_ms) : std::optional<uint64_t>();
-    if (!doc) return types::kv_put_op(row, was->value, expires);
-    // Prefer a patch, which preserves concurrent changes to the document's other fields.
-    if (is && is->expires_ms == was->expires_ms)
-      if (const auto patch = types::patch_between(is->value, was->value, row))
-        return types::doc_patch_op(row, *patch);
-    return types::doc_put_op(row, was->value, expires);
   }
 
   Result<void> show(const Bytes& row, const std::optional<types::VisibleValue>& is,

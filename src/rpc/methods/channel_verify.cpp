@@ -6,11 +6,15 @@
 #include <chrono>
 #include <thread>
 
+#include "base/json_text.h"
 #include "engine/blocks/pins.h"
 #include "engine/blocks/verify.h"
+#include "engine/consensus/verify_groups.h"
 #include "rpc/methods/channels.h"
 #include "rpc/methods/work.h"
 #include "rpc/reply.h"
+#include "sqldb/databases.h"
+#include "types/sql.h"
 
 namespace ptwop::rpc {
 namespace {
@@ -28,9 +32,11 @@ constexpr int kLooksMax = 3;
 constexpr uint64_t kStillMs = 60'000;
 constexpr auto kPollEvery = std::chrono::milliseconds(50);
 constexpr uint64_t kPollMs = 250;
+constexpr uint64_t kIntegrityCheckMs = 3'600'000;
 
 class Verify {
  public:
+  /// `channel` is null if the database cannot be opened.
   Verify(Backend& backend, engine::ChannelRef channel, bool repair, bool online)
       : backend_(backend),
         channel_(std::move(channel)),
@@ -39,11 +45,25 @@ class Verify {
         shown_(backend, "channel.verify") {}
 
   Result<std::string> run() {
+    const auto intact = channel_
+                            ? backend_.disk.check()
+                            : fail(Code::corrupt, "the database is damaged, and cannot be opened");
+    if (!intact && intact.error().code != Code::corrupt) return intact.error();
+    if (!intact) {
+      add_problem({.kind = "unreadable", .why = intact.error().message});
+      return repair_ ? rebuild({}) : render();
+    }
     PTWOP_CHECK(check_store());
-    if (repair_ && lists_.found > 0) {
+    if (repair_ && online_ && lists_.found > 0) {
       PTWOP_CHECK(mend());
       if (mended_ > 0) PTWOP_CHECK(check_store());
     }
+    if (repair_ && lists_.found > violations_ && backend_.disk.start_repair)
+      return rebuild({channel_->number});
+    if (repair_ && !online_)
+      return fail(Code::kubo_offline,
+                  "Repair needs Kubo, which is offline: nothing was done. Start Kubo, or verify "
+                  "without repair.");
     PTWOP_CHECK(check_kubo());
     if (repair_ && kubo_ && !good(*kubo_)) {
       const auto begun = put_again();
@@ -81,7 +101,50 @@ class Verify {
 
   Result<void> check_store() {
     PTWOP_TRY(lists_, engine::check_lists(*backend_.store, *channel_, looked()));
+    violations_ = 0;
+    const types::Type* type = channel_->type;
+    if (!type || type->is_crdt()) return {};
+    PTWOP_TRY(auto problems, engine::check_groups(*backend_.store, *channel_, looked()));
+    for (Problem& problem : problems) add_problem(std::move(problem));
+    if (type != &types::sql_type() || !channel_->readable) return {};
+    PTWOP_TRY(const auto partitions, engine::partitions_held(*backend_.store, channel_->number));
+    PTWOP_CHECK(check_partition("main"));
+    for (const std::string& name : partitions) PTWOP_CHECK(check_partition(name));
     return {};
+  }
+
+  /// Runs SQLite's integrity check on this replica's pages.
+  Result<void> check_partition(const std::string& name) {
+    const auto answers = std::make_shared<Answers<std::string>>(1);
+    backend_.databases->run(
+        {.kind = sqldb::SqlTask::Kind::query,
+         .channel = channel_,
+         .partition = name,
+         .statements = R"json([{"sql":"PRAGMA integrity_check(1)","args":null}])json",
+         .until_ms = now_ms() + kIntegrityCheckMs,
+         .local = true,
+         .abandoned = backend_.ending,
+         .done = [answers](const Result<std::string>& answer) { answers->bring(0, answer); },
+         .rows = 1,
+         .stale = true,
+         .dispatch = [&backend =
+                          backend_](auto job) { return backend.ask(std::move(job), false); }});
+    PTWOP_TRY(const auto all, answers->wait(backend_.ending));
+    const Result<std::string>& answer = *all[0];
+    if (!answer && answer.error().code != Code::corrupt) return answer.error();
+    const std::string verdict(answer ? json::member_text(*answer, "rows") : answer.error().message);
+    if (verdict == R"([["ok"]])") return {};
+    // Every replica has the same rows, so no repair can satisfy a constraint.
+    violations_ += verdict.starts_with(R"([["CHECK )") || verdict.starts_with(R"([["NULL )");
+    add_problem(
+        {.kind = "damaged",
+         .why = fmt::format("partition {} fails SQLite's integrity check: {}", name, verdict)});
+    return {};
+  }
+
+  void add_problem(Problem problem) {
+    ++lists_.found;
+    lists_.problems.push_back(std::move(problem));
   }
 
   Result<void> check_kubo() {
@@ -123,6 +186,11 @@ class Verify {
   }
 
   // --- repair ------------------------------------------------------------------------------------
+
+  Result<std::string> rebuild(const std::set<uint32_t>& suspects) {
+    PTWOP_CHECK(backend_.disk.start_repair(suspects));
+    return render(true);
+  }
 
   Result<void> mend() {
     for (const Problem& problem : std::vector(lists_.problems)) {
@@ -201,7 +269,7 @@ class Verify {
 
   // --- the answer --------------------------------------------------------------------------------
 
-  std::string render() {
+  std::string render(bool rebuilding = false) {
     std::ranges::stable_sort(lists_.lists, std::greater{},
                              [](const auto& one) { return one.problems > 0; });
     std::string out;
@@ -222,6 +290,7 @@ class Verify {
       w.object().key("nodes").number(mended_).key("lists").number(put_again_).end_object();
     else
       w.null();
+    if (rebuilding) w.key("rebuilding").boolean(true);
     w.key("by_list").array();
     for (size_t i = 0; i < std::min(lists_.lists.size(), kListsShownMax); ++i)
       render_list(w, lists_.lists[i]);
@@ -258,6 +327,7 @@ class Verify {
   Shown shown_;
   engine::Checked lists_;
   std::optional<engine::KuboChecked> kubo_;  ///< None: Kubo is not there.
+  uint64_t violations_ = 0;                  ///< The problems that are violated SQL constraints.
   uint64_t mended_ = 0;
   uint64_t put_again_ = 0;  ///< Lists.
 };
@@ -268,13 +338,11 @@ Result<void> channel_verify(Request& request) {
   const std::string_view name = request.text(kChannelParam);
   PTWOP_CHECK(check_channel(name));
   const bool repair = request.boolean(1);
-  const engine::ChannelRef channel = request.backend.directory->find(name);
-  if (!channel) return no_channel(name);
+  const bool is_open = request.backend.phase == Phase::ready;
+  if (!is_open && !request.backend.is_closed_for_repair()) return request.backend.unready();
+  const engine::ChannelRef channel = is_open ? request.backend.directory->find(name) : nullptr;
+  if (is_open && !channel) return no_channel(name);
   const bool online = request.backend.kubo.connected && request.backend.kubo_blocks;
-  if (repair && !online)
-    return fail(Code::kubo_offline,
-                "Repair needs Kubo, which is offline: nothing was done. Start Kubo, or verify "
-                "without repair.");
   request.backend.work([&backend = request.backend, later = request.later(), channel, repair,
                         online] { later.answer(Verify(backend, channel, repair, online).run()); });
   return {};

@@ -8,6 +8,7 @@
 #include "engine/engine.h"
 #include "rpc/methods/channels.h"
 #include "rpc/methods/partition.h"
+#include "rpc/reply.h"
 
 namespace ptwop::rpc {
 namespace {
@@ -69,7 +70,32 @@ void write_group_status(json::Writer& w, const engine::ChannelHealth& health) {
   write_problems(w, status.problems);
 }
 
-void write_health(json::Writer& w, const engine::Health& health) {
+void write_repair(json::Writer& w, const RepairStatus& repair) {
+  w.key("repair").object().key("running").boolean(repair.running).key("step").string(repair.step);
+  w.key("done").number(repair.done).key("all").number(repair.all);
+  write_strings(w, "report", repair.report);
+  if (!repair.error.empty()) w.key("error").string(repair.error);
+  w.end_object();
+}
+
+std::vector<HealthProblem> disk_problems(const DiskStatus& disk, bool is_closed) {
+  HealthProblem problem{.kind = HealthProblem::Kind::damaged,
+                        .blocks_writes = is_closed,
+                        .cause = "the data folder is being repaired",
+                        .advice = "ptwopctl repair shows the progress."};
+  if (disk.repair && disk.repair->running) return {problem};
+  if (disk.damage.empty()) return {};
+  problem.cause = fmt::format("the data folder is damaged: {}", fmt::join(disk.damage, "; "));
+  problem.advice = "Run ptwopctl repair, and check the disk. See manual/repair.md.";
+  if (disk.repair && !disk.repair->error.empty())
+    problem.advice += " The last repair failed: " + disk.repair->error;
+  return {problem};
+}
+
+void write_health(json::Writer& w, engine::Health health, const Disk& disk, bool is_closed) {
+  const DiskStatus folder = disk.status();
+  const auto damage = disk_problems(folder, is_closed);
+  health.problems.insert(health.problems.begin(), damage.begin(), damage.end());
   w.key("can_write").boolean(health.can_write);
   write_problems(w, health.problems);
   w.key("channels").array();
@@ -83,6 +109,8 @@ void write_health(json::Writer& w, const engine::Health& health) {
     w.key("partitions_unavailable").number(channel.partitions_unavailable).end_object();
   }
   w.end_array();
+  if (folder.repair) write_repair(w, *folder.repair);
+  if (const auto aside = disk.set_aside(); !aside.empty()) write_strings(w, "set_aside", aside);
 }
 
 }  // namespace
@@ -99,8 +127,17 @@ Result<void> raft_status(Request& request) {
 }
 
 Result<void> system_health(Request& request) {
-  request.backend.submit([done = request.later().done<engine::Health>(write_health)](
-                             engine::Engine& engine) { engine.health(done); });
+  Backend& backend = request.backend;
+  const bool is_closed = backend.phase != Phase::ready;
+  if (is_closed && !backend.is_closed_for_repair()) return backend.unready();
+  const auto done = request.later().done<engine::Health>(
+      [&backend, is_closed](json::Writer& w, const engine::Health& health) {
+        write_health(w, health, backend.disk, is_closed);
+      });
+  if (is_closed)
+    backend.read([done] { done(engine::Health{.can_write = false}); });
+  else
+    backend.submit([done](engine::Engine& engine) { engine.health(done); });
   return {};
 }
 

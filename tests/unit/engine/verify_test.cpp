@@ -113,6 +113,7 @@ class View final : public engine::BlockView {
     }
     return out;
   }
+  Result<std::vector<ipld::Cid>> pins() override { return std::vector(pins_.begin(), pins_.end()); }
   Result<bool> pinned(const ipld::Cid& cid) override { return pins_.contains(cid); }
   std::set<ipld::Cid> lost, spoiled, asked;
   size_t most = 0;

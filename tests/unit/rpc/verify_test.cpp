@@ -39,6 +39,7 @@ class MemoryKubo final : public engine::BlockStore, public engine::BlockView {
                                           : fail(Code::not_found, "not here"));
     return out;
   }
+  Result<std::vector<ipld::Cid>> pins() override { return std::vector(pins_.begin(), pins_.end()); }
   Result<bool> pinned(const ipld::Cid& cid) override {
     const std::lock_guard lock(mutex_);
     return pins_.contains(cid);

@@ -303,10 +303,10 @@ TEST_CASE("files torn inside their nonce are set aside before RocksDB sees them"
   CHECK(value_of(*rig.store, Table::state, "key") == "value");
 }
 
-TEST_CASE("a log torn anywhere loses only its tail") {
+TEST_CASE("a log torn after its last sync loses only its tail") {
   Rig rig;
   REQUIRE(rig.store->commit({put(Table::state, "first", "1")}, true).ok());
-  REQUIRE(rig.store->commit({put(Table::state, "second", "2")}, true).ok());
+  REQUIRE(rig.store->commit({put(Table::state, "second", "2")}, false).ok());
   rig.close();
   for (const auto& entry : std::filesystem::directory_iterator(rig.temp.data() + "/rocksdb"))
     if (entry.path().extension() == ".log") {
@@ -316,6 +316,33 @@ TEST_CASE("a log torn anywhere loses only its tail") {
   rig.open();
   CHECK(value_of(*rig.store, Table::state, "first") == "1");
   CHECK(value_of(*rig.store, Table::state, "second") == "-");
+}
+
+TEST_CASE("a log or manifest that has lost synced bytes is refused, and stays as it is") {
+  Rig rig;
+  REQUIRE(rig.store->commit({put(Table::state, "first", "1")}, true).ok());
+  rig.store.reset();
+  int files = 0;
+  for (const auto& entry : std::filesystem::directory_iterator(rig.temp.data() + "/rocksdb")) {
+    const std::string name = entry.path().filename(), intact = slurp(entry.path());
+    if (!name.ends_with(".log") && !name.starts_with("MANIFEST-")) continue;
+    ++files;
+    for (size_t at = 0; at < intact.size(); at += 7) {
+      std::string flipped = intact;
+      flipped[at] ^= 4;
+      for (const std::string& damaged : {flipped, intact.substr(0, at)}) {
+        spill(entry.path(), damaged);
+        const auto refused = open_store(*rig.folder, {test_key()});
+        REQUIRE_FALSE(refused.ok());
+        CHECK(refused.error().code == Code::corrupt);
+        CHECK(slurp(entry.path()) == damaged);
+      }
+    }
+    spill(entry.path(), intact);
+  }
+  CHECK(files == 2);
+  rig.reopen();
+  CHECK(value_of(*rig.store, Table::state, "first") == "1");
 }
 
 }  // namespace

@@ -1,0 +1,132 @@
+#include "app/disk_monitor.h"
+
+#include <fmt/format.h>
+#include <sys/stat.h>
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include "app/identity_file.h"
+#include "base/log.h"
+#include "base/spare_file.h"
+#include "store/backup.h"
+
+namespace ptwop::app {
+namespace {
+
+constexpr std::array kFilesWithSpare = {"FORMAT", "store.key", store::kHttpTokens,
+                                        store::kOpenChannels, store::kMemberNames};
+/// Exists while the database is known to be damaged.
+constexpr const char* kDamagedMarker = "DAMAGED";
+/// Empty. Its modification time is that of the last check.
+constexpr const char* kCheckedMarker = "CHECKED";
+
+Result<bool> restore_from_spare(const store::DataFolder& folder, const char* name) {
+  const auto spare = files::spare_if_damaged(folder.in(name));
+  if (spare) PTWOP_CHECK(folder.write(name, *spare));
+  return spare.has_value();
+}
+
+}  // namespace
+
+Result<bool> restore_format(const store::DataFolder& folder) {
+  PTWOP_TRY(const bool restored, restore_from_spare(folder, "FORMAT"));
+  if (restored) log::warn("repair", "the file FORMAT was restored from its spare copy");
+  return restored;
+}
+
+DiskMonitor::DiskMonitor(const store::DataFolder& folder) : folder_(folder) {
+  if (auto file = read_key(folder.in("identity"))) identity_file_ = std::move(*file);
+  if (folder.has(kDamagedMarker))
+    set_damage("rocksdb", "a file in rocksdb/ could not be read before the last restart");
+  if (!folder.has(kCheckedMarker)) (void)files::write_unsynced(folder.in(kCheckedMarker), {});
+}
+
+rpc::DiskStatus DiskMonitor::status() const {
+  const std::lock_guard lock(mutex_);
+  rpc::DiskStatus out{.repair = repair_};
+  for (const auto& [name, cause] : damage_) out.damage.push_back(cause);
+  return out;
+}
+
+void DiskMonitor::set_repair(rpc::RepairStatus repair) {
+  const std::lock_guard lock(mutex_);
+  repair_ = std::move(repair);
+}
+
+uint64_t DiskMonitor::next_repair_pause_ms() {
+  constexpr uint64_t kPauseMsMin = 5'000, kPauseMsMax = 86'400'000;
+  const std::lock_guard lock(mutex_);
+  return std::exchange(repair_pause_ms_,
+                       std::clamp(2 * repair_pause_ms_, kPauseMsMin, kPauseMsMax));
+}
+
+bool DiskMonitor::set_damage(const std::string& name, const std::string& cause) {
+  const std::lock_guard lock(mutex_);
+  if (cause.empty()) return damage_.erase(name) > 0;
+  // RocksDB's messages can quote damaged bytes.
+  const std::string text = valid_utf8(cause) ? cause : name + " cannot be read";
+  const bool news = damage_.insert_or_assign(name, text).second;
+  if (news) log::error("store", "the data folder is damaged: run ptwopctl repair", {{"why", text}});
+  return news;
+}
+
+void DiskMonitor::set_store_damage(const std::string& cause) {
+  if (!set_damage("rocksdb", cause)) return;
+  // If this fails, the next check corrects it.
+  (void)(cause.empty() ? folder_.remove(kDamagedMarker)
+                       : files::write_unsynced(folder_.in(kDamagedMarker), {}));
+}
+
+bool DiskMonitor::is_identity_intact() const {
+  const auto file = read_key(folder_.in("identity"));
+  return !identity_file_ || (file && *file && BytesView(**file) == BytesView(*identity_file_));
+}
+
+void DiskMonitor::check_small_files() {
+  for (const char* name : kFilesWithSpare)
+    set_damage(name, files::spare_if_damaged(folder_.in(name))
+                         ? fmt::format("the file {} is corrupt or missing", name)
+                         : "");
+  set_damage("identity", is_identity_intact()
+                             ? ""
+                             : "the file identity is corrupt or missing, and only this running "
+                               "daemon still has the private key: do not stop it");
+}
+
+Result<void> DiskMonitor::check(store::RocksStore& store,
+                                const store::RocksStore::CheckStep& step) {
+  check_small_files();
+  const auto intact = store.check(step);
+  if (!intact && intact.error().code != Code::corrupt) return intact.error();
+  set_store_damage(intact ? "" : intact.error().message);
+  (void)files::write_unsynced(folder_.in(kCheckedMarker), {});
+  const auto damage = status().damage;
+  if (damage.empty()) return {};
+  return fail(Code::corrupt,
+              fmt::format("the data folder is damaged ({}): run ptwopctl repair", damage.front()));
+}
+
+uint64_t DiskMonitor::last_check_ms() const {
+  struct stat info {};
+  if (::stat(folder_.in(kCheckedMarker).c_str(), &info) != 0) return 0;
+  return static_cast<uint64_t>(info.st_mtime) * 1000;
+}
+
+Result<std::vector<std::string>> DiskMonitor::restore_small_files() {
+  std::vector<std::string> report;
+  if (identity_file_ && !is_identity_intact()) {
+    PTWOP_CHECK(folder_.write("identity", *identity_file_));
+    report.emplace_back("The file identity was restored from memory");
+  }
+  for (const char* name : kFilesWithSpare) {
+    PTWOP_TRY(const bool restored, restore_from_spare(folder_, name));
+    if (restored)
+      report.push_back(fmt::format("The file {} was restored from its spare copy", name));
+  }
+  check_small_files();
+  return report;
+}
+
+}  // namespace ptwop::app

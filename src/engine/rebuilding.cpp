@@ -1,0 +1,119 @@
+// Engine::rebuild: derives the state of a salvaged store again (repair/README.md).
+#include <fmt/format.h>
+
+#include "engine/impl.h"
+#include "engine/raft_channel.h"
+#include "engine/repair/row_repair.h"
+
+namespace ptwop::engine {
+namespace {
+
+/// Rebuilds one channel. A turn that fails replaces all Channel objects, so none is kept.
+class ChannelRebuild {
+ public:
+  /// `turn` runs one turn in which the channel takes part.
+  ChannelRebuild(Channels& channels, const RepairedChannel& repaired, const Rebuild& input,
+                 std::function<Result<void>()> turn)
+      : channels_(channels), repaired_(repaired), input_(input), turn_(std::move(turn)) {}
+
+  /// Returns the outcome, for the operator. `old` is the store before the repair changed any row.
+  Result<std::string> run(const StoreReader& old) {
+    std::string text = "repaired";
+    if (repaired_.fetched_nodes > 0)
+      text += fmt::format(", with {} nodes from Kubo", repaired_.fetched_nodes);
+    PTWOP_CHECK(settle());
+    if (repaired_.has_old_state) PTWOP_CHECK(salvage_values(old, text));
+    if (input_.attended) PTWOP_CHECK(resume_groups(text));
+    if (channel().aside()) return channel().aside()->message;
+    if (const auto problem = recovery().problem()) text += "; " + problem->cause;
+    return text;
+  }
+
+ private:
+  Channel& channel() const { return *channels_.at(repaired_.number); }
+  Recovery& recovery() const { return channel().recovery(); }
+
+  Result<void> settle() {
+    const std::string step = "applying the nodes of " + repaired_.record.name;
+    do {
+      PTWOP_CHECK(input_.progress(step, channel().view()->nodes, 0));
+      PTWOP_CHECK(turn_());
+    } while (!channel().aside() && channel().has_local_work());
+    return {};
+  }
+
+  Result<void> salvage_values(const StoreReader& old, std::string& text) {
+    Bytes from;
+    for (bool more = true; more;) {
+      PTWOP_CHECK(input_.progress("salvaging values", recovery().saved_values(), 0));
+      PTWOP_TRY(more, recovery().save_lost_values(StateView(old, repaired_.number), from));
+      PTWOP_CHECK(turn_());
+    }
+    if (!recovery().is_only_replica() || repaired_.loss.uncertain) return {};
+    text += fmt::format("; part of its history is lost, and {} values were written again",
+                        recovery().saved_values());
+    recovery().accept_loss();
+    return settle();
+  }
+
+  /// Applies the rule for a restore, unless that would replace a reader's state with a partial one.
+  Result<void> resume_groups(std::string& text) {
+    RaftChannel* raft = as_raft(&channel());
+    if (!raft || raft->aside() || (repaired_.has_partial_state && !recovery().is_only_replica()))
+      return {};
+    bool forced = false;
+    const auto resume = [&](Group& group) {
+      if (!group.awaits_resume()) return;
+      group.begin_anew();
+      forced |= !group.lost_log();
+    };
+    resume(raft->group());
+    raft->partitions().each(resume);
+    if (forced) text += "; this daemon is its only voter, and continues with a new Raft group";
+    return turn_();
+  }
+
+  Channels& channels_;
+  const RepairedChannel& repaired_;
+  const Rebuild& input_;
+  const std::function<Result<void>()> turn_;
+};
+
+}  // namespace
+
+Result<std::vector<std::string>> Engine::rebuild(const Rebuild& input) {
+  Impl& e = *impl_;
+  World& world = e.world;
+  const auto old = world.ports.store.as_now();
+  PTWOP_TRY(const auto repaired, RowRepair(world, input).run());
+  world.rebuilding = true;
+  PTWOP_CHECK(open());
+  std::vector<std::string> report;
+  for (const RepairedChannel& one : repaired) {
+    const auto run_turn = [&]() -> Result<void> {
+      // A partition applies its log only while it is loaded.
+      if (RaftChannel* raft = as_raft(&e.touch(*e.channels.at(one.number))); raft && !raft->aside())
+        raft->partitions().each([](Group&) {});
+      turn();
+      if (e.reload_due) return fail(Code::corrupt, "the new store cannot be read");
+      return world.failed_commit ? *world.failed_commit : Result<void>();
+    };
+    PTWOP_TRY(const std::string outcome,
+              ChannelRebuild(e.channels, one, input, run_turn).run(*old));
+    report.push_back(fmt::format("{}: {}", one.record.name, outcome));
+  }
+  PTWOP_CHECK(world.ports.store.sync());
+  return report;
+}
+
+void Engine::accept_losses(Done<std::vector<std::string>> done) {
+  std::vector<std::string> names;
+  for (const auto& [number, channel] : impl_->channels) {
+    if (channel->aside() || !channel->recovery().has_loss()) continue;
+    impl_->touch(*channel).recovery().accept_loss();
+    names.push_back(channel->view()->name);
+  }
+  impl_->world.turn.reply<std::vector<std::string>>(std::move(done), std::move(names));
+}
+
+}  // namespace ptwop::engine

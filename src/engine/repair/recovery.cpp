@@ -1,0 +1,196 @@
+#include "engine/repair/recovery.h"
+
+#include <fmt/format.h>
+
+#include "base/log.h"
+#include "engine/compaction/node_check.h"
+#include "engine/lists/side_list.h"
+#include "types/past.h"
+#include "types/restate.h"
+
+namespace ptwop::engine {
+namespace {
+
+constexpr size_t kRecoveryRows = 2'000;  ///< In one turn.
+constexpr size_t kRowHashBytes = 32;
+
+}  // namespace
+
+Result<void> Recovery::load() {
+  PTWOP_TRY(const auto row, world_.ports.store.get(Table::meta, meta_key('L', core_.number)));
+  if (!row) return {};
+  PTWOP_TRY(loss_, decode_loss(*row));
+  has_detached_ = busy_ = true;
+  return {};
+}
+
+void Recovery::save() { turn_.txn.put(Table::meta, meta_key('L', core_.number), encode(*loss_)); }
+
+void Recovery::advance() {
+  if (!loss_ || applier_.behind() || turn_.broken) return;
+  busy_ = false;
+  if (const auto ok = step(); !ok) core_.break_turn(ok.error());
+}
+
+Result<void> Recovery::step() {
+  if (has_detached_ && membership_) {
+    PTWOP_TRY(busy_, adopt_detached());
+  }
+  if (!busy_ && loss_->accepted) {
+    PTWOP_TRY(busy_, write_saved_values());
+  }
+  if (loss_->reported && has_synced()) confirm();
+  if (busy_ || (!loss_->accepted && (loss_->uncertain || missing_nodes() > 0))) return {};
+  loss_.reset();
+  turn_.txn.erase(Table::meta, meta_key('L', core_.number));
+  for (const char kind : {'D', 'S'})
+    turn_.txn.erase_prefix(Table::meta, meta_key(kind, core_.number));
+  return {};
+}
+
+void Recovery::confirm() {
+  if (!loss_ || !std::exchange(loss_->uncertain, false)) return;
+  save();
+  busy_ = true;
+}
+
+void Recovery::accept_loss() {
+  if (!loss_) return;
+  loss_->accepted = busy_ = true;
+  save();
+  turn_.sync_with_commit();
+}
+
+Result<std::vector<std::pair<Bytes, Bytes>>> Recovery::first_rows(char kind) const {
+  std::vector<std::pair<Bytes, Bytes>> rows;
+  size_t bytes = 0;
+  const Bytes prefix = meta_key(kind, core_.number);
+  PTWOP_CHECK(turn_.txn.scan(Table::meta, prefix, after_prefix(prefix), false,
+                             [&](BytesView key, BytesView value) {
+                               rows.emplace_back(key, value);
+                               bytes += value.size();
+                               return bytes < kPieceBytes && rows.size() < kRecoveryRows;
+                             }));
+  return rows;
+}
+
+// A copy applies only while its original does not, so it is harmless if a member fills the gap.
+Result<bool> Recovery::adopt_detached() {
+  const list::PublicKey& me = world_.me.key();
+  if (!membership_->readable() && !membership_->sends(me)) return false;
+  PTWOP_TRY(auto rows, first_rows('D'));
+  std::vector<access::Repeated> own;
+  for (auto& [key, block] : rows) {
+    turn_.txn.erase(Table::meta, key);
+    PTWOP_TRY(list::Node node, list::decode_copy(block));
+    const bool is_orphan = key != 'D' + node_key(core_.number, node.id, node.number);
+    if (!is_orphan && (membership_->is_compacted(node.at()) || !membership_->may_write(me) ||
+                       !core_.may_reappend(node) || node.list.control))
+      continue;
+    stamps_.note_time(node.time);
+    const auto ops = applier_.open_ops(node);
+    if (!is_orphan && !is_side_list(node.list, node.time) && !(ops && access::is_again(*ops))) {
+      own.push_back({std::move(node), std::move(block)});
+    } else if (ops) {  // Rescue re-appends these.
+      if (const auto parts = applier_.parts_of(node, *ops))
+        PTWOP_CHECK(NodeCheck(core_, applier_, 0, 0).add_unchecked(*parts));
+    }
+  }
+  if (!own.empty()) writer_.write_again(own);
+  return has_detached_ = !rows.empty();
+}
+
+Result<Bytes> Recovery::hash_of_row(BytesView row) const {
+  PTWOP_TRY(const auto stored, applier_.state().get(types::Space::state, row));
+  return Bytes(ipld::sha256(stored.value_or(Bytes())));
+}
+
+Result<bool> Recovery::save_lost_values(const types::StateReader& old, Bytes& from) {
+  if (!loss_ || !core_.type()) return false;
+  loss_->missing_when_saved = missing_nodes();
+  size_t rows = 0, bytes = 0;
+  bool more = false;
+  const auto compare = [&](const Bytes& row) -> Result<bool> {
+    PTWOP_TRY(const Bytes op,
+              types::restate_row(*core_.type(), old, applier_.state(), row, world_.wall_ms()));
+    if (!op.empty()) {
+      PTWOP_TRY(const Bytes hash, hash_of_row(row));
+      turn_.txn.put(Table::meta, meta_key('S', core_.number, row), hash + op);
+      ++loss_->saved_values;
+    }
+    from = row + '\0';
+    bytes += op.size();
+    more = ++rows == kRecoveryRows || bytes >= kPieceBytes;
+    return !more;
+  };
+  PTWOP_CHECK(types::each_row(old, Bytes(from), {}, false, compare));
+  save();
+  return more;
+}
+
+// A row that has changed since has its node back, or a later write. A later addition does not
+// replace a sum, so a sum is corrected anyway unless nodes have come back.
+Result<bool> Recovery::write_saved_values() {
+  if (!core_.type() || !membership_->may_write(world_.me.key())) return false;
+  const bool always = core_.is_sum() && missing_nodes() == loss_->missing_when_saved;
+  const auto on_written = [name = record_.name](const Result<Written>& written) {
+    if (!written)
+      log::warn("engine", "cannot write a salvaged value again",
+                {{"channel", name}, {"why", written.error().message}});
+  };
+  PTWOP_TRY(const auto rows, first_rows('S'));
+  for (const auto& [key, value] : rows) {
+    turn_.txn.erase(Table::meta, key);
+    PTWOP_TRY(const Bytes hash, hash_of_row(key.substr(1 + kNumberBytes)));
+    if (always || value.starts_with(hash))
+      writer_.write({*core_.type(), {value.substr(kRowHashBytes)}, {}, on_written});
+  }
+  writer_.close_node();
+  return !rows.empty();
+}
+
+uint64_t Recovery::missing_nodes() const {
+  uint64_t sum = 0;
+  for (const list::At& at : loss_->missing) {
+    const ListState* list = lists_.find(at.list);
+    if (!lists_.met(at))
+      sum += at.position.number - std::min(at.position.number, list ? list->record.held.number : 0);
+  }
+  return sum;
+}
+
+/// True if this replica of a CRDT channel has all that another member has announced.
+bool Recovery::has_synced() const {
+  const types::Type* type = core_.view->type;
+  return type && type->is_crdt() && talk_.replicator().missing() == 0 &&
+         std::ranges::any_of(talk_.replicator().peers(), [](const auto& peer) {
+           return peer.second.member && !peer.second.clock.empty();
+         });
+}
+
+bool Recovery::is_only_replica() const {
+  return membership_ && !membership_->manifest().is_public &&
+         std::ranges::all_of(membership_->members(), [this](const access::Member& member) {
+           return member.id == world_.me.key();
+         });
+}
+
+std::optional<HealthProblem> Recovery::problem() const {
+  if (!loss_ || loss_->accepted) return std::nullopt;
+  const uint64_t missing = missing_nodes();
+  HealthProblem out{.kind = HealthProblem::Kind::data_missing, .channel = record_.name};
+  out.cause = missing > 0 ? fmt::format(
+                                "disk damage has destroyed writes: {} of the channel's "
+                                "nodes (batches of writes) are missing or follow a gap",
+                                missing)
+                          : "disk damage may have destroyed writes that only this daemon held";
+  out.advice = is_only_replica()
+                   ? "No other member has this channel. Restore a backup, or check the data and"
+                   : "Connect the other members, which send what they have. If this problem stays,";
+  out.advice += " run ptwopctl system repair accept_loss=true.";
+  if (loss_->saved_values > 0)
+    out.advice += fmt::format(" That also writes {} salvaged values again.", loss_->saved_values);
+  return out;
+}
+
+}  // namespace ptwop::engine

@@ -1,0 +1,51 @@
+// The part of a channel that finishes a repair (README.md). It re-appends detached nodes, and
+// reports the channel's loss until the other members have made up for it or an operator accepts it.
+#pragma once
+#include "engine/channel/writer.h"
+#include "engine/problem.h"
+
+namespace ptwop::engine {
+
+class Recovery : ChannelPart {
+ public:
+  Recovery(ChannelCore& core, Stamps& stamps, Applier& applier, Writer& writer)
+      : ChannelPart(core), stamps_(stamps), applier_(applier), writer_(writer) {}
+
+  Result<void> load();
+  /// Does a bounded part of the work.
+  void advance();
+  bool is_busy() const { return busy_; }
+  bool has_loss() const { return loss_.has_value(); }
+  /// Call when no write that was acknowledged can be missing here and exist elsewhere.
+  void confirm();
+
+  /// Compares some rows of `old`, starting at `from`, with the current state, and saves the writes
+  /// that would bring back the old values. Advances `from`, and returns false after the last row.
+  Result<bool> save_lost_values(const types::StateReader& old, Bytes& from);
+  /// Stops waiting for the missing nodes, and writes the saved values again.
+  void accept_loss();
+
+  /// True if no other daemon can hold data of this channel.
+  bool is_only_replica() const;
+  uint64_t saved_values() const { return loss_ ? loss_->saved_values : 0; }
+  std::optional<HealthProblem> problem() const;
+
+ private:
+  uint64_t missing_nodes() const;
+  bool has_synced() const;
+  /// These two return true if rows are left.
+  Result<bool> adopt_detached();
+  Result<bool> write_saved_values();
+  Result<std::vector<std::pair<Bytes, Bytes>>> first_rows(char kind) const;
+  Result<Bytes> hash_of_row(BytesView row) const;
+  Result<void> step();
+  void save();
+
+  Stamps& stamps_;
+  Applier& applier_;
+  Writer& writer_;
+  std::optional<LossRecord> loss_;
+  bool has_detached_ = false, busy_ = false;
+};
+
+}  // namespace ptwop::engine

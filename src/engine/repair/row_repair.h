@@ -1,0 +1,75 @@
+// Turns the rows that were salvaged from a damaged store into a state that the engine can open:
+// that of a replica that is behind (README.md).
+#pragma once
+#include <map>
+
+#include "engine/consensus/group_record.h"
+#include "engine/records.h"
+#include "engine/repair/damage.h"
+#include "engine/repair/row_writer.h"
+#include "engine/turn/world.h"
+#include "types/type.h"
+
+namespace ptwop::engine {
+
+/// What was done to a channel that the damage has touched.
+struct RepairedChannel {
+  uint32_t number = 0;
+  ChannelRecord record;
+  uint64_t fetched_nodes = 0;  ///< From Kubo.
+  LossRecord loss;
+  /// The old state is intact, and still shows the values of the missing nodes.
+  bool has_old_state = false;
+  /// The state of a Raft group lacks rows.
+  bool has_partial_state = false;
+};
+
+class RowRepair {
+ public:
+  RowRepair(World& world, const Rebuild& input)
+      : world_(world), store_(world.ports.store), input_(input) {}
+
+  /// Errors: those of the store, of Kubo and of the progress callback.
+  Result<std::vector<RepairedChannel>> run();
+
+ private:
+  using Lists = std::map<list::ListId, ListRecord>;
+
+  // row_repair.cpp
+  Result<void> restore_spare_rows();
+  Result<void> recover_channel_records();
+  Result<std::vector<RepairedChannel>> read_channels();
+  Result<bool> repair_channel(RepairedChannel& channel);
+  Result<void> erase_unowned();
+  /// Returns the distinct strings of `size` bytes that follow `prefix` in the keys of a table.
+  Result<std::vector<Bytes>> parts_after(Table table, const Bytes& prefix, size_t size) const;
+  bool is_meta_damaged(std::string_view kinds, uint32_t number) const;
+  bool is_state_damaged(uint32_t number) const;
+  Result<void> erase_state(uint32_t number);
+
+  // row_repair_lists.cpp
+  /// Returns false if the damage has not touched the lists or what is derived from them.
+  Result<bool> repair_lists(RepairedChannel& channel, const types::Type* type);
+  Result<void> fetch_nodes(RepairedChannel& channel, const Lists& lists, bool exact);
+  Result<std::vector<ipld::Cid>> roots_in_kubo(const RepairedChannel& channel);
+  Result<ListRecord> keep_chain(const RepairedChannel& channel, const list::ListId& id,
+                                const ListRecord& old, bool exact, uint64_t& last_seen);
+  Result<void> erase_derived(uint32_t number, bool with_state);
+
+  // row_repair_groups.cpp
+  /// Returns false if the damage has touched none of the channel's Raft groups.
+  Result<bool> repair_groups(RepairedChannel& channel);
+  Result<bool> repair_group(RepairedChannel& channel, const GroupHome& home,
+                            std::vector<list::PublicKey> voters);
+
+  World& world_;
+  StateStore& store_;
+  const Rebuild& input_;
+  const Damage& damage_ = input_.damage;
+  RowWriter rows_{store_};
+  std::set<uint32_t> owned_;  ///< The storage numbers that belong to a channel.
+  /// This daemon's pin blocks in Kubo, by channel. Read on first use.
+  std::optional<std::multimap<ipld::Cid, Block>> pins_;
+};
+
+}  // namespace ptwop::engine

@@ -1,0 +1,188 @@
+// The part of RowRepair that completes a channel's lists from Kubo, and ends each at its first gap.
+#include "engine/blocks/pins.h"
+#include "engine/blocks/verify.h"
+#include "engine/lists/again.h"
+#include "engine/lists/lists.h"
+#include "engine/repair/essential_rows.h"
+#include "engine/repair/row_repair.h"
+#include "list/pack.h"
+
+namespace ptwop::engine {
+namespace {
+
+constexpr size_t kFetchBytes = 8 << 20;
+
+ListRecord record_in(const std::map<list::ListId, ListRecord>& lists, const list::ListId& id) {
+  const auto found = lists.find(id);
+  return found == lists.end() ? ListRecord{} : found->second;
+}
+
+/// Returns the runs of numbers from `first` to `last` under which the list has no node.
+Result<std::vector<std::pair<uint64_t, uint64_t>>> find_gaps(const StoreReader& store,
+                                                             const Bytes& list, uint64_t first,
+                                                             uint64_t last) {
+  std::vector<std::pair<uint64_t, uint64_t>> gaps;
+  PTWOP_CHECK(
+      store.scan(Table::nodes, list, after_prefix(list), false, [&](BytesView key, BytesView) {
+        const uint64_t number = read_be64(key.substr(list.size()));
+        if (number > last) return false;
+        if (number > first) gaps.emplace_back(first, number - 1);
+        first = std::max(first, number + 1);
+        return true;
+      }));
+  if (first <= last) gaps.emplace_back(first, last);
+  return gaps;
+}
+
+}  // namespace
+
+Result<bool> RowRepair::repair_lists(RepairedChannel& channel, const types::Type* type) {
+  const uint32_t number = channel.number;
+  const Bytes prefix = channel_prefix(number);
+  const bool is_crdt = !type || type->is_crdt(), suspect = input_.suspects.contains(number);
+  // True if the list records say exactly which nodes there should be.
+  const bool exact = !damage_.commits_lost && !suspect && !is_meta_damaged("acdflms", number);
+  const bool state_intact = exact && !(is_crdt && is_state_damaged(number));
+  const bool lacks_nodes = damage_.commits_lost || damage_.touches(Table::nodes, prefix);
+  if (state_intact && !lacks_nodes && !damage_.touches(Table::outbox, prefix)) return false;
+
+  auto stored = read_lists(store_, number);
+  if (!stored && exact) return stored.error();
+  Lists old = stored ? std::move(*stored) : Lists(), now;
+  if (lacks_nodes || suspect) PTWOP_CHECK(fetch_nodes(channel, old, exact));
+  PTWOP_TRY(const auto ids, parts_after(Table::nodes, prefix, list::ListId::kSize));
+  for (const Bytes& id : ids)
+    if (is_crdt || !holds_raft_rows(channel.record.cid, list::ListId::from(id)))
+      old.try_emplace(list::ListId::from(id));
+  bool whole = true, all_applied = true;
+  for (const auto& [id, list] : old) {
+    uint64_t last = list.held.number;
+    PTWOP_TRY(now[id], keep_chain(channel, id, list, exact, last));
+    if (now[id].held.number < last) channel.loss.missing.push_back({id, {last, 0}});
+    whole &= now[id].held == list.held;
+    all_applied &= list.applied.number == list.countable();
+  }
+  if (!exact || !whole || damage_.touches(Table::outbox, prefix))
+    PTWOP_CHECK(rows_.erase_prefix(Table::outbox, prefix));
+  if (state_intact && whole) return true;
+
+  channel.loss.uncertain |= lacks_nodes && !exact;
+  channel.has_old_state = is_crdt && state_intact && all_applied;
+  PTWOP_CHECK(erase_derived(number, is_crdt));
+  for (auto& [id, list] : now) {
+    // The sums that replace a compacted list are not applied yet either.
+    list.applied = type && type->is_sum() ? list::Position{} : list.compacted;
+    const Bytes fork = meta_key('f', number, id.view());
+    PTWOP_TRY(const auto proof, store_.get(Table::meta, fork));
+    const auto other = list::decode(proof.value_or(Bytes()));
+    const bool forked =
+        other && other->number <= list.held.number && other->number > list.compacted.number;
+    list.cut = forked ? other->number : 0;
+    if (proof && !forked) PTWOP_CHECK(rows_.erase(Table::meta, fork));
+    if (list.held.number > 0)
+      PTWOP_CHECK(rows_.put(Table::meta, meta_key('l', number, id.view()), encode(list)));
+  }
+  return true;
+}
+
+/// The store may have lost the newest roots, but this daemon's pin in Kubo links them.
+Result<std::vector<ipld::Cid>> RowRepair::roots_in_kubo(const RepairedChannel& channel) {
+  if (!pins_) {
+    PTWOP_TRY(pins_, find_own_pins(*input_.kubo, world_.me));
+  }
+  std::vector<ipld::Cid> roots, pins;
+  for (auto [pin, end] = pins_->equal_range(channel.record.cid); pin != end; ++pin) {
+    PTWOP_TRY(const PinBlock links, read_pin_block(pin->second.bytes));
+    roots.insert(roots.end(), links.roots.begin(), links.roots.end());
+    pins.push_back(pin->second.cid);
+  }
+  if (!pins.empty())
+    PTWOP_CHECK(rows_.put(Table::meta, meta_key('p', channel.number), encode_pins(pins)));
+  PTWOP_TRY(const auto stored, stored_roots(store_, channel.number));
+  for (const Rooted& rooted : stored)
+    if (std::ranges::count(roots, rooted.root) == 0) roots.push_back(rooted.root);
+  return roots;
+}
+
+Result<void> RowRepair::fetch_nodes(RepairedChannel& channel, const Lists& lists, bool exact) {
+  if (!input_.kubo) return {};
+  PTWOP_TRY(const auto roots, roots_in_kubo(channel));
+  for (const ipld::Cid& cid : roots) {
+    PTWOP_TRY(const auto blocks, input_.kubo->blocks({cid}, false));
+    const auto root = list::decode_root(blocks[0] ? *blocks[0] : Bytes());
+    if (!root) continue;
+    const ListRecord list = record_in(lists, root->list);
+    PTWOP_TRY(const auto gaps,
+              find_gaps(store_, list_prefix(channel.number, root->list), list.compacted.number + 1,
+                        std::min(root->position.number, exact ? list.held.number : UINT64_MAX)));
+    for (auto [first, last] : gaps)
+      while (last >= first) {
+        PTWOP_CHECK(input_.progress("fetching nodes from Kubo", channel.fetched_nodes, 0));
+        PTWOP_TRY(const auto nodes,
+                  nodes_below(*input_.kubo, cid, first, last, kFetchBytes, false));
+        for (const auto& [number, block] : nodes)
+          PTWOP_CHECK(rows_.put(Table::nodes, node_key(channel.number, root->list, number), block));
+        channel.fetched_nodes += nodes.size();
+        // The result can have small nodes from before a large one that no longer fitted.
+        last = nodes.empty() ? 0 : nodes.rbegin()->first;
+        while (nodes.contains(last)) --last;
+      }
+    PTWOP_CHECK(rows_.flush());
+  }
+  return {};
+}
+
+/// Returns the record of the list's nodes up to the first gap, and erases the others. This daemon's
+/// own nodes are detached instead (recovery.h). Raises `last_seen` to the last node that was found.
+Result<ListRecord> RowRepair::keep_chain(const RepairedChannel& channel, const list::ListId& id,
+                                         const ListRecord& old, bool exact, uint64_t& last_seen) {
+  ListRecord list = old;
+  list.held = old.compacted;
+  // Checksums cover the nodes, unless the channel is suspect in spite of them.
+  const bool verifies = input_.suspects.contains(channel.number);
+  const auto keep = [&](BytesView key, BytesView block) -> Result<void> {
+    PTWOP_CHECK(input_.progress("checking nodes", list.held.number, old.held.number));
+    const auto node = list::decode(block);
+    if (!node || key != node_key(channel.number, node->id, node->number) ||
+        node->number <= old.compacted.number || (exact && node->number > old.held.number) ||
+        (verifies && !signature_ok(*node)))
+      return rows_.erase(Table::nodes, key);
+    last_seen = std::max(last_seen, node->number);
+    if (list.held != list::Position{node->number - 1, node->prev ? node->prev.tag() : 0}) {
+      if (node->list.writer == world_.me.key() && node->number <= old.limit && signature_ok(*node))
+        PTWOP_CHECK(rows_.put(Table::meta, 'D' + Bytes(key), block));
+      return rows_.erase(Table::nodes, key);
+    }
+    if (node->number == 1) list.grant = node->grant;
+    list.name = node->list;
+    list.held = node->position();
+    list.head = node->cid;
+    list.time = node->time;
+    return {};
+  };
+  PTWOP_CHECK(each_row(store_, Table::nodes, list_prefix(channel.number, id), keep));
+  // The head of what is left is not known. Compaction records the list again.
+  if (list.held == old.compacted && list.held != old.held) return ListRecord{};
+  return list;
+}
+
+/// Erases all that follows from applying the lists, and their records.
+Result<void> RowRepair::erase_derived(uint32_t number, bool with_state) {
+  PTWOP_TRY(const auto orphans, Again::orphan_keys(store_, number));
+  for (const Bytes& key : orphans) {
+    PTWOP_TRY(const auto block, store_.get(Table::meta, key));
+    PTWOP_CHECK(rows_.put(Table::meta, 'D' + key.substr(1), block.value_or(Bytes())));
+  }
+  for (const char kind : {'a', 'd', 'l', 'q'})
+    PTWOP_CHECK(rows_.erase_prefix(Table::meta, meta_key(kind, number)));
+  if (!with_state) return {};
+  // A channel whose manifest is lost may turn out to have a Raft group, which then starts empty.
+  for (const char kind : {'g', 'i', 't'})
+    PTWOP_CHECK(rows_.erase_prefix(Table::meta, meta_key(kind, number)));
+  PTWOP_TRY(const Changes settings, index_settings(store_, number));
+  PTWOP_CHECK(erase_state(number));
+  for (const Change& row : settings) PTWOP_CHECK(rows_.add(row));
+  return {};
+}
+
+}  // namespace ptwop::engine

@@ -1,0 +1,40 @@
+// The condition of the data folder, and its repair, as the methods see them.
+#pragma once
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "base/result.h"
+
+namespace ptwop::rpc {
+
+struct RepairStatus {
+  bool running = true;
+  std::string step = "starting";
+  uint64_t done = 0, all = 0;  ///< Of the step. `all` is 0 if it is not known.
+  std::vector<std::string> report;
+  std::string error;  ///< Empty unless the repair has failed.
+};
+
+struct DiskStatus {
+  std::vector<std::string> damage;     ///< Lowercase phrases.
+  std::optional<RepairStatus> repair;  ///< The last one of this process.
+};
+
+/// The defaults are those of a store without files.
+struct Disk {
+  /// From any thread.
+  std::function<DiskStatus()> status = [] { return DiskStatus(); };
+  /// Returns the paths that repairs have set aside. Not on the event loop.
+  std::function<std::vector<std::string>()> set_aside = [] { return std::vector<std::string>(); };
+  /// Reads all files, and fails with `corrupt` if one is damaged. On the files' thread.
+  std::function<Result<void>()> check = [] { return Result<void>(); };
+  /// Closes all connections after the pending responses, repairs the folder and serves again. Also
+  /// rebuilds the channels with these numbers. On the files' thread. May be unset.
+  std::function<Result<void>(const std::set<uint32_t>& suspects)> start_repair;
+};
+
+}  // namespace ptwop::rpc

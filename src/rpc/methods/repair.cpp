@@ -1,0 +1,58 @@
+// system.repair. On the files' thread.
+#include "rpc/methods/work.h"
+#include "rpc/reply.h"
+
+namespace ptwop::rpc {
+namespace {
+
+Result<std::set<uint32_t>> quarantined_channels(const Backend& backend) {
+  PTWOP_TRY(const auto health,
+            ask_engine<engine::Health>(
+                backend, [](engine::Engine& engine, auto done) { engine.health(done); }));
+  std::set<uint32_t> numbers;
+  for (const engine::HealthProblem& problem : health.problems)
+    if (problem.kind == engine::HealthProblem::Kind::damaged)
+      if (const auto channel = backend.directory->find(problem.channel))
+        numbers.insert(channel->number);
+  return numbers;
+}
+
+/// Returns false if there is nothing to repair.
+Result<bool> start_if_damaged(Backend& backend, bool is_open) {
+  std::set<uint32_t> suspects;
+  if (is_open) {
+    const Shown shown(backend, "system.repair");
+    const auto intact = backend.disk.check();
+    if (!intact && intact.error().code != Code::corrupt) return intact.error();
+    if (intact) {
+      PTWOP_TRY(suspects, quarantined_channels(backend));
+      if (suspects.empty() || !backend.disk.start_repair) return false;
+    }
+  }
+  PTWOP_CHECK(backend.disk.start_repair(suspects));
+  return true;
+}
+
+}  // namespace
+
+Result<void> system_repair(Request& request) {
+  Backend& backend = request.backend;
+  const bool is_open = backend.phase == Phase::ready, accepts = request.boolean(0);
+  if (!is_open && (accepts || !backend.is_closed_for_repair())) return backend.unready();
+  if (accepts) {
+    const auto render = [](json::Writer& w, const std::vector<std::string>& channels) {
+      w.key("rebuilding").boolean(false);
+      write_strings(w, "accepted", channels);
+    };
+    backend.submit([done = request.later().done<std::vector<std::string>>(render)](
+                       engine::Engine& engine) { engine.accept_losses(done); });
+    return {};
+  }
+  const auto render = [](json::Writer& w, bool started) { w.key("rebuilding").boolean(started); };
+  backend.work([&backend, is_open, done = request.later().done<bool>(render)] {
+    done(start_if_damaged(backend, is_open));
+  });
+  return {};
+}
+
+}  // namespace ptwop::rpc

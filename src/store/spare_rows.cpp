@@ -1,0 +1,101 @@
+#include "store/spare_rows.h"
+
+#include <sodium.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <charconv>
+#include <filesystem>
+
+#include "base/log.h"
+#include "base/spare_file.h"
+#include "engine/repair/essential_rows.h"
+#include "ipld/dag_cbor.h"
+
+namespace ptwop::store {
+namespace {
+
+constexpr size_t kBoxAt = crypto_secretbox_NONCEBYTES;
+constexpr size_t kBoxOverhead = kBoxAt + crypto_secretbox_MACBYTES;
+
+}  // namespace
+
+SpareRows::SpareRows(const DataFolder& folder, BytesView store_key)
+    : folder_(folder.in("spare")), key_(crypto_secretbox_KEYBYTES) {
+  crypto_kdf_derive_from_key(key_.data(), key_.size(), 1, "ptwspare", u8(store_key));
+}
+
+std::set<uint32_t> SpareRows::channels() const {
+  std::set<uint32_t> out;
+  std::error_code missing;
+  for (const auto& entry : std::filesystem::directory_iterator(folder_, missing)) {
+    const std::string name = entry.path().filename();
+    uint32_t number = 0;
+    std::from_chars(name.data(), name.data() + name.size(), number);
+    if (name == std::to_string(number)) out.insert(number);
+  }
+  return out;
+}
+
+Bytes SpareRows::read(uint32_t channel) const {
+  const auto file = files::read_all(path_of(channel));
+  if (!file && file.error().code == Code::not_found) return {};
+  if (file && file->size() > kBoxOverhead) {
+    Bytes plain(file->size() - kBoxOverhead, '\0');
+    if (crypto_secretbox_open_easy(u8(plain), u8(*file) + kBoxAt, file->size() - kBoxAt, u8(*file),
+                                   key_.data()) == 0)
+      return plain;
+  }
+  log::warn("store", "replacing a damaged spare copy", {{"file", path_of(channel)}});
+  return {};
+}
+
+Result<void> SpareRows::write(const engine::StateStore& store, uint32_t channel) const {
+  const std::lock_guard lock(mutex_);
+  PTWOP_TRY(const engine::Changes rows, engine::essential_rows(store, channel));
+  if (rows.empty()) {
+    ::unlink(path_of(channel).c_str());
+    return {};
+  }
+  ipld::CborWriter out;
+  out.array(rows.size());
+  for (const engine::Change& row : rows)
+    out.array(3).unsigned_integer(static_cast<uint8_t>(row.table)).bytes(row.key).bytes(row.value);
+  const Bytes plain = out.take();
+  if (plain == read(channel)) return {};
+  Bytes file(kBoxOverhead + plain.size(), '\0');
+  randombytes_buf(file.data(), kBoxAt);
+  crypto_secretbox_easy(u8(file) + kBoxAt, u8(plain), plain.size(), u8(file), key_.data());
+  ::mkdir(folder_.c_str(), 0700);
+  return files::write_unsynced(path_of(channel), file);
+}
+
+void SpareRows::update(const engine::StateStore& store, const std::set<uint32_t>& channels) const {
+  for (const uint32_t channel : channels)
+    if (const auto written = write(store, channel); !written)
+      log::warn("store", "cannot update the spare copy of a channel's settings",
+                {{"file", path_of(channel)}, {"why", written.error().message}});
+}
+
+void SpareRows::update_all(const engine::StateStore& store) const {
+  auto all = engine::stored_channels(store);
+  if (!all) return;  // The store reports its own damage.
+  all->merge(channels());
+  update(store, *all);
+}
+
+engine::Changes SpareRows::rows() const {
+  engine::Changes out;
+  for (const uint32_t channel : channels()) {
+    const Bytes plain = read(channel);
+    ipld::CborReader in(plain);
+    for (size_t left = in.array(); left > 0 && in.ok(); --left) {
+      in.array(3);
+      out.push_back({engine::Change::Kind::put, static_cast<engine::Table>(in.unsigned_integer()),
+                     Bytes(in.bytes()), Bytes(in.bytes())});
+    }
+  }
+  return out;
+}
+
+}  // namespace ptwop::store
