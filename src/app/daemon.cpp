@@ -73,7 +73,7 @@ class Daemon {
   Result<void> check_disk();
   void on_damage();
   void open_engine();
-  void on_ready(Result<void> opened, bool damaged);
+  void on_ready(const Result<void>& opened, bool damaged);
   void watch_signals();
   void reload();
   void stop();
@@ -528,7 +528,7 @@ void Daemon::open_engine() {
   asio::post(loop_, [this, opened = std::move(opened), damaged] { on_ready(opened, damaged); });
 }
 
-void Daemon::on_ready(Result<void> opened, bool damaged) {
+void Daemon::on_ready(const Result<void>& opened, bool damaged) {
   if (backend_.phase == rpc::Phase::stopping) return;
   if (repaired_) disk_.set_repair(*repaired_);
   on_damage();

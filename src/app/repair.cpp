@@ -43,7 +43,7 @@ class KuboReader {
          !client_.snapshot().connected && clock.mono_ms() < until;)
       std::this_thread::sleep_for(std::chrono::milliseconds(10));
   }
-  ~KuboReader() {
+  ~KuboReader() {  // NOLINT(bugprone-exception-escape): only if memory is exhausted
     boost::asio::post(loop_, [this] {
       client_.stop();
       work_.reset();

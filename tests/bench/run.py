@@ -30,6 +30,7 @@ sys.path.insert(0, str(REPO / "tests/support"))
 import bulk  # noqa: E402
 import clusters  # noqa: E402
 import daemon as ptwop  # noqa: E402
+import damage  # noqa: E402
 import databases  # noqa: E402
 import generator  # noqa: E402
 import growth  # noqa: E402
@@ -52,7 +53,7 @@ LIVE_LAG_S = 1.0
 STREAMS = 1_000
 LIST_BYTES = 16 << 20  # after which a writer begins a new one
 SECTIONS = ("reads", "writes", "encryption", "growth", "memory", "visible", "replicated", "cold", "live", "gap", "million", "http", "order", "databases",
-            "owned", "space", "mirror", "bulk")
+            "owned", "space", "mirror", "bulk", "repair")
 ON_REQUEST = ("networks", "traffic")  # they need root
 
 
@@ -634,6 +635,24 @@ class Bench:
         if batches:
             self.cold_s = (*getattr(self, "cold_s", ()), ours)
 
+    def repair(self):
+        """Repairs a flipped bit, and then a lost database, which comes back from the local Kubo."""
+        for keys in (100_000 // self.scale, 1_000_000 // self.scale):
+            with self.beside_own_kubo("repair") as (source, one):
+                one.call("channel.create", name="bench", type="kv")
+                self.write_batches(one, keys)
+                first_sync = self.newcomer_takes(source, one)
+                for what, harm in (("a flipped bit", lambda one: damage.flip(damage.by_size(one, "*.sst")[0], 0.5)),
+                                   ("a lost database", lambda one: shutil.rmtree(one.data / "rocksdb"))):
+                    time.sleep(2 * SETTLE_S)  # until the last root is pinned
+                    one.stop()
+                    harm(one)
+                    started = time.monotonic()
+                    damage.repair_stopped(one)
+                    took = time.monotonic() - started
+                    must_have(one.start(), keys, "key-")
+                    self.table.compare(f"repair of {what}, {keys:,} keys", [took, first_sync], "a first sync", lambda seconds: f"{seconds:.1f} s")
+
     def live(self):
         """The highest of LIVE_RATES at which what is written on A is on B as well soon after its last answer."""
         for rate in LIVE_RATES:
@@ -797,7 +816,7 @@ def main():
     with tempfile.TemporaryDirectory(prefix="ptwop-bench-", dir=options.folder) as folder:
         bench = Bench(folder, options.quick)
         for section in ("reads", "writes", "encryption", "growth", "memory", "cold", "live", "gap", "million", "http", "order", "databases", "owned", "space",
-                        "mirror", "bulk", *ON_REQUEST):
+                        "mirror", "bulk", "repair", *ON_REQUEST):
             if section in sections:
                 say(section)
                 getattr(bench, section)()

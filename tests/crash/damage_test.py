@@ -195,7 +195,7 @@ class Run:
             assert self.file.name in ("identity", "FORMAT") and self.file.name in victim.log_tail(600)
             if self.file.name == "identity":
                 return "reported"
-            assert victim.ctl("repair", victim.data).returncode == 0 and self.start()
+            assert damage.repair_stopped(victim) and self.start()
         if self.fault != "sync error":
             for name, rows in data.expected.items():
                 assert data.read(victim, name) in (rows, None), f"{name} is served with wrong data"
@@ -203,8 +203,7 @@ class Run:
         noticed = "damaged" in damage.problems(victim)
         if noticed:
             assert "damaged" in victim.log_path.read_text()
-            victim.call("system.repair")
-            repair = wait_until(lambda: (now := damage.health(victim)) and not now["repair"]["running"] and now["repair"])
+            repair = damage.repair(victim)
             assert "error" not in repair, repair
         if self.rng.random() < 0.5:
             assert self.start()

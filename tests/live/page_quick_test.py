@@ -2,6 +2,7 @@
 
 import unittest
 
+import damage
 from page_case import PageCase
 
 
@@ -33,6 +34,11 @@ class Quick(PageCase):
         self.page.click("Save")
         self.wait_rows([["greeting", "welcome"]], slice(2))
         self.assertEqual(self.daemon.call("kv.get", channel="my kv", key="greeting")["value"], "welcome")
+
+    def test_a_damaged_file_is_a_problem(self):
+        damage.flip(self.daemon.data / "FORMAT", 0.5)
+        self.daemon.call("channel.verify", channel="my kv")
+        self.has("the file FORMAT is corrupt")
 
 
 if __name__ == "__main__":

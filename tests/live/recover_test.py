@@ -3,6 +3,7 @@
 import shutil
 import unittest
 
+import damage
 import mishaps
 import voters
 from console import MANUAL, ConsoleCase, Machine, steps_of
@@ -72,6 +73,14 @@ class Procedures(ConsoleCase):
         wait_until(reads_without_two)
         self.write(daemon, "next")
         self.holds(self.one, ["early", "late", "next"])
+
+    def test_repair_a_damaged_disk(self):
+        self.write(self.three, "late")
+        self.three.kill()
+        damage.flip(damage.by_size(self.three, "*.log")[0], 0.5)
+        self.assertEqual(damage.problems(self.three.start(ready=False)), {"damaged"})
+        self.follow_page()
+        self.check_that_it_votes(self.three)
 
     def test_restore(self):
         self.three.call("system.backup", to=str(self.folder / "backup"))

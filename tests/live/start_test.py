@@ -47,11 +47,11 @@ class Configuration(Case):
     def test_flag_over_environment_over_file(self):
         file = self.folder / "own.toml"
         file.write_text('data = "/file/data"\nsocket = "/file/socket"\nkubo = "/ip4/127.0.0.1/tcp/1"\n'
-                        'kubo-auth-file = "/file/auth"\ntopics = 20\nlog-level = "error"\ntrust-clock-after = "48h"\n')
+                        'kubo-auth-file = "/file/auth"\ntopics = 20\nlog-level = "error"\ntrust-clock-after = "48h"\nscrub-every = "72h"\n')
         from_file = self.applies("--config", file)
         self.assertEqual(from_file, {"data": "/file/data", "socket": "/file/socket", "kubo": "/ip4/127.0.0.1/tcp/1",
                                      "kubo-auth-file": "/file/auth", "topics": "20", "log-level": "error",
-                                     "trust-clock-after": "2d"})
+                                     "trust-clock-after": "2d", "scrub-every": "3d"})
         self.assertEqual(self.applies(PTWOP_CONFIG=str(file)), from_file)
         environment = {"PTWOP_CONFIG": str(file), "PTWOP_DATA": "/env/data", "PTWOP_SOCKET": "/env/socket",
                        "PTWOP_KUBO": "http://127.0.0.1:2", "PTWOP_KUBO_AUTH_FILE": "/env/auth",

@@ -1,8 +1,9 @@
 """Damages the files of a data folder, and reads what a daemon says about that."""
 
 import os
+import subprocess
 
-from daemon import RpcError, wait_until
+from daemon import PATIENCE_S, PTWOPCTL, RpcError, wait_until
 
 PAGE = 4096
 
@@ -48,3 +49,17 @@ def health(daemon):
 def problems(daemon):
     """The kinds of the daemon's problems."""
     return {problem["kind"] for problem in wait_until(lambda: health(daemon))["problems"]}
+
+
+def repair_stopped(daemon):
+    """Runs `ptwopctl repair DIR` with the daemon's own Kubo, and returns its report."""
+    environment = os.environ | {"PTWOP_KUBO": daemon.kubo.api if daemon.kubo else "none", "XDG_CONFIG_HOME": str(daemon.folder / "config")}
+    done = subprocess.run([PTWOPCTL, "repair", daemon.data], env=environment, capture_output=True, text=True, timeout=PATIENCE_S)
+    assert done.returncode == 0, done.stderr
+    return done.stdout
+
+
+def repair(daemon):
+    """Repairs a damaged daemon, and returns the outcome as system.health has it."""
+    assert daemon.call("system.repair")["rebuilding"]
+    return wait_until(lambda: (now := health(daemon)) and not now["repair"]["running"] and now["repair"])

@@ -33,11 +33,9 @@ Result<bool> RowRepair::repair_groups(RepairedChannel& channel) {
     // A state that a snapshot has replaced may be left under the log's number.
     if (home.state != home.number) PTWOP_CHECK(erase_state(home.number));
     const auto placement = types::placement(main, name);
-    PTWOP_TRY(const bool repaired,
-              repair_group(
-                  channel, home,
-
-                  placement && *placement ? (*placement)->voters : std::vector{world_.me.key()}));
+    const auto voters =
+        placement && *placement ? (*placement)->voters : std::vector{world_.me.key()};
+    PTWOP_TRY(const bool repaired, repair_group(channel, home, voters));
     touched |= repaired;
   }
   return touched;

@@ -1,0 +1,239 @@
+"""What users see of a damaged data folder and of its repair. `crash damage` varies the damage."""
+
+import json
+import shutil
+import signal
+import unittest
+import urllib.request
+
+import damage
+import fixtures
+import released
+import voters
+from daemon import wait_until
+from kubo_nodes import free_port
+
+KEYS = {f"key-{number:03}": f"{number:0200}" for number in range(100)}
+LAST = "x" * 200_000  # More than all the others together.
+
+
+def fill(daemon):
+    for key, value in KEYS.items():
+        daemon.call("kv.put", channel="kv", key=key, value=value)
+
+
+def contents(daemon):
+    return {entry["key"]: entry["value"] for entry in daemon.call("kv.list", channel="kv", limit=1000)["entries"]}
+
+
+def log_of(daemon):
+    return damage.by_size(daemon, "*.log")[0]
+
+
+def lose_log_from(daemon, size):
+    """Restarts the daemon with its log cut back to an earlier size."""
+    daemon.kill()
+    with open(log_of(daemon), "r+b") as log:
+        log.truncate(size)
+    daemon.start(ready=False)
+
+
+class Alone(fixtures.FolderCase):
+    def setUp(self):
+        super().setUp()
+        self.address = f"127.0.0.1:{free_port()}"
+        self.one = self.daemon("one", None, extra=["--http", self.address])
+        self.token = self.one.call("token.add", name="monitor", role="read")["token"]
+        self.one.call("channel.create", name="kv", type="kv")
+        fill(self.one)
+
+    def metrics(self):
+        request = urllib.request.Request(f"http://{self.address}/metrics", headers={"Authorization": f"Bearer {self.token}"})
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request) as response:
+            return response.read().decode()
+
+    def damage_nodes(self):
+        """The largest table file holds the nodes, which no read of a key needs."""
+        self.one.stop()
+        damage.flip(damage.by_size(self.one, "*.sst")[0], 0.5)
+
+    def test_a_damaged_log_is_reported_until_the_loss_is_accepted(self):
+        one, backup = self.one, self.folder / "backup"
+        one.call("channel.create", name="log", type="log")
+        one.call("system.backup", to=str(backup))
+        for number in range(100):
+            one.call("log.add", channel="log", value=number)
+        one.kill()
+        damage.flip(log_of(one), 0.1)
+        name, evidence = log_of(one).name, log_of(one).read_bytes()
+        for _ in range(2):
+            one.kill()
+            self.assertEqual(damage.problems(one.start(ready=False)), {"damaged"})
+        doctor = one.ctl("doctor")
+        self.assertEqual(doctor.returncode, 1)
+        for text in (doctor.stdout, one.log_tail(), one.refusal("kv.get", channel="kv", key="key-001").message):
+            self.assertIn("ptwopctl repair", text)
+        self.assertIn('ptwop_problems{kind="damaged"} 1', self.metrics())
+
+        self.assertIn("may have destroyed writes", one.ctl("channel", "verify", "kv", "--repair").stderr)
+        self.assertEqual(damage.problems(one), {"data_missing"})
+        self.assertEqual(len(one.call("log.list", channel="log", limit=1000)["entries"]), 99)
+        (aside,) = (one.data / "damaged").iterdir()
+        self.assertEqual((aside / "old-rocksdb" / name).read_bytes(), evidence)
+        self.assertIn(str(aside), one.ctl("doctor").stdout)
+        self.assertEqual(one.call("channel.purge", channel="kv", timeout_ms=1)["set_aside"], [str(aside)])
+        self.assertIn("earlier backup", one.refusal("system.backup", to=str(backup)).message)
+
+        one.call("system.repair", accept_loss=True)
+        self.assertEqual(damage.problems(one), set())
+        one.call("system.backup", to=str(backup))
+        self.assertEqual(contents(one), KEYS)
+
+    def test_a_power_cut_is_not_damage(self):
+        """The last write is torn, as if the power had failed before its sync."""
+        one, ledger = self.one, self.one.data / "rocksdb/SYNCED"
+        synced, size = ledger.read_bytes(), damage.used_size(log_of(one))
+        one.call("kv.put", channel="kv", key="torn", value="x" * 20_000)
+        one.kill()
+        ledger.write_bytes(synced)
+        lose_log_from(one, size + 5000)
+        self.assertEqual(damage.problems(one), set())
+        self.assertEqual(contents(one), KEYS)
+        self.assertNotIn("damaged", one.log_tail())
+
+    def test_the_background_pass_finds_damage_that_no_read_meets(self):
+        self.damage_nodes()
+        self.one.extra += ["--scrub-every", "100ms"]
+        self.one.start()
+        wait_until(lambda: damage.problems(self.one) == {"damaged"})
+        self.assertEqual(self.one.refusal("system.backup", to=str(self.folder / "backup")).data["kind"], "corrupt")
+        self.one.stop()
+        self.one.extra += ["--auto-repair"]
+        self.one.start(ready=False)
+        wait_until(lambda: not damage.problems(self.one))
+        self.assertEqual(contents(self.one), KEYS)
+
+    def test_a_repair_survives_a_kill(self):
+        one = self.one
+        one.call("channel.create", name="large", type="kv")
+        one.pipeline(("kv.batch", {"channel": "large", "ops": [{"put": {"key": f"{i}-{k}", "value": k}} for k in range(1000)]}) for i in range(50))
+        one.stop()
+        damage.by_size(one, "MANIFEST-*")[0].unlink()
+        self.assertEqual(damage.problems(one.start(ready=False)), {"damaged"})
+        one.call("system.repair")
+        wait_until(lambda: (one.data / "repair/rocksdb").exists() or (one.data / "damaged").exists(), interval_s=0.001)
+        one.kill()
+        self.assertEqual(contents(one.start()), KEYS)
+
+        # A kill between the two renames leaves no database in its place.
+        one.kill()
+        (aside,) = (one.data / "damaged").iterdir()
+        aside.rename(one.data / "repair")
+        (one.data / "rocksdb").rename(one.data / "repair/rocksdb")
+        self.assertEqual(contents(one.start()), KEYS)
+
+    def test_small_files_are_restored(self):
+        one = self.one
+        one.call("member.name", did=fixtures.identity(one), name="me")
+        one.call("gateway.open", channel="kv", allow_private=True)
+        for name in ("identity", "store.key", "FORMAT", "http-tokens", "open-channels", "member-names"):
+            with self.subTest(name):
+                before = (one.data / name).read_bytes()
+                damage.flip(one.data / name, 0.5)
+                self.assertEqual(one.ctl("channel", "verify", "kv").returncode, 1)
+                self.assertIn(f"the file {name} is corrupt", one.ctl("doctor").stdout)
+                self.assertEqual(one.ctl("repair").returncode, 0)
+                self.assertEqual((one.data / name).read_bytes(), before)
+        self.assertIn('ptwop_problems{kind="damaged"} 0', self.metrics())
+
+    def lose_a_lock(self):
+        """Returns the lost fencing token, and a feed position after it."""
+        self.one.call("channel.create", name="raft", type="raft")
+        self.one.call("raft.put", channel="raft", key="early", value=1)
+        size = damage.used_size(log_of(self.one))
+        lost = self.lock(), self.one.call("channel.changes", channel="raft")["at"]
+        lose_log_from(self.one, size)
+        return lost
+
+    def lock(self):
+        return self.one.call("raft.lock", channel="raft", name="job", ttl_ms=600_000)["token"]
+
+    def test_fencing_tokens_rise_and_feeds_are_reset(self):
+        before = self.one.call("channel.changes", channel="kv")["at"]
+        token, position = self.lose_a_lock()
+        self.assertEqual(damage.problems(self.one), {"damaged"})
+        self.one.stop()
+        self.assertIn("new Raft group", damage.repair_stopped(self.one))
+        self.one.start()
+        self.assertGreater(self.lock(), token)
+        self.assertTrue(self.one.call("channel.changes", channel="raft", since=position)["anew"])
+        self.assertTrue(self.one.call("channel.changes", channel="kv", since=before)["anew"])
+
+    def test_an_automatic_repair_forces_no_group(self):
+        self.one.extra += ["--auto-repair"]
+        token, _ = self.lose_a_lock()
+        self.one.wait_ready()
+        self.one.restart()
+        self.assertEqual(self.one.refusal("raft.put", channel="raft", key="k", value=1, timeout_ms=100).data["kind"], "no_majority")
+        self.assertIn("raft.restore", self.one.ctl("doctor").stdout)
+        self.one.call("raft.restore", channel="raft", timeout_ms=1)
+        self.assertGreater(self.lock(), token)
+
+
+class Released(fixtures.FolderCase):
+    def test_a_folder_without_spare_copies_is_repaired(self):
+        for state in released.states():
+            with self.subTest(state.name):
+                folder = self.folder / state.name
+                released.unpack(state, folder)
+                for manifest in folder.glob("data/rocksdb/MANIFEST-*"):
+                    manifest.unlink()
+                daemon = fixtures.Daemon(folder)
+                self.stack.callback(daemon.kill)
+                damage.repair_stopped(daemon)
+                daemon.start()
+                for name, before in released.expected(state)["channels"].items():
+                    self.assertEqual(json.dumps(released.show(daemon, name)["entries"], sort_keys=True), json.dumps(before["entries"], sort_keys=True), name)
+
+
+class WithKubo(voters.ThreeCase):
+    def repair(self, daemon):
+        self.assertEqual(damage.problems(daemon), {"damaged"})
+        return damage.repair(daemon)
+
+    def test_a_lost_database_comes_back_from_the_local_kubo(self):
+        one, kubo = self.daemons[0], self.nodes[0]
+        one.call("channel.create", name="kv", type="kv")
+        fill(one)
+        one.call("kv.put", channel="kv", key="last", value=LAST)
+        one.restart()  # A slow list gets its next root only at a start, or after ten minutes.
+        wait_until(lambda: sum(len(kubo.rpc("block/get", arg=cid)) for cid in fixtures.pinned(kubo)) > len(LAST), interval_s=0.2)
+        one.stop()
+        shutil.rmtree(one.data / "rocksdb")
+        kubo.process.send_signal(signal.SIGSTOP)
+        self.assertIn("Kubo is unreachable", self.repair(one.start(ready=False))["error"])
+        kubo.process.send_signal(signal.SIGCONT)
+        self.assertIn("nodes from Kubo", self.repair(one)["report"][0])
+        self.assertEqual(contents(one), KEYS | {"last": LAST})
+
+    def test_a_damaged_voter_forms_no_quorum_with_one_that_is_behind(self):
+        intact, damaged, behind = self.daemons
+        voters.begin(self.daemons, "raft")
+        behind.kill()
+        size = damage.used_size(log_of(damaged))
+        claim = {"channel": "raft", "key": "seat", "if_version": 0}
+        intact.call("raft.put", value="first", timeout_ms=60_000, **claim)
+        intact.kill()
+        lose_log_from(damaged, size)
+        self.assertNotIn("error", self.repair(damaged))
+        behind.start()
+        behind.refusal("raft.put", value="second", timeout_ms=5000, **claim)
+        self.assertIn("no_leader", damage.problems(behind))
+        intact.start()
+        wait_until(lambda: not damage.problems(damaged), interval_s=0.1)
+        intact.kill()
+        self.assertEqual(damaged.call("raft.get", channel="raft", key="seat", timeout_ms=60_000)["value"], "first")
+
+
+if __name__ == "__main__":
+    unittest.main()
