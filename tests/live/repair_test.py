@@ -1,6 +1,7 @@
 """What users see of a damaged data folder and of its repair. `crash damage` varies the damage."""
 
 import json
+import random
 import shutil
 import signal
 import unittest
@@ -13,8 +14,7 @@ import voters
 from daemon import wait_until
 from kubo_nodes import free_port
 
-KEYS = {f"key-{number:03}": f"{number:0200}" for number in range(100)}
-LAST = "x" * 200_000  # More than all the others together.
+KEYS = {f"key-{number:03}": random.Random(number).randbytes(100).hex() for number in range(100)}
 
 
 def fill(daemon):
@@ -204,17 +204,15 @@ class WithKubo(voters.ThreeCase):
     def test_a_lost_database_comes_back_from_the_local_kubo(self):
         one, kubo = self.daemons[0], self.nodes[0]
         one.call("channel.create", name="kv", type="kv")
-        fill(one)
-        one.call("kv.put", channel="kv", key="last", value=LAST)
-        one.restart()  # A slow list gets its next root only at a start, or after ten minutes.
-        wait_until(lambda: sum(len(kubo.rpc("block/get", arg=cid)) for cid in fixtures.pinned(kubo)) > len(LAST), interval_s=0.2)
+        one.call("kv.batch", channel="kv", ops=[{"put": {"key": key, "value": value}} for key, value in KEYS.items()])
+        wait_until(lambda: sum(len(kubo.rpc("block/get", arg=cid)) for cid in fixtures.pinned(kubo)) > 100 * len(KEYS), interval_s=0.2)
         one.stop()
         shutil.rmtree(one.data / "rocksdb")
         kubo.process.send_signal(signal.SIGSTOP)
         self.assertIn("Kubo is unreachable", self.repair(one.start(ready=False))["error"])
         kubo.process.send_signal(signal.SIGCONT)
         self.assertIn("nodes from Kubo", self.repair(one)["report"][0])
-        self.assertEqual(contents(one), KEYS | {"last": LAST})
+        self.assertEqual(contents(one), KEYS)
 
     def test_a_damaged_voter_forms_no_quorum_with_one_that_is_behind(self):
         intact, damaged, behind = self.daemons
