@@ -1312,7 +1312,7 @@ export interface Methods {
     /** Check whether the daemon is ready. */
     ready(): Promise<SystemReadyResult>;
     /** Check every file of the data folder, and start a repair if one is damaged. */
-    repair(more?: { accept_loss?: boolean }): Promise<SystemRepairResult>;
+    repair(more?: { accept_loss?: boolean; force?: boolean }): Promise<SystemRepairResult>;
     /** Show statistics since the daemon started. */
     stats(): Promise<SystemStatsResult>;
     /** Stop the daemon. */

@@ -81,7 +81,9 @@ Result<Identity> open_key_file(BytesView file, BytesView passphrase) {
   if (crypto_aead_xchacha20poly1305_ietf_decrypt(
           seed.data(), nullptr, nullptr, u8(sealed.box), sealed.box.size(), u8(sealed.head),
           sealed.head.size(), u8(sealed.nonce), key.data()) != 0)
-    return fail(Code::not_permitted, "wrong passphrase");
+    return fail(
+        Code::not_permitted,
+        "wrong passphrase; if you are sure of it, the key file is damaged and needs a backup");
   PTWOP_TRY(Identity identity, Identity::from_seed(seed));
   if (identity.key() != sealed.owner) return damaged();
   return identity;

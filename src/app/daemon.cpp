@@ -174,7 +174,11 @@ Daemon::Daemon(Config& config, const store::DataFolder& folder, DiskMonitor& dis
   backend_.ending = [this] { return ending_.load(); };
   backend_.backup = [this](const std::string& to, uint64_t keep) { return back_up(to, keep); };
   backend_.export_identity = [this](const std::string& to, bool clear) {
-    return export_identity(folder_, engine_->identity(), to, clear);
+    return disk_.is_identity_intact()
+               ? export_identity(folder_, engine_->identity(), to, clear)
+               : fail(Code::corrupt,
+                      "The file identity is damaged, so nothing was exported. Run ptwopctl repair, "
+                      "without stopping the daemon.");
   };
   backend_.import_identity = [this](const std::string& from, auto done) {
     import_identity(from, std::move(done));
@@ -499,6 +503,7 @@ void Daemon::open_engine() {
       return fail(Code::internal, "a repair is unfinished: check the disk, and start ptwopd again");
     PTWOP_TRY(const access::Secret key, store::load_store_key(folder_, *identity_, entropy_));
     has_key = true;
+    disk_.check_small_files();  // A new key needs its spare copy before any data depends on it.
     const auto note_damage = [this](const std::string& cause) {
       disk_.set_store_damage(cause);
       on_damage();

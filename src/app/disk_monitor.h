@@ -26,6 +26,7 @@ class DiskMonitor {
   void set_store_damage(const std::string& cause);
   /// Compares the files outside the database with their spare copies.
   void check_small_files();
+  bool is_identity_intact() const;
   /// Reads all files. Fails with `corrupt` if one is damaged, and otherwise clears earlier damage.
   Result<void> check(store::RocksStore& store, const store::RocksStore::CheckStep& step);
   /// Returns the wall-clock time at which a check last ended, or the folder was first monitored.
@@ -37,7 +38,6 @@ class DiskMonitor {
  private:
   /// Returns true if that is news.
   bool set_damage(const std::string& name, const std::string& cause);
-  bool is_identity_intact() const;
 
   const store::DataFolder& folder_;
   /// The file `identity` as it was at the start. A private key gets no spare copy on the disk.

@@ -19,6 +19,7 @@
 #include "engine/engine.h"
 #include "kubo/look.h"
 #include "store/salvage.h"
+#include "store/spare_ends.h"
 #include "store/spare_rows.h"
 #include "store/store_key.h"
 
@@ -137,6 +138,7 @@ class Repair {
     PTWOP_TRY(input.damage, store::salvage(folder_.in("rocksdb"), key, work.in("salvage"), *fresh,
                                            input.progress));
     input.spare_rows = store::SpareRows(folder_, key).rows();
+    input.ends = store::SpareEnds(folder_).read();
     std::optional<KuboReader> kubo;
     if (config_.kubo != "none") input.kubo = &kubo.emplace(config_, ending_).blocks();
     PTWOP_TRY(access::Identity own, access::Identity::from_seed(identity_.seed()));

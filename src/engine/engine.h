@@ -195,7 +195,8 @@ class Engine {
   /// used afterwards. On an error the store is unusable.
   Result<std::vector<std::string>> rebuild(const Rebuild& input);
   /// Stops waiting for the data that a repair could not bring back. Returns the affected channels.
-  void accept_losses(Done<std::vector<std::string>> done);
+  /// Without `force`, it fails while a member is away that may have the data.
+  void accept_losses(bool force, Done<std::vector<std::string>> done);
 
   const access::Identity& identity() const;
   Directory& directory();  ///< Safe from any thread.

@@ -106,7 +106,15 @@ Result<std::vector<std::string>> Engine::rebuild(const Rebuild& input) {
   return report;
 }
 
-void Engine::accept_losses(Done<std::vector<std::string>> done) {
+void Engine::accept_losses(bool force, Done<std::vector<std::string>> done) {
+  for (const auto& [number, channel] : impl_->channels)
+    if (!force && !channel->aside() && channel->recovery().awaits_members())
+      return impl_->refuse(
+          done, fail(Code::not_reached,
+                     fmt::format("a member of {} has not been heard from, and may have the missing "
+                                 "writes, which would then apply twice. Nothing was changed. "
+                                 "Connect or revoke it, or pass force=true if it is gone for good",
+                                 channel->view()->name)));
   std::vector<std::string> names;
   for (const auto& [number, channel] : impl_->channels) {
     if (channel->aside() || !channel->recovery().has_loss()) continue;

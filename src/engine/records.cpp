@@ -183,19 +183,19 @@ Result<PartitionRecord> decode_partition(BytesView bytes) {
 
 Bytes encode(const LossRecord& record) {
   CborWriter w;
-  w.array(6).array(record.missing.size());
+  w.array(5).array(record.missing.size());
   for (const list::At& at : record.missing) list::write_at(w, at);
-  w.boolean(record.uncertain).boolean(record.reported).boolean(record.accepted);
+  w.boolean(record.uncertain).boolean(record.accepted);
   return w.unsigned_integer(record.saved_values).unsigned_integer(record.missing_when_saved).take();
 }
 
 Result<LossRecord> decode_loss(BytesView bytes) {
   CborReader r(bytes);
   LossRecord record;
-  r.array(6);
+  r.array(5);
   for (size_t left = r.array(); left > 0 && r.ok(); --left)
     record.missing.push_back(list::read_at(r));
-  for (bool* flag : {&record.uncertain, &record.reported, &record.accepted}) *flag = r.boolean();
+  for (bool* flag : {&record.uncertain, &record.accepted}) *flag = r.boolean();
   record.saved_values = r.unsigned_integer();
   record.missing_when_saved = r.unsigned_integer();
   PTWOP_CHECK(r.finish("loss record", Code::corrupt));

@@ -164,7 +164,6 @@ Result<PartitionRecord> decode_partition(BytesView bytes);
 struct LossRecord {
   std::vector<list::At> missing;  ///< How far lists reached before. The tags are not known.
   bool uncertain = false;         ///< Writes may be lost of which there is no trace.
-  bool reported = false;          ///< An operator has been told so.
   bool accepted = false;          ///< The channel no longer waits for them.
   uint64_t saved_values = 0;
   uint64_t missing_when_saved = 0;  ///< In nodes.

@@ -60,10 +60,9 @@ bool is_current_intact(rocksdb::Env& env, const std::string& folder) {
 bool is_damage(const rocksdb::Status& status) {
   if (status.IsCorruption() || status.IsPathNotFound()) return true;
   // RocksDB keeps only the text of errno. ext4 and XFS report failed checksums with the last two.
-  return status.IsIOError() &&
-         std::ranges::any_of(std::array{EIO, EBADMSG, EUCLEAN}, [&](int code) {
-           return status.ToString().find(std::strerror(code)) != std::string::npos;
-         });
+  return std::ranges::any_of(std::array{EIO, EBADMSG, EUCLEAN}, [&](int code) {
+    return status.ToString().find(std::strerror(code)) != std::string::npos;
+  });
 }
 
 }  // namespace ptwop::store

@@ -32,6 +32,7 @@
 #include "store/reclaimer.h"
 #include "store/rocks_options.h"
 #include "store/scan.h"
+#include "store/spare_ends.h"
 #include "store/spare_rows.h"
 #include "store/store_key.h"
 #include "store/sync_ledger.h"
@@ -95,6 +96,7 @@ class RocksStore::Impl {
         free_bytes_min_(options.free_bytes_min),
         open_files_max_(options.open_files_max),
         spares_(folder, options.key),
+        ends_(folder),
         alarm_(std::make_shared<DamageAlarm>(options.on_damage)),
         ledger_(std::make_shared<SyncLedger>(disk, path_)),
         files_(std::make_shared<FileSystem>(with_memory_reads(ledger_), options.key)),
@@ -111,6 +113,7 @@ class RocksStore::Impl {
   }
 
   const SpareRows& spares() const { return spares_; }
+  SpareEnds& ends() { return ends_; }
 
   Result<void> open() {
     PTWOP_CHECK(check_logs());
@@ -621,6 +624,7 @@ class RocksStore::Impl {
   const uint64_t free_bytes_min_;
   const size_t open_files_max_;
   const SpareRows spares_;
+  SpareEnds ends_;
   const std::shared_ptr<DamageAlarm> alarm_;
   const std::shared_ptr<SyncLedger> ledger_;
   const std::shared_ptr<FileSystem> files_;
@@ -659,6 +663,7 @@ class RocksStore::Impl {
 
 RocksStore::RocksStore(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {
   impl_->spares().update_all(*this);
+  impl_->ends().open(*this);
 }
 RocksStore::~RocksStore() = default;
 
@@ -681,7 +686,9 @@ uint64_t RocksStore::bytes_in(engine::Table table, BytesView from, BytesView unt
 void RocksStore::reclaim(Table table, BytesView prefix) { impl_->ask_to_reclaim(table, prefix); }
 Result<void> RocksStore::commit(engine::Changes changes, bool sync) {
   const auto channels = engine::channels_with_new_essentials(changes);
+  const auto ends = SpareEnds::changed_by(changes);
   PTWOP_CHECK(impl_->commit(std::move(changes), sync));
+  impl_->ends().update(ends);
   impl_->spares().update(*this, channels);
   return {};
 }

@@ -65,6 +65,15 @@ ssize_t read(int fd, void* to, size_t size) {
   return is_unreadable(fd, ::lseek(fd, 0, SEEK_CUR), size) ? io_error() : next(fd, to, size);
 }
 
+// RocksDB reads logs and manifests with this, and libc then calls its own `read`.
+size_t(fread_unlocked)(void* to, size_t size, size_t count, FILE* file) {
+  static auto* const next = real<size_t(void*, size_t, size_t, FILE*)>("fread_unlocked");
+  if (!is_unreadable(::fileno(file), ::ftello(file), size * count))
+    return next(to, size, count, file);
+  errno = EIO;
+  return 0;
+}
+
 ssize_t pread64(int fd, void* to, size_t size, off64_t offset) {
   static auto* const next = real<ssize_t(int, void*, size_t, off64_t)>("pread64");
   return is_unreadable(fd, offset, size) ? io_error() : next(fd, to, size, offset);

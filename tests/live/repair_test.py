@@ -75,7 +75,7 @@ class Alone(fixtures.FolderCase):
             self.assertIn("ptwopctl repair", text)
         self.assertIn('ptwop_problems{kind="damaged"} 1', self.metrics())
 
-        self.assertIn("may have destroyed writes", one.ctl("channel", "verify", "kv", "--repair").stderr)
+        self.assertIn("has destroyed writes", one.ctl("channel", "verify", "kv", "--repair").stderr)
         self.assertEqual(damage.problems(one), {"data_missing"})
         self.assertEqual(len(one.call("log.list", channel="log", limit=1000)["entries"]), 99)
         (aside,) = (one.data / "damaged").iterdir()
@@ -113,6 +113,16 @@ class Alone(fixtures.FolderCase):
         wait_until(lambda: not damage.problems(self.one))
         self.assertEqual(contents(self.one), KEYS)
 
+    def test_salvaged_values_wait_for_a_member_that_may_have_their_nodes(self):
+        one = self.one
+        one.call("channel.grant", channel="kv", id="did:key:z6MkhaXgBZDvotDkL5257faiztiGiC2QtKLGpbnnEGta2doK", role="read")
+        self.damage_nodes()
+        damage.repair(one.start())
+        self.assertIn("force=true", one.refusal("system.repair", accept_loss=True).message)
+        self.assertNotEqual(contents(one), KEYS)
+        one.call("system.repair", accept_loss=True, force=True)
+        wait_until(lambda: contents(one) == KEYS)
+
     def test_a_repair_survives_a_kill(self):
         one = self.one
         one.call("channel.create", name="large", type="kv")
@@ -142,9 +152,15 @@ class Alone(fixtures.FolderCase):
                 damage.flip(one.data / name, 0.5)
                 self.assertEqual(one.ctl("channel", "verify", "kv").returncode, 1)
                 self.assertIn(f"the file {name} is corrupt", one.ctl("doctor").stdout)
+                self.assertEqual(one.ctl("identity", "export", self.folder / name, "clear=true").returncode, int(name == "identity"))
                 self.assertEqual(one.ctl("repair").returncode, 0)
                 self.assertEqual((one.data / name).read_bytes(), before)
         self.assertIn('ptwop_problems{kind="damaged"} 0', self.metrics())
+
+    def test_the_store_key_has_a_spare_copy_from_the_first_start(self):
+        self.one.kill()
+        (self.one.data / "store.key").unlink()
+        self.assertEqual(contents(self.one.start()), KEYS)
 
     def lose_a_lock(self):
         """Returns the lost fencing token, and a feed position after it."""
@@ -213,6 +229,20 @@ class WithKubo(voters.ThreeCase):
         kubo.process.send_signal(signal.SIGCONT)
         self.assertIn("nodes from Kubo", self.repair(one)["report"][0])
         self.assertEqual(contents(one), KEYS)
+
+    def test_a_sync_does_not_hide_the_loss_of_writes_that_no_member_had(self):
+        one, other, _ = self.daemons
+        fixtures.share("kv", "kv", one, other)
+        one.stop()
+        one.kubo = None
+        size = damage.used_size(log_of(one.start()))
+        fill(one)
+        one.kubo = self.nodes[0]
+        lose_log_from(one, size)
+        self.repair(one)
+        fixtures.wait_for(one, "kv", other.call("kv.put", channel="kv", key="later", value=1)["at"], peer=fixtures.identity(other))
+        (problem,) = damage.health(one)["problems"]
+        self.assertIn("100 of the channel's nodes", problem["message"])
 
     def test_a_damaged_voter_forms_no_quorum_with_one_that_is_behind(self):
         intact, damaged, behind = self.daemons

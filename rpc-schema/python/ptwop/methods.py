@@ -1546,9 +1546,9 @@ class System:
         """Check whether the daemon is ready."""
         return cast("SystemReadyResult", self._call("system.ready", {}))
 
-    def repair(self, *, accept_loss: bool | None = None) -> SystemRepairResult:
+    def repair(self, *, accept_loss: bool | None = None, force: bool | None = None) -> SystemRepairResult:
         """Check every file of the data folder, and start a repair if one is damaged."""
-        return cast("SystemRepairResult", self._call("system.repair", {"accept_loss": accept_loss}))
+        return cast("SystemRepairResult", self._call("system.repair", {"accept_loss": accept_loss, "force": force}))
 
     def stats(self) -> SystemStatsResult:
         """Show statistics since the daemon started."""
@@ -2044,9 +2044,9 @@ class AsyncSystem:
         """Check whether the daemon is ready."""
         return cast("SystemReadyResult", await self._call("system.ready", {}))
 
-    async def repair(self, *, accept_loss: bool | None = None) -> SystemRepairResult:
+    async def repair(self, *, accept_loss: bool | None = None, force: bool | None = None) -> SystemRepairResult:
         """Check every file of the data folder, and start a repair if one is damaged."""
-        return cast("SystemRepairResult", await self._call("system.repair", {"accept_loss": accept_loss}))
+        return cast("SystemRepairResult", await self._call("system.repair", {"accept_loss": accept_loss, "force": force}))
 
     async def stats(self) -> SystemStatsResult:
         """Show statistics since the daemon started."""

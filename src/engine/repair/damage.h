@@ -2,6 +2,8 @@
 #pragma once
 #include <algorithm>
 #include <functional>
+#include <map>
+#include <optional>
 #include <set>
 #include <string_view>
 #include <vector>
@@ -46,12 +48,16 @@ struct Damage {
 using RepairProgress =
     std::function<Result<void>(std::string_view step, uint64_t done, uint64_t all)>;
 
+/// The number of each list's last valid node, by `list_prefix`.
+using ListEnds = std::map<Bytes, uint64_t>;
+
 /// The input of Engine::rebuild.
 struct Rebuild {
   Damage damage;
   /// Channels whose rows are inconsistent although their checksums are right.
   std::set<uint32_t> suspects;
   Changes spare_rows;         ///< See essential_rows.h.
+  std::optional<ListEnds> ends;  ///< From before the damage, if they are known.
   BlockView* kubo = nullptr;  ///< Null if the daemon runs without Kubo.
   /// An operator has asked for the repair, and reads its report.
   bool attended = false;

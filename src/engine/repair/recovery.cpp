@@ -39,7 +39,6 @@ Result<void> Recovery::step() {
   if (!busy_ && loss_->accepted) {
     PTWOP_TRY(busy_, write_saved_values());
   }
-  if (loss_->reported && has_synced()) confirm();
   if (busy_ || (!loss_->accepted && (loss_->uncertain || missing_nodes() > 0))) return {};
   loss_.reset();
   turn_.txn.erase(Table::meta, meta_key('L', core_.number));
@@ -159,12 +158,10 @@ uint64_t Recovery::missing_nodes() const {
   return sum;
 }
 
-/// True if this replica of a CRDT channel has all that another member has announced.
-bool Recovery::has_synced() const {
-  const types::Type* type = core_.view->type;
-  return type && type->is_crdt() && talk_.replicator().missing() == 0 &&
-         std::ranges::any_of(talk_.replicator().peers(), [](const auto& peer) {
-           return peer.second.member && !peer.second.clock.empty();
+bool Recovery::awaits_members() const {
+  return saved_values() > 0 &&
+         std::ranges::any_of(membership_->members(), [this](const access::Member& member) {
+           return member.id != world_.me.key() && !talk_.replicator().peers().contains(member.id);
          });
 }
 
@@ -190,6 +187,10 @@ std::optional<HealthProblem> Recovery::problem() const {
   out.advice += " run ptwopctl system repair accept_loss=true.";
   if (loss_->saved_values > 0)
     out.advice += fmt::format(" That also writes {} salvaged values again.", loss_->saved_values);
+  if (awaits_members())
+    out.advice +=
+        " While a member is away it needs force=true: if that member returns, counts and log "
+        "entries are doubled, and salvaged values replace its newer writes.";
   return out;
 }
 

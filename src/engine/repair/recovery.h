@@ -25,6 +25,9 @@ class Recovery : ChannelPart {
   /// Stops waiting for the missing nodes, and writes the saved values again.
   void accept_loss();
 
+  /// True if values are saved, and a member that may hold their nodes has not been heard from. If
+  /// those nodes arrived after `accept_loss`, their writes would apply twice.
+  bool awaits_members() const;
   /// True if no other daemon can hold data of this channel.
   bool is_only_replica() const;
   uint64_t saved_values() const { return loss_ ? loss_->saved_values : 0; }
@@ -32,7 +35,6 @@ class Recovery : ChannelPart {
 
  private:
   uint64_t missing_nodes() const;
-  bool has_synced() const;
   /// These two return true if rows are left.
   Result<bool> adopt_detached();
   Result<bool> write_saved_values();

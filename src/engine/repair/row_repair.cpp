@@ -100,7 +100,6 @@ Result<bool> RowRepair::repair_channel(RepairedChannel& channel) {
   // As after a restore: other replicas may hold more of this daemon's lists, so it starts new ones.
   for (list::Incarnation* own : {&channel.record.data, &channel.record.control})
     world_.ports.entropy.fill(own->raw.data(), list::Incarnation::kSize);
-  channel.loss.reported = input_.attended;
   PTWOP_CHECK(rows_.put(Table::meta, meta_key('c', number), encode(channel.record)));
   PTWOP_CHECK(rows_.put(Table::meta, meta_key('L', number), encode(channel.loss)));
   PTWOP_CHECK(rows_.put(Table::meta, meta_key('e', number), time_row(world_.wall_ms())));

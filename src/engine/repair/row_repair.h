@@ -50,6 +50,8 @@ class RowRepair {
   // row_repair_lists.cpp
   /// Returns false if the damage has not touched the lists or what is derived from them.
   Result<bool> repair_lists(RepairedChannel& channel, const types::Type* type);
+  /// Returns how far the channel's lists reached before the damage, as far as that is known.
+  std::map<list::ListId, uint64_t> known_ends(uint32_t number) const;
   Result<void> fetch_nodes(RepairedChannel& channel, const Lists& lists, bool exact);
   Result<std::vector<ipld::Cid>> roots_in_kubo(const RepairedChannel& channel);
   Result<ListRecord> keep_chain(const RepairedChannel& channel, const list::ListId& id,

@@ -54,9 +54,11 @@ Result<bool> RowRepair::repair_lists(RepairedChannel& channel, const types::Type
   for (const Bytes& id : ids)
     if (is_crdt || !holds_raft_rows(channel.record.cid, list::ListId::from(id)))
       old.try_emplace(list::ListId::from(id));
+  auto ends = known_ends(number);
+  for (const auto& [id, end] : ends) old.try_emplace(id);
   bool whole = true, all_applied = true;
   for (const auto& [id, list] : old) {
-    uint64_t last = list.held.number;
+    uint64_t last = std::max(list.held.number, ends[id]);
     PTWOP_TRY(now[id], keep_chain(channel, id, list, exact, last));
     if (now[id].held.number < last) channel.loss.missing.push_back({id, {last, 0}});
     whole &= now[id].held == list.held;
@@ -66,7 +68,7 @@ Result<bool> RowRepair::repair_lists(RepairedChannel& channel, const types::Type
     PTWOP_CHECK(rows_.erase_prefix(Table::outbox, prefix));
   if (state_intact && whole) return true;
 
-  channel.loss.uncertain |= lacks_nodes && !exact;
+  channel.loss.uncertain |= lacks_nodes && !exact && !input_.ends;
   channel.has_old_state = is_crdt && state_intact && all_applied;
   PTWOP_CHECK(erase_derived(number, is_crdt));
   for (auto& [id, list] : now) {
@@ -83,6 +85,16 @@ Result<bool> RowRepair::repair_lists(RepairedChannel& channel, const types::Type
       PTWOP_CHECK(rows_.put(Table::meta, meta_key('l', number, id.view()), encode(list)));
   }
   return true;
+}
+
+std::map<list::ListId, uint64_t> RowRepair::known_ends(uint32_t number) const {
+  std::map<list::ListId, uint64_t> ends;
+  if (!input_.ends) return ends;
+  const Bytes prefix = channel_prefix(number);
+  for (auto end = input_.ends->lower_bound(prefix);
+       end != input_.ends->end() && end->first.starts_with(prefix); ++end)
+    ends[list::ListId::from(end->first.substr(kNumberBytes))] = end->second;
+  return ends;
 }
 
 /// The store may have lost the newest roots, but this daemon's pin in Kubo links them.

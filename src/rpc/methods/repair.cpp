@@ -44,8 +44,9 @@ Result<void> system_repair(Request& request) {
       w.key("rebuilding").boolean(false);
       write_strings(w, "accepted", channels);
     };
-    backend.submit([done = request.later().done<std::vector<std::string>>(render)](
-                       engine::Engine& engine) { engine.accept_losses(done); });
+    backend.submit(
+        [force = request.boolean(1), done = request.later().done<std::vector<std::string>>(render)](
+            engine::Engine& engine) { engine.accept_losses(force, done); });
     return {};
   }
   const auto render = [](json::Writer& w, bool started) { w.key("rebuilding").boolean(started); };

@@ -1,0 +1,36 @@
+// Records how far each list reaches, outside the database, in the file `spare/ENDS`. A repair can
+// then say exactly which nodes are missing, even if no other replica knows of them.
+//
+// The file has one slot per list: the channel's number (4), the list's ID, the number of its last
+// valid node (8) and a CRC (4). Like the sync ledger, it is not synced.
+#pragma once
+#include <map>
+#include <mutex>
+
+#include "base/files.h"
+#include "engine/repair/damage.h"
+#include "store/data_folder.h"
+
+namespace ptwop::store {
+
+/// Safe from any thread.
+class SpareEnds {
+ public:
+  explicit SpareEnds(const DataFolder& folder) : folder_(folder.in("spare")) {}
+
+  /// Returns the ends that a commit changes.
+  static engine::ListEnds changed_by(const engine::Changes& changes);
+  /// Writes the file again. It keeps the ends that a damaged `store` cannot read.
+  void open(const engine::StoreReader& store);
+  void update(const engine::ListEnds& ends);
+  /// Returns nothing if the file is missing or damaged.
+  std::optional<engine::ListEnds> read() const;
+
+ private:
+  const std::string folder_, path_ = folder_ + "/ENDS";
+  std::mutex mutex_;
+  files::Fd fd_;
+  std::map<Bytes, size_t> slots_;
+};
+
+}  // namespace ptwop::store
