@@ -1,4 +1,4 @@
-// Engine::rebuild: derives the state of a salvaged store again (repair/README.md).
+// Engine::rebuild: derives the state of a salvaged store again (engine/repair/README.md).
 #include <fmt/format.h>
 
 #include "engine/impl.h"

@@ -9,7 +9,7 @@
 //                                               what stands in it (blocks/outbox.cpp)
 //   meta    "O" channel                       → nothing: it was joined with carry=false
 //           "L" channel                       → LossRecord
-//           "D" channel list number(8)        → a detached node (repair/README.md); an orphan has
+//           "D" channel list number(8)        → a detached node (repair/recovery.h); an orphan has
 //                                               the longer key that it had under "a"
 //           "S" channel row                   → the row's hash, and a write that salvages its value
 //           "c" channel                       → ChannelRecord

@@ -1,4 +1,4 @@
-// Copies every readable row of a damaged database into a new store (README.md, "Damage").
+// Copies every readable row of a damaged database into a new store (store/README.md, "Damage").
 #pragma once
 #include <string>
 

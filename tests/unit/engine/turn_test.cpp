@@ -440,7 +440,7 @@ TEST_CASE_FIXTURE(Own,
   start();
   CHECK(write_to("private").error().code == Code::corrupt);
   CHECK(write_to("c").ok());
-  CHECK(info("private").damaged.find("channel.leave") != std::string::npos);
+  CHECK(info("private").damaged.find("ptwopctl repair") != std::string::npos);
   CHECK(info("c").damaged.empty());
   SUBCASE("it can be left") {
     engine->leave("private", [](Result<uint64_t> r) { CHECK(r.ok()); });
