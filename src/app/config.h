@@ -38,7 +38,7 @@ struct Config {
   size_t topics = limits::kTopicsDefault;  ///< So many are listened to at a time.
   bool auto_repair = false;
   uint64_t scrub_every_ms = uint64_t{7} * 86'400'000;  ///< 0: never.
-  bool repair = false;                       ///< --repair
+  bool repair = false;                                 ///< --repair
   bool check = false;                      ///< --check-config
   std::string restore;                 ///< --restore: a backup's folder; absolute. Empty: serve.
   int passphrase_fd = -1;              ///< --passphrase-fd; -1: not given.

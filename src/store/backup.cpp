@@ -1,6 +1,5 @@
 #include "store/backup.h"
 
-#include <fcntl.h>
 #include <fmt/format.h>
 #include <sys/file.h>
 #include <sys/stat.h>
@@ -14,6 +13,7 @@
 #include "base/log.h"
 #include "ipld/cid.h"
 #include "store/backup_list.h"
+#include "store/database_files.h"
 
 namespace ptwop::store {
 namespace {
@@ -32,12 +32,6 @@ struct OldGeneration {
   std::string name;  ///< From `older_list_name`.
   Result<BackupList> list;
 };
-
-/// Makes the next read of a synced file go to the disk.
-void drop_cached_pages(const std::string& path) {
-  const files::Fd fd(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOFOLLOW));
-  if (fd) ::posix_fadvise(fd.get(), 0, 0, POSIX_FADV_DONTNEED);
-}
 
 /// Adds one generation to a backup folder. The earlier ones stay usable until `commit`.
 class Backup {

@@ -34,7 +34,7 @@ std::vector<std::string> files_of(const std::string& folder, FileKind kind) {
 }
 
 void drop_cached_pages(const std::string& path) {
-  const files::Fd fd(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  const files::Fd fd(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOFOLLOW));
   if (fd) ::posix_fadvise(fd.get(), 0, 0, POSIX_FADV_DONTNEED);
 }
 

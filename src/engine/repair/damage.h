@@ -56,9 +56,9 @@ struct Rebuild {
   Damage damage;
   /// Channels whose rows are inconsistent although their checksums are right.
   std::set<uint32_t> suspects;
-  Changes spare_rows;         ///< See essential_rows.h.
+  Changes spare_rows;            ///< See essential_rows.h.
   std::optional<ListEnds> ends;  ///< From before the damage, if they are known.
-  BlockView* kubo = nullptr;  ///< Null if the daemon runs without Kubo.
+  BlockView* kubo = nullptr;     ///< Null if the daemon runs without Kubo.
   /// An operator has asked for the repair, and reads its report.
   bool attended = false;
   RepairProgress progress;
