@@ -815,9 +815,8 @@ def main():
     load_before = os.getloadavg()[0]
     with tempfile.TemporaryDirectory(prefix="ptwop-bench-", dir=options.folder) as folder:
         bench = Bench(folder, options.quick)
-        for section in ("reads", "writes", "encryption", "growth", "memory", "cold", "live", "gap", "million", "http", "order", "databases", "owned", "space",
-                        "mirror", "bulk", "repair", *ON_REQUEST):
-            if section in sections:
+        for section in SECTIONS + ON_REQUEST:
+            if section in sections and section not in ("visible", "replicated"):
                 say(section)
                 getattr(bench, section)()
         if set(sections) & {"memory", "visible", "replicated"}:

@@ -227,17 +227,19 @@ class Daemon:
         return [str(self.binary), "--data", str(self.data), "--socket", str(self.socket_path), "--kubo", str(kubo),
                 *map(str, self.extra)]
 
-    def start(self, ready=True, timeout_s=PATIENCE_S):
-        """Starts the program; with `ready` returns once system.ready says so."""
-        assert not self.running()
+    def process_environment(self):
         # The user's own settings and Kubo stay out of it.
         environment = {name: value for name, value in os.environ.items()
                        if not name.startswith(("PTWOP_", "LISTEN_")) and name not in ("NOTIFY_SOCKET", "IPFS_PATH")}
         environment.update(XDG_CONFIG_HOME=str(self.folder / "config"), IPFS_PATH=str(self.folder / "no-kubo"))
-        environment.update(self.environment)
+        return environment | self.environment
+
+    def start(self, ready=True, timeout_s=PATIENCE_S):
+        """Starts the program; with `ready` returns once system.ready says so."""
+        assert not self.running()
         with open(self.log_path, "ab") as log:
             self.process = subprocess.Popen(self.command(), stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                                            env=environment)
+                                            env=self.process_environment())
         if ready:
             try:
                 self.wait_ready(timeout_s)

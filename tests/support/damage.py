@@ -53,7 +53,7 @@ def problems(daemon):
 
 def repair_stopped(daemon):
     """Runs `ptwopctl repair DIR` with the daemon's own Kubo, and returns its report."""
-    environment = os.environ | daemon.environment | {"PTWOP_KUBO": daemon.kubo.api if daemon.kubo else "none", "XDG_CONFIG_HOME": str(daemon.folder / "config")}
+    environment = daemon.process_environment() | {"PTWOP_KUBO": daemon.kubo.api if daemon.kubo else "none"}
     done = subprocess.run([PTWOPCTL, "repair", daemon.data], env=environment, capture_output=True, text=True, timeout=PATIENCE_S)
     assert done.returncode == 0, done.stderr
     return done.stdout
