@@ -55,15 +55,15 @@ class Configuration(Case):
         self.assertEqual(self.applies(PTWOP_CONFIG=str(file)), from_file)
         environment = {"PTWOP_CONFIG": str(file), "PTWOP_DATA": "/env/data", "PTWOP_SOCKET": "/env/socket",
                        "PTWOP_KUBO": "http://127.0.0.1:2", "PTWOP_KUBO_AUTH_FILE": "/env/auth",
-                       "PTWOP_TOPICS": "30", "PTWOP_LOG_LEVEL": "warn", "PTWOP_TRUST_CLOCK_AFTER": "0"}
+                       "PTWOP_TOPICS": "30", "PTWOP_LOG_LEVEL": "warn", "PTWOP_TRUST_CLOCK_AFTER": "0", "PTWOP_SCRUB_EVERY": "48h"}
         self.assertEqual(self.applies(**environment), {"data": "/env/data", "socket": "/env/socket",
                                                        "kubo": "http://127.0.0.1:2", "kubo-auth-file": "/env/auth",
-                                                       "topics": "30", "log-level": "warn", "trust-clock-after": "0"})
+                                                       "topics": "30", "log-level": "warn", "trust-clock-after": "0", "scrub-every": "2d"})
         self.assertEqual(self.applies("--data", "/flag/data", "--socket", "/flag/socket", "--kubo", "none",
                                       "--kubo-auth-file", "/flag/auth", "--topics", "40", "--log-level", "debug",
-                                      "--trust-clock-after", "90s", **environment),
+                                      "--trust-clock-after", "90s", "--scrub-every", "24h", **environment),
                          {"data": "/flag/data", "socket": "/flag/socket", "kubo": "none",
-                          "kubo-auth-file": "/flag/auth", "topics": "40", "log-level": "debug", "trust-clock-after": "90s"})
+                          "kubo-auth-file": "/flag/auth", "topics": "40", "log-level": "debug", "trust-clock-after": "90s", "scrub-every": "1d"})
 
     def test_file_is_toml(self):
         file = self.folder / "own.toml"
