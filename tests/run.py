@@ -10,6 +10,7 @@ failed, what took longest, and last `N passed, N failed, N skipped`. Ends with 1
 import argparse
 import concurrent.futures
 import dataclasses
+import hashlib
 import json
 import os
 import pathlib
@@ -32,11 +33,13 @@ QUICK_LIVE = (
     "live restore", "live rpc", "live sql", "live sql_cursors", "live sql_functions",
     "live sql_import", "live sql_scripts", "live sql_shell", "live sql_timeouts", "live start", "live streams", "live sync", "live typed",
     "live author", "live owned", "live changes_compaction", "live limits", "live networks", "live retention",
-    "live kv_cache", "live names", "live repair", "crash damage",
+    "live kv_cache", "live names", "live repair", "live cut_off", "crash damage",
     "live gateway", "live gateway_writes", "live children", "live keep", "live raft_wait", "live voters", "crash kill", "crash order", "sim beside",
 )
 QUICK_KILLS = "8"
-THREADED = ("live rpc", "live streams", "live sync")  # also with the daemon of a sanitized build: there it has all its threads
+# These also run with the daemon of a sanitized build, where it has all its threads.
+THREADED = ("live rpc", "live streams", "live sync", "live gateway", "live gateway_writes", "live sql_functions", "live repair", "live cut_off")
+DEEP = ("[build-asan]", "[build-tsan]", "sim forgetting", "older", "live released", "crash damage")
 DOCTEST = re.compile(rb"\[doctest\] test cases: +(\d+) \| +(\d+) passed \| +(\d+) failed \| +(\d+) skipped")
 PYTHON = re.compile(rb"^\[suite\] (\d+) passed, (\d+) failed, (\d+) skipped$", re.MULTILINE)
 OUTPUT_SHOWN_BYTES = 20_000
@@ -109,6 +112,30 @@ def with_daemon_of(build):
             suite.name += f" [{build.name}]"
             suite.environment = {"PTWOP_BUILD": str(build)}
             yield suite
+
+
+class Passes:
+    """Remembers the suites that have passed with these files and PTWOP_ settings, so that a long run can be resumed."""
+
+    def __init__(self, path, state):
+        self.path, self.state = path, state
+        stored = json.loads(path.read_text()) if path.exists() else {}
+        self.counts = stored.get(state, {})
+
+    def add(self, suite, outcome):
+        if outcome.passed and not outcome.failed and not outcome.skipped:
+            self.counts[suite.name] = outcome.passed
+        fresh = self.path.with_suffix(".new")
+        fresh.write_text(json.dumps({self.state: self.counts}))
+        fresh.replace(self.path)
+
+
+def state_of(folder, environment):
+    """A hash of all files that git does not ignore, and of the settings that tests read."""
+    listed = subprocess.run(["git", "ls-files", "-zco", "--exclude-standard"], cwd=folder, check=True, capture_output=True, text=True).stdout
+    files = [(name, hashlib.sha256((folder / name).read_bytes()).hexdigest()) for name in sorted(listed.split("\0")) if (folder / name).is_file()]
+    settings = sorted(item for item in environment.items() if item[0].startswith("PTWOP_") and item[0] != "PTWOP_COMMIT")
+    return hashlib.sha256(repr((files, settings)).encode()).hexdigest()
 
 
 class Runner:
@@ -215,6 +242,8 @@ def main():
     parser.add_argument("--build", type=pathlib.Path, default=REPO / "build", help="whose programs are tested")
     parser.add_argument("--sanitized", action="append", type=pathlib.Path, default=[], help="run its test programs too")
     parser.add_argument("--all", action="store_true", help="not only the quick check")
+    parser.add_argument("--deep", action="store_true", help="sanitizers, fresh seeds and released daemons")
+    parser.add_argument("--again", action="store_true", help="with --all: also run what has passed on the same files")
     parser.add_argument("--before", action="append", nargs=2, default=[], metavar=("NAME", "SECONDS"),
                         help="what was done before, for the list of what took longest")
     parser.add_argument("--list", action="store_true", help="name all suites, or those selected by name, and end")
@@ -223,11 +252,12 @@ def main():
     parser.add_argument("names", nargs="*", help="run the suites whose name contains one of these")
     arguments = parser.parse_args()
     build = arguments.build.resolve()
+    names = arguments.names or (DEEP if arguments.deep else ())
 
     # Those that take long and use little of the processor come first.
     suites = [*python_suites(), lint_suite()]
     if arguments.purposes:  # before the build; meson's suites need no packages of their own
-        print(",".join(package_purposes(chosen(suites, arguments.names, arguments.all))))
+        print(",".join(package_purposes(chosen(suites, names, arguments.all))))
         return 0
     suites += meson_suites(build)
     for folder in arguments.sanitized:
@@ -238,7 +268,7 @@ def main():
             print(f"No suite's name contains '{name}', so nothing was run. --list shows the names; "
                   "the mutants and the sanitized builds also need --all.", file=sys.stderr)
             return 1
-    suites = chosen(suites, arguments.names, arguments.all or arguments.list)
+    suites = chosen(suites, names, arguments.all or arguments.list)
     if arguments.list:
         print("\n".join(suite.name for suite in suites))
         return 0
@@ -249,8 +279,18 @@ def main():
     if not arguments.all:
         environment.setdefault("PTWOP_KILLS", QUICK_KILLS)
         environment.setdefault("PTWOP_SHARE_INPUTS", "1")
+    if arguments.deep:
+        print("PTWOP_SEED=" + environment.setdefault("PTWOP_SEED", str(int(time.time()))), flush=True)
     runner = Runner(environment)
     total = Outcome()
+    passes = Passes(build / "passed.json", state_of(REPO, environment)) if arguments.all and (REPO / ".git").exists() else None
+    for suite in [suite for suite in suites if passes and suite.name in passes.counts]:
+        if arguments.again:
+            del passes.counts[suite.name]
+            continue
+        show(suite, Outcome(passes.counts[suite.name], note="in an earlier run"))
+        total.passed += passes.counts[suite.name]
+        suites.remove(suite)
     spent = [(float(seconds), name) for name, seconds in arguments.before]
     for name in (signal.SIGINT, signal.SIGTERM):
         signal.signal(name, lambda *_: runner.stop())
@@ -259,6 +299,8 @@ def main():
         for future in concurrent.futures.as_completed(running):
             suite, outcome = running[future], future.result()
             show(suite, outcome)
+            if passes:
+                passes.add(suite, outcome)
             spent.append((outcome.seconds, suite.name))
             total.passed += outcome.passed
             total.failed += outcome.failed

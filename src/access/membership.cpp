@@ -475,6 +475,13 @@ uint64_t Membership::cut(const list::ListId& list, const std::vector<size_t>& cl
   return out;
 }
 
+bool Membership::is_cut_off(const PublicKey& writer, const list::At& at) const {
+  return !may_write(writer) && std::ranges::none_of(revocations_, [&](const Revocation& one) {
+    const auto last = one.op.last.find(at.list);
+    return last != one.op.last.end() && last->second.number >= at.position.number;
+  });
+}
+
 // Excerpts that an admin named as copies count as that admin's own copies would.
 Limit Membership::limit(const list::ListId& list, const list::ListName& name,
                         const std::optional<list::At>& grant) const {

@@ -146,6 +146,9 @@ class Membership {
   }
   /// A revocation that counts names `id`, whatever came after it.
   bool was_revoked(const PublicKey& id) const { return revocations_of_.contains(id); }
+  /// Like `limit`, for a list whose grant is not known. True if `writer` may not write, and no
+  /// revocation names `at` as valid.
+  bool is_cut_off(const PublicKey& writer, const list::At& at) const;
   /// What these operations have to be later than so that they do what they say: a grant than the
   /// revocations of its owner, a key than revocations and the keys before it, and who is given one
   /// later than the grants.
@@ -192,6 +195,8 @@ class Membership {
   const std::vector<std::pair<Bytes, Bytes>>* sums_once(const list::ListId& list,
                                                         uint64_t number) const;
 
+  /// Replaces a sealed operation with its content, if the key is here.
+  void open(ControlOp& op) const;
   const Epoch* epoch(const ipld::Cid& cid) const;
   const std::map<ipld::Cid, Epoch>& epochs() const { return epochs_; }
   /// Null in a public channel, or before its first control node is here.
@@ -257,7 +262,6 @@ class Membership {
   void take(Control& control, size_t rank, std::vector<size_t>& seats);
   void succeed(const Control& control, const ControlPlace& place, const SucceedOp& op, size_t rank,
                std::vector<size_t>& seats);
-  void open(ControlOp& op) const;
   void take_epochs();
   bool bound(const Control& control, const Grant* seat) const;
   Limit limit_of_role(const list::ListId& list, const list::ListName& name,

@@ -44,6 +44,8 @@ namespace asio = boost::asio;
 /// A turn takes no further requests after this time. Its changes are held in memory until the
 /// commit, and a single request can change 100,000 rows.
 constexpr uint64_t kTurnMsMax = 50;
+/// Holds the identity that was last backed up or exported.
+constexpr const char* kBackedUp = "BACKED-UP";
 
 // Rules for others are worth nothing where only we reach the socket. (systemd's has no path here:
 // who reaches that is said in its unit.)
@@ -173,12 +175,14 @@ Daemon::Daemon(Config& config, const store::DataFolder& folder, DiskMonitor& dis
   backend_.kubo_blocks = &look_;
   backend_.ending = [this] { return ending_.load(); };
   backend_.backup = [this](const std::string& to, uint64_t keep) { return back_up(to, keep); };
-  backend_.export_identity = [this](const std::string& to, bool clear) {
-    return disk_.is_identity_intact()
-               ? export_identity(folder_, engine_->identity(), to, clear)
-               : fail(Code::corrupt,
-                      "The file identity is damaged, so nothing was exported. Run ptwopctl repair, "
-                      "without stopping the daemon.");
+  backend_.export_identity = [this](const std::string& to, bool clear) -> Result<void> {
+    if (!disk_.is_identity_intact())
+      return fail(Code::corrupt,
+                  "The file identity is damaged, so nothing was exported. Run ptwopctl repair, "
+                  "without stopping the daemon.");
+    PTWOP_CHECK(export_identity(folder_, engine_->identity(), to, clear));
+    (void)folder_.write(kBackedUp, backend_.identity);
+    return {};
   };
   backend_.import_identity = [this](const std::string& from, auto done) {
     import_identity(from, std::move(done));
@@ -188,6 +192,11 @@ Daemon::Daemon(Config& config, const store::DataFolder& folder, DiskMonitor& dis
   backend_.disk = {
       .status = [this] { return disk_.status(); },
       .set_aside = [this] { return set_aside_folders(folder_); },
+      .is_backed_up =
+          [this] {
+            const auto did = folder_.read(kBackedUp);
+            return did && *did == backend_.identity;
+          },
       .check = [this] { return check_disk(); },
       .start_repair = [this](const auto& suspects) { return start_repair(true, suspects); }};
 }
@@ -316,6 +325,7 @@ Result<rpc::BackupDone> Daemon::back_up(const std::string& to, uint64_t keep) {
   };
   PTWOP_TRY(const auto done, store::back_up(folder_, *store_, backend_.identity, to,
                                             clock_.wall_ms(), progress, {keep, check_source}));
+  (void)folder_.write(kBackedUp, backend_.identity);  // It only silences a note of `doctor`.
   log::info("app", "backed up",
             {{"to", to}, {"bytes", done.bytes}, {"copied_bytes", done.copied_bytes}});
   return rpc::BackupDone{done.files,    done.bytes, done.copied_files, done.copied_bytes,

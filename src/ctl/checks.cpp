@@ -368,6 +368,12 @@ std::vector<Finding> examine(const Facts& facts) {
     if (i < facts.groups.size()) add_group(channel, facts.groups[i], out);
     if (out.size() == before)
       out.push_back({"channel", Verdict::good, clean(member_text(channel, "name")), ""});
+    if (member_true(channel, "only_admin") && !member_true(facts.overview.health, "backed_up"))
+      out.push_back({"channel", Verdict::note,
+                     clean(member_text(channel, "name")) +
+                         ": this daemon is the only admin, and no backup of its key is known",
+                     "Without that key nobody can manage the members or erase old data. Run "
+                     "ptwopctl backup TO, or grant another member the role admin."});
   }
   if (facts.overview.channels.empty() && member_true(facts.overview.ready, "ready"))
     out.push_back({"channel", Verdict::note, "there are no channels yet", channel_create_line()});

@@ -239,8 +239,8 @@ struct Task {
 constexpr std::array kTasks = {
     Task{"Manage channels", {"channel"}},
     Task{"Share channels and manage access",
-         {"channel invite", "channel join", "channel grant", "channel revoke", "channel members",
-          "channel rekey", "member", "identity", "token", "gateway"}},
+         {"channel invite", "channel join", "channel grant", "channel revoke", "channel adopt",
+          "channel members", "channel rekey", "member", "identity", "token", "gateway"}},
     Task{"Read and write eventually consistent data",
          {"kv", "owned", "doc", "log", "count", "keep"}},
     Task{"Read and write strongly consistent keys and locks", {"raft", "lock"}},

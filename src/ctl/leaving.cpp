@@ -40,25 +40,31 @@ bool may_leave(Connection& connection, const json::Value& params) {
   return false;
 }
 
-std::optional<Result<Answer>> leave(Connection& connection, const json::Value& params) {
+bool ends_membership(std::string_view method) {
+  return method == "channel.leave" || method == "channel.revoke" || method == "identity.rotate";
+}
+
+std::optional<Result<Answer>> end_membership(Connection& connection, const std::string& method,
+                                             const json::Value& params) {
+  const bool leaves = method == "channel.leave";
   if (can_ask_to_leave() && !params.find("only_if_safe")) {
     json::Value careful = params;
-    json::Value yes;
-    yes.kind = json::Kind::boolean;
-    yes.boolean = true;
-    set(careful, "only_if_safe", yes);
-    auto answer = connection.call("channel.leave", careful);
-    if (says(answer, Code::no_majority)) {
-      note(fmt::format("{}\nLeave anyway? (yes/no)", clean(member_text(answer->body, "message"))));
+    set(careful, "only_if_safe", boolean_value(true));
+    auto answer = connection.call(method, careful);
+    if (says(answer, leaves ? Code::no_majority : Code::not_reached)) {
+      note(fmt::format("{}\n{} anyway? (yes/no)", clean(member_text(answer->body, "message")),
+                       leaves ? "Leave" : "Continue"));
       if (!confirms_leaving()) {
-        note("Cancelled. The local data is unchanged; ptwopctl raft status shows the voters.");
+        note(leaves
+                 ? "Cancelled. The local data is unchanged; ptwopctl raft status shows the voters."
+                 : "Cancelled. Nothing was changed.");
         return std::nullopt;
       }
     } else if (!says(answer, Code::invalid_params)) {  // an older daemon lacks the parameter
       return answer;
     }
   }
-  return connection.call("channel.leave", params);
+  return connection.call(method, params);
 }
 
 }  // namespace ptwop::ctl

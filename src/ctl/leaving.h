@@ -1,4 +1,4 @@
-// The confirmation prompts of `channel leave`.
+// The confirmation prompts of the commands that end a membership.
 #pragma once
 #include "ctl/connection.h"
 
@@ -9,8 +9,11 @@ namespace ptwop::ctl {
 /// parameters of channel.leave.
 bool may_leave(Connection& connection, const json::Value& params);
 
-/// Calls channel.leave. On a terminal, asks first if this daemon cannot remove itself from the
-/// voters, and returns nullopt if the user declines.
-std::optional<Result<Answer>> leave(Connection& connection, const json::Value& params);
+/// True for channel.leave, channel.revoke and identity.rotate.
+bool ends_membership(std::string_view method);
+/// Calls one of those. On a terminal, asks first if the daemon would return a warning, and returns
+/// nullopt if the user declines.
+std::optional<Result<Answer>> end_membership(Connection& connection, const std::string& method,
+                                             const json::Value& params);
 
 }  // namespace ptwop::ctl

@@ -64,7 +64,8 @@ class Request {
     } else if (takes_long(call_)) {
       progress.emplace(connection_.client().path(), "system.info", "{}", work_line);
     }
-    const auto outcome = call_.method == "channel.leave" ? leave(connection_, call_.params)
+    const auto outcome = ends_membership(call_.method)
+                             ? end_membership(connection_, call_.method, call_.params)
                          : call_.method == "gateway.open" && !call_.direct
                              ? open_channel(connection_, call_.params)
                              : connection_.call(call_.method, call_.params, answer_ms(call_));

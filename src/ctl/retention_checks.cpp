@@ -31,7 +31,8 @@ constexpr struct {
      "This replica keeps those lists. Compare ptwopctl count list {0} with an admin's replica, and "
      "run ptwopctl channel verify {0} on both."},
     {"admin_away", Verdict::note, "cannot be reclaimed until an admin's daemon has been online",
-     "That daemon re-appends their live data. To list the admins: ptwopctl channel members {0}"},
+     "That daemon re-appends their live data. If all admins are gone for good, move to a new "
+     "channel (manual/recover.md). To list the admins: ptwopctl channel members {0}"},
     {"copies_missing", Verdict::note,
      "cannot be reclaimed until the copies of their live data have arrived",
      "An admin's daemon re-appended that data. A replica of {0} that has it must be online."},
@@ -89,6 +90,46 @@ void add_late(const json::Value& channel, int64_t now_ms, std::vector<Finding>& 
                    shell_quoted(name))});
 }
 
+void add_cut_off(const json::Value& channel, std::vector<Finding>& out) {
+  const std::string name = clean(member_text(channel, "name"));
+  for (const json::Value& one : member(channel, "cut_off").items) {
+    const std::string writer = clean(member_text(one, "writer"));
+    const int64_t writes = member_integer(one, "writes"), needed = member_integer(one, "needed");
+    if (writes > 0)
+      out.push_back(
+          {"channel", needed ? Verdict::problem : Verdict::note,
+           fmt::format("{}: a revocation or key rotation has cut off {} write{} of {}{}", name,
+                       writes, writes == 1 ? "" : "s", writer,
+                       needed
+                           ? fmt::format("; the values that {} of them replaced are erased", needed)
+                           : ""),
+           fmt::format("On an admin's machine, ptwopctl channel adopt {} {} dry_run=true lists "
+                       "them. Without dry_run it accepts them, and discard=true rejects them. The "
+                       "writer gets no role back.",
+                       shell_quoted(name), writer)});
+    if (const int64_t kept = member_integer(one, "kept"); kept > 0)
+      out.push_back({"channel", Verdict::note,
+                     fmt::format("{}: cut-off writes of {} to {} key{} were re-appended, because "
+                                 "the values that they replaced are erased: {}",
+                                 name, writer, kept, kept == 1 ? "" : "s",
+                                 clean_json(to_json(member(one, "kept_keys")))),
+                     "Check those values if you do not trust that writer."});
+  }
+}
+
+void add_lost(const json::Value& channel, int64_t now_ms, std::vector<Finding>& out) {
+  for (const json::Value& list : member(channel, "lost").items)
+    if (member_integer(list, "seen_ms") >= now_ms - kReportLateMs)
+      out.push_back(
+          {"channel", Verdict::problem,
+           fmt::format("{}: writes of {} may be lost: their list {} was compacted, and no member "
+                       "had the copies",
+                       clean(member_text(channel, "name")), clean(member_text(list, "writer")),
+                       clean(member_text(list, "list"))),
+           "They return if a replica that has them comes online, or is restored from a backup. "
+           "Otherwise write them again. This is reported for 30 days."});
+}
+
 void add_older(const json::Value& channel, std::vector<Finding>& out) {
   const bool sums = member_text(channel, "type") == "count";
   const bool lacks = !sums && member_true(channel, "not_for_older");
@@ -110,6 +151,8 @@ void add_older(const json::Value& channel, std::vector<Finding>& out) {
 void add_retention_findings(const json::Value& channel, int64_t now_ms, std::vector<Finding>& out) {
   add_staying(channel, out);
   add_late(channel, now_ms, out);
+  add_cut_off(channel, out);
+  add_lost(channel, now_ms, out);
   add_older(channel, out);
 }
 

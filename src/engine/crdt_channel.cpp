@@ -34,6 +34,7 @@ Result<void> CrdtChannel::load() {
   for (const auto& [id, state] : core_.lists.all()) {
     stamps_.note_time(state.record.time);
     fork_recovery_.note_cut(id, state);
+    cut_off_.note_cut(id);
   }
   PTWOP_CHECK(roles_.evaluate());
   if (core_.membership) PTWOP_CHECK(roles_.set_limits());
@@ -64,19 +65,25 @@ void CrdtChannel::apply() {
     core_.bulk.advance(*core_.membership);
     applier_.watch_keys();
     apply_all();
-    const bool changed = roles_.changed();
+    bool changed = roles_.changed();
+    if (changed || core_.world.now_ms() >= retry_at_ms_) {
+      retry_at_ms_ = core_.world.now_ms() + kChannelRetryMs;
+      const bool waited = core_.lists.waiting() > 0;
+      if (!PTWOP_MUTANT(no_retry)) core_.lists.retry(*core_.membership);
+      if (waited) apply_all();
+    }
+    // The eraser must not act on a `compact` that a node which waited has just made invalid.
+    if (roles_.changed()) {
+      changed = true;
+      retry_at_ms_ = 0;
+    }
     const bool carried = core_.carries;
     own_lists_only_.advance(changed);
     if (changed) contacts_.on_members_changed();
     if (core_.carries && (changed || !carried)) {
       eraser_.look();
       compactor_.look_again();
-    }
-    if (changed || core_.world.now_ms() >= retry_at_ms_) {
-      retry_at_ms_ = core_.world.now_ms() + kChannelRetryMs;
-      const bool waited = core_.lists.waiting() > 0;
-      if (!PTWOP_MUTANT(no_retry)) core_.lists.retry(*core_.membership);
-      if (waited) apply_all();
+      adoption_.look_again();
     }
     fork_recovery_.repeat(false);
     if (const auto ops = roles_.repair_keys(); !ops.empty()) writer_.write_control(ops);
@@ -92,9 +99,11 @@ void CrdtChannel::apply() {
 void CrdtChannel::compact() {
   World& world = core_.world;
   const uint64_t began_ms = world.now_ms();
-  eraser_.advance();
+  if (const auto ok = cut_off_.collect(); !ok) core_.break_turn(ok.error());
+  if (!cut_off_.is_collecting()) eraser_.advance();
   fork_recovery_.skip_erased();
   if (!world.rebuilding) {
+    if (const auto ok = adoption_.advance(); !ok) core_.break_turn(ok.error());
     rescue_.advance();
     compactor_.advance();
   }
@@ -128,6 +137,7 @@ void CrdtChannel::follow_events() {
     if (ListState* state = core_.lists.find(id)) {
       applier_.undo_beyond(id, *state, state->record.countable());
       fork_recovery_.note_cut(id, *state);
+      cut_off_.note_cut(id);
       applier_.forget_awaited(id, state->record);
       log::warn("engine",
                 state->record.cut ? "a list is forked: nodes after the fork are ignored until its "
@@ -154,7 +164,10 @@ void CrdtChannel::follow_events() {
     replicator.on_held(id, state->record.name.writer == core_.world.me.key(), now);
     ephemerals_.on_grown(state->record.name.writer);
     eraser_.note_changed(id);
-    if (is_side_list(state->record)) compactor_.look_again();
+    if (state->revoked) cut_off_.note_cut(id);
+    if (!is_side_list(state->record)) continue;
+    compactor_.look_again();
+    adoption_.look_again();
   }
   for (const list::At& at : events.claims) replicator.on_claim(at, now);
   for (const list::At& at : events.branches) replicator.on_branch(at, now);
@@ -202,8 +215,9 @@ uint64_t CrdtChannel::due_ms() const {
   const uint64_t repair_due_ms =
       roles_.repair_due_ms() <= now ? now + kWaitingTickMs : roles_.repair_due_ms();
   const uint64_t compaction_due_ms =
-      core_.carries ? std::min({compactor_.due_ms(), eraser_.due_ms(), rescue_.due_ms()})
-                    : own_lists_only_.due_ms();
+      core_.carries
+          ? std::min({compactor_.due_ms(), eraser_.due_ms(), rescue_.due_ms(), adoption_.due_ms()})
+          : own_lists_only_.due_ms();
   const uint64_t soon =
       std::min({waits ? now + kWaitingTickMs : UINT64_MAX, bulk_due_ms, repair_due_ms,
                 invitations_.due_ms(), ephemerals_.due_ms(), compaction_due_ms, indexer_.due_ms()});
@@ -235,16 +249,34 @@ Result<std::vector<Bytes>> CrdtChannel::revocation_of(const list::PublicKey& id)
   return roles_.revocation_of(id);
 }
 
+// A list of which a revocation has left nothing is known only from its cut-off nodes.
+std::vector<list::ListId> CrdtChannel::limited_of(const list::PublicKey& writer,
+                                                  bool as_admin) const {
+  std::vector<list::ListId> lists = roles_.limited_of(writer, as_admin);
+  const auto cut_off = adoption_.report().find(writer);
+  if (cut_off != adoption_.report().end() && (as_admin || !core_.is_signed()))
+    for (const list::ListId& id : cut_off->second.lists)
+      if (!core_.lists.all().contains(id) && lists.size() < access::kNamesMax) lists.push_back(id);
+  std::ranges::sort(lists);
+  return lists;
+}
+
 Imported CrdtChannel::import_blocks(std::vector<Bytes> blocks) {
   const auto orphans = std::ranges::stable_partition(
       blocks, [](const Bytes& block) { return !unwrap_orphan(block); });
   const std::vector<Bytes> kept(std::make_move_iterator(orphans.begin()),
                                 std::make_move_iterator(orphans.end()));
   blocks.erase(orphans.begin(), orphans.end());
-  Imported out = arrivals_.import_blocks(std::move(blocks), [this] { apply_all(); });
+  const auto keep_if_cut_off = [this](list::Node node) {
+    if (!cut_off_.is_beyond_revocation(node) || !core_.is_member(core_.world.me.key())) return;
+    if (const auto ok = cut_off_.take({std::move(node)}, nullptr, 0); !ok)
+      core_.break_turn(ok.error());
+  };
+  Imported out = arrivals_.import_blocks(
+      std::move(blocks), [this] { apply_all(); }, keep_if_cut_off);
   if (!kept.empty()) apply_all();
   for (const Bytes& block : kept) out.refused += !rescue_.on_imported(*unwrap_orphan(block));
-  out.behind = applier_.behind();
+  out.behind = applier_.behind() || (core_.carries && !core_.aside && cut_off_.is_collecting());
   return out;
 }
 

@@ -5,9 +5,10 @@
 #include "engine/channel/channel.h"
 #include "engine/channel/ephemerals.h"
 #include "engine/compaction/compactor.h"
-#include "engine/compaction/rescue.h"
 #include "engine/indexer.h"
 #include "engine/repair/recovery.h"
+#include "engine/rescue/adoption.h"
+#include "engine/rescue/rescue.h"
 
 namespace ptwop::engine {
 
@@ -47,8 +48,13 @@ class CrdtChannel : public Channel {
   void take_manifest(BytesView block) override { roles_.take_manifest(block); }
   list::At govern(const std::vector<Bytes>& ops) override { return writer_.write_control(ops); }
   Result<std::vector<Bytes>> revocation_of(const list::PublicKey& id) override;
-  std::vector<list::ListId> limited_of(const list::PublicKey& writer, bool control) const override {
-    return roles_.limited_of(writer, control);
+  std::vector<list::ListId> limited_of(const list::PublicKey& writer, bool as_admin) const override;
+  Result<void> adopt_writes(const AdoptRequest& request, Adopted& state) override {
+    return adoption_.adopt(request, state);
+  }
+  void add_losses(ChannelInfo& to) const override {
+    to.cut_off = adoption_.report();
+    to.lost = eraser_.pending().lost();
   }
   void set_ticket(std::optional<access::Ticket> ticket) override {
     invitations_.set_ticket(std::move(ticket));
@@ -95,8 +101,11 @@ class CrdtChannel : public Channel {
   ForkRecovery fork_recovery_{core_, stamps_, applier_, writer_};
   Ephemerals ephemerals_{core_, applier_, writer_};
   Indexer indexer_{core_, applier_};
-  Eraser eraser_{core_, stamps_, applier_, writer_};
-  Rescue rescue_{core_, stamps_, applier_, writer_, eraser_};
+  CutOffNodes cut_off_{core_, applier_};
+  Eraser eraser_{core_, stamps_, applier_, writer_,
+                 [this](const list::Node& node) { return cut_off_.add(node); }};
+  Adoption adoption_{core_, stamps_, applier_, writer_, eraser_, cut_off_};
+  Rescue rescue_{core_, stamps_, applier_, writer_, eraser_, cut_off_};
   Compactor compactor_{core_, stamps_, applier_, writer_, eraser_};
   Recovery recovery_{core_, stamps_, applier_, writer_};
   Invitations invitations_{core_, roles_, writer_};

@@ -18,6 +18,7 @@
 #include "access/identity.h"
 #include "base/limits.h"
 #include "engine/consensus_results.h"
+#include "engine/cut_off_report.h"
 #include "engine/directory.h"
 #include "engine/done.h"
 #include "engine/forwarding.h"
@@ -121,6 +122,11 @@ struct RetainedList {
   uint64_t bytes = 0;  ///< On the disk, about.
   std::string why;     ///< As in channel.info.
 };
+/// A compacted list that never arrived here, and whose copies no member has.
+struct LostList {
+  std::string list, writer;  ///< In hex, and as a did:key.
+  uint64_t seen_ms = 0;      ///< When this replica stopped waiting.
+};
 struct PeerInfo {
   std::string id;
   uint64_t last_seen_ms = 0;  ///< Unix time here
@@ -147,6 +153,9 @@ struct ChannelInfo {
   uint64_t kubo_bytes = 0;                    ///< Of the nodes, those that are in Kubo.
   std::vector<RetainedList> staying;          ///< The largest ones.
   LateWrites late;
+  CutOffReport cut_off;
+  std::vector<LostList> lost;
+  bool only_admin = false;  ///< The channel has other members, and no admin but this daemon.
   std::string damaged;  ///< What is the matter with its part of the store; empty: nothing.
   bool not_for_older = false;  ///< An older daemon that joins now lacks some of what is shown.
   bool outdated = false;  ///< This version is too old for some or all of what is written there.
@@ -232,6 +241,15 @@ class Engine {
   /// not_found (nobody, and no ticket, of that id), not_admin (also for who may not revoke that
   /// one).
   void revoke(const std::string& channel, const std::string& id, Done<std::string> done);
+  /// Tries for a few seconds to get the nodes of `writer` from the remaining members of a channel,
+  /// or of all channels if the name is empty. The outcome is a warning, or "" if it has caught up.
+  /// It is returned if there is nothing to wait for, and otherwise passed to `done`.
+  std::optional<std::string> catch_up(const std::string& channel, const list::PublicKey& writer,
+                                      std::function<void(std::string)> done);
+  /// Re-appends, lists or discards some of a writer's cut-off nodes. Call it again with the result
+  /// until its cursor is empty. Errors: not_admin, no_read_key.
+  void adopt(const std::string& channel, const AdoptRequest& request, Adopted state,
+             Done<Adopted> done);
   /// A ticket for `role`, good for `ttl_ms`, for as many as hear of it or for `once`.
   void invite(const std::string& channel, const std::string& role, uint64_t ttl_ms, bool once,
               Done<Invited> done);

@@ -124,6 +124,19 @@ void Engine::settle(const std::string& name, const std::string& list, uint64_t u
   e.world.turn.reply<Settled>(std::move(done), *settled);
 }
 
+void Engine::adopt(const std::string& name, const AdoptRequest& request, Adopted state,
+                   Done<Adopted> done) {
+  Impl& e = *impl_;
+  const auto channel = e.governed(name);
+  if (!channel) return e.refuse(done, channel.error());
+  if (!(*channel)->membership()->readable())
+    return e.refuse(done,
+                    fail(Code::no_read_key, "the channel's key has not arrived yet: try again"));
+  if (const auto ok = e.touch(**channel).adopt_writes(request, state); !ok)
+    return e.refuse(done, ok.error());
+  e.world.turn.reply<Adopted>(std::move(done), std::move(state));
+}
+
 void Engine::keep(const std::string& name, const Retention& kept, Done<RetentionResult> done) {
   Impl& e = *impl_;
   const auto channel = e.governed(name);

@@ -12,6 +12,11 @@
 //           "D" channel list number(8)        → a detached node (repair/recovery.h); an orphan has
 //                                               the longer key that it had under "a"
 //           "S" channel row                   → the row's hash, and a write that salvages its value
+//           "C" channel operation ID          → a claim (compaction/claims.h)
+//           "V" channel list                  → when it was erased without all of its copies
+//           "X" channel list number(8) tag(8) → a cut-off node (rescue/cut_off_item.h)
+//           "Y" the same                      → how that node ended (CutOffNodes::End)
+//           "A" channel writer key            → when a cut-off write was re-appended automatically
 //           "c" channel                       → ChannelRecord
 //           "l" channel list                  → ListRecord
 //           "f" channel list                  → the other node of the lowest fork known
@@ -77,7 +82,8 @@ inline constexpr size_t kPieceBytes = 1 << 20;
 
 inline constexpr size_t kNumberBytes = 4;
 /// The kinds of rows in `meta` that go with their channel: one row each, or many.
-inline constexpr std::string_view kSingleRowKinds = "LOcdeghosyz", kManyRowKinds = "DSaiklfmqrtu";
+inline constexpr std::string_view kSingleRowKinds = "LOcdeghosyz",
+                                  kManyRowKinds = "ACDSVXYaiklfmqrtu";
 
 /// Returns the id under which a Raft log is stored, in place of a list id. By default that is the
 /// channel's main log.

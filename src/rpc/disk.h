@@ -30,6 +30,8 @@ struct Disk {
   std::function<DiskStatus()> status = [] { return DiskStatus(); };
   /// Returns the paths that repairs have set aside. Not on the event loop.
   std::function<std::vector<std::string>()> set_aside = [] { return std::vector<std::string>(); };
+  /// True if a backup or an export has the current key. Not on the event loop.
+  std::function<bool()> is_backed_up = [] { return false; };
   /// Reads all files, and fails with `corrupt` if one is damaged. On the files' thread.
   std::function<Result<void>()> check = [] { return Result<void>(); };
   /// Closes all connections after the pending responses, repairs the folder and serves again. Also

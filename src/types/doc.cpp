@@ -99,6 +99,11 @@ class Doc final : public CrdtType {
     return make_doc_judge(state, source, window);
   }
 
+  Result<Cover> cover(const StateReader& state, const OpId&, const Operation& op, uint64_t floor,
+                      BytesView rest) const override {
+    return Document::cover(state, op, floor, rest);
+  }
+
   Result<Fingerprint> fingerprint(const StateReader& state, BytesView id,
                                   uint64_t now_ms) const override {
     PTWOP_TRY(const auto row, Document::row(state, id));

@@ -155,8 +155,17 @@ class DocJudge final : public Judge {
     const Rank& rank = subject.rank;
     if (subject.word == DocWord::free)
       return fold.removers.contains(rank) ? Verdict{} : dead_by(subject, fold.over);
-    if (rank == fold.del)
-      return restate(subject, fold, with_stamp(doc_del_op(subject.op.key), rank.stamp));
+    if (rank == fold.del) {
+      PTWOP_TRY(Verdict verdict,
+                restate(subject, fold, with_stamp(doc_del_op(subject.op.key), rank.stamp)));
+      // A late patch overrides the `del`. An empty `put` below it keeps the purged fields away,
+      // also from replicas that still have them.
+      if (rank.stamp >> 16 < window_.purged_ms && !fold.patched_later &&
+          !fold.holders_change_later && !PTWOP_MUTANT(purged_fields_return))
+        verdict.second_op =
+            with_stamp(doc_put_op(subject.op.key, empty_object(), {}), rank.stamp - 1);
+      return verdict;
+    }
     const Rank by = std::max(fold.del, fold.shown);
     return rank < by ? dead_by(subject, by) : Verdict{};
   }
@@ -174,6 +183,8 @@ class DocJudge final : public Judge {
                      with_stamp(doc_put_op(subject.op.key, empty_object(), 1), rank.stamp));
     if (keeps_holders_right(rank, fold) && (deleted || rank != fold.root))
       return needed_unread(subject);
+    if (deleted && rank == fold.root && is_tombstone(rank) && !fold.root_expires_ms)
+      return restate(subject, fold, Bytes(subject.bytes));
     if (deleted) return dead_by(subject, fold.del);
     if (expired) {  // without its last patch, an overridden `del` would take effect again
       const bool overrides = rank == fold.shown && fold.last_del > fold.root && fold.del == Rank{};

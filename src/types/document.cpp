@@ -1,6 +1,7 @@
 #include "types/document.h"
 
 #include <algorithm>
+#include <set>
 
 #include "base/mutant.h"
 #include "ipld/dag_cbor.h"
@@ -58,6 +59,18 @@ Result<Bytes> patched(const StateReader& state, std::string_view id, BytesView b
   return apply_paths(base, places);
 }
 
+/// Returns the paths that `object` sets and its reduced form `rest` does not.
+std::set<Path> paths_beyond(BytesView id, BytesView object, BytesView rest) {
+  if (!has_short_paths(object) || patch_key_bytes(id, object) > kPatchKeyBytesMax) return {Path()};
+  std::set<Path> paths;
+  each_patched_path(object, [&](const Path& path, BytesView) { paths.insert(path); });
+  if (!rest.empty() && has_short_paths(rest))
+    each_patched_path(rest, [&](const Path& path, BytesView value) {
+      if (!value.empty()) paths.erase(path);
+    });
+  return paths;
+}
+
 }  // namespace
 
 Result<std::optional<Document::Row>> Document::row(const StateReader& state, std::string_view id) {
@@ -107,6 +120,37 @@ Result<void> Document::operations_after(const StateReader& state, std::string_vi
   if (damaged) return corrupt_state("doc");
   if (more) visit(row.last, row.last_word);
   return {};
+}
+
+Result<Cover> Document::cover(const StateReader& state, const Operation& op, uint64_t floor,
+                              BytesView rest) {
+  PTWOP_TRY(const auto stored, row(state, op.key));
+  if (!stored) return Cover{};
+  const Rank base = std::max({stored->root, stored->over, stored->del});
+  if (base.stamp > floor) return Cover{{base.id}, true};
+  std::set<OpId> writes;
+  const auto take = [&](const Rank& rank) {
+    const bool covers = rank != kNone && rank.stamp >= floor;
+    if (covers) writes.insert(rank.id);
+    return covers;
+  };
+  // Any later change overrides a `del`, but it does not replace what the `del` has hidden.
+  if (op.value.empty()) take(stored->shown);
+  bool complete = doc_word(op) == DocWord::patch;
+  for (const Path& path :
+       op.value.empty() ? std::set<Path>() : paths_beyond(op.key, op.value, rest)) {
+    bool covered = false;
+    for (const BytesView prefix : path_prefixes(path)) {
+      PTWOP_TRY(const Rank rank, patched_by(state, op.key, prefix));
+      covered |= take(rank);
+    }
+    if (!covered)
+      PTWOP_CHECK(each_patched(state, op.key, path,
+                               [&](BytesView, const Rank& rank, BytesView) { take(rank); }));
+    complete &= covered;
+  }
+  complete = complete || take(base);
+  return Cover{{writes.begin(), writes.end()}, complete};
 }
 
 Result<Document> Document::open(State& state, std::string_view id) {

@@ -45,6 +45,9 @@ class Document {
   /// Like operations(), but lists those that rank above `after`, oldest first.
   static Result<void> operations_after(const StateReader& state, std::string_view id,
                                        const Row& row, const Rank& after, const Visit& visit);
+  /// Implements CrdtType::cover.
+  static Result<Cover> cover(const StateReader& state, const Operation& op, uint64_t floor,
+                             BytesView rest);
 
   static Result<Document> open(State& state, std::string_view id);
   Result<void> apply(const OpContext& at, const Operation& op);

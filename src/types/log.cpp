@@ -137,6 +137,20 @@ class Log final : public CrdtType {
     return std::make_unique<LogJudge>(state, window);
   }
 
+  uint64_t stamp_of(const OpId&, const Operation& op) const override { return op.word != kAdd; }
+  Result<Cover> cover(const StateReader& state, const OpId& id, const Operation& op, uint64_t floor,
+                      BytesView) const override {
+    const Bytes row = row_of(id, op), prefix = del_key(row);
+    PTWOP_TRY(const auto entry, state.get(Space::state, row));
+    std::optional<OpId> write = entry && floor == 0 ? op_id_from(row) : std::nullopt;
+    PTWOP_CHECK(state.scan(Space::index, prefix, after_prefix(prefix), false,
+                           [&](BytesView key, BytesView) {
+                             write = op_id_from(key.substr(prefix.size()));
+                             return false;
+                           }));
+    return write ? Cover{{*write}, true} : Cover{};
+  }
+
   // An entry never changes, so only its presence matters.
   Result<Fingerprint> fingerprint(const StateReader& state, BytesView row,
                                   uint64_t) const override {

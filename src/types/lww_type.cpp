@@ -229,6 +229,15 @@ Result<Fingerprint> LwwType::fingerprint(const StateReader& state, BytesView key
   return Fingerprint{{}, winner->rank().stamp, winner->expires_ms};
 }
 
+Result<Cover> LwwType::cover(const StateReader& state, const OpId&, const Operation& op,
+                             uint64_t floor, BytesView) const {
+  PTWOP_TRY(const auto stored, state.get(Space::state, op.key));
+  if (!stored) return Cover{};
+  const auto winner = winner_from(*stored);
+  if (!winner) return corrupt_state(name());
+  return winner->rank().stamp < floor ? Cover{} : Cover{{winner->at.id}, true};
+}
+
 // The index is sorted by rank only within each list, so the lists are merged here.
 Result<std::vector<Rank>> LwwType::operations(const StateReader& state, std::string_view key,
                                               const std::optional<Rank>& before,

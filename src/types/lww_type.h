@@ -41,6 +41,8 @@ class LwwType : public CrdtType {
                          uint64_t time_ms, State& then) const final;
   std::unique_ptr<Judge> make_judge(const StateReader& state, const NodeSource& source,
                                     const RetentionWindow& window, const list::At& end) const final;
+  Result<Cover> cover(const StateReader& state, const OpId&, const Operation& op, uint64_t floor,
+                      BytesView) const override;
   Result<Fingerprint> fingerprint(const StateReader& state, BytesView key,
                                   uint64_t now_ms) const final;
   std::optional<BytesView> past_prefix() const final { return ""; }

@@ -142,6 +142,14 @@ class Owned final : public CrdtType {
                                     const RetentionWindow& window, const list::At&) const override {
     return make_owned_judge(state, window.since_ms);
   }
+  uint64_t stamp_of(const OpId&, const Operation& op) const override { return op.signed_ms; }
+  Result<Cover> cover(const StateReader& state, const OpId& id, const Operation& op, uint64_t floor,
+                      BytesView) const override {
+    PTWOP_TRY(const auto stored, state.get(Space::state, row_of(id, op)));
+    if (!stored) return Cover{};
+    PTWOP_TRY(const OwnedRow row, OwnedRow::from(*stored));
+    return row.rank.time_ms < floor ? Cover{} : Cover{{row.rank.id}, true};
+  }
   Result<Fingerprint> fingerprint(const StateReader& state, BytesView key,
                                   uint64_t now_ms) const override {
     PTWOP_TRY(const auto stored, state.get(Space::state, key));

@@ -19,6 +19,7 @@ struct RetentionWindow {
   uint64_t entries_since_ms = 0;    ///< Older entries of a `log` are no longer shown.
   uint64_t horizon_ms = 0;          ///< Older deletions need no tombstone.
   uint64_t stamp_max = UINT64_MAX;  ///< No operation has a later explicit stamp (lww.h).
+  uint64_t purged_ms = 0;           ///< The time of the last purge.
 };
 
 /// What may happen to one operation.
@@ -36,6 +37,7 @@ struct Verdict {
   bool has_dead_value = false;  ///< The operation holds user data that no read can return.
   /// The operation is a deletion that may go only together with the older operations of its list.
   bool hides = false;
+  Bytes second_op = {};  ///< A further tombstone to write with `op`, if any.
 };
 
 /// Judges the operations of one list, newest first. It caches what it learns, so use a new one for
@@ -53,6 +55,12 @@ struct Fingerprint {
   /// If reads return nothing, the stamp below which writes stay hidden. 0 if there is none.
   uint64_t hidden_stamp = 0;
   uint64_t expired_ms = 0;  ///< When the row's value expired. 0 if it has not, or there is none.
+};
+
+/// The applied writes that decide the keys or fields which some operation touches.
+struct Cover {
+  std::vector<OpId> writes = {};
+  bool complete = false;  ///< They decide all of these.
 };
 
 }  // namespace ptwop::types

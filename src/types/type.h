@@ -203,6 +203,16 @@ class CrdtType : public Type {
     PTWOP_TRY(auto stored, state.get(Space::state, row));
     return Fingerprint{std::move(stored).value_or(Bytes())};
   }
+  /// Orders the operations on one row. A tombstone has the stamp of its original.
+  virtual uint64_t stamp_of(const OpId& id, const Operation& op) const {
+    return std::max(id.time, op.stamp);
+  }
+  /// Returns the writes with a stamp of at least `floor` that cover `op`, which need not be
+  /// applied. Ignores the fields in `rest`, the value of a reduced form of `op`.
+  virtual Result<Cover> cover(const StateReader&, const OpId&, const Operation& /*op*/,
+                              uint64_t /*floor*/, BytesView /*rest*/) const {
+    return Cover{};
+  }
   /// The rows of Space::index that begin so are about what was overwritten or deleted.
   virtual std::optional<BytesView> past_prefix() const { return std::nullopt; }
   /// Of a type whose rows are sums: adds to them, or takes from them, what others come to.

@@ -4,6 +4,7 @@ import shutil
 import unittest
 
 import damage
+import fixtures
 import mishaps
 import voters
 from console import MANUAL, ConsoleCase, Machine, steps_of
@@ -144,6 +145,18 @@ class Procedures(ConsoleCase):
         self.write(self.one, "next")
         self.holds(self.one, ["early", "next"], ["main"])
         self.holds(self.one, ["early", "next", "salt"], ["north"])
+
+    def test_move_to_a_new_channel(self):
+        for name, kind in (("notes", "kv"), ("seats", "raft")):
+            fixtures.share(name, kind, self.one, self.two)
+            fixtures.wait_for(self.two, name, self.one.call(f"{kind}.put", channel=name, key="k", value={"n": 1})["at"])
+        mishaps.wipe(self.one)
+        mishaps.wipe(self.three)
+        self.follow_page()
+        for name, kind in (("notes2", "kv"), ("seats2", "raft")):
+            self.assertEqual(self.two.call(f"{kind}.get", channel=name, key="k")["value"], {"n": 1})
+        for partition in PARTITIONS:
+            self.assertEqual(self.two.call("sql.query", channel="shop2", partition=partition, sql="select item from stock")["rows"], [["early"]])
 
 
 class Page(unittest.TestCase):

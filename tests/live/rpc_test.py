@@ -232,6 +232,8 @@ class Methods(OfflineCase):
             ("log.get", "not_found"): {"channel": "log", "id": NO_ENTRY},
             ("channel.revoke", "not_found"): {"channel": "errors", "id": SOMEBODY},
             ("channel.revert", "too_large"): None,  # only for a document that grew beyond the limit by merging
+            ("channel.revoke", "not_reached"): None,  # cut_off_test.py
+            ("identity.rotate", "not_reached"): None,
             ("system.repair", "not_reached"): None,  # repair_test.py
             ("channel.settle", "not_found"): {"channel": "errors", "list": "0" * 32},
             ("channel.verify", "kubo_offline"): {"channel": "kv", "repair": True},

@@ -898,7 +898,7 @@ void Checker::on_commit(size_t replica, const engine::Changes& changes) {
     check_steps(replica, number, mirror, taken, spots);
     check_erasures(replica, mirror, taken);
     // What waits may have to wait for what was taken back.
-    if (std::any_of(taken.begin(), taken.end(), [](const Step& step) { return step.undone; }))
+    if (!forgotten[number].empty() || std::ranges::any_of(taken, &Step::undone))
       note_unapplied(replica, mirror);
   }
   for (const auto& [change, node] : nodes) {
@@ -1909,6 +1909,12 @@ std::string Checker::difference(const std::vector<size_t>& connected) const {
         if ((reader || record.name.control) && record.applied.number < record.countable() &&
             !is_stuck(*mirror, id))
           return not_applied(r, *mirror, made_.at(mirror->chains.at(id)[record.applied.number]));
+      for (const auto& [id, record] : mirror->lists)
+        if (reader && !sums(*mirror) && record.compacted.number &&
+            !mirror->members->is_compacted({id, record.compacted}) && !is_stuck(*mirror, id) &&
+            !(record.cut && record.name.writer == subjects_[r].key))
+          return fmt::format("{} has not taken back the erasure of list {}", name(r),
+                             short_list(id));
       const auto differs = [&](const Mirror& other, size_t o) -> std::string {
         for (const auto& [a, b] : {std::pair(mirror, &other), std::pair(&other, mirror)})
           for (const auto& [id, record] : a->lists) {
@@ -1943,7 +1949,7 @@ std::string Checker::difference(const std::vector<size_t>& connected) const {
             const auto keeps_erased = [&, &id = id](size_t who, const Mirror& m) {
               const auto list = m.lists.find(id);
               return list != m.lists.end() && list->second.compacted.number &&
-                     m.members->revoked(subjects_[who].key) &&
+                     m.members->revoked(subjects_[who].key) && !reads(who, m) &&
                      !m.members->is_compacted({id, list->second.compacted});
             };
             if (keeps_erased(ra, *a) || keeps_erased(rb, *b)) continue;
@@ -2147,6 +2153,7 @@ std::string Checker::rows(size_t replica) const {
   if (there['q'] > expected['l'] || there['o'] > expected['c'])
     return "the meta table has compaction records of lists or channels that do not exist";
   there.erase('q');
+  for (const char kind : {'A', 'C', 'V', 'X', 'Y'}) there.erase(kind);  // Claims and cut-off nodes.
   there.erase('o');
   std::erase_if(expected, [](const auto& item) { return item.second == 0; });
   if (there != expected) {

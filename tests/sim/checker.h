@@ -373,6 +373,15 @@ class Checker {
   void remember_erased(size_t replica, const Mirror& before, Mirror& mirror, bool had_skipped);
   std::set<const Made*> surviving(const Mirror& mirror,
                                   const std::vector<const Mirror*>& holders) const;
+  /// Whether the replica stores the node as cut off, so that `channel.adopt` can bring it back.
+  bool keeps_cut_off(size_t replica, const list::Node& node) const;
+  /// Whether a node that is not proven may leave the state, because only an admin can accept it.
+  bool awaits_adoption(size_t replica, const Mirror& mirror, const Made& made,
+                       bool from_list) const;
+  /// Whether `channel.adopt` or `channel.settle` can bring one of the nodes back, or no member has
+  /// ever stored one.
+  bool is_accounted_for(const std::vector<const list::Node*>& nodes, size_t admin,
+                        const std::vector<const Mirror*>& holders) const;
   void check_survivors(size_t replica, const Mirror& mirror, const std::vector<size_t>& connected);
   /// Whether the replica offers the nodes that it keeps to `admin`.
   bool can_offer(size_t replica, const Mirror& admin) const;

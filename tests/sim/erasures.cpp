@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "checker.h"
+#include "engine/rescue/cut_off_item.h"
 #include "ipld/dag_cbor.h"
 
 namespace ptwop::sim {
@@ -105,6 +106,28 @@ bool Checker::is_revoked(const Mirror& mirror, const list::Node& node) {
   return limit != mirror.limits.end() && node.number > limit->second.number;
 }
 
+bool Checker::keeps_cut_off(size_t replica, const list::Node& node) const {
+  Bytes key = 'X' + engine::node_key(number_of(replica, node.channel), node.id, node.number);
+  append_be64(key, node.cid.tag());
+  return subjects_[replica].disk->find(engine::Table::meta, key) != nullptr;
+}
+
+bool Checker::awaits_adoption(size_t replica, const Mirror& mirror, const Made& made,
+                              bool from_list) const {
+  const list::Node& node = made.node;
+  const list::PublicKey& me = subjects_[replica].key;
+  const access::Membership& members = *mirror.members;
+  const auto limit = mirror.limits.find(node.id);
+  const bool role_ended = limit == mirror.limits.end() ? !members.may_write(node.list.writer)
+                                                       : limit->second.number != UINT64_MAX;
+  // A revocation covers only the branch that its admin held.
+  if (role_ended && (keeps_cut_off(replica, node) || members.role(me) == access::Role::none))
+    return true;
+  return !from_list && !members.may_write(me) && keeps_cut_off(replica, node) &&
+         (members.was_revoked(node.list.writer) ||
+          node.time_ms() < channels_.at(mirror.channel).horizon_ms);
+}
+
 uint64_t Checker::horizon_ms(size_t replica, const Mirror& mirror) const {
   uint64_t horizon = 0;
   for (const auto& [id, compacted] : mirror.members->compactions())
@@ -192,6 +215,10 @@ void Checker::check_erasures(size_t replica, Mirror& mirror, const std::vector<S
   for (const auto& [made, from_list] : erased) {
     if (is_revoked(mirror, made->node)) continue;
     const bool proven = from_list && is_proven(mirror, *made);
+    if (!proven && awaits_adoption(replica, mirror, *made, from_list)) {
+      for (const Made* part : parts_of(*made)) made_.at(part->node.cid).discarded = true;
+      continue;
+    }
     if (from_list && (!reads(replica, mirror) || !opens(mirror, *made))) {
       if (proven || made->has_receipt) continue;
       if (mirror.members_before && mirror.members_before->readable() && opens(mirror, *made))
@@ -225,7 +252,7 @@ void Checker::check_erasures(size_t replica, Mirror& mirror, const std::vector<S
   }
 }
 
-// The messages are defined in engine/compaction/rescue.h.
+// The messages are defined in engine/rescue/rescue.h.
 void Checker::on_direct(size_t replica, const Mirror& mirror, BytesView bytes) {
   ipld::CborReader in(bytes);
   in.array();
@@ -245,7 +272,8 @@ void Checker::on_direct(size_t replica, const Mirror& mirror, BytesView bytes) {
   ipld::CborReader blocks(all);
   std::vector<Made*> nodes;
   for (size_t left = blocks.array(); left > 0; --left)
-    nodes.push_back(&made_.at(ipld::Cid::of(blocks.bytes())));
+    if (const BytesView block = blocks.bytes(); !engine::is_cut_off_item(block))
+      nodes.push_back(&made_.at(ipld::Cid::of(block)));
   check_receipt(replica, mirror, nodes, from_writers);
 }
 
@@ -316,13 +344,28 @@ std::set<const Made*> Checker::surviving(const Mirror& mirror,
   return out;
 }
 
+bool Checker::is_accounted_for(const std::vector<const list::Node*>& nodes, size_t admin,
+                               const std::vector<const Mirror*>& holders) const {
+  bool stored = false;
+  for (const list::Node* node : nodes) {
+    if (keeps_cut_off(admin, *node)) return true;
+    for (const Mirror* holder : holders) {
+      if (!holder->ever_stored.contains(node->cid)) continue;
+      stored = true;
+      if (holds(*holder, node->at()) && holder->lists.at(node->id).cut) return true;
+    }
+  }
+  return !stored;
+}
+
 void Checker::check_survivors(size_t replica, const Mirror& mirror,
                               const std::vector<size_t>& connected) {
   ChannelFacts& facts = channels_.at(mirror.channel);
   if (sums(mirror) || !facts.erased_by.now_ms) return;
   // Only an admin is sure to re-append what other members have kept.
   std::vector<const Mirror*> holders{&mirror};
-  if (const auto admin = admin_among(mirror.channel, connected))
+  const auto admin = admin_among(mirror.channel, connected);
+  if (admin)
     for (const size_t r : connected)
       if (can_offer(r, *mirror_of(*admin, mirror.channel)))
         holders.push_back(mirror_of(r, mirror.channel));
@@ -347,15 +390,22 @@ void Checker::check_survivors(size_t replica, const Mirror& mirror,
                    is = show_row(facts.type, mirror.model.row_of(writes[0]), time);
     if (expected.visible == is.visible || may_revive(facts.type, writes)) continue;
     if (expected.deleted_ms && expected.deleted_ms < facts.horizon_ms) continue;
-    // A value stays erased if the write that superseded it was revoked, cut off or lost afterwards.
-    const auto winner = std::ranges::max(writes, {}, &RowWrite::rank).rank();
-    if (std::ranges::any_of(vanished[row], [&](const RowWrite& write) {
-          return facts.type != "kv" || write.rank() > winner;
-        }))
+    if (const ShownRow last = show_row(facts.type, joined(writes, vanished[row]), time);
+        is.visible.empty() && last.deleted_ms && last.deleted_ms < facts.horizon_ms)
       continue;
+    const auto winner = std::ranges::max(writes, {}, &RowWrite::rank).rank();
+    std::vector<const list::Node*> superseders;
+    for (const RowWrite& write : vanished[row])
+      if (facts.type != "kv" || write.rank() > winner) superseders.push_back(write.node);
+    if (!superseders.empty() && (!admin || is_accounted_for(superseders, *admin, holders)))
+      continue;
+    std::string nodes;
+    for (const RowWrite& write : writes) nodes += "\n  valid: " + shown(write.node->cid);
+    for (const list::Node* node : superseders) nodes += "\n  gone: " + shown(node->cid);
     return fail(expected.visible.empty() ? "undeleted" : "lost",
                 fmt::format("{} shows {} at '{:.40}'; without compaction it would show {}",
-                            name(replica), described(is), row, described(expected)));
+                            name(replica), described(is), row, described(expected)) +
+                    nodes);
   }
 }
 

@@ -27,7 +27,7 @@ executable('older_sim', 'older.cpp', 'older_daemon.cpp', 'disk.cpp', 'pool.cpp',
 if get_option('mutants')
   test('sim mutants', sim, args: ['--mutants', files('mutants.txt'), '--some', '12', '--count', '500'], suite: 'sim', timeout: 1200)
   test('unit mutants', executable('unit_mutants', 'unit_mutants.cpp', '../unit/engine/compaction_test.cpp', '../unit/engine/excerpt_test.cpp',
-    '../unit/engine/partitions_test.cpp', '../unit/engine/rescue_test.cpp', '../unit/engine/sweep_test.cpp',
+    '../unit/engine/partitions_test.cpp', '../unit/engine/rescue_test.cpp', '../unit/engine/sweep_test.cpp', '../unit/engine/cut_off_test.cpp',
     '../unit/doctest_main.cpp', '../support/replicas.cpp',
     include_directories: include_directories('../support'), override_options: ['optimization=0', 'unity=off'],
     dependencies: [engine_dep]), suite: 'sim', timeout: 1200)
@@ -38,5 +38,6 @@ elif get_option('b_sanitize') != 'none'
 else
   test('sim short', sim, args: ['--fixed', '200', '--fresh', '100'], suite: 'sim', timeout: 1200)
   test('sim more', sim, args: ['--from', '201', '--count', '300', '--fresh', '600'], suite: 'long', timeout: 3600)
+  test('sim forgetting', sim, args: ['--seconds', '300', '--forgetting'], suite: 'long', timeout: 3600)
   test('sim long', sim, args: ['--fixed', '25', '--fresh', '25', '--minutes', '10'], suite: 'long', timeout: 3600)
 endif

@@ -199,6 +199,7 @@ class OwnedWorld {
     if (!model_.add(node, is_admin_[i]))
       throw std::runtime_error(fmt::format("replica {} wrote an invalid node", i));
     ++acknowledged_;
+    positions_[node.cid] = at;
     return node.cid;
   }
 
@@ -254,7 +255,14 @@ class OwnedWorld {
     trace(fmt::format("{} is revoked", i));
     net_[0]->revoke("c", net_[i].did(), [](auto at) { must(at); });
     net_[0]->turn();
-    for (const ipld::Cid& node : beyond_cut) model_.take_back(node);
+    // A remaining admin on the same side may have compacted some of them, and so re-appended them.
+    for (size_t other = 0; other < kOwnedReplicas; ++other) net_[other].set_side(0);
+    net_.run_ms(10'000);
+    auto lists = must(engine::read_lists(net_[0].store(), ref(0)->number));
+    for (const ipld::Cid& node : beyond_cut)
+      if (const list::At& at = positions_.at(node);
+          lists[at.list].compacted.number < at.position.number)
+        model_.take_back(node);
     agree();
     grant(i);
     agree();
@@ -363,6 +371,7 @@ class OwnedWorld {
   test::Network net_;
   const engine::ChannelRef channel_;
   OwnedModel model_;
+  std::map<ipld::Cid, list::At> positions_;
   Authors authors_;
   bool is_admin_[kOwnedReplicas] = {true};  ///< Replica 0 is the creator.
   Mirror mirrors_[kOwnedReplicas];

@@ -32,6 +32,10 @@ class RetentionPlanner {
     for (uint64_t left = random_.percent(60) ? random_.between(1, 3) : 0; left > 0; --left)
       pass_time(any_time());
     plan_.ends_with_purge = random_.percent(50);
+    for (channel_ = 0; channel_ < plan_.channels.size(); ++channel_)
+      if (const ChannelPlan& channel = plan_.channels[channel_];
+          channel.forgets && random_.percent(30))
+        revoke_from_behind(channel.creator);
   }
 
  private:
@@ -86,6 +90,27 @@ class RetentionPlanner {
       add(restored_ms + 3'500, Act::purge, admin);
     else
       pass_time(restored_ms + 3'500);
+  }
+
+  // A second admin overwrites values and purges while the creator is away. The creator revokes it
+  // before catching up, in one case of three after a restore from a backup.
+  void revoke_from_behind(size_t creator) {
+    const size_t deputy = (creator + 1 + random_.below(plan_.replicas - 1)) % plan_.replicas;
+    const uint64_t left_ms = random_.between(kFirstEventMs, plan_.length_ms / 2),
+                   away_ms = random_.between(6'000, 20'000);
+    add(1, Act::admit, deputy, static_cast<int64_t>(creator), static_cast<uint64_t>(Role::admin));
+    add(1, Act::join, deputy);
+    if (random_.percent(33)) {
+      add(left_ms, Act::copy, creator);
+      add(left_ms + away_ms - 500, Act::restore, creator, 0, 100).salt &= ~uint64_t{3};
+      isolate(left_ms + away_ms - 500, 1'000, int64_t{1} << creator);
+    } else {
+      isolate(left_ms, away_ms + 500, int64_t{1} << creator);
+    }
+    writes(anyone(), left_ms, 1'500);
+    writes(deputy, left_ms + 1'000, 2'000);
+    add(left_ms + 3'500, Act::purge, deputy);
+    add(left_ms + away_ms, Act::revoke, deputy, static_cast<int64_t>(creator));
   }
 
   void wrong_year(size_t who) {

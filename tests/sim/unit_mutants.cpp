@@ -52,6 +52,9 @@ TEST_CASE("each injected bug fails one of these tests") {
       {"receipt_without_copy", "rescue: malformed and forged offers"},
       {"old_offer_accepted", "rescue: a reader cannot bring deleted data back"},
       {"lost_copy_trusted", "rescue: a replica without a key keeps a list"},
+      {"no_claims", "cut off: only the write"},
+      {"needed_not_adopted", "cut off: only the write"},
+      {"purged_fields_return", "cut off: a late patch"},
       {"placed_unseen", "a follower drops a partition"}};
   for (const auto& [mutant, test] : mutants) {
     const std::string command =

@@ -23,4 +23,10 @@ inline uint64_t seeds(uint64_t count) {
   return count;
 }
 
+/// $PTWOP_SEED, else 1.
+inline uint64_t first_seed() {
+  const char* given = std::getenv("PTWOP_SEED");
+  return given ? std::strtoull(given, nullptr, 10) : 1;
+}
+
 }  // namespace ptwop::test

@@ -127,6 +127,24 @@ class Selection(unittest.TestCase):
         self.assertIn("'live rcp'", done.stderr)
 
 
+class Resuming(unittest.TestCase):
+    def test_only_a_full_pass_on_the_same_files_and_settings_is_remembered(self):
+        with tempfile.TemporaryDirectory() as name:
+            folder = pathlib.Path(name)
+            subprocess.run(["git", "init", "-q"], cwd=folder, check=True)
+
+            def passes(**environment):
+                return run.Passes(folder / ".git/passed.json", run.state_of(folder, environment))
+
+            (folder / "source").write_text("one")
+            for suite, outcome in (("good", run.Outcome(2)), ("failed", run.Outcome(2, 1)), ("skipped", run.Outcome(2, 0, 1))):
+                passes().add(run.Suite(suite, [], 1, {}), outcome)
+            self.assertEqual(passes().counts, {"good": 2})
+            self.assertEqual(passes(PTWOP_SEEDS="9").counts, {})
+            (folder / "source").write_text("two")
+            self.assertEqual(passes().counts, {})
+
+
 class Table(unittest.TestCase):
     """tests/README.md says of each suite whether the quick check has it."""
 

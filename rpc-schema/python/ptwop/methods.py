@@ -13,6 +13,19 @@ READS = frozenset(["channel.changes", "channel.clock", "channel.info", "channel.
 ONCE = frozenset(["channel.revert", "count.add", "count.batch", "doc.batch", "doc.patch", "doc.put", "kv.batch", "kv.put", "log.add", "log.batch", "raft.del", "raft.lock", "raft.put", "raft.txn", "sql.exec"])  # These take an idempotency key (`request`).
 
 
+class ChannelAdoptResult(TypedDict):
+    writes: int
+    skipped: int
+    at: NotRequired[str]
+    first: List[ChannelAdoptResultFirst]
+
+
+class ChannelAdoptResultFirst(TypedDict):
+    op: str
+    key: str
+    time_ms: int
+
+
 class ChannelChangesResult(TypedDict):
     changes: List[Change]
     at: str
@@ -87,6 +100,9 @@ class ChannelInfoResult(TypedDict):
     history_ms: NotRequired[int]
     keep_ms: NotRequired[int]
     tombstone_ms: NotRequired[int]
+    cut_off: NotRequired[List[ChannelInfoResultCutOff]]
+    lost: NotRequired[List[ChannelInfoResultLost]]
+    only_admin: NotRequired[bool]
     late: NotRequired[ChannelInfoResultLate]
     older: NotRequired[List[str]]
     not_for_older: NotRequired[bool]
@@ -123,6 +139,20 @@ class ChannelInfoResultSpaceStays(TypedDict):
     writer: str
     bytes: int
     why: str
+
+
+class ChannelInfoResultCutOff(TypedDict):
+    writer: str
+    writes: int
+    needed: int
+    kept: int
+    kept_keys: List[str]
+
+
+class ChannelInfoResultLost(TypedDict):
+    list: str
+    writer: str
+    seen_ms: int
 
 
 class ChannelInfoResultLate(TypedDict):
@@ -220,6 +250,7 @@ class Reverted(TypedDict):
 
 class ChannelRevokeResult(TypedDict):
     at: str
+    warning: NotRequired[str]
 
 
 class ChannelSetResult(TypedDict):
@@ -470,6 +501,7 @@ class IdentityImportResult(TypedDict):
 class IdentityRotateResult(TypedDict):
     id: str
     stopping: bool
+    warning: NotRequired[str]
 
 
 class IdentityShowResult(TypedDict):
@@ -991,6 +1023,7 @@ class SystemBackupResultOlder(TypedDict):
 class SystemHealthResult(TypedDict):
     can_write: bool
     problems: List[Problem]
+    backed_up: NotRequired[bool]
     set_aside: NotRequired[List[str]]
     repair: NotRequired[SystemHealthResultRepair]
     channels: List[SystemHealthResultChannels]
@@ -1105,6 +1138,10 @@ class Channel:
     def __init__(self, call: Call) -> None:
         self._call = call
 
+    def adopt(self, channel: str, id: str, *, dry_run: bool | None = None, discard: bool | None = None) -> ChannelAdoptResult:
+        """Accept the writes that a revocation or key rotation has cut off."""
+        return cast("ChannelAdoptResult", self._call("channel.adopt", {"channel": channel, "id": id, "dry_run": dry_run, "discard": discard}))
+
     def changes(self, channel: str, *, since: str | List[str] | None = None, prefix: str | None = None, limit: int | None = None, wait_ms: int | None = None, records: bool | None = None) -> ChannelChangesResult:
         """Read a channel's change feed."""
         return cast("ChannelChangesResult", self._call("channel.changes", {"channel": channel, "since": since, "prefix": prefix, "limit": limit, "wait_ms": wait_ms, "records": records}))
@@ -1165,9 +1202,9 @@ class Channel:
         """Revert a channel to an earlier point in time."""
         return cast("ChannelRevertResult", self._call("channel.revert", {"channel": channel, "to": to, "prefix": prefix, "dry_run": dry_run, "request": request}))
 
-    def revoke(self, channel: str, id: str) -> ChannelRevokeResult:
+    def revoke(self, channel: str, id: str, *, now: bool | None = None, only_if_safe: bool | None = None) -> ChannelRevokeResult:
         """Revoke a member's roles, or a ticket."""
-        return cast("ChannelRevokeResult", self._call("channel.revoke", {"channel": channel, "id": id}))
+        return cast("ChannelRevokeResult", self._call("channel.revoke", {"channel": channel, "id": id, "now": now, "only_if_safe": only_if_safe}))
 
     def set(self, channel: str, *, history_ms: int | None = None, keep_ms: int | None = None, tombstone_ms: int | None = None) -> ChannelSetResult:
         """Set a channel's history retention."""
@@ -1277,9 +1314,9 @@ class Identity:
         """Replace this daemon's identity with a key from a file."""
         return cast("IdentityImportResult", self._call("identity.import", {"from": from_}))
 
-    def rotate(self) -> IdentityRotateResult:
+    def rotate(self, *, now: bool | None = None, only_if_safe: bool | None = None) -> IdentityRotateResult:
         """Rotate the private key, keeping all channel roles."""
-        return cast("IdentityRotateResult", self._call("identity.rotate", {}))
+        return cast("IdentityRotateResult", self._call("identity.rotate", {"now": now, "only_if_safe": only_if_safe}))
 
     def show(self) -> IdentityShowResult:
         """Show this daemon's identity."""
@@ -1603,6 +1640,10 @@ class AsyncChannel:
     def __init__(self, call: AsyncCall) -> None:
         self._call = call
 
+    async def adopt(self, channel: str, id: str, *, dry_run: bool | None = None, discard: bool | None = None) -> ChannelAdoptResult:
+        """Accept the writes that a revocation or key rotation has cut off."""
+        return cast("ChannelAdoptResult", await self._call("channel.adopt", {"channel": channel, "id": id, "dry_run": dry_run, "discard": discard}))
+
     async def changes(self, channel: str, *, since: str | List[str] | None = None, prefix: str | None = None, limit: int | None = None, wait_ms: int | None = None, records: bool | None = None) -> ChannelChangesResult:
         """Read a channel's change feed."""
         return cast("ChannelChangesResult", await self._call("channel.changes", {"channel": channel, "since": since, "prefix": prefix, "limit": limit, "wait_ms": wait_ms, "records": records}))
@@ -1663,9 +1704,9 @@ class AsyncChannel:
         """Revert a channel to an earlier point in time."""
         return cast("ChannelRevertResult", await self._call("channel.revert", {"channel": channel, "to": to, "prefix": prefix, "dry_run": dry_run, "request": request}))
 
-    async def revoke(self, channel: str, id: str) -> ChannelRevokeResult:
+    async def revoke(self, channel: str, id: str, *, now: bool | None = None, only_if_safe: bool | None = None) -> ChannelRevokeResult:
         """Revoke a member's roles, or a ticket."""
-        return cast("ChannelRevokeResult", await self._call("channel.revoke", {"channel": channel, "id": id}))
+        return cast("ChannelRevokeResult", await self._call("channel.revoke", {"channel": channel, "id": id, "now": now, "only_if_safe": only_if_safe}))
 
     async def set(self, channel: str, *, history_ms: int | None = None, keep_ms: int | None = None, tombstone_ms: int | None = None) -> ChannelSetResult:
         """Set a channel's history retention."""
@@ -1775,9 +1816,9 @@ class AsyncIdentity:
         """Replace this daemon's identity with a key from a file."""
         return cast("IdentityImportResult", await self._call("identity.import", {"from": from_}))
 
-    async def rotate(self) -> IdentityRotateResult:
+    async def rotate(self, *, now: bool | None = None, only_if_safe: bool | None = None) -> IdentityRotateResult:
         """Rotate the private key, keeping all channel roles."""
-        return cast("IdentityRotateResult", await self._call("identity.rotate", {}))
+        return cast("IdentityRotateResult", await self._call("identity.rotate", {"now": now, "only_if_safe": only_if_safe}))
 
     async def show(self) -> IdentityShowResult:
         """Show this daemon's identity."""

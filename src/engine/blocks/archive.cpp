@@ -34,6 +34,11 @@ class Archive {
         if (list.name.control == control && (control || !of_.only || *of_.only == id))
           PTWOP_CHECK(read_list(id, list));
     PTWOP_CHECK(read_orphans());
+    const Bytes cut_off = meta_key('X', channel_.number, of_.only ? of_.only->view() : BytesView());
+    PTWOP_CHECK(each_row(store_, Table::meta, cut_off, [this](BytesView, BytesView item) {
+      ++done_.nodes;
+      return take_(wrap_orphan(item));
+    }));
     return done_;
   }
 

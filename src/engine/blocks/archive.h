@@ -16,7 +16,7 @@ struct ArchiveOf {
   list::ClockMap since;              ///< Only what comes after these positions.
 };
 /// Orphans (engine/compaction/README.md) follow the lists, each as the block ["kept", node's
-/// block].
+/// block]. So do cut-off nodes (engine/rescue/cut_off_item.h).
 Bytes wrap_orphan(BytesView block);
 std::optional<BytesView> unwrap_orphan(BytesView wrapped);
 

@@ -168,6 +168,7 @@ void Applier::apply_ops(const list::Node& node, const std::vector<Bytes>& ops) {
   ChannelState state = this->state();
   unfinished_ |= !quiet_;
   stamps_.note(ops);
+  stamps_.note_time(node.time);  // An orphan is in no list.
   core_.note_added(ops);
   for (int times = PTWOP_MUTANT(apply_twice) ? 2 : 1; times > 0; --times)
     for (uint32_t index = 0; index < ops.size(); ++index) {

@@ -12,8 +12,7 @@ void Applier::note_traceless(uint64_t until_ms) {
   if (until_ms == 0) return;
   // Followers may have read the current value before its time has come: in the same millisecond, or
   // because the clock was set back. Only a different value resets them again.
-  if (traceless_ms_ == core_.view->traceless_ms && traceless_ms_ >= world_.wall_ms())
-    until_ms = std::max(until_ms, traceless_ms_ + 1);
+  if (traceless_ms_ == core_.view->traceless_ms) until_ms = std::max(until_ms, traceless_ms_ + 1);
   if (until_ms <= traceless_ms_) return;
   traceless_ms_ = until_ms;
   Bytes row;

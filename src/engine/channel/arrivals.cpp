@@ -172,7 +172,8 @@ void Arrivals::on_stored(const std::vector<sync::LargeNode>& large) {
 
 // Control nodes come first in the file and are applied before the data nodes. Otherwise the data
 // would have to wait for its grants, and the pending buffer is small.
-Imported Arrivals::import_blocks(std::vector<Bytes> blocks, const std::function<void()>& apply) {
+Imported Arrivals::import_blocks(std::vector<Bytes> blocks, const std::function<void()>& apply,
+                                 const std::function<void(list::Node)>& on_revoked) {
   Imported out;
   if (core_.aside || !membership_) return out;
   writer_.close_node();
@@ -190,7 +191,10 @@ Imported Arrivals::import_blocks(std::vector<Bytes> blocks, const std::function<
       const bool own = node->list.writer == world_.me.key();
       const ListState* state = lists_.find(at.list);
       here = state && (at.position.number <= state->record.held.number || state->record.cut);
+      std::optional<list::Node> doubtful;
+      if (!node->list.control && membership_->was_revoked(node->list.writer)) doubtful = *node;
       lists_.offer(std::move(*node), std::move(block), *membership_);
+      if (doubtful) on_revoked(std::move(*doubtful));
       // A node beyond a fork in another writer's list is lost: only that writer can re-append it.
       state = lists_.find(at.list);
       if (!own && state && state->record.cut && at.position.number >= state->record.cut &&

@@ -31,7 +31,9 @@ class Arrivals : ChannelPart {
   void on_stored(const std::vector<sync::LargeNode>& large);
   /// Imports blocks read from a file. Calls `apply` to apply the control nodes before the data
   /// nodes.
-  Imported import_blocks(std::vector<Bytes> blocks, const std::function<void()>& apply);
+  /// `on_revoked` receives the data nodes of writers that were revoked.
+  Imported import_blocks(std::vector<Bytes> blocks, const std::function<void()>& apply,
+                         const std::function<void(list::Node)>& on_revoked);
 
  private:
   void take_message(std::string_view from, sync::Message message, bool by_stream);

@@ -213,6 +213,10 @@ ChannelInfo Channel::info() const {
       out.kept.tombstone_ms = core_.membership->tombstone_ms();
     if (kept.forgets()) out.older = unready().older;
     out.not_for_older = has_new_forms();
+    const auto all = core_.membership->members();
+    out.only_admin = all.size() > 1 && core_.membership->is_admin(core_.world.me.key()) &&
+                     std::ranges::count(all, access::Role::admin, &access::Member::role) == 1;
+    add_losses(out);
   }
   out.late = {core_.marks.late_nodes, core_.marks.late_writer, core_.marks.late_seen_ms};
   out.missing = core_.talk.replicator().missing();

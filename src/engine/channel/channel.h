@@ -66,15 +66,20 @@ class Channel {
   virtual list::At govern(const std::vector<Bytes>& ops) = 0;
   /// Builds the operations that revoke all roles of `id`. Its writes that are held here stay valid.
   virtual Result<std::vector<Bytes>> revocation_of(const list::PublicKey& id) = 0;
-  /// Returns the writer's lists that are partly or wholly invalid because it lacks a role.
+  /// Returns the writer's lists that are partly or wholly invalid because it lacks a role, and
+  /// that a new grant can adopt.
   virtual std::vector<list::ListId> limited_of(const list::PublicKey& writer,
-                                               bool control) const = 0;
+                                               bool as_admin) const = 0;
   virtual void set_ticket(std::optional<access::Ticket> ticket) = 0;
   /// Transfers this daemon's role to its new key `next`. The store must be opened with that key
   /// from then on.
   virtual Result<void> hand_over(const list::PublicKey& next) = 0;
   /// Resolves a fork in another writer's list in favour of the local branch, up to node `upto`.
   virtual Result<Settled> settle(const list::ListId& id, uint64_t upto) = 0;
+  /// See Adoption::adopt.
+  virtual Result<void> adopt_writes(const AdoptRequest& request, Adopted& state) = 0;
+  /// Fills `cut_off` and `lost`.
+  virtual void add_losses(ChannelInfo& to) const = 0;
 
   /// The numbers that prefix this channel's rows in the store.
   virtual std::vector<uint32_t> numbers() const { return {core_.number}; }
@@ -102,6 +107,8 @@ class Channel {
   }
   Lists& lists() { return core_.lists; }
   Talk& talk() { return core_.talk; }
+  const Lists& lists() const { return core_.lists; }
+  const Talk& talk() const { return core_.talk; }
   Bulk& bulk() { return core_.bulk; }
   Contacts& contacts() { return contacts_; }
   bool carries() const { return core_.carries; }

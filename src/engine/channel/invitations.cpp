@@ -76,7 +76,6 @@ Result<void> Invitations::hand_over(const list::PublicKey& next) {
     PTWOP_TRY(const auto ops, access::make_succession(*membership_, next, roles_.accepted_of(me),
                                                       world_.ports.entropy));
     writer_.write_control(ops);
-    return {};
   }
   // All that we were: who of them has a role, or will have, may not be known here.
   save_kept(&next);
@@ -99,7 +98,9 @@ bool Invitations::asks() const {
 std::optional<access::Ticket> Invitations::own_ticket() {
   // Until we have a role ourselves an old key may be granted one again.
   const auto is_over = [&](const access::Identity& old) {
-    return membership_->was_revoked(old.key()) && !has_role(old);
+    // No admin stands above a creator to pass on the epochs that were sealed to its old key.
+    return membership_->was_revoked(old.key()) && !has_role(old) &&
+           !membership_->is_creator(world_.me.key());
   };
   if (has_role(world_.me) && std::erase_if(core_.former, is_over)) save_kept();
   if (!asks()) return {};

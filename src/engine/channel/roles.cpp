@@ -173,14 +173,14 @@ std::vector<Bytes> Roles::repair_keys() {
   return {};
 }
 
-std::vector<list::ListId> Roles::limited_of(const list::PublicKey& writer, bool control) const {
+std::vector<list::ListId> Roles::limited_of(const list::PublicKey& writer, bool as_admin) const {
   std::vector<list::ListId> out;
   for (const auto& [id, state] : lists_.all()) {
     const ListRecord& list = state.record;
-    if (list.name.writer != writer || list.name.control != control || list.limit == UINT64_MAX)
+    if (list.name.writer != writer || (list.name.control && !as_admin) || list.limit == UINT64_MAX)
       continue;
     // A list that was opened by an admin would keep its rights under the new grant.
-    if (control || !core_.is_signed() || !membership_->settles(writer, list.grant))
+    if (as_admin || !core_.is_signed() || !membership_->settles(writer, list.grant))
       out.push_back(id);
   }
   return out;

@@ -33,7 +33,7 @@ class Roles : ChannelPart {
   uint64_t repair_due_ms() const { return repair_at_ms_; }
 
   /// Returns the writer's lists that are partly or wholly invalid because it lacks a role.
-  std::vector<list::ListId> limited_of(const list::PublicKey& writer, bool control) const;
+  std::vector<list::ListId> limited_of(const list::PublicKey& writer, bool as_admin) const;
   /// Returns the last valid position of each of the writer's lists.
   list::ClockMap accepted_of(const list::PublicKey& writer) const;
   /// Returns a hash of `accepted_of(writer)`. It is equal on all replicas that hold all those

@@ -168,6 +168,7 @@ Result<std::optional<Compactor::Job>> Compactor::choose() {
   }
   if (!core_.is_sum() && !core_.is_signed())
     window.horizon_ms = std::min(window.since_ms, earlier_by(now_ms, membership_->tombstone_ms()));
+  window.purged_ms = last_purge_ms(*membership_, now_ms);
   window.stamp_max = stamps_.stamp_max();
   return next;
 }

@@ -136,6 +136,7 @@ void Eraser::wait() {
   for (const Entry& entry : pending_.all())
     if (entry.op.since_ms > time_ms)
       ready_at_ms_ = std::min(ready_at_ms_, now + (entry.op.since_ms - time_ms));
+  ready_at_ms_ = std::min(ready_at_ms_, pending_.ask_for_copies());
   has_news_ = false;
 }
 
@@ -175,6 +176,7 @@ Result<Eraser::Job> Eraser::begin(const Entry& entry) {
     }
     applied = job.has_end && record.applied.number >= op.number;
   }
+  if (!job.has_end) pending_.note_if_lost(entry);
   job.resets_followers = !applied && !is_side_list(op.list, op.time);
   return job;
 }
@@ -255,6 +257,7 @@ Result<bool> Eraser::retire(const Job& job, const ListRecord& list, const list::
   const bool invalid = proven ? node.number > list.limit : list.limit != UINT64_MAX;
   const bool trusted = proven && job.trusted;
   if (!ops && !invalid && !trusted && !confirmed_.erase(node.cid)) return false;
+  if (invalid) PTWOP_CHECK(keep_invalid_(node));
 
   const uint64_t keep_from_ms = invalid   ? UINT64_MAX
                                 : trusted ? std::min(job.horizon_ms, core_.marks.skipped_ms)
@@ -266,7 +269,8 @@ Result<bool> Eraser::retire(const Job& job, const ListRecord& list, const list::
   } else {
     // Unproven nodes come newest first, and one may matter only together with an older one. Rescue
     // checks them once all apply.
-    if (ops && !invalid && proven) PTWOP_CHECK(check.add(*parts, keep_from_ms));
+    if (ops && !invalid && proven)
+      PTWOP_CHECK(check.add(*parts, keep_from_ms, access::is_again(*ops)));
     if (ops && !invalid && !proven) PTWOP_CHECK(check.add_unchecked(*parts));
     erase();
   }

@@ -15,10 +15,14 @@ namespace ptwop::engine {
 
 class Eraser : ChannelPart {
  public:
-  Eraser(ChannelCore& core, Stamps& stamps, Applier& applier, Writer& writer)
+  /// Receives the nodes that are erased without a check, because they are not valid.
+  using KeepInvalid = std::function<Result<void>(const list::Node&)>;
+  Eraser(ChannelCore& core, Stamps& stamps, Applier& applier, Writer& writer,
+         KeepInvalid keep_invalid)
       : ChannelPart(core),
         stamps_(stamps),
         applier_(applier),
+        keep_invalid_(std::move(keep_invalid)),
         invalid_(core, applier, writer, sums_) {}
 
   /// Call when the control lists have changed.
@@ -31,6 +35,10 @@ class Eraser : ChannelPart {
   const PendingCompactions& pending() const { return pending_; }
   /// True while a list is being erased, or is about to be.
   bool is_busy() const { return busy_; }
+  /// By this monotonic time, the erasures whose `compact` has become invalid are taken back.
+  uint64_t taken_back_by_ms() const {
+    return invalid_.due_ms() == UINT64_MAX ? 0 : invalid_.due_ms();
+  }
   /// The channel can be read as of this time or later.
   uint64_t since_ms() const { return since_ms_; }
   /// Nullopt if no compaction of the list is pending. Otherwise why the list cannot be erased now,
@@ -81,6 +89,7 @@ class Eraser : ChannelPart {
 
   Stamps& stamps_;
   Applier& applier_;
+  const KeepInvalid keep_invalid_;
   PendingCompactions pending_{core_};
   Sums sums_{core_, applier_};
   InvalidCompactions invalid_;

@@ -39,7 +39,7 @@ bool InvalidCompactions::must_take_back(const list::ListId& id, const ListRecord
     return false;
   const bool receives = membership_->readable() || !membership_->revoked(me);
   if (list.limit < list.compacted.number) return list.limit == 0 || receives;
-  return !core_.is_sum() && !list.cut && list.applied.number >= list.countable() && receives &&
+  return !core_.is_sum() && list.applied.number >= list.countable() && receives &&
          (membership_->readable() || list.is_gone());
 }
 
@@ -50,26 +50,24 @@ Result<bool> InvalidCompactions::take_back(uint64_t horizon_ms, Throttle& thrott
   if (!must_take_back(id, list)) return true;
   const bool valid = !core_.is_sum() && list.limit >= list.compacted.number;
   NodeCheck check(core_, applier_, horizon_ms, world_.trusted_ms());
-  if (core_.is_sum() && Sums::summed(list)) {
-    PTWOP_CHECK(sums_.take_back(id, Sums::summed(list)));
-  } else if (!valid) {
-    PTWOP_TRY(const auto orphans, again_.orphans(id));
-    for (const access::Repeated& orphan : orphans)
-      if (orphan.node.number > list.limit) PTWOP_CHECK(check.remove_orphan(orphan, false));
-  }
+  if (core_.is_sum() && Sums::summed(list)) PTWOP_CHECK(sums_.take_back(id, Sums::summed(list)));
   // The rest of the list stays in effect as orphans until it has been fetched again.
   while (valid && !list.is_gone()) {
     if (!throttle.has_budget()) return false;
     PTWOP_TRY(const list::Node node, lists_.node(id, list.compacted.number + 1));
     const auto erase = [&] { lists_.drop_first(state, node); };
-    const auto ops = node.number <= list.applied.number ? applier_.open_ops(node) : std::nullopt;
-    if (ops)
+    const auto ops = node.number <= list.limit ? applier_.open_ops(node) : std::nullopt;
+    if (ops && node.number <= list.applied.number) {
       PTWOP_CHECK(check.remove(node, *ops, 0, erase));
-    else
+    } else {
+      // Nodes beyond a fork may exist only here.
+      if (const auto parts = ops ? applier_.parts_of(node, *ops) : NodeCheck::Parts{})
+        PTWOP_CHECK(check.add_unchecked(*parts));
       erase();
+    }
     throttle.spend(ops ? ops->size() : 0, list::approximate_size(node));
   }
-  lists_.forget(id, valid);
+  lists_.forget(id, !core_.is_sum());
   applier_.reset_followers();
   writer_.end_list(id);
   return true;

@@ -4,6 +4,7 @@
 
 #include "base/mutant.h"
 #include "engine/lists/side_list.h"
+#include "types/kv.h"
 
 namespace ptwop::engine {
 namespace {
@@ -39,6 +40,7 @@ LivenessScan::LivenessScan(ChannelCore& core, const Applier& applier, const list
     : ChannelPart(core),
       applier_(applier),
       end_(end),
+      since_ms_(window.since_ms),
       state_(turn_.txn, core_.number),
       source_(applier.make_source(nullptr)),
       judge_(core_.type()->make_judge(state_, *source_, window, end)),
@@ -99,6 +101,9 @@ Result<bool> LivenessScan::judge_part(Throttle& throttle) {
     copy_whole(node, SIZE_MAX);
     return true;
   }
+  const ListState* origin = lists_.find(node.id);
+  const bool is_adopted =
+      core_.type() == &types::kv_type() && (!origin || node.number > origin->record.applied.number);
   for (; judged_ < part.ops.size(); ++judged_) {
     if (!throttle.has_budget()) return false;
     const auto index = static_cast<uint32_t>(part.ops.size() - 1 - judged_);
@@ -108,6 +113,8 @@ Result<bool> LivenessScan::judge_part(Throttle& throttle) {
     if (core_.type()->unknown(op) == types::CrdtType::Unknown::no) {
       const types::OpContext at{{node.time, node.id, node.number, index}, node.list.writer};
       PTWOP_TRY(verdict, judge_->judge(at, op));
+      if (verdict.fate == Fate::needed && is_adopted)
+        PTWOP_CHECK(judge_adopted(at.id, op, verdict));
     }
     throttle.spend(verdict.fate == Fate::undecided ? kUndecidedCost : 1, 0);
     if (verdict.fate == Fate::undecided) return false;
@@ -124,10 +131,26 @@ Result<bool> LivenessScan::judge_part(Throttle& throttle) {
     if (verdict.has_dead_value) findings_.dead_values.insert(index);
     findings_.hides |= verdict.hides;
     if (verdict.fate == Fate::reduced) findings_.excerpt.reduced[index] = std::move(verdict.op);
-    if (verdict.fate == Fate::restated) findings_.tombstones.push_back(std::move(verdict.op));
+    if (verdict.fate != Fate::restated) continue;
+    findings_.tombstones.push_back(std::move(verdict.op));
+    if (!verdict.second_op.empty()) findings_.tombstones.push_back(std::move(verdict.second_op));
   }
   PTWOP_CHECK(conclude(part));
   return true;
+}
+
+// No write can have seen a node that is not valid in its own list, so the judge would keep its
+// values as siblings forever.
+Result<void> LivenessScan::judge_adopted(const types::OpId& id, BytesView bytes,
+                                         types::Verdict& verdict) const {
+  const types::CrdtType& type = *core_.type();
+  PTWOP_TRY(const types::Operation op, type.read(bytes));
+  PTWOP_TRY(types::Cover later, type.cover(state_, id, op, type.stamp_of(id, op), {}));
+  if (later.complete && later.writes[0].time > id.time && later.writes[0].time >> 16 < since_ms_ &&
+      id.time >= types::kTombstoneTimeEnd)
+    verdict = {
+        .fate = Fate::dead, .by = std::move(later.writes), .has_dead_value = !op.value.empty()};
+  return {};
 }
 
 // A re-appended write is named by its carrier. While the original is here, an excerpt may lack it.

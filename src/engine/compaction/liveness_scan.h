@@ -56,6 +56,7 @@ class LivenessScan : ChannelPart {
   Result<bool> judge_part(Throttle& throttle);
   /// False if the part must be copied whatever it holds.
   Result<bool> can_judge(const list::Node& part) const;
+  Result<void> judge_adopted(const types::OpId& id, BytesView op, types::Verdict& verdict) const;
   /// Records that erasing relies on `write`. Returns false if `compact` cannot name it.
   Result<bool> rely_on(const types::OpId& write);
   /// Decides what becomes of the judged part.
@@ -75,6 +76,7 @@ class LivenessScan : ChannelPart {
 
   const Applier& applier_;
   const list::At end_;
+  const uint64_t since_ms_;
   const ChannelState state_;
   const std::unique_ptr<types::NodeSource> source_;
   const std::unique_ptr<types::Judge> judge_;

@@ -52,10 +52,11 @@ Result<bool> NodeCheck::remove_part(const list::Node& part, const std::vector<By
 
 Result<void> NodeCheck::remove(const list::Node& node, const std::vector<Bytes>& ops,
                                uint64_t keep_from_ms, const Step& erase) {
+  const bool is_valid = keep_from_ms != UINT64_MAX;
   if (!access::is_again(ops)) {
     PTWOP_CHECK(remove_part(node, ops, node.time_ms() >= keep_from_ms,
                             [&] { applier_.undo_quietly(node, ops, erase); }));
-    return {};
+    return is_valid ? claims_.note_erased(node, ops, false) : Result<void>();
   }
   PTWOP_TRY(const auto parts, applier_.parts_of(node, ops));
   for (const Applier::Part& part : parts)
@@ -63,16 +64,21 @@ Result<void> NodeCheck::remove(const list::Node& node, const std::vector<Bytes>&
       applier_.recount_quietly(part.node, [&] { again_.remove(part.node, node.at()); });
     }));
   erase();
+  for (const Applier::Part& part : parts)
+    if (is_valid) PTWOP_CHECK(claims_.note_erased(part.node, part.ops, true));
   return {};
 }
 
 Result<bool> NodeCheck::remove_orphan(const access::Repeated& orphan, bool keep) {
   const auto ops = applier_.open_ops(orphan.node);
   if (!ops) return true;
-  return remove_part(orphan.node, *ops, keep, [&] { set_orphan(orphan.node, false); });
+  PTWOP_TRY(const bool stays,
+            remove_part(orphan.node, *ops, keep, [&] { set_orphan(orphan.node, false); }));
+  if (keep && !stays) PTWOP_CHECK(claims_.note_erased(orphan.node, *ops, false));
+  return stays;
 }
 
-Result<bool> NodeCheck::add(const Parts& parts, uint64_t keep_from_ms) {
+Result<bool> NodeCheck::add(const Parts& parts, uint64_t keep_from_ms, bool from_carrier) {
   bool all = true;
   for (const Applier::Part& part : parts) {
     if (again_.is_orphan(part.node)) continue;
@@ -80,10 +86,12 @@ Result<bool> NodeCheck::add(const Parts& parts, uint64_t keep_from_ms) {
               observe(part.node, part.ops, [&] { set_orphan(part.node, true); }));
     if (matters(changes) && part.node.time_ms() >= keep_from_ms) {
       applier_.reset_followers();
-      continue;
+    } else {
+      all &= !matters(changes);
+      PTWOP_CHECK(observe(part.node, part.ops, [&] { set_orphan(part.node, false); }));
     }
-    all &= !matters(changes);
-    PTWOP_CHECK(observe(part.node, part.ops, [&] { set_orphan(part.node, false); }));
+    if (keep_from_ms != UINT64_MAX)
+      PTWOP_CHECK(claims_.note_erased(part.node, part.ops, from_carrier));
   }
   return all;
 }

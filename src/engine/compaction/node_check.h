@@ -3,6 +3,7 @@
 #pragma once
 #include "engine/channel/applier.h"
 #include "engine/channel/row_snapshot.h"
+#include "engine/compaction/claims.h"
 
 namespace ptwop::engine {
 
@@ -28,7 +29,7 @@ class NodeCheck : ChannelPart {
   Result<bool> remove_orphan(const access::Repeated& orphan, bool keep);
   /// For a node that is not applied here: keeps its needed parts, except those written before
   /// `keep_from_ms`. Returns false if that excluded a needed part.
-  Result<bool> add(const Parts& parts, uint64_t keep_from_ms);
+  Result<bool> add(const Parts& parts, uint64_t keep_from_ms, bool from_carrier);
   /// Keeps all parts of a node that is not applied here, without a check.
   Result<void> add_unchecked(const Parts& parts);
 
@@ -44,6 +45,7 @@ class NodeCheck : ChannelPart {
   void set_orphan(const list::Node& part, bool orphan);
 
   Applier& applier_;
+  Claims claims_{core_, applier_};
   const uint64_t horizon_ms_, entries_at_ms_;
 };
 

@@ -3,12 +3,13 @@
 #include <algorithm>
 
 #include "base/limits.h"
+#include "base/log.h"
 #include "base/mutant.h"
 
 namespace ptwop::engine {
 namespace {
 
-constexpr uint64_t kUnavailableMs = 60'000;
+constexpr uint64_t kUnavailableMs = 60'000, kAskAgainMs = 5'000;
 
 }  // namespace
 
@@ -68,12 +69,8 @@ bool PendingCompactions::has_replacements(const Entry& entry, const Covered& cov
   // The tail of a compacted list arrives only after that list's own compaction, which may in turn
   // be waiting for this one. A copy is worth waiting for until that is likely.
   const bool waited = world_.now_ms() >= entry.pending_since_ms + kUnavailableMs;
-  // With the whole list, this replica can do without copies. With less, it would lack live data.
-  const ListState* list = lists_.find(entry.list);
-  const bool whole = list && list->record.held.number >= entry.op.number;
   const auto has_copy = [&](const list::At& at) {
-    return is_settled(at) || (waited && covered.contains(at.list)) ||
-           (whole && is_unavailable(entry, at));
+    return is_settled(at) || (waited && covered.contains(at.list)) || is_unavailable(entry, at);
   };
   const auto has_write = [&](const list::At& at) {
     return is_settled(at) || covered.contains(at.list) || is_unavailable(entry, at);
@@ -125,6 +122,50 @@ Result<bool> PendingCompactions::lost_replacements(const Entry& entry) const {
       if (here != at.position) return true;  // This replica holds another branch.
     }
   return false;
+}
+
+uint64_t PendingCompactions::ask_for_copies() {
+  if (all_.empty()) return UINT64_MAX;
+  const uint64_t now = world_.now_ms();
+  const uint64_t since_ms = std::ranges::max(all_, {}, &Entry::pending_since_ms).pending_since_ms;
+  // The pause doubles, because the compaction may be waiting for something else.
+  const auto due_ms = [&] {
+    const uint64_t first_ms = since_ms + kUnavailableMs;
+    return asked_ms_ < first_ms ? first_ms : 2 * asked_ms_ - first_ms + kAskAgainMs;
+  };
+  if (now >= due_ms()) talk_.replicator().ask(asked_ms_ = now);
+  return due_ms();
+}
+
+bool PendingCompactions::lacks_copy(const access::CompactOp& op) const {
+  return std::ranges::any_of(op.copy, [this](const list::At& at) {
+    return !is_applied(at) && !is_lost(at) && !membership_->is_compacted(at);
+  });
+}
+
+void PendingCompactions::note_if_lost(const Entry& entry) {
+  if (!lacks_copy(entry.op)) return;
+  log::warn("engine", "no member has the copies of a compacted list: its data may be lost",
+            {{"channel", core_.view->address}, {"list", hex(entry.list.view())}});
+  Bytes time;
+  append_be64(time, world_.wall_ms());
+  turn_.txn.put(Table::meta, meta_key('V', core_.number, entry.list.view()), time);
+}
+
+std::vector<LostList> PendingCompactions::lost() const {
+  std::vector<LostList> out;
+  const Bytes prefix = meta_key('V', core_.number);
+  // The store reports its own read errors.
+  (void)turn_.txn.scan(
+      Table::meta, prefix, after_prefix(prefix), false, [&](BytesView key, BytesView time) {
+        const auto [first, last] =
+            membership_->compactions().equal_range(list::ListId::from(key.substr(prefix.size())));
+        if (std::any_of(first, last, [this](const auto& one) { return lacks_copy(one.second.op); }))
+          out.push_back({hex(first->first.view()), access::did_from(first->second.op.list.writer),
+                         read_be64(time)});
+        return true;
+      });
+  return out;
 }
 
 // A sum loses nothing, and totals are wrong until it is applied, so it need not wait for a jump.

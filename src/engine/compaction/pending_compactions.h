@@ -28,6 +28,12 @@ class PendingCompactions : ChannelPart {
   bool has_replacements(const Entry& entry, const Covered& covered) const;
   /// True if a replacement was invalidated, so that the admin's judgement may no longer hold.
   Result<bool> lost_replacements(const Entry& entry) const;
+  /// Asks the members what they hold, if it is time. Returns the monotonic time of the next call.
+  uint64_t ask_for_copies();
+  /// Call before a list is given up that never arrived in full. Records it if a copy is missing.
+  void note_if_lost(const Entry& entry);
+  /// Those of the recorded lists whose copies are still missing.
+  std::vector<LostList> lost() const;
 
   /// The time that decides whether a compaction may be carried out.
   uint64_t erase_time_ms() const;
@@ -39,11 +45,13 @@ class PendingCompactions : ChannelPart {
 
  private:
   bool is_applied(const list::At& at) const;
+  bool lacks_copy(const access::CompactOp& op) const;
   bool is_lost(const list::At& at) const;
   /// True if the entry has waited long for a node that no member reports holding.
   bool is_unavailable(const Entry& entry, const list::At& at) const;
 
   std::vector<Entry> all_;
+  uint64_t asked_ms_ = 0;
   uint64_t latest_ms_ = 0;  ///< The timestamp of the latest compaction, pending or not.
 };
 

@@ -46,6 +46,21 @@ ListTotals::Rows ListTotals::rows() const {
   return out;
 }
 
+std::optional<SummedList> read_summed_list(const list::Node& node,
+                                           const access::Membership& membership) {
+  const auto ops = access::unframe_ops(node.list.control ? BytesView(node.body) : BytesView());
+  if (!ops || ops->size() != 2) return std::nullopt;
+  auto first = access::read_control(ops->front()), second = access::read_control(ops->back());
+  if (!first || !second) return std::nullopt;
+  membership.open(*second);
+  const auto* compact = std::get_if<access::CompactOp>(&*first);
+  const auto* sums = std::get_if<access::SumsOp>(&*second);
+  if (!compact || !sums || sums->number != compact->number ||
+      sums->list != list::list_id(node.channel, compact->list))
+    return std::nullopt;
+  return SummedList{*compact, *sums};
+}
+
 // A replica without a key erases the nodes if none of them is applied, or if they were applied
 // exactly up to a known sum. It applies the rest when it gets the key.
 bool Sums::is_ready(const access::CompactOp& op, const list::ListId& id) const {

@@ -30,6 +30,15 @@ class ListTotals : ChannelPart {
   types::MemoryRows totals_;
 };
 
+/// What a control node says when it compacts a list of sums.
+struct SummedList {
+  access::CompactOp compact;
+  access::SumsOp sums;
+};
+/// Returns nothing for any other node, or if the key is missing. The node need not be valid.
+std::optional<SummedList> read_summed_list(const list::Node& node,
+                                           const access::Membership& membership);
+
 class Sums : ChannelPart {
  public:
   Sums(ChannelCore& core, const Applier& applier) : ChannelPart(core), applier_(applier) {}

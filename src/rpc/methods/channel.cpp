@@ -6,6 +6,7 @@
 #include "base/json_lazy.h"
 #include "base/multiaddr.h"
 #include "list/position.h"
+#include "rpc/methods/catch_up.h"
 #include "rpc/methods/channels.h"
 #include "rpc/reply.h"
 
@@ -59,6 +60,31 @@ void render_late(json::Writer& w, const engine::LateWrites& late) {
   w.key("seen_ms").number(late.seen_ms).end_object();
 }
 
+void render_losses(json::Writer& w, const engine::ChannelInfo& info) {
+  if (!info.cut_off.empty()) {
+    w.key("cut_off").array();
+    for (const auto& [writer, count] : info.cut_off) {
+      w.object().key("writer").string(access::did_from(writer)).key("writes").number(count.writes);
+      w.key("needed").number(count.needed).key("kept").number(count.kept);
+      write_strings(w, "kept_keys", count.kept_keys);
+      w.end_object();
+    }
+    w.end_array();
+  }
+  if (info.lost.empty()) return;
+  w.key("lost").array();
+  for (const auto& [list, writer, seen_ms] : info.lost)
+    w.object()
+        .key("list")
+        .string(list)
+        .key("writer")
+        .string(writer)
+        .key("seen_ms")
+        .number(seen_ms)
+        .end_object();
+  w.end_array();
+}
+
 void render_info(json::Writer& w, const engine::ChannelInfo& info) {
   render_summary(w, *info.channel, info.nodes);
   w.key("lists").array();
@@ -97,6 +123,8 @@ void render_info(json::Writer& w, const engine::ChannelInfo& info) {
   if (info.kept.keep_ms) w.key("keep_ms").number(*info.kept.keep_ms);
   if (info.kept.tombstone_ms) w.key("tombstone_ms").number(*info.kept.tombstone_ms);
   render_late(w, info.late);
+  render_losses(w, info);
+  if (info.only_admin) w.key("only_admin").boolean(true);
   render_ids(w, "older", info.older);
   if (info.not_for_older) w.key("not_for_older").boolean(true);
   if (!info.damaged.empty()) w.key("damaged").string(info.damaged);
@@ -354,12 +382,21 @@ Result<void> channel_grant(Request& request) {
 }
 
 Result<void> channel_revoke(Request& request) {
-  const std::string_view id = request.text(1);
-  PTWOP_CHECK(access::key_from_did(id));
+  const std::string id(request.text(1));
+  PTWOP_TRY(const list::PublicKey key, access::key_from_did(id));
+  const CatchUp catch_up{key, request.boolean(2), request.boolean(3)};
   return with_majority(
-      request,
-      [id = std::string(id)](engine::Engine& engine, const std::string& channel,
-                             const Later& later) { engine.revoke(channel, id, done_at(later)); });
+      request, [=, &backend = request.backend](engine::Engine& engine, const std::string& channel,
+                                               const Later& later) {
+        catch_up.run(
+            backend, engine, channel, later, [=](engine::Engine& now, const std::string& warning) {
+              now.revoke(channel, id,
+                         later.done<std::string>([warning](json::Writer& w, const std::string& at) {
+                           w.key("at").string(at);
+                           if (!warning.empty()) w.key("warning").string(warning);
+                         }));
+            });
+      });
 }
 
 Result<void> channel_invite(Request& request) {

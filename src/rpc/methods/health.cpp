@@ -109,6 +109,7 @@ void write_health(json::Writer& w, engine::Health health, const Disk& disk, bool
     w.key("partitions_unavailable").number(channel.partitions_unavailable).end_object();
   }
   w.end_array();
+  if (disk.is_backed_up()) w.key("backed_up").boolean(true);
   if (folder.repair) write_repair(w, *folder.repair);
   if (const auto aside = disk.set_aside(); !aside.empty()) write_strings(w, "set_aside", aside);
 }

@@ -1,3 +1,4 @@
+#include "rpc/methods/catch_up.h"
 #include "rpc/methods/channels.h"
 
 namespace ptwop::rpc {
@@ -25,11 +26,23 @@ Result<void> identity_import(Request& request) {
 }
 
 Result<void> identity_rotate(Request& request) {
-  request.backend.work([&backend = request.backend, later = request.later()] {
+  Backend& backend = request.backend;
+  PTWOP_TRY(const list::PublicKey me, access::key_from_did(backend.identity));
+  const CatchUp catch_up{me, request.boolean(0), request.boolean(1)};
+  const Later later = request.later();
+  const auto rotate = [&backend, later](const std::string& warning) {
     const auto next = backend.rotate_identity();
-    if (!next) return later.fail(next.error());
-    later.result(R"({"id":")" + *next + R"(","stopping":true})");
-    backend.stop();
+    later.done<std::string>([warning](json::Writer& w, const std::string& id) {
+      w.key("id").string(id).key("stopping").boolean(true);
+      if (!warning.empty()) w.key("warning").string(warning);
+    })(next);
+    if (next) backend.stop();
+  };
+  backend.submit([=, &backend](engine::Engine& engine) {
+    catch_up.run(backend, engine, "", later,
+                 [rotate, &backend](engine::Engine&, const std::string& warning) {
+                   backend.work([=] { rotate(warning); });
+                 });
   });
   return {};
 }

@@ -2,7 +2,8 @@
 //
 // Messages are the `bytes` of a signed `direct` message, in DAG-CBOR:
 //   ["offer", id, index, count, bytes]
-//       One of `count` pieces. Joined, they are [block...].
+//       One of `count` pieces. Joined, they are [block...]. A block is a node or a cut-off
+//       node (rescue/cut_off_item.h).
 //   ["receipt", id, [position...], [index...]]
 //       All nodes of that offer are dealt with. Their copies, if any, are at or before these
 //       positions. The nodes with these indices were needed, but were discarded.
@@ -11,16 +12,23 @@
 #include <vector>
 
 #include "engine/compaction/eraser.h"
+#include "engine/rescue/delivery.h"
 
 namespace ptwop::engine {
 
 class Rescue : ChannelPart {
  public:
-  Rescue(ChannelCore& core, Stamps& stamps, Applier& applier, Writer& writer, Eraser& eraser)
-      : ChannelPart(core), stamps_(stamps), applier_(applier), writer_(writer), eraser_(eraser) {}
+  Rescue(ChannelCore& core, Stamps& stamps, Applier& applier, Writer& writer, Eraser& eraser,
+         CutOffNodes& cut_off)
+      : ChannelPart(core),
+        stamps_(stamps),
+        applier_(applier),
+        writer_(writer),
+        eraser_(eraser),
+        cut_off_(cut_off) {}
 
   void on_message(const list::PublicKey& from, BytesView bytes);
-  /// Treats an orphan from an exported file like an offer. Returns false if it is invalid.
+  /// Treats an orphan or a cut-off node from a file like an offer. Returns false if it is invalid.
   bool on_imported(BytesView block);
   void advance();
   uint64_t due_ms() const;  ///< Monotonic time.
@@ -43,11 +51,17 @@ class Rescue : ChannelPart {
   /// covers those of other writers.
   void reappend(Nodes& orphans, bool as_admin);
   void offer(Nodes nodes);
+  /// Offers orphans of a list whose `compact` has become invalid, as cut-off nodes.
+  Result<void> offer_as_cut_off(const Nodes& orphans);
+  /// Returns the ID of the offer.
+  uint64_t send_offer(const list::PublicKey& to, const std::vector<Bytes>& blocks);
   Result<void> take_offer(const list::PublicKey& from, const Offer& offer);
   /// `refused`: the node is invalid, or cannot be judged here.
   enum class Taken : uint8_t { refused, accepted, discarded };
-  /// Keeps the needed parts of an offered node, and adds all its parts to `parts`.
-  Result<Taken> take_node(BytesView block, bool from_writer, Nodes& parts);
+  /// Keeps the needed parts of an offered node, and adds all its parts to `parts`. `from` is null
+  /// for a file.
+  Result<Taken> take_node(BytesView block, const list::PublicKey* from, Nodes& parts);
+  Result<Taken> take_cut_off(BytesView bytes, const list::PublicKey* from);
   Result<void> take_receipt(const std::vector<list::At>& copies,
                             const std::vector<uint64_t>& discarded);
   /// True if a node could be a replay of deleted data, or a forgery by a revoked writer.
@@ -59,6 +73,8 @@ class Rescue : ChannelPart {
   Applier& applier_;
   Writer& writer_;
   Eraser& eraser_;
+  CutOffNodes& cut_off_;
+  Delivery delivery_{core_, cut_off_};
   Bytes cursor_;  ///< The next orphan to check.
   uint64_t rounds_ = 0;
   uint64_t next_round_ms_ = 0, interval_ms_ = 0;

@@ -1,7 +1,8 @@
-#include "engine/compaction/rescue.h"
+#include "engine/rescue/rescue.h"
 
 #include <algorithm>
 
+#include "access/admin_list.h"
 #include "base/limits.h"
 #include "base/log.h"
 #include "base/mutant.h"
@@ -10,12 +11,13 @@
 namespace ptwop::engine {
 namespace {
 
-/// An offer holds one piece of nodes, or a single node of up to 1 MiB.
-constexpr size_t kPieceSize = 256 << 10, kPiecesMax = 5;
+/// An offer holds one piece of nodes, or a single node of up to 1 MiB with its claims.
+constexpr size_t kPieceSize = 256 << 10, kPiecesMax = 40, kStrangersPiecesMax = 5;
 constexpr size_t kOffersMax = 4;  ///< Being received at once.
 constexpr uint64_t kRoundMsMin = 2'000, kRoundMsMax = 60'000;
-constexpr uint64_t kSeniorAdminMs = 30'000;  ///< An admin waits this long per senior admin.
-constexpr uint64_t kSilentMsMax = 600'000;   ///< A member that is silent for longer gets no offers.
+constexpr uint64_t kSeniorAdminMs =
+    30'000;  ///< An admin waits this long per senior admin, up to two.
+constexpr uint64_t kSilentMsMax = 600'000;  ///< A member that is silent for longer gets no offers.
 
 }  // namespace
 
@@ -31,7 +33,8 @@ bool Rescue::has_work() const {
 uint64_t Rescue::due_ms() const {
   if (!membership_ || eraser_.is_busy()) return UINT64_MAX;
   const auto complete = [](const auto& offer) { return offer.second.is_complete(); };
-  return std::ranges::any_of(received_, complete) ? 0 : has_work() ? next_round_ms_ : UINT64_MAX;
+  if (std::ranges::any_of(received_, complete)) return 0;
+  return std::min(delivery_.due_ms(), has_work() ? next_round_ms_ : UINT64_MAX);
 }
 
 // It waits for the eraser, because the order of erasure can make a node look needed for a moment.
@@ -42,6 +45,8 @@ void Rescue::advance() {
     if (const auto ok = take_offer(offer.first, offer.second); !ok) core_.break_turn(ok.error());
     return true;
   });
+  if (const auto ok = delivery_.advance(std::bind_front(&Rescue::send_offer, this)); !ok)
+    core_.break_turn(ok.error());
   const uint64_t now = world_.now_ms();
   if (known_orphans_ == 0) waiting_since_ms_ = now;
   if (!has_work() || again_.orphan_count() != known_orphans_) next_round_ms_ = interval_ms_ = 0;
@@ -68,13 +73,34 @@ Result<void> Rescue::run_round() {
   }
   NodeCheck check = make_check();
   for (access::Repeated& orphan : batch) {
-    PTWOP_TRY(const bool stays, check.remove_orphan(orphan, true));
+    const bool valid = !cut_off_.is_beyond_revocation(orphan.node);
+    if (!valid) PTWOP_CHECK(cut_off_.put(orphan.node));
+    PTWOP_TRY(const bool stays, check.remove_orphan(orphan, valid));
     if (stays) needed.push_back(std::move(orphan));
   }
   const size_t rank = membership_->rank(world_.me.key());
   reappend(needed,
-           rank != SIZE_MAX && world_.now_ms() >= waiting_since_ms_ + rank * kSeniorAdminMs);
-  if (!needed.empty() && rank == SIZE_MAX) offer(std::move(needed));
+           rank != SIZE_MAX &&
+               world_.now_ms() >= waiting_since_ms_ + std::min<size_t>(rank, 2) * kSeniorAdminMs);
+  if (needed.empty() || rank != SIZE_MAX) return {};
+  if (!membership_->compactions().contains(needed.front().node.id)) return offer_as_cut_off(needed);
+  offer(std::move(needed));
+  return {};
+}
+
+// An orphan that the admins have received and not re-appended is waiting for `channel.adopt`. Until
+// then it must not apply here either.
+Result<void> Rescue::offer_as_cut_off(const Nodes& orphans) {
+  for (const access::Repeated& orphan : orphans) PTWOP_CHECK(cut_off_.add_orphan(orphan.node));
+  const list::Node& first = orphans.front().node;
+  const ListState* list = lists_.find(first.id);
+  const bool vouches =
+      membership_->may_write(world_.me.key()) && !access::is_admin_list(first.list);
+  if (vouches || (list && list->record.compacted.number) || !delivery_.is_complete() ||
+      world_.now_ms() < waiting_since_ms_ + kRoundMsMax)
+    return {};
+  for (const access::Repeated& orphan : orphans)
+    PTWOP_CHECK(make_check().remove_orphan(orphan, false));
   return {};
 }
 
@@ -83,11 +109,7 @@ void Rescue::reappend(Nodes& orphans, bool as_admin) {
   const uint64_t time = stamps_.next_time(0);
   const auto rest = std::ranges::stable_partition(orphans, [&](const access::Repeated& orphan) {
     const list::Node& node = orphan.node;
-    // The eraser is about to take back a revoked list, and its orphans with it.
-    const ListState* list = lists_.find(node.id);
-    const bool revoked = list && list->record.limit < list->record.compacted.number &&
-                         !membership_->is_compacted({node.id, list->record.compacted});
-    return revoked || node.time >= time || !core_.may_reappend(node) ||
+    return node.time >= time || !core_.may_reappend(node) ||
            !(as_admin || node.list.writer == world_.me.key());
   });
   const Nodes ours(std::make_move_iterator(rest.begin()), std::make_move_iterator(rest.end()));
@@ -111,7 +133,7 @@ void Rescue::offer(Nodes nodes) {
         (membership_->is_admin(key) || (key == first.list.writer && membership_->may_write(key))) &&
         (core_.reaches(key) || world_.now_ms() < peer.last_seen_ms + kSilentMsMax))
       members.push_back(key);
-  if (!membership_->compactions().contains(first.id) || PTWOP_MUTANT(kept_not_offered)) return;
+  if (PTWOP_MUTANT(kept_not_offered)) return;
   // An admin stays silent while other members send the same clock. It responds to an empty offer.
   if (members.empty()) {
     nodes.clear();
@@ -121,19 +143,27 @@ void Rescue::offer(Nodes nodes) {
   }
   if (members.empty()) return;
   const list::PublicKey& to = members[read_be64(world_.ports.entropy.bytes(8)) % members.size()];
-  ipld::CborWriter blocks;
-  blocks.array(nodes.size());
-  for (const access::Repeated& one : nodes) blocks.bytes(one.block);
-  const BytesView all = blocks.out();
-  offer_id_ = read_be64(ipld::sha256(all));
+  std::vector<Bytes> blocks;
+  blocks.reserve(nodes.size());
+  for (const access::Repeated& one : nodes) blocks.push_back(one.block);
+  offer_id_ = send_offer(to, blocks);
   offered_ = std::move(nodes);
+}
+
+uint64_t Rescue::send_offer(const list::PublicKey& to, const std::vector<Bytes>& blocks) {
+  ipld::CborWriter joined;
+  joined.array(blocks.size());
+  for (const Bytes& block : blocks) joined.bytes(block);
+  const BytesView all = joined.out();
+  const uint64_t id = read_be64(ipld::sha256(all));
   const size_t count = (all.size() + kPieceSize - 1) / kPieceSize;
   for (size_t index = 0; index < count; ++index) {
     ipld::CborWriter message;
-    message.array(5).text("offer").unsigned_integer(offer_id_);
+    message.array(5).text("offer").unsigned_integer(id);
     message.unsigned_integer(index).unsigned_integer(count);
     outgoing_.emplace_back(to, message.bytes(all.substr(index * kPieceSize, kPieceSize)).take());
   }
+  return id;
 }
 
 void Rescue::on_message(const list::PublicKey& from, BytesView bytes) {
@@ -149,6 +179,8 @@ void Rescue::on_message(const list::PublicKey& from, BytesView bytes) {
     for (size_t left = in.array(); left > 0 && in.ok(); --left)
       discarded.push_back(in.unsigned_integer());
     if (!in.finish("receipt")) return world_.refuse("malformed_message");
+    if (const auto ok = delivery_.on_receipt(from, id, discarded); !ok)
+      core_.break_turn(ok.error());
     if (offered_.empty() || id != offer_id_) return;
     if (!membership_->is_admin(from) &&
         !(from == offered_.front().node.list.writer && membership_->may_write(from)))
@@ -158,7 +190,8 @@ void Rescue::on_message(const list::PublicKey& from, BytesView bytes) {
   }
   const uint64_t index = in.unsigned_integer(), count = in.unsigned_integer();
   const BytesView piece = in.bytes();
-  if (kind != "offer" || !in.finish("offer") || index >= count || count > kPiecesMax ||
+  if (kind != "offer" || !in.finish("offer") || index >= count ||
+      count > (core_.is_member(from) ? kPiecesMax : kStrangersPiecesMax) ||
       piece.size() > kPieceSize)
     return world_.refuse("malformed_message");
   if (!membership_->readable() || !membership_->may_write(world_.me.key())) return;
@@ -186,7 +219,20 @@ bool Rescue::has_admin_rights(const list::Node& node) const {
          membership_->settles(node.list.writer, compacted->second.op.grant);
 }
 
-Result<Rescue::Taken> Rescue::take_node(BytesView block, bool from_writer, Nodes& parts) {
+Result<Rescue::Taken> Rescue::take_cut_off(BytesView bytes, const list::PublicKey* from) {
+  const auto item = decode_item(bytes);
+  if (!item) world_.refuse("forged");
+  // The sender tries again, so a role that has not arrived yet loses nothing.
+  if (!item ||
+      (from && !(item->claims.empty() ? core_.is_member(*from) : membership_->may_write(*from))))
+    return Taken::refused;
+  PTWOP_TRY(const bool wanted, cut_off_.take(*item, from, eraser_.pending().horizon_ms()));
+  return wanted ? Taken::accepted : Taken::discarded;
+}
+
+Result<Rescue::Taken> Rescue::take_node(BytesView block, const list::PublicKey* from,
+                                        Nodes& parts) {
+  if (is_cut_off_item(block)) return take_cut_off(block, from);
   const auto node = list::decode_copy(block);
   if (!node || node->channel != record_.cid || node->list.control || !signature_ok(*node) ||
       node->time_ms() > world_.wall_ms() + limits::kFutureMs) {
@@ -203,13 +249,15 @@ Result<Rescue::Taken> Rescue::take_node(BytesView block, bool from_writer, Nodes
   if (!opened) return Taken::refused;
   // A member that may write gains nothing from a replay: it could write the value anyway. That
   // does not hold for a former admin's list.
-  from_writer &= !has_admin_rights(*node);
+  const bool from_writer = from && membership_->may_write(*from) && !has_admin_rights(*node);
   NodeCheck check = make_check();
   const uint64_t keep_from_ms = from_writer || PTWOP_MUTANT(old_offer_accepted) ? 0
                                 : is_suspect(*node)                             ? UINT64_MAX
                                                     : check.horizon_ms();
-  PTWOP_TRY(const bool all, check.add(*opened, keep_from_ms));
+  PTWOP_TRY(const bool all, check.add(*opened, keep_from_ms, access::is_again(*ops)));
   if (!all) applier_.note_late(*node);
+  if (!all && node->time_ms() >= check.horizon_ms() && (!from || core_.is_member(*from)))
+    PTWOP_CHECK(cut_off_.take({*node}, from, 0));
   for (Applier::Part& part : *opened) parts.push_back(access::with_block(std::move(part.node)));
   return all ? Taken::accepted : Taken::discarded;
 }
@@ -217,7 +265,7 @@ Result<Rescue::Taken> Rescue::take_node(BytesView block, bool from_writer, Nodes
 bool Rescue::on_imported(BytesView block) {
   if (!membership_->readable() || !core_.type()) return true;
   Nodes parts;
-  const auto taken = take_node(block, false, parts);
+  const auto taken = take_node(block, nullptr, parts);
   if (!taken) core_.break_turn(taken.error());
   return taken && *taken != Taken::refused;
 }
@@ -231,7 +279,7 @@ Result<void> Rescue::take_offer(const list::PublicKey& from, const Offer& offer)
   bool settled = true;
   std::vector<uint64_t> discarded;
   for (size_t index = 0, count = in.array(); index < count && settled; ++index) {
-    PTWOP_TRY(const Taken taken, take_node(in.bytes(), membership_->may_write(from), parts));
+    PTWOP_TRY(const Taken taken, take_node(in.bytes(), &from, parts));
     settled = taken != Taken::refused;
     if (taken == Taken::discarded) discarded.push_back(index);
   }

@@ -1,0 +1,99 @@
+// Engine::catch_up: fetches a writer's nodes from the other members before its role ends.
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "engine/impl.h"
+
+namespace ptwop::engine {
+namespace {
+
+constexpr uint64_t kCatchUpWaitMs = 3'000;
+constexpr size_t kChannelsNamedMax = 5;
+
+/// Tells whether this replica has all nodes of `writer` that the other members of a channel hold.
+class CatchUp {
+ public:
+  CatchUp(const Channel& channel, const list::PublicKey& me, const list::PublicKey& writer)
+      : writer_(writer) {
+    const auto& peers = channel.talk().replicator().peers();
+    for (const access::Member& member : channel.membership()->members())
+      if (const auto peer = peers.find(member.id); member.id != me && member.id != writer)
+        old_clocks_[member.id] = peer == peers.end() ? ClockId() : clock_of(peer->second);
+  }
+
+  bool has_members() const { return !old_clocks_.empty(); }
+  /// True once each has sent a new version vector, and this replica has what those name.
+  bool operator()(const Channel& channel) const {
+    const auto& peers = channel.talk().replicator().peers();
+    const auto has = [&](const auto& entry) {
+      const auto list = channel.lists().all().find(entry.first);
+      if (list == channel.lists().all().end()) return false;
+      const ListRecord& record = list->second.record;
+      return record.name.writer != writer_ || record.ends_before(record.held.number + 1) ||
+             record.held.number >= entry.second.at.position.number;
+    };
+    return std::ranges::all_of(old_clocks_, [&](const auto& member) {
+      const auto peer = peers.find(member.first);
+      return peer != peers.end() && clock_of(peer->second) != member.second &&
+             std::ranges::all_of(peer->second.clock, has);
+    });
+  }
+
+ private:
+  using ClockId = std::pair<uint64_t, uint64_t>;
+  static ClockId clock_of(const sync::Peer& peer) { return {peer.clock_boot, peer.clock_count}; }
+
+  list::PublicKey writer_;
+  std::map<list::PublicKey, ClockId> old_clocks_;
+};
+
+std::string catch_up_warning(std::vector<std::string> channels, const list::PublicKey& writer) {
+  if (channels.empty()) return "";
+  const bool more = channels.size() > kChannelsNamedMax;
+  if (more) channels.resize(kChannelsNamedMax);
+  return fmt::format(
+      "This replica could not catch up with all other members of {}{}, so this may cut off writes "
+      "that it has not received. ptwopctl doctor reports them when they arrive, and ptwopctl "
+      "channel adopt CHANNEL {} accepts them.",
+      fmt::join(channels, ", "), more ? " and other channels" : "", access::did_from(writer));
+}
+
+}  // namespace
+
+std::optional<std::string> Engine::catch_up(const std::string& name, const list::PublicKey& writer,
+                                            std::function<void(std::string)> done) {
+  Impl& e = *impl_;
+  const list::PublicKey& me = e.world.me.key();
+  // Just after the start, Kubo may not be connected yet.
+  const bool may_hear =
+      e.world.kubo.connected || e.world.now_ms() < e.world.started_ms + kCatchUpWaitMs;
+  struct Outcome {
+    size_t waiting = 0;
+    std::vector<std::string> behind;
+  };
+  const auto outcome = std::make_shared<Outcome>();
+  for (const auto& [number, channel] : e.channels) {
+    const types::Type* type = channel->view()->type;
+    if (!type || !type->is_crdt() || !channel->membership()->may_write(writer) ||
+        (!name.empty() &&
+         (&*channel != e.channels.find(name) || !channel->membership()->may_revoke(me, writer))))
+      continue;
+    CatchUp caught_up(*channel, me, writer);
+    if (!caught_up.has_members() && (writer == me || e.world.kubo.connected)) continue;
+    if (!caught_up.has_members() || !may_hear) {
+      outcome->behind.push_back(channel->view()->name);
+      continue;
+    }
+    ++outcome->waiting;
+    e.touch(*channel).talk().replicator().ask(e.world.now_ms());
+    e.waiters.add(*channel, std::move(caught_up), kCatchUpWaitMs,
+                  [=, its_name = channel->view()->name](const Result<bool>& reached) {
+                    if (!reached) outcome->behind.push_back(its_name);
+                    if (--outcome->waiting == 0) done(catch_up_warning(outcome->behind, writer));
+                  });
+  }
+  if (outcome->waiting > 0) return std::nullopt;
+  return catch_up_warning(outcome->behind, writer);
+}
+
+}  // namespace ptwop::engine

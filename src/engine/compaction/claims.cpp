@@ -1,0 +1,225 @@
+#include "engine/compaction/claims.h"
+
+#include <algorithm>
+
+#include "base/mutant.h"
+#include "types/keys.h"
+
+namespace ptwop::engine {
+namespace {
+
+/// Enough for the lists of a value and of its deletion.
+constexpr size_t kErasedPerClaim = 2;
+
+types::OpId id_in(const list::Node& node, uint32_t index) {
+  return {node.time, node.id, node.number, index};
+}
+
+// Most stamps equal the time, so their XOR takes one byte.
+Bytes claim_bytes(const Claim& claim) {
+  ipld::CborWriter out;
+  out.array(claim.size());
+  for (const auto& [stamp, id, size, certain, first] : claim) {
+    out.array(8).bytes(id.list.view()).unsigned_integer(id.number).unsigned_integer(id.time);
+    out.unsigned_integer(stamp ^ id.time).boolean(certain).unsigned_integer(size);
+    out.unsigned_integer(id.number - first).unsigned_integer(id.index);
+  }
+  return out.take();
+}
+
+Claim read_claim(ipld::CborReader& in) {
+  Claim claim;
+  for (size_t left = in.array(); left > 0; --left) {
+    in.array(8);
+    const BytesView list = in.bytes(list::ListId::kSize);
+    if (!in.ok()) break;
+    auto& [stamp, id, size, certain, first] = claim.emplace_back();
+    id.list = list::ListId::from(list);
+    id.number = in.unsigned_integer();
+    id.time = in.unsigned_integer();
+    stamp = in.unsigned_integer() ^ id.time;
+    certain = in.boolean();
+    size = in.unsigned_integer();
+    first = id.number - in.unsigned_integer();
+    id.index = static_cast<uint32_t>(in.unsigned_integer());
+  }
+  return claim;
+}
+
+}  // namespace
+
+Bytes encode(const NodeClaims& claims) {
+  ipld::CborWriter out;
+  out.array(claims.size());
+  for (const auto& [index, claim] : claims)
+    out.array(2).unsigned_integer(index).raw(claim_bytes(claim));
+  return out.take();
+}
+
+Result<NodeClaims> decode_claims(BytesView bytes) {
+  ipld::CborReader in(bytes);
+  NodeClaims claims;
+  for (size_t left = in.array(); left > 0 && in.ok(); --left) {
+    in.array(2);
+    const auto index = static_cast<uint32_t>(in.unsigned_integer());
+    claims[index] = read_claim(in);
+  }
+  PTWOP_CHECK(in.finish("claims"));
+  return claims;
+}
+
+Bytes Claims::key(const types::OpId& id) const {
+  return meta_key('C', core_.number, types::op_id_bytes(id));
+}
+
+Result<NodeClaims> Claims::of(const list::Node& node) const {
+  NodeClaims claims;
+  PTWOP_CHECK(turn_.txn.scan(Table::meta, key(id_in(node, 0)), key(id_in(node, UINT32_MAX)), false,
+                             [&](BytesView row, BytesView value) {
+                               ipld::CborReader in(value);
+                               claims[read_be32(row.substr(row.size() - 4))] = read_claim(in);
+                               return true;
+                             }));
+  return claims;
+}
+
+Result<void> Claims::add(const list::Node& node, const NodeClaims& claims) {
+  for (const auto& [index, claim] : claims) PTWOP_CHECK(add(id_in(node, index), claim));
+  return {};
+}
+
+Result<void> Claims::add(const types::OpId& id, Claim claim) {
+  PTWOP_TRY(const auto stored, turn_.txn.get(Table::meta, key(id)));
+  ipld::CborReader in(stored ? BytesView(*stored) : BytesView());
+  std::ranges::copy(read_claim(in), std::back_inserter(claim));
+  std::ranges::sort(claim, std::greater());
+  for (const ErasedWrite& older : std::exchange(claim, {})) {
+    const auto same =
+        std::ranges::find(claim, older.id.list, [](const ErasedWrite& one) { return one.id.list; });
+    if (same != claim.end()) {
+      same->first = std::min(same->first, older.first);
+      same->certain |= older.certain;
+    } else if (claim.size() < kErasedPerClaim) {
+      claim.push_back(older);
+    } else {
+      claim.back().certain = true;
+    }
+  }
+  if (Bytes row = claim_bytes(claim); row != stored)
+    turn_.txn.put(Table::meta, key(id), std::move(row));
+  return {};
+}
+
+void Claims::forget(const list::Node& node, const std::vector<uint32_t>& indices) {
+  for (const uint32_t index : indices) turn_.txn.erase(Table::meta, key(id_in(node, index)));
+}
+
+Result<std::vector<Bytes>> Claims::applied_ops(const Place& place) const {
+  PTWOP_TRY(const auto node, core_.counted(place));
+  return (node ? applier_.open_ops(*node) : std::nullopt).value_or(std::vector<Bytes>());
+}
+
+Result<void> Claims::note_erased(const list::Node& node, const std::vector<Bytes>& ops,
+                                 bool from_carrier) {
+  if (PTWOP_MUTANT(no_claims)) return {};
+  const types::CrdtType& type = *core_.type();
+  PTWOP_TRY(auto left, applied_ops(Place(node)));
+  left.resize(ops.size());
+  // If a copy of a compacted node is cut off, it becomes an orphan. Other copies would just go.
+  const bool needs_own_claim = from_carrier && !membership_->is_compacted(node.at());
+  if (left == ops && !needs_own_claim) return {};
+  PTWOP_TRY(NodeClaims inherited, of(node));
+  for (uint32_t index = 0; index < ops.size(); ++index) {
+    const auto op = type.read(ops[index]), rest = type.read(left[index]);
+    if (!op) continue;
+    const types::OpId id = id_in(node, index);
+    const ErasedWrite erased{type.stamp_of(id, *op), id, ops[index].size(), from_carrier};
+    if (rest && needs_own_claim) PTWOP_CHECK(add(id, {erased}));
+    if (rest && left[index].size() >= erased.size) continue;
+    Claim claim = std::move(inherited[index]);
+    if (!rest && !claim.empty()) turn_.txn.erase(Table::meta, key(id));
+    claim.push_back(erased);
+    PTWOP_TRY(const types::Cover cover,
+              type.cover(applier_.state(), id, *op, erased.stamp, rest ? rest->value : ""));
+    for (const types::OpId& write : cover.writes) PTWOP_CHECK(add(write, claim));
+  }
+  return {};
+}
+
+Result<void> Claims::claim_itself(const Applier::Part& part) {
+  for (uint32_t index = 0; index < part.ops.size(); ++index)
+    if (const auto op = core_.type()->read(part.ops[index])) {
+      const types::OpId id = id_in(part.node, index);
+      PTWOP_CHECK(add(id, {{core_.type()->stamp_of(id, *op), id, part.ops[index].size()}}));
+    }
+  return {};
+}
+
+// The result is stored, because the list may be forgotten later.
+Result<NodeClaims> Claims::valid_of(const list::Node& node) {
+  const auto is_invalid = [this](const ErasedWrite& erased) {
+    const ListState* list = lists_.find(erased.id.list);
+    return !erased.certain && list && list->revoked && erased.first > list->record.limit;
+  };
+  PTWOP_TRY(NodeClaims claims, of(node));
+  for (auto& [index, claim] : claims) {
+    if (std::erase_if(claim, is_invalid) == 0) continue;
+    turn_.txn.erase(Table::meta, key(id_in(node, index)));
+    if (!claim.empty()) PTWOP_CHECK(add(id_in(node, index), claim));
+  }
+  return of(node);
+}
+
+Result<std::vector<uint32_t>> Claims::unmet(const Applier::Part& part) {
+  last_read_.reset();
+  std::vector<uint32_t> indices;
+  PTWOP_TRY(const NodeClaims claims, valid_of(part.node));
+  for (const auto& [index, claim] : claims) {
+    if (claim.empty() || index >= part.ops.size()) continue;
+    PTWOP_TRY(const bool met, is_met(id_in(part.node, index), part.ops[index], claim));
+    if (!met) indices.push_back(index);
+  }
+  return indices;
+}
+
+Result<bool> Claims::is_met(const types::OpId& id, BytesView bytes, const Claim& claim) {
+  const auto op = core_.type()->read(bytes);
+  if (!op) return true;
+  const ErasedWrite& erased = claim.front();
+  // Only the writes up to a revocation count, and this replica has all of those.
+  if (const ListState* list = lists_.find(erased.id.list);
+      list && list->revoked && !erased.certain && erased.id.number > list->record.limit &&
+      list->record.compacted.number < erased.first &&
+      list->record.applied.number == list->record.limit)
+    return true;
+  if (last_read_ != Place(erased.id)) {
+    PTWOP_TRY(last_ops_, applied_ops(Place(erased.id)));
+    last_read_ = Place(erased.id);
+  }
+  if (erased.id.index < last_ops_.size() && last_ops_[erased.id.index].size() >= erased.size)
+    return true;
+  PTWOP_TRY(const types::Cover cover,
+            core_.type()->cover(applier_.state(), id, *op, erased.stamp, {}));
+  const auto is_remnant = [&](const types::OpId& write) {
+    return Place(write) == Place(erased.id) && write.index <= erased.id.index;
+  };
+  if (!cover.complete || std::ranges::any_of(cover.writes, is_remnant)) return false;
+  turn_.txn.erase(Table::meta, key(id));
+  for (const types::OpId& write : cover.writes) PTWOP_CHECK(add(write, claim));
+  return true;
+}
+
+Result<bool> Claims::is_superseded(const Applier::Part& part) const {
+  const types::CrdtType& type = *core_.type();
+  for (uint32_t index = 0; index < part.ops.size(); ++index) {
+    const auto op = type.read(part.ops[index]);
+    if (!op) continue;
+    const types::OpId id = id_in(part.node, index);
+    PTWOP_TRY(const types::Cover cover,
+              type.cover(applier_.state(), id, *op, type.stamp_of(id, *op), {}));
+    if (!cover.complete) return false;
+  }
+  return true;
+}
+
+}  // namespace ptwop::engine

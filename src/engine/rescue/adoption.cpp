@@ -1,0 +1,224 @@
+#include "engine/rescue/adoption.h"
+
+#include <algorithm>
+
+#include "access/excerpt.h"
+#include "base/log.h"
+#include "base/mutant.h"
+
+namespace ptwop::engine {
+namespace {
+
+constexpr size_t kReviewBytes = 256 << 10;
+constexpr uint64_t kPassMsMin = 1'000, kPassMsMax = 3'600'000;
+constexpr uint64_t kRefetchMs = 5'000;  ///< An admin also waits this long per senior admin.
+constexpr uint64_t kReportKeptMs = 30 * 86'400'000ull;
+constexpr size_t kKeptKeysMax = 20, kWritesListedMax = 1'000;
+
+std::vector<uint32_t> writes_in(const Applier::Part& part) {
+  std::vector<uint32_t> indices;
+  for (uint32_t index = 0; index < part.ops.size(); ++index)
+    if (part.ops[index] != access::kLeftOut) indices.push_back(index);
+  return indices;
+}
+
+}  // namespace
+
+void Adoption::look_again() {
+  if (next_pass_ms_ == UINT64_MAX) return;
+  next_pass_ms_ = std::min(next_pass_ms_, world_.now_ms() + kPassMsMin);
+  interval_ms_ = 0;
+}
+
+uint64_t Adoption::due_ms() const {
+  if (!core_.type()) return UINT64_MAX;
+  const bool busy =
+      nodes_.is_collecting() || !cursor_.empty() || nodes_.version() != reviewed_version_;
+  return busy ? 0 : next_pass_ms_;
+}
+
+Result<void> Adoption::advance() {
+  const uint64_t now = world_.now_ms();
+  if (now < due_ms() || turn_.broken) return {};
+  if (cursor_.empty() && std::exchange(reviewed_version_, nodes_.version()) != nodes_.version())
+    interval_ms_ = 0;
+  PTWOP_TRY(std::vector<Waiting> waiting, review(cursor_));
+  for (const auto& [part, needed] : waiting) {
+    CutOffCount& count = next_report_[part.node.list.writer];
+    count.writes += std::max<size_t>(1, writes_in(part).size());
+    count.needed += needed.size();
+    count.lists.insert(part.node.id);
+  }
+  std::erase_if(waiting,
+                [this](const Waiting& one) { return one.needed.empty() || !can_reappend(one); });
+  if (!waiting.empty() && !PTWOP_MUTANT(needed_not_adopted)) {
+    if (!acts_at_ms_)
+      acts_at_ms_ = std::max(now, eraser_.taken_back_by_ms()) +
+                    kRefetchMs * (1 + membership_->rank(world_.me.key()));
+    if (now >= *acts_at_ms_ && !applier_.behind()) reappend(waiting, true);
+    interval_ms_ = 0;
+  }
+  return cursor_.empty() ? end_pass() : Result<void>();
+}
+
+Result<void> Adoption::end_pass() {
+  report_ = std::exchange(next_report_, {});
+  if (std::ranges::none_of(report_, [](const auto& one) { return one.second.needed > 0; }))
+    acts_at_ms_.reset();
+  const Bytes prefix = meta_key('A', core_.number);
+  std::vector<Bytes> expired;
+  const auto add_kept = [&](BytesView key, BytesView time) {
+    if (read_be64(time) + kReportKeptMs < world_.wall_ms()) expired.emplace_back(key);
+    key.remove_prefix(prefix.size());
+    CutOffCount& count = report_[list::PublicKey::from(key)];
+    if (++count.kept <= kKeptKeysMax)
+      count.kept_keys.emplace_back(key.substr(list::PublicKey::kSize));
+    return true;
+  };
+  PTWOP_CHECK(turn_.txn.scan(Table::meta, prefix, after_prefix(prefix), false, add_kept));
+  for (Bytes& key : expired) turn_.txn.erase(Table::meta, std::move(key));
+  interval_ms_ = std::clamp(2 * interval_ms_, kPassMsMin, kPassMsMax);
+  next_pass_ms_ = report_.empty() ? UINT64_MAX : world_.now_ms() + interval_ms_;
+  return {};
+}
+
+Result<std::vector<Adoption::Waiting>> Adoption::review(Bytes& cursor) {
+  std::vector<Waiting> all;
+  PTWOP_TRY(const auto items, nodes_.read(cursor, kReviewBytes));
+  for (const Bytes& item : items) {
+    PTWOP_TRY(list::Node node, node_in_item(item));
+    PTWOP_TRY(auto one, node.list.control ? review_sums(std::move(node)) : review(std::move(node)));
+    if (one) all.push_back(std::move(*one));
+  }
+  return all;
+}
+
+Result<std::optional<Adoption::Waiting>> Adoption::review(list::Node node) {
+  using enum CutOffNodes::End;
+  const auto end_as = [&](CutOffNodes::End end) {
+    nodes_.remove(node, end);
+    return std::optional<Waiting>();
+  };
+  if (const ListState* list = lists_.find(node.id); list &&
+                                                    node.number > list->record.compacted.number &&
+                                                    node.number <= list->record.countable()) {
+    PTWOP_TRY(const list::Node valid, lists_.node(node.id, node.number));
+    if (valid.time == node.time) return end_as(valid_again);
+  }
+  const auto ops = membership_->readable() ? applier_.open_ops(node) : std::nullopt;
+  auto parts = applier_.parts_of(node, ops.value_or(std::vector<Bytes>()));
+  if (!ops || !parts) return std::optional(Waiting{{std::move(node), {}}});
+  if (access::is_again(*ops)) {
+    for (const Applier::Part& part : *parts) PTWOP_CHECK(nodes_.put(part.node));
+    return end_as(closed);
+  }
+  Waiting waiting{std::move(parts->front())};
+  if (again_.is_orphan(node)) return std::optional(std::move(waiting));
+  PTWOP_TRY(const auto copy, core_.counted(Place(node)));
+  if ((copy && (!copy->excerpt || copy->cid == node.cid)) || applier_.is_summed(node))
+    return end_as(closed);
+  PTWOP_TRY(waiting.needed, claims_.unmet(waiting.part));
+  PTWOP_TRY(const bool superseded, claims_.is_superseded(waiting.part));
+  if (superseded && (waiting.needed.empty() || copy)) return end_as(closed);
+  if (nodes_.is_beyond_doubt(node, eraser_.pending().horizon_ms()))
+    waiting.needed = writes_in(waiting.part);
+  PTWOP_CHECK(nodes_.put(node));
+  return std::optional(std::move(waiting));
+}
+
+// Totals replace a list of a `count` channel. A replica that has the list itself needs none.
+Result<std::optional<Adoption::Waiting>> Adoption::review_sums(list::Node node) {
+  const auto summed = read_summed_list(node, *membership_);
+  const auto is_open = [this](const access::CompactOp& op, const list::ListId& id) {
+    const ListState* list = lists_.find(id);
+    return !membership_->is_compacted({id, op.last()}) &&
+           op.number <= lists_.limit(id, op.list, op.grant, *membership_).number &&
+           !(list && list->record.held.number >= op.number && list->record.compacted != op.last());
+  };
+  if (!core_.is_sum() || !summed || !is_open(summed->compact, summed->sums.list)) {
+    nodes_.remove(node, CutOffNodes::End::valid_again);
+    return std::optional<Waiting>();
+  }
+  PTWOP_TRY(const NodeClaims claims, claims_.of(node));
+  Waiting waiting{{std::move(node), {access::encode(summed->compact)}}};
+  if (!claims.empty()) waiting.needed = {0};
+  return std::optional(std::move(waiting));
+}
+
+bool Adoption::can_reappend(const Waiting& waiting) const {
+  return membership_->is_admin(world_.me.key()) && membership_->readable() &&
+         !waiting.part.ops.empty() && waiting.part.node.time < stamps_.next_time(0);
+}
+
+std::optional<list::At> Adoption::reappend(const std::vector<Waiting>& nodes, bool only_needed) {
+  std::optional<list::At> last;
+  std::vector<access::Repeated> copies;
+  for (const auto& [part, needed] : nodes) {
+    if (only_needed && !nodes_.is_beyond_doubt(part.node, 0))
+      for (const uint32_t index : needed) note_kept(part, index);
+    if (const auto summed = read_summed_list(part.node, *membership_)) {
+      last = writer_.write_control(
+          {part.ops[0], access::make_sums(*membership_, summed->sums, world_.ports.entropy)});
+    } else if (only_needed && part.node.time < types::kTombstoneTimeEnd) {
+      // Such a node holds unrelated deletions, and a tombstone does not depend on its writer.
+      std::vector<Bytes> tombstones;
+      tombstones.reserve(needed.size());
+      for (const uint32_t index : needed) tombstones.push_back(part.ops[index]);
+      last = writer_.write_tombstones(tombstones);
+      claims_.forget(part.node, needed);
+      if (needed == writes_in(part)) nodes_.remove(part.node, CutOffNodes::End::decided);
+    } else {
+      copies.push_back(access::with_block(part.node));
+      nodes_.remove(part.node, CutOffNodes::End::decided);
+    }
+  }
+  for (const list::At& at : writer_.write_copies(copies)) last = at;
+  applier_.finish();
+  applier_.reset_followers();
+  log::warn(
+      "engine", "re-appended writes that were cut off",
+      {{"channel", core_.view->address}, {"nodes", nodes.size()}, {"automatic", only_needed}});
+  return last;
+}
+
+Adopted::Write Adoption::describe(const Applier::Part& part, uint32_t index) const {
+  const list::Node& node = part.node;
+  const types::CrdtType& type = *core_.type();
+  const auto op = type.read(part.ops[index]);
+  if (!op) return {node.list.control ? "totals" : "unknown", "*", node.time_ms()};
+  const std::string key =
+      type.hidden_prefix(*op).empty()
+          ? type.place_name(type.row_of({node.time, node.id, node.number, index}, *op))
+          : type.hidden_prefix(*op);
+  return {std::string(op->word), key, std::max(node.time, op->stamp) >> 16};
+}
+
+void Adoption::note_kept(const Applier::Part& part, uint32_t index) {
+  Bytes time;
+  append_be64(time, world_.wall_ms());
+  turn_.txn.put(
+      Table::meta,
+      meta_key('A', core_.number, part.node.list.writer.view()) + describe(part, index).key, time);
+}
+
+Result<void> Adoption::adopt(const AdoptRequest& request, Adopted& state) {
+  const bool discards = request.action == AdoptRequest::Action::discard;
+  writer_.close_node();
+  PTWOP_TRY(std::vector<Waiting> waiting, review(state.cursor));
+  std::erase_if(waiting,
+                [&](const Waiting& one) { return one.part.node.list.writer != request.writer; });
+  if (!discards)
+    state.skipped +=
+        std::erase_if(waiting, [this](const Waiting& one) { return !can_reappend(one); });
+  for (const Waiting& one : waiting) {
+    for (const uint32_t index : writes_in(one.part))
+      if (++state.writes <= kWritesListedMax) state.first.push_back(describe(one.part, index));
+    if (discards) nodes_.remove(one.part.node, CutOffNodes::End::decided);
+  }
+  if (request.action == AdoptRequest::Action::adopt && !waiting.empty())
+    if (const auto at = reappend(waiting, false)) state.at = at->token();
+  if (state.cursor.empty()) next_pass_ms_ = 0;
+  return {};
+}
+
+}  // namespace ptwop::engine

@@ -1,0 +1,62 @@
+// Decides what becomes of each cut-off node, in repeated passes over all of them. An admin
+// re-appends the needed ones at once, and the others on request (README.md).
+#pragma once
+#include "engine/compaction/eraser.h"
+#include "engine/cut_off_report.h"
+#include "engine/rescue/cut_off_nodes.h"
+
+namespace ptwop::engine {
+
+class Adoption : ChannelPart {
+ public:
+  Adoption(ChannelCore& core, Stamps& stamps, Applier& applier, Writer& writer,
+           const Eraser& eraser, CutOffNodes& nodes)
+      : ChannelPart(core),
+        stamps_(stamps),
+        applier_(applier),
+        writer_(writer),
+        eraser_(eraser),
+        nodes_(nodes) {}
+
+  /// Call when the members have changed, or copies have arrived.
+  void look_again();
+  Result<void> advance();
+  uint64_t due_ms() const;  ///< Monotonic time.
+
+  /// Admins only. Continues with some nodes. Call it until `state.cursor` is empty.
+  Result<void> adopt(const AdoptRequest& request, Adopted& state);
+  /// As of the last pass.
+  const CutOffReport& report() const { return report_; }
+
+ private:
+  /// A node that is still cut off.
+  struct Waiting {
+    Applier::Part part;  ///< Without operations if it cannot be read here.
+    std::vector<uint32_t> needed = {};
+  };
+  /// Reviews the next nodes, and returns those that stay.
+  Result<std::vector<Waiting>> review(Bytes& cursor);
+  Result<std::optional<Waiting>> review(list::Node node);
+  Result<std::optional<Waiting>> review_sums(list::Node node);
+  bool can_reappend(const Waiting& waiting) const;
+  /// Returns the position of the last node that it wrote.
+  std::optional<list::At> reappend(const std::vector<Waiting>& nodes, bool only_needed);
+  Adopted::Write describe(const Applier::Part& part, uint32_t index) const;
+  void note_kept(const Applier::Part& part, uint32_t index);
+  Result<void> end_pass();
+
+  Stamps& stamps_;
+  Applier& applier_;
+  Writer& writer_;
+  const Eraser& eraser_;
+  CutOffNodes& nodes_;
+  Claims claims_{core_, applier_};
+  Bytes cursor_;
+  CutOffReport report_, next_report_;
+  uint64_t reviewed_version_ = 0;
+  uint64_t next_pass_ms_ = 0, interval_ms_ = 0;
+  /// Until this time an admin waits for the erased values, which another member may still have.
+  std::optional<uint64_t> acts_at_ms_;
+};
+
+}  // namespace ptwop::engine

@@ -1,0 +1,157 @@
+#include "engine/rescue/cut_off_nodes.h"
+
+#include <algorithm>
+
+#include "access/admin_list.h"
+#include "base/limits.h"
+#include "engine/compaction/sums.h"
+
+namespace ptwop::engine {
+namespace {
+
+/// Beyond this, offers of members that cannot write are dropped.
+constexpr uint64_t kStoredBytesMax = 256 << 20;
+
+}  // namespace
+
+Bytes CutOffNodes::key(char kind, const list::Node& node) const {
+  Bytes out = kind + node_key(core_.number, node.id, node.number);
+  append_be64(out, node.cid.tag());
+  return out;
+}
+
+void CutOffNodes::note_cut(const list::ListId& id) {
+  const ListRecord& list = lists_.find(id)->record;
+  if (list.held.number > list.countable() && (!list.name.control || core_.is_sum()))
+    to_collect_[id] = list.held.number;
+}
+
+Result<void> CutOffNodes::collect() {
+  for (size_t bytes = 0; is_collecting() && bytes < kPieceBytes;) {
+    auto& [id, next] = *to_collect_.begin();
+    const ListState* list = lists_.find(id);
+    if (list) next = std::min(next, list->record.held.number);
+    if (!list || next <= list->record.countable()) {
+      to_collect_.erase(to_collect_.begin());
+      continue;
+    }
+    PTWOP_TRY(const list::Node node, lists_.node(id, next--));
+    bytes += node.body.size() + Applier::kNodeBytes;
+    PTWOP_CHECK(collect(*list, node));
+  }
+  return {};
+}
+
+Result<void> CutOffNodes::collect(const ListState& list, const list::Node& node) {
+  if (node.list.control) {
+    const auto summed = read_summed_list(node, *membership_);
+    const ListState* erased = summed ? lists_.find(summed->sums.list) : nullptr;
+    if (!erased || erased->record.compacted != summed->compact.last()) return {};
+    PTWOP_CHECK(claims_.add(node, {{0, {}}}));
+    return add(node);
+  }
+  if (list.revoked && node.number > list.record.limit) return add(node);
+  // A fork is for its writer to repair, or for `settle`. Only the claimed nodes cannot wait.
+  const auto ops = applier_.open_ops(node);
+  const auto parts = applier_.parts_of(node, ops.value_or(std::vector<Bytes>()));
+  for (size_t i = 0; parts && i < parts->size(); ++i) {
+    PTWOP_TRY(const NodeClaims claims, claims_.of((*parts)[i].node));
+    if (!claims.empty()) PTWOP_CHECK(put((*parts)[i].node));
+  }
+  return {};
+}
+
+Result<void> CutOffNodes::add(const list::Node& node) {
+  PTWOP_TRY(const auto closed, turn_.txn.get(Table::meta, key('Y', node)));
+  return closed || !core_.is_member(world_.me.key()) ? Result<void>() : put(node);
+}
+
+Result<void> CutOffNodes::add_orphan(const list::Node& node) {
+  if (auto ops = applier_.open_ops(node))
+    PTWOP_CHECK(claims_.claim_itself({node, std::move(*ops)}));
+  return put(node);
+}
+
+Result<void> CutOffNodes::put(const list::Node& node) {
+  PTWOP_TRY(NodeClaims claims, claims_.valid_of(node));
+  // No admin acts on a reader's claims, and the signature would name the reader to outsiders.
+  if (!membership_->may_write(world_.me.key())) claims.clear();
+  Bytes item = encode_item(node, claims, world_.me);
+  PTWOP_TRY(const auto stored, turn_.txn.get(Table::meta, key('X', node)));
+  if (stored == item || (!stored && !signature_ok(node))) return {};
+  turn_.txn.put(Table::meta, key('X', node), std::move(item));
+  ++version_;
+  return {};
+}
+
+bool CutOffNodes::had_role(const list::PublicKey& writer, access::Role role) const {
+  return writer == membership_->manifest().creator ||
+         std::ranges::any_of(membership_->history(), [&](const access::MemberEvent& event) {
+           return event.id == writer && event.role >= role;
+         });
+}
+
+Result<bool> CutOffNodes::take(const CutOffItem& item, const list::PublicKey* from,
+                               uint64_t horizon_ms) {
+  const list::Node& node = item.node;
+  const bool needs_admin = access::is_admin_list(node.list);
+  const bool is_old = node.time >= types::kTombstoneTimeEnd && node.time_ms() < horizon_ms;
+  const bool vouched =
+      !item.claims.empty() && (!is_old || (from && *from == item.signer)) &&
+      (needs_admin ? membership_->is_admin(item.signer) : membership_->may_write(item.signer));
+  const bool from_writer = from && membership_->may_write(*from);
+  const Bytes all = meta_key('X', core_.number);
+  const bool is_plausible = needs_admin
+                                ? had_role(node.list.writer, access::Role::admin)
+                                : from_writer || had_role(node.list.writer, access::Role::send);
+  if (node.channel != record_.cid || (!vouched && !is_plausible) ||
+      (from && !from_writer &&
+       world_.ports.store.bytes_in(Table::meta, all, after_prefix(all)) > kStoredBytesMax))
+    return true;
+  PTWOP_TRY(const auto closed, turn_.txn.get(Table::meta, key('Y', node)));
+  if (closed && closed->starts_with(static_cast<char>(End::decided))) return false;
+  if (vouched) PTWOP_CHECK(claims_.add(node, item.claims));
+  if (vouched || !closed) PTWOP_CHECK(put(node));
+  return true;
+}
+
+void CutOffNodes::remove(const list::Node& node, End end) {
+  turn_.txn.erase(Table::meta, key('X', node));
+  if (end != End::valid_again)
+    turn_.txn.put(Table::meta, key('Y', node), Bytes(1, static_cast<char>(end)));
+}
+
+Result<std::vector<Bytes>> CutOffNodes::read(Bytes& cursor, size_t bytes_max) const {
+  const Bytes prefix = meta_key('X', core_.number);
+  const Bytes from = std::max(prefix, std::exchange(cursor, {}));
+  std::vector<Bytes> items;
+  size_t bytes = 0;
+  PTWOP_CHECK(turn_.txn.scan(Table::meta, from, after_prefix(prefix), false,
+                             [&](BytesView row, BytesView item) {
+                               bytes += item.size();
+                               if (bytes > bytes_max && !items.empty())
+                                 cursor = row;
+                               else
+                                 items.emplace_back(item);
+                               return cursor.empty();
+                             }));
+  return items;
+}
+
+bool CutOffNodes::is_beyond_revocation(const list::Node& node) const {
+  if (membership_->is_compacted(node.at())) return false;
+  if (const ListState* list = lists_.find(node.id))
+    return list->revoked && node.number > list->record.limit;
+  return membership_->is_cut_off(node.list.writer, node.at());
+}
+
+bool CutOffNodes::is_beyond_doubt(const list::Node& node, uint64_t horizon_ms) const {
+  const list::PublicKey& writer = node.list.writer;
+  const ListState* list = lists_.find(node.id);
+  return !core_.is_sum() && node.time_ms() >= horizon_ms && !membership_->was_revoked(writer) &&
+         (access::is_admin_list(node.list) ? membership_->is_admin(writer)
+                                           : membership_->may_write(writer)) &&
+         !(list && list->record.ends_before(node.number));
+}
+
+}  // namespace ptwop::engine

@@ -1,0 +1,66 @@
+#include "engine/rescue/delivery.h"
+
+#include <algorithm>
+
+namespace ptwop::engine {
+namespace {
+
+constexpr size_t kDeliveryBytes = 240 << 10;
+/// A released admin never responds, so the pause grows long.
+constexpr uint64_t kResendMsMin = 1'500, kResendMsMax = 86'400'000;
+constexpr uint64_t kHeardWithinMs = 600'000;
+
+}  // namespace
+
+Result<void> Delivery::advance(const Send& send) {
+  due_ms_ = UINT64_MAX;
+  if (empty_at_version_ == nodes_.version()) return {};
+  const uint64_t now = world_.now_ms();
+  for (const auto& [key, peer] : talk_.replicator().peers()) {
+    if (key == world_.me.key() || now > peer.last_seen_ms + kHeardWithinMs ||
+        !membership_->is_admin(key) || !core_.is_member(world_.me.key()))
+      continue;
+    Progress& admin = admins_[key];
+    if (admin.boot != peer.boot ||
+        (admin.done && (admin.version != nodes_.version() || now > admin.retry_ms + kResendMsMax)))
+      admin = {peer.boot, nodes_.version()};
+    if (!admin.done && now >= admin.retry_ms) {
+      admin.next_cursor = admin.cursor;
+      PTWOP_TRY(admin.offered, nodes_.read(admin.next_cursor, kDeliveryBytes));
+      admin.done = admin.offered.empty();
+      if (admin.done && admin.cursor.empty()) empty_at_version_ = nodes_.version();
+      if (!admin.done) admin.offer_id = send(key, admin.offered);
+      admin.interval_ms = std::clamp(admin.interval_ms * 3 / 2, kResendMsMin, kResendMsMax);
+      admin.retry_ms = now + admin.interval_ms;
+    }
+    if (!admin.done) due_ms_ = std::min(due_ms_, admin.retry_ms);
+  }
+  return {};
+}
+
+Result<void> Delivery::on_receipt(const list::PublicKey& from, uint64_t id,
+                                  const std::vector<uint64_t>& discarded) {
+  const auto found = admins_.find(from);
+  if (found == admins_.end() || found->second.offered.empty() || found->second.offer_id != id ||
+      !membership_->is_admin(from))
+    return {};
+  Progress& admin = found->second;
+  for (const uint64_t index : discarded) {
+    if (index >= admin.offered.size()) continue;
+    PTWOP_TRY(const list::Node node, node_in_item(admin.offered[index]));
+    nodes_.remove(node, CutOffNodes::End::closed);
+  }
+  admin = {admin.boot, admin.version, admin.next_cursor};
+  admin.done = admin.cursor.empty();
+  admin.retry_ms = world_.now_ms();
+  due_ms_ = 0;
+  return {};
+}
+
+bool Delivery::is_complete() const {
+  return std::ranges::any_of(admins_, [this](const auto& admin) {
+    return admin.second.done && admin.second.version == nodes_.version();
+  });
+}
+
+}  // namespace ptwop::engine

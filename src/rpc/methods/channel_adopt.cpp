@@ -1,0 +1,56 @@
+// channel.adopt. On the files' thread, because it takes many turns of the engine.
+#include "rpc/methods/channels.h"
+#include "rpc/methods/work.h"
+#include "rpc/reply.h"
+
+namespace ptwop::rpc {
+namespace {
+
+Result<engine::Adopted> adopt_all(Backend& backend, const std::string& channel,
+                                  const engine::AdoptRequest& request) {
+  Shown shown(backend, "channel.adopt");
+  engine::Adopted state;
+  do {
+    PTWOP_TRY(state, ask_engine<engine::Adopted>(backend, [=](engine::Engine& engine, auto done) {
+                engine.adopt(channel, request, state, done);
+              }));
+    shown.tell(state.writes, 0);
+  } while (!state.cursor.empty());
+  return state;
+}
+
+void render_adopted(json::Writer& w, const engine::Adopted& adopted) {
+  w.key("writes").number(adopted.writes).key("skipped").number(adopted.skipped);
+  if (!adopted.at.empty()) w.key("at").string(adopted.at);
+  w.key("first").array();
+  for (const auto& [op, key, time_ms] : adopted.first)
+    w.object()
+        .key("op")
+        .string(op)
+        .key("key")
+        .string(key)
+        .key("time_ms")
+        .number(time_ms)
+        .end_object();
+  w.end_array();
+}
+
+}  // namespace
+
+Result<void> channel_adopt(Request& request) {
+  using Action = engine::AdoptRequest::Action;
+  PTWOP_CHECK(check_channel(request.text(kChannelParam)));
+  engine::AdoptRequest what;
+  PTWOP_TRY(what.writer, access::key_from_did(request.text(1)));
+  what.action = request.boolean(2)   ? Action::list
+                : request.boolean(3) ? Action::discard
+                                     : Action::adopt;
+  request.backend.work([&backend = request.backend, what,
+                        channel = std::string(request.text(kChannelParam)),
+                        done = request.later().done<engine::Adopted>(render_adopted)] {
+    done(adopt_all(backend, channel, what));
+  });
+  return {};
+}
+
+}  // namespace ptwop::rpc

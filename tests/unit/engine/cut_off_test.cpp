@@ -1,0 +1,284 @@
+// A revocation or rotation after an erasure loses no value, and keeps its force otherwise.
+#include "engine/lists/side_list.h"
+#include "erasure_fixture.h"
+#include "seeds.h"
+#include "types/count.h"
+
+using namespace ptwop;
+using namespace test::forgetful;
+
+namespace {
+
+using AdoptAction = engine::AdoptRequest::Action;
+enum : size_t { kOwner, kDeputy, kShop, kBranch, kReader };
+
+/// The values are numbers, under the keys of a `kv` channel or the fields of one document.
+struct Firm : Erasing {
+  explicit Firm(const char* type = "kv", size_t size = 3, uint64_t history_ms = 30 * kOneDayMs)
+      : Erasing(size, 1, type, false, history_ms) {
+    for (size_t i = 1; i < size; ++i)
+      join_as(i, i == kDeputy ? "admin" : i == kReader ? "read" : "write");
+    run_ms(2'000);
+  }
+  bool is_doc() const { return type().name() == "doc"; }
+  Bytes set_op(int key, uint64_t value) const {
+    const std::string name = std::to_string(key);
+    ipld::CborWriter out;
+    return is_doc() ? types::doc_patch_op("d", out.map(1).key(name).unsigned_integer(value).out())
+                    : types::kv_put_op(name, out.unsigned_integer(value).out(), {});
+  }
+  void set(size_t i, int key, uint64_t value) { apply(i, {set_op(key, value)}); }
+  using Numbers = std::map<int, uint64_t>;
+  Numbers numbers(size_t i) {
+    Numbers out;
+    for (const auto& [key, value] : values(i)) {
+      ipld::CborReader in(value);
+      for (size_t left = is_doc() ? in.map() : 1; left > 0; --left) {
+        const int name = std::stoi(is_doc() ? std::string(in.key()) : key);
+        out[name] = in.unsigned_integer();
+      }
+    }
+    return out;
+  }
+  void purge_by(size_t i, uint64_t ms = 10'000) {
+    (*this)[i]->purge("c", 1, [](const auto&) {});
+    (*this)[i]->turn();
+    run_ms(ms);
+  }
+  /// The owner, who was away, revokes the deputy and returns. The deputy is gone.
+  void revoke_deputy() {
+    (*this)[kDeputy].set_online(false);
+    revoke((*this)[kDeputy].did());
+    (*this)[kOwner].set_online(true);
+    run_ms(3 * kOneMinuteMs);
+  }
+  list::PublicKey key_of(size_t i) { return (*this)[i]->identity().key(); }
+  engine::CutOffCount cut_off(const list::PublicKey& writer) {
+    return (*this)[kOwner].info("c").cut_off[writer];
+  }
+  engine::Adopted adopt(const list::PublicKey& writer, AdoptAction action = AdoptAction::adopt) {
+    engine::Adopted state;
+    do {
+      (*this)[kOwner]->adopt("c", {writer, action}, state,
+                             [&](const auto& next) { state = *next; });
+      (*this)[kOwner]->turn();
+    } while (!state.cursor.empty());
+    run_ms(kOneMinuteMs);
+    return state;
+  }
+  void check_both(const Numbers& expected) {
+    CHECK(numbers(kOwner) == expected);
+    CHECK(numbers(kShop) == expected);
+  }
+};
+
+}  // namespace
+
+TEST_CASE(
+    "cut off: only the write that replaced an erased value stays, until the rest is adopted") {
+  for (const char* type : {"kv", "doc"}) {
+    Firm net(type);
+    net[kOwner].set_online(false);
+    net.set(kShop, 1, 10);
+    net.set(kDeputy, 2, 3);
+    net.set(kDeputy, 2, 4);
+    net.set(kDeputy, 1, 11);
+    net.purge_by(kDeputy);
+    net.set(kDeputy, 1, 12);
+    net.revoke_deputy();
+    net.check_both({{1, 11}});
+    const list::PublicKey deputy = net.key_of(kDeputy);
+    CHECK(net.cut_off(deputy).kept == 1);
+    CHECK(net.cut_off(deputy).writes == 2);
+    CHECK(net.adopt(deputy, AdoptAction::list).writes == 2);
+    net.check_both({{1, 11}});
+    CHECK(net.adopt(deputy).writes == 2);
+    net.check_both({{1, 12}, {2, 4}});
+    CHECK(net.cut_off(deputy).writes == 0);
+
+    net.set(kDeputy, 3, 1);
+    net.carry(kDeputy, kOwner);
+    net.run_ms(kOneMinuteMs);
+    CHECK(net.adopt(deputy, AdoptAction::discard).writes == 1);
+    net.carry(kDeputy, kOwner);
+    CHECK(net.adopt(deputy).writes == 0);
+    net.check_both({{1, 12}, {2, 4}});
+  }
+}
+
+TEST_CASE("cut off: values that the owner still has win over what a revoked admin purged") {
+  Firm net;
+  for (const int key : {1, 2}) net.set(kShop, key, 10);
+  net[kOwner].set_online(false);
+  net.apply(kDeputy, {net.set_op(1, 666), types::kv_del_op("2")});
+  net.purge_by(kDeputy);
+  REQUIRE(net.erased(kShop) > 0);
+  net.revoke_deputy();
+  net.check_both({{1, 10}, {2, 10}});
+}
+
+TEST_CASE("cut off: a reader's offer waits for an adoption") {
+  Firm net("kv", 5);
+  for (const size_t i : {kOwner, kBranch}) net[i].set_online(false);
+  net.set(kShop, 1, 10);
+  net.set(kDeputy, 1, 11);
+  net.purge_by(kDeputy);
+  net[kShop].set_online(false);
+  net.revoke_deputy();
+  CHECK(net.numbers(kOwner).empty());
+  CHECK(net.numbers(kReader).empty());
+  CHECK(net.adopt(net.key_of(kDeputy)).writes == 1);
+  CHECK(net.numbers(kReader)[1] == 11);
+}
+
+TEST_CASE("cut off: an adopted value is erased once it is overwritten") {
+  Firm net;
+  net[kOwner].set_online(false);
+  net.set(kDeputy, 1, 11);
+  net.revoke_deputy();
+  net.adopt(net.key_of(kDeputy));
+  REQUIRE(copies(net[kOwner]) == 1);
+  net.set(kShop, 1, 12);
+  net.purge_by(kOwner);
+  CHECK(copies(net[kOwner]) == 0);
+}
+
+TEST_CASE("cut off: writes since a backup can be adopted after a rotation") {
+  Firm net;
+  net.set(kOwner, 1, 1);
+  test::MemoryStore backup;
+  backup.copy_from(net[kOwner].store());
+  net.set(kOwner, 2, 2);
+  const list::PublicKey old = net.key_of(kOwner);
+  net[kOwner].restart_from(backup, true);
+  SUBCASE("without a wait") {
+    net[kOwner].rotate();
+    net.run_ms(kOneMinuteMs);
+    net.check_both({{1, 1}});
+    CHECK(net.adopt(old).writes == 1);
+  }
+  SUBCASE("after catching up") {
+    std::optional<std::string> warning;
+    CHECK(!net[kOwner]->catch_up("", old, [&](std::string text) { warning = std::move(text); }));
+    net[kOwner]->turn();
+    REQUIRE(net.run_until(5'000, [&] { return warning.has_value(); }));
+    CHECK(warning == "");
+    net[kOwner].rotate();
+    net.run_ms(kOneMinuteMs);
+  }
+  net.check_both({{1, 1}, {2, 2}});
+}
+
+TEST_CASE("cut off: a creator that rotates from a backup can read the epochs since that backup") {
+  Firm net;
+  net[kDeputy].set_online(false);
+  test::MemoryStore backup;
+  backup.copy_from(net[kOwner].store());
+  net.revoke(net[kDeputy].did());
+  net.run_ms(2'000);
+  net.set(kShop, 1, 1);
+  net[kOwner].restart_from(backup, true);
+  net[kOwner].rotate();
+  net.run_ms(kOneMinuteMs);
+  net.check_both({{1, 1}});
+}
+
+TEST_CASE("cut off: totals that a revoked admin wrote reach the members that lack the list") {
+  Firm net("count", 3, kOneMinuteMs);
+  net[kOwner].set_online(false);
+  for (int i = 0; i < 40; ++i) net.apply(kShop, {types::count_add_op("n", 1)});
+  net[kShop].restart();
+  net.apply(kShop, {types::count_add_op("n", 1)});
+  REQUIRE(becomes(net, 20 * kOneMinuteMs, [&] { return net.erased(kShop) > 0; }));
+  const auto before = net.values(kShop);
+  net.revoke_deputy();
+  CHECK(net.values(kShop) == before);
+  CHECK(net.values(kOwner) == before);
+}
+
+// From the seeds 22004606881911 and 7100000181.
+TEST_CASE("cut off: copies that no member has are reported as lost, until they arrive") {
+  Firm net;
+  net[kDeputy].set_online(false);
+  net.set(kDeputy, 1, 1);
+  net.set(kDeputy, 1, 2);
+  net.purge_by(kDeputy);
+  const auto only_control = [&](BytesView block) -> Result<void> {
+    if (const auto node = list::decode(block); node && node->list.control)
+      net.import(kOwner, {Bytes(block)});
+    return {};
+  };
+  REQUIRE(engine::read_archive(net[kDeputy].store(), *net[kDeputy]->directory().find("c"), {},
+                               only_control)
+              .ok());
+  net.run_ms(2 * kOneMinuteMs);
+  CHECK(net.erased(kOwner) == 1);
+  CHECK(net[kOwner].info("c").lost.size() == 1);
+  net[kDeputy].set_online(true);
+  net.run_ms(2 * kOneMinuteMs);
+  CHECK(net[kOwner].info("c").lost.empty());
+  net.check_both({{1, 2}});
+}
+
+TEST_CASE("cut off: a late patch does not bring a purged document back") {
+  Firm net("doc");
+  net.set(kOwner, 1, 666);
+  net[kShop].set_online(false);
+  net.apply(kOwner, {types::doc_del_op("d")});
+  net.purge_by(kOwner);
+  net.set(kShop, 2, 2);
+  net[kShop].set_online(true);
+  net.run_ms(3 * kOneMinuteMs);
+  net.check_both({{2, 2}});
+}
+
+// Each write has a higher value than all before it, so a key that falls back has lost something.
+TEST_CASE("cut off: random purges, restores, rotations and revocations by admins that are behind") {
+  for (uint64_t seed = test::first_seed(); seed < test::first_seed() + test::seeds(10); ++seed) {
+    CAPTURE(seed);
+    Firm net(seed % 2 ? "kv" : "doc", 5);
+    std::mt19937_64 random(seed);
+    std::vector<list::PublicKey> old_keys{net.key_of(kDeputy), net.key_of(kBranch)};
+    Firm::Numbers written, seen;  // By the shop, which keeps its role and its disk.
+    test::MemoryStore backup;
+    backup.copy_from(net[kOwner].store());
+    for (uint64_t step = 1; step <= 60; ++step) {
+      const uint64_t event = random() % 100;
+      const size_t who = random() % 4;
+      const int key = static_cast<int>(random() % 6);
+      if (event < 60) {
+        if (net[who].write("c", net.type(), {net.set_op(key, step)}) && who == kShop)
+          written[key] = step;
+      } else if (event < 75) {
+        net[random() % 5].set_online(random() % 2);
+      } else if (event < 88) {
+        net.purge_by(who % 2, random() % 8'000);
+      } else if (event < 91) {
+        net[who].restart();
+      } else if (event < 94) {
+        net[kOwner].restart_from(backup, true);
+      } else if (step > 20 && event < 96) {
+        old_keys.push_back(net.key_of(kOwner));
+        net[kOwner].rotate();
+        backup.copy_from(net[kOwner].store());
+      } else if (step > 20) {
+        net[who % 2]->revoke("c", net[key % 3 && who % 2 == kOwner ? kDeputy : kBranch].did(),
+                             [](const auto&) {});
+        net[who % 2]->turn();
+      }
+      net.run_ms(10 + random() % 2'000);
+      for (const auto& [name, value] : net.numbers(kShop)) seen[name] = std::max(seen[name], value);
+    }
+    const auto check_at_least = [&](const Firm::Numbers& least) {
+      Firm::Numbers now = net.numbers(kOwner);
+      for (const size_t i : {kShop, kReader}) CHECK(net.numbers(i) == now);
+      for (const auto& one : least) CHECK_MESSAGE(now[one.first] >= one.second, one.first);
+    };
+    for (size_t i = 0; i < net.size(); ++i) net[i].set_online(true);
+    net.run_ms(5 * kOneMinuteMs);
+    check_at_least(written);
+    INFO("after the adoption");
+    for (const list::PublicKey& key : old_keys) net.adopt(key);
+    check_at_least(seen);
+  }
+}
