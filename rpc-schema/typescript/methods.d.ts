@@ -2,6 +2,7 @@
 import type { Value } from "./index.js";
 
 export interface ChannelAdoptResult {
+  outcome: string;
   writes: number;
   skipped: number;
   at?: string;

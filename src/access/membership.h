@@ -178,6 +178,7 @@ class Membership {
   struct Compacted {
     CompactOp op;
     uint64_t said_ms = 0;
+    PublicKey writer;
   };
   const std::multimap<list::ListId, Compacted>& compactions() const { return compactions_; }
   bool is_compacted(const list::At& at) const {

@@ -7,6 +7,7 @@
 #include <string>
 
 #include "app/worker.h"
+#include "base/boot_id.h"
 #include "base/clock.h"
 
 namespace ptwop::app {
@@ -23,8 +24,8 @@ class SystemClock final : public Clock {
   /// Identifies the monotonic clock (engine::Ports::clock_id) by the kernel's boot id and the
   /// clock's offset in this time namespace. Empty if the boot id is not available.
   static std::string id() {
-    std::string boot, offset;
-    std::getline(std::ifstream("/proc/sys/kernel/random/boot_id"), boot);
+    const std::string boot = boot_id();
+    std::string offset;
     std::getline(std::ifstream("/proc/self/timens_offsets"), offset);  // "monotonic SEC NSEC"
     return boot.empty() ? boot : boot + offset;
   }

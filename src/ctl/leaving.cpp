@@ -47,6 +47,7 @@ bool ends_membership(std::string_view method) {
 std::optional<Result<Answer>> end_membership(Connection& connection, const std::string& method,
                                              const json::Value& params) {
   const bool leaves = method == "channel.leave";
+  json::Value confirmed = params;
   if (can_ask_to_leave() && !params.find("only_if_safe")) {
     json::Value careful = params;
     set(careful, "only_if_safe", boolean_value(true));
@@ -60,11 +61,12 @@ std::optional<Result<Answer>> end_membership(Connection& connection, const std::
                  : "Cancelled. Nothing was changed.");
         return std::nullopt;
       }
+      if (!leaves) set(confirmed, "now", boolean_value(true));
     } else if (!says(answer, Code::invalid_params)) {  // an older daemon lacks the parameter
       return answer;
     }
   }
-  return connection.call(method, params);
+  return connection.call(method, confirmed);
 }
 
 }  // namespace ptwop::ctl

@@ -98,8 +98,8 @@ void add_cut_off(const json::Value& channel, std::vector<Finding>& out) {
     if (writes > 0)
       out.push_back(
           {"channel", needed ? Verdict::problem : Verdict::note,
-           fmt::format("{}: a revocation or key rotation has cut off {} write{} of {}{}", name,
-                       writes, writes == 1 ? "" : "s", writer,
+           fmt::format("{}: a revocation, key rotation or fork has cut off {} write{} of {}{}",
+                       name, writes, writes == 1 ? "" : "s", writer,
                        needed
                            ? fmt::format("; the values that {} of them replaced are erased", needed)
                            : ""),
@@ -123,7 +123,7 @@ void add_lost(const json::Value& channel, int64_t now_ms, std::vector<Finding>& 
       out.push_back(
           {"channel", Verdict::problem,
            fmt::format("{}: writes of {} may be lost: their list {} was compacted, and no member "
-                       "had the copies",
+                       "had all of its data",
                        clean(member_text(channel, "name")), clean(member_text(list, "writer")),
                        clean(member_text(list, "list"))),
            "They return if a replica that has them comes online, or is restored from a backup. "

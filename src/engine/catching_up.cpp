@@ -47,15 +47,15 @@ class CatchUp {
   std::map<list::PublicKey, ClockId> old_clocks_;
 };
 
-std::string catch_up_warning(std::vector<std::string> channels, const list::PublicKey& writer) {
+std::string catch_up_warning(std::vector<std::string> channels) {
   if (channels.empty()) return "";
   const bool more = channels.size() > kChannelsNamedMax;
   if (more) channels.resize(kChannelsNamedMax);
   return fmt::format(
       "This replica could not catch up with all other members of {}{}, so this may cut off writes "
       "that it has not received. ptwopctl doctor reports them when they arrive, and ptwopctl "
-      "channel adopt CHANNEL {} accepts them.",
-      fmt::join(channels, ", "), more ? " and other channels" : "", access::did_from(writer));
+      "channel adopt accepts them.",
+      fmt::join(channels, ", "), more ? " and other channels" : "");
 }
 
 }  // namespace
@@ -89,11 +89,11 @@ std::optional<std::string> Engine::catch_up(const std::string& name, const list:
     e.waiters.add(*channel, std::move(caught_up), kCatchUpWaitMs,
                   [=, its_name = channel->view()->name](const Result<bool>& reached) {
                     if (!reached) outcome->behind.push_back(its_name);
-                    if (--outcome->waiting == 0) done(catch_up_warning(outcome->behind, writer));
+                    if (--outcome->waiting == 0) done(catch_up_warning(outcome->behind));
                   });
   }
   if (outcome->waiting > 0) return std::nullopt;
-  return catch_up_warning(outcome->behind, writer);
+  return catch_up_warning(outcome->behind);
 }
 
 }  // namespace ptwop::engine

@@ -274,6 +274,7 @@ Imported CrdtChannel::import_blocks(std::vector<Bytes> blocks) {
   };
   Imported out = arrivals_.import_blocks(
       std::move(blocks), [this] { apply_all(); }, keep_if_cut_off);
+  core_.imported_ms = core_.world.now_ms();
   if (!kept.empty()) apply_all();
   for (const Bytes& block : kept) out.refused += !rescue_.on_imported(*unwrap_orphan(block));
   out.behind = applier_.behind() || (core_.carries && !core_.aside && cut_off_.is_collecting());

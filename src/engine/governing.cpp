@@ -127,7 +127,11 @@ void Engine::settle(const std::string& name, const std::string& list, uint64_t u
 void Engine::adopt(const std::string& name, const AdoptRequest& request, Adopted state,
                    Done<Adopted> done) {
   Impl& e = *impl_;
-  const auto channel = e.governed(name);
+  auto channel = e.governed(name);
+  // Any member may list or discard what its own replica keeps.
+  if (!channel && channel.error().code == Code::not_admin &&
+      request.action != AdoptRequest::Action::adopt)
+    channel = e.channels.find(name);
   if (!channel) return e.refuse(done, channel.error());
   if (!(*channel)->membership()->readable())
     return e.refuse(done,

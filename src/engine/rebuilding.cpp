@@ -111,7 +111,7 @@ void Engine::accept_losses(bool force, Done<std::vector<std::string>> done) {
     if (!force && !channel->aside() && channel->recovery().awaits_members())
       return impl_->refuse(
           done, fail(Code::not_reached,
-                     fmt::format("a member of {} has not been heard from, and may have the missing "
+                     fmt::format("a member of {} has not synced yet, and may have the missing "
                                  "writes, which would then apply twice. Nothing was changed. "
                                  "Connect or revoke it, or pass force=true if it is gone for good",
                                  channel->view()->name)));

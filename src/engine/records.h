@@ -13,6 +13,8 @@
 //                                               the longer key that it had under "a"
 //           "S" channel row                   → the row's hash, and a write that salvages its value
 //           "C" channel operation ID          → a claim (compaction/claims.h)
+//           "K" channel operation ID          → the erased copies of that operation's node
+//           "H" channel ~time(8) list         → the tags of its nodes (compaction/summed_nodes.h)
 //           "V" channel list                  → when it was erased without all of its copies
 //           "X" channel list number(8) tag(8) → a cut-off node (rescue/cut_off_item.h)
 //           "Y" the same                      → how that node ended (CutOffNodes::End)
@@ -83,7 +85,7 @@ inline constexpr size_t kPieceBytes = 1 << 20;
 inline constexpr size_t kNumberBytes = 4;
 /// The kinds of rows in `meta` that go with their channel: one row each, or many.
 inline constexpr std::string_view kSingleRowKinds = "LOcdeghosyz",
-                                  kManyRowKinds = "ACDSVXYaiklfmqrtu";
+                                  kManyRowKinds = "ACDHKSVXYaiklfmqrtu";
 
 /// Returns the id under which a Raft log is stored, in place of a list id. By default that is the
 /// channel's main log.

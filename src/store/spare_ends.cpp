@@ -5,6 +5,7 @@
 #include <unistd.h>
 #include <zlib.h>
 
+#include "base/boot_id.h"
 #include "base/spare_file.h"
 
 namespace ptwop::store {
@@ -12,6 +13,14 @@ namespace {
 
 constexpr size_t kEndKeyBytes = engine::kNumberBytes + list::ListId::kSize;
 constexpr size_t kSlotBytes = kEndKeyBytes + 8 + 4;
+constexpr size_t kEndsHeaderBytes = 36;
+const Bytes kClosedHeader(kEndsHeaderBytes, '\0');
+
+Bytes open_header() {
+  Bytes header = boot_id();
+  header.resize(kEndsHeaderBytes, ' ');
+  return header;
+}
 
 Bytes slot_of(Bytes key, uint64_t end) {
   append_be64(key, end);
@@ -26,6 +35,10 @@ void note_end(engine::ListEnds& ends, BytesView key, BytesView record) {
 }
 
 }  // namespace
+
+SpareEnds::~SpareEnds() {
+  if (fd_ && ::fdatasync(fd_.get()) == 0) files::write_all(fd_.get(), kClosedHeader);
+}
 
 engine::ListEnds SpareEnds::changed_by(const engine::Changes& changes) {
   engine::ListEnds ends;
@@ -44,14 +57,13 @@ void SpareEnds::open(const engine::StoreReader& store) {
   if (!scanned) ends = read();
   if (!ends) return;
   const std::lock_guard lock(mutex_);
-  Bytes file;
+  Bytes file = open_header();
   for (const auto& [key, end] : *ends) {
     slots_.emplace(key, slots_.size());
     file += slot_of(key, end);
   }
   ::mkdir(folder_.c_str(), 0700);
-  if (files::write_unsynced(path_, file))
-    fd_ = files::Fd(::open(path_.c_str(), O_WRONLY | O_CLOEXEC));
+  if (files::replace(path_, file)) fd_ = files::Fd(::open(path_.c_str(), O_WRONLY | O_CLOEXEC));
   if (!fd_) ::unlink(path_.c_str());
 }
 
@@ -59,7 +71,8 @@ void SpareEnds::update(const engine::ListEnds& ends) {
   const std::lock_guard lock(mutex_);
   for (const auto& [key, end] : ends) {
     if (!fd_) return;
-    const size_t at = slots_.try_emplace(key, slots_.size()).first->second * kSlotBytes;
+    const size_t at =
+        kEndsHeaderBytes + slots_.try_emplace(key, slots_.size()).first->second * kSlotBytes;
     const Bytes slot = slot_of(key, end);
     if (::pwrite(fd_.get(), slot.data(), slot.size(), static_cast<off_t>(at)) == std::ssize(slot))
       continue;
@@ -71,9 +84,14 @@ void SpareEnds::update(const engine::ListEnds& ends) {
 
 std::optional<engine::ListEnds> SpareEnds::read() const {
   const auto file = files::read_all(path_);
-  if (!file || file->empty() || file->size() % kSlotBytes != 0) return std::nullopt;
+  if (!file || file->size() <= kEndsHeaderBytes ||
+      (file->size() - kEndsHeaderBytes) % kSlotBytes != 0)
+    return std::nullopt;
+  if (!file->starts_with(kClosedHeader) && (boot_id().empty() || !file->starts_with(open_header())))
+    return std::nullopt;
   engine::ListEnds ends;
-  for (BytesView rest = *file; !rest.empty(); rest.remove_prefix(kSlotBytes)) {
+  for (BytesView rest = BytesView(*file).substr(kEndsHeaderBytes); !rest.empty();
+       rest.remove_prefix(kSlotBytes)) {
     const Bytes key(rest.substr(0, kEndKeyBytes));
     ends[key] = read_be64(rest.substr(kEndKeyBytes));
     if (!rest.starts_with(slot_of(key, ends[key]))) return std::nullopt;

@@ -1,8 +1,9 @@
 // Records how far each list reaches, outside the database, in the file `spare/ENDS`. A repair can
 // then say exactly which nodes are missing, even if no other replica knows of them.
 //
-// The file has one slot per list: the channel's number (4), the list's ID, the number of its last
-// valid node (8) and a CRC (4). Like the sync ledger, it is not synced.
+// Updates are not synced, so a power cut may leave the file outdated. It therefore starts with the
+// ID of the boot that has it open, or with zeros after a clean stop. One slot per list follows: the
+// channel's number (4), the list's ID, the number of its last valid node (8) and a CRC (4).
 #pragma once
 #include <map>
 #include <mutex>
@@ -17,13 +18,16 @@ namespace ptwop::store {
 class SpareEnds {
  public:
   explicit SpareEnds(const DataFolder& folder) : folder_(folder.in("spare")) {}
+  SpareEnds(const SpareEnds&) = delete;
+  SpareEnds& operator=(const SpareEnds&) = delete;
+  ~SpareEnds();
 
   /// Returns the ends that a commit changes.
   static engine::ListEnds changed_by(const engine::Changes& changes);
   /// Writes the file again. It keeps the ends that a damaged `store` cannot read.
   void open(const engine::StoreReader& store);
   void update(const engine::ListEnds& ends);
-  /// Returns nothing if the file is missing or damaged.
+  /// Returns nothing if the file is missing or damaged, or may be outdated.
   std::optional<engine::ListEnds> read() const;
 
  private:

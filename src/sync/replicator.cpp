@@ -244,6 +244,8 @@ void Replicator::give_up(std::map<list::ListId, Wanted>::iterator& it, uint64_t 
   if (it->second.by_member && (channels_ > kChannelsFree || backs_off(now_ms))) {
     quiet_ = 0;  // who has it hears soon, by our clock, that we do not
     clock_within(now_ms, jitter_.between(kGivenUpMs, 2 * kGivenUpMs));
+  } else if (!it->second.by_member && holdings_.contains(it->first)) {
+    reminder_ms_ = now_ms + kGivenUpStrangerMs;
   }
   forget(it);
 }
@@ -357,6 +359,7 @@ bool Replicator::fetch_by_root(const list::ListId& list, Wanted& wanted, uint64_
 Replicator::Output Replicator::tick(uint64_t now_ms, bool need_manifest, const Fetch& fetch,
                                     const Reaches& reaches) {
   Output out;
+  if (now_ms >= reminder_ms_) clock_at_ms_ = std::exchange(reminder_ms_, UINT64_MAX);
   if (clock_at_ms_ == 0 || now_ms >= clock_at_ms_) {
     out.send_clock = true;
     out.ask = std::exchange(ask_, false) || (clock_sent_ms_ == 0 && holdings_.empty());
@@ -442,7 +445,7 @@ Replicator::Output Replicator::tick(uint64_t now_ms, bool need_manifest, const F
 }
 
 uint64_t Replicator::next_tick_ms() const {
-  uint64_t at = clock_at_ms_;
+  uint64_t at = std::min(clock_at_ms_, reminder_ms_);
   for (const auto& [list, wanted] : wanted_) at = std::min(at, wanted.ask_at_ms);
   return at;
 }

@@ -225,6 +225,8 @@ class Replicator {
   std::set<list::ListId> changed_;  ///< Since the last clock.
   std::set<size_t> tell_;           ///< Parts whose entries the next clock has.
   uint64_t channels_ = 1;
+  /// A clock is also due when a non-member may be asked again, because its own may be far off.
+  uint64_t reminder_ms_ = UINT64_MAX;
   uint64_t clock_at_ms_ = 0;
   uint64_t clock_sent_ms_ = 0;
   uint64_t answered_ms_ = 0;  ///< When a clock was last asked for that did not wait for its turn.

@@ -1,6 +1,7 @@
 """What users see of a damaged data folder and of its repair. `crash damage` varies the damage."""
 
 import json
+import pathlib
 import random
 import shutil
 import signal
@@ -100,6 +101,18 @@ class Alone(fixtures.FolderCase):
         self.assertEqual(damage.problems(one), set())
         self.assertEqual(contents(one), KEYS)
         self.assertNotIn("damaged", one.log_tail())
+
+    def test_damage_after_a_power_cut_is_reported_although_the_list_ends_are_outdated(self):
+        one, ends = self.one, self.one.data / "spare/ENDS"
+        outdated, size = ends.read_bytes(), damage.used_size(log_of(one))
+        one.call("kv.put", channel="kv", key="lost", value=1)
+        one.kill()
+        boot = pathlib.Path("/proc/sys/kernel/random/boot_id").read_bytes().strip()
+        ends.write_bytes(outdated.replace(boot, boot[::-1]))
+        lose_log_from(one, size)
+        self.assertEqual(damage.problems(one), {"damaged"})
+        damage.repair(one)
+        self.assertEqual(damage.problems(one), {"data_missing"})
 
     def test_the_background_pass_finds_damage_that_no_read_meets(self):
         self.damage_nodes()

@@ -256,6 +256,8 @@ void Checker::learn_control(Made& made, ChannelFacts& facts) {
     }
     if (const auto* epoch = std::get_if<access::EpochOp>(&*op))
       for (const auto& [prev, sealed] : epoch->prev) facts.shares.emplace(prev, node.at());
+    if (const auto* compact = std::get_if<access::CompactOp>(&*op))
+      learn_stand_in(node.channel, *compact);
     if (const auto* revoke = std::get_if<access::RevokeOp>(&*op)) facts.revoked.insert(revoke->id);
     keys_ += std::holds_alternative<access::EpochOp>(*op);
     if (std::holds_alternative<access::EpochOp>(*op))
@@ -780,7 +782,9 @@ std::string Checker::not_again(const std::vector<size_t>& connected) const {
         const Mirror* its = mirror_of(other, ack.channel);
         // No fork can be proven in a list that is erased.
         const bool erased = record != mirror->lists.end() && record->second.compacted.number;
-        return its && holds(*its, ack.at) && (!erased || can_offer(other, *mirror));
+        return its && holds(*its, ack.at) &&
+               its->lists.at(ack.at.list).compacted.number < ack.at.position.number &&
+               (!erased || can_offer(other, *mirror));
       });
       if (there)
         return fmt::format("{} has not written number {} of list {} again", name(r),
@@ -1786,6 +1790,9 @@ void Checker::on_opened(size_t replica, Reopened how) {
     // check_erasures has judged a node that was erased with its branch.
     if (const Made* made = find(ack.at); made && made->was_erased && forks_.contains(ack.at.list))
       continue;
+    if (const Made* made = find(ack.at); made && mirror && is_revoked(*mirror, made->node) &&
+                                         mirror->members->compactions().contains(ack.at.list))
+      continue;
     if (older) ack.may_be_lost = true;
     if (!ack.may_be_lost)
       return fail("lost",
@@ -2001,7 +2008,8 @@ std::string Checker::difference(const std::vector<size_t>& connected) const {
         if (std::string wrong = differs(*first_reader, one_reader); !wrong.empty()) return wrong;
         for (const auto& [id, record] : mirror->lists)
           if (first_reader->lists.contains(id) && !is_stuck(*mirror, id) &&
-              !is_stuck(*first_reader, id) && record.applied != first_reader->lists.at(id).applied)
+              !is_stuck(*first_reader, id) && record.cut == first_reader->lists.at(id).cut &&
+              record.applied != first_reader->lists.at(id).applied)
             return fmt::format("{} applied list {} up to {}, {} up to {}", name(r), short_list(id),
                                record.applied.number, name(one_reader),
                                first_reader->lists.at(id).applied.number);
@@ -2153,7 +2161,7 @@ std::string Checker::rows(size_t replica) const {
   if (there['q'] > expected['l'] || there['o'] > expected['c'])
     return "the meta table has compaction records of lists or channels that do not exist";
   there.erase('q');
-  for (const char kind : {'A', 'C', 'V', 'X', 'Y'}) there.erase(kind);  // Claims and cut-off nodes.
+  for (const char kind : {'A', 'C', 'H', 'K', 'V', 'X', 'Y'}) there.erase(kind);  // Of rescue.
   there.erase('o');
   std::erase_if(expected, [](const auto& item) { return item.second == 0; });
   if (there != expected) {

@@ -169,6 +169,9 @@ class Checker {
   size_t unmet(size_t replica) const;
   bool was_restored(size_t replica) const { return replicas_[replica].restored; }
   size_t acknowledged() const { return acknowledged_; }
+  /// For the trace of a failure: the replica's lists and pending compactions.
+  std::string describe_lists(size_t replica) const;
+  size_t nodes_made() const { return made_.size(); }
   size_t compacted() const { return compacted_; }
   size_t excerpts() const { return excerpts_; }
 
@@ -371,6 +374,7 @@ class Checker {
   void check_receipt(size_t replica, const Mirror& mirror, const std::vector<Made*>& nodes,
                      bool from_writers);
   void remember_erased(size_t replica, const Mirror& before, Mirror& mirror, bool had_skipped);
+  void learn_stand_in(const ipld::Cid& channel, const access::CompactOp& op);
   std::set<const Made*> surviving(const Mirror& mirror,
                                   const std::vector<const Mirror*>& holders) const;
   /// Whether the replica stores the node as cut off, so that `channel.adopt` can bring it back.

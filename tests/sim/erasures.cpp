@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "checker.h"
+#include "engine/compaction/summed_nodes.h"
 #include "engine/rescue/cut_off_item.h"
 #include "ipld/dag_cbor.h"
 
@@ -159,6 +160,47 @@ bool Checker::has_skipped(size_t replica, const Mirror& mirror) const {
          });
 }
 
+// Such a list has no nodes, so the model gets one with the operations of the node that it adds.
+void Checker::learn_stand_in(const ipld::Cid& channel, const access::CompactOp& op) {
+  if (made_.contains(op.head)) return;
+  const auto original = std::ranges::find_if(
+      made_, [&](const auto& one) { return engine::stand_in_for(one.second.node) == op.list; });
+  if (original == made_.end()) return;
+  Made made = original->second;
+  made.node.list = op.list;
+  made.node.id = list::list_id(channel, op.list);
+  made.node.number = 1;
+  made.node.cid = op.head;
+  made.node.prev = {};
+  made.node.grant = op.grant;
+  at_[{made.node.id, 1}].push_back(op.head);
+  made_.emplace(op.head, std::move(made));
+}
+
+std::string Checker::describe_lists(size_t replica) const {
+  const auto position = [](const list::At& at) {
+    return fmt::format(" {:.8}:{}", hex(at.list.view()), at.position.number);
+  };
+  std::string out;
+  for (const auto& [number, mirror] : replicas_[replica].mirrors) {
+    for (const auto& [id, list] : mirror.lists)
+      out += fmt::format("\n  {} holds{} applied {} erased {} limit {} fork {}", replica,
+                         position({id, list.held}), list.applied.number, list.compacted.number,
+                         static_cast<int64_t>(list.limit), list.cut);
+    if (!mirror.members) continue;
+    for (const auto& [id, compacted] : mirror.members->compactions()) {
+      if (mirror.lists.contains(id) && mirror.lists.at(id).compacted >= compacted.op.last())
+        continue;
+      out += fmt::format("\n  {} has not erased{}; copies", replica,
+                         position({id, compacted.op.last()}));
+      for (const list::At& at : compacted.op.copy) out += position(at);
+      out += "; after";
+      for (const list::At& at : compacted.op.after) out += position(at);
+    }
+  }
+  return out;
+}
+
 void Checker::check_horizon(size_t replica, const Made& made) {
   const auto ops = access::unframe_ops(made.node.body);
   if (!ops) return;
@@ -176,18 +218,21 @@ void Checker::check_horizon(size_t replica, const Made& made) {
   }
 }
 
-// A sum cannot show which nodes it includes, so only a node that is later than the compacted end is
-// known to be missing from it.
+// An erased node is in the totals, or still counts, or is kept for an admin to judge.
 void Checker::check_summed(size_t replica, const Mirror& mirror,
                            const std::vector<Erased>& erased) {
   for (const auto& [made, from_list] : erased) {
     const list::Node& node = made->node;
     const auto [first, last] = mirror.members->compactions().equal_range(node.id);
     const auto covers = [&](const auto& item) {
-      return node.number <= item.second.op.number && node.time <= item.second.op.time;
+      return leads_to(made_.at(node.cid), {node.id, item.second.op.last()});
     };
     if (!from_list || made->operations.empty() || made->has_receipt || is_revoked(mirror, node) ||
-        std::any_of(first, last, covers) || counts(mirror, node.at()))
+        std::any_of(first, last, covers) || counts(mirror, node.at()) ||
+        keeps_cut_off(replica, node) ||
+        mirror.members->role(subjects_[replica].key) == access::Role::none ||
+        mirror.members->compactions().contains(
+            list::list_id(node.channel, engine::stand_in_for(node))))
       continue;
     return fail("erased",
                 fmt::format("{} erased {}, which is in no sum", name(replica), where(*made)));
@@ -256,9 +301,10 @@ void Checker::check_erasures(size_t replica, Mirror& mirror, const std::vector<S
 void Checker::on_direct(size_t replica, const Mirror& mirror, BytesView bytes) {
   ipld::CborReader in(bytes);
   in.array();
-  const bool is_offer = in.text() == "offer";
+  const std::string_view kind = in.text();
+  if (kind != "offer" && kind != "receipt") return;
   Offer& offer = offers_[in.unsigned_integer()];
-  if (is_offer) {
+  if (kind == "offer") {
     const uint64_t index = in.unsigned_integer();
     offer.pieces.resize(in.unsigned_integer());
     offer.pieces.at(index) = in.bytes();
@@ -330,6 +376,13 @@ std::set<const Made*> Checker::surviving(const Mirror& mirror,
       return list != holder->lists.end() && list->second.cut && list->second.cut <= node.number;
     });
   };
+  // A write beyond a revocation, whose valid copy is erased, returns only on a writer's word.
+  const auto may_write = [&](const Mirror* holder) {
+    for (size_t r = 0; r < subjects_.size(); ++r)
+      if (mirror_of(r, mirror.channel) == holder)
+        return mirror.members->may_write(subjects_[r].key);
+    return false;
+  };
   std::set<const Made*> out;
   for (const auto& [spot, cid] : mirror.counted) out.insert(&made_.at(cid));
   for (const Mirror* holder : holders)
@@ -339,7 +392,8 @@ std::set<const Made*> Checker::surviving(const Mirror& mirror,
           is_cut(made.node) || !opens(mirror, made))
         continue;
       for (const Made* part : parts_of(made))
-        if (!part->discarded) out.insert(part);
+        if (!part->discarded && (may_write(holder) || !is_revoked(mirror, part->node)))
+          out.insert(part);
     }
   return out;
 }

@@ -717,9 +717,15 @@ void World::settle() {
   if (failed()) return;
 
   std::vector<uint64_t> sent;
-  for (const auto& replica : replicas_) sent.push_back(replica->sent);
-  const uint64_t quiet_from = now_ms_;
-  run_until(now_ms_ + (plan_.seed % kPatientEvery ? kQuietMs : kGivenUpMs));
+  uint64_t quiet_from = 0;
+  // A sweep or an adoption may still be due. The quiet time then starts again.
+  for (size_t round = 0, nodes = 0; round < 3 && nodes != checker_->nodes_made(); ++round) {
+    nodes = checker_->nodes_made();
+    sent.clear();
+    for (const auto& replica : replicas_) sent.push_back(replica->sent);
+    quiet_from = now_ms_;
+    run_until(now_ms_ + (plan_.seed % kPatientEvery ? kQuietMs : kGivenUpMs));
+  }
   // Who has a ticket asks less and less often. Nobody else hands that on to an admin.
   const auto reaches = [this](size_t a, size_t b) {
     return streams_->between(a, b) || !(streams_->pubsub_off(a) || streams_->pubsub_off(b));
@@ -832,7 +838,8 @@ Outcome World::run() {
         for (const auto& [kind, count] : stats.refused)
           refused += fmt::format(" {}={}", kind, count);
         return fmt::format("{} {} has {} nodes waiting; since it started it refused{}", stamp(), i,
-                           stats.waiting_nodes, refused);
+                           stats.waiting_nodes, refused) +
+               checker_->describe_lists(i);
       });
   Outcome out;
   out.failure = checker_->failure();

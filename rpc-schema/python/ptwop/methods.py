@@ -14,6 +14,7 @@ ONCE = frozenset(["channel.revert", "count.add", "count.batch", "doc.batch", "do
 
 
 class ChannelAdoptResult(TypedDict):
+    outcome: str
     writes: int
     skipped: int
     at: NotRequired[str]

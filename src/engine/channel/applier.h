@@ -67,8 +67,6 @@ class Applier : ChannelPart {
   Result<std::vector<access::Repeated>> repeated(const list::Node& node,
                                                  const std::vector<Bytes>& ops) const;
   bool apply_again(const list::Node& node, const std::vector<Bytes>& ops);
-  /// True if the node's effect is already included in the sum of its compacted list.
-  bool is_summed(const list::Node& node) const;
   /// A plain node, or one node in a carrier.
   struct Part {
     list::Node node;
@@ -122,6 +120,8 @@ class Applier : ChannelPart {
   /// Runs `change`, which may alter which node applies at the position of `node`, and updates the
   /// state to match. Returns true if a different data node applies afterwards.
   bool recount(const list::Node& node, const std::function<void()>& change);
+  /// True if the node's effect is already included in the sum of its compacted list.
+  bool is_summed(const list::Node& node) const;
   bool apply_contested(const list::Node& node, ListState& state, const std::vector<Bytes>& ops);
   void undo_again(const list::Node& node, const std::vector<Bytes>& ops);
   /// Runs `apply`, and resets the followers if it changes a value that `ops` touch.

@@ -71,6 +71,12 @@ bool ChannelCore::may_reappend(const list::Node& node) const {
          membership->is_admin(world.me.key());
 }
 
+bool ChannelCore::is_cut_off(const list::PublicKey& writer, const list::At& at) const {
+  const auto list = lists.all().find(at.list);
+  if (list == lists.all().end()) return membership->is_cut_off(writer, at);
+  return list->second.revoked && at.position.number > list->second.record.limit;
+}
+
 bool ChannelCore::is_member(const list::PublicKey& key) const {
   return membership && membership->role(key) != access::Role::none;
 }

@@ -50,6 +50,7 @@ struct ChannelCore {
   /// Set if a member wrote an operation that this version does not know and must not skip.
   mutable bool outdated = false;
   bool carries = true;  ///< False if it stores no data of others (own_lists_only.h).
+  std::optional<uint64_t> imported_ms;  ///< When a file was last imported (monotonic time).
   std::optional<access::Membership> membership;  ///< Unset until the manifest has arrived.
   /// The ticket used to join. Cleared once it is redeemed.
   std::optional<access::Ticket> ticket;
@@ -91,6 +92,8 @@ struct ChannelCore {
   /// True if this daemon's role lets it re-append the data node `node`, or an excerpt of it.
   bool may_reappend(const list::Node& node) const;
   bool is_member(const list::PublicKey& key) const;
+  /// True if a revocation or key rotation has cut off this position in a list of `writer`.
+  bool is_cut_off(const list::PublicKey& writer, const list::At& at) const;
   /// True if `key` is this daemon, or a daemon that it has an open stream to.
   bool reaches(const list::PublicKey& key) const;
   /// Fetches a block that `holder` has, over a stream if possible. Outcome: Channel::on_block.

@@ -10,6 +10,8 @@ namespace {
 
 /// Enough for the lists of a value and of its deletion.
 constexpr size_t kErasedPerClaim = 2;
+/// The writer, list and number of an erased carrier.
+constexpr size_t kCopyBytes = list::PublicKey::kSize + list::ListId::kSize + 8;
 
 types::OpId id_in(const list::Node& node, uint32_t index) {
   return {node.time, node.id, node.number, index};
@@ -19,10 +21,12 @@ types::OpId id_in(const list::Node& node, uint32_t index) {
 Bytes claim_bytes(const Claim& claim) {
   ipld::CborWriter out;
   out.array(claim.size());
-  for (const auto& [stamp, id, size, certain, first] : claim) {
-    out.array(8).bytes(id.list.view()).unsigned_integer(id.number).unsigned_integer(id.time);
+  for (const auto& [stamp, id, size, certain, first, first_stamp] : claim) {
+    out.array(9).bytes(id.list.view()).unsigned_integer(id.number).unsigned_integer(id.time);
     out.unsigned_integer(stamp ^ id.time).boolean(certain).unsigned_integer(size);
-    out.unsigned_integer(id.number - first).unsigned_integer(id.index);
+    out.unsigned_integer(id.number - first)
+        .unsigned_integer(stamp - first_stamp)
+        .unsigned_integer(id.index);
   }
   return out.take();
 }
@@ -30,10 +34,10 @@ Bytes claim_bytes(const Claim& claim) {
 Claim read_claim(ipld::CborReader& in) {
   Claim claim;
   for (size_t left = in.array(); left > 0; --left) {
-    in.array(8);
+    in.array(9);
     const BytesView list = in.bytes(list::ListId::kSize);
     if (!in.ok()) break;
-    auto& [stamp, id, size, certain, first] = claim.emplace_back();
+    auto& [stamp, id, size, certain, first, first_stamp] = claim.emplace_back();
     id.list = list::ListId::from(list);
     id.number = in.unsigned_integer();
     id.time = in.unsigned_integer();
@@ -41,6 +45,7 @@ Claim read_claim(ipld::CborReader& in) {
     certain = in.boolean();
     size = in.unsigned_integer();
     first = id.number - in.unsigned_integer();
+    first_stamp = stamp - in.unsigned_integer();
     id.index = static_cast<uint32_t>(in.unsigned_integer());
   }
   return claim;
@@ -98,6 +103,7 @@ Result<void> Claims::add(const types::OpId& id, Claim claim) {
         std::ranges::find(claim, older.id.list, [](const ErasedWrite& one) { return one.id.list; });
     if (same != claim.end()) {
       same->first = std::min(same->first, older.first);
+      same->first_stamp = std::min(same->first_stamp, older.first_stamp);
       same->certain |= older.certain;
     } else if (claim.size() < kErasedPerClaim) {
       claim.push_back(older);
@@ -124,17 +130,15 @@ Result<void> Claims::note_erased(const list::Node& node, const std::vector<Bytes
   if (PTWOP_MUTANT(no_claims)) return {};
   const types::CrdtType& type = *core_.type();
   PTWOP_TRY(auto left, applied_ops(Place(node)));
+  if (left.empty() && from_carrier) turn_.txn.erase(Table::meta, copies_key(node));
   left.resize(ops.size());
-  // If a copy of a compacted node is cut off, it becomes an orphan. Other copies would just go.
-  const bool needs_own_claim = from_carrier && !membership_->is_compacted(node.at());
-  if (left == ops && !needs_own_claim) return {};
+  if (left == ops) return {};
   PTWOP_TRY(NodeClaims inherited, of(node));
   for (uint32_t index = 0; index < ops.size(); ++index) {
     const auto op = type.read(ops[index]), rest = type.read(left[index]);
     if (!op) continue;
     const types::OpId id = id_in(node, index);
     const ErasedWrite erased{type.stamp_of(id, *op), id, ops[index].size(), from_carrier};
-    if (rest && needs_own_claim) PTWOP_CHECK(add(id, {erased}));
     if (rest && left[index].size() >= erased.size) continue;
     Claim claim = std::move(inherited[index]);
     if (!rest && !claim.empty()) turn_.txn.erase(Table::meta, key(id));
@@ -146,11 +150,38 @@ Result<void> Claims::note_erased(const list::Node& node, const std::vector<Bytes
   return {};
 }
 
-Result<void> Claims::claim_itself(const Applier::Part& part) {
+Bytes Claims::copies_key(const list::Node& node) const {
+  return meta_key('K', core_.number, types::op_id_bytes(id_in(node, 0)));
+}
+
+// A revocation cuts off a writer's later copies first, so its first one is enough.
+Result<void> Claims::note_copy(const list::Node& node, const list::Node& carrier) {
+  PTWOP_TRY(auto stored, turn_.txn.get(Table::meta, copies_key(node)));
+  Bytes row = std::move(stored).value_or(Bytes());
+  if (row.find(carrier.list.writer.view()) != Bytes::npos) return {};
+  append_be64(row.append(carrier.list.writer.view()).append(carrier.id.view()), carrier.number);
+  turn_.txn.put(Table::meta, copies_key(node), std::move(row));
+  return {};
+}
+
+Result<void> Claims::claim_if_copied(const Applier::Part& part) {
+  PTWOP_TRY(const auto row, turn_.txn.get(Table::meta, copies_key(part.node)));
+  if (!row) return {};
+  turn_.txn.erase(Table::meta, copies_key(part.node));
+  for (BytesView rest = *row; rest.size() >= kCopyBytes; rest.remove_prefix(kCopyBytes)) {
+    const list::At carrier{list::ListId::from(rest.substr(list::PublicKey::kSize)),
+                           {read_be64(rest.substr(kCopyBytes - 8)), 0}};
+    if (!core_.is_cut_off(list::PublicKey::from(rest), carrier)) return claim_itself(part, true);
+  }
+  return {};
+}
+
+Result<void> Claims::claim_itself(const Applier::Part& part, bool certain) {
   for (uint32_t index = 0; index < part.ops.size(); ++index)
     if (const auto op = core_.type()->read(part.ops[index])) {
       const types::OpId id = id_in(part.node, index);
-      PTWOP_CHECK(add(id, {{core_.type()->stamp_of(id, *op), id, part.ops[index].size()}}));
+      PTWOP_CHECK(
+          add(id, {{core_.type()->stamp_of(id, *op), id, part.ops[index].size(), certain}}));
     }
   return {};
 }
@@ -186,10 +217,11 @@ Result<bool> Claims::is_met(const types::OpId& id, BytesView bytes, const Claim&
   const auto op = core_.type()->read(bytes);
   if (!op) return true;
   const ErasedWrite& erased = claim.front();
-  // Only the writes up to a revocation count, and this replica has all of those.
-  if (const ListState* list = lists_.find(erased.id.list);
-      list && list->revoked && !erased.certain && erased.id.number > list->record.limit &&
-      list->record.compacted.number < erased.first &&
+  // If a revocation has cut off the list's last erased write, only its first is known to be valid.
+  const ListState* list = lists_.find(erased.id.list);
+  const bool only_first =
+      list && list->revoked && !erased.certain && erased.id.number > list->record.limit;
+  if (only_first && list->record.compacted.number < erased.first &&
       list->record.applied.number == list->record.limit)
     return true;
   if (last_read_ != Place(erased.id)) {
@@ -199,7 +231,8 @@ Result<bool> Claims::is_met(const types::OpId& id, BytesView bytes, const Claim&
   if (erased.id.index < last_ops_.size() && last_ops_[erased.id.index].size() >= erased.size)
     return true;
   PTWOP_TRY(const types::Cover cover,
-            core_.type()->cover(applier_.state(), id, *op, erased.stamp, {}));
+            core_.type()->cover(applier_.state(), id, *op,
+                                only_first ? erased.first_stamp : erased.stamp, {}));
   const auto is_remnant = [&](const types::OpId& write) {
     return Place(write) == Place(erased.id) && write.index <= erased.id.index;
   };

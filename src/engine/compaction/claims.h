@@ -16,7 +16,8 @@ struct ErasedWrite {
   /// It counts even if a revocation cuts its node off, because an admin had re-appended it or
   /// because it stands for older writes too.
   bool certain = false;
-  uint64_t first = id.number;  ///< The list's first node with such a write.
+  /// The number and stamp of the list's first such write.
+  uint64_t first = id.number, first_stamp = stamp;
   auto operator<=>(const ErasedWrite&) const = default;
 };
 /// One entry per list, the newest first.
@@ -40,7 +41,11 @@ class Claims : ChannelPart {
   Result<void> note_erased(const list::Node& node, const std::vector<Bytes>& ops,
                            bool from_carrier);
   /// For a part whose original is erased, and which nothing has replaced.
-  Result<void> claim_itself(const Applier::Part& part);
+  Result<void> claim_itself(const Applier::Part& part, bool certain = false);
+  /// Call before `note_erased` if the form that was erased is a copy in `carrier`.
+  Result<void> note_copy(const list::Node& node, const list::Node& carrier);
+  /// For a part that is cut off: it claims itself if it has replaced a copy that is still valid.
+  Result<void> claim_if_copied(const Applier::Part& part);
 
   /// For a part that is cut off: returns the indices of the operations whose claims are unmet.
   /// Claims that valid writes meet move to those writes.
@@ -50,6 +55,7 @@ class Claims : ChannelPart {
 
  private:
   Bytes key(const types::OpId& id) const;
+  Bytes copies_key(const list::Node& node) const;
   Result<void> add(const types::OpId& id, Claim claim);
   Result<bool> is_met(const types::OpId& id, BytesView op, const Claim& claim);
   /// Returns the operations that apply at `place`. None if no node does.

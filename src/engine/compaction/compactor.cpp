@@ -72,8 +72,10 @@ Result<void> Compactor::scan(Job& job) {
     job.scan = std::make_unique<LivenessScan>(core_, applier_, job.end, job.window);
   const auto done = job.scan ? job.scan->advance(throttle_) : job.totals->advance(throttle_);
   if (!done && done.error().code != Code::no_read_key) return done.error();
-  if (!done) {
-    finish(job.totals && job.totals->size() > access::kSumsMax ? "many_keys" : "unread");
+  if (job.totals && job.totals->size() > access::kSumsMax) {
+    finish("many_keys");
+  } else if (!done || (job.totals && job.totals->has_carrier())) {
+    finish("unread");
   } else if (*done && job.scan) {
     return decide(job);
   } else if (*done) {
@@ -223,6 +225,7 @@ Result<std::vector<list::Position>> Compactor::checkpoints(const Job& job) const
     PTWOP_TRY(const list::Node node, lists_.node(job.end.list, number));
     out.push_back(node.position());
   }
+  if (first) out.push_back(job.list.compacted);
   return out;
 }
 
@@ -245,6 +248,7 @@ Result<void> Compactor::write_compact(Job& job) {
     }
     return true;
   };
+  PTWOP_TRY(op.known, checkpoints(job));
   std::vector<Bytes> ops;
   if (job.scan) {
     const Liveness& found = job.scan->result();
@@ -257,7 +261,6 @@ Result<void> Compactor::write_compact(Job& job) {
       job_.reset();
       return {};
     }
-    PTWOP_TRY(op.known, checkpoints(job));
   } else {
     ops.push_back(access::make_sums(*membership_, {job.end.list, op.number, job.totals->rows()},
                                     world_.ports.entropy));

@@ -17,6 +17,15 @@ constexpr uint64_t kRecheckMs = 1'000, kJumpRecheckMs = 5'000;
 constexpr size_t kListCost = 4;  ///< For the throttle, in operations.
 constexpr std::string_view kUnconfirmed = "unconfirmed";
 
+/// True if `op` names the end of another compaction of the list, and so covers a tail.
+bool continues_totals(const access::Membership& membership, const list::ListId& id,
+                      const access::CompactOp& op) {
+  const auto [first, last] = membership.compactions().equal_range(id);
+  return std::any_of(first, last, [&](const auto& other) {
+    return std::ranges::count(op.known, other.second.op.last()) > 0;
+  });
+}
+
 }  // namespace
 
 void Eraser::look() {
@@ -154,19 +163,24 @@ Result<Eraser::Job> Eraser::begin(const Entry& entry) {
     job.proven = record.compacted.number;
     std::set<list::Position, std::greater<>> named(op.known.begin(), op.known.end());
     named.insert(op.last());
-    bool differs = false;
+    bool differs = false, matches = false;
     for (const list::Position& there : named) {
       if (there.number > std::min(record.held.number, op.number)) continue;
       if (there.number < record.compacted.number) break;
       PTWOP_TRY(const list::Position here, lists_.position(entry.list, *list, there.number));
       differs |= here != there;
       if (here != there) continue;
+      matches = true;
       job.proven = there.number;
       job.has_end = there == op.last();
       break;
     }
-    // An admin that writes no tombstones gives this replica nothing to judge by. And no replica
-    // could tell whether such a node is in the sum.
+    // The earlier totals may be of another branch, and nothing shows what the two have in common.
+    if (core_.is_sum() && record.compacted.number && !matches && !op.known.empty() &&
+        !continues_totals(*membership_, entry.list, op))
+      pending_.note_lost(entry);
+    // An admin that writes no tombstones gives this replica nothing to judge by. In a `count`
+    // list, Sums sets such nodes aside.
     job.proven_by_time =
         core_.is_sum() || (!op.horizon_ms && !differs) || PTWOP_MUTANT(trust_unproven);
     if (!record.is_gone()) {
@@ -176,7 +190,8 @@ Result<Eraser::Job> Eraser::begin(const Entry& entry) {
     }
     applied = job.has_end && record.applied.number >= op.number;
   }
-  if (!job.has_end) pending_.note_if_lost(entry);
+  const bool has_all_valid = list && list->revoked && job.proven >= list->record.limit;
+  if (!job.has_end && !has_all_valid && pending_.lacks_copy(op)) pending_.note_lost(entry);
   job.resets_followers = !applied && !is_side_list(op.list, op.time);
   return job;
 }
@@ -191,7 +206,8 @@ Result<bool> Eraser::erase_list(const Job& job) {
     if (!done) return false;
   }
   if (core_.is_sum()) {
-    PTWOP_TRY(const Sums::Progress progress, sums_.replace(op, id, job.has_end, throttle_));
+    const uint64_t proven = job.has_end ? op.number : std::min(job.proven, op.number - 1);
+    PTWOP_TRY(const Sums::Progress progress, sums_.replace(op, id, proven, throttle_));
     if (progress == Sums::Progress::differs) stalls_[id] = {"sum_differs"};
     if (progress != Sums::Progress::done) return false;
   } else if (list) {
@@ -257,7 +273,7 @@ Result<bool> Eraser::retire(const Job& job, const ListRecord& list, const list::
   const bool invalid = proven ? node.number > list.limit : list.limit != UINT64_MAX;
   const bool trusted = proven && job.trusted;
   if (!ops && !invalid && !trusted && !confirmed_.erase(node.cid)) return false;
-  if (invalid) PTWOP_CHECK(keep_invalid_(node));
+  if (invalid) PTWOP_CHECK(set_aside_(node));
 
   const uint64_t keep_from_ms = invalid   ? UINT64_MAX
                                 : trusted ? std::min(job.horizon_ms, core_.marks.skipped_ms)
@@ -269,8 +285,7 @@ Result<bool> Eraser::retire(const Job& job, const ListRecord& list, const list::
   } else {
     // Unproven nodes come newest first, and one may matter only together with an older one. Rescue
     // checks them once all apply.
-    if (ops && !invalid && proven)
-      PTWOP_CHECK(check.add(*parts, keep_from_ms, access::is_again(*ops)));
+    if (ops && !invalid && proven) PTWOP_CHECK(check.add(node, *parts, keep_from_ms));
     if (ops && !invalid && !proven) PTWOP_CHECK(check.add_unchecked(*parts));
     erase();
   }

@@ -15,14 +15,11 @@ namespace ptwop::engine {
 
 class Eraser : ChannelPart {
  public:
-  /// Receives the nodes that are erased without a check, because they are not valid.
-  using KeepInvalid = std::function<Result<void>(const list::Node&)>;
-  Eraser(ChannelCore& core, Stamps& stamps, Applier& applier, Writer& writer,
-         KeepInvalid keep_invalid)
+  Eraser(ChannelCore& core, Stamps& stamps, Applier& applier, Writer& writer, SetAside set_aside)
       : ChannelPart(core),
         stamps_(stamps),
         applier_(applier),
-        keep_invalid_(std::move(keep_invalid)),
+        set_aside_(std::move(set_aside)),
         invalid_(core, applier, writer, sums_) {}
 
   /// Call when the control lists have changed.
@@ -89,9 +86,9 @@ class Eraser : ChannelPart {
 
   Stamps& stamps_;
   Applier& applier_;
-  const KeepInvalid keep_invalid_;
+  const SetAside set_aside_;
   PendingCompactions pending_{core_};
-  Sums sums_{core_, applier_};
+  Sums sums_{core_, applier_, set_aside_};
   InvalidCompactions invalid_;
   DiskSpace disk_space_{core_};
   Throttle throttle_{core_};

@@ -64,8 +64,11 @@ Result<void> NodeCheck::remove(const list::Node& node, const std::vector<Bytes>&
       applier_.recount_quietly(part.node, [&] { again_.remove(part.node, node.at()); });
     }));
   erase();
-  for (const Applier::Part& part : parts)
-    if (is_valid) PTWOP_CHECK(claims_.note_erased(part.node, part.ops, true));
+  if (!is_valid) return {};
+  for (const Applier::Part& part : parts) {
+    PTWOP_CHECK(claims_.note_copy(part.node, node));
+    PTWOP_CHECK(claims_.note_erased(part.node, part.ops, true));
+  }
   return {};
 }
 
@@ -78,7 +81,7 @@ Result<bool> NodeCheck::remove_orphan(const access::Repeated& orphan, bool keep)
   return stays;
 }
 
-Result<bool> NodeCheck::add(const Parts& parts, uint64_t keep_from_ms, bool from_carrier) {
+Result<bool> NodeCheck::add(const list::Node& node, const Parts& parts, uint64_t keep_from_ms) {
   bool all = true;
   for (const Applier::Part& part : parts) {
     if (again_.is_orphan(part.node)) continue;
@@ -90,8 +93,10 @@ Result<bool> NodeCheck::add(const Parts& parts, uint64_t keep_from_ms, bool from
       all &= !matters(changes);
       PTWOP_CHECK(observe(part.node, part.ops, [&] { set_orphan(part.node, false); }));
     }
-    if (keep_from_ms != UINT64_MAX)
-      PTWOP_CHECK(claims_.note_erased(part.node, part.ops, from_carrier));
+    if (keep_from_ms == UINT64_MAX) continue;
+    const bool from_carrier = part.node.cid != node.cid;
+    if (from_carrier) PTWOP_CHECK(claims_.note_copy(part.node, node));
+    PTWOP_CHECK(claims_.note_erased(part.node, part.ops, from_carrier));
   }
   return all;
 }

@@ -29,7 +29,7 @@ class NodeCheck : ChannelPart {
   Result<bool> remove_orphan(const access::Repeated& orphan, bool keep);
   /// For a node that is not applied here: keeps its needed parts, except those written before
   /// `keep_from_ms`. Returns false if that excluded a needed part.
-  Result<bool> add(const Parts& parts, uint64_t keep_from_ms, bool from_carrier);
+  Result<bool> add(const list::Node& node, const Parts& parts, uint64_t keep_from_ms);
   /// Keeps all parts of a node that is not applied here, without a check.
   Result<void> add_unchecked(const Parts& parts);
 

@@ -47,14 +47,19 @@ bool PendingCompactions::is_lost(const list::At& at) const {
 bool PendingCompactions::is_unavailable(const Entry& entry, const list::At& at) const {
   const ListState* list = lists_.find(at.list);
   if (list && list->record.held.number >= at.position.number) return false;
-  // The only member has nobody to hear from.
-  bool heard = membership_->members().size() == 1 &&
+  // The only member has nobody to hear from, and a file has all that its exporter could offer.
+  const bool imported =
+      core_.imported_ms && *core_.imported_ms + kAskAgainMs >= entry.pending_since_ms;
+  bool heard = (membership_->members().size() == 1 || imported) &&
                world_.now_ms() >= entry.pending_since_ms + kUnavailableMs;
   for (const auto& [key, peer] : talk_.replicator().peers()) {
     if (!peer.member || !peer.clock_boot ||
         peer.last_seen_ms < entry.pending_since_ms + kUnavailableMs)
       continue;
-    if (talk_.replicator().peer_has(key, {at.list, {at.position.number, 0}})) return false;
+    // What a member last reported may be outdated, so it counts only while nodes are being fetched.
+    if (talk_.replicator().peer_has(key, {at.list, {at.position.number, 0}}) &&
+        talk_.replicator().missing() > 0)
+      return false;
     heard = true;
   }
   return heard;
@@ -143,9 +148,8 @@ bool PendingCompactions::lacks_copy(const access::CompactOp& op) const {
   });
 }
 
-void PendingCompactions::note_if_lost(const Entry& entry) {
-  if (!lacks_copy(entry.op)) return;
-  log::warn("engine", "no member has the copies of a compacted list: its data may be lost",
+void PendingCompactions::note_lost(const Entry& entry) {
+  log::warn("engine", "a compacted list cannot be replaced in full: some of its data may be lost",
             {{"channel", core_.view->address}, {"list", hex(entry.list.view())}});
   Bytes time;
   append_be64(time, world_.wall_ms());
@@ -160,7 +164,13 @@ std::vector<LostList> PendingCompactions::lost() const {
       Table::meta, prefix, after_prefix(prefix), false, [&](BytesView key, BytesView time) {
         const auto [first, last] =
             membership_->compactions().equal_range(list::ListId::from(key.substr(prefix.size())));
-        if (std::any_of(first, last, [this](const auto& one) { return lacks_copy(one.second.op); }))
+        // Members re-append the data themselves if the admin's copies are cut off.
+        const auto is_open = [this](const auto& one) {
+          return core_.is_sum() ||
+                 (lacks_copy(one.second.op) &&
+                  (membership_->is_admin(one.second.writer) || !again_.any(one.first)));
+        };
+        if (std::any_of(first, last, is_open))
           out.push_back({hex(first->first.view()), access::did_from(first->second.op.list.writer),
                          read_be64(time)});
         return true;

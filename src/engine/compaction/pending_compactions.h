@@ -30,8 +30,10 @@ class PendingCompactions : ChannelPart {
   Result<bool> lost_replacements(const Entry& entry) const;
   /// Asks the members what they hold, if it is time. Returns the monotonic time of the next call.
   uint64_t ask_for_copies();
-  /// Call before a list is given up that never arrived in full. Records it if a copy is missing.
-  void note_if_lost(const Entry& entry);
+  /// True if a copy that `op` names has not arrived, and is not known to be invalid.
+  bool lacks_copy(const access::CompactOp& op) const;
+  /// Records that a list is erased although part of its replacement is missing.
+  void note_lost(const Entry& entry);
   /// Those of the recorded lists whose copies are still missing.
   std::vector<LostList> lost() const;
 
@@ -45,7 +47,6 @@ class PendingCompactions : ChannelPart {
 
  private:
   bool is_applied(const list::At& at) const;
-  bool lacks_copy(const access::CompactOp& op) const;
   bool is_lost(const list::At& at) const;
   /// True if the entry has waited long for a node that no member reports holding.
   bool is_unavailable(const Entry& entry, const list::At& at) const;

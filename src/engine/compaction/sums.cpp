@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "base/mutant.h"
+#include "engine/compaction/node_check.h"
+#include "engine/compaction/summed_nodes.h"
 
 namespace ptwop::engine {
 
@@ -19,31 +21,38 @@ ListTotals::ListTotals(ChannelCore& core, const Applier& applier, const list::Li
 }
 
 Result<bool> ListTotals::advance(Throttle& throttle) {
-  const types::CrdtType& type = *core_.type();
   const Error unknown = fail(Code::no_read_key, "a list cannot be added up on this replica");
   if (!known_) return unknown;
   for (; next_ <= last_; ++next_) {
     if (!throttle.has_budget()) return false;
     PTWOP_TRY(const list::Node node, lists_.node(list_, next_));
     const auto ops = applier_.open_ops(node);
-    if (!ops || access::is_again(*ops)) return unknown;
-    for (uint32_t index = 0; index < ops->size(); ++index) {
-      if (type.unknown((*ops)[index]) != types::CrdtType::Unknown::no) return unknown;
-      const types::OpContext at{{node.time, node.id, node.number, index}, node.list.writer};
-      PTWOP_CHECK(type.apply(totals_, at, (*ops)[index]));
-    }
-    if (size() > access::kSumsMax) return unknown;
+    if (!ops) return unknown;
+    has_carrier_ |= access::is_again(*ops);
+    if (!access::is_again(*ops)) PTWOP_CHECK(add_up(*core_.type(), node, *ops, totals_));
+    tags_.push_back(static_cast<uint32_t>(node.cid.tag()));
     bytes_ += list::approximate_size(node);
     throttle.spend(ops->size(), list::approximate_size(node));
   }
   return true;
 }
 
-ListTotals::Rows ListTotals::rows() const {
-  Rows out;
-  out.reserve(size());
-  for (const auto& [row, sum] : totals_.all()) out.emplace_back(row.second, sum);
+SumRows rows_of(const types::MemoryRows& totals) {
+  SumRows out;
+  out.reserve(totals.all().size());
+  for (const auto& [row, sum] : totals.all()) out.emplace_back(row.second, sum);
   return out;
+}
+
+Result<void> add_up(const types::CrdtType& type, const list::Node& node,
+                    const std::vector<Bytes>& ops, types::MemoryRows& totals) {
+  for (uint32_t index = 0; index < ops.size(); ++index) {
+    if (type.unknown(ops[index]) != types::CrdtType::Unknown::no)
+      return fail(Code::no_read_key, "a node has an operation that this version does not know");
+    const types::OpContext at{{node.time, node.id, node.number, index}, node.list.writer};
+    PTWOP_CHECK(type.apply(totals, at, ops[index]));
+  }
+  return {};
 }
 
 std::optional<SummedList> read_summed_list(const list::Node& node,
@@ -73,20 +82,52 @@ bool Sums::is_ready(const access::CompactOp& op, const list::ListId& id) const {
     return list.compacted.number < op.number &&
            (list.applied.number == 0 || (at_a_sum && !again_.any(id)));
   }
-  bool copied = false;  // A copy would count beside the sum.
-  const auto scanned =
-      again_.each(id, [&](const list::Node& node) { copied |= is_covered(node, op); });
-  if (!scanned) core_.break_turn(scanned.error());
-  const bool all_applied = list.applied.number == list.countable() && !copied;
+  const bool all_applied = list.applied.number == list.countable();
   return (all_applied || list.applied.number < list.compacted.number) &&
          membership_->sums(id, op.number) &&
          (!summed(list) || membership_->sums_once(id, summed(list)));
 }
 
+// An admin of an older version names no positions, and could not tell what its totals include.
+Result<bool> Sums::set_unproven_aside(const access::CompactOp& op, const list::ListId& id,
+                                      const ListRecord& list, Throttle& throttle) {
+  for (; set_aside_to_ < std::min(list.held.number, op.number); ++set_aside_to_) {
+    if (!throttle.has_budget()) return false;
+    PTWOP_TRY(const list::Node node, lists_.node(id, set_aside_to_ + 1));
+    const auto ops = applier_.open_ops(node);
+    if (ops && access::is_again(*ops) && node.number <= list.applied.number) {
+      PTWOP_CHECK(NodeCheck(core_, applier_, 0, 0).remove(node, *ops, 0, [] {}));
+    } else if (!op.known.empty() || op.number == 1) {
+      PTWOP_CHECK(set_aside_(node));
+    }
+    throttle.spend(ops ? ops->size() : 0, list::approximate_size(node));
+  }
+  return true;
+}
+
+// After a fork, the writer has re-appended both branches. One of them is in the totals.
+Result<void> Sums::set_copies_aside(const access::CompactOp& op, const list::ListId& id) {
+  std::vector<list::Node> copies;
+  PTWOP_CHECK(again_.each(id, [&](list::Node node) {
+    if (is_covered(node, op)) copies.push_back(std::move(node));
+  }));
+  for (const list::Node& copy : copies) {
+    PTWOP_CHECK(set_aside_(copy));
+    PTWOP_TRY(const auto carriers, again_.writers(copy));
+    for (const list::At& carrier : carriers)
+      applier_.recount_quietly(copy, [&] { again_.remove(copy, carrier); });
+  }
+  if (!copies.empty()) applier_.reset_followers();
+  return {};
+}
+
 Result<Sums::Progress> Sums::replace(const access::CompactOp& op, const list::ListId& id,
-                                     bool has_end, Throttle& throttle) {
+                                     uint64_t proven, Throttle& throttle) {
   const ListState* state = lists_.find(id);
   const ListRecord list = state ? state->record : ListRecord{};
+  set_aside_to_ = std::max({set_aside_to_, proven, list.compacted.number});
+  PTWOP_TRY(const bool checked, set_unproven_aside(op, id, list, throttle));
+  if (!checked) return Progress::unfinished;
   if (membership_->readable()) {
     const uint64_t applied = std::min(list.applied.number, op.number);
     if (!own_) own_.emplace(core_, applier_, id, summed(list), applied);
@@ -95,8 +136,12 @@ Result<Sums::Progress> Sums::replace(const access::CompactOp& op, const list::Li
       return done.error().code == Code::no_read_key ? Result<Progress>(Progress::differs)
                                                     : done.error();
     if (!*done) return Progress::unfinished;
-    const ListTotals::Rows& totals = *membership_->sums(id, op.number);
-    if (has_end && applied == op.number && own_->rows() != totals) return Progress::differs;
+    const SumRows& totals = *membership_->sums(id, op.number);
+    if (proven == op.number && applied == op.number) {
+      if (own_->has_carrier() || own_->rows() != totals) return Progress::differs;
+      PTWOP_CHECK(SummedNodes(core_).record(id, op, own_->tags()));
+    }
+    PTWOP_CHECK(set_copies_aside(op, id));
     PTWOP_CHECK(add(totals, false));
     if (!PTWOP_MUTANT(sum_counts_twice)) PTWOP_CHECK(add(own_->rows(), true));
     throttle.spend(totals.size(), 0);
@@ -111,7 +156,7 @@ Result<void> Sums::take_back(const list::ListId& id, uint64_t summed) {
   return add(*membership_->sums_once(id, summed), true);
 }
 
-Result<void> Sums::add(const ListTotals::Rows& rows, bool subtract) {
+Result<void> Sums::add(const SumRows& rows, bool subtract) {
   ChannelState state = applier_.state();
   for (const auto& [row, sum] : rows) PTWOP_CHECK(core_.type()->add_row(state, row, sum, subtract));
   return {};

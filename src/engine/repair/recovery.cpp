@@ -158,11 +158,22 @@ uint64_t Recovery::missing_nodes() const {
   return sum;
 }
 
-bool Recovery::awaits_members() const {
-  return saved_values() > 0 &&
-         std::ranges::any_of(membership_->members(), [this](const access::Member& member) {
-           return member.id != world_.me.key() && !talk_.replicator().peers().contains(member.id);
+// A clock with a digest may name no list. The one that follows names those that differ.
+bool Recovery::may_have_missing_nodes(const sync::Peer& peer) const {
+  return peer.clock.empty() || std::ranges::any_of(loss_->missing, [&](const list::At& at) {
+           const auto theirs = peer.clock.find(at.list);
+           return theirs != peer.clock.end() && !lists_.met(at) && !lists_.met(theirs->second.at);
          });
+}
+
+bool Recovery::awaits_members() const {
+  if (saved_values() == 0) return false;
+  const sync::Replicator& replicator = talk_.replicator();
+  return std::ranges::any_of(membership_->members(), [&](const access::Member& member) {
+    const auto peer = replicator.peers().find(member.id);
+    return member.id != world_.me.key() &&
+           (peer == replicator.peers().end() || may_have_missing_nodes(peer->second));
+  });
 }
 
 bool Recovery::is_only_replica() const {

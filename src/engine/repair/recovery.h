@@ -25,7 +25,7 @@ class Recovery : ChannelPart {
   /// Stops waiting for the missing nodes, and writes the saved values again.
   void accept_loss();
 
-  /// True if values are saved, and a member that may hold their nodes has not been heard from. If
+  /// True if values are saved, and a member that may hold their nodes has not sent them yet. If
   /// those nodes arrived after `accept_loss`, their writes would apply twice.
   bool awaits_members() const;
   /// True if no other daemon can hold data of this channel.
@@ -35,6 +35,7 @@ class Recovery : ChannelPart {
 
  private:
   uint64_t missing_nodes() const;
+  bool may_have_missing_nodes(const sync::Peer& peer) const;
   /// These two return true if rows are left.
   Result<bool> adopt_detached();
   Result<bool> write_saved_values();

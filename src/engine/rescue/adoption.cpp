@@ -43,7 +43,7 @@ Result<void> Adoption::advance() {
   if (cursor_.empty() && std::exchange(reviewed_version_, nodes_.version()) != nodes_.version())
     interval_ms_ = 0;
   PTWOP_TRY(std::vector<Waiting> waiting, review(cursor_));
-  for (const auto& [part, needed] : waiting) {
+  for (const auto& [part, needed, totals] : waiting) {
     CutOffCount& count = next_report_[part.node.list.writer];
     count.writes += std::max<size_t>(1, writes_in(part).size());
     count.needed += needed.size();
@@ -51,7 +51,8 @@ Result<void> Adoption::advance() {
   }
   std::erase_if(waiting,
                 [this](const Waiting& one) { return one.needed.empty() || !can_reappend(one); });
-  if (!waiting.empty() && !PTWOP_MUTANT(needed_not_adopted)) {
+  if (!waiting.empty() && membership_->is_admin(world_.me.key()) &&
+      !PTWOP_MUTANT(needed_not_adopted)) {
     if (!acts_at_ms_)
       acts_at_ms_ = std::max(now, eraser_.taken_back_by_ms()) +
                     kRefetchMs * (1 + membership_->rank(world_.me.key()));
@@ -78,7 +79,9 @@ Result<void> Adoption::end_pass() {
   PTWOP_CHECK(turn_.txn.scan(Table::meta, prefix, after_prefix(prefix), false, add_kept));
   for (Bytes& key : expired) turn_.txn.erase(Table::meta, std::move(key));
   interval_ms_ = std::clamp(2 * interval_ms_, kPassMsMin, kPassMsMax);
-  next_pass_ms_ = report_.empty() ? UINT64_MAX : world_.now_ms() + interval_ms_;
+  next_pass_ms_ = !std::exchange(has_undecided_, false) && report_.empty()
+                      ? UINT64_MAX
+                      : world_.now_ms() + interval_ms_;
   return {};
 }
 
@@ -87,7 +90,9 @@ Result<std::vector<Adoption::Waiting>> Adoption::review(Bytes& cursor) {
   PTWOP_TRY(const auto items, nodes_.read(cursor, kReviewBytes));
   for (const Bytes& item : items) {
     PTWOP_TRY(list::Node node, node_in_item(item));
-    PTWOP_TRY(auto one, node.list.control ? review_sums(std::move(node)) : review(std::move(node)));
+    PTWOP_TRY(auto one, node.list.control           ? review_sums(std::move(node))
+                        : summed_.may_include(node) ? review_summed(std::move(node))
+                                                    : review(std::move(node)));
     if (one) all.push_back(std::move(*one));
   }
   return all;
@@ -115,8 +120,8 @@ Result<std::optional<Adoption::Waiting>> Adoption::review(list::Node node) {
   Waiting waiting{std::move(parts->front())};
   if (again_.is_orphan(node)) return std::optional(std::move(waiting));
   PTWOP_TRY(const auto copy, core_.counted(Place(node)));
-  if ((copy && (!copy->excerpt || copy->cid == node.cid)) || applier_.is_summed(node))
-    return end_as(closed);
+  if (copy && (!copy->excerpt || copy->cid == node.cid)) return end_as(closed);
+  PTWOP_CHECK(claims_.claim_if_copied(waiting.part));
   PTWOP_TRY(waiting.needed, claims_.unmet(waiting.part));
   PTWOP_TRY(const bool superseded, claims_.is_superseded(waiting.part));
   if (superseded && (waiting.needed.empty() || copy)) return end_as(closed);
@@ -140,25 +145,48 @@ Result<std::optional<Adoption::Waiting>> Adoption::review_sums(list::Node node) 
     return std::optional<Waiting>();
   }
   PTWOP_TRY(const NodeClaims claims, claims_.of(node));
-  Waiting waiting{{std::move(node), {access::encode(summed->compact)}}};
+  Waiting waiting{{std::move(node), {access::encode(summed->compact)}}, {}, {*summed}};
   if (!claims.empty()) waiting.needed = {0};
   return std::optional(std::move(waiting));
 }
 
+// Most such nodes are in the totals, so one is reported only if it is missing, or if an admin
+// cannot tell.
+Result<std::optional<Adoption::Waiting>> Adoption::review_summed(list::Node node) {
+  using enum SummedNodes::Verdict;
+  PTWOP_TRY(const auto verdict, summed_.judge(node));
+  const auto ops = applier_.open_ops(node);
+  if (ops && access::is_again(*ops)) return review(std::move(node));
+  if (verdict == included || (ops && ops->empty())) nodes_.remove(node, CutOffNodes::End::closed);
+  has_undecided_ |= verdict == unknown;
+  const ListState* list = lists_.find(node.id);
+  const bool is_stuck = verdict == unknown && membership_->is_admin(world_.me.key()) &&
+                        membership_->is_compacted(node.at()) && list &&
+                        list->record.compacted.number >= node.number;
+  if (verdict != missing && !is_stuck) return std::optional<Waiting>();
+  Waiting waiting{{std::move(node), ops.value_or(std::vector<Bytes>())}};
+  if (auto totals = summed_.addition_of(waiting.part)) waiting.totals = std::move(*totals);
+  if (verdict == missing && list->record.limit == UINT64_MAX)
+    waiting.needed = writes_in(waiting.part);
+  if (waiting.totals.empty()) waiting.part.ops.clear();
+  return std::optional(std::move(waiting));
+}
+
 bool Adoption::can_reappend(const Waiting& waiting) const {
-  return membership_->is_admin(world_.me.key()) && membership_->readable() &&
-         !waiting.part.ops.empty() && waiting.part.node.time < stamps_.next_time(0);
+  return membership_->readable() && !waiting.part.ops.empty() &&
+         waiting.part.node.time < stamps_.next_time(0);
 }
 
 std::optional<list::At> Adoption::reappend(const std::vector<Waiting>& nodes, bool only_needed) {
   std::optional<list::At> last;
   std::vector<access::Repeated> copies;
-  for (const auto& [part, needed] : nodes) {
-    if (only_needed && !nodes_.is_beyond_doubt(part.node, 0))
+  for (const auto& [part, needed, totals] : nodes) {
+    if (only_needed && !nodes_.is_beyond_doubt(part.node, 0) && !summed_.may_include(part.node))
       for (const uint32_t index : needed) note_kept(part, index);
-    if (const auto summed = read_summed_list(part.node, *membership_)) {
-      last = writer_.write_control(
-          {part.ops[0], access::make_sums(*membership_, summed->sums, world_.ports.entropy)});
+    if (!totals.empty()) {
+      for (const auto& [compact, sums] : totals)
+        last = writer_.write_control(
+            {access::encode(compact), access::make_sums(*membership_, sums, world_.ports.entropy)});
     } else if (only_needed && part.node.time < types::kTombstoneTimeEnd) {
       // Such a node holds unrelated deletions, and a tombstone does not depend on its writer.
       std::vector<Bytes> tombstones;

@@ -2,6 +2,7 @@
 // re-appends the needed ones at once, and the others on request (README.md).
 #pragma once
 #include "engine/compaction/eraser.h"
+#include "engine/compaction/summed_nodes.h"
 #include "engine/cut_off_report.h"
 #include "engine/rescue/cut_off_nodes.h"
 
@@ -23,7 +24,7 @@ class Adoption : ChannelPart {
   Result<void> advance();
   uint64_t due_ms() const;  ///< Monotonic time.
 
-  /// Admins only. Continues with some nodes. Call it until `state.cursor` is empty.
+  /// Continues with some nodes. Call it until `state.cursor` is empty.
   Result<void> adopt(const AdoptRequest& request, Adopted& state);
   /// As of the last pass.
   const CutOffReport& report() const { return report_; }
@@ -33,11 +34,13 @@ class Adoption : ChannelPart {
   struct Waiting {
     Applier::Part part;  ///< Without operations if it cannot be read here.
     std::vector<uint32_t> needed = {};
+    std::vector<SummedList> totals = {};  ///< If there are any, they are written instead of a copy.
   };
   /// Reviews the next nodes, and returns those that stay.
   Result<std::vector<Waiting>> review(Bytes& cursor);
   Result<std::optional<Waiting>> review(list::Node node);
   Result<std::optional<Waiting>> review_sums(list::Node node);
+  Result<std::optional<Waiting>> review_summed(list::Node node);
   bool can_reappend(const Waiting& waiting) const;
   /// Returns the position of the last node that it wrote.
   std::optional<list::At> reappend(const std::vector<Waiting>& nodes, bool only_needed);
@@ -51,7 +54,9 @@ class Adoption : ChannelPart {
   const Eraser& eraser_;
   CutOffNodes& nodes_;
   Claims claims_{core_, applier_};
+  SummedNodes summed_{core_};
   Bytes cursor_;
+  bool has_undecided_ = false;  ///< This pass has met a node that some totals may include.
   CutOffReport report_, next_report_;
   uint64_t reviewed_version_ = 0;
   uint64_t next_pass_ms_ = 0, interval_ms_ = 0;

@@ -4,7 +4,7 @@
 
 #include "access/admin_list.h"
 #include "base/limits.h"
-#include "engine/compaction/sums.h"
+#include "engine/compaction/summed_nodes.h"
 
 namespace ptwop::engine {
 namespace {
@@ -55,6 +55,7 @@ Result<void> CutOffNodes::collect(const ListState& list, const list::Node& node)
   const auto ops = applier_.open_ops(node);
   const auto parts = applier_.parts_of(node, ops.value_or(std::vector<Bytes>()));
   for (size_t i = 0; parts && i < parts->size(); ++i) {
+    PTWOP_CHECK(claims_.claim_if_copied((*parts)[i]));
     PTWOP_TRY(const NodeClaims claims, claims_.of((*parts)[i].node));
     if (!claims.empty()) PTWOP_CHECK(put((*parts)[i].node));
   }
@@ -110,6 +111,10 @@ Result<bool> CutOffNodes::take(const CutOffItem& item, const list::PublicKey* fr
     return true;
   PTWOP_TRY(const auto closed, turn_.txn.get(Table::meta, key('Y', node)));
   if (closed && closed->starts_with(static_cast<char>(End::decided))) return false;
+  if (const SummedNodes summed(core_); summed.may_include(node)) {
+    PTWOP_TRY(const auto verdict, summed.judge(node));
+    if (verdict == SummedNodes::Verdict::included) return false;
+  }
   if (vouched) PTWOP_CHECK(claims_.add(node, item.claims));
   if (vouched || !closed) PTWOP_CHECK(put(node));
   return true;
@@ -117,7 +122,7 @@ Result<bool> CutOffNodes::take(const CutOffItem& item, const list::PublicKey* fr
 
 void CutOffNodes::remove(const list::Node& node, End end) {
   turn_.txn.erase(Table::meta, key('X', node));
-  if (end != End::valid_again)
+  if (end == End::decided || (end == End::closed && !SummedNodes(core_).may_include(node)))
     turn_.txn.put(Table::meta, key('Y', node), Bytes(1, static_cast<char>(end)));
 }
 
@@ -139,10 +144,10 @@ Result<std::vector<Bytes>> CutOffNodes::read(Bytes& cursor, size_t bytes_max) co
 }
 
 bool CutOffNodes::is_beyond_revocation(const list::Node& node) const {
-  if (membership_->is_compacted(node.at())) return false;
-  if (const ListState* list = lists_.find(node.id))
-    return list->revoked && node.number > list->record.limit;
-  return membership_->is_cut_off(node.list.writer, node.at());
+  for (auto [it, end] = membership_->compactions().equal_range(node.id); it != end; ++it)
+    if (it->second.op.number >= node.number && membership_->is_admin(it->second.writer))
+      return false;
+  return core_.is_cut_off(node.list.writer, node.at());
 }
 
 bool CutOffNodes::is_beyond_doubt(const list::Node& node, uint64_t horizon_ms) const {

@@ -37,7 +37,7 @@ class CutOffNodes : ChannelPart {
   /// Rises whenever a node or its claims are stored.
   uint64_t version() const { return version_; }
 
-  /// True if a revocation has cut the node off, and no valid compaction has copied it.
+  /// True if a revocation has cut the node off, and no remaining admin has compacted it.
   bool is_beyond_revocation(const list::Node& node) const;
   /// True if neither a revocation nor a fork can apply to the node, and it is too new to be a
   /// replay of deleted data.

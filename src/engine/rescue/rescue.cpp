@@ -254,10 +254,12 @@ Result<Rescue::Taken> Rescue::take_node(BytesView block, const list::PublicKey* 
   const uint64_t keep_from_ms = from_writer || PTWOP_MUTANT(old_offer_accepted) ? 0
                                 : is_suspect(*node)                             ? UINT64_MAX
                                                     : check.horizon_ms();
-  PTWOP_TRY(const bool all, check.add(*opened, keep_from_ms, access::is_again(*ops)));
-  if (!all) applier_.note_late(*node);
-  if (!all && node->time_ms() >= check.horizon_ms() && (!from || core_.is_member(*from)))
+  PTWOP_TRY(const bool all, check.add(*node, *opened, keep_from_ms));
+  if (!all && node->time_ms() >= check.horizon_ms() && (!from || core_.is_member(*from))) {
     PTWOP_CHECK(cut_off_.take({*node}, from, 0));
+  } else if (!all) {
+    applier_.note_late(*node);
+  }
   for (Applier::Part& part : *opened) parts.push_back(access::with_block(std::move(part.node)));
   return all ? Taken::accepted : Taken::discarded;
 }

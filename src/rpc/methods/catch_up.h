@@ -16,7 +16,7 @@ struct CatchUp {
     const auto finish = [safely = only_if_safe, later, act](engine::Engine& now,
                                                             const std::string& warning) {
       if (safely && !warning.empty())
-        return later.fail(fail(Code::not_reached, "Nothing was changed. " + warning));
+        return later.fail(fail(Code::not_reached, warning + " Nothing was changed."));
       act(now, warning);
     };
     if (skipped) return finish(engine, "");

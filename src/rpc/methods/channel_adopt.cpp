@@ -45,9 +45,15 @@ Result<void> channel_adopt(Request& request) {
   what.action = request.boolean(2)   ? Action::list
                 : request.boolean(3) ? Action::discard
                                      : Action::adopt;
+  const auto render = [action = what.action](json::Writer& w, const engine::Adopted& adopted) {
+    w.key("outcome").string(action == Action::list      ? "listed"
+                            : action == Action::discard ? "discarded"
+                                                        : "adopted");
+    render_adopted(w, adopted);
+  };
   request.backend.work([&backend = request.backend, what,
                         channel = std::string(request.text(kChannelParam)),
-                        done = request.later().done<engine::Adopted>(render_adopted)] {
+                        done = request.later().done<engine::Adopted>(render)] {
     done(adopt_all(backend, channel, what));
   });
   return {};

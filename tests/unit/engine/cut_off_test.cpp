@@ -14,7 +14,8 @@ enum : size_t { kOwner, kDeputy, kShop, kBranch, kReader };
 
 /// The values are numbers, under the keys of a `kv` channel or the fields of one document.
 struct Firm : Erasing {
-  explicit Firm(const char* type = "kv", size_t size = 3, uint64_t history_ms = 30 * kOneDayMs)
+  explicit Firm(const char* type = "kv", size_t size = 3,
+                std::optional<uint64_t> history_ms = 30 * kOneDayMs)
       : Erasing(size, 1, type, false, history_ms) {
     for (size_t i = 1; i < size; ++i)
       join_as(i, i == kDeputy ? "admin" : i == kReader ? "read" : "write");
@@ -194,6 +195,86 @@ TEST_CASE("cut off: totals that a revoked admin wrote reach the members that lac
   net.revoke_deputy();
   CHECK(net.values(kShop) == before);
   CHECK(net.values(kOwner) == before);
+}
+
+TEST_CASE("cut off: a purge by the creator's old key lets none of its later writes in") {
+  for (const bool by_file : {false, true}) {
+    CAPTURE(by_file);
+    Firm net;
+    net[kDeputy].set_online(false);
+    for (const int key : {1, 2, 3}) net.set(kOwner, key, 10);
+    test::MemoryStore backup;
+    backup.copy_from(net[kOwner].store());
+    net.set(kOwner, 2, 11);
+    net.apply(kOwner, {types::kv_del_op("3")});
+    net.set(kOwner, 4, 11);
+    net.purge_by(kOwner);
+    const list::PublicKey old = net.key_of(kOwner);
+    net[kShop].set_online(!by_file);
+    net[kOwner].restart_from(backup, true);
+    net[kOwner].rotate();
+    const auto sync = [&] {
+      for (int round = 0; round < 4; ++round, net.run_ms(kOneMinuteMs)) {
+        if (by_file) net.carry(kOwner, kShop);
+        if (by_file) net.carry(kShop, kOwner);
+      }
+    };
+    sync();
+    net.check_both({{1, 10}, {2, 10}, {3, 10}});
+    CHECK(net[kOwner].info("c").lost.empty());
+    CHECK(net.adopt(old).writes == 3);
+    sync();
+    net.check_both({{1, 10}, {2, 11}, {4, 11}});
+  }
+}
+
+// From the seed 9004199.
+TEST_CASE("cut off: a write whose valid copy a revoked admin has erased survives") {
+  Firm net;
+  test::MemoryStore backup;
+  backup.copy_from(net[kOwner].store());
+  for (const int key : {1, 1, 2}) net.set(kDeputy, key, 10);
+  net[kDeputy].set_online(false);
+  net.purge_by(kOwner);
+  net[kOwner].set_online(false);
+  net[kDeputy].set_online(true);
+  net.run_ms(30'000);
+  net.set(kShop, 2, 11);
+  net.purge_by(kDeputy);
+  net[kOwner].restart_from(backup, true);
+  net.revoke_deputy();
+  net.check_both({{1, 10}, {2, 11}});
+}
+
+TEST_CASE("cut off: another branch of a summed list counts exactly once") {
+  Firm net("count", 4, std::nullopt);
+  const auto add = [&](int times) {
+    for (int i = 0; i < times; ++i) net.apply(kShop, {types::count_add_op("n", 1)});
+  };
+  add(11);
+  test::MemoryStore image;
+  image.copy_from(net[kShop].store());
+  for (const size_t i : {kOwner, kDeputy}) net[i].set_online(false);
+  int other = 0;
+  SUBCASE("there is none") { other = 0; }
+  SUBCASE("it ends before the next checkpoint") { other = 2; }
+  SUBCASE("it passes checkpoints") { other = 20; }
+  add(other);
+  net[kBranch].set_online(false);
+  net[kShop].restart_from(image);
+  for (const size_t i : {kOwner, kDeputy}) net[i].set_online(true);
+  net[kOwner].restart();
+  add(300);
+  net.keep(kOneMinuteMs);
+  begin_anew(net[kShop]);
+  add(1);
+  REQUIRE(becomes(net, 20 * kOneMinuteMs, [&] { return net.erased(kShop) > 0; }));
+  net[kBranch].set_online(true);
+  net.run_ms(3 * kOneMinuteMs);
+  for (size_t i = 0; i < net.size(); ++i) {
+    CHECK(net.values(i)["n"] == ipld::CborWriter().integer(312 + other).out());
+    CHECK(net[i].info("c").cut_off.empty());
+  }
 }
 
 // From the seeds 22004606881911 and 7100000181.

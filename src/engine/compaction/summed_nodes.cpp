@@ -1,0 +1,105 @@
+#include "engine/compaction/summed_nodes.h"
+
+#include <algorithm>
+
+namespace ptwop::engine {
+namespace {
+
+constexpr size_t kShortTagBytes = sizeof(uint32_t);
+constexpr size_t kRecordedBytesMax = 1'000'000 * kShortTagBytes;
+
+}  // namespace
+
+list::ListName stand_in_for(const list::Node& node, uint32_t piece) {
+  Bytes seed(node.cid.bytes());
+  append_be32(seed, piece);
+  return {node.list.writer, list::Incarnation::from(ipld::sha256(seed)), false};
+}
+
+bool SummedNodes::may_include(const list::Node& node) const {
+  if (!core_.is_sum()) return false;
+  const auto [first, last] = membership_->compactions().equal_range(node.id);
+  if (first != last)
+    return std::any_of(first, last,
+                       [&](const auto& one) { return is_covered(node, one.second.op); });
+  const ListState* list = lists_.find(node.id);
+  return list && node.number <= std::min(list->record.compacted.number, list->record.limit);
+}
+
+const access::CompactOp* SummedNodes::applied_compaction(const list::ListId& id) const {
+  const ListState* list = lists_.find(id);
+  for (auto [it, end] = membership_->compactions().equal_range(id); list && it != end; ++it)
+    if (it->second.op.last() == list->record.compacted) return &it->second.op;
+  return nullptr;
+}
+
+Bytes SummedNodes::key(const list::ListId& id, const access::CompactOp& op) const {
+  Bytes out = meta_key('H', core_.number);
+  append_be64(out, ~op.time);
+  return out.append(id.view());
+}
+
+Result<void> SummedNodes::record(const list::ListId& id, const access::CompactOp& op,
+                                 const std::vector<uint32_t>& tags) {
+  if (!membership_->is_admin(world_.me.key())) return {};
+  Bytes row;
+  if (const access::CompactOp* before = applied_compaction(id)) {
+    PTWOP_TRY(auto earlier, turn_.txn.get(Table::meta, key(id, *before)));
+    row = std::move(earlier).value_or(Bytes());
+  }
+  for (const uint32_t tag : tags) append_be32(row, tag);
+  size_t bytes = row.size();
+  std::vector<Bytes> oldest;
+  const Bytes all = meta_key('H', core_.number);
+  PTWOP_CHECK(turn_.txn.scan(Table::meta, all, after_prefix(all), false,
+                             [&](BytesView other, BytesView its_tags) {
+                               if (bytes >= kRecordedBytesMax) oldest.emplace_back(other);
+                               bytes += its_tags.size();
+                               return true;
+                             }));
+  for (Bytes& other : oldest) turn_.txn.erase(Table::meta, std::move(other));
+  turn_.txn.put(Table::meta, key(id, op), std::move(row));
+  return {};
+}
+
+Result<SummedNodes::Verdict> SummedNodes::judge(const list::Node& node) const {
+  if (membership_->compactions().contains(list::list_id(record_.cid, stand_in_for(node))))
+    return Verdict::included;
+  const access::CompactOp* op = applied_compaction(node.id);
+  if (!op || node.number > op->number) return Verdict::unknown;
+  const auto compare = [&](uint64_t tag) {
+    return static_cast<uint32_t>(tag ^ node.cid.tag()) ? Verdict::missing : Verdict::included;
+  };
+  if (node.number == op->number) return compare(op->head.tag());
+  for (const list::Position& named : op->known)
+    if (named.number == node.number) return compare(named.tag);
+  PTWOP_TRY(const auto tags, turn_.txn.get(Table::meta, key(node.id, *op)));
+  const uint64_t from_end = op->number - node.number + 1;
+  if (!tags || from_end > tags->size() / kShortTagBytes) return Verdict::unknown;
+  return compare(read_be32(BytesView(*tags).substr(tags->size() - from_end * kShortTagBytes)));
+}
+
+Result<std::vector<SummedList>> SummedNodes::addition_of(const Applier::Part& part) const {
+  const list::Node& node = part.node;
+  const access::CompactOp& original = membership_->compactions().find(node.id)->second.op;
+  // A replica that holds the node must first replace its list, so this compaction is the later one.
+  access::CompactOp op{.number = 1,
+                       .head = ipld::Cid::of(node.cid.bytes()),
+                       .time = node.time,
+                       .grant = original.grant,
+                       .since_ms = original.since_ms + 1,
+                       .horizon_ms = 0};
+  types::MemoryRows totals;
+  PTWOP_CHECK(add_up(*core_.type(), node, part.ops, totals));
+  std::vector<SummedList> pieces;
+  for (auto& row : rows_of(totals)) {
+    if (pieces.empty() || pieces.back().sums.rows.size() == access::kSumsMax) {
+      op.list = stand_in_for(node, static_cast<uint32_t>(pieces.size()));
+      pieces.push_back({op, {list::list_id(record_.cid, op.list), op.number, {}}});
+    }
+    pieces.back().sums.rows.push_back(std::move(row));
+  }
+  return pieces;
+}
+
+}  // namespace ptwop::engine

@@ -1,0 +1,34 @@
+// Tells which nodes the totals of a compacted `count` list include, and adds a node that they lack.
+// See "`count` channels" in README.md.
+#pragma once
+#include "engine/compaction/sums.h"
+
+namespace ptwop::engine {
+
+/// The list of one node that stands in for `node`. It exists only as totals. Its name depends on
+/// `node` alone, so the node counts once, however many admins add it. A node with many keys takes
+/// several pieces.
+list::ListName stand_in_for(const list::Node& node, uint32_t piece = 0);
+
+class SummedNodes : ChannelPart {
+ public:
+  explicit SummedNodes(ChannelCore& core) : ChannelPart(core) {}
+
+  /// Call before a list is replaced by its totals. `tags` are those of the nodes that go.
+  Result<void> record(const list::ListId& id, const access::CompactOp& op,
+                      const std::vector<uint32_t>& tags);
+
+  /// True if totals have replaced, or will replace, the range of its list in which `node` lies.
+  bool may_include(const list::Node& node) const;
+  enum class Verdict : uint8_t { included, missing, unknown };
+  Result<Verdict> judge(const list::Node& node) const;
+  /// Returns the compactions that add a missing node.
+  Result<std::vector<SummedList>> addition_of(const Applier::Part& part) const;
+
+ private:
+  /// The compaction whose totals the state holds, or null.
+  const access::CompactOp* applied_compaction(const list::ListId& id) const;
+  Bytes key(const list::ListId& id, const access::CompactOp& op) const;
+};
+
+}  // namespace ptwop::engine
