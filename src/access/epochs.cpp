@@ -118,7 +118,14 @@ bool Membership::lacks(const Grant& grant, const Epoch& epoch) const {
 
 bool Membership::wants_epoch() const {
   const Epoch* epoch = current_epoch();
-  return epoch && !covers(*epoch);
+  if (!epoch) return false;
+  const auto is_invalid = [this](const auto& share) {
+    return !counted_.contains(share.first) && was_revoked(share.second) &&
+           reads(role(share.second));
+  };
+  const auto shares = shared_once_.find(epoch->key);
+  return !covers(*epoch) ||
+         (shares != shared_once_.end() && std::ranges::any_of(shares->second, is_invalid));
 }
 
 std::vector<PublicKey> Membership::half_revoked() const {

@@ -21,6 +21,7 @@ Membership Membership::anew() const {
   out.seats_offered_ = seats_offered_;
   out.known_epochs_ = known_epochs_;
   out.revoked_once_ = revoked_once_;
+  out.shared_once_ = shared_once_;
   out.locked_ = locked_;
   return out;
 }
@@ -125,6 +126,8 @@ void Membership::learn(const list::Node& node, size_t index, const ControlOp& op
     locked_ |=
         known_epochs_.try_emplace(node.cid, ControlPlace{node.at(), node.time, index}, *epoch)
             .second;
+  if (const auto* share = std::get_if<ShareOp>(&op))
+    shared_once_[share->key][node.cid] = node.list.writer;
   const auto try_boxes = [&](const Bytes& key, const Bytes& ephemeral, const Bytes& boxes) {
     if (secrets_.contains(key)) return;
     const auto secret = open_box({manifest_.cid, key}, ephemeral, boxes, me);

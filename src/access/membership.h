@@ -186,6 +186,12 @@ class Membership {
     return std::any_of(
         first, last, [&](const auto& item) { return item.second.op.number >= at.position.number; });
   }
+  /// Like `is_compacted`, but false for the end of a branch that ranks above all compacted ones.
+  bool compaction_reaches(const list::At& end) const {
+    const auto [first, last] = compactions_.equal_range(end.list);
+    return std::any_of(first, last,
+                       [&](const auto& item) { return item.second.op.last() >= end.position; });
+  }
   /// What that list comes to up to that node (SumsOp); null: nobody said it, or not to us.
   const std::vector<std::pair<Bytes, Bytes>>* sums(const list::ListId& list,
                                                    uint64_t number) const {
@@ -207,6 +213,7 @@ class Membership {
 
   // What an admin's replica has to mend after concurrent changes.
   /// A reader was revoked whom the current epoch's author did not know to be so.
+  /// Or a reader has shared that epoch in a node that is not valid, perhaps with a revoked one.
   bool wants_epoch() const;
   /// Members of whom a sealed revocation says that they are none.
   std::vector<PublicKey> half_revoked() const;
@@ -287,6 +294,7 @@ class Membership {
   std::map<list::At, std::vector<PublicKey>> seats_offered_;  ///< Also by nodes that are cut off.
   std::map<ipld::Cid, std::pair<ControlPlace, EpochOp>> known_epochs_;
   std::map<PublicKey, std::map<list::At, uint64_t>> revoked_once_;  ///< Where, and the time.
+  std::map<Bytes, std::map<ipld::Cid, PublicKey>> shared_once_;     ///< By key: node and writer.
   /// Sums, and what may be sums, in nodes that do not count.
   std::map<std::pair<ipld::Cid, size_t>, ControlOp> sums_once_;
   std::map<Bytes, Secret> secrets_;  ///< By the epoch's public key: opened, and checked against it.

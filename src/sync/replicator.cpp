@@ -450,6 +450,11 @@ uint64_t Replicator::next_tick_ms() const {
   return at;
 }
 
+bool Replicator::is_fetching(const list::ListId& list) const {
+  const auto wanted = wanted_.find(list);
+  return wanted != wanted_.end() && wanted->second.tries <= kTriesMax / 2;
+}
+
 uint64_t Replicator::missing() const {
   uint64_t sum = 0;
   for (const auto& [list, wanted] : wanted_) {

@@ -147,6 +147,8 @@ class Replicator {
   /// Lists that are asked for.
   size_t wanted() const { return wanted_.size(); }
   const std::map<list::PublicKey, Peer>& peers() const { return peers_; }
+  /// True if the list is wanted, and its requests have not failed many times in a row.
+  bool is_fetching(const list::ListId& list) const;
   /// A peer says that it has this. (Of a fork that it knows nothing of it may have the other
   /// branch.)
   bool peer_has(const list::PublicKey& peer, const list::At& at) const;

@@ -784,7 +784,8 @@ std::string Checker::not_again(const std::vector<size_t>& connected) const {
         const bool erased = record != mirror->lists.end() && record->second.compacted.number;
         return its && holds(*its, ack.at) &&
                its->lists.at(ack.at.list).compacted.number < ack.at.position.number &&
-               (!erased || can_offer(other, *mirror));
+               (!erased || (can_offer(other, *mirror) &&
+                            !lacks_key(other, ack.channel, subjects_[r].key, connected)));
       });
       if (there)
         return fmt::format("{} has not written number {} of list {} again", name(r),
@@ -895,7 +896,7 @@ void Checker::on_commit(size_t replica, const engine::Changes& changes) {
         return fail("clock", fmt::format("{} dropped the end of list {}, which nobody compacted",
                                          name(replica), short_list(id)));
     for (const list::At& at : forgotten[number])
-      if (!at.position.number || mirror.members->is_compacted(at))
+      if (!at.position.number || mirror.members->compaction_reaches(at))
         return fail("forgotten", fmt::format("{} begins list {} anew, though nobody took back that "
                                              "it was compacted",
                                              name(replica), short_list(at.list)));
@@ -1177,6 +1178,8 @@ list::At Checker::take_forgotten(size_t replica, Mirror& mirror, const list::Lis
     mirror.erased.push_back({&erased, true});
     steps.push_back({&erased, true, true});
   }
+  for (uint64_t n = record.held.number; n > record.applied.number; --n)
+    made_.at(mirror.chains.at(id)[n - 1]).was_erased = true;
   mirror.lists.erase(list);
   mirror.chains.erase(id);
   replicas_[replica].promised.erase({mirror.channel, id});
@@ -1257,6 +1260,8 @@ void Checker::check_steps(size_t replica, uint32_t number, Mirror& mirror,
 void Checker::check_seen(size_t replica, const Mirror& mirror, const Made& made) {
   // What it had seen itself it had applied then, whatever was taken back in the same turn.
   if (made.node.list.writer == subjects_[replica].key) return;
+  // A list that is fetched again may have waited before it was erased, within one commit.
+  if (mirror.forgotten.contains(made.node.id)) return;
   for (const list::At& at : made.node.seen) {
     const auto other = mirror.lists.find(at.list);
     // It may have arrived later in the same turn.
@@ -1268,7 +1273,9 @@ void Checker::check_seen(size_t replica, const Mirror& mirror, const Made& made)
     if (const auto was = before_.find(at.list); was != before_.end()) {
       const uint64_t number = at.position.number;
       const bool gone = other == mirror.lists.end() || other->second.held.number < number;
-      if (gone && was->second.held.number >= number) continue;
+      const bool compacted =
+          other != mirror.lists.end() && other->second.compacted != was->second.compacted;
+      if (gone && (was->second.held.number >= number || compacted)) continue;
       if (was->second.cut && number >= was->second.cut) continue;
     }
     if (other != mirror.lists.end() &&
@@ -1361,6 +1368,15 @@ void Checker::find_orphans(size_t replica, uint32_t number, Mirror& mirror, std:
     spots.insert(spot);
     mirror.erased.push_back({&made_.at(cid), false});
   }
+  // Totals also replace the copies of the nodes in their range.
+  std::erase_if(mirror.again, [&, adds = sums(mirror)](const auto& copies) {
+    const auto& [id, at, time] = copies.first;
+    const uint64_t end =
+        adds && mirror.lists.contains(id) ? mirror.lists.at(id).compacted.number : 0;
+    if (at > end || time > made_.at(mirror.chains.at(id)[end - 1]).node.time) return false;
+    spots.insert(copies.first);
+    return true;
+  });
 }
 
 bool Checker::count(size_t replica, Mirror& mirror, const std::set<Spot>& spots,
@@ -1918,8 +1934,8 @@ std::string Checker::difference(const std::vector<size_t>& connected) const {
           return not_applied(r, *mirror, made_.at(mirror->chains.at(id)[record.applied.number]));
       for (const auto& [id, record] : mirror->lists)
         if (reader && !sums(*mirror) && record.compacted.number &&
-            !mirror->members->is_compacted({id, record.compacted}) && !is_stuck(*mirror, id) &&
-            !(record.cut && record.name.writer == subjects_[r].key))
+            !mirror->members->compaction_reaches({id, record.compacted}) &&
+            !is_stuck(*mirror, id) && !(record.cut && record.name.writer == subjects_[r].key))
           return fmt::format("{} has not taken back the erasure of list {}", name(r),
                              short_list(id));
       const auto differs = [&](const Mirror& other, size_t o) -> std::string {
@@ -1957,7 +1973,7 @@ std::string Checker::difference(const std::vector<size_t>& connected) const {
               const auto list = m.lists.find(id);
               return list != m.lists.end() && list->second.compacted.number &&
                      m.members->revoked(subjects_[who].key) && !reads(who, m) &&
-                     !m.members->is_compacted({id, list->second.compacted});
+                     !m.members->compaction_reaches({id, list->second.compacted});
             };
             if (keeps_erased(ra, *a) || keeps_erased(rb, *b)) continue;
             if (!knows)

@@ -18,6 +18,7 @@
 #include "disk.h"
 #include "engine/engine.h"
 #include "engine/records.h"
+#include "engine/rescue/cut_off_item.h"
 #include "engine/talk/aliases.h"
 #include "list/node.h"
 #include "list/pack.h"
@@ -374,6 +375,7 @@ class Checker {
   void check_receipt(size_t replica, const Mirror& mirror, const std::vector<Made*>& nodes,
                      bool from_writers);
   void remember_erased(size_t replica, const Mirror& before, Mirror& mirror, bool had_skipped);
+  std::vector<engine::CutOffItem> cut_off_items(size_t replica, BytesView prefix) const;
   void learn_stand_in(const ipld::Cid& channel, const access::CompactOp& op);
   std::set<const Made*> surviving(const Mirror& mirror,
                                   const std::vector<const Mirror*>& holders) const;

@@ -107,10 +107,19 @@ bool Checker::is_revoked(const Mirror& mirror, const list::Node& node) {
   return limit != mirror.limits.end() && node.number > limit->second.number;
 }
 
+std::vector<engine::CutOffItem> Checker::cut_off_items(size_t replica, BytesView prefix) const {
+  std::vector<engine::CutOffItem> items;
+  const auto& meta = subjects_[replica].disk->table(engine::Table::meta);
+  for (auto row = meta.lower_bound(prefix); row != meta.end() && row->first.starts_with(prefix);
+       ++row)
+    items.push_back(*engine::decode_item(row->second));
+  return items;
+}
+
 bool Checker::keeps_cut_off(size_t replica, const list::Node& node) const {
-  Bytes key = 'X' + engine::node_key(number_of(replica, node.channel), node.id, node.number);
-  append_be64(key, node.cid.tag());
-  return subjects_[replica].disk->find(engine::Table::meta, key) != nullptr;
+  const Bytes key = 'X' + engine::node_key(number_of(replica, node.channel), node.id, node.number);
+  return std::ranges::any_of(cut_off_items(replica, key),
+                             [&](const auto& item) { return item.node.time == node.time; });
 }
 
 bool Checker::awaits_adoption(size_t replica, const Mirror& mirror, const Made& made,
@@ -182,7 +191,14 @@ std::string Checker::describe_lists(size_t replica) const {
     return fmt::format(" {:.8}:{}", hex(at.list.view()), at.position.number);
   };
   std::string out;
+  for (const engine::CutOffItem& item : cut_off_items(replica, "X"))
+    out += fmt::format("\n  {} has set aside {}, with {} claims", replica, shown(item.node.cid),
+                       item.claims.size());
   for (const auto& [number, mirror] : replicas_[replica].mirrors) {
+    if (mirror.members)
+      out += fmt::format("\n  {} has the role {} in {}", replica,
+                         access::role_name(mirror.members->role(subjects_[replica].key)),
+                         channels_.at(mirror.channel).type);
     for (const auto& [id, list] : mirror.lists)
       out += fmt::format("\n  {} holds{} applied {} erased {} limit {} fork {}", replica,
                          position({id, list.held}), list.applied.number, list.compacted.number,
@@ -265,7 +281,7 @@ void Checker::check_erasures(size_t replica, Mirror& mirror, const std::vector<S
       continue;
     }
     if (from_list && (!reads(replica, mirror) || !opens(mirror, *made))) {
-      if (proven || made->has_receipt) continue;
+      if (proven || made->has_receipt || keeps_cut_off(replica, made->node)) continue;
       if (mirror.members_before && mirror.members_before->readable() && opens(mirror, *made))
         continue;
       return fail("erased", fmt::format("{} erased {}, which is unreadable and unproven",
@@ -417,7 +433,8 @@ void Checker::check_survivors(size_t replica, const Mirror& mirror,
   ChannelFacts& facts = channels_.at(mirror.channel);
   if (sums(mirror) || !facts.erased_by.now_ms) return;
   // Only an admin is sure to re-append what other members have kept.
-  std::vector<const Mirror*> holders{&mirror};
+  std::vector<const Mirror*> holders;
+  if (!mirror.members->revoked(subjects_[replica].key)) holders.push_back(&mirror);
   const auto admin = admin_among(mirror.channel, connected);
   if (admin)
     for (const size_t r : connected)
@@ -447,6 +464,12 @@ void Checker::check_survivors(size_t replica, const Mirror& mirror,
     if (const ShownRow last = show_row(facts.type, joined(writes, vanished[row]), time);
         is.visible.empty() && last.deleted_ms && last.deleted_ms < facts.horizon_ms)
       continue;
+    const auto awaits_decision = [&](const RowWrite& write) {
+      return keeps_cut_off(*admin, *write.node) &&
+             (write.node->time_ms() < facts.horizon_ms ||
+              mirror.members->was_revoked(write.node->list.writer));
+    };
+    if (admin && std::ranges::any_of(writes, awaits_decision)) continue;
     const auto winner = std::ranges::max(writes, {}, &RowWrite::rank).rank();
     std::vector<const list::Node*> superseders;
     for (const RowWrite& write : vanished[row])
@@ -454,7 +477,9 @@ void Checker::check_survivors(size_t replica, const Mirror& mirror,
     if (!superseders.empty() && (!admin || is_accounted_for(superseders, *admin, holders)))
       continue;
     std::string nodes;
-    for (const RowWrite& write : writes) nodes += "\n  valid: " + shown(write.node->cid);
+    for (const RowWrite& write : writes)
+      if (facts.type != "kv" || write.rank() == winner)
+        nodes += "\n  valid: " + shown(write.node->cid);
     for (const list::Node* node : superseders) nodes += "\n  gone: " + shown(node->cid);
     return fail(expected.visible.empty() ? "undeleted" : "lost",
                 fmt::format("{} shows {} at '{:.40}'; without compaction it would show {}",

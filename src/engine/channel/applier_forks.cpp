@@ -75,7 +75,11 @@ Result<std::vector<access::Repeated>> Applier::repeated(const list::Node& node,
                                                         const std::vector<Bytes>& ops) const {
   const auto list = lists_.all().find(node.id);
   const auto grant = list == lists_.all().end() ? std::nullopt : list->second.record.grant;
-  PTWOP_TRY(auto all, access::read_again(node, ops, membership_->settles(node.list.writer, grant)));
+  // The grant of a list that is cut off as a whole is unknown. Adoption judges its parts singly.
+  const bool is_cut_off =
+      list == lists_.all().end() && !membership_->compactions().contains(node.id);
+  PTWOP_TRY(auto all, access::read_again(
+                          node, ops, is_cut_off || membership_->settles(node.list.writer, grant)));
   std::erase_if(all, [this](const access::Repeated& one) { return is_summed(one.node); });
   return all;
 }

@@ -272,8 +272,10 @@ Result<bool> Eraser::retire(const Job& job, const ListRecord& list, const list::
   // A revocation covers only the branch that its admin held.
   const bool invalid = proven ? node.number > list.limit : list.limit != UINT64_MAX;
   const bool trusted = proven && job.trusted;
-  if (!ops && !invalid && !trusted && !confirmed_.erase(node.cid)) return false;
-  if (invalid) PTWOP_CHECK(set_aside_(node));
+  const bool unchecked = !ops && !invalid && !trusted && !confirmed_.erase(node.cid);
+  // A key that a reader lacks may be lost everywhere, so that no receipt would ever come.
+  if (unchecked && !membership_->readable()) return false;
+  if (invalid || unchecked) PTWOP_CHECK(set_aside_(node));
 
   const uint64_t keep_from_ms = invalid   ? UINT64_MAX
                                 : trusted ? std::min(job.horizon_ms, core_.marks.skipped_ms)

@@ -20,7 +20,7 @@ class Eraser : ChannelPart {
         stamps_(stamps),
         applier_(applier),
         set_aside_(std::move(set_aside)),
-        invalid_(core, applier, writer, sums_) {}
+        invalid_(core, applier, writer, sums_, set_aside_) {}
 
   /// Call when the control lists have changed.
   void look();

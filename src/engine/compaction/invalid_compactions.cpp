@@ -33,14 +33,15 @@ uint64_t InvalidCompactions::due_ms() const {
 // A writer may still have to re-append what a fork cut off.
 bool InvalidCompactions::must_take_back(const list::ListId& id, const ListRecord& list) const {
   const access::PublicKey& me = world_.me.key();
-  if (!list.compacted.number || membership_->is_compacted({id, list.compacted}) ||
+  if (!list.compacted.number || membership_->compaction_reaches({id, list.compacted}) ||
       (core_.is_sum() && Sums::summed(list) && !membership_->sums_once(id, Sums::summed(list))) ||
       (list.cut && list.name.writer == me))
     return false;
   const bool receives = membership_->readable() || !membership_->revoked(me);
   if (list.limit < list.compacted.number) return list.limit == 0 || receives;
-  return !core_.is_sum() && list.applied.number >= list.countable() && receives &&
-         (membership_->readable() || list.is_gone());
+  return !core_.is_sum() && receives &&
+         list.applied.number ==
+             (membership_->readable() ? list.countable() : list.compacted.number);
 }
 
 Result<bool> InvalidCompactions::take_back(uint64_t horizon_ms, Throttle& throttle) {
@@ -56,18 +57,21 @@ Result<bool> InvalidCompactions::take_back(uint64_t horizon_ms, Throttle& thrott
     if (!throttle.has_budget()) return false;
     PTWOP_TRY(const list::Node node, lists_.node(id, list.compacted.number + 1));
     const auto erase = [&] { lists_.drop_first(state, node); };
-    const auto ops = node.number <= list.limit ? applier_.open_ops(node) : std::nullopt;
+    const auto ops = node.number <= list.limit && membership_->readable() ? applier_.open_ops(node)
+                                                                          : std::nullopt;
     if (ops && node.number <= list.applied.number) {
       PTWOP_CHECK(check.remove(node, *ops, 0, erase));
     } else {
-      // Nodes beyond a fork may exist only here.
-      if (const auto parts = ops ? applier_.parts_of(node, *ops) : NodeCheck::Parts{})
-        PTWOP_CHECK(check.add_unchecked(*parts));
+      // Nodes beyond a fork, and those without a key, may exist only here.
+      const auto parts = ops ? applier_.parts_of(node, *ops) : NodeCheck::Parts{};
+      PTWOP_CHECK(ops && parts ? check.add_unchecked(*parts) : set_aside_(node));
       erase();
     }
     throttle.spend(ops ? ops->size() : 0, list::approximate_size(node));
   }
   lists_.forget(id, !core_.is_sum());
+  talk_.replicator().on_held(id, false, world_.now_ms());
+  talk_.replicator().ask(world_.now_ms());
   applier_.reset_followers();
   writer_.end_list(id);
   return true;

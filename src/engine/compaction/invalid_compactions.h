@@ -9,8 +9,13 @@ namespace ptwop::engine {
 
 class InvalidCompactions : ChannelPart {
  public:
-  InvalidCompactions(ChannelCore& core, Applier& applier, Writer& writer, Sums& sums)
-      : ChannelPart(core), applier_(applier), writer_(writer), sums_(sums) {}
+  InvalidCompactions(ChannelCore& core, Applier& applier, Writer& writer, Sums& sums,
+                     SetAside set_aside)
+      : ChannelPart(core),
+        applier_(applier),
+        writer_(writer),
+        sums_(sums),
+        set_aside_(std::move(set_aside)) {}
 
   /// Call when the control lists have changed, and after `take_back` has returned true.
   void look();
@@ -27,6 +32,7 @@ class InvalidCompactions : ChannelPart {
   Applier& applier_;
   Writer& writer_;
   Sums& sums_;
+  const SetAside set_aside_;
   Times since_ms_;  ///< The lists to take back, and since when (monotonic time).
 };
 

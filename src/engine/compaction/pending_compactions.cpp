@@ -56,9 +56,9 @@ bool PendingCompactions::is_unavailable(const Entry& entry, const list::At& at) 
     if (!peer.member || !peer.clock_boot ||
         peer.last_seen_ms < entry.pending_since_ms + kUnavailableMs)
       continue;
-    // What a member last reported may be outdated, so it counts only while nodes are being fetched.
+    // What a member last reported may be outdated, so it counts only while the list is fetched.
     if (talk_.replicator().peer_has(key, {at.list, {at.position.number, 0}}) &&
-        talk_.replicator().missing() > 0)
+        talk_.replicator().is_fetching(at.list))
       return false;
     heard = true;
   }

@@ -371,6 +371,15 @@ Result<ipld::Cid> Lists::name_of(const ListState& state, const list::ListId& id,
   return after.prev;
 }
 
+bool Lists::would_fork(const list::ListId& id, uint64_t number, const ipld::Cid& cid) const {
+  const auto list = lists_.find(id);
+  if (list == lists_.end()) return false;
+  const ListRecord& record = list->second.record;
+  if (number <= record.compacted.number || number > record.countable()) return false;
+  const auto held = name_of(list->second, id, number);
+  return held && *held != cid;
+}
+
 bool Lists::intact(const ListState& state, const list::Node& other, BytesView held) const {
   if (const auto name = name_of(state, other.id, other.number)) return *name == ipld::Cid::of(held);
   const auto node = list::decode(held);  // several in a row are spoiled

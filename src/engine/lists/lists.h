@@ -49,6 +49,8 @@ class Lists {
   /// Nodes of all lists that are applied; of data where it cannot be read: that may count.
   uint64_t count(bool readable) const;
   ListState* find(const list::ListId& list);
+  /// True if a node with this number and CID would prove a fork that is not known here.
+  bool would_fork(const list::ListId& id, uint64_t number, const ipld::Cid& cid) const;
   const sync::Holdings& holdings() const { return holdings_; }
 
   /// One of our own nodes, complete and signed, right after the last one. `applied`: already.

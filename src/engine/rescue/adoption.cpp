@@ -42,7 +42,9 @@ Result<void> Adoption::advance() {
   if (now < due_ms() || turn_.broken) return {};
   if (cursor_.empty() && std::exchange(reviewed_version_, nodes_.version()) != nodes_.version())
     interval_ms_ = 0;
-  PTWOP_TRY(std::vector<Waiting> waiting, review(cursor_));
+  PTWOP_TRY(const auto items, nodes_.read(cursor_, kReviewBytes));
+  for (const Bytes& item : items) digest_ += std::hash<Bytes>()(item);
+  PTWOP_TRY(std::vector<Waiting> waiting, review(items));
   for (const auto& [part, needed, totals] : waiting) {
     CutOffCount& count = next_report_[part.node.list.writer];
     count.writes += std::max<size_t>(1, writes_in(part).size());
@@ -64,6 +66,7 @@ Result<void> Adoption::advance() {
 
 Result<void> Adoption::end_pass() {
   report_ = std::exchange(next_report_, {});
+  nodes_.note_reviewed(reviewed_version_, std::exchange(digest_, 0));
   if (std::ranges::none_of(report_, [](const auto& one) { return one.second.needed > 0; }))
     acts_at_ms_.reset();
   const Bytes prefix = meta_key('A', core_.number);
@@ -85,9 +88,8 @@ Result<void> Adoption::end_pass() {
   return {};
 }
 
-Result<std::vector<Adoption::Waiting>> Adoption::review(Bytes& cursor) {
+Result<std::vector<Adoption::Waiting>> Adoption::review(const std::vector<Bytes>& items) {
   std::vector<Waiting> all;
-  PTWOP_TRY(const auto items, nodes_.read(cursor, kReviewBytes));
   for (const Bytes& item : items) {
     PTWOP_TRY(list::Node node, node_in_item(item));
     PTWOP_TRY(auto one, node.list.control           ? review_sums(std::move(node))
@@ -136,7 +138,7 @@ Result<std::optional<Adoption::Waiting>> Adoption::review_sums(list::Node node) 
   const auto summed = read_summed_list(node, *membership_);
   const auto is_open = [this](const access::CompactOp& op, const list::ListId& id) {
     const ListState* list = lists_.find(id);
-    return !membership_->is_compacted({id, op.last()}) &&
+    return !membership_->compaction_reaches({id, op.last()}) &&
            op.number <= lists_.limit(id, op.list, op.grant, *membership_).number &&
            !(list && list->record.held.number >= op.number && list->record.compacted != op.last());
   };
@@ -232,7 +234,8 @@ void Adoption::note_kept(const Applier::Part& part, uint32_t index) {
 Result<void> Adoption::adopt(const AdoptRequest& request, Adopted& state) {
   const bool discards = request.action == AdoptRequest::Action::discard;
   writer_.close_node();
-  PTWOP_TRY(std::vector<Waiting> waiting, review(state.cursor));
+  PTWOP_TRY(const auto items, nodes_.read(state.cursor, kReviewBytes));
+  PTWOP_TRY(std::vector<Waiting> waiting, review(items));
   std::erase_if(waiting,
                 [&](const Waiting& one) { return one.part.node.list.writer != request.writer; });
   if (!discards)

@@ -36,8 +36,8 @@ class Adoption : ChannelPart {
     std::vector<uint32_t> needed = {};
     std::vector<SummedList> totals = {};  ///< If there are any, they are written instead of a copy.
   };
-  /// Reviews the next nodes, and returns those that stay.
-  Result<std::vector<Waiting>> review(Bytes& cursor);
+  /// Returns the nodes that stay.
+  Result<std::vector<Waiting>> review(const std::vector<Bytes>& items);
   Result<std::optional<Waiting>> review(list::Node node);
   Result<std::optional<Waiting>> review_sums(list::Node node);
   Result<std::optional<Waiting>> review_summed(list::Node node);
@@ -58,7 +58,7 @@ class Adoption : ChannelPart {
   Bytes cursor_;
   bool has_undecided_ = false;  ///< This pass has met a node that some totals may include.
   CutOffReport report_, next_report_;
-  uint64_t reviewed_version_ = 0;
+  uint64_t reviewed_version_ = 0, digest_ = 0;
   uint64_t next_pass_ms_ = 0, interval_ms_ = 0;
   /// Until this time an admin waits for the erased values, which another member may still have.
   std::optional<uint64_t> acts_at_ms_;

@@ -122,6 +122,7 @@ Result<bool> CutOffNodes::take(const CutOffItem& item, const list::PublicKey* fr
 
 void CutOffNodes::remove(const list::Node& node, End end) {
   turn_.txn.erase(Table::meta, key('X', node));
+  ++version_;
   if (end == End::decided || (end == End::closed && !SummedNodes(core_).may_include(node)))
     turn_.txn.put(Table::meta, key('Y', node), Bytes(1, static_cast<char>(end)));
 }

@@ -34,8 +34,14 @@ class CutOffNodes : ChannelPart {
   /// Returns about `bytes_max` of the stored items from `cursor` on, and advances it. The cursor is
   /// empty at the start and after the last item.
   Result<std::vector<Bytes>> read(Bytes& cursor, size_t bytes_max) const;
-  /// Rises whenever a node or its claims are stored.
+  /// Rises whenever a node or its claims are stored or removed.
   uint64_t version() const { return version_; }
+  /// Call after a review of all items that began at `version`. The digest of no items is 0.
+  void note_reviewed(uint64_t version, uint64_t digest) { reviewed_ = {version, digest}; }
+  /// Identifies the items, unless they have changed since the last review began.
+  std::optional<uint64_t> digest() const {
+    return reviewed_.first == version_ ? std::optional(reviewed_.second) : std::nullopt;
+  }
 
   /// True if a revocation has cut the node off, and no remaining admin has compacted it.
   bool is_beyond_revocation(const list::Node& node) const;
@@ -53,6 +59,7 @@ class CutOffNodes : ChannelPart {
   Claims claims_{core_, applier_};
   std::map<list::ListId, uint64_t> to_collect_;  ///< The next node of each list, going down.
   uint64_t version_ = 0;
+  std::pair<uint64_t, uint64_t> reviewed_;
 };
 
 }  // namespace ptwop::engine

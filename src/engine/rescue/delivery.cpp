@@ -14,21 +14,25 @@ constexpr uint64_t kHeardWithinMs = 600'000;
 
 Result<void> Delivery::advance(const Send& send) {
   due_ms_ = UINT64_MAX;
-  if (empty_at_version_ == nodes_.version()) return {};
+  // Only reviewed nodes start a delivery. Otherwise two admins would pass nodes back and forth.
+  const std::optional<uint64_t> digest = nodes_.digest();
+  if (digest == 0) {
+    admins_.clear();
+    return {};
+  }
   const uint64_t now = world_.now_ms();
   for (const auto& [key, peer] : talk_.replicator().peers()) {
     if (key == world_.me.key() || now > peer.last_seen_ms + kHeardWithinMs ||
         !membership_->is_admin(key) || !core_.is_member(world_.me.key()))
       continue;
     Progress& admin = admins_[key];
-    if (admin.boot != peer.boot ||
-        (admin.done && (admin.version != nodes_.version() || now > admin.retry_ms + kResendMsMax)))
-      admin = {peer.boot, nodes_.version()};
+    if (digest && (admin.boot != peer.boot ||
+                   (admin.done && (admin.digest != digest || now > admin.retry_ms + kResendMsMax))))
+      admin = {.boot = peer.boot, .digest = *digest, .done = false};
     if (!admin.done && now >= admin.retry_ms) {
       admin.next_cursor = admin.cursor;
       PTWOP_TRY(admin.offered, nodes_.read(admin.next_cursor, kDeliveryBytes));
       admin.done = admin.offered.empty();
-      if (admin.done && admin.cursor.empty()) empty_at_version_ = nodes_.version();
       if (!admin.done) admin.offer_id = send(key, admin.offered);
       admin.interval_ms = std::clamp(admin.interval_ms * 3 / 2, kResendMsMin, kResendMsMax);
       admin.retry_ms = now + admin.interval_ms;
@@ -50,7 +54,7 @@ Result<void> Delivery::on_receipt(const list::PublicKey& from, uint64_t id,
     PTWOP_TRY(const list::Node node, node_in_item(admin.offered[index]));
     nodes_.remove(node, CutOffNodes::End::closed);
   }
-  admin = {admin.boot, admin.version, admin.next_cursor};
+  admin = {admin.boot, admin.digest, admin.next_cursor};
   admin.done = admin.cursor.empty();
   admin.retry_ms = world_.now_ms();
   due_ms_ = 0;
@@ -59,7 +63,7 @@ Result<void> Delivery::on_receipt(const list::PublicKey& from, uint64_t id,
 
 bool Delivery::is_complete() const {
   return std::ranges::any_of(admins_, [this](const auto& admin) {
-    return admin.second.done && admin.second.version == nodes_.version();
+    return admin.second.done && admin.second.digest == nodes_.digest();
   });
 }
 

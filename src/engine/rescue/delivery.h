@@ -20,16 +20,15 @@ class Delivery : ChannelPart {
 
  private:
   struct Progress {
-    uint64_t boot = 0, version = 0;
+    uint64_t boot = 0, digest = 0;
     Bytes cursor = {}, next_cursor = {};  ///< Before and after the last offer.
     std::vector<Bytes> offered = {};
     uint64_t offer_id = 0, retry_ms = 0, interval_ms = 0;
-    bool done = false;
+    bool done = true;
   };
 
   CutOffNodes& nodes_;
   std::map<list::PublicKey, Progress> admins_;
-  std::optional<uint64_t> empty_at_version_;
   uint64_t due_ms_ = UINT64_MAX;
 };
 
