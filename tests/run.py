@@ -57,6 +57,7 @@ class Suite:
     environment: dict
     folder: pathlib.Path = REPO
     quick: bool = True  # part of the quick check
+    alone: bool = False  # runs after the others
 
 
 @dataclasses.dataclass
@@ -82,13 +83,13 @@ def meson_suites(build, label="", compiled_only=False):
 
 
 def python_suites():
-    """A file may set its own limit with a line `TIME_LIMIT_S = 600`."""
+    """A file may set its own limit with a line `TIME_LIMIT_S = 600`, and ask for the whole machine with `RUNS_ALONE = True`."""
     for kind in PYTHON_KINDS:
         for path in sorted((REPO / "tests" / kind).glob("*_test.py")):
             limit = re.search(r"^TIME_LIMIT_S = (\d+)", path.read_text(), re.MULTILINE)
             name = f"{kind} {path.stem.removesuffix('_test')}"
             yield Suite(name, [sys.executable, str(REPO / "tests/support/run_suite.py"), str(path)],
-                        int(limit[1]) if limit else SUITE_LIMIT_S, {}, quick=name in QUICK_LIVE)
+                        int(limit[1]) if limit else SUITE_LIMIT_S, {}, quick=name in QUICK_LIVE, alone="\nRUNS_ALONE = True" in path.read_text())
 
 
 def lint_suite():
@@ -170,6 +171,13 @@ class Runner:
         finally:
             with self.lock:
                 self.processes.discard(process)
+
+    def run_all(self, suites):
+        """Yields each suite with its outcome, as they end."""
+        with concurrent.futures.ThreadPoolExecutor(AT_ONCE) as pool:
+            running = {pool.submit(self.run, suite): suite for suite in suites if not suite.alone}
+            yield from ((running[future], future.result()) for future in concurrent.futures.as_completed(running))
+        yield from ((suite, self.run(suite)) for suite in suites if suite.alone)
 
     def run(self, suite):
         started = time.monotonic()
@@ -294,17 +302,14 @@ def main():
     spent = [(float(seconds), name) for name, seconds in arguments.before]
     for name in (signal.SIGINT, signal.SIGTERM):
         signal.signal(name, lambda *_: runner.stop())
-    with concurrent.futures.ThreadPoolExecutor(AT_ONCE) as pool:
-        running = {pool.submit(runner.run, suite): suite for suite in suites}
-        for future in concurrent.futures.as_completed(running):
-            suite, outcome = running[future], future.result()
-            show(suite, outcome)
-            if passes:
-                passes.add(suite, outcome)
-            spent.append((outcome.seconds, suite.name))
-            total.passed += outcome.passed
-            total.failed += outcome.failed
-            total.skipped += outcome.skipped
+    for suite, outcome in runner.run_all(suites):
+        show(suite, outcome)
+        if passes:
+            passes.add(suite, outcome)
+        spent.append((outcome.seconds, suite.name))
+        total.passed += outcome.passed
+        total.failed += outcome.failed
+        total.skipped += outcome.skipped
 
     show_longest(spent)
     print(f"{total.passed} passed, {total.failed} failed, {total.skipped} skipped")

@@ -12,6 +12,17 @@
 #include "base/mutant.h"
 
 namespace ptwop::access {
+namespace {
+
+/// Totals follow their `compact` in one node. Only that names the branch which they cover.
+std::optional<list::At> summed_end(const ipld::Cid& channel, const std::vector<ControlOp>& ops,
+                                   size_t index) {
+  const auto* compact = index > 0 ? std::get_if<CompactOp>(&ops[index - 1]) : nullptr;
+  if (!compact) return std::nullopt;
+  return list::At{list::list_id(channel, compact->list), compact->last()};
+}
+
+}  // namespace
 
 // --- taking nodes in -----------------------------------------------------------------------------
 
@@ -84,19 +95,15 @@ void Membership::remember(const list::Node& node, const std::vector<Bytes>& ops,
   }
   for (size_t i = 0; i < read.size(); ++i) {
     learn(node, i, read[i], me);
-    if (std::holds_alternative<SumsOp>(read[i]) || std::holds_alternative<SealedOp>(read[i]))
-      sums_once_.try_emplace({node.cid, i}, std::move(read[i]));
+    if (const auto end = summed_end(manifest_.cid, read, i)) sums_once_.try_emplace(*end, read[i]);
   }
 }
 
-const std::vector<std::pair<Bytes, Bytes>>* Membership::sums_once(const list::ListId& list,
-                                                                  uint64_t number) const {
-  if (const auto* said = sums(list, number)) return said;
-  for (const auto& [place, op] : sums_once_)
-    if (const auto* sums = std::get_if<SumsOp>(&op);
-        sums && sums->list == list && sums->number == number)
-      return &sums->rows;
-  return nullptr;
+const std::vector<std::pair<Bytes, Bytes>>* Membership::sums_once(const list::At& end) const {
+  if (const auto* said = sums(end)) return said;
+  const auto once = sums_once_.find(end);
+  const auto* op = once == sums_once_.end() ? nullptr : std::get_if<SumsOp>(&once->second);
+  return op ? &op->rows : nullptr;
 }
 
 // A key that was given stays given, whether the node that gave it counts or not.
@@ -399,7 +406,9 @@ void Membership::take(Control& control, size_t rank, std::vector<size_t>& seats)
       for (const list::At& at : compact->copy)
         copies_[at.list] = std::max(copies_[at.list], at.position.number);
     } else if (auto* sums = std::get_if<SumsOp>(&op)) {
-      sums_.emplace(std::pair(sums->list, sums->number), sums->rows);
+      if (const auto end = summed_end(manifest_.cid, control.ops, i);
+          end && end->list == sums->list && end->position.number == sums->number)
+        sums_.emplace(*end, sums->rows);
     } else if (const auto* revoke = std::get_if<RevokeOp>(&op)) {
       revocations_of_[revoke->id][place.at.list][place.at.position] = revocations_.size();
       revocations_.push_back({place, *revoke, control.writer, rank, false, control.sealed[i]});

@@ -193,14 +193,12 @@ class Membership {
                        [&](const auto& item) { return item.second.op.last() >= end.position; });
   }
   /// What that list comes to up to that node (SumsOp); null: nobody said it, or not to us.
-  const std::vector<std::pair<Bytes, Bytes>>* sums(const list::ListId& list,
-                                                   uint64_t number) const {
-    const auto found = sums_.find({list, number});
+  const std::vector<std::pair<Bytes, Bytes>>* sums(const list::At& end) const {
+    const auto found = sums_.find(end);
     return found == sums_.end() ? nullptr : &found->second;
   }
   /// The same; also as somebody said it whose word does not count any more.
-  const std::vector<std::pair<Bytes, Bytes>>* sums_once(const list::ListId& list,
-                                                        uint64_t number) const;
+  const std::vector<std::pair<Bytes, Bytes>>* sums_once(const list::At& end) const;
 
   /// Replaces a sealed operation with its content, if the key is here.
   void open(ControlOp& op) const;
@@ -296,7 +294,7 @@ class Membership {
   std::map<PublicKey, std::map<list::At, uint64_t>> revoked_once_;  ///< Where, and the time.
   std::map<Bytes, std::map<ipld::Cid, PublicKey>> shared_once_;     ///< By key: node and writer.
   /// Sums, and what may be sums, in nodes that do not count.
-  std::map<std::pair<ipld::Cid, size_t>, ControlOp> sums_once_;
+  std::map<list::At, ControlOp> sums_once_;
   std::map<Bytes, Secret> secrets_;  ///< By the epoch's public key: opened, and checked against it.
   bool locked_ = false;              ///< A secret or an epoch came since unlock().
 
@@ -327,7 +325,7 @@ class Membership {
   std::map<uint64_t, PublicKey> purges_;
   std::multimap<list::ListId, Compacted> compactions_;
   std::map<list::ListId, uint64_t> copies_;  ///< Up to where these name copies.
-  std::map<std::pair<list::ListId, uint64_t>, std::vector<std::pair<Bytes, Bytes>>> sums_;
+  std::map<list::At, std::vector<std::pair<Bytes, Bytes>>> sums_;
   /// One-use tickets, and the grant that counts for each.
   std::map<std::pair<PublicKey, bool>, size_t> used_;  ///< True: sealed.
   std::vector<Revocation> revocations_;

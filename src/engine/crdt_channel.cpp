@@ -91,6 +91,8 @@ void CrdtChannel::apply() {
     if (core_.carries) compact();
     indexer_.advance();
   }
+  for (const list::Node& copy : std::exchange(core_.summed_copies, {}))
+    if (const auto ok = cut_off_.add(copy); !ok) core_.break_turn(ok.error());
   recovery_.advance();
   core_.lists.save();
   applier_.end_turn();

@@ -407,7 +407,11 @@ Replicator::Output Replicator::tick(uint64_t now_ms, bool need_manifest, const F
       wanted.ask_at_ms = now_ms + kWantDelayMs;
       continue;
     }
-    if (!by_peer.contains(*peer) && !reaches(list, *peer) && !take_broadcast(now_ms)) continue;
+    if (!by_peer.contains(*peer) && !reaches(list, *peer) && !take_broadcast(now_ms)) {
+      // The lists that wait try again together, so that they share a request and none is starved.
+      wanted.ask_at_ms = (now_ms / kAnswerMs + 1) * kAnswerMs;
+      continue;
+    }
     Want& ask = by_peer[*peer];
     if (ask.ranges.size() + kCutsMax + 1 > kRangesMax) {
       wanted.ask_at_ms = now_ms + kWantDelayMs;

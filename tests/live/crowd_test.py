@@ -8,6 +8,7 @@ import kubo_nodes
 from daemon import wait_until
 
 TIME_LIMIT_S = 1800
+RUNS_ALONE = True  # Daemons that are short of CPU time repeat their requests.
 SYNC_LIMIT_S = 600  # All daemons share this machine, and each of them verifies every message.
 KUBOS, FEW, MANY = 5, 20, 100
 WRITES = 100

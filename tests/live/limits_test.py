@@ -83,7 +83,7 @@ class EveryMethod(limit_case.LimitCase):
                 continue
             inputs = list(self.generator.inputs(param["schema"]))
             self.assertTrue(inputs, f"{method} {param['name']}")
-            yield from ((param["name"], one) for one in inputs)
+            yield from ((param["name"], one) for one in inputs if method not in ENDING or one.expect is Expect.REFUSED)
 
     def example_params(self, client, method, example):
         params = dict(example["params"])

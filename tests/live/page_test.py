@@ -364,7 +364,7 @@ class Page(PageCase):
         self.page.click("my raft")
         self.has("Writes are unavailable: this copy is from a backup")
         self.edit("12a", "ada", "bob")
-        self.has("Nothing was written: this copy is from a backup and may be missing later writes.")
+        self.has("Nothing was written: this copy is from a backup or a repair, and may be missing later writes.")
         self.keep("cannot-write")
         self.page.click("Close")
         self.page.click("Voters")

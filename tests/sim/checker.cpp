@@ -932,7 +932,8 @@ size_t Checker::times_repeated(size_t replica, const Mirror& mirror, const ipld:
   const list::PublicKey& me = subjects_[replica].key;
   size_t times = 0;
   for (const auto& [id, record] : mirror.lists)
-    for (size_t n = 0; record.name.writer == me && n < record.applied.number; ++n) {
+    for (size_t n = record.compacted.number; record.name.writer == me && n < record.applied.number;
+         ++n) {
       const auto& again = made_.at(mirror.chains.at(id)[n]).again;
       times += std::find(again.begin(), again.end(), cid) != again.end();
     }
@@ -1963,7 +1964,9 @@ std::string Checker::difference(const std::vector<size_t>& connected) const {
             const auto cannot_drop = [&](const list::ListId& compacted) {
               const auto [from, to] = late.members->compactions().equal_range(compacted);
               return std::any_of(from, to, [&](const auto& said) {
-                return std::ranges::any_of(said.second.op.copy, lacks_key) ||
+                const Subject& its = subjects_[behind ? ra : rb];
+                return (its.jump_ms() && said.second.op.since_ms + its.jump_ms() > its.wall_ms()) ||
+                       std::ranges::any_of(said.second.op.copy, lacks_key) ||
                        std::ranges::any_of(said.second.op.after, lacks_key);
               });
             };
@@ -1986,10 +1989,15 @@ std::string Checker::difference(const std::vector<size_t>& connected) const {
                                 !early.members->is_compacted({id, early.lists.at(id).compacted});
             const engine::ListRecord& own = behind ? record : it->second;
             const bool counted = own.applied.number > (sums(late) ? 0 : own.compacted.number);
-            // Nobody can confirm an enemy's node that is under a key of its own.
-            const bool unconfirmed = !own.is_gone() && own.held.number > 0 &&
-                                     made_.at(own.head).hostile && !reads(behind ? ra : rb, late) &&
-                                     !is_proven(late, made_.at(own.head));
+            // Nobody can confirm an enemy's node that is under a key of its own. And a replica
+            // without a
+            // role may have no way to reach an admin.
+            const bool is_outside =
+                late.members->role(subjects_[behind ? ra : rb].key) == access::Role::none;
+            const bool unconfirmed =
+                !own.is_gone() && own.held.number > 0 && !reads(behind ? ra : rb, late) &&
+                (is_outside ||
+                 (made_.at(own.head).hostile && !is_proven(late, made_.at(own.head))));
             const bool keeps = unconfirmed || (counted && !reads(behind ? ra : rb, late)) ||
                                (!sums(late) && late.members && cannot_drop(id));
             if (record.compacted != it->second.compacted && (keeps || unsaid)) continue;

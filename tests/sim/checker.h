@@ -43,6 +43,7 @@ struct Subject {
   std::function<uint64_t()> mono_ms, wall_ms;
   /// The latest time by which it may erase anything now, and the maximum of that so far.
   std::function<uint64_t()> trusted_ms, trusted_ever_ms;
+  std::function<uint64_t()> jump_ms;  ///< The unconfirmed clock jump that it reports.
 };
 
 enum class Reopened { after_a_crash, from_an_old_copy, from_a_backup };

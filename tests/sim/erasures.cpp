@@ -282,6 +282,9 @@ void Checker::check_erasures(size_t replica, Mirror& mirror, const std::vector<S
     }
     if (from_list && (!reads(replica, mirror) || !opens(mirror, *made))) {
       if (proven || made->has_receipt || keeps_cut_off(replica, made->node)) continue;
+      if (mirror.members->role(subjects_[replica].key) == access::Role::none &&
+          !mirror.members->is_compacted(made->node.at()) && skipped)
+        continue;  // It takes back an erasure, and only members set nodes aside.
       if (mirror.members_before && mirror.members_before->readable() && opens(mirror, *made))
         continue;
       return fail("erased", fmt::format("{} erased {}, which is unreadable and unproven",

@@ -384,7 +384,8 @@ World::World(const Plan& plan, bool tracing)
                         [replica] { return replica->mono_ms(); },
                         [replica] { return replica->wall_ms(); },
                         [replica] { return replica->trusted_max_ms(); },
-                        [replica] { return replica->trusted_ever_ms(); }});
+                        [replica] { return replica->trusted_ever_ms(); },
+                        [replica] { return replica->engine()->stats().clock_ahead_ms; }});
     replica->disk().committed = [this, i](const engine::Changes& changes) {
       stir(mix(i, changes.size()));
       checker_->on_commit(i, changes);

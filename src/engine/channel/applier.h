@@ -64,8 +64,10 @@ class Applier : ChannelPart {
   /// Undoes the list's applied nodes with numbers above `last`, newest first.
   void undo_beyond(const list::ListId& id, ListState& state, uint64_t last);
   /// Returns the nodes that `node` re-appends, except those already included in a compacted sum.
+  /// Those in the range of a list's totals are left out, and added to `summed`.
   Result<std::vector<access::Repeated>> repeated(const list::Node& node,
-                                                 const std::vector<Bytes>& ops) const;
+                                                 const std::vector<Bytes>& ops,
+                                                 std::vector<list::Node>* summed = nullptr) const;
   bool apply_again(const list::Node& node, const std::vector<Bytes>& ops);
   /// A plain node, or one node in a carrier.
   struct Part {

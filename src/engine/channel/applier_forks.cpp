@@ -72,7 +72,8 @@ void Applier::undo_beyond(const list::ListId& id, ListState& state, uint64_t las
 }
 
 Result<std::vector<access::Repeated>> Applier::repeated(const list::Node& node,
-                                                        const std::vector<Bytes>& ops) const {
+                                                        const std::vector<Bytes>& ops,
+                                                        std::vector<list::Node>* summed) const {
   const auto list = lists_.all().find(node.id);
   const auto grant = list == lists_.all().end() ? std::nullopt : list->second.record.grant;
   // The grant of a list that is cut off as a whole is unknown. Adoption judges its parts singly.
@@ -80,7 +81,11 @@ Result<std::vector<access::Repeated>> Applier::repeated(const list::Node& node,
       list == lists_.all().end() && !membership_->compactions().contains(node.id);
   PTWOP_TRY(auto all, access::read_again(
                           node, ops, is_cut_off || membership_->settles(node.list.writer, grant)));
-  std::erase_if(all, [this](const access::Repeated& one) { return is_summed(one.node); });
+  std::erase_if(all, [&](const access::Repeated& one) {
+    if (!is_summed(one.node)) return false;
+    if (summed) summed->push_back(one.node);
+    return true;
+  });
   return all;
 }
 
@@ -110,7 +115,7 @@ bool Applier::is_summed(const list::Node& node) const {
 }
 
 bool Applier::apply_again(const list::Node& node, const std::vector<Bytes>& ops) {
-  const auto all = repeated(node, ops);
+  const auto all = repeated(node, ops, &core_.summed_copies);
   // The node is void, and `decrypt` has already counted it as rejected.
   if (!all) return true;
   for (const access::Repeated& inner : *all)

@@ -60,6 +60,8 @@ struct ChannelCore {
   std::shared_ptr<const DroppedLists> gone = std::make_shared<DroppedLists>();
   RetentionMarks marks;
   Again again;
+  /// Copies that were not applied because totals may include them. They are set aside.
+  std::vector<list::Node> summed_copies;
   Talk talk;
   Bulk bulk;
   /// Wall-clock time of the last Raft message from each member.

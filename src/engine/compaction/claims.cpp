@@ -130,7 +130,8 @@ Result<void> Claims::note_erased(const list::Node& node, const std::vector<Bytes
   if (PTWOP_MUTANT(no_claims)) return {};
   const types::CrdtType& type = *core_.type();
   PTWOP_TRY(auto left, applied_ops(Place(node)));
-  if (left.empty() && from_carrier) turn_.txn.erase(Table::meta, copies_key(node));
+  if (left.empty() && (from_carrier || again_.any(node.id)))
+    turn_.txn.erase(Table::meta, copies_key(node));
   left.resize(ops.size());
   if (left == ops) return {};
   PTWOP_TRY(NodeClaims inherited, of(node));

@@ -66,8 +66,8 @@ bool Compactor::is_valid(const Job& job) const {
 
 Result<void> Compactor::scan(Job& job) {
   if (core_.is_sum() && !job.totals)
-    job.totals = std::make_unique<ListTotals>(core_, applier_, job.end.list,
-                                              job.list.compacted.number, job.end.position.number);
+    job.totals = std::make_unique<ListTotals>(core_, applier_, job.end.list, job.list.compacted,
+                                              job.end.position.number);
   if (!core_.is_sum() && !job.scan)
     job.scan = std::make_unique<LivenessScan>(core_, applier_, job.end, job.window);
   const auto done = job.scan ? job.scan->advance(throttle_) : job.totals->advance(throttle_);

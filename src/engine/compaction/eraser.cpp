@@ -5,6 +5,7 @@
 
 #include "base/limits.h"
 #include "base/mutant.h"
+#include "engine/compaction/summed_nodes.h"
 #include "engine/lists/periods.h"
 #include "engine/lists/side_list.h"
 
@@ -16,15 +17,6 @@ constexpr uint64_t kFollowersMs = 2 * limits::kFutureMs;
 constexpr uint64_t kRecheckMs = 1'000, kJumpRecheckMs = 5'000;
 constexpr size_t kListCost = 4;  ///< For the throttle, in operations.
 constexpr std::string_view kUnconfirmed = "unconfirmed";
-
-/// True if `op` names the end of another compaction of the list, and so covers a tail.
-bool continues_totals(const access::Membership& membership, const list::ListId& id,
-                      const access::CompactOp& op) {
-  const auto [first, last] = membership.compactions().equal_range(id);
-  return std::any_of(first, last, [&](const auto& other) {
-    return std::ranges::count(op.known, other.second.op.last()) > 0;
-  });
-}
 
 }  // namespace
 
@@ -177,7 +169,7 @@ Result<Eraser::Job> Eraser::begin(const Entry& entry) {
     }
     // The earlier totals may be of another branch, and nothing shows what the two have in common.
     if (core_.is_sum() && record.compacted.number && !matches && !op.known.empty() &&
-        !continues_totals(*membership_, entry.list, op))
+        SummedNodes(core_).is_last_to_ask(entry.list))
       pending_.note_lost(entry);
     // An admin that writes no tombstones gives this replica nothing to judge by. In a `count`
     // list, Sums sets such nodes aside.

@@ -34,14 +34,16 @@ uint64_t InvalidCompactions::due_ms() const {
 bool InvalidCompactions::must_take_back(const list::ListId& id, const ListRecord& list) const {
   const access::PublicKey& me = world_.me.key();
   if (!list.compacted.number || membership_->compaction_reaches({id, list.compacted}) ||
-      (core_.is_sum() && Sums::summed(list) && !membership_->sums_once(id, Sums::summed(list))) ||
+      (core_.is_sum() && Sums::summed(list).number &&
+       !membership_->sums_once({id, Sums::summed(list)})) ||
       (list.cut && list.name.writer == me))
     return false;
   const bool receives = membership_->readable() || !membership_->revoked(me);
   if (list.limit < list.compacted.number) return list.limit == 0 || receives;
-  return !core_.is_sum() && receives &&
-         list.applied.number ==
-             (membership_->readable() ? list.countable() : list.compacted.number);
+  // No admin restates totals on the word of a replica that cannot write.
+  if (core_.is_sum()) return receives && list.is_gone() && !membership_->may_write(me);
+  return receives && list.applied.number ==
+                         (membership_->readable() ? list.countable() : list.compacted.number);
 }
 
 Result<bool> InvalidCompactions::take_back(uint64_t horizon_ms, Throttle& throttle) {
@@ -51,7 +53,8 @@ Result<bool> InvalidCompactions::take_back(uint64_t horizon_ms, Throttle& thrott
   if (!must_take_back(id, list)) return true;
   const bool valid = !core_.is_sum() && list.limit >= list.compacted.number;
   NodeCheck check(core_, applier_, horizon_ms, world_.trusted_ms());
-  if (core_.is_sum() && Sums::summed(list)) PTWOP_CHECK(sums_.take_back(id, Sums::summed(list)));
+  if (core_.is_sum() && Sums::summed(list).number)
+    PTWOP_CHECK(sums_.take_back(id, Sums::summed(list)));
   // The rest of the list stays in effect as orphans until it has been fetched again.
   while (valid && !list.is_gone()) {
     if (!throttle.has_budget()) return false;

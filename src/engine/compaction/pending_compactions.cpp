@@ -53,10 +53,8 @@ bool PendingCompactions::is_unavailable(const Entry& entry, const list::At& at) 
   bool heard = (membership_->members().size() == 1 || imported) &&
                world_.now_ms() >= entry.pending_since_ms + kUnavailableMs;
   for (const auto& [key, peer] : talk_.replicator().peers()) {
-    if (!peer.member || !peer.clock_boot ||
-        peer.last_seen_ms < entry.pending_since_ms + kUnavailableMs)
-      continue;
-    // What a member last reported may be outdated, so it counts only while the list is fetched.
+    if (!peer.clock_boot || peer.last_seen_ms < entry.pending_since_ms + kUnavailableMs) continue;
+    // What a peer last reported may be outdated, so it counts only while the list is fetched.
     if (talk_.replicator().peer_has(key, {at.list, {at.position.number, 0}}) &&
         talk_.replicator().is_fetching(at.list))
       return false;

@@ -7,6 +7,7 @@ namespace {
 
 constexpr size_t kShortTagBytes = sizeof(uint32_t);
 constexpr size_t kRecordedBytesMax = 1'000'000 * kShortTagBytes;
+constexpr ptrdiff_t kStandInsMax = 1'000;  ///< Each stays in a control list for good.
 
 }  // namespace
 
@@ -26,11 +27,22 @@ bool SummedNodes::may_include(const list::Node& node) const {
   return list && node.number <= std::min(list->record.compacted.number, list->record.limit);
 }
 
-const access::CompactOp* SummedNodes::applied_compaction(const list::ListId& id) const {
+const access::Membership::Compacted* SummedNodes::applied_compaction(const list::ListId& id) const {
   const ListState* list = lists_.find(id);
   for (auto [it, end] = membership_->compactions().equal_range(id); list && it != end; ++it)
-    if (it->second.op.last() == list->record.compacted) return &it->second.op;
+    if (it->second.op.last() == list->record.compacted) return &it->second;
   return nullptr;
+}
+
+bool SummedNodes::has_room() const {
+  const auto is_stand_in = [](const auto& one) { return one.second.op.number == 1; };
+  return std::ranges::count_if(membership_->compactions(), is_stand_in) < kStandInsMax;
+}
+
+bool SummedNodes::is_last_to_ask(const list::ListId& id) const {
+  const auto* applied = applied_compaction(id);
+  return applied && membership_->is_admin(world_.me.key()) &&
+         (applied->writer == world_.me.key() || !membership_->is_admin(applied->writer));
 }
 
 Bytes SummedNodes::key(const list::ListId& id, const access::CompactOp& op) const {
@@ -43,8 +55,8 @@ Result<void> SummedNodes::record(const list::ListId& id, const access::CompactOp
                                  const std::vector<uint32_t>& tags) {
   if (!membership_->is_admin(world_.me.key())) return {};
   Bytes row;
-  if (const access::CompactOp* before = applied_compaction(id)) {
-    PTWOP_TRY(auto earlier, turn_.txn.get(Table::meta, key(id, *before)));
+  if (const auto* before = applied_compaction(id)) {
+    PTWOP_TRY(auto earlier, turn_.txn.get(Table::meta, key(id, before->op)));
     row = std::move(earlier).value_or(Bytes());
   }
   for (const uint32_t tag : tags) append_be32(row, tag);
@@ -65,8 +77,10 @@ Result<void> SummedNodes::record(const list::ListId& id, const access::CompactOp
 Result<SummedNodes::Verdict> SummedNodes::judge(const list::Node& node) const {
   if (membership_->compactions().contains(list::list_id(record_.cid, stand_in_for(node))))
     return Verdict::included;
-  const access::CompactOp* op = applied_compaction(node.id);
-  if (!op || node.number > op->number) return Verdict::unknown;
+  const auto* applied = applied_compaction(node.id);
+  if (!applied || node.number > applied->op.number) return Verdict::unknown;
+  const access::CompactOp* op = &applied->op;
+  if (membership_->is_compacted({node.id, {op->number + 1, 0}})) return Verdict::unknown;
   const auto compare = [&](uint64_t tag) {
     return static_cast<uint32_t>(tag ^ node.cid.tag()) ? Verdict::missing : Verdict::included;
   };

@@ -24,10 +24,14 @@ class SummedNodes : ChannelPart {
   Result<Verdict> judge(const list::Node& node) const;
   /// Returns the compactions that add a missing node.
   Result<std::vector<SummedList>> addition_of(const Applier::Part& part) const;
+  /// False once so many nodes were added that further ones need `channel.adopt`.
+  bool has_room() const;
+  /// True on an admin, unless another remaining admin has written the list's totals.
+  bool is_last_to_ask(const list::ListId& id) const;
 
  private:
   /// The compaction whose totals the state holds, or null.
-  const access::CompactOp* applied_compaction(const list::ListId& id) const;
+  const access::Membership::Compacted* applied_compaction(const list::ListId& id) const;
   Bytes key(const list::ListId& id, const access::CompactOp& op) const;
 };
 

@@ -10,11 +10,12 @@ namespace ptwop::engine {
 
 // A sum always covers a list from its start, also where its writer has added a tail.
 ListTotals::ListTotals(ChannelCore& core, const Applier& applier, const list::ListId& list,
-                       uint64_t summed, uint64_t last)
-    : ChannelPart(core), applier_(applier), list_(list), last_(last), next_(summed + 1) {
-  if (summed == 0 || (PTWOP_MUTANT(sum_of_the_rest) && membership_->is_admin(world_.me.key())))
+                       list::Position summed, uint64_t last)
+    : ChannelPart(core), applier_(applier), list_(list), last_(last), next_(summed.number + 1) {
+  if (summed.number == 0 ||
+      (PTWOP_MUTANT(sum_of_the_rest) && membership_->is_admin(world_.me.key())))
     return;
-  const auto* before = membership_->sums_once(list, summed);
+  const auto* before = membership_->sums_once({list, summed});
   known_ = before && std::ranges::all_of(*before, [&](const auto& sum) {
              return core_.type()->add_row(totals_, sum.first, sum.second, false).ok();
            });
@@ -84,11 +85,12 @@ bool Sums::is_ready(const access::CompactOp& op, const list::ListId& id) const {
   }
   const bool all_applied = list.applied.number == list.countable();
   return (all_applied || list.applied.number < list.compacted.number) &&
-         membership_->sums(id, op.number) &&
-         (!summed(list) || membership_->sums_once(id, summed(list)));
+         membership_->sums({id, op.last()}) &&
+         (!summed(list).number || membership_->sums_once({id, summed(list)}));
 }
 
-// An admin of an older version names no positions, and could not tell what its totals include.
+// An admin of an older version names no positions or no horizon, and could not tell what its totals
+// include.
 Result<bool> Sums::set_unproven_aside(const access::CompactOp& op, const list::ListId& id,
                                       const ListRecord& list, Throttle& throttle) {
   for (; set_aside_to_ < std::min(list.held.number, op.number); ++set_aside_to_) {
@@ -97,7 +99,7 @@ Result<bool> Sums::set_unproven_aside(const access::CompactOp& op, const list::L
     const auto ops = applier_.open_ops(node);
     if (ops && access::is_again(*ops) && node.number <= list.applied.number) {
       PTWOP_CHECK(NodeCheck(core_, applier_, 0, 0).remove(node, *ops, 0, [] {}));
-    } else if (!op.known.empty() || op.number == 1) {
+    } else if (op.horizon_ms && (!op.known.empty() || op.number == 1)) {
       PTWOP_CHECK(set_aside_(node));
     }
     throttle.spend(ops ? ops->size() : 0, list::approximate_size(node));
@@ -136,7 +138,7 @@ Result<Sums::Progress> Sums::replace(const access::CompactOp& op, const list::Li
       return done.error().code == Code::no_read_key ? Result<Progress>(Progress::differs)
                                                     : done.error();
     if (!*done) return Progress::unfinished;
-    const SumRows& totals = *membership_->sums(id, op.number);
+    const SumRows& totals = *membership_->sums({id, op.last()});
     if (proven == op.number && applied == op.number) {
       if (own_->has_carrier() || own_->rows() != totals) return Progress::differs;
       PTWOP_CHECK(SummedNodes(core_).record(id, op, own_->tags()));
@@ -152,8 +154,8 @@ Result<Sums::Progress> Sums::replace(const access::CompactOp& op, const list::Li
   return Progress::done;
 }
 
-Result<void> Sums::take_back(const list::ListId& id, uint64_t summed) {
-  return add(*membership_->sums_once(id, summed), true);
+Result<void> Sums::take_back(const list::ListId& id, list::Position summed) {
+  return add(*membership_->sums_once({id, summed}), true);
 }
 
 Result<void> Sums::add(const SumRows& rows, bool subtract) {

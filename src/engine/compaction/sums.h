@@ -15,9 +15,9 @@ Result<void> add_up(const types::CrdtType& type, const list::Node& node,
 /// Adds up the nodes of one list, over several turns.
 class ListTotals : ChannelPart {
  public:
-  /// Covers the list up to node `last`. The first `summed` nodes are known only by their sum.
-  ListTotals(ChannelCore& core, const Applier& applier, const list::ListId& list, uint64_t summed,
-             uint64_t last);
+  /// Covers the list up to node `last`. Those up to `summed` are known only by their sum.
+  ListTotals(ChannelCore& core, const Applier& applier, const list::ListId& list,
+             list::Position summed, uint64_t last);
 
   /// Returns true when it is done. Fails with `no_read_key` if the list cannot be added up here.
   Result<bool> advance(Throttle& throttle);
@@ -69,12 +69,12 @@ class Sums : ChannelPart {
     own_.reset();
     set_aside_to_ = 0;
   }
-  /// Subtracts the totals of the list's first `summed` nodes from the state.
-  Result<void> take_back(const list::ListId& id, uint64_t summed);
+  /// Subtracts the totals of the list's nodes up to `summed` from the state.
+  Result<void> take_back(const list::ListId& id, list::Position summed);
 
-  /// The number of the list's nodes that the state holds as a sum.
-  static uint64_t summed(const ListRecord& list) {
-    return std::min(list.compacted.number, list.applied.number);
+  /// The last of the list's nodes that the state holds as a sum.
+  static list::Position summed(const ListRecord& list) {
+    return std::min(list.compacted, list.applied);
   }
 
  private:

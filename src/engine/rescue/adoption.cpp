@@ -117,13 +117,14 @@ Result<std::optional<Adoption::Waiting>> Adoption::review(list::Node node) {
   if (!ops || !parts) return std::optional(Waiting{{std::move(node), {}}});
   if (access::is_again(*ops)) {
     for (const Applier::Part& part : *parts) PTWOP_CHECK(nodes_.put(part.node));
+    PTWOP_CHECK(applier_.repeated(node, *ops, &core_.summed_copies));
     return end_as(closed);
   }
   Waiting waiting{std::move(parts->front())};
   if (again_.is_orphan(node)) return std::optional(std::move(waiting));
   PTWOP_TRY(const auto copy, core_.counted(Place(node)));
   if (copy && (!copy->excerpt || copy->cid == node.cid)) return end_as(closed);
-  PTWOP_CHECK(claims_.claim_if_copied(waiting.part));
+  if (!copy) PTWOP_CHECK(claims_.claim_if_copied(waiting.part));
   PTWOP_TRY(waiting.needed, claims_.unmet(waiting.part));
   PTWOP_TRY(const bool superseded, claims_.is_superseded(waiting.part));
   if (superseded && (waiting.needed.empty() || copy)) return end_as(closed);
@@ -162,13 +163,12 @@ Result<std::optional<Adoption::Waiting>> Adoption::review_summed(list::Node node
   if (verdict == included || (ops && ops->empty())) nodes_.remove(node, CutOffNodes::End::closed);
   has_undecided_ |= verdict == unknown;
   const ListState* list = lists_.find(node.id);
-  const bool is_stuck = verdict == unknown && membership_->is_admin(world_.me.key()) &&
-                        membership_->is_compacted(node.at()) && list &&
-                        list->record.compacted.number >= node.number;
-  if (verdict != missing && !is_stuck) return std::optional<Waiting>();
+  if (verdict == unknown && summed_.is_last_to_ask(node.id))
+    return std::optional(Waiting{{std::move(node), {}}});
+  if (verdict != missing) return std::optional<Waiting>();
   Waiting waiting{{std::move(node), ops.value_or(std::vector<Bytes>())}};
   if (auto totals = summed_.addition_of(waiting.part)) waiting.totals = std::move(*totals);
-  if (verdict == missing && list->record.limit == UINT64_MAX)
+  if (list->record.limit == UINT64_MAX && summed_.has_room())
     waiting.needed = writes_in(waiting.part);
   if (waiting.totals.empty()) waiting.part.ops.clear();
   return std::optional(std::move(waiting));

@@ -255,11 +255,11 @@ Result<Rescue::Taken> Rescue::take_node(BytesView block, const list::PublicKey* 
                                 : is_suspect(*node)                             ? UINT64_MAX
                                                     : check.horizon_ms();
   PTWOP_TRY(const bool all, check.add(*node, *opened, keep_from_ms));
-  if (!all && node->time_ms() >= check.horizon_ms() && (!from || core_.is_member(*from))) {
-    PTWOP_CHECK(cut_off_.take({*node}, from, 0));
-  } else if (!all) {
-    applier_.note_late(*node);
-  }
+  const bool is_kept =
+      !all && node->time_ms() >= check.horizon_ms() && (!from || core_.is_member(*from));
+  const uint64_t version = cut_off_.version();
+  if (is_kept) PTWOP_CHECK(cut_off_.take({*node}, from, 0));
+  if (!all && (!is_kept || cut_off_.version() != version)) applier_.note_late(*node);
   for (Applier::Part& part : *opened) parts.push_back(access::with_block(std::move(part.node)));
   return all ? Taken::accepted : Taken::discarded;
 }

@@ -1,5 +1,5 @@
 // A revocation or rotation after an erasure loses no value, and keeps its force otherwise.
-#include "engine/lists/side_list.h"
+#include "base/limits.h"
 #include "erasure_fixture.h"
 #include "seeds.h"
 #include "types/count.h"
@@ -275,6 +275,67 @@ TEST_CASE("cut off: another branch of a summed list counts exactly once") {
     CHECK(net.values(i)["n"] == ipld::CborWriter().integer(312 + other).out());
     CHECK(net[i].info("c").cut_off.empty());
   }
+}
+
+TEST_CASE("cut off: replicas agree after two branches of one length were summed") {
+  Firm net("count", 3, std::nullopt);
+  net.apply(kShop, {types::count_add_op("n", 1)});
+  test::MemoryStore image;
+  image.copy_from(net[kShop].store());
+  for (const size_t admin : {kDeputy, kOwner}) {
+    net[1 - admin].set_online(false);
+    net[kShop].restart_from(image);
+    net[admin].set_online(true);
+    for (int i = 0; i < 40; ++i) net.apply(kShop, {types::count_add_op("n", admin ? 2 : 3)});
+    net[admin]->keep("c", {kOneMinuteMs, {}}, [](const auto&) {});
+    net[admin]->turn();
+    begin_anew(net[kShop]);
+    net.apply(kShop, {types::count_add_op("n", 1)});
+    REQUIRE(becomes(net, 20 * kOneMinuteMs, [&] { return net.erased(admin) > 0; }));
+  }
+  net[kDeputy].set_online(true);
+  net.run_ms(3 * kOneMinuteMs);
+  CHECK(net.values(kOwner) == net.values(kDeputy));
+  CHECK(net[kOwner].info("c").lost.size() + net[kDeputy].info("c").lost.size() == 1);
+}
+
+// From the seed 9006592.
+TEST_CASE("cut off: a sender's writes survive a revoked admin's compaction") {
+  Erasing net(3, 1);
+  net.join_as(kDeputy, "admin");
+  net.join_as(kShop, "send");
+  net[kOwner].set_online(false);
+  for (const char* key : {"copied", "copied"})
+    net.apply(kShop, {types::kv_put_op(key, "\x01", {})});
+  REQUIRE(net.purge(kDeputy).ok());
+  REQUIRE(becomes(net, kOneMinuteMs, [&] { return net.erased(kShop) > 0; }));
+  net[kDeputy].set_online(false);
+  net.revoke(net[kDeputy].did());
+  net[kOwner].set_online(true);
+  net.run_ms(3 * kOneMinuteMs);
+  CHECK(net.values(kOwner).contains("copied"));
+}
+
+// From the seed 9007326.
+TEST_CASE("cut off: a fork between two large nodes is found") {
+  Firm net;
+  net.set(kShop, 1, 1);
+  test::MemoryStore image;
+  image.copy_from(net[kShop].store());
+  std::mt19937_64 random(1);
+  for (const size_t admin : {kDeputy, kOwner}) {
+    net[1 - admin].set_online(false);
+    net[kShop].restart_from(image);
+    net[admin].set_online(true);
+    Bytes noise;
+    while (noise.size() < 2 * limits::kInlineNodeBytesMax) append_be64(noise, random());
+    net.apply(kShop,
+              {types::kv_put_op(net[admin].did(), ipld::CborWriter().bytes(noise).out(), {})});
+    net.run_ms(kOneMinuteMs);
+  }
+  net[kDeputy].set_online(true);
+  net.run_ms(3 * kOneMinuteMs);
+  for (size_t i = 0; i < net.size(); ++i) CHECK(net.values(i).size() == 3);
 }
 
 // From the seeds 22004606881911 and 7100000181.
