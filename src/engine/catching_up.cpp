@@ -61,7 +61,7 @@ std::string catch_up_warning(std::vector<std::string> channels) {
 }  // namespace
 
 std::optional<std::string> Engine::catch_up(const std::string& name, const list::PublicKey& writer,
-                                            std::function<void(std::string)> done) {
+                                            const std::function<void(std::string)>& done) {
   Impl& e = *impl_;
   const list::PublicKey& me = e.world.me.key();
   // Just after the start, Kubo may not be connected yet.

@@ -245,7 +245,7 @@ class Engine {
   /// or of all channels if the name is empty. The outcome is a warning, or "" if it has caught up.
   /// It is returned if there is nothing to wait for, and otherwise passed to `done`.
   std::optional<std::string> catch_up(const std::string& channel, const list::PublicKey& writer,
-                                      std::function<void(std::string)> done);
+                                      const std::function<void(std::string)>& done);
   /// Re-appends, lists or discards some of a writer's cut-off nodes. Call it again with the result
   /// until its cursor is empty. Errors: not_admin, no_read_key.
   void adopt(const std::string& channel, const AdoptRequest& request, Adopted state,
