@@ -14,7 +14,7 @@ constexpr size_t kRedeemersMax = 64;
 constexpr size_t kFormerMax = 8;     // keys that were ours
 constexpr uint64_t kRankMs = 2'000;  // an admin lets each one who is senior go first
 constexpr uint64_t kRedeemMs = 2'000, kRedeemMsMax = 5 * 60'000;
-constexpr uint64_t kHeardMs = 30'000;
+constexpr uint64_t kPeerHeardMs = 30'000;
 
 bool has(const access::Membership& membership, const list::PublicKey& id, access::Role role) {
   const access::Role now = membership.role(id);
@@ -134,8 +134,8 @@ void Invitations::redeem() {
 
 // They listen now; with many channels they may not when we ask next.
 void Invitations::on_admin_heard() {
-  if (asks() && redeem_after_ms_ > kHeardMs)
-    redeem_at_ms_ = std::min(redeem_at_ms_, redeem_at_ms_ - redeem_after_ms_ + kHeardMs);
+  if (asks() && redeem_after_ms_ > kPeerHeardMs)
+    redeem_at_ms_ = std::min(redeem_at_ms_, redeem_at_ms_ - redeem_after_ms_ + kPeerHeardMs);
 }
 
 std::optional<Invitations::Offer> Invitations::offered(const list::PublicKey& newcomer,
