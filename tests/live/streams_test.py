@@ -150,7 +150,8 @@ class BesidePubsub(StreamsCase):
         self.assertIsNone(b.call("system.info")["kubo"]["trouble"])
 
     def test_a_stranger_at_the_port_gets_nothing(self):
-        a, b = self.daemon("a", self.k1), self.daemon("b", self.k2)
+        # The address sanitizer would otherwise keep freed memory resident.
+        a, b = self.daemon("a", self.k1, environment={"ASAN_OPTIONS": "quarantine_size_mb=1"}), self.daemon("b", self.k2)
         share(self.name, "kv", a, b)
         self.linked(a, b)
         port = port_of(a, self.k1)
