@@ -14,12 +14,11 @@
 namespace ptwop::access {
 namespace {
 
-/// Totals follow their `compact` in one node. Only that names the branch which they cover.
-std::optional<list::At> summed_end(const ipld::Cid& channel, const std::vector<ControlOp>& ops,
-                                   size_t index) {
+/// The tag of the `compact` before these totals, which names the branch that they cover. Totals
+/// without one have the tag 0, and stand for any branch.
+uint64_t summed_tag(const std::vector<ControlOp>& ops, size_t index) {
   const auto* compact = index > 0 ? std::get_if<CompactOp>(&ops[index - 1]) : nullptr;
-  if (!compact) return std::nullopt;
-  return list::At{list::list_id(channel, compact->list), compact->last()};
+  return compact ? compact->head.tag() : 0;
 }
 
 }  // namespace
@@ -95,15 +94,19 @@ void Membership::remember(const list::Node& node, const std::vector<Bytes>& ops,
   }
   for (size_t i = 0; i < read.size(); ++i) {
     learn(node, i, read[i], me);
-    if (const auto end = summed_end(manifest_.cid, read, i)) sums_once_.try_emplace(*end, read[i]);
+    if (std::holds_alternative<SumsOp>(read[i]) || std::holds_alternative<SealedOp>(read[i]))
+      sums_once_.try_emplace({summed_tag(read, i), node.cid, i}, read[i]);
   }
 }
 
 const std::vector<std::pair<Bytes, Bytes>>* Membership::sums_once(const list::At& end) const {
   if (const auto* said = sums(end)) return said;
-  const auto once = sums_once_.find(end);
-  const auto* op = once == sums_once_.end() ? nullptr : std::get_if<SumsOp>(&once->second);
-  return op ? &op->rows : nullptr;
+  for (const auto& [place, op] : sums_once_)
+    if (const auto* sums = std::get_if<SumsOp>(&op);
+        sums && sums->list == end.list && sums->number == end.position.number &&
+        (std::get<0>(place) == end.position.tag || std::get<0>(place) == 0))
+      return &sums->rows;
+  return nullptr;
 }
 
 // A key that was given stays given, whether the node that gave it counts or not.
@@ -406,9 +409,7 @@ void Membership::take(Control& control, size_t rank, std::vector<size_t>& seats)
       for (const list::At& at : compact->copy)
         copies_[at.list] = std::max(copies_[at.list], at.position.number);
     } else if (auto* sums = std::get_if<SumsOp>(&op)) {
-      if (const auto end = summed_end(manifest_.cid, control.ops, i);
-          end && end->list == sums->list && end->position.number == sums->number)
-        sums_.emplace(*end, sums->rows);
+      sums_.emplace(list::At{sums->list, {sums->number, summed_tag(control.ops, i)}}, sums->rows);
     } else if (const auto* revoke = std::get_if<RevokeOp>(&op)) {
       revocations_of_[revoke->id][place.at.list][place.at.position] = revocations_.size();
       revocations_.push_back({place, *revoke, control.writer, rank, false, control.sealed[i]});

@@ -194,7 +194,8 @@ class Membership {
   }
   /// What that list comes to up to that node (SumsOp); null: nobody said it, or not to us.
   const std::vector<std::pair<Bytes, Bytes>>* sums(const list::At& end) const {
-    const auto found = sums_.find(end);
+    auto found = sums_.find(end);
+    if (found == sums_.end()) found = sums_.find({end.list, {end.position.number, 0}});
     return found == sums_.end() ? nullptr : &found->second;
   }
   /// The same; also as somebody said it whose word does not count any more.
@@ -294,7 +295,7 @@ class Membership {
   std::map<PublicKey, std::map<list::At, uint64_t>> revoked_once_;  ///< Where, and the time.
   std::map<Bytes, std::map<ipld::Cid, PublicKey>> shared_once_;     ///< By key: node and writer.
   /// Sums, and what may be sums, in nodes that do not count.
-  std::map<list::At, ControlOp> sums_once_;
+  std::map<std::tuple<uint64_t, ipld::Cid, size_t>, ControlOp> sums_once_;  ///< By the end's tag.
   std::map<Bytes, Secret> secrets_;  ///< By the epoch's public key: opened, and checked against it.
   bool locked_ = false;              ///< A secret or an epoch came since unlock().
 
