@@ -75,6 +75,26 @@ void World::start(size_t who, Reopened how) {
   if (replica.up()) retry_requests(who);
 }
 
+// Like the daemon, it tries again until the rotation is stored.
+void World::rotate(size_t who) {
+  Replica &former = *replicas_[who], &successor = *replicas_.back();
+  if (former.dead_for_good) return;
+  const auto stored = std::make_shared<bool>();
+  if (former.up()) {
+    former.turn();
+    former.engine()->hand_over(successor.identity().key(),
+                               [stored](const Result<bool>& done) { *stored = done.ok(); });
+    former.turn();
+  }
+  if (!*stored || former.disk().dead())
+    return at(now_ms_ + kRotateRetryMs, [this, who] { rotate(who); });
+  former.end(false);
+  successor.take_over(former);
+  rotated_ = who;
+  checker_->on_rotated(who, current(who));
+  start(current(who), Reopened::after_a_crash);
+}
+
 // A client that got no answer asks again, with the same request id.
 void World::retry_requests(size_t who) {
   for (size_t i = 0; i < writes_.size(); ++i) {
@@ -338,8 +358,8 @@ void World::leave(size_t who, size_t channel) {
 void World::grant(size_t who, size_t channel) {
   const ChannelPlan& plan = plan_.channels[channel];
   if (plan.members[who] == Membership::none) return;
-  at(now_ms_, plan.creator,
-     [this, who, channel, creator = plan.creator,
+  at(now_ms_, current(plan.creator),
+     [this, who, channel, creator = current(plan.creator),
       role = plan.members[who] == Membership::writes ? "write" : "read"] {
        replicas_[creator]->engine()->grant(channel_name(channel), replicas_[who]->identity().did(),
                                            role, false, [](const auto&) {});
@@ -474,8 +494,12 @@ void World::carry(const Action& action) {
 
 // --- actions -------------------------------------------------------------------------------------
 
-void World::act(const Action& action) {
+void World::act(const Action& planned) {
   if (healed_) return;
+  Action action = planned;
+  action.who = static_cast<uint8_t>(current(action.who));
+  if (action.act == Act::carry || (action.act >= Act::admit && action.act <= Act::keep))
+    action.a = static_cast<int64_t>(current(static_cast<size_t>(action.a)));
   trace([&] { return fmt::format("{} * {}", stamp(), describe(action)); });
   const size_t who = action.who;
   Replica* replica = who < replicas_.size() ? replicas_[who].get() : nullptr;
@@ -592,6 +616,8 @@ void World::act(const Action& action) {
       return;
     case Act::wrong_year:
       return replica->set_wrong_year(action.a);
+    case Act::rotate:
+      return rotate(who);
     case Act::hostile:
       return hostile_->act(action);
   }

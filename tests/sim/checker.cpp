@@ -72,6 +72,10 @@ class Sound {
 #endif
 };
 
+bool has_former_key(const engine::ChannelRecord& record) {
+  return std::ranges::count(record.kept, access::Role::none, &engine::KeptKey::role) > 0;
+}
+
 std::string short_list(const list::ListId& id) { return hex(id.view()).substr(0, 8); }
 
 }  // namespace
@@ -246,6 +250,11 @@ void Checker::learn_control(Made& made, ChannelFacts& facts) {
     if (const auto* made_grant = std::get_if<access::GrantOp>(&*op);
         made_grant && made_grant->role >= access::Role::send)
       facts.grants.emplace(node.at(), std::pair(made_grant->id, made_grant->role));
+    if (const auto* next = std::get_if<access::SucceedOp>(&*op)) {
+      facts.grants.emplace(node.at(), std::pair(next->id, access::Role::admin));
+      facts.reading.emplace(next->id, node.cid);
+      facts.revoked.insert(node.list.writer);
+    }
     if (const auto* guest = std::get_if<access::GrantOp>(&*op); guest && !made.hostile)
       facts.let_in[guest->id].insert(guest->ticket);
     if (const auto* adopting = std::get_if<access::GrantOp>(&*op))
@@ -407,6 +416,10 @@ void Checker::refresh_members(size_t replica, Mirror& mirror) {
       if (how == Feed::counts) (void)mirror.members->apply(node, *ops, grant_of(node.id), me);
       if (how == Feed::again)
         (void)mirror.members->apply_again(node, *ops, outer, grant_of(outer.list), me);
+      if (mirror.has_former_key) mirror.read_by_former_key.insert(cid);
+      if (const auto former = replicas_[replica].former;
+          former && mirror.read_by_former_key.contains(cid))
+        mirror.members->remember(node, *ops, identity(*former));
     }
     mirror.fed = std::move(feed);
     mirror.members->evaluate();
@@ -827,6 +840,7 @@ void Checker::on_commit(size_t replica, const engine::Changes& changes) {
     auto [it, fresh] =
         facts.mirrors.try_emplace(number, record->cid, channels_.at(record->cid).type);
     it->second.has_manifest = !record->manifest.empty();
+    it->second.has_former_key = has_former_key(*record);
     refresh_members(replica, it->second);
   }
   std::map<uint32_t, std::vector<Step>> steps;
@@ -1145,10 +1159,14 @@ void Checker::take_compacted(size_t replica, Mirror& mirror, const list::ListId&
     if (n <= here.applied.number && !adds) steps.push_back({&erased, true, true});
   }
   if (here.applied.number < last) replicas_[replica].skipped.insert(mirror.channel);
-  chain.resize(std::max<size_t>(chain.size(), last));
+  const size_t had = chain.size();
+  chain.resize(std::max<size_t>(had, last));
   const Made* made = find({id, record.compacted});
   for (uint64_t n = last; n > 0 && made; --n) {
     chain[n - 1] = made->node.cid;
+    made_.at(made->node.cid).skipped_by |= uint64_t{1} << replica;
+    // It may have arrived in this commit, and have waited for other nodes before it was erased.
+    if (n > had) note_unmet(replica, mirror, *made);
     made = n > 1 ? &made_.at(made->node.prev) : made;
   }
   if (!made) return fail("compacted", "a list ends with a node that nobody made");
@@ -1708,11 +1726,7 @@ void Checker::on_reached(size_t replica, const ipld::Cid& channel, const std::st
   // Of a fork that nobody told it of, it cannot know which branch the peer has.
   if (!peer || forked(at->list, at->position.number)) return;
   const Made& made = made_.at(mirror->chains.at(at->list)[at->position.number - 1]);
-  const Mirror* theirs = mirror_of(*peer, channel);
-  const auto list = theirs ? theirs->lists.find(at->list) : mirror->lists.end();
-  const bool gone =
-      theirs && list != theirs->lists.end() && list->second.compacted.number >= at->position.number;
-  if (!gone && !(made.holders >> *peer & 1))
+  if (!((made.holders | made.skipped_by) >> *peer & 1))
     fail("wait", fmt::format("{} says that {} reached a position, and it did not", name(replica),
                              name(*peer)));
 }
@@ -1739,6 +1753,15 @@ void Checker::on_left(size_t replica, const ipld::Cid& channel) {
 
 // --- folders that are opened again ---------------------------------------------------------------
 
+void Checker::on_rotated(size_t former, size_t successor) {
+  ReplicaFacts &was = replicas_[former], &is = replicas_[successor];
+  is.former = former;
+  is.mirrors = std::exchange(was.mirrors, {});
+  is.promised = was.promised;
+  is.skipped = was.skipped;
+  is.restored = was.restored;
+}
+
 void Checker::on_opened(size_t replica, Reopened how) {
   using engine::Table;
   ReplicaFacts& facts = replicas_[replica];
@@ -1758,6 +1781,7 @@ void Checker::on_opened(size_t replica, Reopened how) {
     Mirror& mirror = facts.mirrors.try_emplace(number, record->cid, channels_.at(record->cid).type)
                          .first->second;
     mirror.has_manifest = !record->manifest.empty();
+    mirror.has_former_key = has_former_key(*record);
     const auto previous = std::ranges::find(before, record->cid,
                                             [](const auto& item) { return item.second.channel; });
     if (previous != before.end()) mirror.forgotten = previous->second.forgotten;
@@ -2067,6 +2091,21 @@ std::string Checker::not_let_in(const std::vector<size_t>& connected,
           return fmt::format("{} has a good ticket, and {} has not let it in", name(r), name(a));
       }
     }
+  // After a rotation, the old key is the ticket.
+  for (const size_t r : connected)
+    for (const auto& [number, own] : replicas_[r].mirrors)
+      for (const size_t a : connected) {
+        const Mirror* mirror = mirror_of(a, own.channel);
+        if (!replicas_[r].former || !own.has_former_key || !mirror || !reads(a, *mirror) ||
+            !reaches(r, a))
+          continue;
+        const access::Membership& members = *mirror->members;
+        const list::PublicKey &old = subjects_[*replicas_[r].former].key, &now = subjects_[r].key;
+        if (members.is_admin(subjects_[a].key) && members.may_revoke(subjects_[a].key, old) &&
+            members.role(old) != access::Role::none && members.role(now) == access::Role::none &&
+            !members.was_revoked(now))
+          return fmt::format("{} has not moved a role to the new key of {}", name(a), name(r));
+      }
   return {};
 }
 

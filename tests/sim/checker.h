@@ -57,6 +57,7 @@ struct Made {
   bool good = false;      ///< …and it is not void.
   bool fresh = false;     ///< Made in the present commit.
   uint64_t holders = 0;   ///< Replicas that ever held it, by bit.
+  uint64_t skipped_by = 0;  ///< Replicas that took its compaction in its place, by bit.
   std::vector<Operation> operations;
   std::vector<ipld::Cid> again;  ///< Nodes of forked lists that it writes again…
   bool twice = false;            ///< …one of them more than once.
@@ -80,6 +81,8 @@ class Checker {
 
   void on_commit(size_t replica, const engine::Changes& changes);
   void on_opened(size_t replica, Reopened how);
+  /// The folder of `former` now belongs to `successor`, which opens it next.
+  void on_rotated(size_t former, size_t successor);
   void on_published(size_t replica, const ipld::Cid& channel, BytesView message);
   /// The same, on the channel's topic, where everybody hears it.
   void on_said(const ipld::Cid& channel, BytesView message);
@@ -246,6 +249,8 @@ class Checker {
     std::optional<access::Membership> members_before;  ///< The present commit, if it changed them.
     std::set<Fed> fed, fed_before;                     ///< From what these were made.
     bool control_changed = false;                      ///< Since then.
+    bool has_former_key = false;
+    std::set<ipld::Cid> read_by_former_key;  ///< Control nodes, since the process started.
     std::map<list::ListId, access::Limit> limits;
     std::map<list::ListId, list::ListName> forgotten;  ///< Lists that began anew.
     mutable std::unique_ptr<engine::Aliases> aliases;  ///< By which it knows who speaks.
@@ -267,6 +272,7 @@ class Checker {
     std::set<ipld::Cid> left;
     std::set<ipld::Cid> skipped;  ///< Channels with a compacted list that it never applied.
     std::map<ipld::Cid, access::Ticket> tickets;  ///< By channel: that it asks to be let in by.
+    std::optional<size_t> former;                 ///< The replica that it was before a rotation.
     bool restored = false;                        ///< From an old copy or from a backup…
     bool copied = false;  ///< …from a copy, of which the engine was not told.
   };
@@ -364,6 +370,8 @@ class Checker {
   bool leads_to(const Made& made, const list::At& at) const;
   bool is_proven(const Mirror& mirror, const Made& made) const;
   static bool is_revoked(const Mirror& mirror, const list::Node& node);
+  /// Whether the role under which the node was written has ended, at whatever position.
+  static bool has_role_ended(const Mirror& mirror, const list::Node& node);
   bool has_skipped(size_t replica, const Mirror& mirror) const;
   uint64_t horizon_ms(size_t replica, const Mirror& mirror) const;
   ReadTime erasure_time(size_t replica, const Mirror& mirror);

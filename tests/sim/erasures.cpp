@@ -107,6 +107,12 @@ bool Checker::is_revoked(const Mirror& mirror, const list::Node& node) {
   return limit != mirror.limits.end() && node.number > limit->second.number;
 }
 
+bool Checker::has_role_ended(const Mirror& mirror, const list::Node& node) {
+  const auto limit = mirror.limits.find(node.id);
+  return limit == mirror.limits.end() ? !mirror.members->may_write(node.list.writer)
+                                      : limit->second.number != UINT64_MAX;
+}
+
 std::vector<engine::CutOffItem> Checker::cut_off_items(size_t replica, BytesView prefix) const {
   std::vector<engine::CutOffItem> items;
   const auto& meta = subjects_[replica].disk->table(engine::Table::meta);
@@ -127,11 +133,9 @@ bool Checker::awaits_adoption(size_t replica, const Mirror& mirror, const Made& 
   const list::Node& node = made.node;
   const list::PublicKey& me = subjects_[replica].key;
   const access::Membership& members = *mirror.members;
-  const auto limit = mirror.limits.find(node.id);
-  const bool role_ended = limit == mirror.limits.end() ? !members.may_write(node.list.writer)
-                                                       : limit->second.number != UINT64_MAX;
   // A revocation covers only the branch that its admin held.
-  if (role_ended && (keeps_cut_off(replica, node) || members.role(me) == access::Role::none))
+  if (has_role_ended(mirror, node) &&
+      (keeps_cut_off(replica, node) || members.role(me) == access::Role::none))
     return true;
   return !from_list && !members.may_write(me) && keeps_cut_off(replica, node) &&
          (members.was_revoked(node.list.writer) ||
@@ -348,8 +352,7 @@ void Checker::check_receipt(size_t replica, const Mirror& mirror, const std::vec
   const uint64_t horizon = horizon_ms(replica, mirror);
   Rows rows;
   for (Made* made : nodes) {
-    const auto limit = mirror.limits.find(made->node.id);
-    const bool role_ended = limit != mirror.limits.end() && limit->second.number != UINT64_MAX;
+    const bool role_ended = has_role_ended(mirror, made->node);
     made->has_receipt = true;
     for (const Made* part : parts_of(*made)) {
       if (!from_writers && (role_ended || part->node.time_ms() < horizon))
@@ -422,6 +425,8 @@ bool Checker::is_accounted_for(const std::vector<const list::Node*>& nodes, size
   bool stored = false;
   for (const list::Node* node : nodes) {
     if (keeps_cut_off(admin, *node)) return true;
+    if (made_.at(node->cid).discarded && node->time_ms() < channels_.at(node->channel).horizon_ms)
+      return true;
     for (const Mirror* holder : holders) {
       if (!holder->ever_stored.contains(node->cid)) continue;
       stored = true;

@@ -20,7 +20,7 @@ constexpr const char* kNames[] = {
     "pubsub off",  "kubo errors", "kubo slow",    "kubo twice",   "kubo lies",   "kubo hangs",
     "withholds",   "garbage",     "loses blocks", "admit",        "revoke",      "rekey",
     "invite",      "redeem",      "settle",       "keep",         "purge",       "time passes",
-    "wrong year",  "hostile"};
+    "wrong year",  "rotate",      "hostile"};
 
 constexpr uint64_t kSetUpMs = 300;
 constexpr int64_t kMinuteMs = 60'000;

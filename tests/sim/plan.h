@@ -64,6 +64,7 @@ enum class Act : uint8_t {
   purge,        ///< `who` purges the channel
   time_passes,  ///< all wall clocks advance by `a` ms
   wrong_year,   ///< the wall clock of `who` is off by `a` ms from now on
+  rotate,       ///< `who` rotates its identity, and goes on as the last replica
   // enemies
   hostile,  ///< what: see Hostile; `a` is its kind
 };
@@ -95,6 +96,7 @@ struct Plan {
   uint64_t seed = 0;
   uint64_t length_ms = 60'000;  ///< Until the faults end.
   size_t replicas = 3;
+  bool has_successor = false;  ///< The last replica exists only after `rotate`.
   uint64_t latency_ms_max = 5;
   uint64_t trust_clock_after_ms = 0;
   bool ends_with_purge = false;   ///< Of each channel with retention, once all replicas are equal.

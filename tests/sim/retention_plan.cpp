@@ -36,6 +36,9 @@ class RetentionPlanner {
       if (const ChannelPlan& channel = plan_.channels[channel_];
           channel.forgets && random_.percent(30))
         revoke_from_behind(channel.creator);
+    channel_ = static_cast<uint8_t>(random_.below(plan_.channels.size()));
+    if (plan_.replicas < kReplicasMax && random_.percent(25))
+      rotate(random_.percent(50) ? plan_.channels[channel_].creator : anyone(), admins[channel_]);
   }
 
  private:
@@ -111,6 +114,28 @@ class RetentionPlanner {
     writes(deputy, left_ms + 1'000, 2'000);
     add(left_ms + 3'500, Act::purge, deputy);
     add(left_ms + away_ms, Act::revoke, deputy, static_cast<int64_t>(creator));
+  }
+
+  // In one case of two, the member first returns to a backup from before a purge.
+  void rotate(size_t who, const std::vector<size_t>& admins) {
+    const uint64_t copied_ms = random_.between(kFirstEventMs, plan_.length_ms / 2),
+                   rotated_ms = copied_ms + random_.between(6'000, 20'000);
+    writes(anyone(), copied_ms - 1'000, 2'000);
+    writes(who, copied_ms + 1'000, 2'000);
+    if (random_.percent(70)) add(copied_ms + 3'500, Act::purge, random_.pick(admins));
+    if (random_.percent(50)) {
+      add(copied_ms, Act::copy, who);
+      add(rotated_ms - 200, Act::restore, who, 0, 100).salt &= ~uint64_t{3};
+      isolate(rotated_ms - 200, 500, int64_t{1} << who);
+    }
+    add(rotated_ms, Act::rotate, who);
+    for (Action& action : plan_.actions)
+      if (action.act == Act::partition) action.a |= (action.a >> who & 1) << plan_.replicas;
+    for (ChannelPlan& channel : plan_.channels) channel.members.push_back(channel.members[who]);
+    plan_.turn_ms.push_back(plan_.turn_ms[who]);
+    plan_.topics.push_back(plan_.topics[who]);
+    plan_.has_successor = true;
+    ++plan_.replicas;
   }
 
   void wrong_year(size_t who) {

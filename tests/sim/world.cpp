@@ -94,6 +94,18 @@ void Replica::end(bool machine_stops) {
   disk_.restart(!machine_stops);
 }
 
+void Replica::take_over(Replica& former) {
+  disk_.restart(true);
+  disk_.replace(former.disk_.copy());
+  former.disk_.kill();
+  std::swap(dead_for_good, former.dead_for_good);
+  const auto machine = [](Replica& r) {
+    return std::tie(r.blocks, r.pins, r.taken, r.removed, r.offset_ms_, r.drift_ppm_, r.years_ms_,
+                    r.lead_max_ms_, r.trusted_ever_ms_, r.drift_since_ms_);
+  };
+  machine(*this) = machine(former);
+}
+
 void Replica::turn() {
   touched = false;
   const uint64_t due = engine_->turn();
@@ -614,7 +626,9 @@ void World::follow(size_t who, size_t channel, const engine::ChannelRef& ref, Ra
 }
 
 void World::set_up() {
-  for (size_t i = 0; i < replicas_.size(); ++i) replicas_[i]->open(Reopened::after_a_crash, true);
+  replicas_.back()->dead_for_good = plan_.has_successor;
+  for (const auto& replica : replicas_)
+    if (!replica->dead_for_good) replica->open(Reopened::after_a_crash, true);
   for (size_t c = 0; c < plan_.channels.size(); ++c) {
     const ChannelPlan& channel = plan_.channels[c];
     engine::Engine& creator = *replicas_[channel.creator]->engine();
@@ -766,9 +780,9 @@ void World::settle() {
     const bool late = now_ms_ > plan_.length_ms + kWaitMsMax + kQuietMs;
     // What a writer said who did not know of its revocation yet waits a minute for what is before;
     // what its list's root named is looked for as long, and by then nobody has it.
-    const bool revoked = plan_.seed % kPatientEvery &&
-                         std::any_of(plan_.actions.begin(), plan_.actions.end(),
-                                     [](const Action& a) { return a.act == Act::revoke; });
+    const bool revoked =
+        plan_.seed % kPatientEvery &&
+        (rotated_ != kNobody || std::ranges::count(plan_.actions, Act::revoke, &Action::act));
     // So is a list in Kubo whose grant was lost.
     const bool grant_lost = loses && plan_.seed % kPatientEvery;
     // Nor is what a clock stamped that ran ahead written again before its time.
@@ -829,6 +843,7 @@ Outcome World::run() {
   set_up();
   run_until(plan_.length_ms);
   if (!failed()) heal();
+  if (plan_.has_successor) run_until(now_ms_ + 2 * kRotateRetryMs);
   if (!failed()) settle();
   if (failed())
     for (size_t i = 0; i < replicas_.size(); ++i)

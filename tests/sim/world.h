@@ -35,6 +35,8 @@ class Replica : engine::Gossip, engine::BlockStore, engine::PeerStream, Clock, E
   void open(Reopened how, bool first);
   /// The process ends. What was not synced may go with the machine.
   void end(bool machine_stops);
+  /// Takes the folder, Kubo and clock of a replica that has rotated to this identity.
+  void take_over(Replica& former);
   /// After calls were made: at the end of this moment the turn ends.
   void touch() { touched = true; }
   void turn();
@@ -210,7 +212,10 @@ class World {
   std::map<std::pair<size_t, size_t>, Follower> followers_;  ///< By replica and channel.
 
   // actions.cpp
-  void act(const Action& action);
+  void act(const Action& planned);
+  /// The replica that `who` has become, if it has rotated its identity.
+  size_t current(size_t who) const { return who == rotated_ ? replicas_.size() - 1 : who; }
+  void rotate(size_t who);
   void condition(const Action& action, size_t who);
   std::optional<Condition> condition(Act act, size_t who) const;
   int64_t level(Act act, size_t who) const;
@@ -280,12 +285,14 @@ class World {
   uint64_t next_value_ = 1;
   uint64_t next_bounds_ms_ = 0;
   size_t messages_ = 0;
+  size_t rotated_ = kNobody;
   bool healed_ = false;
   uint64_t settle_ms_ = 0;
 };
 
 inline constexpr uint64_t kWaitMsMax = 20'000;  ///< Of clients that wait for a position.
 inline constexpr uint64_t kHeldMsMax = 90'000;  ///< Of those that hold something.
+inline constexpr uint64_t kRotateRetryMs = 500;
 inline constexpr uint64_t kWallStartMs = 1'700'000'000'000;
 
 }  // namespace ptwop::sim

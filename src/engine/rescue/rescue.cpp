@@ -6,6 +6,7 @@
 #include "base/limits.h"
 #include "base/log.h"
 #include "base/mutant.h"
+#include "engine/compaction/summed_nodes.h"
 #include "ipld/dag_cbor.h"
 
 namespace ptwop::engine {
@@ -239,10 +240,11 @@ Result<Rescue::Taken> Rescue::take_node(BytesView block, const list::PublicKey* 
     world_.refuse("forged");
     return Taken::refused;
   }
-  const auto [first, last] = membership_->compactions().equal_range(node->id);
-  if (first == last) return Taken::refused;
-  const auto covers = [&](const auto& entry) { return is_covered(*node, entry.second.op); };
-  if (core_.is_sum() && std::any_of(first, last, covers)) return Taken::accepted;
+  if (!membership_->compactions().contains(node->id)) return Taken::refused;
+  if (SummedNodes(core_).may_include(*node)) {
+    PTWOP_CHECK(cut_off_.take({*node}, from, 0));
+    return Taken::accepted;
+  }
   const auto ops = applier_.open_ops(*node);
   if (!ops) return Taken::refused;
   auto opened = applier_.parts_of(*node, *ops);

@@ -1548,3 +1548,18 @@ TEST_CASE("purges add up, the last tombstone window wins, and both end with thei
   CHECK(w.of('x').tombstone_ms() == 5);
   CHECK(w.of('x').purges() == Purges{{10, w.key('c')}});
 }
+
+// From the seed 9010304 of `sim`.
+TEST_CASE("a key that a reader shared in a cut-off node is renewed") {
+  World w;
+  w.grant('c', 'a', Role::admin);
+  w.hear_all();
+  w.grant('a', 'w', Role::write);
+  w.revoke('c', 'a');
+  w.grant('c', 'a', Role::read);
+  w.hear_all();
+  REQUIRE_FALSE(w.of('c').wants_epoch());
+  w.say('a', *access::make_shares(w.of('a'), {w.key('x')}, w.chance));
+  w.hear_all();
+  CHECK(w.of('c').wants_epoch());
+}

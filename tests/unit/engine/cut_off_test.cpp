@@ -1,79 +1,10 @@
 // A revocation or rotation after an erasure loses no value, and keeps its force otherwise.
-#include "base/limits.h"
-#include "erasure_fixture.h"
+#include "firm_fixture.h"
 #include "seeds.h"
 #include "types/count.h"
 
 using namespace ptwop;
 using namespace test::forgetful;
-
-namespace {
-
-using AdoptAction = engine::AdoptRequest::Action;
-enum : size_t { kOwner, kDeputy, kShop, kBranch, kReader };
-
-/// The values are numbers, under the keys of a `kv` channel or the fields of one document.
-struct Firm : Erasing {
-  explicit Firm(const char* type = "kv", size_t size = 3,
-                std::optional<uint64_t> history_ms = 30 * kOneDayMs)
-      : Erasing(size, 1, type, false, history_ms) {
-    for (size_t i = 1; i < size; ++i)
-      join_as(i, i == kDeputy ? "admin" : i == kReader ? "read" : "write");
-    run_ms(2'000);
-  }
-  bool is_doc() const { return type().name() == "doc"; }
-  Bytes set_op(int key, uint64_t value) const {
-    const std::string name = std::to_string(key);
-    ipld::CborWriter out;
-    return is_doc() ? types::doc_patch_op("d", out.map(1).key(name).unsigned_integer(value).out())
-                    : types::kv_put_op(name, out.unsigned_integer(value).out(), {});
-  }
-  void set(size_t i, int key, uint64_t value) { apply(i, {set_op(key, value)}); }
-  using Numbers = std::map<int, uint64_t>;
-  Numbers numbers(size_t i) {
-    Numbers out;
-    for (const auto& [key, value] : values(i)) {
-      ipld::CborReader in(value);
-      for (size_t left = is_doc() ? in.map() : 1; left > 0; --left) {
-        const int name = std::stoi(is_doc() ? std::string(in.key()) : key);
-        out[name] = in.unsigned_integer();
-      }
-    }
-    return out;
-  }
-  void purge_by(size_t i, uint64_t ms = 10'000) {
-    (*this)[i]->purge("c", 1, [](const auto&) {});
-    (*this)[i]->turn();
-    run_ms(ms);
-  }
-  /// The owner, who was away, revokes the deputy and returns. The deputy is gone.
-  void revoke_deputy() {
-    (*this)[kDeputy].set_online(false);
-    revoke((*this)[kDeputy].did());
-    (*this)[kOwner].set_online(true);
-    run_ms(3 * kOneMinuteMs);
-  }
-  list::PublicKey key_of(size_t i) { return (*this)[i]->identity().key(); }
-  engine::CutOffCount cut_off(const list::PublicKey& writer) {
-    return (*this)[kOwner].info("c").cut_off[writer];
-  }
-  engine::Adopted adopt(const list::PublicKey& writer, AdoptAction action = AdoptAction::adopt) {
-    engine::Adopted state;
-    do {
-      (*this)[kOwner]->adopt("c", {writer, action}, state,
-                             [&](const auto& next) { state = *next; });
-      (*this)[kOwner]->turn();
-    } while (!state.cursor.empty());
-    run_ms(kOneMinuteMs);
-    return state;
-  }
-  void check_both(const Numbers& expected) {
-    CHECK(numbers(kOwner) == expected);
-    CHECK(numbers(kShop) == expected);
-  }
-};
-
-}  // namespace
 
 TEST_CASE(
     "cut off: only the write that replaced an erased value stays, until the rest is adopted") {
@@ -228,24 +159,6 @@ TEST_CASE("cut off: a purge by the creator's old key lets none of its later writ
   }
 }
 
-// From the seed 9004199.
-TEST_CASE("cut off: a write whose valid copy a revoked admin has erased survives") {
-  Firm net;
-  test::MemoryStore backup;
-  backup.copy_from(net[kOwner].store());
-  for (const int key : {1, 1, 2}) net.set(kDeputy, key, 10);
-  net[kDeputy].set_online(false);
-  net.purge_by(kOwner);
-  net[kOwner].set_online(false);
-  net[kDeputy].set_online(true);
-  net.run_ms(30'000);
-  net.set(kShop, 2, 11);
-  net.purge_by(kDeputy);
-  net[kOwner].restart_from(backup, true);
-  net.revoke_deputy();
-  net.check_both({{1, 10}, {2, 11}});
-}
-
 TEST_CASE("cut off: another branch of a summed list counts exactly once") {
   Firm net("count", 4, std::nullopt);
   const auto add = [&](int times) {
@@ -297,69 +210,6 @@ TEST_CASE("cut off: replicas agree after two branches of one length were summed"
   net.run_ms(3 * kOneMinuteMs);
   CHECK(net.values(kOwner) == net.values(kDeputy));
   CHECK(net[kOwner].info("c").lost.size() + net[kDeputy].info("c").lost.size() == 1);
-}
-
-// From the seed 9006592.
-TEST_CASE("cut off: a sender's writes survive a revoked admin's compaction") {
-  Erasing net(3, 1);
-  net.join_as(kDeputy, "admin");
-  net.join_as(kShop, "send");
-  net[kOwner].set_online(false);
-  for (const char* key : {"copied", "copied"})
-    net.apply(kShop, {types::kv_put_op(key, "\x01", {})});
-  REQUIRE(net.purge(kDeputy).ok());
-  REQUIRE(becomes(net, kOneMinuteMs, [&] { return net.erased(kShop) > 0; }));
-  net[kDeputy].set_online(false);
-  net.revoke(net[kDeputy].did());
-  net[kOwner].set_online(true);
-  net.run_ms(3 * kOneMinuteMs);
-  CHECK(net.values(kOwner).contains("copied"));
-}
-
-// From the seed 9007326.
-TEST_CASE("cut off: a fork between two large nodes is found") {
-  Firm net;
-  net.set(kShop, 1, 1);
-  test::MemoryStore image;
-  image.copy_from(net[kShop].store());
-  std::mt19937_64 random(1);
-  for (const size_t admin : {kDeputy, kOwner}) {
-    net[1 - admin].set_online(false);
-    net[kShop].restart_from(image);
-    net[admin].set_online(true);
-    Bytes noise;
-    while (noise.size() < 2 * limits::kInlineNodeBytesMax) append_be64(noise, random());
-    net.apply(kShop,
-              {types::kv_put_op(net[admin].did(), ipld::CborWriter().bytes(noise).out(), {})});
-    net.run_ms(kOneMinuteMs);
-  }
-  net[kDeputy].set_online(true);
-  net.run_ms(3 * kOneMinuteMs);
-  for (size_t i = 0; i < net.size(); ++i) CHECK(net.values(i).size() == 3);
-}
-
-// From the seeds 22004606881911 and 7100000181.
-TEST_CASE("cut off: copies that no member has are reported as lost, until they arrive") {
-  Firm net;
-  net[kDeputy].set_online(false);
-  net.set(kDeputy, 1, 1);
-  net.set(kDeputy, 1, 2);
-  net.purge_by(kDeputy);
-  const auto only_control = [&](BytesView block) -> Result<void> {
-    if (const auto node = list::decode(block); node && node->list.control)
-      net.import(kOwner, {Bytes(block)});
-    return {};
-  };
-  REQUIRE(engine::read_archive(net[kDeputy].store(), *net[kDeputy]->directory().find("c"), {},
-                               only_control)
-              .ok());
-  net.run_ms(2 * kOneMinuteMs);
-  CHECK(net.erased(kOwner) == 1);
-  CHECK(net[kOwner].info("c").lost.size() == 1);
-  net[kDeputy].set_online(true);
-  net.run_ms(2 * kOneMinuteMs);
-  CHECK(net[kOwner].info("c").lost.empty());
-  net.check_both({{1, 2}});
 }
 
 TEST_CASE("cut off: a late patch does not bring a purged document back") {

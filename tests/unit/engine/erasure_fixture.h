@@ -66,6 +66,16 @@ inline std::string reasons(Replica& replica) {
   return out;
 }
 
+inline Bytes offer_piece(uint64_t index, uint64_t count, BytesView piece) {
+  ipld::CborWriter out;
+  out.array(5).text("offer").unsigned_integer(1).unsigned_integer(index).unsigned_integer(count);
+  return out.bytes(piece).take();
+}
+
+inline Bytes offer_of(const list::Node& node) {
+  return offer_piece(0, 1, ipld::CborWriter().array(1).bytes(list::encode(node)).out());
+}
+
 struct Erasing : Forgetful {
   using Forgetful::Forgetful;
 

@@ -70,16 +70,6 @@ std::vector<Bytes> side_nodes(test::Replica& replica) {
   return out;
 }
 
-Bytes offer_piece(uint64_t index, uint64_t count, BytesView piece) {
-  ipld::CborWriter out;
-  out.array(5).text("offer").unsigned_integer(1).unsigned_integer(index).unsigned_integer(count);
-  return out.bytes(piece).take();
-}
-
-Bytes offer_of(const list::Node& node) {
-  return offer_piece(0, 1, ipld::CborWriter().array(1).bytes(list::encode(node)).out());
-}
-
 Bytes receipt_of(uint64_t id, const std::vector<list::At>& copies) {
   ipld::CborWriter out;
   out.array(4).text("receipt").unsigned_integer(id).array(copies.size());

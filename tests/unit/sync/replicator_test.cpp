@@ -738,3 +738,31 @@ TEST_CASE_FIXTURE(Stage,
   CHECK(r.tick(now, false, fetch, no_stream).wants.empty());
   CHECK(fetched == std::vector<uint64_t>{10});
 }
+
+// From the seed 9023384 of `sim`.
+TEST_CASE_FIXTURE(Stage, "every list is requested although a large group limits the requests") {
+  for (uint8_t member = 2; member < 14; ++member) clock(member, {});
+  std::vector<sync::ClockEntry> entries;
+  for (uint8_t list = 1; list <= 20; ++list) {
+    entries.push_back({{id(list), {1, 1}}, 0});
+    clock(2, entries);
+    run(47);
+  }
+  run(20'000);
+  std::set<list::ListId> requested;
+  for (const auto& sent : wants)
+    for (const auto& range : sent.second.ranges) requested.insert(range.list);
+  CHECK(requested.size() == entries.size());
+}
+
+// From the seed 9004891 of `sim`.
+TEST_CASE_FIXTURE(Stage, "a clock goes out when a stranger's list may be requested again") {
+  holdings[id(1)] = {{3, 30}, 0};
+  clock(2, {{{id(1), {4, 40}}, 0}}, false);
+  REQUIRE(r.wanted() == 1);
+  while (r.wanted() && now < 1'000'000) run(1);
+  run(59'990);
+  clocks.clear();
+  run(20);
+  CHECK(clocks.size() == 1);
+}

@@ -1,0 +1,249 @@
+// The faults that seeds of `sim` have found, each as a small scenario. Seeds change their meaning
+// with the code, so their numbers only name the origin.
+#include "access/again.h"
+#include "base/limits.h"
+#include "firm_fixture.h"
+#include "types/count.h"
+
+using namespace ptwop;
+using namespace test::forgetful;
+
+namespace {
+
+/// The last erased node of each list that has one.
+std::set<list::Position> erased_ends(test::Replica& replica) {
+  std::set<list::Position> ends;
+  const auto add = [&](BytesView, BytesView row) {
+    if (const list::Position end = engine::decode_list(row)->compacted; end.number)
+      ends.insert(end);
+    return true;
+  };
+  REQUIRE(replica.store().scan(engine::Table::meta, "l", "m", false, add).ok());
+  return ends;
+}
+
+/// Gives the owner only the control nodes that replica `from` holds.
+void carry_control_nodes(Erasing& net, size_t from) {
+  const auto take = [&](BytesView block) -> Result<void> {
+    if (const auto node = list::decode(block); node && node->list.control)
+      net.import(kOwner, {Bytes(block)});
+    return {};
+  };
+  REQUIRE(
+      engine::read_archive(net[from].store(), *net[from]->directory().find("c"), {}, take).ok());
+}
+
+list::Node in_list(const Puppet& writer, list::Node node, char name) {
+  node.list.incarnation.raw[0] = static_cast<uint8_t>(name);
+  return writer.sign(std::move(node));
+}
+
+}  // namespace
+
+// From the seed 9004199.
+TEST_CASE("cut off: a write whose valid copy a revoked admin has erased survives") {
+  Firm net;
+  test::MemoryStore backup;
+  backup.copy_from(net[kOwner].store());
+  for (const int key : {1, 1, 2}) net.set(kDeputy, key, 10);
+  net[kDeputy].set_online(false);
+  net.purge_by(kOwner);
+  net[kOwner].set_online(false);
+  net[kDeputy].set_online(true);
+  net.run_ms(30'000);
+  net.set(kShop, 2, 11);
+  net.purge_by(kDeputy);
+  net[kOwner].restart_from(backup, true);
+  net.revoke_deputy();
+  net.check_both({{1, 10}, {2, 11}});
+}
+
+// From the seed 9006592.
+TEST_CASE("cut off: a sender's writes survive a revoked admin's compaction") {
+  Erasing net(3, 1);
+  net.join_as(kDeputy, "admin");
+  net.join_as(kShop, "send");
+  net[kOwner].set_online(false);
+  for (const char* key : {"copied", "copied"})
+    net.apply(kShop, {types::kv_put_op(key, "\x01", {})});
+  REQUIRE(net.purge(kDeputy).ok());
+  REQUIRE(becomes(net, kOneMinuteMs, [&] { return net.erased(kShop) > 0; }));
+  net[kDeputy].set_online(false);
+  net.revoke(net[kDeputy].did());
+  net[kOwner].set_online(true);
+  net.run_ms(3 * kOneMinuteMs);
+  CHECK(net.values(kOwner).contains("copied"));
+}
+
+// From the seed 9007326.
+TEST_CASE("cut off: a fork between two large nodes is found") {
+  Firm net;
+  net.set(kShop, 1, 1);
+  test::MemoryStore image;
+  image.copy_from(net[kShop].store());
+  std::mt19937_64 random(1);
+  for (const size_t admin : {kDeputy, kOwner}) {
+    net[1 - admin].set_online(false);
+    net[kShop].restart_from(image);
+    net[admin].set_online(true);
+    Bytes noise;
+    while (noise.size() < 2 * limits::kInlineNodeBytesMax) append_be64(noise, random());
+    net.apply(kShop,
+              {types::kv_put_op(net[admin].did(), ipld::CborWriter().bytes(noise).out(), {})});
+    net.run_ms(kOneMinuteMs);
+  }
+  net[kDeputy].set_online(true);
+  net.run_ms(3 * kOneMinuteMs);
+  for (size_t i = 0; i < net.size(); ++i) CHECK(net.values(i).size() == 3);
+}
+
+// From the seeds 22004606881911 and 7100000181.
+TEST_CASE("cut off: copies that no member has are reported as lost, until they arrive") {
+  Firm net;
+  net[kDeputy].set_online(false);
+  net.set(kDeputy, 1, 1);
+  net.set(kDeputy, 1, 2);
+  net.purge_by(kDeputy);
+  carry_control_nodes(net, kDeputy);
+  net.run_ms(2 * kOneMinuteMs);
+  CHECK(net.erased(kOwner) == 1);
+  CHECK(net[kOwner].info("c").lost.size() == 1);
+  net[kDeputy].set_online(true);
+  net.run_ms(2 * kOneMinuteMs);
+  CHECK(net[kOwner].info("c").lost.empty());
+  net.check_both({{1, 2}});
+}
+
+// From the seeds 9004496 and 9022130.
+TEST_CASE("cut off: a peer that lacks the copies ends the wait, whatever its role") {
+  Erasing net(3, 1);
+  net.join_as(kDeputy, "admin");
+  net.join_as(kShop, "");
+  net[kDeputy].set_online(false);
+  for (const char* value : {"old", "new"}) net.apply(kDeputy, {put_op(1, value)});
+  REQUIRE(net.purge(kDeputy).ok());
+  carry_control_nodes(net, kDeputy);
+  net.run_ms(3 * kOneMinuteMs);
+  CHECK(net.erased(kOwner) == 1);
+}
+
+// From the seed 9005213.
+TEST_CASE("cut off: a list whose erasure was taken back is fetched at once in a quiet channel") {
+  Firm net("kv", 3, 30 * kOneDayMs, true);
+  for (const uint64_t value : {9u, 10u}) net.set(kOwner, 1, value);
+  net[kOwner].set_online(false);
+  net.purge_by(kDeputy);
+  REQUIRE(!erased_ends(net[kShop]).empty());
+  net[kDeputy].set_online(false);
+  net.revoke(net[kDeputy].did());
+  net[kOwner].set_online(true);
+  REQUIRE(net.run_until(kOneMinuteMs, [&] { return erased_ends(net[kShop]).empty(); }));
+  CHECK(becomes(net, 3'000, [&] { return net.overwritten(kShop) == net.overwritten(kOwner); }));
+}
+
+// From the seed 9005262.
+TEST_CASE("cut off: a sender takes back the erasure of a list that has a tail") {
+  Firm net("kv", 4);
+  net.revoke(net[kBranch].did());
+  REQUIRE(net[kOwner].grant("c", net[kBranch].did(), "send").ok());
+  net.run_ms(2'000);
+  for (const uint64_t value : {9u, 10u}) net.set(kOwner, 1, value);
+  net[kOwner].set_online(false);
+  net.purge_by(kDeputy);
+  REQUIRE(!erased_ends(net[kBranch]).empty());
+  net.set(kOwner, 2, 11);
+  net.revoke_deputy();
+  CHECK(erased_ends(net[kBranch]).empty());
+}
+
+// From the seed 9007354.
+TEST_CASE("cut off: the valid one of two compactions with the same length wins") {
+  for (uint64_t value = 1; value <= 4; ++value) {  // The hashes decide which one ranks higher.
+    Firm net("kv", 4);
+    net.set(kShop, 1, 0);
+    test::MemoryStore image;
+    image.copy_from(net[kShop].store());
+    net[kOwner].set_online(false);
+    net.set(kShop, 1, value);
+    net.purge_by(kDeputy);
+    for (const size_t i : {kDeputy, kBranch}) net[i].set_online(false);
+    net[kShop].restart_from(image);
+    net[kOwner].set_online(true);
+    net.set(kShop, 1, 10);
+    net.run_ms(10'000);
+    net.purge_by(kOwner);
+    net[kBranch].set_online(true);
+    net.revoke_deputy();
+    CHECK(erased_ends(net[kBranch]) == erased_ends(net[kOwner]));
+  }
+}
+
+// From the seed 9007702.
+TEST_CASE("cut off: two admins stop offering nodes to each other") {
+  Firm net;
+  net.make_admin(kShop);
+  net[kOwner].set_online(false);
+  net.set(kShop, 1, 10);
+  for (const int key : {1, 2}) net.set(kDeputy, key, 11);
+  net.purge_by(kDeputy);
+  net.revoke_deputy();
+  REQUIRE(net.cut_off(net.key_of(kDeputy)).writes == 1);
+  net.published.clear();
+  net.run_ms(5 * kOneMinuteMs);
+  for (const auto& sent : net.published) CHECK(sent.second.find("offer") == Bytes::npos);
+}
+
+// From the seed 9007841.
+TEST_CASE("cut off: a node whose key no member has is set aside, and does not stop the erasure") {
+  Erasing net(2, 2);
+  Puppet admin(net, 'a', "admin");
+  list::Node held = admin.node({put_op(1, "held")});
+  held.epoch = ipld::Cid::of("a lost epoch");
+  held.nonce = net.node_of(1, net.apply(1, {put_op(2, "any")})).nonce;
+  held.body = Bytes(64, 'x');
+  net.import(kOwner, {list::encode(admin.sign(held))});
+  net.run_ms(10'000);
+  const list::Node compacted = admin.node({put_op(1, "other branch")});
+  admin.govern({access::encode(admin.compaction(compacted, compacted))});
+  net.run_ms(kOneMinuteMs);
+  for (size_t i = 0; i < net.size(); ++i) CHECK(net.erased(i) == 1);
+  CHECK(net[kOwner].info("c").cut_off.size() == 1);
+}
+
+// From the seed 9022522.
+TEST_CASE("cut off: a reader drops the totals that only a revoked admin wrote") {
+  Firm net("count", 5, kOneMinuteMs);
+  for (const size_t i : {kOwner, kBranch}) net[i].set_online(false);
+  for (int i = 0; i < 40; ++i) net.apply(kShop, {types::count_add_op("n", 1)});
+  net[kShop].restart();
+  net.apply(kShop, {types::count_add_op("n", 1)});
+  REQUIRE(becomes(net, 20 * kOneMinuteMs, [&] { return net.erased(kReader) > 0; }));
+  net[kShop].set_online(false);
+  net.revoke_deputy();
+  CHECK(net.values(kReader) == net.values(kOwner));
+  net.adopt(net.key_of(kDeputy));
+  CHECK(net.values(kReader)["n"] == ipld::CborWriter().integer(41).out());
+}
+
+// From the seed 9004071.
+TEST_CASE("cut off: the other branch of a summed list counts in any form") {
+  Erasing net(2, 2, "count", true);
+  Puppet writer(net, 'w', "write");
+  const auto add = [&](int64_t amount, const list::Node* prev) {
+    return writer.node({types::count_add_op("n", amount)}, prev);
+  };
+  const list::Node elsewhere = in_list(writer, add(100, nullptr), 'e'), first = add(1, nullptr),
+                   plain = add(100, &first),
+                   carrier = writer.node({access::again_op(list::encode(elsewhere))}, &first);
+  net[1].set_online(false);
+  for (list::Node last = first; last.number <= 40; last = add(1, &last))
+    net.import(kOwner, {list::encode(last)});
+  net.import(kOwner, {list::encode(in_list(writer, add(1, nullptr), 'n'))});
+  REQUIRE(becomes(net, 20 * kOneMinuteMs, [&] { return net.erased(kOwner) > 0; }));
+  SUBCASE("a carrier") { net.import(1, {list::encode(first), list::encode(carrier)}); }
+  SUBCASE("an offer, as released daemons send it") { writer.send(kOwner, offer_of(plain)); }
+  net[1].set_online(true);
+  net.run_ms(3 * kOneMinuteMs);
+  for (size_t i = 0; i < net.size(); ++i)
+    CHECK(net.values(i)["n"] == ipld::CborWriter().integer(141).out());
+}
