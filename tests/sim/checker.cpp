@@ -735,7 +735,7 @@ bool Checker::excused(size_t replica, const Mirror& mirror, const list::At& at) 
   const auto limit = mirror.limits.find(at.list);
   if (limit == mirror.limits.end() || at.position.number <= limit->second.number) return false;
   if (limit->second.revoked) return true;
-  const auto& grant = made_.at(mirror.chains.at(at.list)[0]).node.grant;
+  const auto& grant = made_.at(at_.at({at.list, 1}).front()).node.grant;
   const Made* made = grant ? find(*grant) : nullptr;
   if (!made) return false;
   if (excused(replica, mirror, *grant)) return true;
@@ -1161,6 +1161,7 @@ void Checker::take_compacted(size_t replica, Mirror& mirror, const list::ListId&
   if (here.applied.number < last) replicas_[replica].skipped.insert(mirror.channel);
   const size_t had = chain.size();
   chain.resize(std::max<size_t>(had, last));
+  if (last > had) grown_now_.insert(id);
   const Made* made = find({id, record.compacted});
   for (uint64_t n = last; n > 0 && made; --n) {
     chain[n - 1] = made->node.cid;
@@ -1287,6 +1288,8 @@ void Checker::check_seen(size_t replica, const Mirror& mirror, const Made& made)
     const bool lacks = other == mirror.lists.end() || grown_now_.contains(at.list) ||
                        other->second.held.number < at.position.number;
     if (lacks && mirror.members && mirror.members->is_compacted(at)) continue;
+    // A control node of the same turn may have made the compaction invalid.
+    if (lacks && mirror.members_before && find(at) && find(at)->skipped_by) continue;
     // A turn applies nodes first and erases afterwards. Its commit no longer shows the awaited
     // node, or the fork that had cut it off.
     if (const auto was = before_.find(at.list); was != before_.end()) {
@@ -1960,7 +1963,7 @@ std::string Checker::difference(const std::vector<size_t>& connected) const {
       for (const auto& [id, record] : mirror->lists)
         if (reader && !sums(*mirror) && record.compacted.number &&
             !mirror->members->compaction_reaches({id, record.compacted}) &&
-            !is_stuck(*mirror, id) && !(record.cut && record.name.writer == subjects_[r].key))
+            !(record.cut && record.name.writer == subjects_[r].key))
           return fmt::format("{} has not taken back the erasure of list {}", name(r),
                              short_list(id));
       const auto differs = [&](const Mirror& other, size_t o) -> std::string {

@@ -134,8 +134,11 @@ bool Checker::awaits_adoption(size_t replica, const Mirror& mirror, const Made& 
   const list::PublicKey& me = subjects_[replica].key;
   const access::Membership& members = *mirror.members;
   // A revocation covers only the branch that its admin held.
+  Bytes closed = 'Y' + engine::node_key(number_of(replica, node.channel), node.id, node.number);
+  append_be64(closed, node.cid.tag());
   if (has_role_ended(mirror, node) &&
-      (keeps_cut_off(replica, node) || members.role(me) == access::Role::none))
+      (keeps_cut_off(replica, node) || members.role(me) == access::Role::none ||
+       (from_list && subjects_[replica].disk->find(engine::Table::meta, closed))))
     return true;
   return !from_list && !members.may_write(me) && keeps_cut_off(replica, node) &&
          (members.was_revoked(node.list.writer) ||
@@ -354,6 +357,7 @@ void Checker::check_receipt(size_t replica, const Mirror& mirror, const std::vec
   for (Made* made : nodes) {
     const bool role_ended = has_role_ended(mirror, made->node);
     made->has_receipt = true;
+    if (!opens(mirror, *made) && keeps_cut_off(replica, made->node)) continue;
     for (const Made* part : parts_of(*made)) {
       if (!from_writers && (role_ended || part->node.time_ms() < horizon))
         made_.at(part->node.cid).discarded = true;
@@ -377,6 +381,18 @@ void Checker::remember_erased(size_t replica, const Mirror& before, Mirror& mirr
     const bool in_list =
         holds(before, node.at()) && node.number > before.lists.at(node.id).compacted.number;
     if (!in_list && !before.orphans.contains(cid)) mirror.ever_stored.insert(cid);
+  }
+  // The commit in which the process died was not observed. It may have taken back an erasure, or
+  // have erased another branch of a compacted list.
+  for (const auto& [id, was] : before.lists) {
+    if (!mirror.members || !was.held.number || holds(mirror, {id, was.held})) continue;
+    if (was.compacted.number && !mirror.lists.contains(id) &&
+        !mirror.members->compaction_reaches({id, was.compacted}))
+      mirror.forgotten[id] = was.name;
+    else if (!forks_.contains(id) || !mirror.members->compactions().contains(id))
+      continue;
+    replicas_[replica].promised.erase({mirror.channel, id});
+    for (const ipld::Cid& cid : before.chains.at(id)) made_.at(cid).was_erased = true;
   }
   const auto is_unchanged = [&](const auto& list) {
     const auto known = before.lists.find(list.first);

@@ -86,6 +86,7 @@ class Replica : engine::Gossip,
   /// Gives its Kubo this host address, and lets it exchange addresses. Starts it again.
   void move_to(const std::string& ip);
   std::vector<engine::Contact> contacts;  ///< What Kubo was last told to connect to.
+  std::vector<ipld::Cid> sought;          ///< The channels whose members it looks for by routing.
   bool has_bitswap = true;
   std::set<size_t> unheard_by;  ///< What it says does not reach these.
   /// Answers what other replicas ask of this one.
@@ -124,7 +125,9 @@ class Replica : engine::Gossip,
   void remove(std::vector<ipld::Cid> cids) override;
   // Whoever can be reached has a stream to us.
   void want(std::vector<engine::PeerAddress>) override {}
-  void meet(std::vector<ipld::Cid>, std::vector<ipld::Cid>) override {}
+  void meet(std::vector<ipld::Cid>, std::vector<ipld::Cid> channels) override {
+    sought = std::move(channels);
+  }
   void drop(const list::PublicKey&) override {}
   void send(const list::PublicKey& to, uint64_t ticket, Bytes message, bool urgent) override;
 

@@ -42,8 +42,7 @@ bool InvalidCompactions::must_take_back(const list::ListId& id, const ListRecord
   if (list.limit < list.compacted.number) return list.limit == 0 || receives;
   // No admin restates totals on the word of a replica that cannot write.
   if (core_.is_sum()) return receives && list.is_gone() && !membership_->may_write(me);
-  return receives && list.applied.number ==
-                         (membership_->readable() ? list.countable() : list.compacted.number);
+  return receives && (membership_->readable() || list.applied.number == list.compacted.number);
 }
 
 Result<bool> InvalidCompactions::take_back(uint64_t horizon_ms, Throttle& throttle) {

@@ -48,6 +48,10 @@ void Rescue::advance() {
   });
   if (const auto ok = delivery_.advance(std::bind_front(&Rescue::send_offer, this)); !ok)
     core_.break_turn(ok.error());
+  // Other members relay nodes, but not offers.
+  core_.reach.lane.seek(record_.cid, (has_work() || cut_off_.digest().value_or(0)) &&
+                                         !membership_->is_admin(world_.me.key()) &&
+                                         receivers(nullptr).empty());
   const uint64_t now = world_.now_ms();
   if (known_orphans_ == 0) waiting_since_ms_ = now;
   if (!has_work() || again_.orphan_count() != known_orphans_) next_round_ms_ = interval_ms_ = 0;
@@ -125,15 +129,19 @@ void Rescue::reappend(Nodes& orphans, bool as_admin) {
   writer_.write_copies(ours);
 }
 
-// Successive rounds try different members.
-void Rescue::offer(Nodes nodes) {
-  const list::Node& first = nodes.front().node;
+std::vector<list::PublicKey> Rescue::receivers(const list::PublicKey* writer) const {
   std::vector<list::PublicKey> members;
   for (const auto& [key, peer] : talk_.replicator().peers())
     if (key != world_.me.key() &&
-        (membership_->is_admin(key) || (key == first.list.writer && membership_->may_write(key))) &&
+        (membership_->is_admin(key) || (writer && key == *writer && membership_->may_write(key))) &&
         (core_.reaches(key) || world_.now_ms() < peer.last_seen_ms + kSilentMsMax))
       members.push_back(key);
+  return members;
+}
+
+// Successive rounds try different members.
+void Rescue::offer(Nodes nodes) {
+  std::vector<list::PublicKey> members = receivers(&nodes.front().node.list.writer);
   if (PTWOP_MUTANT(kept_not_offered)) return;
   // An admin stays silent while other members send the same clock. It responds to an empty offer.
   if (members.empty()) {
@@ -241,14 +249,16 @@ Result<Rescue::Taken> Rescue::take_node(BytesView block, const list::PublicKey* 
     return Taken::refused;
   }
   if (!membership_->compactions().contains(node->id)) return Taken::refused;
-  if (SummedNodes(core_).may_include(*node)) {
+  const auto ops = applier_.open_ops(*node);
+  auto opened = applier_.parts_of(*node, ops.value_or(std::vector<Bytes>()));
+  // A key that an admin lacks may be lost everywhere, and the sender must not wait for it.
+  const bool lacks_key = !ops || !opened;
+  if (lacks_key && !(from && core_.is_member(*from) && membership_->is_admin(world_.me.key())))
+    return Taken::refused;
+  if (lacks_key || SummedNodes(core_).may_include(*node)) {
     PTWOP_CHECK(cut_off_.take({*node}, from, 0));
     return Taken::accepted;
   }
-  const auto ops = applier_.open_ops(*node);
-  if (!ops) return Taken::refused;
-  auto opened = applier_.parts_of(*node, *ops);
-  if (!opened) return Taken::refused;
   // A member that may write gains nothing from a replay: it could write the value anyway. That
   // does not hold for a former admin's list.
   const bool from_writer = from && membership_->may_write(*from) && !has_admin_rights(*node);

@@ -45,6 +45,8 @@ class Rescue : ChannelPart {
 
   NodeCheck make_check() const;
   bool has_work() const;
+  /// The admins and the optional `writer`, as far as an offer is likely to reach them.
+  std::vector<list::PublicKey> receivers(const list::PublicKey* writer) const;
   /// Checks one batch of nodes again, and re-appends or offers those that are still needed.
   Result<void> run_round();
   /// Re-appends the orphans that this daemon may, and removes them from `orphans`. `as_admin` also

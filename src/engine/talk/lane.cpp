@@ -424,7 +424,7 @@ void Lane::update(const std::vector<ipld::Cid>& channels) {
     std::vector<ipld::Cid> alone;
     if (!pubsub && !own_id_.empty())
       for (const ipld::Cid& channel : channels_)
-        if (!has_listeners(channel)) alone.push_back(channel);
+        if (sought_.contains(channel) || !has_listeners(channel)) alone.push_back(channel);
     world_.ports.streams->meet(channels_, std::move(alone));
   }
   if (std::exchange(unwanted_, false)) want();

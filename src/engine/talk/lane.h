@@ -61,6 +61,10 @@ class Lane {
              bool member);
   /// Keeps a stream to `peer` from now on, however many others there are.
   void require(const list::PublicKey& peer) { unwanted_ |= required_.insert(peer).second; }
+  /// While `on` and without pubsub, looks for more members of the channel by routing.
+  void seek(const ipld::Cid& channel, bool on) {
+    stale_ |= on ? sought_.insert(channel).second : sought_.erase(channel) > 0;
+  }
 
   /// Our Kubo's peer id while it takes streams; else empty.
   const std::string& own_id() const { return own_id_; }
@@ -148,6 +152,7 @@ class Lane {
   std::map<list::PublicKey, Peer> peers_;  ///< Those with an open stream.
   std::map<list::PublicKey, Known> known_;
   std::set<list::PublicKey> required_;
+  std::set<ipld::Cid> sought_;
   DialPlan plan_;
   std::unordered_map<uint64_t, OnWay> on_way_;
   uint64_t tickets_ = 0;

@@ -22,11 +22,11 @@ std::set<list::Position> erased_ends(test::Replica& replica) {
   return ends;
 }
 
-/// Gives the owner only the control nodes that replica `from` holds.
-void carry_control_nodes(Erasing& net, size_t from) {
+/// Gives replica `to` only the control nodes that replica `from` holds.
+void carry_control_nodes(Erasing& net, size_t from, size_t to) {
   const auto take = [&](BytesView block) -> Result<void> {
     if (const auto node = list::decode(block); node && node->list.control)
-      net.import(kOwner, {Bytes(block)});
+      net.import(to, {Bytes(block)});
     return {};
   };
   REQUIRE(
@@ -104,7 +104,7 @@ TEST_CASE("cut off: copies that no member has are reported as lost, until they a
   net.set(kDeputy, 1, 1);
   net.set(kDeputy, 1, 2);
   net.purge_by(kDeputy);
-  carry_control_nodes(net, kDeputy);
+  carry_control_nodes(net, kDeputy, kOwner);
   net.run_ms(2 * kOneMinuteMs);
   CHECK(net.erased(kOwner) == 1);
   CHECK(net[kOwner].info("c").lost.size() == 1);
@@ -122,7 +122,7 @@ TEST_CASE("cut off: a peer that lacks the copies ends the wait, whatever its rol
   net[kDeputy].set_online(false);
   for (const char* value : {"old", "new"}) net.apply(kDeputy, {put_op(1, value)});
   REQUIRE(net.purge(kDeputy).ok());
-  carry_control_nodes(net, kDeputy);
+  carry_control_nodes(net, kDeputy, kShop);
   net.run_ms(3 * kOneMinuteMs);
   CHECK(net.erased(kOwner) == 1);
 }
@@ -193,9 +193,10 @@ TEST_CASE("cut off: two admins stop offering nodes to each other") {
   for (const auto& sent : net.published) CHECK(sent.second.find("offer") == Bytes::npos);
 }
 
-// From the seed 9007841.
+// From the seeds 9007841 and 9054406.
 TEST_CASE("cut off: a node whose key no member has is set aside, and does not stop the erasure") {
-  Erasing net(2, 2);
+  Erasing net(3, 2);
+  net.join_as(2, "send");
   Puppet admin(net, 'a', "admin");
   list::Node held = admin.node({put_op(1, "held")});
   held.epoch = ipld::Cid::of("a lost epoch");
@@ -246,4 +247,43 @@ TEST_CASE("cut off: the other branch of a summed list counts in any form") {
   net.run_ms(3 * kOneMinuteMs);
   for (size_t i = 0; i < net.size(); ++i)
     CHECK(net.values(i)["n"] == ipld::CborWriter().integer(141).out());
+}
+
+// From the seed 9055780.
+TEST_CASE("cut off: an erasure is taken back although the list's tail was waiting") {
+  Erasing net(3, 3, "kv", true);
+  net.make_admin(kDeputy);
+  Puppet writer(net, 'w', "write");
+  const list::Node first = writer.node({put_op(1, "old"), put_op(1, "new")}),
+                   second = writer.node({put_op(1, "newer")}, &first);
+  net.import(kOwner, {list::encode(first), list::encode(second)});
+  net.run_ms(10'000);
+  net[kOwner].set_online(false);
+  REQUIRE(net.purge(kDeputy).ok());
+  REQUIRE(becomes(net, kOneMinuteMs, [&] { return net.erased(kShop) > 0; }));
+  net[kDeputy].set_online(false);
+  list::Node tail = writer.node({put_op(2, "tail")}, &second);
+  tail.seen = {{list::ListId::from(Bytes(16, 'l')), {1, 1}}};
+  net.import(kShop, {list::encode(writer.sign(tail))});
+  net.revoke(net[kDeputy].did());
+  carry_control_nodes(net, kOwner, kShop);
+  net.run_ms(2 * kOneMinuteMs);
+  CHECK(erased_ends(net[kShop]).empty());
+  CHECK(net.values(kShop).size() == 2);
+}
+
+// From the seed 9057472.
+TEST_CASE("cut off: without pubsub, a member with nodes for an admin looks for one by routing") {
+  Firm net("kv", 4, 30 * kOneDayMs, true);
+  net[kOwner].set_online(false);
+  net.set(kDeputy, 1, 11);
+  net.revoke(net[kDeputy].did());
+  net[kShop].restart();
+  net[kShop]->on_kubo({.connected = true, .pubsub = false});
+  carry_control_nodes(net, kOwner, kShop);
+  net.run_ms(kOneMinuteMs);
+  CHECK(net[kShop].sought.size() == 1);
+  net[kOwner].set_online(true);
+  net.run_ms(kOneMinuteMs);
+  CHECK(net[kShop].sought.empty());
 }
