@@ -72,6 +72,7 @@ void Replicator::on_clock(const Message& message, bool member, uint64_t now_ms, 
             mine != holdings_.end() && theirs.at.position.number <= mine->second.position.number;
     // Who knows of a fork has gone back behind it, or was restored from a copy: it has the proof.
     if (known.at.position.number <= theirs.at.position.number ||
+        (!overtaken && mine != holdings_.end() && theirs.at.position == mine->second.position) ||
         (theirs.cut && (!known.cut || theirs.cut < known.cut)))
       known = theirs;
     if (mine == holdings_.end()) continue;
@@ -97,11 +98,16 @@ void Replicator::on_clock(const Message& message, bool member, uint64_t now_ms, 
   } else {
     all_same = carries_ && compare(*clock.digest, member, peer, lacking);
   }
-  // A peer stops announcing a list that a revocation has voided.
+  // A peer stops announcing a list that a revocation has voided, and erases the other branch of a
+  // compacted list.
   if (!overtaken)
     std::erase_if(peer.clock, [&](const auto& known) {
-      return !holdings_.contains(known.first) && !named.contains(known.first) &&
-             !(clock.digest && lacking.contains(part_of(known.first)));
+      const auto& [list, entry] = known;
+      const auto mine = holdings_.find(list);
+      const bool is_ahead =
+          mine == holdings_.end() || entry.at.position.number > mine->second.position.number;
+      return is_ahead && !named.contains(list) &&
+             !(clock.digest && lacking.contains(part_of(list)));
     });
   if (overtaken && !clock.ask) return;
   if (lacking.empty() || took || clock.ask) {
@@ -170,7 +176,7 @@ bool Replicator::compare(const Digest& theirs, bool member, Peer& peer,
       known.at = {list, held.position};
       known.cut = held.cut;
     }
-  peer.same_version = version_;
+  peer.same_version = differing.empty() ? version_ : UINT64_MAX;
   return theirs == ours;
 }
 

@@ -766,3 +766,14 @@ TEST_CASE_FIXTURE(Stage, "a clock goes out when a stranger's list may be request
   run(20);
   CHECK(clocks.size() == 1);
 }
+
+// From the seed 9100363 of `sim`.
+TEST_CASE_FIXTURE(Stage,
+                  "a peer that has erased the end of a list is no longer believed to have it") {
+  holdings[id(1)] = {{1, 10}, 0};
+  clock(2, {{{id(1), {2, 20}}, 0}});
+  REQUIRE(r.peer_has(key(2), {id(1), {2, 0}}));
+  SUBCASE("it names the new end") { clock(2, {{{id(1), {1, 10}}, 0}}); }
+  SUBCASE("it no longer names the list") { clock(2, {}); }
+  CHECK_FALSE(r.peer_has(key(2), {id(1), {2, 0}}));
+}
