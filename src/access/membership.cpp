@@ -138,6 +138,8 @@ void Membership::learn(const list::Node& node, size_t index, const ControlOp& op
             .second;
   if (const auto* share = std::get_if<ShareOp>(&op))
     shared_once_[share->key][node.cid] = node.list.writer;
+  if (const auto* epoch = std::get_if<EpochOp>(&op))
+    for (const auto& prev : epoch->prev) shared_once_[prev.first][node.cid] = node.list.writer;
   const auto try_boxes = [&](const Bytes& key, const Bytes& ephemeral, const Bytes& boxes) {
     if (secrets_.contains(key)) return;
     const auto secret = open_box({manifest_.cid, key}, ephemeral, boxes, me);

@@ -244,7 +244,9 @@ void Replicator::give_up(std::map<list::ListId, Wanted>::iterator& it, uint64_t 
   if (it->second.by_member && (channels_ > kChannelsFree || backs_off(now_ms))) {
     quiet_ = 0;  // who has it hears soon, by our clock, that we do not
     clock_within(now_ms, jitter_.between(kGivenUpMs, 2 * kGivenUpMs));
-  } else if (!it->second.by_member && holdings_.contains(it->first)) {
+  } else if (!it->second.by_member &&
+             (holdings_.contains(it->first) ||
+              std::ranges::none_of(peers_, [](const auto& peer) { return peer.second.member; }))) {
     reminder_ms_ = now_ms + kGivenUpStrangerMs;
   }
   forget(it);

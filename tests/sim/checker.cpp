@@ -496,10 +496,12 @@ bool Checker::lost_the_key(const ipld::Cid& channel, const access::Membership& m
 }
 
 // Has it heard of all who handed this key on?
-bool Checker::knows_shares(const ChannelFacts& facts, const Mirror& mirror, const Bytes& key) {
+bool Checker::knows_shares(const ChannelFacts& facts, const std::set<Fed>& fed,
+                           const Bytes& key) const {
   const auto [from, to] = facts.shares.equal_range(key);
   return std::all_of(from, to, [&](const auto& share) {
-    return holds(mirror, share.second) || written_again(mirror, share.second);
+    const ipld::Cid& cid = find(share.second)->node.cid;
+    return fed.contains({Feed::counts, cid, {}}) || fed.contains({Feed::keys, cid, {}});
   });
 }
 
@@ -527,7 +529,7 @@ void Checker::check_key(size_t replica, const Mirror& mirror, const Made& made) 
       if (lost_the_key(mirror.channel, **members, *fed, i) &&
           !facts.hostile_epochs.contains(made.node.epoch))
         if (const access::Epoch* epoch = facts.given[i].epoch(made.node.epoch);
-            epoch && !epoch->secret.empty() && knows_shares(facts, mirror, epoch->key))
+            epoch && !epoch->secret.empty() && knows_shares(facts, *fed, epoch->key))
           wrong = fmt::format("a key that {} has, who was revoked",
                               i < subjects_.size() ? name(i) : "the enemy");
     if (wrong.empty()) return;  // right as it was before this turn, or as it is after
@@ -624,11 +626,12 @@ bool Checker::stuck(const Mirror& mirror, const list::ListId& list,
          stuck(mirror, made_.at(mirror.chains.at(list)[record.applied.number]), connected);
 }
 
-bool Checker::lacks_key(size_t replica, const ipld::Cid& channel, const list::PublicKey& writer,
+bool Checker::lacks_key(size_t replica, const ipld::Cid& channel,
+                        const std::optional<list::PublicKey>& writer,
                         const std::vector<size_t>& connected) const {
   const Mirror& mirror = *mirror_of(replica, channel);
   return std::ranges::any_of(mirror.lists, [&](const auto& list) {
-    return list.second.name.writer == writer && stuck(mirror, list.first, connected);
+    return (!writer || list.second.name.writer == *writer) && stuck(mirror, list.first, connected);
   });
 }
 
@@ -2025,7 +2028,12 @@ std::string Checker::difference(const std::vector<size_t>& connected) const {
                 !own.is_gone() && own.held.number > 0 && !reads(behind ? ra : rb, late) &&
                 (is_outside ||
                  (made_.at(own.head).hostile && !is_proven(late, made_.at(own.head))));
-            const bool keeps = unconfirmed || (counted && !reads(behind ? ra : rb, late)) ||
+            // Nobody hands older keys to a replica that has the current one only from an enemy.
+            const bool lacks_totals =
+                sums(late) && !late.members->sums({id, early.lists.at(id).compacted}) &&
+                !access::reads(late.members->role(subjects_[behind ? ra : rb].key));
+            const bool keeps = unconfirmed ||
+                               (counted && (lacks_totals || !reads(behind ? ra : rb, late))) ||
                                (!sums(late) && late.members && cannot_drop(id));
             if (record.compacted != it->second.compacted && (keeps || unsaid)) continue;
             if (record.compacted != it->second.compacted && (goes(*a) || goes(*b)))
@@ -2060,6 +2068,7 @@ std::string Checker::difference(const std::vector<size_t>& connected) const {
         for (const auto& [id, record] : mirror->lists)
           if (first_reader->lists.contains(id) && !is_stuck(*mirror, id) &&
               !is_stuck(*first_reader, id) && record.cut == first_reader->lists.at(id).cut &&
+              record.compacted == first_reader->lists.at(id).compacted &&
               record.applied != first_reader->lists.at(id).applied)
             return fmt::format("{} applied list {} up to {}, {} up to {}", name(r), short_list(id),
                                record.applied.number, name(one_reader),
@@ -2261,8 +2270,9 @@ void Checker::check_secrets(const std::vector<size_t>& connected) {
         const access::Epoch* epoch = facts.given[i].epoch(current.cid);
         if (!epoch || epoch->secret.empty() || !lost_the_key(cid, members, mirror->fed, i))
           continue;
-        fail("secret", fmt::format("{} can read what is written now, and may not",
-                                   i < subjects_.size() ? name(i) : "the enemy"));
+        fail("secret",
+             fmt::format("{} has the current key, of {}, and may not",
+                         i < subjects_.size() ? name(i) : "the enemy", shown(current.cid)));
       }
       break;  // all others see the same
     }

@@ -119,8 +119,9 @@ class Checker {
       size_t replica, const ipld::Cid& channel) const;
   /// All nodes of this list were compacted.
   bool is_gone(size_t replica, const ipld::Cid& channel, const std::string& list) const;
-  /// The replica will never get the key to some of what `writer` wrote.
-  bool lacks_key(size_t replica, const ipld::Cid& channel, const list::PublicKey& writer,
+  /// The replica will never get the key to some of what `writer` wrote, or anybody if it is unset.
+  bool lacks_key(size_t replica, const ipld::Cid& channel,
+                 const std::optional<list::PublicKey>& writer,
                  const std::vector<size_t>& connected) const;
   /// Some of what reading shows, or (without `random`) all siblings; empty: it is right.
   std::string look(size_t replica, const ipld::Cid& channel, const types::NodeSource& source,
@@ -221,6 +222,7 @@ class Checker {
   struct Offer {
     std::vector<Bytes> pieces;
     std::set<size_t> senders;
+    bool by_stranger = false;
   };
   struct Erased {
     const Made* made;
@@ -295,7 +297,7 @@ class Checker {
   void forget_ticket(size_t replica, const Mirror& mirror);
   bool lost_the_key(const ipld::Cid& channel, const access::Membership& members,
                     const std::set<Fed>& fed, size_t who) const;
-  static bool knows_shares(const ChannelFacts& facts, const Mirror& mirror, const Bytes& key);
+  bool knows_shares(const ChannelFacts& facts, const std::set<Fed>& fed, const Bytes& key) const;
   void check_limits(size_t replica, const Mirror& mirror);
   void check_key(size_t replica, const Mirror& mirror, const Made& made);
   uint64_t ceiling(const Mirror& mirror, const list::ListId& list) const;
@@ -371,7 +373,7 @@ class Checker {
   bool is_proven(const Mirror& mirror, const Made& made) const;
   static bool is_revoked(const Mirror& mirror, const list::Node& node);
   /// Whether the role under which the node was written has ended, at whatever position.
-  static bool has_role_ended(const Mirror& mirror, const list::Node& node);
+  bool has_role_ended(const Mirror& mirror, const list::Node& node) const;
   bool has_skipped(size_t replica, const Mirror& mirror) const;
   uint64_t horizon_ms(size_t replica, const Mirror& mirror) const;
   ReadTime erasure_time(size_t replica, const Mirror& mirror);

@@ -68,11 +68,26 @@ std::string Checker::content(const Made& made) const {
     out += fmt::format(" {}{};", made_.at(cid).node.excerpt ? "an excerpt of " : "", shown(cid));
   const auto ops = access::unframe_ops(made.node.body);
   if (!made.node.list.control || !ops) return out;
-  for (const Bytes& bytes : *ops)
-    if (const auto op = access::read_control(bytes); op)
-      if (const auto* compact = std::get_if<access::CompactOp>(&*op))
-        out += fmt::format(" compact {} since {} horizon {};", shown(compact->head),
-                           compact->since_ms, compact->horizon_ms.value_or(0));
+  const auto number_of_key = [this](const list::PublicKey& key) {
+    return std::ranges::find(subjects_, key, &Subject::key) - subjects_.begin();
+  };
+  for (const Bytes& bytes : *ops) {
+    auto op = access::read_control(bytes);
+    if (!op) continue;
+    for (const access::Membership& opened : channels_.at(made.node.channel).opened)
+      opened.open(*op);
+    if (const auto* compact = std::get_if<access::CompactOp>(&*op))
+      out += fmt::format(" compact {} since {} horizon {};", shown(compact->head),
+                         compact->since_ms, compact->horizon_ms.value_or(0));
+    if (const auto* grant = std::get_if<access::GrantOp>(&*op))
+      out += fmt::format(" grant {} {};", number_of_key(grant->id), access::role_name(grant->role));
+    if (const auto* revoke = std::get_if<access::RevokeOp>(&*op))
+      out += fmt::format(" revoke {};", number_of_key(revoke->id));
+    if (const auto* epoch = std::get_if<access::EpochOp>(&*op))
+      out += fmt::format(" epoch {:.4};", hex(epoch->key));
+    if (const auto* share = std::get_if<access::ShareOp>(&*op))
+      out += fmt::format(" share {:.4};", hex(share->key));
+  }
   return out;
 }
 
@@ -107,10 +122,11 @@ bool Checker::is_revoked(const Mirror& mirror, const list::Node& node) {
   return limit != mirror.limits.end() && node.number > limit->second.number;
 }
 
-bool Checker::has_role_ended(const Mirror& mirror, const list::Node& node) {
-  const auto limit = mirror.limits.find(node.id);
-  return limit == mirror.limits.end() ? !mirror.members->may_write(node.list.writer)
-                                      : limit->second.number != UINT64_MAX;
+bool Checker::has_role_ended(const Mirror& mirror, const list::Node& node) const {
+  if (const auto limit = mirror.limits.find(node.id); limit != mirror.limits.end())
+    return limit->second.number != UINT64_MAX;
+  const auto& grant = made_.at(at_.at({node.id, 1}).front()).node.grant;
+  return mirror.members->limit(node.id, node.list, grant).number != UINT64_MAX;
 }
 
 std::vector<engine::CutOffItem> Checker::cut_off_items(size_t replica, BytesView prefix) const {
@@ -335,10 +351,13 @@ void Checker::on_direct(size_t replica, const Mirror& mirror, BytesView bytes) {
     offer.pieces.resize(in.unsigned_integer());
     offer.pieces.at(index) = in.bytes();
     offer.senders.insert(replica);
+    // A replica that does not know of its role yet speaks as a stranger.
+    offer.by_stranger |= mirror.members->role(subjects_[replica].key) == access::Role::none;
     return;
   }
-  const bool from_writers = std::ranges::all_of(
-      offer.senders, [&](size_t r) { return mirror.members->may_write(subjects_[r].key); });
+  const bool from_writers = !offer.by_stranger && std::ranges::all_of(offer.senders, [&](size_t r) {
+    return mirror.members->may_write(subjects_[r].key);
+  });
   Bytes all;
   for (const Bytes& piece : offer.pieces) all += piece;
   ipld::CborReader blocks(all);

@@ -96,7 +96,7 @@ Model::Rank Model::rank(const Place& place, const Operation& operation) {
 
 std::string Model::not_replaced(const Operation& operation, const Place& place) const {
   const auto known = by_key_.find(operation.key);
-  if (type_ != "kv" || known == by_key_.end() || is_tombstone(place, operation)) return {};
+  if (type_ != "kv" || known == by_key_.end() || place.time >> 16 == 0) return {};
   const Rank& last = known->second.rbegin()->first;
   return last < rank(place, operation) ? "" : shown(last.second);
 }

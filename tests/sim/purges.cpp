@@ -48,6 +48,9 @@ std::string Checker::superseded_value(size_t replica, const ipld::Cid& channel, 
   const auto is_superseded = [&](const RowWrite& write) {
     const std::vector<RowWrite> row = mirror.model.row_of(write);
     if (write.operation->value.size() < kValueBytesMin) return false;
+    // Numbers do not tell whether a later write had seen this branch, so it may be a sibling.
+    if (channels_.at(channel).type == "kv" && forked(write.place.list, write.place.number))
+      return false;
     return std::ranges::any_of(row, [&](const RowWrite& later) {
       const bool wins = later.rank() == std::ranges::max(row, {}, &RowWrite::rank).rank();
       return later.rank().first >> 16 < before_ms && supersedes(later, write, wins);

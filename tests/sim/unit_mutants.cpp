@@ -34,7 +34,7 @@ TEST_CASE("each injected bug fails one of these tests") {
       {"sum_counts_twice", "who comes later to a counter"},
       {"other_branch_stays", "what an old image wrote"},
       {"compact_never_undone", "what only a revoked admin"},
-      {"orphans_not_adopted", "what an admin wrote again"},
+      {"orphans_not_adopted", "rescue: writes and deletions"},
       {"fork_copies_go", "what a fork cut off"},
       {"only_admins_excerpt", "batches of which most was deleted"},
       {"excerpt_never_counts", "batches of which most was deleted"},

@@ -827,7 +827,8 @@ std::string World::still_held(const std::vector<size_t>& connected) {
         // Who cannot read there does not know what it holds.
         for (const size_t other : connected) {
           const auto there = replicas_[other]->engine()->directory().find(channel->address);
-          if (replicas_[other]->identity().key() == holder && there && !there->readable)
+          if (replicas_[other]->identity().key() == holder && there &&
+              (!there->readable || checker_->lacks_key(other, channel->cid, {}, connected)))
             return true;
         }
         out = fmt::format("replica {} lets {} hold \"{}\" in {}", i, access::did_from(holder),
@@ -853,9 +854,19 @@ Outcome World::run() {
         const engine::EngineStats stats = replicas_[i]->engine()->stats();
         for (const auto& [kind, count] : stats.refused)
           refused += fmt::format(" {}={}", kind, count);
+        const auto staying = std::make_shared<std::string>();
+        for (const ipld::Cid& channel : channels_)
+          replicas_[i]->engine()->info("/ptwop/" + channel.text(), [staying, i](const auto& info) {
+            if (!info) return;
+            for (const engine::RetainedList& list : info->staying)
+              *staying += fmt::format("\n  {} retains {:.8}: {}", i, list.list, list.why);
+          });
+        const std::string lists = checker_->describe_lists(i);
+        replicas_[i]->disk().committed = nullptr;
+        if (checker_->failure()->kind == "convergence") replicas_[i]->engine()->turn();
         return fmt::format("{} {} has {} nodes waiting; since it started it refused{}", stamp(), i,
                            stats.waiting_nodes, refused) +
-               checker_->describe_lists(i);
+               lists + *staying;
       });
   Outcome out;
   out.failure = checker_->failure();

@@ -27,6 +27,7 @@ Result<void> Applier::apply_observed(const list::Node& node, const std::vector<B
             RowSnapshot::take(*core_.type(), rows, node, ops, {world_.wall_ms()}));
   apply();
   PTWOP_TRY(const RowChanges changes, before.compare(rows, *make_source(nullptr)));
+  note_traceless(changes.expired_ms);
   if (!changes.visible) return {};
   reset_followers();
   core_.note_arrival(node);

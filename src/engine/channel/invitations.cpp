@@ -104,11 +104,9 @@ std::optional<access::Ticket> Invitations::own_ticket() {
   };
   if (has_role(world_.me) && std::erase_if(core_.former, is_over)) save_kept();
   if (!asks()) return {};
-  if (!core_.ticket)
-    return access::Ticket{.channel = record_.cid,
-                          .seed = std::ranges::find_if(core_.former, [&](const auto& old) {
-                                    return has_role(old);
-                                  })->seed()};
+  // The old key goes first, because the ticket may have been used up or revoked.
+  for (const access::Identity& old : core_.former)
+    if (has_role(old)) return access::Ticket{.channel = record_.cid, .seed = old.seed()};
   const bool expired = world_.trusted_ms() > core_.ticket->expires_ms + limits::kFutureMs;
   if (expired)
     log::warn("engine", "a ticket expired before an admin of the channel answered",
@@ -125,8 +123,9 @@ void Invitations::redeem() {
   if (!ticket) return;
   redeem_after_ms_ = std::clamp(2 * redeem_after_ms_, kRedeemMs, kRedeemMsMax);
   redeem_at_ms_ = PTWOP_MUTANT(ticket_shown_once) ? UINT64_MAX : now + redeem_after_ms_;
-  Bytes claim = access::make_claim(*ticket, world_.me,
-                                   core_.ticket ? Bytes() : roles_.written_by(ticket->key()));
+  Bytes claim = access::make_claim(
+      *ticket, world_.me,
+      ticket->role == access::Role::none ? roles_.written_by(ticket->key()) : Bytes());
   if (membership_->manifest().is_public) return talk_.redeem({{}, std::move(claim)});
   const Bytes& key = membership_->current_epoch()->key;
   if (auto sealed = access::seal_claim(claim, key)) talk_.redeem({key, std::move(*sealed)});

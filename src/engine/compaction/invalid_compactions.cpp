@@ -40,8 +40,10 @@ bool InvalidCompactions::must_take_back(const list::ListId& id, const ListRecord
     return false;
   const bool receives = membership_->readable() || !membership_->revoked(me);
   if (list.limit < list.compacted.number) return list.limit == 0 || receives;
-  // No admin restates totals on the word of a replica that cannot write.
-  if (core_.is_sum()) return receives && list.is_gone() && !membership_->may_write(me);
+  // No admin restates totals on the word of a replica that cannot write, or never applied them.
+  if (core_.is_sum())
+    return receives && list.is_gone() &&
+           (!membership_->may_write(me) || list.applied < list.compacted);
   return receives && (membership_->readable() || list.applied.number == list.compacted.number);
 }
 

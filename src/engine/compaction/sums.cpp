@@ -83,8 +83,12 @@ bool Sums::is_ready(const access::CompactOp& op, const list::ListId& id) const {
     return list.compacted.number < op.number &&
            (list.applied.number == 0 || (at_a_sum && !again_.any(id)));
   }
-  const bool all_applied = list.applied.number == list.countable();
-  return (all_applied || list.applied.number < list.compacted.number) &&
+  const auto lacks_next_key = [&] {
+    const auto next = lists_.node(id, list.applied.number + 1);
+    return next && !applier_.open_ops(*next);
+  };
+  return (list.applied.number == list.countable() || list.applied.number < list.compacted.number ||
+          lacks_next_key()) &&
          membership_->sums({id, op.last()}) &&
          (!summed(list).number || membership_->sums_once({id, summed(list)}));
 }

@@ -20,6 +20,11 @@ Bytes CutOffNodes::key(char kind, const list::Node& node) const {
   return out;
 }
 
+bool CutOffNodes::has_role() const {
+  const auto is_member = [this](const access::Identity& one) { return core_.is_member(one.key()); };
+  return is_member(world_.me) || std::ranges::any_of(core_.former, is_member);
+}
+
 void CutOffNodes::note_cut(const list::ListId& id) {
   const ListRecord& list = lists_.find(id)->record;
   if (list.held.number > list.countable() && (!list.name.control || core_.is_sum()))
@@ -64,7 +69,7 @@ Result<void> CutOffNodes::collect(const ListState& list, const list::Node& node)
 
 Result<void> CutOffNodes::add(const list::Node& node) {
   PTWOP_TRY(const auto closed, turn_.txn.get(Table::meta, key('Y', node)));
-  return closed || !core_.is_member(world_.me.key()) ? Result<void>() : put(node);
+  return closed || !has_role() ? Result<void>() : put(node);
 }
 
 Result<void> CutOffNodes::add_orphan(const list::Node& node) {

@@ -15,7 +15,7 @@ class CutOffNodes : ChannelPart {
   void note_cut(const list::ListId& id);
   /// Copies some of those nodes. Nothing may be erased while `is_collecting`.
   Result<void> collect();
-  bool is_collecting() const { return !to_collect_.empty() && core_.is_member(world_.me.key()); }
+  bool is_collecting() const { return !to_collect_.empty() && has_role(); }
 
   /// Stores a node, unless it was closed before or this daemon is no member.
   Result<void> add(const list::Node& node);
@@ -50,6 +50,8 @@ class CutOffNodes : ChannelPart {
   bool is_beyond_doubt(const list::Node& node, uint64_t horizon_ms) const;
 
  private:
+  /// True for a member, also while its role has yet to move to a new key.
+  bool has_role() const;
   Bytes key(char kind, const list::Node& node) const;
   Result<void> collect(const ListState& list, const list::Node& node);
   /// True if the valid control nodes have ever given `writer` this role or a higher one.

@@ -89,7 +89,26 @@ Result<void> Rescue::run_round() {
                world_.now_ms() >= waiting_since_ms_ + std::min<size_t>(rank, 2) * kSeniorAdminMs);
   if (needed.empty() || rank != SIZE_MAX) return {};
   if (!membership_->compactions().contains(needed.front().node.id)) return offer_as_cut_off(needed);
+  PTWOP_CHECK(add_other_orphans(needed));
   offer(std::move(needed));
+  return {};
+}
+
+// An orphan may matter only together with another one.
+Result<void> Rescue::add_other_orphans(Nodes& nodes) const {
+  size_t bytes = 0;
+  for (const access::Repeated& one : nodes) bytes += one.block.size();
+  Bytes cursor;
+  do {
+    PTWOP_TRY(Nodes others, again_.orphans(cursor, kPieceSize));
+    for (access::Repeated& one : others) {
+      bytes += one.block.size();
+      if (bytes <= kPieceSize && one.node.id != nodes.front().node.id &&
+          membership_->compactions().contains(one.node.id) &&
+          !cut_off_.is_beyond_revocation(one.node))
+        nodes.push_back(std::move(one));
+    }
+  } while (!cursor.empty() && bytes < kPieceSize);
   return {};
 }
 
@@ -266,6 +285,9 @@ Result<Rescue::Taken> Rescue::take_node(BytesView block, const list::PublicKey* 
   const uint64_t keep_from_ms = from_writer || PTWOP_MUTANT(old_offer_accepted) ? 0
                                 : is_suspect(*node)                             ? UINT64_MAX
                                                     : check.horizon_ms();
+  // Orphans are checked once all of them apply.
+  if (!access::is_again(*ops) && node->time_ms() >= keep_from_ms && !again_.is_orphan(*node))
+    PTWOP_CHECK(check.add_unchecked(*opened));
   PTWOP_TRY(const bool all, check.add(*node, *opened, keep_from_ms));
   const bool is_kept =
       !all && node->time_ms() >= check.horizon_ms() && (!from || core_.is_member(*from));

@@ -53,6 +53,8 @@ class Rescue : ChannelPart {
   /// covers those of other writers.
   void reappend(Nodes& orphans, bool as_admin);
   void offer(Nodes nodes);
+  /// Adds as many orphans of other lists as fit into an offer.
+  Result<void> add_other_orphans(Nodes& nodes) const;
   /// Offers orphans of a list whose `compact` has become invalid, as cut-off nodes.
   Result<void> offer_as_cut_off(const Nodes& orphans);
   /// Returns the ID of the offer.

@@ -1549,7 +1549,7 @@ TEST_CASE("purges add up, the last tombstone window wins, and both end with thei
   CHECK(w.of('x').purges() == Purges{{10, w.key('c')}});
 }
 
-// From the seed 9010304 of `sim`.
+// From the seeds 9010304 and 9110330 of `sim`.
 TEST_CASE("a key that a reader shared in a cut-off node is renewed") {
   World w;
   w.grant('c', 'a', Role::admin);
@@ -1559,7 +1559,8 @@ TEST_CASE("a key that a reader shared in a cut-off node is renewed") {
   w.grant('c', 'a', Role::read);
   w.hear_all();
   REQUIRE_FALSE(w.of('c').wants_epoch());
-  w.say('a', *access::make_shares(w.of('a'), {w.key('x')}, w.chance));
+  SUBCASE("directly") { w.say('a', *access::make_shares(w.of('a'), {w.key('x')}, w.chance)); }
+  SUBCASE("as a predecessor") { w.say('a', {*access::make_epoch(w.of('a'), w.chance)}); }
   w.hear_all();
   CHECK(w.of('c').wants_epoch());
 }

@@ -287,3 +287,70 @@ TEST_CASE("cut off: without pubsub, a member with nodes for an admin looks for o
   net.run_ms(kOneMinuteMs);
   CHECK(net[kShop].sought.empty());
 }
+
+// From the seeds 9104743 and 9105695.
+TEST_CASE("cut off: a revoked ticket does not keep a role from moving to a new key") {
+  Firm net;
+  std::string ticket, id;
+  net[kOwner]->invite("c", "admin", kOneDayMs, true, [&](const auto& made) {
+    ticket = made->ticket;
+    id = made->id;
+  });
+  net[kOwner]->turn();
+  net.revoke(id);
+  net.run_ms(2'000);
+  net[kShop].join(ticket, "c");
+  net[kShop].rotate();
+  net.run_ms(kOneMinuteMs);
+  net.set(kShop, 1, 1);
+  net.check_both({{1, 1}});
+}
+
+// From the seed 9110132.
+TEST_CASE("cut off: a member keeps cut-off nodes while its role has yet to move to its new key") {
+  Firm net;
+  net[kOwner].set_online(false);
+  net.set(kDeputy, 1, 11);
+  net[kDeputy].set_online(false);
+  net.revoke(net[kDeputy].did());
+  net[kShop].rotate();
+  carry_control_nodes(net, kOwner, kShop);
+  net.run_ms(5'000);
+  CHECK(net[kShop].info("c").cut_off.size() == 1);
+}
+
+// From the seed 9101723.
+TEST_CASE("cut off: orphans of several lists are offered together") {
+  Erasing net(2, 2, "kv", true);
+  Puppet admin(net, 'a', "admin");
+  net[1].unheard_by = {kOwner};
+  std::vector<Bytes> orphans;
+  for (const char name : {'x', 'y'}) {
+    orphans.push_back(list::encode(in_list(admin, admin.node({put_op(name, "kept")}), name)));
+    net.import(1, {orphans.back()});
+    const list::Node other = in_list(admin, admin.node({put_op(name, "other branch")}), name);
+    admin.govern({access::encode(admin.compaction(other, other))});
+  }
+  net.run_ms(kOneMinuteMs);
+  CHECK(std::ranges::any_of(net.published, [&](const auto& sent) {
+    const auto has = [&](BytesView part) { return sent.second.find(part) != Bytes::npos; };
+    return has("offer") && std::ranges::all_of(orphans, has);
+  }));
+}
+
+// From the seed 9107442.
+TEST_CASE("cut off: a list is fetched again if its totals became invalid before they applied") {
+  Erasing net(3, 1, "count");
+  net.join_as(kDeputy, "admin");
+  net.join_as(kShop, "send");
+  for (int i = 0; i < 40; ++i) net.apply(kShop, {types::count_add_op("n", 1)});
+  net[kOwner].set_online(false);
+  net[kShop].restart();
+  net.apply(kShop, {types::count_add_op("n", 1)});
+  REQUIRE(becomes(net, 20 * kOneMinuteMs, [&] { return net.erased(kShop) > 0; }));
+  net[kDeputy].set_online(false);
+  net.revoke(net[kDeputy].did());
+  carry_control_nodes(net, kOwner, kShop);
+  net.run_ms(kOneMinuteMs);
+  CHECK(erased_ends(net[kShop]).empty());
+}

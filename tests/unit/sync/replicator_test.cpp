@@ -755,9 +755,10 @@ TEST_CASE_FIXTURE(Stage, "every list is requested although a large group limits 
   CHECK(requested.size() == entries.size());
 }
 
-// From the seed 9004891 of `sim`.
+// From the seeds 9004891 and 9103477 of `sim`.
 TEST_CASE_FIXTURE(Stage, "a clock goes out when a stranger's list may be requested again") {
-  holdings[id(1)] = {{3, 30}, 0};
+  SUBCASE("part of it is held") { holdings[id(1)] = {{3, 30}, 0}; }
+  SUBCASE("no member has been heard") {}
   clock(2, {{{id(1), {4, 40}}, 0}}, false);
   REQUIRE(r.wanted() == 1);
   while (r.wanted() && now < 1'000'000) run(1);
