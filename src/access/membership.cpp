@@ -552,6 +552,8 @@ Result<void> Membership::admits(const list::Node& first, list::Position held) co
         (first.list.control ? grant.role == Role::admin : grant.role >= Role::send))
       return {};
   }
+  // Excerpts that a compaction relies on stay valid, even if a fork has cut off their grant.
+  if (copies_.contains(first.id) && may_carry_excerpts(first.list)) return {};
   if (first.grant->position.number > held.number)
     return fail(Code::no_manifest, "the grant has not arrived yet");
   return fail(Code::invalid_params, "a list whose grant does not exist");

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "access/excerpt.h"
 #include "base/limits.h"
 #include "base/mutant.h"
 #include "engine/blocks/outbox.h"
@@ -1086,6 +1087,12 @@ bool Checker::admitted(const Mirror& mirror, const Made& first, const ChannelFac
   if (node.list.writer == facts.creator) return true;
   if (facts.adopted.contains({node.id, node.list.writer})) return true;
   if (!node.grant) return false;
+  const auto relies_on_it = [&](const auto& one) {
+    return std::ranges::count(one.second.op.copy, node.id, &list::At::list) > 0;
+  };
+  if (access::may_carry_excerpts(node.list) && mirror.members &&
+      std::ranges::any_of(mirror.members->compactions(), relies_on_it))
+    return true;
   const auto [from, to] = facts.grants.equal_range(*node.grant);
   const bool granted = std::any_of(from, to, [&](const auto& grant) {
     const auto& [id, role] = grant.second;
@@ -1170,7 +1177,7 @@ void Checker::take_compacted(size_t replica, Mirror& mirror, const list::ListId&
     chain[n - 1] = made->node.cid;
     made_.at(made->node.cid).skipped_by |= uint64_t{1} << replica;
     // It may have arrived in this commit, and have waited for other nodes before it was erased.
-    if (n > had) note_unmet(replica, mirror, *made);
+    if (n > had) note_unmet(replica, mirror, *mirror.unseen.emplace_back(made));
     made = n > 1 ? &made_.at(made->node.prev) : made;
   }
   if (!made) return fail("compacted", "a list ends with a node that nobody made");
@@ -1503,7 +1510,8 @@ void Checker::on_published(size_t replica, const ipld::Cid& channel, BytesView b
                          (node.list.writer != subjects_[replica].key || replicas_[replica].copied);
       const bool kept = held && *held == block && durable && *durable == block;
       const auto list = mirror->lists.find(node.id);
-      const bool gone = list != mirror->lists.end() && node.number <= list->second.compacted.number;
+      const bool gone = list == mirror->lists.end() ? mirror->forgotten.contains(node.id)
+                                                    : node.number <= list->second.compacted.number;
       if (!kept && !heard && !gone && !(other && *other == block) &&
           !written_again(*mirror, it->second.node.at()))
         return fail("durable", fmt::format("{} sends {}, which a crash could still take away",
@@ -1825,6 +1833,7 @@ void Checker::on_opened(size_t replica, Reopened how) {
     check_limits(replica, mirror);
     if (!count(replica, mirror, spots, changed)) return;
     mirror.unmet.clear();
+    mirror.unseen.clear();
     note_unapplied(replica, mirror);
     if (std::string wrong =
             mirror.model.compare_all(RawState(disk, number), subjects_[replica].wall_ms());

@@ -283,6 +283,7 @@ void Checker::check_summed(size_t replica, const Mirror& mirror,
 // is enough that they make none with or without the writes that it removed for other reasons.
 void Checker::check_erasures(size_t replica, Mirror& mirror, const std::vector<Step>& steps) {
   const std::vector<Erased> erased = std::exchange(mirror.erased, {});
+  const std::vector<const Made*> unseen = std::exchange(mirror.unseen, {});
   for (const Erased& one : erased) {
     if (trace)
       trace(fmt::format("{} erases {}{}", replica, one.from_list ? "" : "the orphan ",
@@ -319,6 +320,8 @@ void Checker::check_erasures(size_t replica, Mirror& mirror, const std::vector<S
       add_writes(*part, on_trust || part->discarded ? trusted : checked);
     }
   }
+  for (const Made* made : unseen)
+    if (skipped && made->node.time_ms() == 0 && horizon) add_writes(*made, trusted);
   for (const Step& step : steps)
     if (step.undone && !step.compacted && !step.made->node.list.control)
       for (const Made* part : parts_of(*step.made)) add_writes(*part, undone);
@@ -449,7 +452,8 @@ std::set<const Made*> Checker::surviving(const Mirror& mirror,
           is_cut(made.node) || !opens(mirror, made))
         continue;
       for (const Made* part : parts_of(made))
-        if (!part->discarded && (may_write(holder) || !is_revoked(mirror, part->node)))
+        if (!part->discarded && !part->hostile &&
+            (may_write(holder) || !is_revoked(mirror, part->node)))
           out.insert(part);
     }
   return out;

@@ -36,9 +36,11 @@ void Arrivals::take_message(std::string_view from, sync::Message message, bool b
       const ListState* state = lists_.find(large.list);
       const uint64_t held = state ? state->record.held.number : 0;
       const bool stray = fork_recovery_.follows(large.list) && large.number >= state->record.cut;
-      const bool useful = stray || lists_.would_fork(large.list, large.number, large.cid) ||
-                          ((state || (trusted && (core_.carries || large.number == 1))) &&
-                           large.number > held && large.number - held <= kLargeAheadMax);
+      const bool may_open = trusted ? core_.carries || large.number == 1
+                                    : large.number == 1 && replicator.is_fetching(large.list);
+      const bool useful =
+          stray || lists_.would_fork(large.list, large.number, large.cid) ||
+          ((state || may_open) && large.number > held && large.number - held <= kLargeAheadMax);
       if (useful && talk_.fetch(large.cid, trusted)) core_.get_block(large.cid, message.sender);
     }
     const uint64_t refused = world_.refusals;

@@ -86,6 +86,9 @@ void LivenessScan::keep_hiding_deletions() {
 
 Result<bool> LivenessScan::can_judge(const list::Node& part) const {
   if (part.id == end_.list) return true;
+  // The eraser has twice disagreed with this scan. A third compaction would start an endless loop.
+  const auto rescued = core_.rescued_ms.find(part.cid);
+  if (rescued != core_.rescued_ms.end() && rescued->second >= since_ms_) return false;
   PTWOP_TRY(const auto applied, core_.counted(Place(part)));
   return applied && applied->cid == part.cid;
 }

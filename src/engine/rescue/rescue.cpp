@@ -15,6 +15,7 @@ namespace {
 /// An offer holds one piece of nodes, or a single node of up to 1 MiB with its claims.
 constexpr size_t kPieceSize = 256 << 10, kPiecesMax = 40, kStrangersPiecesMax = 5;
 constexpr size_t kOffersMax = 4;  ///< Being received at once.
+constexpr size_t kRescuedMax = 4096;
 constexpr uint64_t kRoundMsMin = 2'000, kRoundMsMax = 60'000;
 constexpr uint64_t kSeniorAdminMs =
     30'000;  ///< An admin waits this long per senior admin, up to two.
@@ -143,8 +144,12 @@ void Rescue::reappend(Nodes& orphans, bool as_admin) {
             {{"channel", core_.view->address},
              {"list", hex(ours.front().node.id.view())},
              {"nodes", ours.size()}});
-  for (const access::Repeated& orphan : ours)
+  if (core_.rescued_ms.size() > kRescuedMax) core_.rescued_ms.clear();
+  for (const access::Repeated& orphan : ours) {
     if (orphan.node.time < core_.marks.dropped_stamp) applier_.note_late(orphan.node);
+    const auto [rescued, is_first] = core_.rescued_ms.try_emplace(orphan.node.cid);
+    if (!is_first) rescued->second = world_.trusted_ms();
+  }
   writer_.write_copies(ours);
 }
 

@@ -1564,3 +1564,17 @@ TEST_CASE("a key that a reader shared in a cut-off node is renewed") {
   w.hear_all();
   CHECK(w.of('c').wants_epoch());
 }
+
+// From the seed 9114976 of `sim`.
+TEST_CASE("a list of excerpts that a compaction names is admitted although its grant is missing") {
+  World w;
+  list::Node first;
+  first.list = {w.key('w'), list::Incarnation::from("\xe7\xce\x52\x97" + Bytes(16, 'i')), false};
+  first.id = list::list_id(w.manifest.cid, first.list);
+  first.grant = list::At{list::ListId::from(Bytes(16, 'g')), {1, 1}};
+  REQUIRE_FALSE(w.of('c').admits(first, {}).ok());
+  access::CompactOp op{.list = w.data('w'), .number = 1, .head = w.manifest.cid, .time = 1};
+  op.copy = {{first.id, {1, 1}}};
+  w.say('c', {access::encode(op)});
+  CHECK(w.of('c').admits(first, {}).ok());
+}

@@ -4,6 +4,7 @@
 #include "base/limits.h"
 #include "firm_fixture.h"
 #include "types/count.h"
+#include "types/lww.h"
 
 using namespace ptwop;
 using namespace test::forgetful;
@@ -331,6 +332,7 @@ TEST_CASE("cut off: orphans of several lists are offered together") {
     const list::Node other = in_list(admin, admin.node({put_op(name, "other branch")}), name);
     admin.govern({access::encode(admin.compaction(other, other))});
   }
+  carry_control_nodes(net, kOwner, 1);
   net.run_ms(kOneMinuteMs);
   CHECK(std::ranges::any_of(net.published, [&](const auto& sent) {
     const auto has = [&](BytesView part) { return sent.second.find(part) != Bytes::npos; };
@@ -353,4 +355,39 @@ TEST_CASE("cut off: a list is fetched again if its totals became invalid before 
   carry_control_nodes(net, kOwner, kShop);
   net.run_ms(kOneMinuteMs);
   CHECK(erased_ends(net[kShop]).empty());
+}
+
+// From the seed 9112687.
+TEST_CASE("cut off: a role moves to a new key although the old key's first node is large") {
+  Firm net;
+  net[kShop].set_online(false);
+  Bytes noise;
+  while (noise.size() < 2 * limits::kInlineNodeBytesMax) append_be64(noise, net.random());
+  net.apply(kShop, {types::kv_put_op("large", ipld::CborWriter().bytes(noise).out(), {})});
+  net[kShop].rotate();
+  net[kShop].set_online(true);
+  net.run_ms(3 * kOneMinuteMs);
+  CHECK(net.values(kOwner).contains("large"));
+  CHECK(net[kShop]->directory().find("c")->writable);
+}
+
+// From the seed 9110994.
+TEST_CASE("cut off: compaction ends although the eraser keeps what the scan drops") {
+  Erasing net(1, 1, "kv", true);
+  Puppet writer(net, 'w', "write");
+  const list::Node expired = writer.node({types::kv_put_op("k", "\x01", 1)});
+  // It ranks between that write and its tombstone.
+  list::Node between =
+      writer.node({types::with_stamp(types::kv_put_op("k", "\x02", {}), expired.time)});
+  between.time = types::kTombstoneTimeEnd - 1;
+  between.list.incarnation =
+      list::Incarnation::from("\x57\x1a" + Bytes(list::Incarnation::kSize, 's'));
+  net.import(kOwner, {list::encode(expired), list::encode(writer.sign(between))});
+  net.run_ms(1'000);
+  net[kOwner]->purge("c", 1, [](const auto&) {});
+  net[kOwner]->turn();
+  net.run_ms(10'000);
+  CHECK(net.erased(kOwner) > 1);
+  CHECK(net.erased(kOwner) < 10);
+  CHECK(net.values(kOwner).empty());
 }
