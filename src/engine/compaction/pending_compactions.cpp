@@ -112,10 +112,19 @@ Result<bool> PendingCompactions::lost_replacements(const Entry& entry) const {
     if (other.said_ms >= entry.said_ms &&
         (std::ranges::any_of(other.op.copy, lost) || std::ranges::any_of(other.op.after, lost)))
       return true;
-  const auto is_to_come = [this](const list::At& at) {
-    return !is_applied(at) && !membership_->is_compacted(at);
-  };
-  if (std::ranges::any_of(entry.op.copy, is_to_come)) return true;
+  std::set<list::ListId> followed;
+  for (std::vector ops{&entry.op}; !ops.empty();) {
+    const access::CompactOp& op = *ops.back();
+    ops.pop_back();
+    if (lacks_copy(op)) return true;
+    for (const list::At& at : op.copy) {
+      const ListState* list = lists_.find(at.list);
+      const bool is_here = is_applied(at) && list->record.compacted.number == 0;
+      if (is_here || !followed.insert(at.list).second) continue;
+      for (auto [it, end] = membership_->compactions().equal_range(at.list); it != end; ++it)
+        ops.push_back(&it->second.op);
+    }
+  }
   for (const auto* named : {&entry.op.copy, &entry.op.after})
     for (const list::At& at : *named) {
       const ListState* list = lists_.find(at.list);

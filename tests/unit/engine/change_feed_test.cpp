@@ -3,10 +3,11 @@
 
 #include <doctest/doctest.h>
 
-#include "retention_fixture.h"
+#include "erasure_fixture.h"
 #include "types/count.h"
 #include "types/doc.h"
 #include "types/log.h"
+#include "types/lww.h"
 
 using namespace ptwop;
 using test::Replica;
@@ -326,4 +327,20 @@ TEST_CASE("feed: a reset made while the clock was ahead does not hide later rese
     CHECK(client.is_correct());
     CHECK(client.resets == 1);
   }
+}
+
+// From the seed 9104911 of `sim`.
+TEST_CASE("feed: a follower learns of an expiry that a tombstone has replaced") {
+  Erasing net(1, 1, "doc", true, std::nullopt);
+  Puppet admin(net, 'a', "admin");
+  net.apply(0, {types::doc_put_op("d", "\xa0", net.wall_ms() + 1'000)});
+  FeedClient follower(net[0]);
+  REQUIRE(follower.copy.size() == 1);
+  net.run_ms(2'000);
+  list::Node tombstone =
+      admin.node({types::with_stamp(types::doc_over_op("d"), net.wall_ms() << 16)});
+  tombstone.time = 1;
+  tombstone.list.incarnation = list::Incarnation::from("\x57\x1a" + Bytes(16, 't'));
+  net.import(0, {list::encode(admin.sign(tombstone))});
+  CHECK(follower.is_correct());
 }

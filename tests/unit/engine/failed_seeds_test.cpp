@@ -391,3 +391,21 @@ TEST_CASE("cut off: compaction ends although the eraser keeps what the scan drop
   CHECK(net.erased(kOwner) < 10);
   CHECK(net.values(kOwner).empty());
 }
+
+// From the seed 9118039.
+TEST_CASE("cut off: a value survives if the copies of its copies are lost") {
+  Erasing net(2, 2, "kv", true);
+  Puppet admin(net, 'a', "admin");
+  const list::Node value = net.node_of(1, net.apply(1, {put_op(1, "old")})),
+                   copy = in_list(admin, admin.node({}), 'c');
+  access::CompactOp first = admin.compaction(value, value), second = admin.compaction(copy, copy);
+  first.copy = {copy.at()};
+  second.copy = {in_list(admin, admin.node({}), 'l').at()};
+  first.horizon_ms = second.horizon_ms = net.wall_ms();
+  admin.govern({access::encode(first), access::encode(second)});
+  net.run_ms(3 * kOneMinuteMs);
+  for (size_t i = 0; i < net.size(); ++i) {
+    CHECK(net.erased(i) >= 2);
+    CHECK(shows(net[i], 1));
+  }
+}
