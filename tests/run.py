@@ -39,7 +39,10 @@ QUICK_LIVE = (
 QUICK_KILLS = "8"
 # These also run with the daemon of a sanitized build, where it has all its threads.
 THREADED = ("live rpc", "live streams", "live sync", "live gateway", "live gateway_writes", "live sql_functions", "live repair", "live cut_off")
-DEEP = ("[build-asan]", "[build-tsan]", "sim forgetting", "older", "live released", "crash damage")
+DEEP_UNITS = ("access", "sync", "lane", "engine", "net", "kubo", "sql", "rpc", "ctl")
+DEEP = (*(f"{name} [build-" for name in THREADED), *(f"unit {name} [build-asan]" for name in DEEP_UNITS),
+        *(f"sim {name} [build-asan]" for name in ("short", "sql", "owned")),
+        "sim forgetting", "sim older", "live older_sql", "live released", "crash damage")
 DOCTEST = re.compile(rb"\[doctest\] test cases: +(\d+) \| +(\d+) passed \| +(\d+) failed \| +(\d+) skipped")
 PYTHON = re.compile(rb"^\[suite\] (\d+) passed, (\d+) failed, (\d+) skipped$", re.MULTILINE)
 OUTPUT_SHOWN_BYTES = 20_000

@@ -28,7 +28,7 @@ if get_option('mutants')
   test('sim mutants', sim, args: ['--mutants', files('mutants.txt'), '--some', '12', '--count', '500'], suite: 'sim', timeout: 1200)
   test('unit mutants', executable('unit_mutants', 'unit_mutants.cpp', '../unit/engine/compaction_test.cpp', '../unit/engine/excerpt_test.cpp',
     '../unit/engine/partitions_test.cpp', '../unit/engine/rescue_test.cpp', '../unit/engine/sweep_test.cpp', '../unit/engine/cut_off_test.cpp',
-    '../unit/doctest_main.cpp', '../support/replicas.cpp',
+    '../unit/engine/again_test.cpp', '../unit/doctest_main.cpp', '../support/replicas.cpp',
     include_directories: include_directories('../support'), override_options: ['optimization=0', 'unity=off'],
     dependencies: [engine_dep]), suite: 'sim', timeout: 1200)
   test('sim sql mutants', sql_sim, args: ['--mutants', files('sql_mutants.txt'), '--count', '500'], suite: 'sim', timeout: 1200)

@@ -55,6 +55,8 @@ TEST_CASE("each injected bug fails one of these tests") {
       {"no_claims", "cut off: only the write"},
       {"needed_not_adopted", "cut off: only the write"},
       {"purged_fields_return", "cut off: a late patch"},
+      {"anybodys_again", "what may not be written again"},
+      {"lower_cut_unseen", "cut off: a writer re-appends more"},
       {"placed_unseen", "a follower drops a partition"}};
   for (const auto& [mutant, test] : mutants) {
     const std::string command =

@@ -75,6 +75,8 @@ Result<void> Invitations::hand_over(const list::PublicKey& next) {
   if (membership_ && membership_->is_creator(me)) {
     PTWOP_TRY(const auto ops, access::make_succession(*membership_, next, roles_.accepted_of(me),
                                                       world_.ports.entropy));
+    // An old disk image would fork its list here, and only the old key could repair that.
+    writer_.end_list(list::list_id(record_.cid, core_.own_list(true)));
     writer_.write_control(ops);
   }
   // All that we were: who of them has a role, or will have, may not be known here.
@@ -102,7 +104,9 @@ std::optional<access::Ticket> Invitations::own_ticket() {
     return membership_->was_revoked(old.key()) && !has_role(old) &&
            !membership_->is_creator(world_.me.key());
   };
-  if (has_role(world_.me) && std::erase_if(core_.former, is_over)) save_kept();
+  // Without the role `read`, only an old key opens the nodes that are already applied.
+  if (access::reads(membership_->role(world_.me.key())) && std::erase_if(core_.former, is_over))
+    save_kept();
   if (!asks()) return {};
   // The old key goes first, because the ticket may have been used up or revoked.
   for (const access::Identity& old : core_.former)

@@ -41,6 +41,7 @@ uint64_t Rescue::due_ms() const {
 
 // It waits for the eraser, because the order of erasure can make a node look needed for a moment.
 void Rescue::advance() {
+  if (const auto ok = take_receipt(); !ok) core_.break_turn(ok.error());
   if (eraser_.is_busy() || turn_.broken) return;
   std::erase_if(received_, [this](const auto& offer) {
     if (!offer.second.is_complete()) return false;
@@ -181,6 +182,7 @@ void Rescue::offer(Nodes nodes) {
   for (const access::Repeated& one : nodes) blocks.push_back(one.block);
   offer_id_ = send_offer(to, blocks);
   offered_ = std::move(nodes);
+  receipt_.reset();
 }
 
 uint64_t Rescue::send_offer(const list::PublicKey& to, const std::vector<Bytes>& blocks) {
@@ -218,7 +220,8 @@ void Rescue::on_message(const list::PublicKey& from, BytesView bytes) {
     if (!membership_->is_admin(from) &&
         !(from == offered_.front().node.list.writer && membership_->may_write(from)))
       return;
-    if (const auto ok = take_receipt(copies, discarded); !ok) core_.break_turn(ok.error());
+    receipt_ = {std::move(copies), std::move(discarded)};
+    if (const auto ok = take_receipt(); !ok) core_.break_turn(ok.error());
     return;
   }
   const uint64_t index = in.unsigned_integer(), count = in.unsigned_integer();
@@ -351,13 +354,15 @@ Result<void> Rescue::take_offer(const list::PublicKey& from, const Offer& offer)
 }
 
 // The receiver's disk may be rolled back too, so this replica first waits for the copies.
-Result<void> Rescue::take_receipt(const std::vector<list::At>& copies,
-                                  const std::vector<uint64_t>& discarded) {
-  for (const list::At& at : copies)
+Result<void> Rescue::take_receipt() {
+  if (!receipt_) return {};
+  for (const list::At& at : receipt_->copies)
     if (const ListState* list = lists_.find(at.list);
         !list || list->record.countable() < at.position.number)
       return {};
   const Nodes nodes = std::exchange(offered_, {});
+  const std::vector<uint64_t> discarded = std::move(receipt_->discarded);
+  receipt_.reset();
   if (std::ranges::count(eraser_.unconfirmed_lists(), nodes.front().node.id)) {
     eraser_.confirm(nodes);
     next_round_ms_ = interval_ms_ = 0;

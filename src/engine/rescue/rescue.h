@@ -43,6 +43,11 @@ class Rescue : ChannelPart {
     bool is_complete() const { return std::ranges::none_of(pieces, &Bytes::empty); }
   };
 
+  struct Receipt {
+    std::vector<list::At> copies;
+    std::vector<uint64_t> discarded;
+  };
+
   NodeCheck make_check() const;
   bool has_work() const;
   /// The admins and the optional `writer`, as far as an offer is likely to reach them.
@@ -66,8 +71,7 @@ class Rescue : ChannelPart {
   /// for a file.
   Result<Taken> take_node(BytesView block, const list::PublicKey* from, Nodes& parts);
   Result<Taken> take_cut_off(BytesView bytes, const list::PublicKey* from);
-  Result<void> take_receipt(const std::vector<list::At>& copies,
-                            const std::vector<uint64_t>& discarded);
+  Result<void> take_receipt();
   /// True if a node could be a replay of deleted data, or a forgery by a revoked writer.
   bool is_suspect(const list::Node& node) const;
   /// True if `node` is in a compacted list of an `owned` channel that an admin opened.
@@ -86,6 +90,7 @@ class Rescue : ChannelPart {
   size_t known_orphans_ = 0;
   Nodes offered_;          ///< The nodes of the last offer...
   uint64_t offer_id_ = 0;  ///< ...and its ID.
+  std::optional<Receipt> receipt_;  ///< For that offer, until its copies have arrived.
   std::map<list::PublicKey, Offer> received_;
   std::vector<std::pair<list::PublicKey, Bytes>> outgoing_;
 };

@@ -85,6 +85,7 @@ TEST_CASE_FIXTURE(Kv, "what may not be written again makes its node void") {
     return refused("void") - before;
   };
   const list::Node good = node({kv_put("b", 2)}, &one);
+  wall += 10;
   SUBCASE("another's node") {
     const access::Identity other = std::move(*access::Identity::from_seed(Bytes(32, 'y')));
     list::Node n = good;

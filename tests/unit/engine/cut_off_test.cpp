@@ -274,3 +274,23 @@ TEST_CASE("cut off: random purges, restores, rotations and revocations by admins
     check_at_least(seen);
   }
 }
+
+TEST_CASE("cut off: a writer re-appends more when its fork turns out to lie lower") {
+  Firm net("kv", 1);
+  std::vector<Bytes> others;
+  for (int key = 1; key <= 4; ++key) {
+    if (key % 2 == 0) {
+      test::MemoryStore image;
+      image.copy_from(net[kOwner].store());
+      others.push_back(
+          list::encode(net.node_of(kOwner, net.apply(kOwner, {net.set_op(10 * key, 1)}))));
+      net[kOwner].restart_from(image);
+    }
+    net.set(kOwner, key, 1);
+  }
+  for (; !others.empty(); others.pop_back()) {
+    net.import(kOwner, {others.back()});
+    net.run_ms(1'000);
+  }
+  CHECK(net.numbers(kOwner).size() == 6);
+}

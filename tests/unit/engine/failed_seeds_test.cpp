@@ -409,3 +409,29 @@ TEST_CASE("cut off: a value survives if the copies of its copies are lost") {
     CHECK(shows(net[i], 1));
   }
 }
+
+// From the seed 9119982.
+TEST_CASE("cut off: a creator that rotates from an old image stays the creator") {
+  Firm net;
+  test::MemoryStore image;
+  image.copy_from(net[kOwner].store());
+  net.make_admin(kShop);
+  net[kOwner].restart_from(image);
+  net[kOwner].rotate();
+  net.run_ms(kOneMinuteMs);
+  net.revoke(net[kDeputy].did());
+  net.set(kOwner, 1, 1);
+  net.run_ms(kOneMinuteMs);
+  net.check_both({{1, 1}});
+}
+
+// From the seed 9120834.
+TEST_CASE("cut off: a former reader that sends under a new key keeps its old key") {
+  Firm net;
+  net.revoke(net[kShop].did());
+  net[kShop].rotate();
+  REQUIRE(net[kOwner].grant("c", net[kShop].did(), "send").ok());
+  net.run_ms(kOneMinuteMs);
+  const Bytes key = engine::meta_key('c', net[kShop]->directory().find("c")->number);
+  CHECK(!engine::decode_channel(**net[kShop].store().get(engine::Table::meta, key))->kept.empty());
+}
