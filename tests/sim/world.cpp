@@ -33,6 +33,7 @@ constexpr uint64_t kOutgoingMax = 4096 + 64 + 64;
 constexpr uint64_t kAnswersMax = 64 + 16;  // the last one comes in parts
 constexpr uint64_t kUnknownListsMax = 64, kFetchingMax = 64, kAwaitedMax = 4096, kStraysMax = 4096,
                    kWantedMax = 4096, kToldMax = 256, kBulkJobsMax = 16, kBulkBlocksMax = 24;
+constexpr uint64_t kQuietRetries = 4;       ///< In kQuietMs, for each list that no replica has.
 constexpr uint64_t kQuietMessagesMax = 40;  ///< In kQuietMs, for each channel.
 
 Bytes identity_seed(uint64_t seed) {
@@ -769,7 +770,8 @@ void World::settle() {
     Replica& replica = *replicas_[i];
     // What an enemy claimed is asked for until nobody had it twelve times.
     const bool claims = hostile();
-    if (!claims && replica.sent - sent[i] > messages_max)
+    const uint64_t retries = kQuietRetries * replica.engine()->stats().wanted;
+    if (!claims && replica.sent - sent[i] > messages_max + retries)
       checker_->fail("growth", fmt::format("replica {} sent {} messages in {} quiet seconds", i,
                                            replica.sent - sent[i], quiet_ms / 1000));
     const engine::EngineStats stats = replica.engine()->stats();
