@@ -41,7 +41,7 @@ struct Peer {
   std::map<list::ListId, ClockEntry> clock;
   uint64_t told_version = 0;  ///< What we held when its clock was last answered with ours…
   uint64_t told_ms = 0;       ///< …and when that was.
-  uint64_t same_version = 0;  ///< What we held when its digest was last compared with ours.
+  uint64_t same_version = 0;  ///< What we held at its last digest, if that equalled ours.
   uint64_t stuck_ms = 0;      ///< Since when it takes nothing of what it lacks; 0: it does…
   uint64_t deaf_until_ms = 0;  ///< …and so long it does not seem to hear our topic.
 };

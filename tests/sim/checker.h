@@ -243,7 +243,7 @@ class Checker {
     std::map<Spot, std::map<ipld::Cid, std::set<ipld::Cid>>> again;
     std::map<Spot, ipld::Cid> counted;  ///< Whose operations the model has.
     std::set<ipld::Cid> orphans;
-    std::vector<Erased> erased;  ///< By the present commit.
+    std::vector<Erased> erased;       ///< By the present commit.
     std::vector<const Made*> unseen;  ///< May have arrived and been erased in that commit.
     /// The data nodes and orphans that this folder holds or has erased.
     std::set<ipld::Cid> ever_stored;

@@ -52,7 +52,7 @@ struct ChannelCore {
   bool carries = true;  ///< False if it stores no data of others (own_lists_only.h).
   std::optional<uint64_t> imported_ms;  ///< When a file was last imported (monotonic time).
   std::optional<access::Membership> membership;  ///< Unset until the manifest has arrived.
-  /// Orphans that this daemon has re-appended, and when it last had to do that again (0: never).
+  /// Recently re-appended orphans, with the time of the last repeat (0 if there was none).
   std::map<ipld::Cid, uint64_t> rescued_ms;
   /// The ticket used to join. Cleared once it is redeemed.
   std::optional<access::Ticket> ticket;

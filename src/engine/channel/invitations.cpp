@@ -108,9 +108,11 @@ std::optional<access::Ticket> Invitations::own_ticket() {
   if (access::reads(membership_->role(world_.me.key())) && std::erase_if(core_.former, is_over))
     save_kept();
   if (!asks()) return {};
-  // The old key goes first, because the ticket may have been used up or revoked.
+  // The old key and the ticket take turns, because admins may ignore either.
+  shows_old_key_ = !core_.ticket || !shows_old_key_;
   for (const access::Identity& old : core_.former)
-    if (has_role(old)) return access::Ticket{.channel = record_.cid, .seed = old.seed()};
+    if (shows_old_key_ && has_role(old))
+      return access::Ticket{.channel = record_.cid, .seed = old.seed()};
   const bool expired = world_.trusted_ms() > core_.ticket->expires_ms + limits::kFutureMs;
   if (expired)
     log::warn("engine", "a ticket expired before an admin of the channel answered",

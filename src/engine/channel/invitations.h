@@ -56,6 +56,7 @@ class Invitations : ChannelPart {
   /// Monotonic time at which to present this daemon's ticket again.
   uint64_t redeem_at_ms_ = 0;
   uint64_t redeem_after_ms_ = 0;  ///< The current backoff between those attempts.
+  bool shows_old_key_ = false;
 };
 
 }  // namespace ptwop::engine

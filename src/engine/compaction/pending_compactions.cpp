@@ -112,6 +112,7 @@ Result<bool> PendingCompactions::lost_replacements(const Entry& entry) const {
     if (other.said_ms >= entry.said_ms &&
         (std::ranges::any_of(other.op.copy, lost) || std::ranges::any_of(other.op.after, lost)))
       return true;
+  // Follows the copies through later compactions.
   std::set<list::ListId> followed;
   for (std::vector ops{&entry.op}; !ops.empty();) {
     const access::CompactOp& op = *ops.back();

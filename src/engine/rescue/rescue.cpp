@@ -15,11 +15,18 @@ namespace {
 /// An offer holds one piece of nodes, or a single node of up to 1 MiB with its claims.
 constexpr size_t kPieceSize = 256 << 10, kPiecesMax = 40, kStrangersPiecesMax = 5;
 constexpr size_t kOffersMax = 4;  ///< Being received at once.
-constexpr size_t kRescuedMax = 4096;
+constexpr uint64_t kRescuedKeptMs = 3'600'000;
 constexpr uint64_t kRoundMsMin = 2'000, kRoundMsMax = 60'000;
 constexpr uint64_t kSeniorAdminMs =
     30'000;  ///< An admin waits this long per senior admin, up to two.
 constexpr uint64_t kSilentMsMax = 600'000;  ///< A member that is silent for longer gets no offers.
+
+/// The writer of all these nodes, or null if they have several.
+const list::PublicKey* only_writer(const std::vector<access::Repeated>& nodes) {
+  const list::PublicKey& first = nodes.front().node.list.writer;
+  const auto is_same = [&](const access::Repeated& one) { return one.node.list.writer == first; };
+  return std::ranges::all_of(nodes, is_same) ? &first : nullptr;
+}
 
 }  // namespace
 
@@ -41,6 +48,9 @@ uint64_t Rescue::due_ms() const {
 
 // It waits for the eraser, because the order of erasure can make a node look needed for a moment.
 void Rescue::advance() {
+  if (!imported_.empty())
+    if (const auto ok = keep_needed(std::exchange(imported_, {})); !ok)
+      core_.break_turn(ok.error());
   if (const auto ok = take_receipt(); !ok) core_.break_turn(ok.error());
   if (eraser_.is_busy() || turn_.broken) return;
   std::erase_if(received_, [this](const auto& offer) {
@@ -51,7 +61,9 @@ void Rescue::advance() {
   if (const auto ok = delivery_.advance(std::bind_front(&Rescue::send_offer, this)); !ok)
     core_.break_turn(ok.error());
   // Other members relay nodes, but not offers.
-  core_.reach.lane.seek(record_.cid, (has_work() || cut_off_.digest().value_or(0)) &&
+  const bool delivers =
+      cut_off_.digest().value_or(0) && core_.is_member(world_.me.key()) && !delivery_.is_complete();
+  core_.reach.lane.seek(record_.cid, (has_work() || delivers) &&
                                          !membership_->is_admin(world_.me.key()) &&
                                          receivers(nullptr).empty());
   const uint64_t now = world_.now_ms();
@@ -91,26 +103,28 @@ Result<void> Rescue::run_round() {
                world_.now_ms() >= waiting_since_ms_ + std::min<size_t>(rank, 2) * kSeniorAdminMs);
   if (needed.empty() || rank != SIZE_MAX) return {};
   if (!membership_->compactions().contains(needed.front().node.id)) return offer_as_cut_off(needed);
-  PTWOP_CHECK(add_other_orphans(needed));
+  if (!receivers(nullptr).empty()) PTWOP_CHECK(add_other_orphans(needed));
   offer(std::move(needed));
   return {};
 }
 
-// An orphan may matter only together with another one.
+// An orphan may matter only together with another one. It is all or none, because an unchecked
+// orphan may be a value that only another one deletes.
 Result<void> Rescue::add_other_orphans(Nodes& nodes) const {
+  Nodes others;
   size_t bytes = 0;
-  for (const access::Repeated& one : nodes) bytes += one.block.size();
   Bytes cursor;
   do {
-    PTWOP_TRY(Nodes others, again_.orphans(cursor, kPieceSize));
-    for (access::Repeated& one : others) {
+    PTWOP_TRY(Nodes batch, again_.orphans(cursor, kPieceSize));
+    for (access::Repeated& one : batch) {
       bytes += one.block.size();
-      if (bytes <= kPieceSize && one.node.id != nodes.front().node.id &&
-          membership_->compactions().contains(one.node.id) &&
-          !cut_off_.is_beyond_revocation(one.node))
-        nodes.push_back(std::move(one));
+      if (bytes > kPieceSize || !membership_->compactions().contains(one.node.id) ||
+          cut_off_.is_beyond_revocation(one.node))
+        return {};
+      if (one.node.id != nodes.front().node.id) others.push_back(std::move(one));
     }
-  } while (!cursor.empty() && bytes < kPieceSize);
+  } while (!cursor.empty());
+  std::ranges::move(others, std::back_inserter(nodes));
   return {};
 }
 
@@ -145,7 +159,8 @@ void Rescue::reappend(Nodes& orphans, bool as_admin) {
             {{"channel", core_.view->address},
              {"list", hex(ours.front().node.id.view())},
              {"nodes", ours.size()}});
-  if (core_.rescued_ms.size() > kRescuedMax) core_.rescued_ms.clear();
+  if (std::exchange(reappended_ms_, world_.now_ms()) + kRescuedKeptMs < world_.now_ms())
+    core_.rescued_ms.clear();
   for (const access::Repeated& orphan : ours) {
     if (orphan.node.time < core_.marks.dropped_stamp) applier_.note_late(orphan.node);
     const auto [rescued, is_first] = core_.rescued_ms.try_emplace(orphan.node.cid);
@@ -166,7 +181,7 @@ std::vector<list::PublicKey> Rescue::receivers(const list::PublicKey* writer) co
 
 // Successive rounds try different members.
 void Rescue::offer(Nodes nodes) {
-  std::vector<list::PublicKey> members = receivers(&nodes.front().node.list.writer);
+  std::vector<list::PublicKey> members = receivers(only_writer(nodes));
   if (PTWOP_MUTANT(kept_not_offered)) return;
   // An admin stays silent while other members send the same clock. It responds to an empty offer.
   if (members.empty()) {
@@ -217,8 +232,9 @@ void Rescue::on_message(const list::PublicKey& from, BytesView bytes) {
     if (const auto ok = delivery_.on_receipt(from, id, discarded); !ok)
       core_.break_turn(ok.error());
     if (offered_.empty() || id != offer_id_) return;
+    const list::PublicKey* writer = only_writer(offered_);
     if (!membership_->is_admin(from) &&
-        !(from == offered_.front().node.list.writer && membership_->may_write(from)))
+        !(writer && from == *writer && membership_->may_write(from)))
       return;
     receipt_ = {std::move(copies), std::move(discarded)};
     if (const auto ok = take_receipt(); !ok) core_.break_turn(ok.error());
@@ -278,12 +294,15 @@ Result<Rescue::Taken> Rescue::take_node(BytesView block, const list::PublicKey* 
   if (!membership_->compactions().contains(node->id)) return Taken::refused;
   const auto ops = applier_.open_ops(*node);
   auto opened = applier_.parts_of(*node, ops.value_or(std::vector<Bytes>()));
-  // A key that an admin lacks may be lost everywhere, and the sender must not wait for it.
-  const bool lacks_key = !ops || !opened;
-  if (lacks_key && !(from && core_.is_member(*from) && membership_->is_admin(world_.me.key())))
-    return Taken::refused;
-  if (lacks_key || SummedNodes(core_).may_include(*node)) {
+  // A key that an admin lacks may be lost everywhere, so both sides set the node aside.
+  if (!ops || !opened) {
+    if (!from || !membership_->may_write(*from) || !membership_->is_admin(world_.me.key()))
+      return Taken::refused;
     PTWOP_CHECK(cut_off_.take({*node}, from, 0));
+    return Taken::discarded;
+  }
+  if (SummedNodes(core_).may_include(*node)) {
+    if (!from || core_.is_member(*from)) PTWOP_CHECK(cut_off_.take({*node}, from, 0));
     return Taken::accepted;
   }
   // A member that may write gains nothing from a replay: it could write the value anyway. That
@@ -293,7 +312,7 @@ Result<Rescue::Taken> Rescue::take_node(BytesView block, const list::PublicKey* 
   const uint64_t keep_from_ms = from_writer || PTWOP_MUTANT(old_offer_accepted) ? 0
                                 : is_suspect(*node)                             ? UINT64_MAX
                                                     : check.horizon_ms();
-  // Orphans are checked once all of them apply.
+  // `keep_needed` checks plain nodes once all of them apply.
   if (!access::is_again(*ops) && node->time_ms() >= keep_from_ms && !again_.is_orphan(*node))
     PTWOP_CHECK(check.add_unchecked(*opened));
   PTWOP_TRY(const bool all, check.add(*node, *opened, keep_from_ms));
@@ -306,10 +325,20 @@ Result<Rescue::Taken> Rescue::take_node(BytesView block, const list::PublicKey* 
   return all ? Taken::accepted : Taken::discarded;
 }
 
+Result<Rescue::Nodes> Rescue::keep_needed(const Nodes& parts) {
+  Nodes needed;
+  NodeCheck check = make_check();
+  for (const access::Repeated& part : parts) {
+    if (!again_.is_orphan(part.node)) continue;
+    PTWOP_TRY(const bool stays, check.remove_orphan(part, true));
+    if (stays) needed.push_back(part);
+  }
+  return needed;
+}
+
 bool Rescue::on_imported(BytesView block) {
   if (!membership_->readable() || !core_.type()) return true;
-  Nodes parts;
-  const auto taken = take_node(block, nullptr, parts);
+  const auto taken = take_node(block, nullptr, imported_);
   if (!taken) core_.break_turn(taken.error());
   return taken && *taken != Taken::refused;
 }
@@ -319,7 +348,7 @@ Result<void> Rescue::take_offer(const list::PublicKey& from, const Offer& offer)
   Bytes all;
   for (const Bytes& piece : offer.pieces) all += piece;
   ipld::CborReader in(all);
-  Nodes parts, needed;
+  Nodes parts;
   bool settled = true;
   std::vector<uint64_t> discarded;
   for (size_t index = 0, count = in.array(); index < count && settled; ++index) {
@@ -327,13 +356,7 @@ Result<void> Rescue::take_offer(const list::PublicKey& from, const Offer& offer)
     settled = taken != Taken::refused;
     if (taken == Taken::discarded) discarded.push_back(index);
   }
-  // Later nodes of the offer may have superseded earlier ones.
-  NodeCheck check = make_check();
-  for (const access::Repeated& part : parts) {
-    if (!again_.is_orphan(part.node)) continue;
-    PTWOP_TRY(const bool stays, check.remove_orphan(part, true));
-    if (stays) needed.push_back(part);
-  }
+  PTWOP_TRY(Nodes needed, keep_needed(parts));
   if (!PTWOP_MUTANT(receipt_without_copy)) reappend(needed, membership_->is_admin(world_.me.key()));
   if (!settled || !in.finish("offer") || (!needed.empty() && !PTWOP_MUTANT(receipt_without_copy)))
     return {};
@@ -364,6 +387,9 @@ Result<void> Rescue::take_receipt() {
   const std::vector<uint64_t> discarded = std::move(receipt_->discarded);
   receipt_.reset();
   if (std::ranges::count(eraser_.unconfirmed_lists(), nodes.front().node.id)) {
+    for (const uint64_t index : discarded)
+      if (index < nodes.size() && membership_->may_write(world_.me.key()))
+        PTWOP_CHECK(cut_off_.add(nodes[index].node));
     eraser_.confirm(nodes);
     next_round_ms_ = interval_ms_ = 0;
   }

@@ -50,7 +50,7 @@ class Rescue : ChannelPart {
 
   NodeCheck make_check() const;
   bool has_work() const;
-  /// The admins and the optional `writer`, as far as an offer is likely to reach them.
+  /// The admins and the optional `writer`, if an offer is likely to reach them.
   std::vector<list::PublicKey> receivers(const list::PublicKey* writer) const;
   /// Checks one batch of nodes again, and re-appends or offers those that are still needed.
   Result<void> run_round();
@@ -58,7 +58,7 @@ class Rescue : ChannelPart {
   /// covers those of other writers.
   void reappend(Nodes& orphans, bool as_admin);
   void offer(Nodes nodes);
-  /// Adds as many orphans of other lists as fit into an offer.
+  /// Adds the orphans of all other lists, if they fit into one offer.
   Result<void> add_other_orphans(Nodes& nodes) const;
   /// Offers orphans of a list whose `compact` has become invalid, as cut-off nodes.
   Result<void> offer_as_cut_off(const Nodes& orphans);
@@ -71,6 +71,9 @@ class Rescue : ChannelPart {
   /// for a file.
   Result<Taken> take_node(BytesView block, const list::PublicKey* from, Nodes& parts);
   Result<Taken> take_cut_off(BytesView bytes, const list::PublicKey* from);
+  /// Erases the orphans among `parts` that change nothing, and returns the others.
+  Result<Nodes> keep_needed(const Nodes& parts);
+  /// Does nothing until the copies that `receipt_` names have arrived.
   Result<void> take_receipt();
   /// True if a node could be a replay of deleted data, or a forgery by a revoked writer.
   bool is_suspect(const list::Node& node) const;
@@ -88,8 +91,10 @@ class Rescue : ChannelPart {
   uint64_t next_round_ms_ = 0, interval_ms_ = 0;
   uint64_t waiting_since_ms_ = 0;  ///< Since when there have been orphans (monotonic time).
   size_t known_orphans_ = 0;
-  Nodes offered_;          ///< The nodes of the last offer...
-  uint64_t offer_id_ = 0;  ///< ...and its ID.
+  uint64_t reappended_ms_ = 0;
+  Nodes imported_;                  ///< In this turn.
+  Nodes offered_;                   ///< The nodes of the last offer...
+  uint64_t offer_id_ = 0;           ///< ...and its ID.
   std::optional<Receipt> receipt_;  ///< For that offer, until its copies have arrived.
   std::map<list::PublicKey, Offer> received_;
   std::vector<std::pair<list::PublicKey, Bytes>> outgoing_;

@@ -76,6 +76,13 @@ inline Bytes offer_of(const list::Node& node) {
   return offer_piece(0, 1, ipld::CborWriter().array(1).bytes(list::encode(node)).out());
 }
 
+inline Bytes receipt_of(uint64_t id, const std::vector<list::At>& copies) {
+  ipld::CborWriter out;
+  out.array(4).text("receipt").unsigned_integer(id).array(copies.size());
+  for (const list::At& at : copies) list::write_at(out, at);
+  return out.array(0).take();
+}
+
 struct Erasing : Forgetful {
   using Forgetful::Forgetful;
 

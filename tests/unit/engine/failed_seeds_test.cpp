@@ -209,7 +209,7 @@ TEST_CASE("cut off: a node whose key no member has is set aside, and does not st
   admin.govern({access::encode(admin.compaction(compacted, compacted))});
   net.run_ms(kOneMinuteMs);
   for (size_t i = 0; i < net.size(); ++i) CHECK(net.erased(i) == 1);
-  CHECK(net[kOwner].info("c").cut_off.size() == 1);
+  for (size_t i = 0; i < net.size(); ++i) CHECK(net[i].info("c").cut_off.size() == 1);
 }
 
 // From the seed 9022522.
@@ -434,4 +434,42 @@ TEST_CASE("cut off: a former reader that sends under a new key keeps its old key
   net.run_ms(kOneMinuteMs);
   const Bytes key = engine::meta_key('c', net[kShop]->directory().find("c")->number);
   CHECK(!engine::decode_channel(**net[kShop].store().get(engine::Table::meta, key))->kept.empty());
+}
+
+// From the seed 9109234.
+TEST_CASE("cut off: totals replace a list that waits for a key") {
+  Erasing net(1, 1, "count");
+  Puppet admin(net, 'a', "admin");
+  list::Node sealed = admin.node({});
+  sealed.epoch = ipld::Cid::of("a lost epoch");
+  sealed.nonce = net.node_of(kOwner, net.apply(kOwner, {types::count_add_op("n", 1)})).nonce;
+  sealed.body = Bytes(64, 'x');
+  sealed = admin.sign(sealed);
+  net.import(kOwner, {list::encode(sealed)});
+  const auto one = net[kOwner].store().dump(engine::Table::state, net.channel->number);
+  admin.govern({access::encode(admin.compaction(sealed, sealed)),
+                access::encode(access::SumsOp{sealed.id, 1, {one.begin(), one.end()}})});
+  net.run_ms(5'000);
+  CHECK(net.values(kOwner)["n"] == ipld::CborWriter().integer(2).out());
+}
+
+// From the seed 9120748.
+TEST_CASE("cut off: one receipt is enough although it arrives before its copies") {
+  Erasing net(2, 1);
+  net.join_as(1, "send");
+  Puppet admin(net, 'a', "admin");
+  net[kOwner].set_online(false);
+  const list::Node held = net.node_of(1, net.apply(1, {put_op(1, "held")}));
+  access::CompactOp other_branch = admin.compaction(held, held);
+  other_branch.head = ipld::Cid::of("another node");
+  admin.govern({access::encode(other_branch)});
+  carry_control_nodes(net, kOwner, 1);
+  net.run_ms(5'000);
+  REQUIRE(reasons(net[1]) == "unconfirmed");
+  const list::Node copy = net.node_of(kOwner, net.apply(kOwner, {put_op(1, "held")}));
+  const Bytes offer = ipld::CborWriter().array(1).bytes(list::encode(held)).take();
+  admin.send(1, receipt_of(read_be64(ipld::sha256(offer)), {copy.at()}));
+  CHECK(net.erased(1) == 0);
+  net.import(1, {list::encode(copy)});
+  CHECK(becomes(net, 5'000, [&] { return net.erased(1) == 1; }));
 }

@@ -70,13 +70,6 @@ std::vector<Bytes> side_nodes(test::Replica& replica) {
   return out;
 }
 
-Bytes receipt_of(uint64_t id, const std::vector<list::At>& copies) {
-  ipld::CborWriter out;
-  out.array(4).text("receipt").unsigned_integer(id).array(copies.size());
-  for (const list::At& at : copies) list::write_at(out, at);
-  return out.array(0).take();
-}
-
 struct Published {
   uint64_t id = 0;
   Bytes bytes;
