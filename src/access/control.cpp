@@ -139,6 +139,9 @@ struct Encoder {
   void operator()(const PurgeOp& op) {
     w.map(2).key("op").text("purge").key("before").unsigned_integer(op.before_ms);
   }
+  void operator()(const QuoteOp& op) {
+    w.map(2).key("op").text("quote").key("node").bytes(op.block);
+  }
   void operator()(const TombstonesOp& op) {
     w.map(2).key("op").text("tombstones").key("keep").unsigned_integer(op.keep_ms);
   }
@@ -258,6 +261,10 @@ ControlOp read_rest(ipld::CborReader& r) {
   if (kind == "purge") {
     r.expect_key("before");
     return PurgeOp{r.unsigned_integer()};
+  }
+  if (kind == "quote") {
+    r.expect_key("node");
+    return QuoteOp{Bytes(r.bytes())};
   }
   if (kind == "tombstones") {
     r.expect_key("keep");

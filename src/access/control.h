@@ -18,7 +18,8 @@
 //   {"op": "sums", "list": 16 bytes, "rows": [[key, sum]…], "number": N}
 //   {"op": "purge", "before": ms}
 //   {"op": "tombstones", "keep": ms}
-// Versions that do not know one of the latter five take its node for void: so each has one of its
+//   {"op": "quote", "node": block of a control node}
+// Versions that do not know one of the latter six take its node for void: so each has one of its
 // own. Boxes: boxes.h. A predecessor's secret is XChaCha20-Poly1305 under a key derived from the
 // new one, its nonce the first 24 bytes of the predecessor's public key. A sealed operation is a
 // grant of `read`, the revocation of a reader, an invitation, or sums, under a key derived from the
@@ -124,8 +125,13 @@ struct SumsOp {
   uint64_t number = 0;
   std::vector<std::pair<Bytes, Bytes>> rows;
 };
+/// Passes on the epoch of a control node that some replicas lack (epoch_nodes.h). Nothing else in
+/// that node has any effect.
+struct QuoteOp {
+  Bytes block;
+};
 using ControlOp = std::variant<GrantOp, RevokeOp, SucceedOp, EpochOp, ShareOp, SealedOp, InviteOp,
-                               KeepOp, CompactOp, SumsOp, PurgeOp, TombstonesOp>;
+                               KeepOp, CompactOp, SumsOp, PurgeOp, TombstonesOp, QuoteOp>;
 
 Bytes encode(const ControlOp& op);
 Result<ControlOp> read_control(BytesView op);

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "access/admin_list.h"
+#include "access/epoch_nodes.h"
 #include "access/excerpt.h"
 #include "base/limits.h"
 #include "base/mutant.h"
@@ -132,14 +133,6 @@ void Membership::learn(const list::Node& node, size_t index, const ControlOp& op
     open(opened);
     note_revoked(opened);
   }
-  if (const auto* epoch = std::get_if<EpochOp>(&op))
-    locked_ |=
-        known_epochs_.try_emplace(node.cid, ControlPlace{node.at(), node.time, index}, *epoch)
-            .second;
-  if (const auto* share = std::get_if<ShareOp>(&op))
-    shared_once_[share->key][node.cid] = node.list.writer;
-  if (const auto* epoch = std::get_if<EpochOp>(&op))
-    for (const auto& prev : epoch->prev) shared_once_[prev.first][node.cid] = node.list.writer;
   const auto try_boxes = [&](const Bytes& key, const Bytes& ephemeral, const Bytes& boxes) {
     if (secrets_.contains(key)) return;
     const auto secret = open_box({manifest_.cid, key}, ephemeral, boxes, me);
@@ -147,10 +140,20 @@ void Membership::learn(const list::Node& node, size_t index, const ControlOp& op
     secrets_[key] = *secret;
     locked_ = true;
   };
-  if (const auto* epoch = std::get_if<EpochOp>(&op))
-    try_boxes(epoch->key, epoch->ephemeral, epoch->boxes);
-  else if (const auto* share = std::get_if<ShareOp>(&op))
+  const auto learn_epoch = [&](const list::Node& in, size_t at, const EpochOp& epoch) {
+    locked_ |= known_epochs_.try_emplace(in.cid, ControlPlace{in.at(), in.time, at}, epoch).second;
+    for (const auto& prev : epoch.prev) shared_once_[prev.first][in.cid] = in.list.writer;
+    try_boxes(epoch.key, epoch.ephemeral, epoch.boxes);
+  };
+  if (const auto* epoch = std::get_if<EpochOp>(&op)) {
+    learn_epoch(node, index, *epoch);
+  } else if (const auto* quote = std::get_if<QuoteOp>(&op)) {
+    if (const auto quoted = read_epoch_node(quote->block))
+      learn_epoch(quoted->node, quoted->index, quoted->op);
+  } else if (const auto* share = std::get_if<ShareOp>(&op)) {
+    shared_once_[share->key][node.cid] = node.list.writer;
     try_boxes(share->key, share->ephemeral, share->boxes);
+  }
 }
 
 // Each epoch's secret opens those before it.
@@ -303,6 +306,7 @@ void Membership::take_seats() {
   revocations_of_.clear();
   shares_.clear();
   counted_.clear();
+  quoted_.clear();
   pasts_.clear();
   clocks_.clear();
   last_.clear();
@@ -403,6 +407,8 @@ void Membership::take(Control& control, size_t rank, std::vector<size_t>& seats)
     } else if (const auto* tombstones = std::get_if<TombstonesOp>(&op)) {
       if (!tombstones_ || order(tombstones_->place) < order(place))
         tombstones_ = {place, *tombstones};
+    } else if (const auto* quote = std::get_if<QuoteOp>(&op)) {
+      quoted_.insert(ipld::Cid::of(quote->block));
     } else if (const auto* purge = std::get_if<PurgeOp>(&op)) {
       purges_.try_emplace(purge->before_ms, control.writer);
     } else if (const auto* compact = std::get_if<CompactOp>(&op)) {

@@ -209,6 +209,10 @@ class Membership {
   const Epoch* current_epoch() const { return current_ ? epoch(*current_) : nullptr; }
   uint64_t generation() const;
   bool readable() const;
+  /// True if this control node is valid, or a valid one quotes it.
+  bool reaches_all(const ipld::Cid& node) const {
+    return counted_.contains(node) || quoted_.contains(node);
+  }
 
   // What an admin's replica has to mend after concurrent changes.
   /// A reader was revoked whom the current epoch's author did not know to be so.
@@ -337,6 +341,7 @@ class Membership {
   std::map<ipld::Cid, Epoch> epochs_;
   /// Control nodes: where, and the rank of the seat that they count by.
   std::map<ipld::Cid, std::pair<ControlPlace, size_t>> counted_;
+  std::set<ipld::Cid> quoted_;
   std::optional<ipld::Cid> current_;
 };
 

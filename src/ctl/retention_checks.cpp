@@ -78,16 +78,20 @@ void add_late(const json::Value& channel, int64_t now_ms, std::vector<Finding>& 
   if (!late || member_integer(*late, "seen_ms") < now_ms - kReportLateMs) return;
   const std::string name = clean(member_text(channel, "name"));
   const int64_t nodes = member_integer(*late, "nodes");
+  std::string advice =
+      "Newer deletions had already been dropped. Check that writer's data, and delete again what "
+      "has returned.";
+  if (channel.find("tombstone_ms"))
+    advice += fmt::format(
+        " To remember deletions for longer: ptwopctl channel set {} tombstone_ms=DURATION",
+        shell_quoted(name));
   out.push_back(
       {"channel", Verdict::note,
        fmt::format("{}: {} late write{} may have brought deleted data back; the last one, by {}, "
                    "arrived at {}",
                    name, nodes, nodes == 1 ? "" : "s", clean(member_text(*late, "writer")),
                    local_time(member_integer(*late, "seen_ms"))),
-       fmt::format("Newer deletions had already been dropped. Check that writer's data, and delete "
-                   "again what has returned. To remember deletions for longer: ptwopctl channel "
-                   "set {} tombstone_ms=DURATION",
-                   shell_quoted(name))});
+       std::move(advice)});
 }
 
 void add_cut_off(const json::Value& channel, std::vector<Finding>& out) {

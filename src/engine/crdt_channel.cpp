@@ -166,7 +166,7 @@ void CrdtChannel::follow_events() {
     replicator.on_held(id, state->record.name.writer == core_.world.me.key(), now);
     ephemerals_.on_grown(state->record.name.writer);
     eraser_.note_changed(id);
-    if (state->revoked) cut_off_.note_cut(id);
+    if (state->revoked || state->record.name.control) cut_off_.note_cut(id);
     if (!is_side_list(state->record)) continue;
     compactor_.look_again();
     adoption_.look_again();

@@ -598,22 +598,15 @@ bool Checker::never_opened(const Mirror& mirror, const list::ListId& list) const
          !may_write_again(mirror.channel, find(*grant)->node.list.writer);
 }
 
-// It waits for a key that no admin here has, or that an enemy gave, or handed on, to whom it liked;
-// or for one that stands on another branch of an admin's list, who was revoked, or died, before it
-// could write that again; or in a list whose grant does.
+// It waits for a key that no admin here has, or that an enemy gave, or handed on, to whom it liked.
 bool Checker::stuck(const Mirror& mirror, const Made& made,
                     const std::vector<size_t>& connected) const {
   const ChannelFacts& facts = channels_.at(mirror.channel);
   const auto lost = [&](const Made& node) {
-    const Made* opened = node.node.epoch ? find(node.node.epoch) : nullptr;
-    const bool cut_off = opened && forked(opened->node.id, opened->node.number) &&
-                         !may_write_again(mirror.channel, opened->node.list.writer);
-    const bool never_opens = opened && never_opened(mirror, opened->node.id);
     const access::Epoch* key = mirror.members ? mirror.members->epoch(node.node.epoch) : nullptr;
-    return node.node.epoch &&
-           (cut_off || never_opens || facts.hostile_epochs.contains(node.node.epoch) ||
-            (key && facts.hostile_shares.contains(key->key)) ||
-            !handed_on(mirror.channel, node.node.epoch, connected));
+    return node.node.epoch && (facts.hostile_epochs.contains(node.node.epoch) ||
+                               (key && facts.hostile_shares.contains(key->key)) ||
+                               !handed_on(mirror.channel, node.node.epoch, connected));
   };
   return !opens(mirror, made) &&
          (lost(made) || std::ranges::any_of(

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "access/epoch_nodes.h"
 #include "access/excerpt.h"
 #include "base/log.h"
 #include "base/mutant.h"
@@ -10,6 +11,7 @@ namespace ptwop::engine {
 namespace {
 
 constexpr size_t kReviewBytes = 256 << 10;
+constexpr size_t kQuotedBytesMax = 768 << 10;  ///< Larger than any epoch of an honest admin.
 constexpr uint64_t kPassMsMin = 1'000, kPassMsMax = 3'600'000;
 constexpr uint64_t kRefetchMs = 5'000;  ///< An admin also waits this long per senior admin.
 constexpr uint64_t kReportKeptMs = 30 * 86'400'000ull;
@@ -92,6 +94,10 @@ Result<std::vector<Adoption::Waiting>> Adoption::review(const std::vector<Bytes>
   std::vector<Waiting> all;
   for (const Bytes& item : items) {
     PTWOP_TRY(list::Node node, node_in_item(item));
+    if (node.list.control && access::read_epoch_node(list::encode(node))) {
+      review_epoch(node);
+      continue;
+    }
     PTWOP_TRY(auto one, node.list.control           ? review_sums(std::move(node))
                         : summed_.may_include(node) ? review_summed(std::move(node))
                                                     : review(std::move(node)));
@@ -172,6 +178,17 @@ Result<std::optional<Adoption::Waiting>> Adoption::review_summed(list::Node node
     waiting.needed = writes_in(waiting.part);
   if (waiting.totals.empty()) waiting.part.ops.clear();
   return std::optional(std::move(waiting));
+}
+
+// Valid nodes may be encrypted with this epoch's key, so every reader needs it.
+void Adoption::review_epoch(const list::Node& node) {
+  Bytes block = list::encode(node);
+  if (membership_->reaches_all(node.cid) || block.size() > kQuotedBytesMax)
+    return nodes_.remove(node, CutOffNodes::End::valid_again);
+  has_undecided_ = true;
+  if (membership_->is_admin(world_.me.key()) &&
+      (membership_->epoch(node.cid) || nodes_.had_role(node.list.writer, access::Role::admin)))
+    writer_.write_control({access::encode(access::QuoteOp{std::move(block)})});
 }
 
 bool Adoption::can_reappend(const Waiting& waiting) const {

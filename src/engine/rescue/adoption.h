@@ -41,6 +41,7 @@ class Adoption : ChannelPart {
   Result<std::optional<Waiting>> review(list::Node node);
   Result<std::optional<Waiting>> review_sums(list::Node node);
   Result<std::optional<Waiting>> review_summed(list::Node node);
+  void review_epoch(const list::Node& node);
   bool can_reappend(const Waiting& waiting) const;
   /// Returns the position of the last node that it wrote.
   std::optional<list::At> reappend(const std::vector<Waiting>& nodes, bool only_needed);
@@ -56,7 +57,7 @@ class Adoption : ChannelPart {
   Claims claims_{core_, applier_};
   SummedNodes summed_{core_};
   Bytes cursor_;
-  bool has_undecided_ = false;  ///< This pass has met a node that some totals may include.
+  bool has_undecided_ = false;  ///< This pass has met a node that waits without being reported.
   CutOffReport report_, next_report_;
   uint64_t reviewed_version_ = 0, digest_ = 0;
   uint64_t next_pass_ms_ = 0, interval_ms_ = 0;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "access/admin_list.h"
+#include "access/epoch_nodes.h"
 #include "base/limits.h"
 #include "engine/compaction/summed_nodes.h"
 
@@ -27,7 +28,7 @@ bool CutOffNodes::has_role() const {
 
 void CutOffNodes::note_cut(const list::ListId& id) {
   const ListRecord& list = lists_.find(id)->record;
-  if (list.held.number > list.countable() && (!list.name.control || core_.is_sum()))
+  if (list.held.number > list.countable() && (!list.name.control || core_.type()))
     to_collect_[id] = list.held.number;
 }
 
@@ -49,6 +50,11 @@ Result<void> CutOffNodes::collect() {
 
 Result<void> CutOffNodes::collect(const ListState& list, const list::Node& node) {
   if (node.list.control) {
+    // Other replicas may hold another branch of this list, or of the list with its grant.
+    if (list.record.cut || list.record.limit == 0)
+      for (const list::Node& epoch : access::epoch_nodes_in(node))
+        if (!membership_->reaches_all(epoch.cid)) PTWOP_CHECK(put(epoch));
+    if (!core_.is_sum()) return {};
     const auto summed = read_summed_list(node, *membership_);
     const ListState* erased = summed ? lists_.find(summed->sums.list) : nullptr;
     if (!erased || erased->record.compacted != summed->compact.last()) return {};

@@ -411,6 +411,8 @@ void Lane::update(const std::vector<ipld::Cid>& channels) {
     const bool pubsub = world_.kubo.connected && world_.kubo.pubsub;
     if (channels != channels_ || pubsub != told_pubsub_) {
       channels_ = channels;
+      std::erase_if(sought_,
+                    [&](const auto& one) { return !std::ranges::binary_search(channels, one); });
       told_pubsub_ = pubsub;
       unwanted_ = true;
       for (auto& [key, peer] : peers_) {

@@ -45,6 +45,7 @@ std::vector<ControlOp> one_of_each() {
                             5},
           access::SumsOp{list_of('1'), 7, {{"key", "sum"}, {"", "more"}}},
           access::PurgeOp{1'700'000'000'000},
+          access::QuoteOp{"block"},
           access::TombstonesOp{},
           access::TombstonesOp{0}};
 }

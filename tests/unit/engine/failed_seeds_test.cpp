@@ -473,3 +473,27 @@ TEST_CASE("cut off: one receipt is enough although it arrives before its copies"
   net.import(1, {list::encode(copy)});
   CHECK(becomes(net, 5'000, [&] { return net.erased(1) == 1; }));
 }
+
+// From the seed 9105736.
+TEST_CASE("cut off: all members get a key from the lost branch of a revoked admin's list") {
+  Firm net("kv", 5);
+  const auto deputy_revokes = [&](size_t member) {
+    net[kDeputy]->revoke("c", net[member].did(), [](const auto& done) { REQUIRE(done.ok()); });
+    net.run_ms(10'000);
+  };
+  deputy_revokes(kReader);
+  for (const size_t away : {kBranch, kReader}) net[away].set_online(false);
+  test::MemoryStore image;
+  image.copy_from(net[kDeputy].store());
+  for (const size_t member : {kShop, kOwner}) {
+    net[kShop - member].set_online(false);
+    net[kDeputy].restart_from(image);
+    net[member].set_online(true);
+    deputy_revokes(kBranch);
+    net.set(member, static_cast<int>(member), 7);
+  }
+  net[kDeputy].set_online(false);
+  net[kShop].set_online(true);
+  net.revoke_deputy();
+  net.check_both({{kOwner, 7}, {kShop, 7}});
+}
