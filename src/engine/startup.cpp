@@ -17,14 +17,15 @@ Changes boot_records(World& world) {
 Result<bool> Engine::open(bool restored) {
   World& world = impl_->world;
   PTWOP_TRY(const auto boot, world.ports.store.get(Table::meta, "b"));
+  world.stamp_tail = 1 + (read_be64(world.ports.entropy.bytes(8)) & 0x3fff);
   // Using the wall clock keeps the boot number increasing even if the data folder is an older copy.
-  world.boot = std::max(boot && boot->size() == 8 ? read_be64(*boot) + 1 : 1, world.wall_ms());
+  // If the clock is behind, the step is random: peers would take a repeated number for a replay.
+  const uint64_t last_boot = boot && boot->size() == 8 ? read_be64(*boot) : 0;
+  world.boot = world.wall_ms() > last_boot ? world.wall_ms() : last_boot + world.stamp_tail;
   // Older versions saved no trusted clock, but their boot number is the time of their last start.
   PTWOP_TRY(const auto clock, world.ports.store.get(Table::meta, "j"));
-  world.trusted_clock.load(clock.value_or(Bytes()),
-                           boot && boot->size() == 8 ? read_be64(*boot) : world.wall_ms());
+  world.trusted_clock.load(clock.value_or(Bytes()), last_boot ? last_boot : world.wall_ms());
   if (PTWOP_MUTANT(same_boot)) world.boot = 1;
-  world.stamp_tail = 1 + (read_be64(world.ports.entropy.bytes(8)) & 0x3fff);
   // On a full disk the daemon still serves reads. Until the number can be saved, only the clock
   // makes it increase.
   const auto kept = world.ports.store.commit(boot_records(world), true);
