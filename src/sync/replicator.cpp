@@ -128,7 +128,7 @@ void Replicator::on_held(const list::ListId& list, bool by_us, uint64_t now_ms) 
   ++version_;
   if (changed_.size() < kClockEntriesMax) changed_.insert(list);
   if (auto it = wanted_.find(list); it != wanted_.end()) {
-    it->second.tries = 0;
+    it->second.tries = it->second.unanswered = 0;
     it->second.since_ms = now_ms;
     if (std::exchange(it->second.answered, false)) it->second.ask_at_ms = now_ms;
     if (satisfied(list, it->second)) forget(it);
@@ -420,6 +420,7 @@ Replicator::Output Replicator::tick(uint64_t now_ms, bool need_manifest, const F
       continue;
     }
     ++wanted.tries;
+    ++wanted.unanswered;
     if (reaches(list, *peer)) wanted.ask_at_ms += kStreamAnswerMs;
     wanted.response_ended = false;
     wanted.asked = *peer;
@@ -458,7 +459,8 @@ uint64_t Replicator::next_tick_ms() const {
 
 bool Replicator::is_fetching(const list::ListId& list) const {
   const auto wanted = wanted_.find(list);
-  return wanted != wanted_.end() && wanted->second.tries <= kTriesMax / 2;
+  return wanted != wanted_.end() && wanted->second.tries <= kTriesMax / 2 &&
+         wanted->second.unanswered <= 2 * kTriesMax;
 }
 
 uint64_t Replicator::missing() const {

@@ -778,3 +778,14 @@ TEST_CASE_FIXTURE(Stage,
   SUBCASE("it no longer names the list") { clock(2, {}); }
   CHECK_FALSE(r.peer_has(key(2), {id(1), {2, 0}}));
 }
+
+// From the seed 9304051.
+TEST_CASE_FIXTURE(Stage, "new connections do not keep up the hope for a list that nobody sends") {
+  for (int round = 0; round < 30; ++round) {
+    clock(2, {{{id(1), {5, 50}}, 0}});
+    if (round == 0) CHECK(r.is_fetching(id(1)));
+    r.on_connected(now);
+    run(3'000);
+  }
+  CHECK_FALSE(r.is_fetching(id(1)));
+}
