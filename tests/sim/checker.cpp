@@ -2042,6 +2042,10 @@ std::string Checker::difference(const std::vector<size_t>& connected) const {
               return fmt::format("{} has dropped list {} up to {}, {} up to {}", name(ra),
                                  short_list(id), record.compacted.number, name(rb),
                                  it->second.compacted.number);
+            const auto has_lost_key = [&](size_t who, const Mirror& m) {
+              return goes(m) && m.members->revoked(subjects_[who].key) && !reads(who, m);
+            };
+            if (has_lost_key(ra, *a) && has_lost_key(rb, *b)) continue;
             // A revocation that only readers see may end it for these.
             if (record.limit != it->second.limit && hidden) continue;
             // Beyond a revocation nobody looks.

@@ -157,7 +157,7 @@ bool Checker::awaits_adoption(size_t replica, const Mirror& mirror, const Made& 
        (from_list && subjects_[replica].disk->find(engine::Table::meta, closed))))
     return true;
   return !from_list && !members.may_write(me) && keeps_cut_off(replica, node) &&
-         (members.was_revoked(node.list.writer) ||
+         (members.was_revoked(node.list.writer) || forked(node.id, node.number) ||
           node.time_ms() < channels_.at(mirror.channel).horizon_ms);
 }
 
@@ -280,7 +280,8 @@ void Checker::check_summed(size_t replica, const Mirror& mirror,
 
 // The model is already in the state after the commit. The erased writes are put back into their
 // rows, and must make no difference there. A commit does not record the order of its steps, so it
-// is enough that they make none with or without the writes that it removed for other reasons.
+// is enough that they make none with or without the writes that it added, or removed for other
+// reasons.
 void Checker::check_erasures(size_t replica, Mirror& mirror, const std::vector<Step>& steps) {
   const std::vector<Erased> erased = std::exchange(mirror.erased, {});
   const std::vector<const Made*> unseen = std::exchange(mirror.unseen, {});
@@ -298,17 +299,25 @@ void Checker::check_erasures(size_t replica, Mirror& mirror, const std::vector<S
   const bool skipped = has_skipped(replica, mirror);
   Rows checked, trusted, undone;
   for (const auto& [made, from_list] : erased) {
-    if (is_revoked(mirror, made->node)) continue;
-    const bool proven = from_list && is_proven(mirror, *made);
+    if (is_revoked(mirror, made->node)) {
+      if (!from_list) add_writes(*made, undone);
+      continue;
+    }
+    // An orphan's copy may have arrived in this commit, in a list that was erased at once.
+    const auto carries = [&, &cid = made->node.cid](const Made* one) {
+      return std::ranges::count(one->again, cid) > 0;
+    };
+    const bool proven = from_list ? is_proven(mirror, *made) : std::ranges::any_of(unseen, carries);
     if (!proven && awaits_adoption(replica, mirror, *made, from_list)) {
       for (const Made* part : parts_of(*made)) made_.at(part->node.cid).discarded = true;
+      if (!from_list) add_writes(*made, undone);
       continue;
     }
     if (from_list && (!reads(replica, mirror) || !opens(mirror, *made))) {
       if (proven || made->has_receipt || keeps_cut_off(replica, made->node)) continue;
       if (mirror.members->role(subjects_[replica].key) == access::Role::none &&
-          !mirror.members->is_compacted(made->node.at()) && skipped)
-        continue;  // It takes back an erasure, and only members set nodes aside.
+          (reads(replica, mirror) || (!mirror.members->is_compacted(made->node.at()) && skipped)))
+        continue;  // A member would set it aside.
       if (mirror.members_before && mirror.members_before->readable() && opens(mirror, *made))
         continue;
       return fail("erased", fmt::format("{} erased {}, which is unreadable and unproven",
@@ -317,7 +326,8 @@ void Checker::check_erasures(size_t replica, Mirror& mirror, const std::vector<S
     open(made_.at(made->node.cid), channels_.at(mirror.channel));
     for (const Made* part : parts_of(*made)) {
       const bool on_trust = proven && skipped && part->node.time_ms() < horizon;
-      add_writes(*part, on_trust || part->discarded ? trusted : checked);
+      const bool is_cut_off = is_revoked(mirror, part->node) && keeps_cut_off(replica, part->node);
+      add_writes(*part, on_trust || is_cut_off || part->discarded ? trusted : checked);
     }
   }
   for (const Made* made : unseen)
@@ -325,15 +335,21 @@ void Checker::check_erasures(size_t replica, Mirror& mirror, const std::vector<S
   for (const Step& step : steps)
     if (step.undone && !step.compacted && !step.made->node.list.control)
       for (const Made* part : parts_of(*step.made)) add_writes(*part, undone);
+  std::set<const list::Node*> arrived;
+  for (const Step& step : steps)
+    if (!step.undone)
+      for (const Made* part : parts_of(*step.made)) arrived.insert(&part->node);
   const std::string& type = channels_.at(mirror.channel).type;
   for (const auto& [row, writes] : checked) {
     const Writes left = mirror.model.row_of(writes[0]);
+    const bool all_late =
+        std::ranges::all_of(left, [&](const RowWrite& one) { return arrived.contains(one.node); });
     const auto is_dead = [&, &writes = writes](const Writes& others) {
       return are_dead(type, writes, others, time, horizon);
     };
     const Writes with_trusted = joined(left, trusted[row]);
     if (is_dead(left) || is_dead(with_trusted) || is_dead(joined(left, undone[row])) ||
-        is_dead(joined(with_trusted, undone[row])))
+        is_dead(joined(with_trusted, undone[row])) || (all_late && is_dead({})))
       continue;
     return fail("erased", fmt::format("{} erased {}: '{:.40}' showed {}, and now shows {}",
                                       name(replica), where(made_.at(writes[0].node->cid)), row,

@@ -42,9 +42,14 @@ ShownRow show_document(const std::vector<RowWrite>& writes, uint64_t now_ms) {
     if (const auto applied = type.apply(state, {id, node->list.writer}, encoded); !applied)
       return {applied.error().message};
   }
-  if (const Operation& last = *writes.back().operation;
+  // A release with the same stamp can rank above the tombstone of an expired `put`.
+  auto top = writes.rbegin();
+  while (top->operation->word == "!free" && top + 1 != writes.rend() &&
+         top[1].rank().first == top->rank().first)
+    ++top;
+  if (const Operation& last = *top->operation;
       last.word == "del" || last.word == "over" || (last.word == "put" && last.expires_ms))
-    out.deleted_ms = writes.back().rank().first >> 16;
+    out.deleted_ms = top->rank().first >> 16;
   const auto document = types::doc_get(state, writes[0].operation->key, now_ms);
   if (!document) return {document.error().message};
   if (!*document) return out;
