@@ -503,6 +503,13 @@ bool Membership::is_cut_off(const PublicKey& writer, const list::At& at) const {
   });
 }
 
+bool Membership::is_last_valid(const list::At& at) const {
+  return std::ranges::any_of(revocations_, [&](const Revocation& one) {
+    const auto last = one.op.last.find(at.list);
+    return last != one.op.last.end() && last->second == at.position;
+  });
+}
+
 // Excerpts that an admin named as copies count as that admin's own copies would.
 Limit Membership::limit(const list::ListId& list, const list::ListName& name,
                         const std::optional<list::At>& grant) const {

@@ -149,6 +149,8 @@ class Membership {
   /// Like `limit`, for a list whose grant is not known. True if `writer` may not write, and no
   /// revocation names `at` as valid.
   bool is_cut_off(const PublicKey& writer, const list::At& at) const;
+  /// True if a revocation names exactly this node as the last valid one of its list.
+  bool is_last_valid(const list::At& at) const;
   /// What these operations have to be later than so that they do what they say: a grant than the
   /// revocations of its owner, a key than revocations and the keys before it, and who is given one
   /// later than the grants.

@@ -167,6 +167,10 @@ Result<Eraser::Job> Eraser::begin(const Entry& entry) {
       job.has_end = there == op.last();
       break;
     }
+    if (record.limit > job.proven && record.limit <= record.held.number) {
+      PTWOP_TRY(const list::Position last, lists_.position(entry.list, *list, record.limit));
+      job.has_last_valid = membership_->is_last_valid({entry.list, last});
+    }
     // The earlier totals may be of another branch, and nothing shows what the two have in common.
     if (core_.is_sum() && record.compacted.number && !matches && !op.known.empty() &&
         SummedNodes(core_).is_last_to_ask(entry.list))
@@ -262,7 +266,8 @@ Result<bool> Eraser::retire(const Job& job, const ListRecord& list, const list::
   const auto parts = ops && !applied ? applier_.parts_of(node, *ops) : NodeCheck::Parts{};
   if (!parts) ops.reset();  // A part's key is missing.
   // A revocation covers only the branch that its admin held.
-  const bool invalid = proven ? node.number > list.limit : list.limit != UINT64_MAX;
+  const bool invalid =
+      proven || job.has_last_valid ? node.number > list.limit : list.limit != UINT64_MAX;
   const bool trusted = proven && job.trusted;
   const bool unchecked = !ops && !invalid && !trusted && !confirmed_.erase(node.cid);
   // A key that a reader lacks may be lost everywhere, so that no receipt would ever come.

@@ -59,7 +59,8 @@ class Eraser : ChannelPart {
     bool has_end = false;  ///< The compacted end is here, so any later nodes are a tail.
     /// Further nodes count as proven if they are not later than the compacted end.
     bool proven_by_time = false;
-    bool trusted = false;  ///< The admin's judgement of proven nodes still holds.
+    bool has_last_valid = false;  ///< This replica holds the branch that a revocation names.
+    bool trusted = false;         ///< The admin's judgement of proven nodes still holds.
     bool resets_followers = false;
     uint64_t horizon_ms = 0;
   };

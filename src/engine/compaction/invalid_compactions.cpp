@@ -41,9 +41,11 @@ bool InvalidCompactions::must_take_back(const list::ListId& id, const ListRecord
   const bool receives = membership_->readable() || !membership_->revoked(me);
   if (list.limit < list.compacted.number) return list.limit == 0 || receives;
   // No admin restates totals on the word of a replica that cannot write, or never applied them.
-  if (core_.is_sum())
-    return receives && list.is_gone() &&
-           (!membership_->may_write(me) || list.applied < list.compacted);
+  if (core_.is_sum()) {
+    const bool lacks_totals = list.applied < list.compacted;
+    return list.is_gone() ? receives && (lacks_totals || !membership_->may_write(me))
+                          : lacks_totals && membership_->readable();
+  }
   return receives && (membership_->readable() || list.applied.number == list.compacted.number);
 }
 
@@ -56,6 +58,11 @@ Result<bool> InvalidCompactions::take_back(uint64_t horizon_ms, Throttle& thrott
   NodeCheck check(core_, applier_, horizon_ms, world_.trusted_ms());
   if (core_.is_sum() && Sums::summed(list).number)
     PTWOP_CHECK(sums_.take_back(id, Sums::summed(list)));
+  for (uint64_t number = list.countable(); core_.is_sum() && number > list.compacted.number;
+       --number) {
+    PTWOP_TRY(const list::Node tail, lists_.node(id, number));
+    PTWOP_CHECK(set_aside_(tail));
+  }
   // The rest of the list stays in effect as orphans until it has been fetched again.
   while (valid && !list.is_gone()) {
     if (!throttle.has_budget()) return false;

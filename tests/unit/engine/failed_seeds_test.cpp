@@ -497,3 +497,55 @@ TEST_CASE("cut off: all members get a key from the lost branch of a revoked admi
   net.revoke_deputy();
   net.check_both({{kOwner, 7}, {kShop, 7}});
 }
+
+// From the seed 9301344.
+TEST_CASE("cut off: a list with a tail is fetched again if its totals never applied") {
+  Erasing net(2, 1, "count");
+  net.join_as(1, "send");
+  Puppet admin(net, 'a', "admin");
+  const auto add = [&] { return net.apply(kOwner, {types::count_add_op("n", 1)}); };
+  const list::Node first = net.node_of(kOwner, add());
+  add();
+  admin.govern({access::encode(access::PurgeOp{1})});
+  test::MemoryStore image;
+  image.copy_from(net[kOwner].store());
+  admin.govern({access::encode(admin.compaction(first, first))});
+  REQUIRE(becomes(net, kOneMinuteMs, [&] { return !erased_ends(net[1]).empty(); }));
+  net[kOwner].set_online(false);
+  net[kOwner].restart_from(image, true);
+  net.revoke(admin.me.did());
+  net[kOwner].set_online(true);
+  net.make_admin(1);
+  net.run_ms(3 * kOneMinuteMs);
+  CHECK(net.values(1)["n"] == ipld::CborWriter().integer(2).out());
+}
+
+// From the seed 9306998.
+TEST_CASE("cut off: the nodes up to a revocation stay valid although no compaction proves them") {
+  Firm net;
+  Puppet admin(net, 'a', "admin");
+  const list::Node held = net.node_of(kShop, net.apply(kShop, {net.set_op(1, 10)}));
+  net.revoke(net[kShop].did());
+  access::CompactOp longer = admin.compaction(held, held);
+  longer.number = 2;
+  longer.head = ipld::Cid::of("a later node");
+  longer.known.clear();
+  admin.govern({access::encode(longer)});
+  net.run_ms(3 * kOneMinuteMs);
+  CHECK(net.erased(kOwner) > 0);
+  CHECK(net.numbers(kOwner) == Firm::Numbers{{1, 10}});
+}
+
+// From the seed 9317153.
+TEST_CASE(
+    "two starts from one disk image have different boot numbers although the clock stands still") {
+  test::Network net(1, 1);
+  test::MemoryStore image;
+  image.copy_from(net[0].store());
+  const auto next_boot = [&] {
+    net[0].restart_from(image);
+    return **net[0].store().get(engine::Table::meta, "b");
+  };
+  const Bytes first = next_boot();
+  CHECK(next_boot() != first);
+}
