@@ -67,6 +67,9 @@ void Replicator::on_clock(const Message& message, bool member, uint64_t now_ms, 
     if (mine == holdings_.end() && !wanted_.contains(theirs.at.list)) continue;
     if (!member && peer.clock.size() >= kStrangerClockMax && !peer.clock.contains(theirs.at.list))
       continue;
+    if (const auto wanted = wanted_.find(theirs.at.list);
+        wanted != wanted_.end() && theirs.at.position.number > held(theirs.at.list))
+      wanted->second.unanswered = 0;
     ClockEntry& known = peer.clock[theirs.at.list];
     took |= !first && known.at.position.number < theirs.at.position.number &&
             mine != holdings_.end() && theirs.at.position.number <= mine->second.position.number;

@@ -168,7 +168,7 @@ class Replicator {
     uint64_t since_ms = 0;  ///< When it was first wanted, or last grew.
     uint64_t ask_at_ms = 0;
     unsigned tries = 0;
-    unsigned unanswered = 0;  ///< Like `tries`, but a new connection does not reset it.
+    unsigned unanswered = 0;  ///< Requests since a peer last announced or sent more of it.
     list::PublicKey asked;
     uint64_t asked_ms = 0;
     uint64_t held_when_asked = 0;

@@ -780,12 +780,13 @@ TEST_CASE_FIXTURE(Stage,
 }
 
 // From the seed 9304051.
-TEST_CASE_FIXTURE(Stage, "new connections do not keep up the hope for a list that nobody sends") {
-  for (int round = 0; round < 30; ++round) {
-    clock(2, {{{id(1), {5, 50}}, 0}});
-    if (round == 0) CHECK(r.is_fetching(id(1)));
+TEST_CASE_FIXTURE(Stage, "reconnecting does not extend the wait for a list that no peer sends") {
+  r.on_claim({id(1), {5, 50}}, now);
+  for (int round = 0; round < 30; ++round, run(3'000)) {
+    clock(2, {});
     r.on_connected(now);
-    run(3'000);
   }
   CHECK_FALSE(r.is_fetching(id(1)));
+  clock(3, {{{id(1), {5, 50}}, 0}});
+  CHECK(r.is_fetching(id(1)));
 }
