@@ -31,7 +31,9 @@ void add_epoch_nodes(const list::Node& control, std::vector<list::Node>& out) {
 
 std::optional<EpochNode> read_epoch_node(BytesView block) {
   auto node = list::decode(block);
-  if (!node || !node->list.control) return std::nullopt;
+  if (!node || !node->list.control ||
+      !verify(node->list.writer, "node", list::encode_unsigned(*node), node->signature))
+    return std::nullopt;
   std::vector<ControlOp> ops = ops_of(*node);
   for (size_t index = 0; index < ops.size(); ++index)
     if (auto* epoch = std::get_if<EpochOp>(&ops[index]))

@@ -11,9 +11,10 @@ struct EpochNode {
   EpochOp op;
 };
 
-/// Returns nothing unless `block` is a control node that opens an epoch.
+/// Returns nothing unless `block` is a signed control node that opens an epoch.
 std::optional<EpochNode> read_epoch_node(BytesView block);
-/// Returns those that open an epoch, among `control` and the nodes that it re-appends or quotes.
+/// Returns the nodes that open an epoch, among `control` and the nodes that it re-appends or
+/// quotes.
 std::vector<list::Node> epoch_nodes_in(const list::Node& control);
 
 }  // namespace ptwop::access

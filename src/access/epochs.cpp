@@ -177,6 +177,11 @@ uint64_t Membership::generation() const {
       std::ranges::count_if(epochs_, [](const auto& item) { return item.second.counts; }));
 }
 
+size_t Membership::quoted_count() const {
+  return static_cast<size_t>(std::ranges::count_if(
+      quoted_, [this](const ipld::Cid& node) { return !counted_.contains(node); }));
+}
+
 bool Membership::readable() const {
   if (manifest_.is_public) return true;
   const Epoch* epoch = current_epoch();

@@ -211,8 +211,10 @@ class Membership {
   const Epoch* current_epoch() const { return current_ ? epoch(*current_) : nullptr; }
   uint64_t generation() const;
   bool readable() const;
+  /// The number of quoted nodes that are not valid themselves.
+  size_t quoted_count() const;
   /// True if this control node is valid, or a valid one quotes it.
-  bool reaches_all(const ipld::Cid& node) const {
+  bool is_valid_or_quoted(const ipld::Cid& node) const {
     return counted_.contains(node) || quoted_.contains(node);
   }
 

@@ -11,7 +11,8 @@ namespace ptwop::engine {
 namespace {
 
 constexpr size_t kReviewBytes = 256 << 10;
-constexpr size_t kQuotedBytesMax = 768 << 10;  ///< Larger than any epoch of an honest admin.
+/// A quote is permanent, and a revoked admin can sign any number of epochs.
+constexpr size_t kQuotesMax = 64, kQuotedBytesMax = 768 << 10;
 constexpr uint64_t kPassMsMin = 1'000, kPassMsMax = 3'600'000;
 constexpr uint64_t kRefetchMs = 5'000;  ///< An admin also waits this long per senior admin.
 constexpr uint64_t kReportKeptMs = 30 * 86'400'000ull;
@@ -183,12 +184,21 @@ Result<std::optional<Adoption::Waiting>> Adoption::review_summed(list::Node node
 // Valid nodes may be encrypted with this epoch's key, so every reader needs it.
 void Adoption::review_epoch(const list::Node& node) {
   Bytes block = list::encode(node);
-  if (membership_->reaches_all(node.cid) || block.size() > kQuotedBytesMax)
+  if (membership_->is_valid_or_quoted(node.cid) || block.size() > kQuotedBytesMax ||
+      membership_->quoted_count() >= kQuotesMax || membership_->manifest().is_public)
     return nodes_.remove(node, CutOffNodes::End::valid_again);
   has_undecided_ = true;
   if (membership_->is_admin(world_.me.key()) &&
-      (membership_->epoch(node.cid) || nodes_.had_role(node.list.writer, access::Role::admin)))
+      (membership_->epoch(node.cid) || is_awaited(node.cid) ||
+       nodes_.had_role(node.list.writer, access::Role::admin)))
     writer_.write_control({access::encode(access::QuoteOp{std::move(block)})});
+}
+
+bool Adoption::is_awaited(const ipld::Cid& epoch) const {
+  return std::ranges::any_of(lists_.unapplied(), [&](const list::ListId& id) {
+    const auto next = lists_.node(id, lists_.find(id)->record.applied.number + 1);
+    return next && next->epoch == epoch;
+  });
 }
 
 bool Adoption::can_reappend(const Waiting& waiting) const {

@@ -53,7 +53,7 @@ Result<void> CutOffNodes::collect(const ListState& list, const list::Node& node)
     // Other replicas may hold another branch of this list, or of the list with its grant.
     if (list.record.cut || list.record.limit == 0)
       for (const list::Node& epoch : access::epoch_nodes_in(node))
-        if (!membership_->reaches_all(epoch.cid)) PTWOP_CHECK(put(epoch));
+        if (!membership_->is_valid_or_quoted(epoch.cid)) PTWOP_CHECK(put(epoch));
     if (!core_.is_sum()) return {};
     const auto summed = read_summed_list(node, *membership_);
     const ListState* erased = summed ? lists_.find(summed->sums.list) : nullptr;

@@ -294,3 +294,23 @@ TEST_CASE("cut off: a writer re-appends more when its fork turns out to lie lowe
   }
   CHECK(net.numbers(kOwner).size() == 6);
 }
+
+TEST_CASE("cut off: a revoked admin's epochs cause a bounded number of quotes") {
+  Erasing net(1, 1);
+  Puppet admin(net, 'a', "admin");
+  net.revoke(admin.me.did());
+  const auto nodes_after = [&](int epochs) {
+    for (int i = 0; i < epochs; ++i) {
+      Bytes key(24, 'k');
+      append_be64(key, net.random());
+      list::Node node = admin.node({access::encode(access::EpochOp{key, key, {}, key, {}})});
+      node.list.control = true;
+      std::ranges::copy_n(key.rbegin(), 4, node.list.incarnation.raw.begin());
+      net.import(kOwner, {list::encode(admin.sign(node))});
+    }
+    net.run_ms(kOneMinuteMs);
+    return net[kOwner].info("c").nodes;
+  };
+  const uint64_t before = nodes_after(0);
+  CHECK(nodes_after(80) == before + 64);
+}

@@ -477,11 +477,16 @@ TEST_CASE("cut off: one receipt is enough although it arrives before its copies"
 // From the seed 9105736.
 TEST_CASE("cut off: all members get a key from the lost branch of a revoked admin's list") {
   Firm net("kv", 5);
-  const auto deputy_revokes = [&](size_t member) {
-    net[kDeputy]->revoke("c", net[member].did(), [](const auto& done) { REQUIRE(done.ok()); });
+  bool by_new_admin = false;
+  SUBCASE("that admin made the key") {}
+  SUBCASE("an admin whose grant is on that branch made the key") { by_new_admin = true; }
+  const auto must_succeed = [](const auto& done) { REQUIRE(done.ok()); };
+  const auto revoke_by = [&](size_t admin, size_t member) {
+    net[admin]->revoke("c", net[member].did(), must_succeed);
     net.run_ms(10'000);
   };
-  deputy_revokes(kReader);
+  net.set(kShop, kShop, 1);
+  revoke_by(kDeputy, kReader);
   for (const size_t away : {kBranch, kReader}) net[away].set_online(false);
   test::MemoryStore image;
   image.copy_from(net[kDeputy].store());
@@ -489,7 +494,11 @@ TEST_CASE("cut off: all members get a key from the lost branch of a revoked admi
     net[kShop - member].set_online(false);
     net[kDeputy].restart_from(image);
     net[member].set_online(true);
-    deputy_revokes(kBranch);
+    if (by_new_admin && member == kShop) {
+      net[kDeputy]->grant("c", net[kShop].did(), "admin", false, must_succeed);
+      net.run_ms(10'000);
+    }
+    revoke_by(by_new_admin && member == kShop ? kShop : kDeputy, kBranch);
     net.set(member, static_cast<int>(member), 7);
   }
   net[kDeputy].set_online(false);
