@@ -1552,7 +1552,12 @@ void Checker::on_said(const ipld::Cid& channel, BytesView bytes) {
   if (!message || facts.is_public) return;
   if (auto* nodes = std::get_if<sync::Nodes>(&message->body)) nodes->nodes.clear();
   if (auto* clock = std::get_if<sync::ClockMessage>(&message->body)) clock->roots.clear();
-  const Bytes said = sync::encode_signed(*message);
+  Bytes said = sync::encode_signed(*message);
+  // A malicious admin may name a reader in a control node, which an offer then carries.
+  for (const ipld::Cid& cid : facts.hostile_epochs) {
+    const Bytes& body = made_.at(cid).node.body;
+    if (const size_t at = said.find(body); at != Bytes::npos) said.erase(at, body.size());
+  }
   for (size_t i = 0; i < subjects_.size(); ++i) {
     const list::PublicKey& key = subjects_[i].key;
     if (said.find(key.view()) == Bytes::npos || key == facts.creator ||
