@@ -4,6 +4,9 @@
 - `x-role` says who may call it: read, write or admin. A parameter with `x-secret` may be one that others should not see.
 - `x-http` is its route there: `body` names the parameter that the body is (`*`: a JSON object of parameters), and with `answer` only
   that member of the result is answered. `x-local`: only over the unix socket, as whatever has a path.
+- `x-open` lets a visitor of an open channel call it without a token, and lists the parameters that a visitor may give.
+- `x-keys` lets a caller that is limited to key prefixes call it. It names the parameter that holds the keys, or is empty if the
+  method touches none. Without `x-open` or `x-keys`, such callers are refused.
 - `x-any` in a schema: clients' types promise nothing of it.
 - `x-max-bytes` in a schema limits the size of a string as UTF-8, and of any other value as DAG-CBOR. An operation in a batch counts
   as the list of its name and its arguments. The suite `live limits` tests every stated limit.
@@ -55,10 +58,14 @@ def references(node: Any) -> Iterator[str]:
 
 def faults(method: dict[str, Any], errors: dict[str, Any]) -> Iterator[str]:
     """To be read up to the first one, which those after it may follow from."""
-    yield from wrong_members("it", method, METHOD, "x-http", "x-local")
+    yield from wrong_members("it", method, METHOD, "x-http", "x-local", "x-open", "x-keys")
+    params = {param.get("name") for param in method["params"]}
+    for member, names in (("x-open", method.get("x-open", [])), ("x-keys", method.get("x-keys", "").split())):
+        yield from (f"`{member}` names {name}, which is not a parameter" for name in names if name not in params)
+    if "channel" in params and method["params"][0]["name"] != "channel":
+        yield "`channel` must be the first parameter"
     if http := method.get("x-http"):
         yield from wrong_members("`x-http`", http, {"route"}, "body", "answer")
-        params = {param["name"] for param in method["params"]}
         named = re.findall(r"\{(\w+)\}", http["route"]) + [http[name] for name in ("body",) if http.get(name, "*") != "*"]
         yield from (f"`x-http` names {name}, which is not a parameter" for name in named if name not in params)
     for param in method["params"]:

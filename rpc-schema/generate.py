@@ -1,21 +1,31 @@
-"""Generates C++ from the schemas: the method table, the handler table and the embedded OpenRPC
-document.
+"""Generates C++ from the schemas: the method table, a struct of each method's parameters, the
+handler table and the embedded OpenRPC document.
 
-The handler of `kv.put` is `Result<void> kv_put(Request& request)`, in one of the given sources.
+The handler of `kv.put` is `Result<void> kv_put(Request& request, const KvPutParams& params)`, in
+one of the given sources.
 """
 import argparse
 import json
 import pathlib
 import re
 import sys
+from collections.abc import Iterator
 from typing import Any
 
 from bundle import FOLDER, bundle
 
-FUNCTION = re.compile(r"^Result<void> (\w+)\(Request& request\) \{", re.MULTILINE)
+FUNCTION = re.compile(r"^Result<void> (\w+)\(Request& request,\s+const \w+Params&[^,)]*\) \{", re.MULTILINE)
 COMPONENT = "#/components/schemas/"
 TYPES = ("string", "integer", "boolean", "object", "array")
 NAMED_TYPES = ("value", "tokens", "path", "moment", "span")  # ptwopctl has special parsing for these types.
+# The C++ type of a parameter, and the expression that reads it. Other types stay JSON values.
+READERS = {
+    **dict.fromkeys(("string", "secret", "path"), ("std::string_view", "std::string_view({}->text)")),
+    **dict.fromkeys(("integer", "moment"), ("int64_t", "{}->integer")),
+    "span": ("uint64_t", "static_cast<uint64_t>({}->integer)"),
+    "boolean": ("bool", "{}->boolean"),
+}
+KEYWORDS = ("else", "if", "public")  # Their fields end with an underscore.
 
 
 def text(value: str) -> str:
@@ -53,7 +63,7 @@ def param_row(method: dict[str, Any], param: dict[str, Any], schemas: dict[str, 
                  f"({', '.join(TYPES)}, or common.json's {', '.join(NAMED_TYPES)})")
     fallback = json.dumps(param["schema"]["default"]) if "default" in param["schema"] else ""
     return (f"    {{{text(param['name'])}, ParamType::{kind}, {json.dumps(param['required'])}, {text(fallback)}, "
-            f"{text(param['summary'])}}},\n")
+            f"{text(param['summary'])}, {json.dumps(param['name'] in method.get('x-open', ()))}}},\n")
 
 
 def method_table(document: dict[str, Any]) -> str:
@@ -68,15 +78,49 @@ def method_table(document: dict[str, Any]) -> str:
         verb, _, path = http.get("route", "").partition(" ")
         route = f"{{{text(verb)}, {text(path)}, {text(http.get('body', ''))}, {json.dumps('answer' in http)}}}" if http else "{}"
         local = method.get("x-local", False) or any(param_type(param, schemas) == "path" for param in method["params"])
+        keys = text(method["x-keys"]) if "x-keys" in method else "std::nullopt"
         rows += (f"    {{{text(method['name'])}, ClientRole::{method['x-role']}, {text(method['summary'])}, "
-                 f"{name if method['params'] else '{}'}, {json.dumps(local)}, {route}}},\n")
+                 f"{name if method['params'] else '{}'}, {json.dumps(local)}, {route}, {json.dumps('x-open' in method)}, {keys}}},\n")
     return ('#include "rpc/method.h"\n\nnamespace ptwop::rpc {\nnamespace {\n\n'
             f"{params}\nconstexpr Method kMethods[] = {{\n{rows}}};\n\n}}  // namespace\n\n"
             "std::span<const Method> methods() { return kMethods; }\n\n}  // namespace ptwop::rpc\n")
 
 
+def struct_name(method: dict[str, Any]) -> str:
+    return function(method).title().replace("_", "") + "Params"
+
+
+def signature(method: dict[str, Any]) -> str:
+    return f"Result<void> {function(method)}(Request& request, const {struct_name(method)}& params)"
+
+
+def fields(method: dict[str, Any], document: dict[str, Any]) -> Iterator[tuple[str, str]]:
+    """Yields each parameter's declaration, and the expression that reads it from `bound`."""
+    for index, param in enumerate(method["params"]):
+        name, given = param["name"] + "_" * (param["name"] in KEYWORDS), f"bound[{index}]"
+        reader = READERS.get(param_type(param, document["components"]["schemas"]) or "")
+        kind, read = reader or ("const json::Value&", "*{}")
+        if param["required"]:
+            yield f"{kind} {name}", read.format(given)
+        elif not reader:
+            yield f"const json::Value* {name}", given
+        elif "default" in param["schema"]:
+            yield f"{kind} {name}", f"{given} ? {read.format(given)} : {json.dumps(param['schema']['default'])}"
+        else:
+            yield f"std::optional<{kind}> {name}", f"{given} ? std::optional({read.format(given)}) : std::nullopt"
+
+
+def method_params(document: dict[str, Any]) -> str:
+    structs = ""
+    for method in document["methods"]:
+        members = "".join(f"  {declaration};\n" for declaration, _ in fields(method, document))
+        structs += f"struct {struct_name(method)} {{\n{members}}};\n{signature(method)};\n\n"
+    return ("// Each method's parameters and handler. The parameters are valid until the handler returns.\n"
+            f'#pragma once\n#include "rpc/request.h"\n\nnamespace ptwop::rpc {{\n\n{structs}}}  // namespace ptwop::rpc\n')
+
+
 def handlers(document: dict[str, Any]) -> str:
-    declarations = rows = ""
+    rows = ""
     for method in document["methods"]:
         errors = [error["$ref"].rpartition("/")[2] for error in method["errors"]]
         phases = ["ready"]
@@ -84,11 +128,12 @@ def handlers(document: dict[str, Any]) -> str:
             phases.append("starting")
         if "shutting_down" not in errors:
             phases.append("stopping")
-        declarations += f"Result<void> {function(method)}(Request& request);\n"
-        rows += f"    {{{function(method)}, {' | '.join(f'in_phase(Phase::{phase})' for phase in phases)}}},\n"
+        params = ", ".join(read for _, read in fields(method, document))
+        run = f"[](Request& request, [[maybe_unused]] const Bound& bound) {{ return {function(method)}(request, {{{params}}}); }}"
+        rows += f"    {{{run}, {' | '.join(f'in_phase(Phase::{phase})' for phase in phases)}}},\n"
     most = max(len(method["params"]) for method in document["methods"])
-    return ('#include "rpc/handler.h"\n\nnamespace ptwop::rpc {\n\n'
-            f"static_assert({most} <= kParamsMax);\n\n{declarations}\n"
+    return ('#include "rpc/handler.h"\n#include "rpc/method_params.h"\n\nnamespace ptwop::rpc {\n\n'
+            f"static_assert({most} <= kParamsMax);\n\n"
             f"static constexpr MethodHandler kHandlers[] = {{\n{rows}}};\n\n"
             "const MethodHandler& handler_of(const Method& method) {\n"
             "  return kHandlers[&method - methods().data()];\n}\n\n}  // namespace ptwop::rpc\n")
@@ -106,9 +151,9 @@ def openrpc(document: dict[str, Any]) -> str:
 
 def check_functions(document: dict[str, Any], sources: list[pathlib.Path]) -> None:
     written = {name: source for source in sources for name in FUNCTION.findall(source.read_text(encoding="utf-8"))}
-    described = {function(method): method["name"] for method in document["methods"]}
+    described = {function(method): method for method in document["methods"]}
     for name in set(described) - set(written):
-        sys.exit(f"{described[name]} has a schema and no function: `Result<void> {name}(Request& request)` "
+        sys.exit(f"{described[name]['name']} has a schema and no function: `{signature(described[name])}` "
                  f"belongs in a file of {sources[0].parent} that src/rpc/meson.build names")
     for name in set(written) - set(described):
         sys.exit(f"{written[name]}: {name} is a method's function, and {schema_of(name)} does not describe it")
@@ -125,7 +170,7 @@ def main() -> None:
     document = bundle(options.version, options.types)
     check_functions(document, options.sources)
     for name, made in {"openrpc.cpp": openrpc(document), "method_table.cpp": method_table(document),
-                       "handlers.cpp": handlers(document)}.items():
+                       "handlers.cpp": handlers(document), "method_params.h": method_params(document)}.items():
         path = options.folder / name
         if not path.exists() or path.read_text(encoding="utf-8") != made:  # Unchanged files are not recompiled.
             path.write_text(made, encoding="utf-8")

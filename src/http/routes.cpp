@@ -117,7 +117,7 @@ Begun by_method(Peer& peer, const ServerState& server, Token token, Target targe
   for (const auto& [key, known] : std::ranges::subrange(from, end)) {
     const rpc::Method& method = *known;
     if (method.http.verb == verb) {
-      if (token->visitor && !rpc::is_open_method(method)) return unauthorized();
+      if (token->visitor && !method.open) return unauthorized();
       const bool follows =
           method.name == "channel.changes" && message.method == Verb::get && wants_events(message);
       const auto exchange = follows                                 ? events_exchange

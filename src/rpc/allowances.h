@@ -20,7 +20,7 @@ struct WriteLimits {
   uint64_t author_bytes = 0, client_bytes = 0, total_bytes = 0;
 };
 
-/// The limits by name, in the order of gateway.open's parameters.
+/// The limits by name.
 inline constexpr std::array<std::pair<std::string_view, uint64_t WriteLimits::*>, 6> kWriteLimits =
     {{{"record_bytes", &WriteLimits::record_bytes},
       {"author_rate", &WriteLimits::author_rate},

@@ -191,7 +191,7 @@ Dispatcher::Outcome Dispatcher::call(const Method& method, const Bound& bound,
                                      const Request::Context& context, std::string& out) {
   const size_t mark = out.size();
   Request request(context, method, bound, id, out);
-  const Result<void> outcome = handler_of(method).run(request);
+  const Result<void> outcome = handler_of(method).run(request, bound);
   if (const auto size = request.taken_later()) {
     ++stats_.in_flight;
     return *size == AnswerSize::small   ? Outcome::later

@@ -13,7 +13,7 @@ constexpr uint8_t in_phase(Phase phase) {
 }
 
 struct MethodHandler {
-  Handler run;
+  Result<void> (*run)(Request& request, const Bound& bound);
   uint8_t phases;
 };
 

@@ -16,41 +16,6 @@ namespace {
 
 constexpr size_t kPrefixesMax = 64;
 
-struct KeyedMethod {
-  std::string_view name;
-  std::string_view param;  ///< The parameter that names its keys. Empty if it touches none.
-};
-
-constexpr std::array<KeyedMethod, 27> kKeyedMethods = {{
-    {"channel.changes", "prefix"},
-    {"channel.list", ""},
-    {"channel.wait", ""},
-    {"count.add", "key"},
-    {"count.batch", "ops"},
-    {"count.get", "key"},
-    {"count.list", "prefix"},
-    {"doc.batch", "ops"},
-    {"doc.del", "id"},
-    {"doc.get", "id"},
-    {"doc.list", "prefix"},
-    {"doc.patch", "id"},
-    {"doc.put", "id"},
-    {"gateway.describe", ""},
-    {"kv.batch", "ops"},
-    {"kv.del", "key"},
-    {"kv.del_prefix", "prefix"},
-    {"kv.expire", "key"},
-    {"kv.get", "key"},
-    {"kv.get_many", "keys"},
-    {"kv.list", "prefix"},
-    {"kv.put", "key"},
-    {"owned.relay", "record"},
-    {"raft.del", "key"},
-    {"raft.get", "key"},
-    {"raft.list", "prefix"},
-    {"raft.put", "key"},
-}};
-
 Result<void> check_within(const Prefixes& prefixes, std::string_view key, std::string_view what) {
   if (std::ranges::any_of(prefixes, [&](const std::string& one) { return key.starts_with(one); }))
     return {};
@@ -118,29 +83,29 @@ bool has_keys(const types::Type& type) {
 Result<void> check_prefixes(const Prefixes& prefixes, const Method& method, const Bound& bound,
                             const engine::ChannelRef& channel) {
   if (prefixes.empty()) return {};
-  const auto* const keyed = std::ranges::find(kKeyedMethods, method.name, &KeyedMethod::name);
-  if (keyed == kKeyedMethods.end())
+  if (!method.keys)
     return fail(Code::not_permitted,
                 fmt::format("Access is limited to key prefixes, and {} cannot be limited to them. "
                             "Use a token without prefixes.",
                             method.name));
-  if (keyed->param.empty()) return {};
+  const std::string_view param = *method.keys;
+  if (param.empty()) return {};
   if (const types::Type* type = channel ? channel->type.load() : nullptr; type && !has_keys(*type))
     return fail(Code::not_permitted,
                 "Access is limited to key prefixes, and this channel has no keys. Use a token "
                 "without prefixes.");
-  const json::Value* const value = bound_param(method, bound, keyed->param);
-  if (keyed->param == "ops") return check_ops_within(prefixes, *value);
-  if (keyed->param == "keys") {
+  const json::Value* const value = bound_param(method, bound, param);
+  if (param == "ops") return check_ops_within(prefixes, *value);
+  if (param == "keys") {
     for (const json::Value& key : json::Items(*value))
       PTWOP_CHECK(check_within(prefixes, key.text, "key"));
     return {};
   }
-  if (keyed->param == "record") {
+  if (param == "record") {
     PTWOP_TRY(const std::string key, key_of_record(value->text));
     return check_within(prefixes, key, "key");
   }
-  return check_within(prefixes, value ? std::string_view(value->text) : "", keyed->param);
+  return check_within(prefixes, value ? std::string_view(value->text) : "", param);
 }
 
 std::optional<std::string> confined_idempotency_key(const Prefixes& prefixes,

@@ -4,7 +4,7 @@ methods = files('methods/channel.cpp', 'methods/channel_adopt.cpp', 'methods/cha
 foreach type : types
   methods += files('methods' / type + '.cpp')
 endforeach
-from_schemas = custom_target('openrpc.cpp', input: methods, output: ['openrpc.cpp', 'method_table.cpp', 'handlers.cpp'], depfile: 'openrpc.cpp.d',
+from_schemas = custom_target('openrpc.cpp', input: methods, output: ['openrpc.cpp', 'method_table.cpp', 'handlers.cpp', 'method_params.h'], depfile: 'openrpc.cpp.d',
   command: [import('python').find_installation(), '-B', files('../../rpc-schema/generate.py'),
     '--version', meson.project_version(), '--types', types, '--depfile', '@DEPFILE@', '--folder', '@OUTDIR@', '--sources', '@INPUT@'])
 
@@ -15,7 +15,7 @@ rpc_wire_dep = declare_dependency(link_with: rpc_wire_lib, dependencies: [base_d
 rpc_lib = static_library('rpc',
   'access_tokens.cpp', 'clients.cpp', 'cursor.cpp', 'dispatcher.cpp', 'feed_cursor.cpp', 'framing.cpp', 'input_budget.cpp', 'mailbox.cpp', 'reply.cpp', 'request.cpp',
   'request_id.cpp', 'server.cpp', 'session.cpp', 'unix_connection.cpp',
-  'allowances.cpp', 'key_prefixes.cpp', 'openings.cpp', 'visitors.cpp', methods, 'methods/batch.cpp', 'methods/past.cpp', from_schemas[2],
+  'allowances.cpp', 'key_prefixes.cpp', 'openings.cpp', 'visitors.cpp', methods, 'methods/batch.cpp', 'methods/past.cpp', from_schemas[2], from_schemas[3],
   'backend.cpp', 'json_file.cpp', 'member_names.cpp',
   dependencies: [rpc_wire_dep, engine_dep, net_dep, query_dep])
 rpc_dep = declare_dependency(link_with: rpc_lib, dependencies: [rpc_wire_dep, engine_dep, net_dep])

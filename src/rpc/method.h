@@ -4,6 +4,7 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string_view>
 
@@ -39,6 +40,7 @@ struct Param {
   bool required;
   std::string_view fallback;  ///< The default as JSON text; "" = none.
   std::string_view summary;
+  bool open = false;  ///< A visitor of an open channel may give it.
 };
 
 /// Where a method is over HTTP.
@@ -56,6 +58,10 @@ struct Method {
   std::span<const Param> params;  ///< In positional order.
   bool local;                     ///< Only over the unix socket.
   Route http;
+  bool open;  ///< A visitor of an open channel may call it.
+  /// The parameter that names its keys; empty if it touches none. Absent if the method cannot be
+  /// limited to key prefixes.
+  std::optional<std::string_view> keys;
 };
 
 /// Sorted by name.

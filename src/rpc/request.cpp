@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <atomic>
-#include <charconv>
 
 #include "base/json_lazy.h"
 #include "rpc/reply.h"
@@ -190,26 +189,6 @@ void Later::answer(const Result<std::string>& object) const {
 }
 
 // --- Request -------------------------------------------------------------------------------------
-
-std::string_view Request::text(size_t index) const {
-  if (bound_[index]) return bound_[index]->text;
-  std::string_view fallback =
-      method_.params[index].fallback;  // "\"default\"": nothing to unescape in our own table
-  if (fallback.empty()) return {};
-  return fallback.substr(1, fallback.size() - 2);
-}
-
-int64_t Request::integer(size_t index) const {
-  if (bound_[index]) return bound_[index]->integer;
-  const std::string_view fallback = method_.params[index].fallback;
-  int64_t number = 0;
-  std::from_chars(fallback.data(), fallback.data() + fallback.size(), number);
-  return number;
-}
-
-bool Request::boolean(size_t index) const {
-  return bound_[index] ? bound_[index]->boolean : method_.params[index].fallback == "true";
-}
 
 Backend::Reader Request::reader() const {
   if (!context_.visit) return backend.read;

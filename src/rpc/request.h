@@ -15,6 +15,8 @@
 namespace ptwop::rpc {
 
 inline constexpr size_t kParamsMax = 10;
+/// The index of `channel` in every method that has it.
+inline constexpr size_t kChannelParam = 0;
 
 class Visit;
 
@@ -94,12 +96,8 @@ class Request {
   Backend& backend;
   const Stats& stats;
 
-  // Parameters by their place in the row; the row's default where they are absent.
-  bool has(size_t index) const { return bound_[index] != nullptr; }
-  std::string_view text(size_t index) const;  ///< Empty when absent without a default.
-  int64_t integer(size_t index) const;
-  bool boolean(size_t index) const;
-  const json::Value& value(size_t index) const { return *bound_[index]; }
+  /// The parameter `channel`. Only for a method that requires it.
+  std::string_view channel() const { return bound_[kChannelParam]->text; }
   std::string_view method() const { return method_.name; }
   ClientRole role() const { return context_.caller->role(); }  ///< The caller's.
   /// What the caller may see: for a user of this machine, all.
@@ -130,8 +128,5 @@ class Request {
   size_t mark_;
   std::optional<AnswerSize> later_;
 };
-
-/// What every file in methods/ offers.
-using Handler = Result<void> (*)(Request& request);
 
 }  // namespace ptwop::rpc

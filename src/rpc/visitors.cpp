@@ -2,8 +2,6 @@
 
 #include <fmt/format.h>
 
-#include <algorithm>
-
 #include "base/json_lazy.h"
 #include "base/log.h"
 #include "rpc/key_prefixes.h"
@@ -16,13 +14,6 @@ constexpr size_t kVisitsMax = 1024, kVisitsPerClientMax = 256;
 constexpr uint64_t kVisitRetryMs = 1'000;
 
 constexpr std::string_view kRelayMethod = "owned.relay";
-constexpr std::array<std::string_view, 11> kOpenMethods = {
-    "channel.changes", "count.get", "count.list", "doc.get",  "doc.list",  "gateway.describe",
-    "kv.get",          "kv.list",   "log.get",    "log.list", kRelayMethod};
-/// A parameter that is added to one of these methods needs a token until it is listed here.
-constexpr std::array<std::string_view, 13> kOpenParams = {
-    "after",  "channel", "details", "id",      "key",   "limit",  "path",
-    "prefix", "record",  "records", "reverse", "since", "wait_ms"};
 
 Error needs_token(std::string_view what) {
   return fail(Code::not_permitted,
@@ -42,7 +33,7 @@ Result<void> check_open_params(const Method& method, const Bound& bound) {
   for (size_t i = 0; i < method.params.size(); ++i) {
     const std::string_view name = method.params[i].name;
     const bool given = bound[i] && (!bound[i]->is(json::Kind::boolean) || bound[i]->boolean);
-    if (given && std::ranges::find(kOpenParams, name) == kOpenParams.end())
+    if (given && !method.params[i].open)
       return needs_token(fmt::format("the parameter \"{}\"", name));
   }
   return {};
@@ -54,10 +45,6 @@ Error token_required() {
   return fail(Code::not_permitted,
               "A valid access token is required. Send it as Authorization: Bearer TOKEN. To create "
               "one, run ptwopctl token add NAME --role read.");
-}
-
-bool is_open_method(const Method& method) {
-  return std::ranges::find(kOpenMethods, method.name) != kOpenMethods.end();
 }
 
 Result<void> VisitorLoad::enter(Kind kind, const std::string& client) {
@@ -88,7 +75,7 @@ Result<OpeningRef> Visit::opening_for(const Backend& backend, Visitor& visitor,
   if (!opening) return token_required();
   visitor.reached = true;
   if (method.name == "channel.wait") return needs_token("waiting for a position (?at=)");
-  if (!is_open_method(method) || (method.name == kRelayMethod && !opening->write))
+  if (!method.open || (method.name == kRelayMethod && !opening->write))
     return needs_token(method.name);
   return opening;
 }

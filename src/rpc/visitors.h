@@ -31,8 +31,6 @@ struct Visitor {
 
 /// The error for everything that is not open. It does not tell whether a channel exists.
 Error token_required();
-/// Whether any opening can allow `method`.
-bool is_open_method(const Method& method);
 
 /// Counts the visitors' calls in progress. Each kind has its own limits, so that waiting clients
 /// cannot keep others from reading or writing. Thread-safe.

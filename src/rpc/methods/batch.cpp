@@ -15,18 +15,23 @@ namespace {
 
 constexpr uint64_t kExactInJson = (uint64_t{1} << 53) - 1;
 
+/// Returns nullopt if `member` is absent or null, and -1, which is never valid, for a non-integer.
+std::optional<int64_t> optional_integer(const json::Value* member) {
+  if (!member || member->is(json::Kind::null)) return std::nullopt;
+  return member->is(json::Kind::integer) ? member->integer : -1;
+}
+
 }  // namespace
 
-Result<std::optional<uint64_t>> expiry(const Clock& clock, const json::Value* ttl_ms) {
-  if (!ttl_ms || ttl_ms->is(json::Kind::null)) return std::optional<uint64_t>();
-  if (!ttl_ms->is(json::Kind::integer) || ttl_ms->integer < 1)
-    return fail(Code::invalid_params, "\"ttl_ms\" must be a positive integer.");
-  return std::optional(clock.wall_ms() + static_cast<uint64_t>(ttl_ms->integer));
+Result<std::optional<uint64_t>> expiry(const Clock& clock, std::optional<int64_t> ttl_ms) {
+  if (!ttl_ms) return std::optional<uint64_t>();
+  if (*ttl_ms < 1) return fail(Code::invalid_params, "\"ttl_ms\" must be a positive integer.");
+  return std::optional(clock.wall_ms() + static_cast<uint64_t>(*ttl_ms));
 }
 
 Result<std::optional<uint64_t>> expiry(const Clock& clock, const json::Value* ttl_ms,
                                        const json::Value* expires_ms) {
-  PTWOP_TRY(const auto relative, expiry(clock, ttl_ms));
+  PTWOP_TRY(const auto relative, expiry(clock, optional_integer(ttl_ms)));
   if (!expires_ms || expires_ms->is(json::Kind::null)) return relative;
   if (relative)
     return fail(Code::invalid_params,
@@ -72,11 +77,15 @@ Result<std::string_view> op_key(std::string_view name, const json::Value* key) {
 }
 
 Result<void> expect_version(Write& write, std::string_view key, const json::Value* if_version) {
-  if (!if_version || if_version->is(json::Kind::null)) return {};
-  if (!if_version->is(json::Kind::integer) || if_version->integer < 0)
+  return expect_version(write, key, optional_integer(if_version));
+}
+
+Result<void> expect_version(Write& write, std::string_view key, std::optional<int64_t> if_version) {
+  if (!if_version) return {};
+  if (*if_version < 0)
     return fail(Code::invalid_params,
                 "\"if_version\" must be a \"version\" from an earlier read, or 0.");
-  write.expected.push_back({std::string(key), static_cast<uint64_t>(if_version->integer)});
+  write.expected.push_back({std::string(key), static_cast<uint64_t>(*if_version)});
   return {};
 }
 
@@ -103,8 +112,8 @@ Result<void> submit_if(Request& request, Write write, VersionAt version_at) {
   return submit_write(request, std::move(write));
 }
 
-Result<void> read_ops(const Request& request, Write& write, AppendOp append) {
-  const json::Value& ops = request.value(1);
+Result<void> read_ops(const Request& request, const json::Value& ops, Write& write,
+                      AppendOp append) {
   for (const json::Value& op : json::Items(ops))
     PTWOP_CHECK(append(write, *request.backend.clock, op));
   if (write.ops.empty())
@@ -118,14 +127,16 @@ Result<void> read_ops(const Request& request, Write& write, AppendOp append) {
   return {};
 }
 
-Result<Write> read_additions(const Request& request, const types::CrdtType& type, AppendOp append) {
-  PTWOP_CHECK(check_channel(request.text(kChannelParam)));
-  PTWOP_CHECK(check_request_id(request, 2));
-  Write write{.channel = std::string(request.text(kChannelParam)),
+Result<Write> read_additions(const Request& request, const json::Value& ops,
+                             std::optional<std::string_view> request_id,
+                             const types::CrdtType& type, AppendOp append) {
+  PTWOP_CHECK(check_channel(request.channel()));
+  PTWOP_CHECK(check_request_id(request_id));
+  Write write{.channel = std::string(request.channel()),
               .type = &type,
-              .request = std::string(request.text(2)),
+              .request = std::string(request_id.value_or("")),
               .time_ms = static_cast<int64_t>(request.backend.clock->wall_ms())};
-  PTWOP_CHECK(read_ops(request, write, append));
+  PTWOP_CHECK(read_ops(request, ops, write, append));
   return write;
 }
 

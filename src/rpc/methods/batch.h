@@ -7,8 +7,8 @@
 namespace ptwop::rpc {
 
 /// Returns the Unix time at which a value written now with `ttl_ms` expires, or nullopt if `ttl_ms`
-/// is absent or null. Error: invalid_params, unless it is a positive integer.
-Result<std::optional<uint64_t>> expiry(const Clock& clock, const json::Value* ttl_ms);
+/// is absent. Error: invalid_params, unless it is a positive integer.
+Result<std::optional<uint64_t>> expiry(const Clock& clock, std::optional<int64_t> ttl_ms);
 /// The same for a put in a batch, which may give the time itself as `expires_ms`. A past time
 /// becomes the next millisecond. Error: invalid_params, also if both are given.
 Result<std::optional<uint64_t>> expiry(const Clock& clock, const json::Value* ttl_ms,
@@ -28,6 +28,7 @@ Result<std::string_view> op_key(std::string_view name, const json::Value* key);
 
 /// Adds the condition that `key` has version `if_version` to `write`. Does nothing if `if_version`
 /// is absent or null.
+Result<void> expect_version(Write& write, std::string_view key, std::optional<int64_t> if_version);
 Result<void> expect_version(Write& write, std::string_view key, const json::Value* if_version);
 /// Returns the current version of `key`, or 0 if it has no value.
 using VersionAt = std::function<Result<uint64_t>(const types::StateReader& state,
@@ -38,10 +39,13 @@ Result<void> submit_if(Request& request, Write write, VersionAt version_at);
 
 /// Parses one element of a batch's `ops` and appends it to `write`.
 using AppendOp = Result<void> (*)(Write& write, const Clock& clock, const json::Value& op);
-/// Calls `append` for each element of the request's second parameter, `ops`, which must not be
-/// empty. If the batch is too large, records that error in `write.size`.
-Result<void> read_ops(const Request& request, Write& write, AppendOp append);
-/// Reads the parameters `channel`, `ops` and `request` of log.batch or count.batch.
-Result<Write> read_additions(const Request& request, const types::CrdtType& type, AppendOp append);
+/// Calls `append` for each element of `ops`, which must not be empty.
+/// If the batch is too large, records that error in `write.size`.
+Result<void> read_ops(const Request& request, const json::Value& ops, Write& write,
+                      AppendOp append);
+/// Returns the write of log.batch or count.batch.
+Result<Write> read_additions(const Request& request, const json::Value& ops,
+                             std::optional<std::string_view> request_id,
+                             const types::CrdtType& type, AppendOp append);
 
 }  // namespace ptwop::rpc

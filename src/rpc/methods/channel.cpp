@@ -135,9 +135,8 @@ void render_info(json::Writer& w, const engine::ChannelInfo& info) {
 /// channel's form.
 template <class Use>
 Result<void> with_channel(Request& request, Use use) {
-  PTWOP_CHECK(check_channel(request.text(kChannelParam)));
-  request.backend.submit([channel = std::string(request.text(kChannelParam)),
-                          later = request.later(),
+  PTWOP_CHECK(check_channel(request.channel()));
+  request.backend.submit([channel = std::string(request.channel()), later = request.later(),
                           use](engine::Engine& engine) { use(engine, channel, later); });
   return {};
 }
@@ -165,13 +164,11 @@ auto done_at(const Later& later) {
       [](json::Writer& w, const std::string& at) { w.key("at").string(at); });
 }
 
-/// Reads history_ms, keep_ms and tombstone_ms, which start at the index `first`.
-engine::Retention keeping_of(const Request& request, size_t first) {
-  engine::Retention out;
-  if (request.has(first)) out.history_ms = wait_of(request, first);
-  if (request.has(first + 1)) out.keep_ms = wait_of(request, first + 1);
-  if (request.has(first + 2)) out.tombstone_ms = wait_of(request, first + 2);
-  return out;
+template <class Params>
+engine::Retention keeping_of(const Params& params) {
+  return {.history_ms = params.history_ms,
+          .keep_ms = params.keep_ms,
+          .tombstone_ms = params.tombstone_ms};
 }
 
 /// Whether a new channel has retention by default (engine/compaction/README.md).
@@ -251,20 +248,20 @@ void render_history(json::Writer& w, const std::vector<engine::MemberEvent>& his
 
 }  // namespace
 
-Result<void> channel_create(Request& request) {
-  PTWOP_CHECK(check_name(request.text(0)));
-  const std::string_view type = request.text(1);
+Result<void> channel_create(Request& request, const ChannelCreateParams& params) {
+  PTWOP_CHECK(check_name(params.name));
+  const std::string_view type = params.type;
   if (!types::find_type(type)) {
     std::vector<std::string_view> names;
     for (const types::Type* known : types::all_types()) names.push_back(known->name());
     return fail(Code::invalid_params, fmt::format("There is no type \"{}\": use one of {}.",
                                                   shown(type), fmt::join(names, ", ")));
   }
-  engine::Retention kept = keeping_of(request, 3);
+  engine::Retention kept = keeping_of(params);
   if (!kept.history_ms && forgets(*types::find_type(type))) kept.history_ms = kHistoryMs;
   PTWOP_CHECK(check_keeping(kept, *types::find_type(type)));
-  request.backend.submit([name = std::string(request.text(0)), type = std::string(type),
-                          is_public = request.boolean(2), kept,
+  request.backend.submit([name = std::string(params.name), type = std::string(type),
+                          is_public = params.public_, kept,
                           later = request.later()](engine::Engine& engine) {
     engine.create(name, type, is_public,
                   later.done<engine::ChannelRef>(
@@ -274,12 +271,12 @@ Result<void> channel_create(Request& request) {
   return {};
 }
 
-Result<void> channel_set(Request& request) {
-  const engine::Retention kept = keeping_of(request, 1);
+Result<void> channel_set(Request& request, const ChannelSetParams& params) {
+  const engine::Retention kept = keeping_of(params);
   if (!kept.history_ms && !kept.keep_ms && !kept.tombstone_ms)
     return fail(Code::invalid_params,
                 "Nothing to set: pass \"history_ms\", \"keep_ms\" or \"tombstone_ms\".");
-  if (const auto channel = request.backend.directory->find(request.text(kChannelParam)))
+  if (const auto channel = request.backend.directory->find(params.channel))
     if (const types::Type* type = channel->type) PTWOP_CHECK(check_keeping(kept, *type));
   return with_channel(
       request, [kept](engine::Engine& engine, const std::string& channel, const Later& later) {
@@ -287,9 +284,9 @@ Result<void> channel_set(Request& request) {
       });
 }
 
-Result<void> channel_purge(Request& request) {
+Result<void> channel_purge(Request& request, const ChannelPurgeParams& params) {
   return with_channel(
-      request, [timeout_ms = wait_of(request, 1), &backend = request.backend](
+      request, [timeout_ms = static_cast<uint64_t>(params.timeout_ms), &backend = request.backend](
                    engine::Engine& engine, const std::string& channel, const Later& later) {
         engine.purge(channel, timeout_ms, [=, &backend](const Result<engine::PurgeResult>& purge) {
           if (!purge) return later.fail(purge.error());
@@ -308,20 +305,19 @@ Result<void> channel_purge(Request& request) {
       });
 }
 
-Result<void> channel_join(Request& request) {
-  if (request.text(0).starts_with(access::kTicketPrefix))
-    PTWOP_CHECK(access::invitation_from(request.text(0)));
+Result<void> channel_join(Request& request, const ChannelJoinParams& params) {
+  if (params.address.starts_with(access::kTicketPrefix))
+    PTWOP_CHECK(access::invitation_from(params.address));
   else
-    PTWOP_CHECK(check_address(request.text(0)));
-  engine::JoinOptions options{.carry = request.boolean(3)};
-  if (request.has(2)) {
-    PTWOP_TRY(options.via, split_addresses(request.text(2)));
+    PTWOP_CHECK(check_address(params.address));
+  engine::JoinOptions options{.carry = params.carry};
+  if (params.via) {
+    PTWOP_TRY(options.via, split_addresses(*params.via));
   }
-  if (request.has(1) ||
-      (options.via.empty() && !request.text(0).starts_with(access::kTicketPrefix)))
-    PTWOP_CHECK(check_name(request.text(1)));
-  request.backend.submit([address = std::string(request.text(0)),
-                          name = std::string(request.text(1)), options,
+  if (params.name || (options.via.empty() && !params.address.starts_with(access::kTicketPrefix)))
+    PTWOP_CHECK(check_name(params.name.value_or("")));
+  request.backend.submit([address = std::string(params.address),
+                          name = std::string(params.name.value_or("")), options,
                           later = request.later()](engine::Engine& engine) {
     engine.join(address, name,
                 later.done<engine::ChannelRef>(
@@ -331,7 +327,7 @@ Result<void> channel_join(Request& request) {
   return {};
 }
 
-Result<void> channel_list(Request& request) {
+Result<void> channel_list(Request& request, const ChannelListParams&) {
   const AccessToken token = request.token();
   json::Writer w(request.result());
   w.object().key("channels").array();
@@ -345,18 +341,18 @@ Result<void> channel_list(Request& request) {
   return {};
 }
 
-Result<void> channel_info(Request& request) {
+Result<void> channel_info(Request& request, const ChannelInfoParams&) {
   return with_channel(request,
                       [](engine::Engine& engine, const std::string& channel, const Later& later) {
                         engine.info(channel, later.done<engine::ChannelInfo>(render_info));
                       });
 }
 
-Result<void> channel_leave(Request& request) {
+Result<void> channel_leave(Request& request, const ChannelLeaveParams& params) {
   constexpr uint64_t kStopVotingMs = 10'000;
   return with_channel(
-      request, [only_if_safe = request.boolean(1)](engine::Engine& engine,
-                                                   const std::string& channel, const Later& later) {
+      request, [only_if_safe = params.only_if_safe](
+                   engine::Engine& engine, const std::string& channel, const Later& later) {
         engine.stop_voting(channel, kStopVotingMs, [=, &engine](const Result<std::string>& risk) {
           const auto done = later.done<uint64_t>([risk](json::Writer& w, uint64_t only_here) {
             w.key("left").boolean(true).key("only_here").number(only_here);
@@ -370,21 +366,21 @@ Result<void> channel_leave(Request& request) {
       });
 }
 
-Result<void> channel_grant(Request& request) {
-  const std::string_view id = request.text(1), role = request.text(2);
+Result<void> channel_grant(Request& request, const ChannelGrantParams& params) {
+  const std::string_view id = params.id, role = params.role;
   PTWOP_CHECK(access::key_from_did(id));
   PTWOP_CHECK(check_role(role));
   return with_majority(request,
-                       [id = std::string(id), role = std::string(role), adopt = request.boolean(3)](
+                       [id = std::string(id), role = std::string(role), adopt = params.adopt](
                            engine::Engine& engine, const std::string& channel, const Later& later) {
                          engine.grant(channel, id, role, adopt, done_at(later));
                        });
 }
 
-Result<void> channel_revoke(Request& request) {
-  const std::string id(request.text(1));
+Result<void> channel_revoke(Request& request, const ChannelRevokeParams& params) {
+  const std::string id(params.id);
   PTWOP_TRY(const list::PublicKey key, access::key_from_did(id));
-  const CatchUp catch_up{key, request.boolean(2), request.boolean(3)};
+  const CatchUp catch_up{key, params.now, params.only_if_safe};
   return with_majority(
       request, [=, &backend = request.backend](engine::Engine& engine, const std::string& channel,
                                                const Later& later) {
@@ -399,14 +395,14 @@ Result<void> channel_revoke(Request& request) {
       });
 }
 
-Result<void> channel_invite(Request& request) {
-  const std::string_view role = request.text(1);
-  const int64_t ttl_ms = request.integer(2);
+Result<void> channel_invite(Request& request, const ChannelInviteParams& params) {
+  const std::string_view role = params.role;
+  const int64_t ttl_ms = params.ttl_ms;
   PTWOP_CHECK(check_role(role));
   if (ttl_ms < 1 || ttl_ms > kTicketTtlMsMax)
     return fail(Code::invalid_params, "\"ttl_ms\" must be from 1 ms to ten years.");
   return with_channel(
-      request, [role = std::string(role), ttl_ms, once = request.boolean(3)](
+      request, [role = std::string(role), ttl_ms, once = params.once](
                    engine::Engine& engine, const std::string& channel, const Later& later) {
         engine.invite(channel, role, static_cast<uint64_t>(ttl_ms), once,
                       later.done<engine::Invited>([](json::Writer& w, const auto& made) {
@@ -416,16 +412,16 @@ Result<void> channel_invite(Request& request) {
       });
 }
 
-Result<void> channel_rekey(Request& request) {
+Result<void> channel_rekey(Request& request, const ChannelRekeyParams&) {
   return with_majority(request, [](engine::Engine& engine, const std::string& channel,
                                    const Later& later) { engine.rekey(channel, done_at(later)); });
 }
 
-Result<void> channel_settle(Request& request) {
-  const int64_t upto = request.has(2) ? request.integer(2) : INT64_MAX;
+Result<void> channel_settle(Request& request, const ChannelSettleParams& params) {
+  const int64_t upto = params.upto.value_or(INT64_MAX);
   if (upto < 1) return fail(Code::invalid_params, "\"upto\" must be a positive integer.");
   return with_channel(
-      request, [list = std::string(request.text(1)), upto](
+      request, [list = std::string(params.list), upto](
                    engine::Engine& engine, const std::string& channel, const Later& later) {
         engine.settle(channel, list, static_cast<uint64_t>(upto),
                       later.done<engine::Settled>([](json::Writer& w, const auto& settled) {
@@ -435,8 +431,8 @@ Result<void> channel_settle(Request& request) {
       });
 }
 
-Result<void> channel_members(Request& request) {
-  const bool history = request.boolean(1);
+Result<void> channel_members(Request& request, const ChannelMembersParams& params) {
+  const bool history = params.history;
   return with_channel(request, [history](engine::Engine& engine, const std::string& channel,
                                          const Later& later) {
     engine.members(channel, later.done<engine::Members>([history](json::Writer& w, const auto& m) {
@@ -448,17 +444,17 @@ Result<void> channel_members(Request& request) {
   });
 }
 
-Result<void> channel_wait(Request& request) {
+Result<void> channel_wait(Request& request, const ChannelWaitParams& params) {
   std::vector<std::string> tokens;
-  const json::Value& at = request.value(1);
+  const json::Value& at = params.at;
   PTWOP_CHECK(tokens_from(at));
   if (at.is(json::Kind::string)) tokens.push_back(at.text);
   for (const json::Value& item : json::Items(at)) tokens.push_back(item.text);
-  int64_t timeout_ms = request.integer(2);
+  int64_t timeout_ms = params.timeout_ms;
   if (timeout_ms < 0) return fail(Code::invalid_params, "\"timeout_ms\" must not be negative.");
   if (!request.on_socket()) timeout_ms = std::min(timeout_ms, kGuestWaitMsMax);
-  const std::string_view peer = request.text(3);
-  if (request.has(3) && peer != "any") PTWOP_CHECK(access::key_from_did(peer));
+  const std::string_view peer = params.peer.value_or("");
+  if (params.peer && peer != "any") PTWOP_CHECK(access::key_from_did(peer));
   return with_channel(
       request, [tokens = std::move(tokens), timeout_ms, peer = std::string(peer)](
                    engine::Engine& engine, const std::string& channel, const Later& later) {
@@ -468,7 +464,7 @@ Result<void> channel_wait(Request& request) {
       });
 }
 
-Result<void> channel_clock(Request& request) {
+Result<void> channel_clock(Request& request, const ChannelClockParams&) {
   return with_channel(
       request, [](engine::Engine& engine, const std::string& channel, const Later& later) {
         engine.clock(channel,

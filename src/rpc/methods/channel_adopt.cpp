@@ -37,22 +37,19 @@ void render_adopted(json::Writer& w, const engine::Adopted& adopted) {
 
 }  // namespace
 
-Result<void> channel_adopt(Request& request) {
+Result<void> channel_adopt(Request& request, const ChannelAdoptParams& params) {
   using Action = engine::AdoptRequest::Action;
-  PTWOP_CHECK(check_channel(request.text(kChannelParam)));
+  PTWOP_CHECK(check_channel(params.channel));
   engine::AdoptRequest what;
-  PTWOP_TRY(what.writer, access::key_from_did(request.text(1)));
-  what.action = request.boolean(2)   ? Action::list
-                : request.boolean(3) ? Action::discard
-                                     : Action::adopt;
+  PTWOP_TRY(what.writer, access::key_from_did(params.id));
+  what.action = params.dry_run ? Action::list : params.discard ? Action::discard : Action::adopt;
   const auto render = [action = what.action](json::Writer& w, const engine::Adopted& adopted) {
     w.key("outcome").string(action == Action::list      ? "listed"
                             : action == Action::discard ? "discarded"
                                                         : "adopted");
     render_adopted(w, adopted);
   };
-  request.backend.work([&backend = request.backend, what,
-                        channel = std::string(request.text(kChannelParam)),
+  request.backend.work([&backend = request.backend, what, channel = std::string(params.channel),
                         done = request.later().done<engine::Adopted>(render)] {
     done(adopt_all(backend, channel, what));
   });

@@ -187,11 +187,11 @@ void Call::respond_or_wait(const TimedView& now) {
 
 }  // namespace
 
-Result<void> channel_changes(Request& request) {
-  const std::string_view name = request.text(kChannelParam);
+Result<void> channel_changes(Request& request, const ChannelChangesParams& params) {
+  const std::string_view name = params.channel;
   PTWOP_CHECK(check_channel(name));
-  PTWOP_TRY(Since since, since_from(request.has(1) ? &request.value(1) : nullptr));
-  const int64_t limit = request.integer(3), wait_ms = request.integer(4);
+  PTWOP_TRY(Since since, since_from(params.since));
+  const int64_t limit = params.limit, wait_ms = params.wait_ms;
   if (limit < 1 || limit > static_cast<int64_t>(limits::kPageMax))
     return fail(Code::invalid_params,
                 fmt::format("\"limit\" must be from 1 to {}.", limits::kPageMax));
@@ -201,11 +201,11 @@ Result<void> channel_changes(Request& request) {
   const auto call = std::make_shared<Call>(
       request, request.later(wait_ms ? AnswerSize::waits : AnswerSize::large), channel);
   call->since = std::move(since);
-  call->prefix = request.text(2);
+  call->prefix = params.prefix.value_or("");
   call->limit = static_cast<size_t>(limit);
   call->until_ms = request.backend.clock->mono_ms() + static_cast<uint64_t>(wait_ms);
   call->waits = wait_ms > 0;
-  call->records = request.boolean(5);
+  call->records = params.records;
   call->follow({}, 0);
   return {};
 }

@@ -259,21 +259,21 @@ class Import {
 
 }  // namespace
 
-Result<void> channel_export(Request& request) {
-  const std::string_view name = request.text(kChannelParam);
+Result<void> channel_export(Request& request, const ChannelExportParams& params) {
+  const std::string_view name = params.channel;
   PTWOP_CHECK(check_channel(name));
-  PTWOP_CHECK(check_path(request.text(1)));
-  Export what{std::string(name), std::string(request.text(1)), {}};
-  if (request.has(2)) {
-    const auto id = from_hex(request.text(2));
+  PTWOP_CHECK(check_path(params.to));
+  Export what{std::string(name), std::string(params.to), {}};
+  if (params.list) {
+    const auto id = from_hex(*params.list);
     if (!id || id->size() != list::ListId::kSize)
-      return fail(Code::invalid_params,
-                  fmt::format("\"{}\" is not a list id. channel.info shows the ids.",
-                              shown(request.text(2))));
+      return fail(
+          Code::invalid_params,
+          fmt::format("\"{}\" is not a list id. channel.info shows the ids.", shown(*params.list)));
     what.of.only = list::ListId::from(*id);
   }
-  if (request.has(3)) {
-    PTWOP_TRY(const auto ats, tokens_from(request.value(3)));
+  if (params.since) {
+    PTWOP_TRY(const auto ats, tokens_from(*params.since));
     for (const list::At& at : ats) what.of.since[at.list] = at.position;
   }
   const engine::ChannelRef channel = request.backend.directory->find(name);
@@ -287,12 +287,14 @@ Result<void> channel_export(Request& request) {
   return {};
 }
 
-Result<void> channel_import(Request& request) {
-  PTWOP_CHECK(check_path(request.text(0)));
-  if (request.has(1)) PTWOP_CHECK(check_name(request.text(1)));
-  request.backend.work(
-      [&backend = request.backend, later = request.later(), from = std::string(request.text(0)),
-       name = std::string(request.text(1))] { later.answer(Import(backend, from, name).run()); });
+Result<void> channel_import(Request& request, const ChannelImportParams& params) {
+  PTWOP_CHECK(check_path(params.from));
+  if (params.name) PTWOP_CHECK(check_name(*params.name));
+  request.backend.work([&backend = request.backend, later = request.later(),
+                        from = std::string(params.from),
+                        name = std::string(params.name.value_or(""))] {
+    later.answer(Import(backend, from, name).run());
+  });
   return {};
 }
 

@@ -172,9 +172,9 @@ class Revert {
 
 }  // namespace
 
-Result<void> channel_revert(Request& request) {
-  PTWOP_TRY(const auto to, moment(request, 1));
-  PTWOP_CHECK(check_request_id(request, 4));
+Result<void> channel_revert(Request& request, const ChannelRevertParams& params) {
+  PTWOP_TRY(const auto to, moment(request, params.to));
+  PTWOP_CHECK(check_request_id(params.request));
   PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request));
   const std::string_view type = channel->type.load()->name();
   if (type != "kv" && type != "doc")
@@ -182,8 +182,8 @@ Result<void> channel_revert(Request& request) {
                                               channel->name, type, instead_of_reverting(type)));
   request.backend.work([later = request.later(AnswerSize::large),
                         revert = std::make_shared<Revert>(
-                            request.backend, channel, *to, std::string(request.text(2)),
-                            request.boolean(3), std::string(request.text(4)))] {
+                            request.backend, channel, *to, std::string(params.prefix.value_or("")),
+                            params.dry_run, std::string(params.request.value_or("")))] {
     if (later.cancelled()) return;
     later.answer(revert->run());
   });

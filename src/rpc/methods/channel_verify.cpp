@@ -334,10 +334,10 @@ class Verify {
 
 }  // namespace
 
-Result<void> channel_verify(Request& request) {
-  const std::string_view name = request.text(kChannelParam);
+Result<void> channel_verify(Request& request, const ChannelVerifyParams& params) {
+  const std::string_view name = params.channel;
   PTWOP_CHECK(check_channel(name));
-  const bool repair = request.boolean(1);
+  const bool repair = params.repair;
   const bool is_open = request.backend.phase == Phase::ready;
   if (!is_open && !request.backend.is_closed_for_repair()) return request.backend.unready();
   const engine::ChannelRef channel = is_open ? request.backend.directory->find(name) : nullptr;

@@ -107,9 +107,8 @@ Result<void> check_value_size(BytesView cbor) {
   return {};
 }
 
-Result<void> check_request_id(const Request& request, size_t index) {
-  const size_t size = request.text(index).size();
-  if (request.has(index) && (size == 0 || size > limits::kRequestIdBytesMax))
+Result<void> check_request_id(std::optional<std::string_view> id) {
+  if (id && (id->empty() || id->size() > limits::kRequestIdBytesMax))
     return fail(Code::invalid_params, "\"request\" has 1 to 64 bytes.");
   return {};
 }
@@ -124,7 +123,7 @@ namespace {
 
 /// `type`: null for any that is known.
 Result<engine::ChannelRef> find_to_read(const Request& request, const types::Type* type) {
-  const std::string_view name = request.text(kChannelParam);
+  const std::string_view name = request.channel();
   PTWOP_CHECK(check_channel(name));
   engine::ChannelRef channel = request.backend.directory->find(name);
   if (!channel) return no_channel(name);
@@ -177,23 +176,22 @@ void append_writer(std::string& out, const list::PublicKey& writer) {
 
 Result<Page> page_to_read(const Request& request, const types::Type& type,
                           const PageParams& params) {
-  const std::string_view name = request.text(kChannelParam);
+  const std::string_view name = request.channel();
   PTWOP_CHECK(check_channel(name));
   Page page;
   page.method = request.method();
-  if (params.prefix) page.prefix = request.text(*params.prefix);
-  if (params.reverse) page.reverse = request.boolean(*params.reverse);
-  const int64_t limit = request.integer(params.limit);
+  page.prefix = params.prefix.value_or("");
+  page.reverse = params.reverse;
+  const int64_t limit = params.limit;
   if (limit < 1 || limit > static_cast<int64_t>(limits::kPageMax))
     return fail(Code::invalid_params,
                 fmt::format("\"limit\" must be from 1 to {}.", limits::kPageMax));
   page.limit = static_cast<size_t>(limit);
-  if (request.has(params.after)) {
+  if (params.after) {
     // What no page of any channel gave is refused even when the channel is not here.
     const engine::ChannelRef channel = request.backend.directory->find(name);
-    PTWOP_TRY(page.after,
-              place_from({page.method, page.prefix, page.reverse},
-                         channel ? &channel->cid : nullptr, request.text(params.after)));
+    PTWOP_TRY(page.after, place_from({page.method, page.prefix, page.reverse},
+                                     channel ? &channel->cid : nullptr, *params.after));
   }
   PTWOP_TRY(page.channel, channel_to_read(request, type));
   return page;

@@ -10,13 +10,10 @@
 #include "engine/engine.h"
 #include "list/position.h"
 #include "rpc/cursor.h"
-#include "rpc/request.h"
+#include "rpc/method_params.h"
 #include "types/type.h"
 
 namespace ptwop::rpc {
-
-/// Where `channel` stands in every method's row that has it.
-inline constexpr size_t kChannelParam = 0;
 
 /// invalid_params unless it is a local name (1 to 64 bytes of UTF-8, no control characters, no
 /// leading `/`).
@@ -36,7 +33,7 @@ Result<void> check_path(std::string_view path);
 Result<std::vector<list::At>> tokens_from(const json::Value& value);
 Error no_channel(std::string_view channel);
 Error no_key(std::string_view key);
-Result<void> check_request_id(const Request& request, size_t index);
+Result<void> check_request_id(std::optional<std::string_view> id);
 
 /// Appends name, address and type.
 void render_opened(json::Writer& w, const engine::ChannelView& channel);
@@ -88,11 +85,6 @@ void read_scan(Request& request, const engine::ChannelRef& channel, Render rende
   });
 }
 
-/// A number that its schema keeps from being negative: a time in ms, most often.
-inline uint64_t wait_of(const Request& request, size_t index) {
-  return static_cast<uint64_t>(request.integer(index));
-}
-
 /// What a list method was asked for: a page of a channel, from a place on.
 struct Page {
   engine::ChannelRef channel;
@@ -102,11 +94,20 @@ struct Page {
   std::optional<std::string> after;
   size_t limit = 0;
 };
-/// Where the parameters stand in the method's row.
+/// The parameters that list methods share. Converts from any method's that has `after` and `limit`.
 struct PageParams {
-  std::optional<size_t> prefix;
-  size_t after, limit;
-  std::optional<size_t> reverse;
+  template <class Params>
+  PageParams(const Params& params) : after(params.after), limit(params.limit) {
+    if constexpr (requires { params.prefix; }) prefix = params.prefix;
+    if constexpr (requires { params.reverse; }) reverse = params.reverse;
+  }
+  /// For the history of one key, which takes the place of the prefix.
+  template <class Params>
+  PageParams(const Params& params, std::string_view key)
+      : prefix(key), after(params.after), limit(params.limit) {}
+  std::optional<std::string_view> prefix, after;
+  int64_t limit;
+  bool reverse = false;
 };
 /// As channel_to_read, with the page's own -32602 before the rest.
 Result<Page> page_to_read(const Request& request, const types::Type& type,

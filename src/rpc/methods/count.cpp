@@ -18,25 +18,30 @@ Result<void> append_count_op(Write& write, const Clock&, const json::Value& op) 
 
 }  // namespace
 
-Result<void> count_add(Request& request) {
-  const std::string_view channel = request.text(kChannelParam), key = request.text(1);
+Result<void> count_add(Request& request, const CountAddParams& params) {
+  const std::string_view channel = params.channel, key = params.key;
   PTWOP_CHECK(check_channel(channel));
   PTWOP_CHECK(check_key(key));
-  PTWOP_CHECK(check_request_id(request, 3));
-  Write write{std::string(channel),         &types::count_type(), {},
-              std::string(request.text(3)), check_key_size(key),  {}};
-  if (write.size.ok()) write.ops.push_back(types::count_add_op(key, request.integer(2)));
+  PTWOP_CHECK(check_request_id(params.request));
+  Write write{std::string(channel),
+              &types::count_type(),
+              {},
+              std::string(params.request.value_or("")),
+              check_key_size(key),
+              {}};
+  if (write.size.ok()) write.ops.push_back(types::count_add_op(key, params.by));
   return submit_write(request, std::move(write));
 }
 
-Result<void> count_batch(Request& request) {
-  PTWOP_TRY(Write write, read_additions(request, types::count_type(), append_count_op));
+Result<void> count_batch(Request& request, const CountBatchParams& params) {
+  PTWOP_TRY(Write write, read_additions(request, params.ops, params.request, types::count_type(),
+                                        append_count_op));
   write.admit = types::count_check_overflow;
   return submit_write(request, std::move(write));
 }
 
-Result<void> count_get(Request& request) {
-  const std::string_view key = request.text(1);
+Result<void> count_get(Request& request, const CountGetParams& params) {
+  const std::string_view key = params.key;
   PTWOP_CHECK(check_key(key));
   PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, types::count_type()));
   PTWOP_CHECK(check_key_size(key));
@@ -52,9 +57,8 @@ Result<void> count_get(Request& request) {
                     });
 }
 
-Result<void> count_list(Request& request) {
-  PTWOP_TRY(const Page page, page_to_read(request, types::count_type(),
-                                          {.prefix = 1, .after = 2, .limit = 3, .reverse = {}}));
+Result<void> count_list(Request& request, const CountListParams& params) {
+  PTWOP_TRY(const Page page, page_to_read(request, types::count_type(), params));
   read_scan(
       request, page.channel,
       [page](const types::StateReader& state, std::string& out) -> Result<void> {

@@ -184,54 +184,52 @@ Result<void> append_doc_op(Write& write, const Clock& clock, const json::Value& 
 }
 
 Write write_to(const Request& request, std::string_view request_id) {
-  return {.channel = std::string(request.text(kChannelParam)),
+  return {.channel = std::string(request.channel()),
           .type = &types::doc_type(),
           .request = std::string(request_id),
           .admit = rebase_on_current_state(*request.backend.clock)};
 }
 
-/// Submits `write`, on the condition in the `if_version` parameter at index `param`, if present.
-Result<void> submit_if_version(Request& request, Write write, size_t param) {
-  const json::Value* version = request.has(param) ? &request.value(param) : nullptr;
-  PTWOP_CHECK(expect_version(write, request.text(1), version));
+template <class Params>
+Result<void> submit_if_version(Request& request, Write write, const Params& params) {
+  PTWOP_CHECK(expect_version(write, params.id, params.if_version));
   return submit_if(request, std::move(write), version_of_doc);
 }
 
 }  // namespace
 
-Result<void> doc_put(Request& request) {
-  PTWOP_CHECK(check_channel(request.text(kChannelParam)));
-  PTWOP_CHECK(check_key(request.text(1), "id"));
-  PTWOP_TRY(const auto expires,
-            expiry(*request.backend.clock, request.has(3) ? &request.value(3) : nullptr));
-  PTWOP_CHECK(check_request_id(request, 4));
-  Write write = write_to(request, request.text(4));
-  if (request.boolean(6) && !request.on_socket())
+Result<void> doc_put(Request& request, const DocPutParams& params) {
+  PTWOP_CHECK(check_channel(params.channel));
+  PTWOP_CHECK(check_key(params.id, "id"));
+  PTWOP_TRY(const auto expires, expiry(*request.backend.clock, params.ttl_ms));
+  PTWOP_CHECK(check_request_id(params.request));
+  Write write = write_to(request, params.request.value_or(""));
+  if (params.held && !request.on_socket())
     return fail(Code::not_permitted,
                 "An ephemeral (\"held\") document needs a connection to the unix socket. Use "
                 "ptwopctl keep.");
-  if (request.boolean(6)) {
+  if (params.held) {
     // The holder needs read access to notice when the document is deleted.
     PTWOP_CHECK(channel_to_read(request, types::doc_type()));
     write.keeper = request.ended();
   }
-  PTWOP_CHECK(append_put(write, request.text(1), request.value(2), expires));
-  return submit_if_version(request, std::move(write), 5);
+  PTWOP_CHECK(append_put(write, params.id, params.value, expires));
+  return submit_if_version(request, std::move(write), params);
 }
 
-Result<void> doc_patch(Request& request) {
-  PTWOP_CHECK(check_channel(request.text(kChannelParam)));
-  PTWOP_CHECK(check_key(request.text(1), "id"));
-  PTWOP_CHECK(check_request_id(request, 3));
-  Write write = write_to(request, request.text(3));
-  PTWOP_CHECK(append_patch(write, request.text(1), request.value(2)));
+Result<void> doc_patch(Request& request, const DocPatchParams& params) {
+  PTWOP_CHECK(check_channel(params.channel));
+  PTWOP_CHECK(check_key(params.id, "id"));
+  PTWOP_CHECK(check_request_id(params.request));
+  Write write = write_to(request, params.request.value_or(""));
+  PTWOP_CHECK(append_patch(write, params.id, params.patch));
   check_patch_keys(write);
-  return submit_if_version(request, std::move(write), 4);
+  return submit_if_version(request, std::move(write), params);
 }
 
-Result<void> doc_del(Request& request) {
-  const std::string_view id = request.text(1);
-  PTWOP_CHECK(check_channel(request.text(kChannelParam)));
+Result<void> doc_del(Request& request, const DocDelParams& params) {
+  const std::string_view id = params.id;
+  PTWOP_CHECK(check_channel(params.channel));
   PTWOP_CHECK(check_key(id, "id"));
   Write write = write_to(request, {});
   write.size = check_key_size(id);
@@ -241,23 +239,23 @@ Result<void> doc_del(Request& request) {
     PTWOP_TRY(const auto row, types::Document::row(state, id));
     return row && row->live(clock.wall_ms()) ? Result<void>() : no_document(id);
   };
-  return submit_if_version(request, std::move(write), 2);
+  return submit_if_version(request, std::move(write), params);
 }
 
-Result<void> doc_batch(Request& request) {
-  PTWOP_CHECK(check_channel(request.text(kChannelParam)));
-  PTWOP_CHECK(check_request_id(request, 2));
-  Write write = write_to(request, request.text(2));
-  PTWOP_CHECK(read_ops(request, write, append_doc_op));
+Result<void> doc_batch(Request& request, const DocBatchParams& params) {
+  PTWOP_CHECK(check_channel(params.channel));
+  PTWOP_CHECK(check_request_id(params.request));
+  Write write = write_to(request, params.request.value_or(""));
+  PTWOP_CHECK(read_ops(request, params.ops, write, append_doc_op));
   check_patch_keys(write);
   return submit_if(request, std::move(write), version_of_doc);
 }
 
-Result<void> doc_get(Request& request) {
-  const std::string_view id = request.text(1), path = request.text(2);
+Result<void> doc_get(Request& request, const DocGetParams& params) {
+  const std::string_view id = params.id, path = params.path.value_or("");
   PTWOP_CHECK(check_key(id, "id"));
   if (!ipld::valid_pointer(path)) return no_pointer();
-  PTWOP_TRY(const auto as_of, moment(request, 3));
+  PTWOP_TRY(const auto as_of, moment(request, params.as_of));
   PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, types::doc_type()));
   PTWOP_CHECK(check_key_size(id));
   if (as_of) {
@@ -275,10 +273,9 @@ Result<void> doc_get(Request& request) {
       });
 }
 
-Result<void> doc_list(Request& request) {
-  PTWOP_TRY(const auto as_of, moment(request, 5));
-  PTWOP_TRY(const Page page, page_to_read(request, types::doc_type(),
-                                          {.prefix = 1, .after = 2, .limit = 3, .reverse = 4}));
+Result<void> doc_list(Request& request, const DocListParams& params) {
+  PTWOP_TRY(const auto as_of, moment(request, params.as_of));
+  PTWOP_TRY(const Page page, page_to_read(request, types::doc_type(), params));
   if (as_of) {
     read_with_history(request, page.channel, as_of, [page](const ReadView& view, std::string& out) {
       return render_documents(view, page, out);
@@ -293,17 +290,17 @@ Result<void> doc_list(Request& request) {
   return {};
 }
 
-Result<void> doc_index(Request& request) {
-  const std::string path(request.text(1));
-  const bool drop = request.boolean(2);
+Result<void> doc_index(Request& request, const DocIndexParams& params) {
+  const std::string path(params.path.value_or(""));
+  const bool drop = params.drop;
   if (!ipld::valid_pointer(path)) return no_pointer();
   if (drop && path.empty()) return fail(Code::invalid_params, "\"drop\" needs a \"path\".");
-  if (request.has(3) && (request.integer(3) < 0 || request.integer(3) > kIndexWaitMsMax))
+  if (params.wait_ms && (*params.wait_ms < 0 || *params.wait_ms > kIndexWaitMsMax))
     return fail(Code::invalid_params,
                 fmt::format("\"wait_ms\" must be from 0 to {}.", kIndexWaitMsMax));
   PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, types::doc_type()));
-  const engine::IndexRequest change{path, drop,
-                                    request.has(3) ? wait_of(request, 3) : kUntilBuiltMs};
+  const engine::IndexRequest change{
+      path, drop, params.wait_ms ? static_cast<uint64_t>(*params.wait_ms) : kUntilBuiltMs};
   request.backend.submit(
       [later = request.later(), address = channel->address, change](engine::Engine& engine) {
         engine.index(address, change, later.done<engine::IndexStatus>(render_indexes),
@@ -312,10 +309,9 @@ Result<void> doc_index(Request& request) {
   return {};
 }
 
-Result<void> doc_history(Request& request) {
-  PTWOP_CHECK(check_key(request.text(1), "id"));
-  PTWOP_TRY(const Page page,
-            page_to_read(request, types::doc_type(), {.prefix = 1, .after = 2, .limit = 3}));
+Result<void> doc_history(Request& request, const DocHistoryParams& params) {
+  PTWOP_CHECK(check_key(params.id, "id"));
+  PTWOP_TRY(const Page page, page_to_read(request, types::doc_type(), {params, params.id}));
   PTWOP_CHECK(check_key_size(page.prefix));
   read_with_history(
       request, page.channel, {}, [page](const ReadView& view, std::string& out) -> Result<void> {

@@ -11,19 +11,21 @@
 namespace ptwop::rpc {
 namespace {
 
-constexpr size_t kWriteParam = 1, kPrefixesParam = 2, kAllowPrivateParam = 3, kFirstLimitParam = 4;
 constexpr int64_t kWriteLimitMax = (int64_t{1} << 53) - 1;
 
-Result<WriteLimits> write_limits_from(const Request& request) {
-  WriteLimits out;
-  size_t index = kFirstLimitParam;
+Result<WriteLimits> write_limits_from(const GatewayOpenParams& params) {
+  const WriteLimits out{.record_bytes = static_cast<uint64_t>(params.record_bytes),
+                        .author_rate = static_cast<uint64_t>(params.author_rate),
+                        .client_rate = static_cast<uint64_t>(params.client_rate),
+                        .author_bytes = static_cast<uint64_t>(params.author_bytes),
+                        .client_bytes = static_cast<uint64_t>(params.client_bytes),
+                        .total_bytes = static_cast<uint64_t>(params.total_bytes)};
   for (const auto& [name, limit] : kWriteLimits) {
     const int64_t most =
         limit == &WriteLimits::record_bytes ? int64_t{limits::kValueBytesMax} : kWriteLimitMax;
-    const int64_t value = request.integer(index++);
+    const auto value = static_cast<int64_t>(out.*limit);
     if (value < 1 || value > most)
       return fail(Code::invalid_params, fmt::format("\"{}\" must be from 1 to {}.", name, most));
-    out.*limit = static_cast<uint64_t>(value);
   }
   return out;
 }
@@ -64,7 +66,7 @@ std::string_view opening_warning(const Backend& backend, const engine::ChannelVi
 }
 
 Result<engine::ChannelRef> joined_channel(const Request& request) {
-  const std::string_view name = request.text(kChannelParam);
+  const std::string_view name = request.channel();
   PTWOP_CHECK(check_channel(name));
   if (engine::ChannelRef channel = request.backend.directory->find(name)) return channel;
   return no_channel(name);
@@ -89,16 +91,16 @@ void save_openings(Request& request, OpeningRef opening, std::string result) {
 
 }  // namespace
 
-Result<void> gateway_open(Request& request) {
+Result<void> gateway_open(Request& request, const GatewayOpenParams& params) {
   const auto opening = std::make_shared<Opening>();
-  opening->write = request.boolean(kWriteParam);
-  if (request.has(kPrefixesParam)) {
-    PTWOP_TRY(opening->prefixes, prefixes_from(request.value(kPrefixesParam)));
+  opening->write = params.write;
+  if (params.prefixes) {
+    PTWOP_TRY(opening->prefixes, prefixes_from(*params.prefixes));
   }
-  PTWOP_TRY(opening->limits, write_limits_from(request));
+  PTWOP_TRY(opening->limits, write_limits_from(params));
   PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request));
   PTWOP_CHECK(check_can_open(*channel, *opening));
-  if (!channel->is_public && !request.boolean(kAllowPrivateParam))
+  if (!channel->is_public && !params.allow_private)
     return Error{
         Code::invalid_params,
         fmt::format("The channel \"{}\" is private, and opening it lets anyone who reaches "
@@ -121,7 +123,7 @@ Result<void> gateway_open(Request& request) {
   return {};
 }
 
-Result<void> gateway_close(Request& request) {
+Result<void> gateway_close(Request& request, const GatewayCloseParams&) {
   PTWOP_TRY(const engine::ChannelRef channel, joined_channel(request));
   const OpeningRef opening = request.backend.openings.find(channel);
   if (opening) request.backend.openings.close(opening);
@@ -130,7 +132,7 @@ Result<void> gateway_close(Request& request) {
   return {};
 }
 
-Result<void> gateway_list(Request& request) {
+Result<void> gateway_list(Request& request, const GatewayListParams&) {
   json::Writer w(request.result());
   w.object().key("channels").array();
   for (const auto& [name, channel] : request.backend.directory->all())
@@ -142,7 +144,7 @@ Result<void> gateway_list(Request& request) {
   return {};
 }
 
-Result<void> gateway_describe(Request& request) {
+Result<void> gateway_describe(Request& request, const GatewayDescribeParams&) {
   PTWOP_TRY(const engine::ChannelRef channel, joined_channel(request));
   const types::Type* type = channel->type.load();
   json::Writer w(request.result());

@@ -116,18 +116,17 @@ void write_health(json::Writer& w, engine::Health health, const Disk& disk, bool
 
 }  // namespace
 
-Result<void> raft_status(Request& request) {
-  PTWOP_CHECK(check_channel(request.text(kChannelParam)));
-  PTWOP_TRY(const std::string partition, partition_of(request, 1));
-  const engine::GroupRef of(std::string(request.text(kChannelParam)),
-                            partition == "main" ? "" : partition);
+Result<void> raft_status(Request& request, const RaftStatusParams& params) {
+  PTWOP_CHECK(check_channel(params.channel));
+  PTWOP_TRY(const std::string partition, partition_of(params.partition));
+  const engine::GroupRef of(std::string(params.channel), partition == "main" ? "" : partition);
   request.backend.submit(
       [of, done = request.later().done<engine::ChannelHealth>(write_group_status)](
           engine::Engine& engine) { engine.check_group(of, done); });
   return {};
 }
 
-Result<void> system_health(Request& request) {
+Result<void> system_health(Request& request, const SystemHealthParams&) {
   Backend& backend = request.backend;
   const bool is_closed = backend.phase != Phase::ready;
   if (is_closed && !backend.is_closed_for_repair()) return backend.unready();

@@ -3,19 +3,19 @@
 
 namespace ptwop::rpc {
 
-Result<void> identity_export(Request& request) {
-  PTWOP_CHECK(check_path(request.text(0)));
+Result<void> identity_export(Request& request, const IdentityExportParams& params) {
+  PTWOP_CHECK(check_path(params.to));
   request.backend.work([&backend = request.backend, later = request.later(),
-                        to = std::string(request.text(0)), clear = request.boolean(1)] {
+                        to = std::string(params.to), clear = params.clear] {
     later.answer(backend.export_identity(to, clear), R"({"id":")" + backend.identity + "\"}");
   });
   return {};
 }
 
-Result<void> identity_import(Request& request) {
-  PTWOP_CHECK(check_path(request.text(0)));
+Result<void> identity_import(Request& request, const IdentityImportParams& params) {
+  PTWOP_CHECK(check_path(params.from));
   request.backend.work(
-      [&backend = request.backend, later = request.later(), from = std::string(request.text(0))] {
+      [&backend = request.backend, later = request.later(), from = std::string(params.from)] {
         backend.import_identity(
             from, later.done<Imported>([](json::Writer& w, const Imported& imported) {
               w.key("id").string(imported.id).key("stopping").boolean(imported.stopping);
@@ -25,10 +25,10 @@ Result<void> identity_import(Request& request) {
   return {};
 }
 
-Result<void> identity_rotate(Request& request) {
+Result<void> identity_rotate(Request& request, const IdentityRotateParams& params) {
   Backend& backend = request.backend;
   PTWOP_TRY(const list::PublicKey me, access::key_from_did(backend.identity));
-  const CatchUp catch_up{me, request.boolean(0), request.boolean(1)};
+  const CatchUp catch_up{me, params.now, params.only_if_safe};
   const Later later = request.later();
   const auto rotate = [&backend, later](const std::string& warning) {
     const auto next = backend.rotate_identity();
@@ -47,7 +47,7 @@ Result<void> identity_rotate(Request& request) {
   return {};
 }
 
-Result<void> identity_show(Request& request) {
+Result<void> identity_show(Request& request, const IdentityShowParams&) {
   json::Writer(request.result()).object().key("id").string(request.backend.identity).end_object();
   return {};
 }

@@ -22,7 +22,7 @@ using types::KvFormat;
 /// Returns the format of `kv` unless the request's channel is `owned`. A missing channel or another
 /// type is reported later, in the usual order of errors.
 const KvFormat& format_of(const Request& request) {
-  const engine::ChannelRef channel = request.backend.directory->find(request.text(kChannelParam));
+  const engine::ChannelRef channel = request.backend.directory->find(request.channel());
   return channel && channel->type.load() == &types::owned_type() ? types::owned_format()
                                                                  : types::kv_format();
 }
@@ -222,22 +222,25 @@ Result<void> admit_always(const types::StateReader&, std::vector<Bytes>&) { retu
 
 }  // namespace
 
-Result<void> kv_put(Request& request) {
-  const std::string_view channel = request.text(kChannelParam), key = request.text(1);
+Result<void> kv_put(Request& request, const KvPutParams& params) {
+  const std::string_view channel = params.channel, key = params.key;
   PTWOP_CHECK(check_channel(channel));
   PTWOP_CHECK(check_key(key));
-  PTWOP_TRY(const Bytes value, ipld::cbor_from_json(request.value(2)));
-  PTWOP_TRY(const auto expires,
-            expiry(*request.backend.clock, request.has(3) ? &request.value(3) : nullptr));
-  PTWOP_CHECK(check_request_id(request, 4));
+  PTWOP_TRY(const Bytes value, ipld::cbor_from_json(params.value));
+  PTWOP_TRY(const auto expires, expiry(*request.backend.clock, params.ttl_ms));
+  PTWOP_CHECK(check_request_id(params.request));
   const KvFormat& format = format_of(request);
-  Write write{std::string(channel),         &format.type,        {},
-              std::string(request.text(4)), check_key_size(key), {}};
+  Write write{std::string(channel),
+              &format.type,
+              {},
+              std::string(params.request.value_or("")),
+              check_key_size(key),
+              {}};
   if (write.size.ok()) write.size = check_value_size(value);
   if (write.size.ok()) write.ops.push_back(types::kv_put_op(key, value, expires));
-  PTWOP_CHECK(expect_version(write, key, request.has(5) ? &request.value(5) : nullptr));
+  PTWOP_CHECK(expect_version(write, key, params.if_version));
   write.admit = admit_always;
-  if (request.boolean(6)) {
+  if (params.keep_ttl) {
     if (expires)
       return fail(Code::invalid_params,
                   R"(Give "ttl_ms" or "keep_ttl", not both: nothing was written.)");
@@ -247,14 +250,14 @@ Result<void> kv_put(Request& request) {
   return submit_if(request, std::move(write), version_in(format));
 }
 
-Result<void> kv_get(Request& request) {
-  const std::string_view key = request.text(1);
+Result<void> kv_get(Request& request, const KvGetParams& params) {
+  const std::string_view key = params.key;
   PTWOP_CHECK(check_key(key));
-  PTWOP_TRY(const auto as_of, moment(request, 3));
+  PTWOP_TRY(const auto as_of, moment(request, params.as_of));
   const KvFormat& format = format_of(request);
   PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, format.type));
   PTWOP_CHECK(check_key_size(key));
-  if (const bool siblings = request.boolean(2); siblings || as_of) {
+  if (const bool siblings = params.siblings; siblings || as_of) {
     read_with_history(
         request, channel, as_of,
         [&format, siblings, wanted = std::string(key)](const ReadView& view, std::string& out) {
@@ -271,12 +274,12 @@ Result<void> kv_get(Request& request) {
       });
 }
 
-Result<void> kv_get_many(Request& request) {
+Result<void> kv_get_many(Request& request, const KvGetManyParams& params) {
   const Error invalid =
       fail(Code::invalid_params,
            fmt::format("\"keys\" must be a list of 1 to {} non-empty strings.", limits::kPageMax));
   std::vector<std::string> keys;
-  for (const json::Value& key : json::Items(request.value(1))) {
+  for (const json::Value& key : json::Items(params.keys)) {
     if (!key.is(json::Kind::string) || key.text.empty() || keys.size() == limits::kPageMax)
       return invalid;
     keys.push_back(key.text);
@@ -292,15 +295,14 @@ Result<void> kv_get_many(Request& request) {
   return {};
 }
 
-Result<void> kv_expire(Request& request) {
-  const std::string_view key = request.text(1);
+Result<void> kv_expire(Request& request, const KvExpireParams& params) {
+  const std::string_view key = params.key;
   PTWOP_CHECK(check_key(key));
   const Clock& clock = *request.backend.clock;
-  PTWOP_TRY(const auto expires, expiry(clock, request.has(2) ? &request.value(2) : nullptr));
+  PTWOP_TRY(const auto expires, expiry(clock, params.ttl_ms));
   const KvFormat& format = format_of(request);
-  Write write{
-      std::string(request.text(kChannelParam)), &format.type, {}, {}, check_key_size(key), {}};
-  PTWOP_CHECK(expect_version(write, key, request.has(3) ? &request.value(3) : nullptr));
+  Write write{std::string(params.channel), &format.type, {}, {}, check_key_size(key), {}};
+  PTWOP_CHECK(expect_version(write, key, params.if_version));
   PTWOP_CHECK(channel_to_read(request, format.type));
   write.admit = [&format, &clock, expires, key = std::string(key)](
                     const types::StateReader& state, std::vector<Bytes>& ops) -> Result<void> {
@@ -313,11 +315,11 @@ Result<void> kv_expire(Request& request) {
 }
 
 // The scan runs on the reader's thread, so that it cannot delay other writes.
-Result<void> kv_del_prefix(Request& request) {
+Result<void> kv_del_prefix(Request& request, const KvDelPrefixParams& params) {
   const KvFormat& format = format_of(request);
   PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, format.type));
   request.reader()([later = request.later(), &backend = request.backend, &format, channel,
-                    prefix = std::string(request.text(1))] {
+                    prefix = std::string(params.prefix)] {
     const uint64_t now_ms = backend.clock->wall_ms();
     auto found = deletions_for(format, engine::LatestState(*backend.store, *channel, now_ms),
                                prefix, now_ms);
@@ -337,8 +339,8 @@ Result<void> kv_del_prefix(Request& request) {
   return {};
 }
 
-Result<void> kv_del(Request& request) {
-  const std::string_view channel = request.text(kChannelParam), key = request.text(1);
+Result<void> kv_del(Request& request, const KvDelParams& params) {
+  const std::string_view channel = params.channel, key = params.key;
   PTWOP_CHECK(check_channel(channel));
   PTWOP_CHECK(check_key(key));
   const KvFormat& format = format_of(request);
@@ -351,26 +353,26 @@ Result<void> kv_del(Request& request) {
     if (!entry || !entry->live(clock->wall_ms())) return no_key(key);
     return {};
   };
-  PTWOP_CHECK(expect_version(write, key, request.has(2) ? &request.value(2) : nullptr));
+  PTWOP_CHECK(expect_version(write, key, params.if_version));
   return submit_if(request, std::move(write), version_in(format));
 }
 
-Result<void> kv_batch(Request& request) {
-  const std::string_view channel = request.text(kChannelParam);
+Result<void> kv_batch(Request& request, const KvBatchParams& params) {
+  const std::string_view channel = params.channel;
   PTWOP_CHECK(check_channel(channel));
-  PTWOP_CHECK(check_request_id(request, 2));
+  PTWOP_CHECK(check_request_id(params.request));
   const KvFormat& format = format_of(request);
-  Write write{std::string(channel), &format.type, {}, std::string(request.text(2)), {}, {}};
-  PTWOP_CHECK(read_ops(request, write, append_op));
+  Write write{
+      std::string(channel), &format.type, {}, std::string(params.request.value_or("")), {}, {}};
+  PTWOP_CHECK(read_ops(request, params.ops, write, append_op));
   write.admit = admit_always;
   return submit_if(request, std::move(write), version_in(format));
 }
 
-Result<void> kv_history(Request& request) {
-  PTWOP_CHECK(check_key(request.text(1)));
+Result<void> kv_history(Request& request, const KvHistoryParams& params) {
+  PTWOP_CHECK(check_key(params.key));
   const KvFormat& format = format_of(request);
-  PTWOP_TRY(const Page page,
-            page_to_read(request, format.type, {.prefix = 1, .after = 2, .limit = 3}));
+  PTWOP_TRY(const Page page, page_to_read(request, format.type, {params, params.key}));
   PTWOP_CHECK(check_key_size(page.prefix));
   read_with_history(
       request, page.channel, {},
@@ -395,12 +397,11 @@ Result<void> kv_history(Request& request) {
   return {};
 }
 
-Result<void> kv_list(Request& request) {
-  PTWOP_TRY(const auto as_of, moment(request, 6));
+Result<void> kv_list(Request& request, const KvListParams& params) {
+  PTWOP_TRY(const auto as_of, moment(request, params.as_of));
   const KvFormat& format = format_of(request);
-  PTWOP_TRY(const Page page, page_to_read(request, format.type,
-                                          {.prefix = 1, .after = 2, .limit = 3, .reverse = 4}));
-  if (const bool details = request.boolean(5); details || as_of) {
+  PTWOP_TRY(const Page page, page_to_read(request, format.type, params));
+  if (const bool details = params.details; details || as_of) {
     read_with_history(request, page.channel, as_of,
                       [&format, page, details](const ReadView& view, std::string& out) {
                         return render_page(format, view, page, details, out);

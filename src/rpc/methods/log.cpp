@@ -34,31 +34,36 @@ Result<void> append_log_op(Write& write, const Clock&, const json::Value& op) {
 
 }  // namespace
 
-Result<void> log_add(Request& request) {
-  const std::string_view channel = request.text(kChannelParam);
+Result<void> log_add(Request& request, const LogAddParams& params) {
+  const std::string_view channel = params.channel;
   PTWOP_CHECK(check_channel(channel));
-  PTWOP_TRY(const Bytes value, ipld::cbor_from_json(request.value(1)));
-  PTWOP_CHECK(check_request_id(request, 2));
-  Write write{std::string(channel),         &types::log_type(),      {},
-              std::string(request.text(2)), check_value_size(value), {}};
+  PTWOP_TRY(const Bytes value, ipld::cbor_from_json(params.value));
+  PTWOP_CHECK(check_request_id(params.request));
+  Write write{std::string(channel),
+              &types::log_type(),
+              {},
+              std::string(params.request.value_or("")),
+              check_value_size(value),
+              {}};
   if (write.size.ok()) write.ops.push_back(types::log_add_op(value));
   return submit_write(request, std::move(write));
 }
 
-Result<void> log_batch(Request& request) {
-  PTWOP_TRY(Write write, read_additions(request, types::log_type(), append_log_op));
+Result<void> log_batch(Request& request, const LogBatchParams& params) {
+  PTWOP_TRY(Write write,
+            read_additions(request, params.ops, params.request, types::log_type(), append_log_op));
   return submit_write(request, std::move(write));
 }
 
-Result<void> log_del(Request& request) {
-  const std::string_view channel = request.text(kChannelParam);
+Result<void> log_del(Request& request, const LogDelParams& params) {
+  const std::string_view channel = params.channel;
   PTWOP_CHECK(check_channel(channel));
-  PTWOP_TRY(const Bytes op, types::log_del_op(request.text(1)));
+  PTWOP_TRY(const Bytes op, types::log_del_op(params.id));
   return submit_write(request, {std::string(channel), &types::log_type(), {op}, {}, {}, {}});
 }
 
-Result<void> log_get(Request& request) {
-  const std::string_view id = request.text(1);
+Result<void> log_get(Request& request, const LogGetParams& params) {
+  const std::string_view id = params.id;
   if (id.empty()) return fail(Code::invalid_params, "An entry's \"id\" must not be empty.");
   PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, types::log_type()));
   return read_point(request, channel, id,
@@ -74,9 +79,8 @@ Result<void> log_get(Request& request) {
                     });
 }
 
-Result<void> log_list(Request& request) {
-  PTWOP_TRY(const Page page, page_to_read(request, types::log_type(),
-                                          {.prefix = {}, .after = 1, .limit = 2, .reverse = 3}));
+Result<void> log_list(Request& request, const LogListParams& params) {
+  PTWOP_TRY(const Page page, page_to_read(request, types::log_type(), params));
   std::optional<types::OpId> after;
   if (page.after) {
     after = types::log_id_from(*page.after);

@@ -4,11 +4,11 @@
 
 namespace ptwop::rpc {
 
-Result<void> member_name(Request& request) {
-  const std::string did(request.text(0)), name(request.text(1));
+Result<void> member_name(Request& request, const MemberNameParams& params) {
+  const std::string did(params.did), name(params.name.value_or(""));
   PTWOP_CHECK(access::key_from_did(did));
   // ptwopctl tells a name from an identity by its start.
-  if (request.has(1) && (!check_name(name) || name.starts_with("did:")))
+  if (params.name && (!check_name(name) || name.starts_with("did:")))
     return fail(Code::invalid_params,
                 "A member's name must be 1 to 64 bytes, have no control characters, and not start "
                 "with \"/\" or \"did:\". Nothing was changed.");
@@ -18,7 +18,7 @@ Result<void> member_name(Request& request) {
   return {};
 }
 
-Result<void> member_names(Request& request) {
+Result<void> member_names(Request& request, const MemberNamesParams&) {
   json::Writer w(request.result());
   w.object().key("names").array();
   for (const auto& [name, did] : request.backend.member_names.all())

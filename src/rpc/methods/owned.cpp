@@ -66,10 +66,10 @@ void relay(engine::Engine& engine, const std::string& address, Bytes record,
   engine.write(address, types::owned_type(), {std::move(record)}, {}, done, admit);
 }
 
-Result<void> set_blocked(Request& request, bool blocked) {
-  const std::string_view channel = request.text(kChannelParam);
+Result<void> set_blocked(Request& request, std::string_view did, bool blocked) {
+  const std::string_view channel = request.channel();
   PTWOP_CHECK(check_channel(channel));
-  const auto author = access::parse_did(request.text(1));
+  const auto author = access::parse_did(did);
   if (!author)
     return fail(
         Code::invalid_params,
@@ -83,10 +83,10 @@ Result<void> set_blocked(Request& request, bool blocked) {
 }  // namespace
 
 // The signature is verified here, so that relayed records take little of the engine's time.
-Result<void> owned_relay(Request& request) {
-  const std::string_view name = request.text(kChannelParam);
+Result<void> owned_relay(Request& request, const OwnedRelayParams& params) {
+  const std::string_view name = params.channel;
   PTWOP_CHECK(check_channel(name));
-  auto bytes = from_base64url(request.text(1));
+  auto bytes = from_base64url(params.record);
   if (!bytes) return fail(Code::invalid_params, "\"record\" must be base64url without padding.");
   const engine::ChannelRef channel = request.backend.directory->find(name);
   if (!channel) return no_channel(name);
@@ -113,11 +113,15 @@ Result<void> owned_relay(Request& request) {
   return {};
 }
 
-Result<void> owned_block(Request& request) { return set_blocked(request, true); }
-Result<void> owned_unblock(Request& request) { return set_blocked(request, false); }
+Result<void> owned_block(Request& request, const OwnedBlockParams& params) {
+  return set_blocked(request, params.author, true);
+}
+Result<void> owned_unblock(Request& request, const OwnedUnblockParams& params) {
+  return set_blocked(request, params.author, false);
+}
 
-Result<void> owned_blocked(Request& request) {
-  PTWOP_TRY(const Page page, page_to_read(request, types::owned_type(), {.after = 1, .limit = 2}));
+Result<void> owned_blocked(Request& request, const OwnedBlockedParams& params) {
+  PTWOP_TRY(const Page page, page_to_read(request, types::owned_type(), params));
   const engine::StateStore& store = *request.backend.store;
   // read_scan() would omit these rows, because they show no value.
   request.backend.read([later = request.later(AnswerSize::large), &store, page] {

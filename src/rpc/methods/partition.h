@@ -6,8 +6,8 @@
 
 namespace ptwop::rpc {
 
-/// Returns the partition name in parameter `param`, or "main" if it is absent. Fails if the name is
+/// Returns the partition name `given`, or "main" if it is absent. Fails if the name is
 /// not a valid key, or is reserved ("*", "sqlite_…").
-Result<std::string> partition_of(const Request& request, size_t param);
+Result<std::string> partition_of(std::optional<std::string_view> given);
 
 }  // namespace ptwop::rpc

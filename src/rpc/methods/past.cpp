@@ -19,9 +19,9 @@ std::string utc(uint64_t ms) {
 
 }  // namespace
 
-Result<std::optional<uint64_t>> moment(const Request& request, size_t index) {
-  if (!request.has(index)) return std::optional<uint64_t>();
-  const int64_t ms = request.integer(index);
+Result<std::optional<uint64_t>> moment(const Request& request, std::optional<int64_t> given) {
+  if (!given) return std::optional<uint64_t>();
+  const int64_t ms = *given;
   if (ms < kEarliestMs)
     return fail(Code::invalid_params,
                 fmt::format("{} is not a valid time: give milliseconds since 1970, such as {}.", ms,

@@ -9,9 +9,9 @@
 
 namespace ptwop::rpc {
 
-/// Returns the time in parameter `index`, or nullopt if it is absent. Error: invalid_params, if it
+/// Returns the time `given`, or nullopt if it is absent. Error: invalid_params, if it
 /// is in the future or too small to be Unix milliseconds.
-Result<std::optional<uint64_t>> moment(const Request& request, size_t index);
+Result<std::optional<uint64_t>> moment(const Request& request, std::optional<int64_t> given);
 
 /// Fails with `forgotten` if `time_ms` is earlier than the channel's retained history.
 Result<void> check_retained(const engine::ChannelView& channel, uint64_t time_ms);

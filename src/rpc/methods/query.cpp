@@ -27,10 +27,9 @@ query::Channels readable(const Backend& backend, const AccessToken& token) {
 using QueryToRead = std::function<Result<std::unique_ptr<query::OpenQuery>>(const query::Bounds&)>;
 
 /// Responds with the next page of the query that `open` returns, on one of the query threads.
-/// `limit_param` is the index of "limit", which "timeout_ms" follows. If `keep` is set and rows
-/// remain, the response includes a cursor.
-Result<void> respond_with_page(Request& request, size_t limit_param, bool keep, QueryToRead open) {
-  const int64_t rows = request.integer(limit_param), time_ms = request.integer(limit_param + 1);
+/// If `keep` is set and rows remain, the response includes a cursor.
+Result<void> respond_with_page(Request& request, int64_t rows, int64_t time_ms, bool keep,
+                               QueryToRead open) {
   if (rows < 1 || rows > kRowsMax)
     return fail(Code::invalid_params, fmt::format("\"limit\" must be from 1 to {}.", kRowsMax));
   if (time_ms < 1 || time_ms > kTimeMsMax)
@@ -56,34 +55,33 @@ Result<void> respond_with_page(Request& request, size_t limit_param, bool keep, 
 
 }  // namespace
 
-Result<void> query_run(Request& request) {
-  if (request.has(1) && !request.value(1).is(json::Kind::array) &&
-      !request.value(1).is(json::Kind::object))
+Result<void> query_run(Request& request, const QueryRunParams& params) {
+  if (params.args && !params.args->is(json::Kind::array) && !params.args->is(json::Kind::object))
     return fail(Code::invalid_params,
                 "\"args\" must be an array, or an object for :name parameters.");
   std::string args = "null";
-  if (request.has(1)) args = json::to_json(request.value(1));
+  if (params.args) args = json::to_json(*params.args);
   const auto open = [&backend = request.backend, token = request.token(),
-                     sql = std::string(request.text(0)),
+                     sql = std::string(params.sql),
                      args = std::move(args)](const query::Bounds& bounds) {
     const auto given = json::parse_lazy(args);
     const json::Value* const its = given && !given->is(json::Kind::null) ? &*given : nullptr;
     return query::open_query(readable(backend, token), sql, its, bounds, *backend.clock);
   };
-  return respond_with_page(request, 2, request.boolean(4), open);
+  return respond_with_page(request, params.limit, params.timeout_ms, params.cursor, open);
 }
 
-Result<void> query_next(Request& request) {
+Result<void> query_next(Request& request, const QueryNextParams& params) {
   const auto take = [&cursors = request.backend.databases->cursors(), owner = cursor_owner(request),
-                     cursor = std::string(request.text(0))](const query::Bounds&) {
+                     cursor = std::string(params.cursor)](const query::Bounds&) {
     return cursors.take(owner, cursor);
   };
-  return respond_with_page(request, 1, true, take);
+  return respond_with_page(request, params.limit, params.timeout_ms, true, take);
 }
 
-Result<void> query_close(Request& request) {
-  const auto query = request.backend.databases->cursors().take(cursor_owner(request),
-                                                               std::string(request.text(0)));
+Result<void> query_close(Request& request, const QueryCloseParams& params) {
+  const auto query =
+      request.backend.databases->cursors().take(cursor_owner(request), std::string(params.cursor));
   if (query) (*query)->close();
   json::Writer(request.result()).object().key("closed").boolean(query.ok()).end_object();
   return {};

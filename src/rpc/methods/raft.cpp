@@ -61,7 +61,7 @@ template <class Render>
 Result<void> submit(Request& request, const types::Type* type, Result<Bytes> op,
                     uint64_t timeout_ms, Render render) {
   request.backend.submit(
-      [channel = std::string(request.text(kChannelParam)), type, op = std::move(op), timeout_ms,
+      [channel = std::string(request.channel()), type, op = std::move(op), timeout_ms,
        done = respond_with(request.later(AnswerSize::large), render)](engine::Engine& engine) {
         engine.propose(channel, type, op, timeout_ms, done);
       });
@@ -142,28 +142,24 @@ Result<void> append_result(std::string& out, const ProposalResult& proposal, con
   return {};
 }
 
-/// A single put or delete, which is conditional if the request has `if_version`.
-struct OneStep {
-  RaftStep step;
-  size_t if_version, request, timeout_ms;  ///< Indexes of these parameters in the request.
-};
-template <class Render>
-Result<void> submit_step(Request& request, OneStep one, Render render) {
-  PTWOP_CHECK(check_channel(request.text(kChannelParam)));
-  PTWOP_CHECK(check_key(one.step.key));
-  PTWOP_CHECK(check_request_id(request, one.request));
-  const std::string key = one.step.key;
+/// Submits a single put or delete, which is conditional if the request has `if_version`.
+template <class Params, class Render>
+Result<void> submit_step(Request& request, const Params& params, RaftStep step, Render render) {
+  PTWOP_CHECK(check_channel(request.channel()));
+  PTWOP_CHECK(check_key(step.key));
+  PTWOP_CHECK(check_request_id(params.request));
+  const std::string key = step.key;
   types::RaftTxn txn;
-  if (request.has(one.if_version)) {
-    if (request.integer(one.if_version) < 0)
+  if (params.if_version) {
+    if (*params.if_version < 0)
       return fail(Code::invalid_params,
                   "\"if_version\" must be a \"version\" from an earlier read, or 0.");
-    txn.conditions.emplace_back(key, wait_of(request, one.if_version));
+    txn.conditions.emplace_back(key, static_cast<uint64_t>(*params.if_version));
     txn.otherwise.push_back({.key = key});
   }
-  txn.then.push_back(std::move(one.step));
-  return submit(request, &types::raft_type(), txn_op(request.text(one.request), txn),
-                wait_of(request, one.timeout_ms),
+  txn.then.push_back(std::move(step));
+  return submit(request, &types::raft_type(), txn_op(params.request.value_or(""), txn),
+                params.timeout_ms,
                 [key, render](const ProposalResult& proposal, std::string& out) -> Result<void> {
                   const auto& results = proposal.outcome.results;
                   if (results.empty()) return fail(Code::internal, "a step has no outcome");
@@ -222,11 +218,12 @@ void read_linearizable(Request& request, const engine::ChannelRef& channel, uint
   });
 }
 
-Result<void> set_voter(Request& request, engine::VoterChange how) {
-  PTWOP_CHECK(check_channel(request.text(kChannelParam)));
+template <class Params>
+Result<void> set_voter(Request& request, const Params& params, engine::VoterChange how) {
+  PTWOP_CHECK(check_channel(request.channel()));
   request.backend.submit(
-      [channel = std::string(request.text(kChannelParam)), id = std::string(request.text(1)), how,
-       timeout_ms = wait_of(request, 2),
+      [channel = std::string(request.channel()), id = std::string(params.id), how,
+       timeout_ms = params.timeout_ms,
        done = request.later().done<std::string>([](json::Writer& w, const std::string& at) {
          w.key("at").string(at);
        })](engine::Engine& engine) { engine.set_voter(channel, id, how, timeout_ms, done); });
@@ -243,25 +240,25 @@ Result<void> check_lock_held(const ProposalResult& proposal) {
 
 }  // namespace
 
-Result<void> raft_put(Request& request) {
-  PTWOP_TRY(const Bytes value, ipld::cbor_from_json(request.value(2)));
-  RaftStep step{RaftStep::Kind::put, std::string(request.text(1)), value, 0};
-  if (request.has(4)) {
-    if (request.integer(4) < 1)
+Result<void> raft_put(Request& request, const RaftPutParams& params) {
+  PTWOP_TRY(const Bytes value, ipld::cbor_from_json(params.value));
+  RaftStep step{RaftStep::Kind::put, std::string(params.key), value, 0};
+  if (params.ttl_ms) {
+    if (*params.ttl_ms < 1)
       return fail(Code::invalid_params, "\"ttl_ms\" must be a positive integer.");
-    step.ttl_ms = wait_of(request, 4);
+    step.ttl_ms = static_cast<uint64_t>(*params.ttl_ms);
   }
   return submit_step(
-      request, {std::move(step), 3, 5, 6},
+      request, params, std::move(step),
       [](const ProposalResult& proposal, const VersionedValue& put, std::string& out) {
         out = fmt::format(R"({{"version":{},"at":"{}"}})", put.version, proposal.at);
         return Result<void>();
       });
 }
 
-Result<void> raft_del(Request& request) {
-  const std::string key(request.text(1));
-  return submit_step(request, {{RaftStep::Kind::del, key, {}, 0}, 2, 3, 4},
+Result<void> raft_del(Request& request, const RaftDelParams& params) {
+  const std::string key(params.key);
+  return submit_step(request, params, {RaftStep::Kind::del, key, {}, 0},
                      [key](const ProposalResult& proposal, const VersionedValue& del,
                            std::string& out) -> Result<void> {
                        if (del.version == 0) return no_key(key);
@@ -270,37 +267,37 @@ Result<void> raft_del(Request& request) {
                      });
 }
 
-Result<void> raft_get(Request& request) {
-  const std::string_view key = request.text(1);
+Result<void> raft_get(Request& request, const RaftGetParams& params) {
+  const std::string_view key = params.key;
   PTWOP_CHECK(check_key(key));
   PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, types::raft_type()));
   PTWOP_CHECK(check_key_size(key));
-  if (request.boolean(2)) return read_point(request, channel, key, render_key);
-  read_linearizable(request, channel, wait_of(request, 3), true,
+  if (params.stale) return read_point(request, channel, key, render_key);
+  read_linearizable(request, channel, static_cast<uint64_t>(params.timeout_ms), true,
                     [key = std::string(key)](const types::StateReader& state, std::string& out) {
                       return render_key(state, key, out);
                     });
   return {};
 }
 
-Result<void> raft_list(Request& request) {
-  PTWOP_TRY(const Page page, page_to_read(request, types::raft_type(),
-                                          {.prefix = 1, .after = 2, .limit = 3, .reverse = 4}));
+Result<void> raft_list(Request& request, const RaftListParams& params) {
+  PTWOP_TRY(const Page page, page_to_read(request, types::raft_type(), params));
   const auto render = [page](const types::StateReader& state, std::string& out) {
     return render_page(state, page, out);
   };
-  if (request.boolean(5))
+  if (params.stale)
     read_scan(request, page.channel, render);
   else
-    read_linearizable(request, page.channel, wait_of(request, 6), false, render);
+    read_linearizable(request, page.channel, static_cast<uint64_t>(params.timeout_ms), false,
+                      render);
   return {};
 }
 
-Result<void> raft_txn(Request& request) {
-  PTWOP_CHECK(check_channel(request.text(kChannelParam)));
-  PTWOP_CHECK(check_request_id(request, 4));
+Result<void> raft_txn(Request& request, const RaftTxnParams& params) {
+  PTWOP_CHECK(check_channel(params.channel));
+  PTWOP_CHECK(check_request_id(params.request));
   types::RaftTxn txn;
-  for (const json::Value& condition : json::Items(request.value(1))) {
+  for (const json::Value& condition : json::Items(params.if_)) {
     PTWOP_TRY(const auto its, members(condition, {"key", "version"}));
     PTWOP_TRY(const auto key, op_key("key", its[0]));
     if (!its[1] || !its[1]->is(json::Kind::integer) || its[1]->integer < 0)
@@ -308,13 +305,13 @@ Result<void> raft_txn(Request& request) {
                   "A condition needs a \"version\" from an earlier read, or 0.");
     txn.conditions.emplace_back(key, static_cast<uint64_t>(its[1]->integer));
   }
-  PTWOP_TRY(txn.then, steps_from(request.value(2)));
-  if (request.has(3)) {
-    PTWOP_TRY(txn.otherwise, steps_from(request.value(3)));
+  PTWOP_TRY(txn.then, steps_from(params.then));
+  if (params.else_) {
+    PTWOP_TRY(txn.otherwise, steps_from(*params.else_));
   }
-  auto op = txn_op(request.text(4), txn);
+  auto op = txn_op(params.request.value_or(""), txn);
   return submit(
-      request, &types::raft_type(), std::move(op), wait_of(request, 5),
+      request, &types::raft_type(), std::move(op), static_cast<uint64_t>(params.timeout_ms),
       [txn = std::move(txn)](const ProposalResult& proposal, std::string& out) -> Result<void> {
         const auto& steps = proposal.outcome.held ? txn.then : txn.otherwise;
         const auto& results = proposal.outcome.results;
@@ -328,10 +325,10 @@ Result<void> raft_txn(Request& request) {
       });
 }
 
-Result<void> raft_lock(Request& request) {
-  PTWOP_CHECK(check_channel(request.text(kChannelParam)));
-  PTWOP_CHECK(check_key(request.text(1), "name"));
-  PTWOP_CHECK(check_request_id(request, 4));
+Result<void> raft_lock(Request& request, const RaftLockParams& params) {
+  PTWOP_CHECK(check_channel(params.channel));
+  PTWOP_CHECK(check_key(params.name, "name"));
+  PTWOP_CHECK(check_request_id(params.request));
   const auto render = [](const ProposalResult& proposal, std::string& out) -> Result<void> {
     const uint64_t left = left_ms(proposal);
     if (!proposal.outcome.held) {
@@ -345,9 +342,11 @@ Result<void> raft_lock(Request& request) {
     return {};
   };
   request.backend.submit(
-      [channel = std::string(request.text(kChannelParam)), name = std::string(request.text(1)),
-       ttl_ms = wait_of(request, 2), wait_ms = wait_of(request, 3),
-       id = std::string(request.text(4)), timeout_ms = wait_of(request, 5),
+      [channel = std::string(params.channel), name = std::string(params.name),
+       ttl_ms = static_cast<uint64_t>(params.ttl_ms),
+       wait_ms = static_cast<uint64_t>(params.wait_ms),
+       id = std::string(params.request.value_or("")),
+       timeout_ms = static_cast<uint64_t>(params.timeout_ms),
        later = request.later(AnswerSize::large), render](engine::Engine& engine) {
         engine.lock(channel, name, id, ttl_ms, wait_ms, timeout_ms, respond_with(later, render),
                     [later] { return later.left(); });
@@ -355,24 +354,26 @@ Result<void> raft_lock(Request& request) {
   return {};
 }
 
-Result<void> raft_renew(Request& request) {
-  PTWOP_CHECK(check_channel(request.text(kChannelParam)));
-  PTWOP_CHECK(check_key(request.text(1), "name"));
-  const uint64_t ttl_ms = request.has(3) ? wait_of(request, 3) : 0;
+Result<void> raft_renew(Request& request, const RaftRenewParams& params) {
+  PTWOP_CHECK(check_channel(params.channel));
+  PTWOP_CHECK(check_key(params.name, "name"));
+  const auto ttl_ms = static_cast<uint64_t>(params.ttl_ms.value_or(0));
   return submit(
-      request, nullptr, types::renew_op(request.text(1), wait_of(request, 2), ttl_ms),
-      wait_of(request, 4), [](const ProposalResult& proposal, std::string& out) -> Result<void> {
+      request, nullptr, types::renew_op(params.name, static_cast<uint64_t>(params.token), ttl_ms),
+      static_cast<uint64_t>(params.timeout_ms),
+      [](const ProposalResult& proposal, std::string& out) -> Result<void> {
         PTWOP_CHECK(check_lock_held(proposal));
         out = fmt::format(R"({{"left_ms":{},"at":"{}"}})", left_ms(proposal), proposal.at);
         return {};
       });
 }
 
-Result<void> raft_unlock(Request& request) {
-  PTWOP_CHECK(check_channel(request.text(kChannelParam)));
-  PTWOP_CHECK(check_key(request.text(1), "name"));
-  return submit(request, nullptr, types::unlock_op(request.text(1), wait_of(request, 2)),
-                wait_of(request, 3),
+Result<void> raft_unlock(Request& request, const RaftUnlockParams& params) {
+  PTWOP_CHECK(check_channel(params.channel));
+  PTWOP_CHECK(check_key(params.name, "name"));
+  return submit(request, nullptr,
+                types::unlock_op(params.name, static_cast<uint64_t>(params.token)),
+                static_cast<uint64_t>(params.timeout_ms),
                 [](const ProposalResult& proposal, std::string& out) -> Result<void> {
                   PTWOP_CHECK(check_lock_held(proposal));
                   out = fmt::format(R"({{"at":"{}"}})", proposal.at);
@@ -380,17 +381,19 @@ Result<void> raft_unlock(Request& request) {
                 });
 }
 
-Result<void> raft_add(Request& request) { return set_voter(request, engine::VoterChange::add); }
-Result<void> raft_remove(Request& request) {
-  return set_voter(request, request.boolean(3) ? engine::VoterChange::force_remove
-                                               : engine::VoterChange::remove);
+Result<void> raft_add(Request& request, const RaftAddParams& params) {
+  return set_voter(request, params, engine::VoterChange::add);
+}
+Result<void> raft_remove(Request& request, const RaftRemoveParams& params) {
+  return set_voter(request, params,
+                   params.force ? engine::VoterChange::force_remove : engine::VoterChange::remove);
 }
 
-Result<void> raft_aside(Request& request) {
-  const engine::ChannelRef channel = request.backend.directory->find(request.text(kChannelParam));
+Result<void> raft_aside(Request& request, const RaftAsideParams& params) {
+  const engine::ChannelRef channel = request.backend.directory->find(params.channel);
   const bool sql = channel && channel->type.load() == &types::sql_type();
-  PTWOP_TRY(const Page page, page_to_read(request, sql ? types::sql_type() : types::raft_type(),
-                                          {.after = 1, .limit = 2}));
+  PTWOP_TRY(const Page page,
+            page_to_read(request, sql ? types::sql_type() : types::raft_type(), params));
   request.backend.submit([page, later = request.later(AnswerSize::large)](engine::Engine& engine) {
     engine.discarded_writes(
         page.channel->address, page.after.value_or(""), page.limit,

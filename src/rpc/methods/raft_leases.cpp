@@ -36,11 +36,11 @@ void read_with_group_clock(Request& request, const engine::ChannelRef& channel, 
 
 }  // namespace
 
-Result<void> raft_locks(Request& request) {
-  const engine::ChannelRef channel = request.backend.directory->find(request.text(kChannelParam));
+Result<void> raft_locks(Request& request, const RaftLocksParams& params) {
+  const engine::ChannelRef channel = request.backend.directory->find(params.channel);
   const bool sql = channel && channel->type.load() == &types::sql_type();
-  PTWOP_TRY(const Page page, page_to_read(request, sql ? types::sql_type() : types::raft_type(),
-                                          {.after = 1, .limit = 2}));
+  PTWOP_TRY(const Page page,
+            page_to_read(request, sql ? types::sql_type() : types::raft_type(), params));
   read_with_group_clock(
       request, page.channel,
       [page](const types::StateReader& state, uint64_t group_ms, std::string& out) -> Result<void> {
@@ -58,8 +58,8 @@ Result<void> raft_locks(Request& request) {
   return {};
 }
 
-Result<void> raft_ttl(Request& request) {
-  const std::string key(request.text(1));
+Result<void> raft_ttl(Request& request, const RaftTtlParams& params) {
+  const std::string key(params.key);
   PTWOP_CHECK(check_key(key));
   PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, types::raft_type()));
   PTWOP_CHECK(check_key_size(key));

@@ -100,12 +100,12 @@ Result<std::string> restore_all(Backend& backend, const std::string& channel, ui
 
 }  // namespace
 
-Result<void> raft_restore(Request& request) {
-  const std::string channel(request.text(kChannelParam));
+Result<void> raft_restore(Request& request, const RaftRestoreParams& params) {
+  const std::string channel(params.channel);
   PTWOP_CHECK(check_channel(channel));
   Backend& backend = request.backend;
-  const uint64_t timeout_ms = wait_of(request, 1);
-  const std::string partition(request.text(2) == "main" ? "" : request.text(2));
+  const auto timeout_ms = static_cast<uint64_t>(params.timeout_ms);
+  const std::string partition(params.partition == "main" ? "" : params.partition.value_or(""));
   if (partition == "*") {
     backend.work([=, &backend, later = request.later(AnswerSize::large)] {
       later.answer(restore_all(backend, channel, timeout_ms));

@@ -1,4 +1,5 @@
 // system.repair. On the files' thread.
+#include "rpc/method_params.h"
 #include "rpc/methods/work.h"
 #include "rpc/reply.h"
 
@@ -35,9 +36,9 @@ Result<bool> start_if_damaged(Backend& backend, bool is_open) {
 
 }  // namespace
 
-Result<void> system_repair(Request& request) {
+Result<void> system_repair(Request& request, const SystemRepairParams& params) {
   Backend& backend = request.backend;
-  const bool is_open = backend.phase == Phase::ready, accepts = request.boolean(0);
+  const bool is_open = backend.phase == Phase::ready, accepts = params.accept_loss;
   if (!is_open && (accepts || !backend.is_closed_for_repair())) return backend.unready();
   if (accepts) {
     const auto render = [](json::Writer& w, const std::vector<std::string>& channels) {
@@ -45,7 +46,7 @@ Result<void> system_repair(Request& request) {
       write_strings(w, "accepted", channels);
     };
     backend.submit(
-        [force = request.boolean(1), done = request.later().done<std::vector<std::string>>(render)](
+        [force = params.force, done = request.later().done<std::vector<std::string>>(render)](
             engine::Engine& engine) { engine.accept_losses(force, done); });
     return {};
   }

@@ -1,9 +1,9 @@
-#include "rpc/request.h"
+#include "rpc/method_params.h"
 #include "rpc/schema.h"
 
 namespace ptwop::rpc {
 
-Result<void> rpc_discover(Request& request) {
+Result<void> rpc_discover(Request& request, const RpcDiscoverParams&) {
   request.result() += openrpc_document();
   return {};
 }

@@ -41,18 +41,17 @@ Result<void> check_args(const json::Value* args) {
 }
 
 /// The request's `session`, or null if it has none.
-Result<const json::Value*> sql_session_of(const Request& request, size_t param) {
-  if (!request.has(param)) return nullptr;
-  const json::Value& session = request.value(param);
+Result<const json::Value*> sql_session_of(const json::Value* session) {
+  if (!session) return nullptr;
   PTWOP_TRY(const auto given,
-            members(session, {"last_insert_rowid", "changes", "total_changes", "foreign_keys",
-                              "legacy_alter_table", "recursive_triggers", "declared_types"}));
+            members(*session, {"last_insert_rowid", "changes", "total_changes", "foreign_keys",
+                               "legacy_alter_table", "recursive_triggers", "declared_types"}));
   for (size_t i = 0; i < given.size(); ++i)
     if (given[i] && !given[i]->is(i < 3 ? json::Kind::integer : json::Kind::boolean))
       return fail(Code::invalid_params,
                   "In \"session\", \"last_insert_rowid\", \"changes\" and \"total_changes\" must "
                   "be integers, and the other members must be booleans.");
-  return &session;
+  return session;
 }
 
 /// Validates the statements and returns them as JSON text, which takes less memory than the parsed
@@ -196,9 +195,8 @@ void migrate_held_partitions(Backend& backend, const engine::ChannelRef& channel
 
 }  // namespace
 
-Result<std::string> partition_of(const Request& request, size_t param) {
-  if (!request.has(param)) return std::string("main");
-  const std::string_view name = request.text(param);
+Result<std::string> partition_of(std::optional<std::string_view> given) {
+  const std::string_view name = given.value_or("main");
   PTWOP_CHECK(check_key(name, "partition"));
   PTWOP_CHECK(check_key_size(name));
   if (name == kAllPartitions)
@@ -208,23 +206,23 @@ Result<std::string> partition_of(const Request& request, size_t param) {
   return std::string(name);
 }
 
-Result<void> sql_exec(Request& request) {
+Result<void> sql_exec(Request& request, const SqlExecParams& params) {
   PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, types::sql_type()));
-  PTWOP_TRY(const std::string partition, partition_of(request, 2));
-  PTWOP_CHECK(check_request_id(request, 3));
-  PTWOP_TRY(const json::Value* const session, sql_session_of(request, 6));
-  PTWOP_TRY(std::string statements, statements_of(request.value(1), session));
-  const bool cursor = request.boolean(7);
-  if (cursor && request.text(4).empty())
+  PTWOP_TRY(const std::string partition, partition_of(params.partition));
+  PTWOP_CHECK(check_request_id(params.request));
+  PTWOP_TRY(const json::Value* const session, sql_session_of(params.session));
+  PTWOP_TRY(std::string statements, statements_of(params.statements, session));
+  const bool cursor = params.cursor;
+  if (cursor && params.tx.value_or("").empty())
     return fail(Code::invalid_params,
                 "\"cursor\" requires \"tx\". Outside a transaction, use sql.query. The statements "
                 "were not run.");
-  PTWOP_TRY(auto functions, functions_of(request, 8));
-  SqlTask task = task_of(request, wait_of(request, 5));
+  PTWOP_TRY(auto functions, functions_of(params.functions));
+  SqlTask task = task_of(request, static_cast<uint64_t>(params.timeout_ms));
   if (cursor) task.cursor = cursor_owner(request);
-  task.tx = request.text(4);
+  task.tx = params.tx.value_or("");
   task.channel = channel;
-  if (task.tx.empty() || request.has(2)) task.partition = partition;
+  if (task.tx.empty() || params.partition) task.partition = partition;
   task.statements = std::move(statements);
   // Not forwarded: an older daemon would run it with the default flags.
   const auto has_flag = [&](std::string_view name, bool value) {
@@ -233,18 +231,18 @@ Result<void> sql_exec(Request& request) {
   };
   task.local = has_flag("foreign_keys", false) || has_flag("legacy_alter_table", true) ||
                has_flag("recursive_triggers", true);
-  task.request = request.text(3);
+  task.request = params.request.value_or("");
   attach_functions(request, std::move(functions), task);
   request.backend.databases->run(std::move(task));
   return {};
 }
 
-Result<void> sql_begin(Request& request) {
+Result<void> sql_begin(Request& request, const SqlBeginParams& params) {
   PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, types::sql_type()));
-  PTWOP_TRY(const std::string partition, partition_of(request, 1));
+  PTWOP_TRY(const std::string partition, partition_of(params.partition));
   // Catch up first: an interactive transaction cannot be rerun if it read outdated pages.
   Backend& backend = request.backend;
-  const uint64_t wait_ms = wait_of(request, 2);
+  const auto wait_ms = static_cast<uint64_t>(params.wait_ms);
   SqlTask task = task_of(request, wait_ms);
   task.kind = SqlTask::Kind::begin;
   task.channel = channel;
@@ -258,32 +256,32 @@ Result<void> sql_begin(Request& request) {
   return {};
 }
 
-Result<void> sql_commit(Request& request) {
-  SqlTask task = task_of(request, wait_of(request, 1));
+Result<void> sql_commit(Request& request, const SqlCommitParams& params) {
+  SqlTask task = task_of(request, static_cast<uint64_t>(params.timeout_ms));
   task.kind = SqlTask::Kind::commit;
-  task.tx = request.text(0);
+  task.tx = params.tx;
   request.backend.databases->run(std::move(task));
   return {};
 }
 
-Result<void> sql_rollback(Request& request) {
+Result<void> sql_rollback(Request& request, const SqlRollbackParams& params) {
   SqlTask task = task_of(request, kRollbackMs);
   task.kind = SqlTask::Kind::rollback;
-  task.tx = request.text(0);
+  task.tx = params.tx;
   request.backend.databases->run(std::move(task));
   return {};
 }
 
-Result<void> sql_migrate(Request& request) {
+Result<void> sql_migrate(Request& request, const SqlMigrateParams& params) {
   PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, types::sql_type()));
-  if (request.integer(1) < 1) return fail(Code::invalid_params, "\"version\" must be at least 1.");
-  PTWOP_TRY(const std::string statements, statements_of(request.value(2)));
-  for (const json::Value& statement : json::Items(request.value(2)))
+  if (params.version < 1) return fail(Code::invalid_params, "\"version\" must be at least 1.");
+  PTWOP_TRY(const std::string statements, statements_of(params.statements));
+  for (const json::Value& statement : json::Items(params.statements))
     PTWOP_CHECK(sql::check_no_stored_regexp(json::member_text(statement, "sql")));
   Backend& backend = request.backend;
   const Later later = request.later(AnswerSize::large);
-  const uint64_t version = wait_of(request, 1),
-                 until_ms = backend.clock->mono_ms() + wait_of(request, 3);
+  const uint64_t version = static_cast<uint64_t>(params.version),
+                 until_ms = backend.clock->mono_ms() + static_cast<uint64_t>(params.timeout_ms);
   backend.databases->run(
       {.channel = channel,
        .partition = std::string(sqldb::kMigrations),
@@ -311,46 +309,46 @@ Result<void> sql_migrate(Request& request) {
   return {};
 }
 
-Result<void> sql_query(Request& request) {
+Result<void> sql_query(Request& request, const SqlQueryParams& params) {
   PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, types::sql_type()));
-  const json::Value* const given = request.has(2) ? &request.value(2) : nullptr;
+  const json::Value* const given = params.args;
   PTWOP_CHECK(check_args(given));
   std::string partition(kAllPartitions);
-  if (request.text(3) != kAllPartitions) {
-    PTWOP_TRY(partition, partition_of(request, 3));
+  if (params.partition != kAllPartitions) {
+    PTWOP_TRY(partition, partition_of(params.partition));
   }
-  PTWOP_TRY(const json::Value* const session, sql_session_of(request, 7));
+  PTWOP_TRY(const json::Value* const session, sql_session_of(params.session));
   if (session && partition == kAllPartitions)
     return fail(Code::invalid_params, "\"session\" requires a single partition, not \"*\".");
-  PTWOP_TRY(auto functions, functions_of(request, 9));
+  PTWOP_TRY(auto functions, functions_of(params.functions));
   if (!functions.empty() && partition == kAllPartitions)
     return fail(Code::invalid_params,
                 "User-defined functions require a single partition, not \"*\".");
-  const int64_t rows = request.integer(5);
+  const int64_t rows = params.limit;
   if (rows < 1 || rows > kSqlRowsMax)
     return fail(Code::invalid_params, fmt::format("\"limit\" must be from 1 to {}.", kSqlRowsMax));
   Backend& backend = request.backend;
-  SqlTask task = task_of(request, wait_of(request, 6));
+  SqlTask task = task_of(request, static_cast<uint64_t>(params.timeout_ms));
   task.kind = SqlTask::Kind::query;
   task.channel = channel;
   task.partition = partition;
   task.rows = static_cast<size_t>(rows);
-  task.stale = request.boolean(4);
+  task.stale = params.stale;
   task.dispatch = [&backend, guest = !request.on_socket()](std::function<void()> job) {
     return backend.ask(std::move(job), guest);
   };
   json::Writer w(task.statements);
-  w.array().object().key("sql").string(request.text(1)).key("args");
+  w.array().object().key("sql").string(params.sql).key("args");
   w.raw(given ? json::to_json(*given) : "null");
   if (session) w.key("session").raw(json::to_json(*session));
-  if (request.boolean(8)) {
+  if (params.cursor) {
     task.cursor = cursor_owner(request);
     w.key("cursor").boolean(true);
   }
   w.end_object().end_array();
   attach_functions(request, std::move(functions), task);
   if (partition == kAllPartitions)
-    query_all(backend, task, wait_of(request, 6));
+    query_all(backend, task, static_cast<uint64_t>(params.timeout_ms));
   else
     backend.databases->run(std::move(task));
   return {};

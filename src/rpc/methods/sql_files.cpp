@@ -313,30 +313,27 @@ class DatabaseImport {
 
 }  // namespace
 
-Result<void> sql_export(Request& request) {
-  PTWOP_CHECK(check_path(request.text(1)));
+Result<void> sql_export(Request& request, const SqlExportParams& params) {
+  PTWOP_CHECK(check_path(params.file));
   PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, types::sql_type()));
-  PTWOP_TRY(const std::string partition, partition_of(request, 2));
-  request.backend.work([&backend = request.backend, later = request.later(),
-                        database = Database{channel, partition},
-                        to = std::string(request.text(1))] {
-    later.answer(export_database(backend, database, to));
-  });
+  PTWOP_TRY(const std::string partition, partition_of(params.partition));
+  request.backend.work(
+      [&backend = request.backend, later = request.later(), database = Database{channel, partition},
+       to = std::string(params.file)] { later.answer(export_database(backend, database, to)); });
   return {};
 }
 
-Result<void> sql_import(Request& request) {
-  PTWOP_CHECK(check_path(request.text(1)));
+Result<void> sql_import(Request& request, const SqlImportParams& params) {
+  PTWOP_CHECK(check_path(params.file));
   PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, types::sql_type()));
-  PTWOP_TRY(const std::string partition, partition_of(request, 2));
-  if (request.integer(3) < 0)
+  PTWOP_TRY(const std::string partition, partition_of(params.partition));
+  if (params.schema < 0)
     return fail(Code::invalid_params, "\"schema\" must be a version from sql.migrate, or 0.");
-  request.backend.work(
-      [&backend = request.backend, later = request.later(), database = Database{channel, partition},
-       from = std::string(request.text(1)), schema = static_cast<uint64_t>(request.integer(3)),
-       replace = request.boolean(4)] {
-        later.answer(DatabaseImport(backend, database, from, schema, replace).run());
-      });
+  request.backend.work([&backend = request.backend, later = request.later(),
+                        database = Database{channel, partition}, from = std::string(params.file),
+                        schema = static_cast<uint64_t>(params.schema), replace = params.replace] {
+    later.answer(DatabaseImport(backend, database, from, schema, replace).run());
+  });
   return {};
 }
 

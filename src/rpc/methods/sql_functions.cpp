@@ -55,13 +55,13 @@ std::function<bool()> disconnected(const Request& request) {
 
 }  // namespace
 
-Result<std::vector<sql::FunctionSpec>> functions_of(const Request& request, size_t param) {
+Result<std::vector<sql::FunctionSpec>> functions_of(const json::Value* declared) {
   std::vector<sql::FunctionSpec> functions;
-  if (!request.has(param)) return functions;
-  if (json::count(request.value(param)) > sql::kClientFunctionsMax)
+  if (!declared) return functions;
+  if (json::count(*declared) > sql::kClientFunctionsMax)
     return fail(Code::invalid_params, fmt::format("\"functions\" must not have more than {} items.",
                                                   sql::kClientFunctionsMax));
-  for (const json::Value& declaration : json::Items(request.value(param))) {
+  for (const json::Value& declaration : json::Items(*declared)) {
     PTWOP_TRY(sql::FunctionSpec function, function_of(declaration));
     functions.push_back(std::move(function));
   }
@@ -75,16 +75,16 @@ void attach_functions(Request& request, std::vector<sql::FunctionSpec> functions
                                                 disconnected(request));
 }
 
-Result<void> query_resume(Request& request) {
-  if (request.text(2).size() > kFunctionErrorBytesMax)
+Result<void> query_resume(Request& request, const QueryResumeParams& params) {
+  if (params.error && params.error->size() > kFunctionErrorBytesMax)
     return fail(Code::invalid_params,
                 fmt::format("\"error\" must not exceed {} bytes.", kFunctionErrorBytesMax));
-  Result<json::Value> result = request.has(1) ? request.value(1) : json::Value();
-  if (request.has(2)) result = fail(Code::invalid_params, std::string(request.text(2)));
+  Result<json::Value> result = params.value ? *params.value : json::Value();
+  if (params.error) result = fail(Code::invalid_params, std::string(*params.error));
   Backend& backend = request.backend;
   const Later later = request.later(AnswerSize::large);
   backend.databases->callbacks().resume(
-      cursor_owner(request), std::string(request.text(0)), std::move(result),
+      cursor_owner(request), std::string(params.continuation), std::move(result),
       {.respond = [later](const Result<std::string>& response) { later.answer(response); },
        .abandoned = [&backend, later] { return backend.ending() || later.left(); },
        .disconnected = disconnected(request)});

@@ -9,7 +9,7 @@
 namespace ptwop::rpc {
 
 /// Returns the functions that the parameter declares; none if it is absent. Error: invalid_params.
-Result<std::vector<sql::FunctionSpec>> functions_of(const Request& request, size_t param);
+Result<std::vector<sql::FunctionSpec>> functions_of(const json::Value* declared);
 
 /// Lets the statements of `task` call these functions in the client. Does nothing if there are
 /// none.

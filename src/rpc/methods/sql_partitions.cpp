@@ -122,8 +122,8 @@ class Move {
 
 }  // namespace
 
-Result<void> sql_partitions(Request& request) {
-  PTWOP_TRY(const Page page, page_to_read(request, types::sql_type(), {.after = 1, .limit = 2}));
+Result<void> sql_partitions(Request& request, const SqlPartitionsParams& params) {
+  PTWOP_TRY(const Page page, page_to_read(request, types::sql_type(), params));
   Backend& backend = request.backend;
   const Later later = request.later(AnswerSize::large);
   // "main" is listed first, regardless of the other names.
@@ -156,21 +156,21 @@ Result<void> sql_partitions(Request& request) {
   return {};
 }
 
-Result<void> sql_place(Request& request) {
+Result<void> sql_place(Request& request, const SqlPlaceParams& params) {
   PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, types::sql_type()));
-  PTWOP_TRY(const std::string partition, partition_of(request, 1));
+  PTWOP_TRY(const std::string partition, partition_of(params.partition));
   if (partition == kMain)
     return fail(Code::invalid_params,
                 "The partition \"main\" uses the channel's voters. Change them with raft.add and "
                 "raft.remove.");
-  const uint64_t timeout_ms = wait_of(request, 4);
+  const auto timeout_ms = static_cast<uint64_t>(params.timeout_ms);
   std::vector<std::string> voters;
-  if (request.has(2) && json::count(request.value(2)) > limits::kVotersMax)
+  if (params.voters && json::count(*params.voters) > limits::kVotersMax)
     return fail(Code::invalid_params,
                 fmt::format("\"voters\" may name at most {} members. Nothing was changed.",
                             limits::kVotersMax));
-  if (request.has(2))
-    for (const json::Value& voter : json::Items(request.value(2))) voters.push_back(voter.text);
+  if (params.voters)
+    for (const json::Value& voter : json::Items(*params.voters)) voters.push_back(voter.text);
   Backend& backend = request.backend;
   const Later later = request.later();
   const auto answer = [later](const Result<std::string>& at) {
@@ -178,7 +178,7 @@ Result<void> sql_place(Request& request) {
     later.result(fmt::format(R"({{"at":"{}"}})", *at));
   };
   const engine::GroupRef of = sqldb::group_of(channel, partition);
-  if (request.boolean(3)) {
+  if (params.drop) {
     if (!voters.empty())
       return fail(Code::invalid_params, "\"drop\" cannot be combined with \"voters\".");
     backend.submit([=](engine::Engine& engine) { engine.end_partition(of, timeout_ms, answer); });

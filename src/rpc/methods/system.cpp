@@ -139,23 +139,23 @@ void render_backup(json::Writer& w, const BackupDone& done) {
 
 }  // namespace
 
-Result<void> system_backup(Request& request) {
-  PTWOP_CHECK(check_path(request.text(0)));
-  const auto keep = static_cast<uint64_t>(request.has(1) ? request.integer(1) : 0);
+Result<void> system_backup(Request& request, const SystemBackupParams& params) {
+  PTWOP_CHECK(check_path(params.to));
+  const auto keep = static_cast<uint64_t>(params.keep.value_or(0));
   constexpr uint64_t kKeepMax = 1000;
-  if (request.has(1) && (keep < 1 || keep > kKeepMax))
+  if (params.keep && (keep < 1 || keep > kKeepMax))
     return fail(Code::invalid_params, fmt::format("\"keep\" must be from 1 to {}.", kKeepMax));
-  request.backend.work([&backend = request.backend, later = request.later(), keep,
-                        to = std::string(request.text(0))] {
-    backend.progress->begin("system.backup");
-    const auto done = backend.backup(to, keep);
-    backend.progress->end();
-    later.done<BackupDone>(render_backup)(done);
-  });
+  request.backend.work(
+      [&backend = request.backend, later = request.later(), keep, to = std::string(params.to)] {
+        backend.progress->begin("system.backup");
+        const auto done = backend.backup(to, keep);
+        backend.progress->end();
+        later.done<BackupDone>(render_backup)(done);
+      });
   return {};
 }
 
-Result<void> system_info(Request& request) {
+Result<void> system_info(Request& request, const SystemInfoParams&) {
   std::string head = info_head(request.backend, request.role());
   if (request.backend.phase != Phase::ready) {
     request.result() += head += "0}";
@@ -172,7 +172,7 @@ Result<void> system_info(Request& request) {
   return {};
 }
 
-Result<void> system_ready(Request& request) {
+Result<void> system_ready(Request& request, const SystemReadyParams&) {
   const Backend& backend = request.backend;
   const bool ready = backend.phase == Phase::ready;
   json::Writer(request.result())
@@ -185,7 +185,7 @@ Result<void> system_ready(Request& request) {
   return {};
 }
 
-Result<void> system_stats(Request& request) {
+Result<void> system_stats(Request& request, const SystemStatsParams&) {
   const auto count = [](const std::function<uint64_t()>& of) { return of ? of() : 0; };
   const Backend& backend = request.backend;
   Outside outside{count(backend.kubo_refused),
@@ -200,7 +200,7 @@ Result<void> system_stats(Request& request) {
   return {};
 }
 
-Result<void> system_stop(Request& request) {
+Result<void> system_stop(Request& request, const SystemStopParams&) {
   json::Writer(request.result()).object().key("stopping").boolean(true).end_object();
   request.backend.stop();
   return {};

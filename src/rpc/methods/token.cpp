@@ -31,22 +31,22 @@ Result<std::vector<std::string>> addresses(const Request& request, const json::V
 
 }  // namespace
 
-Result<void> token_add(Request& request) {
-  AccessToken token{.name = std::string(request.text(0))};
+Result<void> token_add(Request& request, const TokenAddParams& params) {
+  AccessToken token{.name = std::string(params.name)};
   PTWOP_CHECK(check_name(token.name));
-  const auto* const role = std::ranges::find(kRoleNames, request.text(1));
+  const auto* const role = std::ranges::find(kRoleNames, params.role);
   if (role == kRoleNames.end())
     return fail(Code::invalid_params, "\"role\" must be read, write or admin.");
   token.role = static_cast<ClientRole>(role - kRoleNames.begin());
-  if (request.has(2)) {
-    PTWOP_TRY(token.channels, addresses(request, request.value(2)));
+  if (params.channels) {
+    PTWOP_TRY(token.channels, addresses(request, *params.channels));
   }
-  if (request.has(3)) {
-    if (request.integer(3) < 1) return fail(Code::invalid_params, "\"ttl_ms\" must be at least 1.");
-    token.expires_ms = request.backend.clock->wall_ms() + static_cast<uint64_t>(request.integer(3));
+  if (params.ttl_ms) {
+    if (*params.ttl_ms < 1) return fail(Code::invalid_params, "\"ttl_ms\" must be at least 1.");
+    token.expires_ms = request.backend.clock->wall_ms() + static_cast<uint64_t>(*params.ttl_ms);
   }
-  if (request.has(4)) {
-    PTWOP_TRY(token.prefixes, prefixes_from(request.value(4)));
+  if (params.prefixes) {
+    PTWOP_TRY(token.prefixes, prefixes_from(*params.prefixes));
   }
   request.backend.work([&tokens = request.backend.tokens, token, later = request.later()] {
     auto secret = tokens.add(token);
@@ -58,13 +58,13 @@ Result<void> token_add(Request& request) {
   return {};
 }
 
-Result<void> token_link(Request& request) {
+Result<void> token_link(Request& request, const TokenLinkParams& params) {
   constexpr uint64_t kLinkTtlMs = 60'000;
   if (request.backend.http.empty())
     return fail(
         Code::not_found,
         "The HTTP server is not enabled: start ptwopd with --http 127.0.0.1:8421, and try again.");
-  const auto* const role = std::ranges::find(kRoleNames, request.text(0));
+  const auto* const role = std::ranges::find(kRoleNames, params.role);
   if (role == kRoleNames.end())
     return fail(Code::invalid_params, "\"role\" must be read, write or admin.");
   const uint64_t now = request.backend.clock->wall_ms();
@@ -85,7 +85,7 @@ Result<void> token_link(Request& request) {
   return {};
 }
 
-Result<void> token_list(Request& request) {
+Result<void> token_list(Request& request, const TokenListParams&) {
   json::Writer w(request.result());
   w.object().key("tokens").array();
   for (const AccessToken& token : request.backend.tokens.all()) {
@@ -107,10 +107,11 @@ Result<void> token_list(Request& request) {
   return {};
 }
 
-Result<void> token_remove(Request& request) {
+Result<void> token_remove(Request& request, const TokenRemoveParams& params) {
   request.backend.work(
-      [&tokens = request.backend.tokens, name = std::string(request.text(0)),
-       later = request.later()] { later.answer(tokens.remove(name), R"({"removed":true})"); });
+      [&tokens = request.backend.tokens, name = std::string(params.name), later = request.later()] {
+        later.answer(tokens.remove(name), R"({"removed":true})");
+      });
   return {};
 }
 

@@ -89,6 +89,8 @@ class WhatTheBuildSays(unittest.TestCase):
                 ('"x-role": "write"', '"x-role": "writer"', "read, write, admin"),
                 ('"summary"', '"sumary"', "has no `summary`"),
                 ('"required"', '"default": 1, "required"', "has an unknown member `default`"),
+                ('"x-keys": "ops"', '"x-keys": "op"', "`x-keys` names op, which is not a parameter"),
+                ('"x-open": [', '"x-open": ["all", ', "`x-open` names all, which is not a parameter"),
                 ('"no_channel"', '"no_chanel"', "no_chanel"),
                 ("$defs/ttl_ms", "$defs/ttl", "there is no common.json#/$defs/ttl"),
                 ('"$ref": "common.json#/$defs/ttl_ms"', '"type": "number"', "ttl_ms does not have a supported parameter type"),
@@ -102,7 +104,7 @@ class WhatTheBuildSays(unittest.TestCase):
                 self.assertEqual(wrong.count("\n"), 1)
 
     def test_a_missing_half(self):
-        (self.folder / "new.cpp").write_text("Result<void> kv_add(Request& request) {\n}\n")
+        (self.folder / "new.cpp").write_text("Result<void> kv_add(Request& request, const KvAddParams& params) {\n}\n")
         self.assertIn("kv.json does not describe it", self.build(self.folder / "new.cpp"))
         methods = json.loads((self.schemas / "kv.json").read_text())
         (self.schemas / "kv.json").write_text(json.dumps([*methods, methods[0] | {"name": "kv.add"}]))
@@ -110,7 +112,7 @@ class WhatTheBuildSays(unittest.TestCase):
         rows = re.findall(r'^    {"(\w+\.\w+)", ClientRole', (self.folder / "method_table.cpp").read_text(), re.MULTILINE)
         self.assertIn("kv.add", rows)
         self.assertEqual(rows, sorted(rows))  # a method is looked for by halves
-        self.assertIn("Result<void> kv_add(Request& request)", self.build())
+        self.assertIn("Result<void> kv_add(Request& request, const KvAddParams& params)", self.build())
         (self.schemas / "kv.json").write_text(json.dumps([*methods, methods[0]]))
         self.assertIn("kv.batch is described twice", self.build())
 
