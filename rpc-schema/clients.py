@@ -205,6 +205,13 @@ def typescript(document: dict[str, Any]) -> tuple[str, str]:
     return declarations, f"// {HEAD}\nexport const METHODS = {{\n{rows}}};\n"
 
 
+def package_files() -> dict[pathlib.Path, str]:
+    """The packages' manifests, with the version that meson.build states."""
+    (version,) = re.findall(r"^  version: '(.*)',$", (FOLDER.parent / "meson.build").read_text(encoding="utf-8"), re.MULTILINE)
+    return {path: re.sub(r'^(version = |  "version": )".*"', rf'\1"{version}"', path.read_text(encoding="utf-8"), flags=re.MULTILINE)
+            for path in (FOLDER / "python/pyproject.toml", FOLDER / "typescript/package.json")}
+
+
 def made() -> dict[pathlib.Path, str]:
     document = bundle("0", types_of_data())
     declarations, table = typescript(document)
@@ -213,7 +220,7 @@ def made() -> dict[pathlib.Path, str]:
 
 
 def main() -> None:
-    for path, content in made().items():
+    for path, content in (made() | package_files()).items():
         if "--check" not in sys.argv[1:]:
             path.write_text(content, encoding="utf-8")
         elif not path.exists() or path.read_text(encoding="utf-8") != content:

@@ -186,6 +186,7 @@ export interface Member {
   id: string;
   role: string;
   since_ms: number;
+  version?: string;
 }
 
 export interface ChannelMembersResultHistory {
@@ -1018,10 +1019,19 @@ export interface SystemBackupResultOlder {
 export interface SystemHealthResult {
   can_write: boolean;
   problems: Array<Problem>;
+  findings?: Array<SystemHealthResultFindings>;
   backed_up?: boolean;
   set_aside?: Array<string>;
   repair?: SystemHealthResultRepair;
   channels: Array<SystemHealthResultChannels>;
+}
+
+export interface SystemHealthResultFindings {
+  check: string;
+  verdict: string;
+  channel: string | null;
+  message: string;
+  advice: string;
 }
 
 export interface SystemHealthResultRepair {
@@ -1341,8 +1351,8 @@ export interface Methods {
   system: {
     /** Back up the data folder while the daemon runs. */
     backup(to: string, more?: { keep?: number }): Promise<SystemBackupResult>;
-    /** Check the disk, the identity and every Raft group. */
-    health(): Promise<SystemHealthResult>;
+    /** Check the daemon, Kubo and every channel. */
+    health(more?: { writes_only?: boolean }): Promise<SystemHealthResult>;
     /** Show the version, identity, Kubo status and pending work. */
     info(): Promise<SystemInfoResult>;
     /** Check whether the daemon is ready. */

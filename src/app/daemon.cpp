@@ -149,6 +149,7 @@ Daemon::Daemon(Config& config, const store::DataFolder& folder, DiskMonitor& dis
   backend_.identity = identity_->did();
   kubo_.open_streams(std::move(*access::Identity::from_seed(identity_->seed())), entropy_);
   backend_.data = config_.data;
+  backend_.uses_kubo = config_.kubo != "none";
   backend_.clients = *rpc::Clients::parse(config_.clients);  // read_config has looked at them
   backend_.submit = [this](EngineJob job) {
     if (loop_.get_executor().running_in_this_thread()) return to_engine(std::move(job));

@@ -1,7 +1,6 @@
 #include "ctl/doctor.h"
 
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <sys/timex.h>
 
 #include <algorithm>
@@ -11,34 +10,21 @@
 #include "ctl/checks.h"
 #include "ctl/connection.h"
 #include "ctl/name_book.h"
-#include "ctl/network_checks.h"
+#include "ctl/progress.h"
 #include "ctl/socket_path.h"
+#include "ctl/status.h"
 #include "ctl/text.h"
 #include "ctl/values.h"
 
 namespace ptwop::ctl {
 namespace {
 
-// A list has a root a second after its first new node, then one in five seconds.
-constexpr std::chrono::milliseconds kOutboxWatch{7000}, kOutboxLook{500};
-constexpr std::chrono::seconds kResponseWait{4};
+constexpr int kPendingSecondsMax = 16;
 
-std::optional<Disk> disk_at(const std::string& path) {
-  struct statvfs space {};
-  if (path.empty() || ::statvfs(path.c_str(), &space) != 0) return std::nullopt;
-  return Disk{path, static_cast<uint64_t>(space.f_bavail) * space.f_frsize};
-}
-
-/// Where the daemon says that its data is; else, for a daemon that does not say, where it is by
-/// default.
-std::optional<Disk> find_disk(const json::Value& info) {
-  if (auto disk = disk_at(std::string(member_text(info, "data")))) {
-    disk->told = true;
-    return disk;
-  }
-  for (const std::string& path : data_candidates(system_environment))
-    if (auto disk = disk_at(path)) return disk;
-  return std::nullopt;
+bool has_pending_check(const json::Value& health) {
+  return std::ranges::any_of(member(health, "findings").items, [](const json::Value& finding) {
+    return member_text(finding, "verdict") == "pending";
+  });
 }
 
 bool kernel_synchronised() {
@@ -54,43 +40,16 @@ Result<Facts> gather(Connection& connection) {
   const std::string path =
       slash == std::string::npos ? "." : facts.socket.substr(0, std::max<size_t>(slash, 1));
   if (::stat(path.c_str(), &folder) == 0) facts.folder_mode = folder.st_mode & 07777;
-  PTWOP_TRY(facts.overview, read_overview(connection));
-  // system.health has just asked the peers of silent channels to respond.
-  const auto is_silent = [](const json::Value& channel) {
-    return has_only_silent_peers(channel, unix_now_ms());
-  };
-  if (std::ranges::any_of(facts.overview.channels, is_silent)) {
-    std::this_thread::sleep_for(kResponseWait);
-    PTWOP_TRY(facts.overview, read_overview(connection));
-  }
-  warn_if_channels_left(facts.overview);
-  for (const json::Value& channel : facts.overview.channels) {
-    json::Value params = object_value();
-    set(params, "channel", text_value(std::string(member_text(channel, "address"))));
-    PTWOP_TRY(Answer answer, connection.call("channel.members", params));
-    facts.members.push_back(answer.ok ? std::move(answer.body) : json::Value());
-    json::Value& group = facts.groups.emplace_back();
-    if (facts.overview.health.is(json::Kind::object)) continue;
-    if (const auto type = member_text(channel, "type"); type != "raft" && type != "sql") continue;
-    PTWOP_TRY(answer, connection.call("raft.status", params));
-    if (answer.ok) group = std::move(answer.body);
-  }
-  const json::Value* kubo = facts.overview.info.find("kubo");
-  // Without Kubo it cannot drain: no need to watch it.
-  if (kubo && member_text(*kubo, "state") == "connected" &&
-      member_integer(facts.overview.info, "outbox") > 0) {
-    const int64_t before = member_integer(facts.overview.info, "outbox");
-    const auto until = std::chrono::steady_clock::now() + kOutboxWatch;
-    do {
-      std::this_thread::sleep_for(kOutboxLook);
-      PTWOP_TRY(const Answer later, connection.call("system.info", object_value()));
-      facts.outbox_later = member_integer(later.body, "outbox");
-    } while (facts.outbox_later >= before && std::chrono::steady_clock::now() < until);
-  }
-  facts.disk = find_disk(facts.overview.info);
+  PTWOP_TRY(facts.ready, result_or_null(connection, "system.ready"));
+  PTWOP_TRY(facts.info, result_or_null(connection, "system.info"));
   facts.kernel_synchronised = kernel_synchronised();
-  facts.now_ms = unix_now_ms();
-  return facts;
+  StatusLine line;
+  for (int waited_s = 0;; ++waited_s) {
+    PTWOP_TRY(facts.health, result_or_null(connection, "system.health"));
+    if (waited_s == kPendingSecondsMax || !has_pending_check(facts.health)) return facts;
+    line.show("waiting for Kubo or other replicas to respond");
+    std::this_thread::sleep_for(std::chrono::seconds(1));
+  }
 }
 
 Result<std::vector<Finding>> diagnose(const Options& options) {

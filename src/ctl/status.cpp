@@ -16,18 +16,6 @@ namespace {
 
 constexpr size_t kRowsShown = 20;
 
-Result<json::Value> part(Connection& connection, std::string_view method,
-                         const json::Value& params = object_value()) {
-  PTWOP_TRY(Answer answer, connection.call(method, params));
-  if (!answer.ok && answer.id.is(json::Kind::null))  // it refuses this user, and closes
-    return fail(Code::not_permitted, std::string(member_text(answer.body, "message")));
-  return answer.ok ? std::move(answer.body) : json::Value();
-}
-
-std::string plural(int64_t count, std::string_view one) {
-  return fmt::format("{} {}{}", count, one, count == 1 ? "" : "s");
-}
-
 std::string access_of(const json::Value& channel) {
   const bool read = member_true(channel, "readable"), write = member_true(channel, "writable");
   return read && write ? "read, write" : read ? "read" : write ? "write" : "none";
@@ -38,7 +26,7 @@ std::string last_heard(const json::Value& channel, int64_t now_ms) {
   if (const json::Value* peers = channel.find("peers"))
     for (const json::Value& peer : peers->items)
       newest = std::max(newest, member_integer(peer, "last_seen_ms"));
-  return newest == 0 ? "never" : duration(std::max<int64_t>(0, now_ms - newest)) + " ago";
+  return newest == 0 ? "never" : rough_duration(std::max<int64_t>(0, now_ms - newest)) + " ago";
 }
 
 std::string channel_table(const Overview& overview, int64_t now_ms, size_t columns) {
@@ -107,31 +95,27 @@ std::string health_text(const json::Value& health, size_t columns) {
 
 }  // namespace
 
+Result<json::Value> result_or_null(Connection& connection, std::string_view method,
+                                   const json::Value& params) {
+  PTWOP_TRY(Answer answer, connection.call(method, params));
+  if (!answer.ok && answer.id.is(json::Kind::null))  // it refuses this user, and closes
+    return fail(Code::not_permitted, std::string(member_text(answer.body, "message")));
+  return answer.ok ? std::move(answer.body) : json::Value();
+}
+
 int64_t unix_now_ms() {
   return std::chrono::duration_cast<std::chrono::milliseconds>(
              std::chrono::system_clock::now().time_since_epoch())
       .count();
 }
 
-std::string duration(int64_t ms) {
-  const int64_t s = ms / 1000;
-  if (s < 120) return fmt::format("{} s", s);
-  if (s < 120 * 60) return fmt::format("{} min", s / 60);
-  if (s < 48 * 3600) return fmt::format("{} h", s / 3600);
-  return fmt::format("{} days", s / 86400);
-}
-
-std::string size_text(int64_t bytes) {
-  return bytes < 10 << 20 ? fmt::format("{} KiB", bytes >> 10) : fmt::format("{} MiB", bytes >> 20);
-}
-
 Result<Overview> read_overview(Connection& connection) {
   Overview out;
-  PTWOP_TRY(out.ready, part(connection, "system.ready"));
-  PTWOP_TRY(out.info, part(connection, "system.info"));
-  PTWOP_TRY(out.stats, part(connection, "system.stats"));
-  PTWOP_TRY(out.health, part(connection, "system.health"));
-  PTWOP_TRY(const json::Value list, part(connection, "channel.list"));
+  PTWOP_TRY(out.ready, result_or_null(connection, "system.ready"));
+  PTWOP_TRY(out.info, result_or_null(connection, "system.info"));
+  PTWOP_TRY(out.stats, result_or_null(connection, "system.stats"));
+  PTWOP_TRY(out.health, result_or_null(connection, "system.health"));
+  PTWOP_TRY(const json::Value list, result_or_null(connection, "channel.list"));
   const json::Value* channels = list.find("channels");
   if (!channels) return out;
   for (const json::Value& channel : channels->items) {
@@ -142,7 +126,7 @@ Result<Overview> read_overview(Connection& connection) {
     json::Value params = object_value();
     // By address: a name may be used again meanwhile.
     set(params, "channel", text_value(std::string(member_text(channel, "address"))));
-    PTWOP_TRY(json::Value info, part(connection, "channel.info", params));
+    PTWOP_TRY(json::Value info, result_or_null(connection, "channel.info", params));
     out.channels.push_back(info.is(json::Kind::object) ? std::move(info) : channel);
   }
   return out;
@@ -162,7 +146,7 @@ std::string status_text(const Overview& overview, int64_t now_ms, size_t columns
   std::string out =
       fmt::format("Identity  {}\n", identity.empty() ? "not loaded yet" : clean(identity));
   out += fmt::format("Daemon    {}, up {}, {}\n", clean(member_text(overview.info, "version")),
-                     duration(member_integer(overview.info, "uptime_s") * 1000),
+                     rough_duration(member_integer(overview.info, "uptime_s") * 1000),
                      member_true(overview.ready, "ready")
                          ? "ready"
                          : "not ready: " + clean(member_text(overview.ready, "reason")));
@@ -184,7 +168,7 @@ std::string status_text(const Overview& overview, int64_t now_ms, size_t columns
   }
   out += fmt::format(
       "Pending   {} queued for Kubo, {} not received yet, {} waiting for dependencies\n\n",
-      plural(member_integer(overview.info, "outbox"), "node"), missing,
+      counted(member_integer(overview.info, "outbox"), "node"), missing,
       member_integer(*queues, "waiting_nodes"));
   return out + channel_table(overview, now_ms, columns) + health_text(overview.health, columns);
 }

@@ -15,6 +15,9 @@ struct Overview {
 };
 inline constexpr size_t kChannelsShown = 1000;
 
+/// Returns null if the daemon responds with an error. Fails if it cannot be used at all.
+Result<json::Value> result_or_null(Connection& connection, std::string_view method,
+                                   const json::Value& params = json::object_value());
 /// The error says that the daemon cannot be talked to. An answer that is an error leaves its part
 /// null.
 Result<Overview> read_overview(Connection& connection);
@@ -23,10 +26,6 @@ std::string status_json(const Overview& overview);
 /// Warns on standard error if the overview does not cover all channels.
 void warn_if_channels_left(const Overview& overview);
 
-/// "just now", "40 s", "3 min", "2 h", "5 days"
-std::string duration(int64_t ms);
-/// "0 KiB", "900 KiB", "12 MiB"
-std::string size_text(int64_t bytes);
 int64_t unix_now_ms();
 
 }  // namespace ptwop::ctl

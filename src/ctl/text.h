@@ -4,6 +4,8 @@
 #include <string>
 #include <string_view>
 
+#include "base/phrases.h"
+
 namespace ptwop::ctl {
 
 /// `text` with everything escaped that a terminal acts on (control characters, C1 included, line
@@ -20,7 +22,5 @@ std::string clean_json(std::string_view json);
 size_t width(std::string_view text);
 /// At most `columns` of it; what was cut off shows as `…`.
 std::string cut(std::string_view text, size_t columns);
-/// Quoted for a POSIX shell where that is needed.
-std::string shell_quoted(std::string_view text);
 
 }  // namespace ptwop::ctl

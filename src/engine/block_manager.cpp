@@ -100,6 +100,7 @@ void BlockManager::on_pinned(const ipld::Cid& cid, bool ok) {
 
 void BlockManager::add_to(EngineStats& stats) const {
   stats.outbox = outbox_.count();
+  stats.outbox_stalled_ms = outbox_.stalled_ms();
   stats.pins = pins_.count();
   stats.bulk_blocks = bulk_.blocks;
 }

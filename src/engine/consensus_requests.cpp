@@ -209,6 +209,12 @@ void Engine::set_voter(const GroupRef& of, const std::string& id, VoterChange ho
   });
 }
 
+void Engine::check_group(const GroupRef& of, Done<ChannelHealth> done) {
+  const auto channel = impl_->raft_channel(of.channel);
+  if (!channel) return impl_->refuse(done, channel.error());
+  impl_->health.check((*channel)->view()->number, of.partition, std::move(done));
+}
+
 void Engine::group_status(const GroupRef& of, Done<GroupStatus> done) {
   impl_->with_group(of, false, kPartitionWaitMs, [=, this](const Result<Group*>& group) mutable {
     if (!group || !*group) return impl_->refuse(done, group ? no_partition(of) : group.error());

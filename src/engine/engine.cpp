@@ -353,6 +353,14 @@ std::unique_ptr<types::NodeSource> Engine::source(const ChannelRef& ref,
   return channel ? channel->make_source(std::move(store)) : nullptr;
 }
 
+void Engine::health(Done<Health> done) { impl_->health.check_all(std::move(done)); }
+
+std::optional<ChannelFacts> Engine::inspect(const std::string& name) {
+  Channel* channel = impl_->channels.find(name);
+  if (!channel) return std::nullopt;
+  return ChannelFacts{channel->info(), channel->members(), impl_->talks.ask_if_silent(*channel)};
+}
+
 EngineStats Engine::stats() const {
   EngineStats stats = impl_->world.stats;
   impl_->in_kubo.add_to(stats);

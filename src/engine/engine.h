@@ -33,6 +33,7 @@ struct Member {
   std::string id;
   std::string role;
   uint64_t since_ms = 0;
+  std::string version = {};  ///< Of its daemon; empty if that has not been seen.
 };
 
 /// One thing that an admin did.
@@ -159,6 +160,18 @@ struct ChannelInfo {
   std::string damaged;  ///< What is the matter with its part of the store; empty: nothing.
   bool not_for_older = false;  ///< An older daemon that joins now lacks some of what is shown.
   bool outdated = false;  ///< This version is too old for some or all of what is written there.
+};
+
+/// All known peers of a channel have been silent for minutes.
+struct Silence {
+  uint64_t for_ms = 0;
+  uint64_t asked_for_ms = 0;  ///< Since they were first asked to respond.
+};
+/// What the health rules need to know of a channel.
+struct ChannelFacts {
+  ChannelInfo info;
+  std::vector<Member> members;
+  std::optional<Silence> silence;
 };
 
 struct Imported {
@@ -317,6 +330,9 @@ class Engine {
   void check_group(const GroupRef& of, Done<ChannelHealth> done);
   /// Checks the daemon and all its Raft groups, which can take two seconds.
   void health(Done<Health> done);
+  /// Asks silent peers to respond. Returns nothing if the channel was left. Unlike `info`, it also
+  /// works while commits fail.
+  std::optional<ChannelFacts> inspect(const std::string& channel);
   /// Those with an order of their own, by name.
   void partitions(const std::string& channel, const std::string& after, size_t limit,
                   Done<std::vector<PartitionStatus>> done);

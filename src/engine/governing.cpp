@@ -228,9 +228,7 @@ void Engine::members(const std::string& name, Done<Members> done) {
   Channel* channel = e.channels.find(name);
   if (!channel) return e.refuse(done, no_channel(name));
   if (!channel->membership()) return e.refuse(done, no_manifest());
-  Members out;
-  for (const access::Member& m : channel->membership()->members())
-    out.now.push_back({access::did_from(m.id), std::string(access::role_name(m.role)), m.since_ms});
+  Members out{channel->members()};
   for (const access::Invite* invite : channel->membership()->invites())
     if (invite->op.expires_ms >= e.world.wall_ms() &&
         !(invite->op.once && channel->membership()->used(invite->op.key)))

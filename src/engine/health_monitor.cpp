@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "engine/consensus/health_check.h"
-#include "engine/impl.h"
 #include "engine/raft_channel.h"
 
 namespace ptwop::engine {
@@ -74,7 +73,6 @@ void HealthMonitor::check_all(Done<Health> done) {
     pending->done(std::move(health));
   };
   for (const auto& [number, channel] : channels_) {
-    messaging_.ask_if_silent(*channel);
     if (!as_raft(channel.get())) continue;
     ++pending->left;
     // A channel that was left or quarantined meanwhile is omitted.
@@ -136,14 +134,6 @@ uint64_t HealthMonitor::due_ms() const {
   uint64_t due = world_.twins.due_ms();
   for (const auto& [key, job] : jobs_) due = std::min(due, job.running ? job.running->due_ms() : 0);
   return due;
-}
-
-void Engine::health(Done<Health> done) { impl_->health.check_all(std::move(done)); }
-
-void Engine::check_group(const GroupRef& of, Done<ChannelHealth> done) {
-  const auto channel = impl_->raft_channel(of.channel);
-  if (!channel) return impl_->refuse(done, channel.error());
-  impl_->health.check((*channel)->view()->number, of.partition, std::move(done));
 }
 
 }  // namespace ptwop::engine

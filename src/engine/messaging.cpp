@@ -9,6 +9,7 @@ void Messaging::add(const ipld::Cid& channel, bool fresh) {
 }
 
 void Messaging::remove(const ipld::Cid& channel) {
+  asked_ms_.erase(channel);
   if (transports_.topics.remove(channel)) world_.ports.gossip.unsubscribe(channel);
   if (world_.ports.connections) world_.ports.connections->keep(channel, {}, false);
 }
@@ -46,16 +47,18 @@ void Messaging::ask(Channel& channel) {
   channels_.schedule(channel);
 }
 
-void Messaging::ask_if_silent(Channel& channel) {
-  constexpr uint64_t kHeardMs = 540'000;  // `ptwopctl doctor` reports ten minutes of silence.
+std::optional<Silence> Messaging::ask_if_silent(Channel& channel) {
+  constexpr uint64_t kSilenceMs = 540'000;
   const uint64_t now = world_.now_ms();
   sync::Replicator& replicator = channel.talk().replicator();
-  const auto is_heard = [now](const auto& peer) {
-    return now < peer.second.last_seen_ms + kHeardMs;
-  };
-  if (replicator.peers().empty() || std::ranges::any_of(replicator.peers(), is_heard)) return;
+  uint64_t seen_ms = 0;
+  for (const auto& [key, peer] : replicator.peers()) seen_ms = std::max(seen_ms, peer.last_seen_ms);
+  if (replicator.peers().empty() || now < seen_ms + kSilenceMs) return std::nullopt;
   replicator.ask(now);
   channels_.schedule(channel);
+  uint64_t& asked_ms = asked_ms_[channel.cid()];
+  if (asked_ms <= seen_ms) asked_ms = now;
+  return Silence{now - seen_ms, now - asked_ms};
 }
 
 void Messaging::wake(const ipld::Cid& cid) {

@@ -28,7 +28,7 @@ class Messaging {
   /// Asks the channel's peers for their version vectors.
   void ask(Channel& channel);
   /// Asks for clocks if no peer has been heard for minutes, to tell quiet peers from absent ones.
-  void ask_if_silent(Channel& channel);
+  std::optional<Silence> ask_if_silent(Channel& channel);
 
   /// Marks a channel as possibly having messages for the next `publish`.
   void wake(const ipld::Cid& channel);
@@ -53,6 +53,7 @@ class Messaging {
   World& world_;
   Channels& channels_;
   std::set<uint32_t> awake_;
+  std::map<ipld::Cid, uint64_t> asked_ms_;  ///< When the latest silence was first questioned.
 };
 
 }  // namespace ptwop::engine

@@ -17,6 +17,7 @@ struct EngineStats {
   /// turn.
   uint64_t lists_compacted = 0, compaction_ms_max = 0;
   uint64_t waiting_nodes = 0, outbox = 0, pins = 0, outgoing = 0, waiters = 0;
+  uint64_t outbox_stalled_ms = 0;  ///< See Outbox::stalled_ms.
   /// Bulk fetches in progress, and their blocks that are in flight or not yet processed.
   uint64_t bulk_jobs = 0, bulk_blocks = 0;
   /// The share of the message and byte counters that used peer streams.

@@ -23,8 +23,7 @@ Response readiness_of(std::string_view result) {
   if (json::member_true(*health, "can_write")) return {.type = kText, .body = "ready\n"};
   std::set<std::string_view> kinds;
   for (const json::Value& problem : json::member(*health, "problems").items)
-    if (json::member_true(problem, "blocks_writes"))
-      kinds.insert(json::member_text(problem, "kind"));
+    kinds.insert(json::member_text(problem, "kind"));
   return not_ready(fmt::format("{}", fmt::join(kinds, ", ")));
 }
 
@@ -33,7 +32,7 @@ class Readiness final : public Caller {
   Readiness(Peer& peer, const Services& services) : Caller(peer, services, nullptr) {}
 
   void start() override {
-    call(*rpc::find_method("system.health"), json::object_value(),
+    call(*rpc::find_method("system.health"), *json::parse(R"({"writes_only":true})"),
          [this](const Outcome& health) { peer_.respond(readiness_of(health.result)); });
   }
 };

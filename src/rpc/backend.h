@@ -85,17 +85,17 @@ struct Backend {
   MemberNames member_names;
   bool serves_http = false;
   std::string http;  ///< Where the page is: http://127.0.0.1:8421; empty: nowhere.
+  bool uses_kubo = true;  ///< False with --kubo none.
   KuboSnapshot kubo;
   /// Answers and messages of Kubo that were refused since start. May be unset.
   std::function<uint64_t()> kubo_refused;
-  /// Channels whose members are connected only through relays. May be unset.
-  std::function<uint64_t()> relayed_channels;
+  /// Channels whose members are connected only through relays.
+  std::function<uint64_t()> relayed_channels = [] { return 0; };
   /// Streams that are open, and connections that led to nothing, by kind. May be unset.
-  std::function<uint64_t()> streams_open;
+  std::function<uint64_t()> streams_open = [] { return 0; };
   std::function<std::map<std::string, uint64_t>()> streams_refused;
-  /// What keeps Kubo or its pubsub from working, for a person; empty where nothing does. May be
-  /// unset.
-  std::function<std::string()> kubo_trouble;
+  /// What keeps Kubo or its pubsub from working, for a person; empty where nothing does.
+  std::function<std::string()> kubo_trouble = [] { return ""; };
   /// Messages of others that came faster than they could be taken. May be unset.
   std::function<uint64_t()> messages_dropped;
 

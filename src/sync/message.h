@@ -83,16 +83,10 @@ struct Message {
   ipld::Cid channel;
   list::PublicKey sender;
   uint64_t boot = 0;   ///< Rises with every start of the sender.
-  uint64_t count = 0;  ///< Rises with every message of one boot.
+  uint64_t count = 0;  ///< Rises with every message of one boot. See release.h.
   std::variant<Nodes, ClockMessage, Want, Redeem, Direct> body;
   list::Signature signature;
 };
-
-/// A daemon counts its messages from here on to say that it knows compaction and excerpts. Earlier
-/// versions count from 0 or 2^48, and would refuse a message with one more member.
-inline constexpr uint64_t kFirstCount = uint64_t{1} << 49;
-/// From here on, it also says that it does not need to hear its peers regularly.
-inline constexpr uint64_t kQuietCount = uint64_t{1} << 50;
 
 inline constexpr size_t kRangesMax = 64;
 inline constexpr size_t kClockEntriesMax = 8192;

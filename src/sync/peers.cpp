@@ -46,8 +46,8 @@ bool Replicator::admit(const Message& message, bool member, uint64_t now_ms, uin
     return false;
   }
   peer.member = member;
-  peer.older = message.count < kFirstCount;
-  if (message.count < kQuietCount) released_until_ms_ = now_ms + kReleasedMs;
+  peer.release = Release::of(message.count);
+  if (peer.release < since::kQuiet) released_until_ms_ = now_ms + kReleasedMs;
   peer.boot = message.boot;
   peer.last_seen_ms = now_ms;
   peer.last_seen_wall_ms = wall_ms;

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "sync/message.h"
+#include "sync/release.h"
 
 namespace ptwop::sync {
 
@@ -27,7 +28,7 @@ struct Window {
 
 struct Peer {
   bool member = false;
-  bool older = false;  ///< Its last message did not say that it knows compaction (kFirstCount).
+  Release release = since::kFirst;  ///< According to its last message.
   uint64_t boot = 0;  ///< Of its last message.
   /// The two latest boots: a copied folder makes two daemons of one identity, and both must be
   /// heard.

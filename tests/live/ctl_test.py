@@ -491,11 +491,8 @@ class Outcomes(Live):
 
     def test_doctor(self):
         result = run(self.daemon.socket_path, "doctor")
-        self.assertEqual(result.returncode, FAILED)
-        self.assertIn("PROBLEM kubo", result.stdout.decode())
-        self.assertIn("ipfs daemon", result.stdout.decode())
-        findings = json.loads(run(self.daemon.socket_path, "doctor", "--json").stdout)
-        self.assertEqual([f["check"] for f in findings if f["verdict"] == "problem"], ["kubo"])
+        self.assertEqual(result.returncode, DONE)
+        self.assertRegex(result.stdout.decode(), "note +kubo +Kubo is disabled")
         result = run(self.folder / "none.sock", "doctor")
         self.assertEqual(result.returncode, FAILED)
         self.assertIn("systemctl start ptwopd", result.stdout.decode())
@@ -888,12 +885,11 @@ class Fakes(Folder):
             self.ctl("watch", "notes", "--timeout", "20", code=FAILED)
             self.assertEqual(fake.calls[0][1]["wait_ms"], 10000)
 
-    def test_status_and_doctor_say_if_they_skip_channels(self):
+    def test_status_says_if_it_skips_channels(self):
         channel = {"name": "c", "address": "/ptwop/c", "type": "kv"}
         with self.fake(system__ready={}, system__info={}, system__stats={}, channel__list={"channels": [channel] * 1001},
                        channel__info=channel, channel__members={}):
-            for words in (["status", "--json"], ["doctor"]):
-                self.assertIn(b"first 1000 of 1001 channels", run(self.path, *words).stderr)
+            self.assertIn(b"first 1000 of 1001 channels", run(self.path, "status", "--json").stderr)
 
     def test_a_daemon_that_turns_the_same_page_for_ever(self):
         with self.fake(kv__list={"entries": [{"key": "k", "value": 1}], "next": "same"}):
@@ -974,17 +970,15 @@ class Fakes(Folder):
             self.assertEqual((json.loads(quiet.stdout), quiet.stderr), ({"files": 1}, b""))
 
     def test_doctor(self):
-        self.doctor([])
-        kubo = self.HEALTHY["system.info"]["kubo"]
-        off = self.HEALTHY["system.info"] | {"kubo": kubo | {"pubsub": False, "streams": False}}
-        self.doctor(["pubsub"], **{"system.info": off})
-        self.doctor([], **{"system.info": off | {"kubo": kubo | {"pubsub": False}}})
-        stuck = self.HEALTHY["system.info"] | {"outbox": 7}
-        self.doctor(["outbox"], **{"system.info": stuck})
-        self.doctor(["peers"], **{"channel.info": self.info(peers=[])})
-        self.doctor(["channel"], **{"channel.info": self.info(type=None)})
-        self.doctor(["clock"], **{"channel.info": self.info(peers=[self.info()["peers"][0] | {"clock_lead_ms": 10**6}])})
-        self.doctor(["channel"], **{"channel.info": self.info(readable=False, writable=False)})
+        """The rules are the daemon's (unit rpc). doctor waits for a pending check, and does not trust a daemon without findings."""
+        def health(*verdicts):
+            results = iter({"findings": [{"check": "peers", "verdict": verdict, "message": "m", "advice": "a"}]} for verdict in verdicts)
+            return {"system.health": lambda _: next(results)}
+
+        self.doctor([], **health("note"))
+        self.doctor([], **health("pending", "ok"))
+        self.doctor(["peers"], **health("pending", "problem"))
+        self.doctor(["daemon"], **{"system.health": {"problems": []}})
 
 
 if __name__ == "__main__":

@@ -78,6 +78,8 @@ class Forgetting(TrioCase):
     def test_an_older_daemon_is_named(self):
         share(self.name, "count", self.a, self.b)
         wait_for(self.a, self.name, self.b.call("count.add", channel=self.name)["at"])
+        versions = {member["id"]: member["version"] for member in self.a.call("channel.members", channel=self.name)["members"]}
+        self.assertEqual(versions, {identity(self.a): self.a.call("system.info")["version"], identity(self.b): "0.1.0"})
         self.assertNotIn("older", self.a.call("channel.info", channel=self.name))
         self.assertEqual(self.a.call("channel.set", channel=self.name, history_ms=0)["older"], [identity(self.b)])
         self.assertIn(f"the daemon of {identity(self.b)} runs an older version", " ".join(self.a.ctl("doctor").stdout.split()))

@@ -16,8 +16,8 @@ class Quick(PageCase):
         self.seats("put", key="12a", value="ada")
         self.seats("lock", name="nightly", ttl_ms=3_600_000)
         self.execute("create table people(name)", "insert into people values ('grace')")
-        self.has("Kubo is not reachable")
-        self.assertIn("problem", self.page.run("document.querySelector('.verdict h2').innerText"))
+        self.has("Kubo is disabled")
+        self.assertIn("Nothing is replicated", self.page.run("document.querySelector('.verdict h2').innerText"))
 
         for kind, first_row in (("sql", ["grace"]), ("owned", ["rules", "be kind"]), ("doc", ["web", "8080"]), ("count", ["visits", "7"]), ("raft", ["12a", "ada"])):
             self.choose(kind)

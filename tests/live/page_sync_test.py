@@ -95,7 +95,7 @@ class Sync(BrowserCase):
         self.verdict(IN_SYNC)
         self.trio.k1.kill()
         try:
-            self.verdict("Kubo is not reachable")
+            self.verdict("Kubo is unreachable")
             self.wait_rows([["Disconnected"]], slice(2, 3), "[aria-label=Channels]")
         finally:
             self.trio.k1.start()

@@ -198,6 +198,7 @@ class Member(TypedDict):
     id: str
     role: str
     since_ms: int
+    version: NotRequired[str]
 
 
 class ChannelMembersResultHistory(TypedDict):
@@ -1024,10 +1025,19 @@ class SystemBackupResultOlder(TypedDict):
 class SystemHealthResult(TypedDict):
     can_write: bool
     problems: List[Problem]
+    findings: NotRequired[List[SystemHealthResultFindings]]
     backed_up: NotRequired[bool]
     set_aside: NotRequired[List[str]]
     repair: NotRequired[SystemHealthResultRepair]
     channels: List[SystemHealthResultChannels]
+
+
+class SystemHealthResultFindings(TypedDict):
+    check: str
+    verdict: str
+    channel: str | None
+    message: str
+    advice: str
 
 
 class SystemHealthResultRepair(TypedDict):
@@ -1572,9 +1582,9 @@ class System:
         """Back up the data folder while the daemon runs."""
         return cast("SystemBackupResult", self._call("system.backup", {"to": to, "keep": keep}))
 
-    def health(self) -> SystemHealthResult:
-        """Check the disk, the identity and every Raft group."""
-        return cast("SystemHealthResult", self._call("system.health", {}))
+    def health(self, *, writes_only: bool | None = None) -> SystemHealthResult:
+        """Check the daemon, Kubo and every channel."""
+        return cast("SystemHealthResult", self._call("system.health", {"writes_only": writes_only}))
 
     def info(self) -> SystemInfoResult:
         """Show the version, identity, Kubo status and pending work."""
@@ -2074,9 +2084,9 @@ class AsyncSystem:
         """Back up the data folder while the daemon runs."""
         return cast("SystemBackupResult", await self._call("system.backup", {"to": to, "keep": keep}))
 
-    async def health(self) -> SystemHealthResult:
-        """Check the disk, the identity and every Raft group."""
-        return cast("SystemHealthResult", await self._call("system.health", {}))
+    async def health(self, *, writes_only: bool | None = None) -> SystemHealthResult:
+        """Check the daemon, Kubo and every channel."""
+        return cast("SystemHealthResult", await self._call("system.health", {"writes_only": writes_only}))
 
     async def info(self) -> SystemInfoResult:
         """Show the version, identity, Kubo status and pending work."""

@@ -218,6 +218,7 @@ void Outbox::on_offline() {
 
 void Outbox::prepare() {
   const uint64_t now = world_.now_ms();
+  if (!world_.kubo.connected || missing_ == 0) waiting_since_ms_.reset();
   if (!world_.kubo.connected) return;
   Batch batch;
   std::vector<Block> blocks;
@@ -225,6 +226,7 @@ void Outbox::prepare() {
   const uint64_t ticket = world_.tickets + 1;
   while (in_flight_ < kPutsMax && bytes < kPackedBytesMax && !due_.empty() &&
          due_.begin()->first <= now) {
+    if (!waiting_since_ms_) waiting_since_ms_ = now;
     const Key key = due_.begin()->second;
     Shelf& shelf = shelves_.at(key);
     set_due(key, shelf, 0);
@@ -356,6 +358,7 @@ Outbox::Stored Outbox::on_stored(uint64_t ticket, bool ok) {
   if (batch.large.empty()) {
     in_flight_ -= in_flight_ > 0;
     failures_ = ok ? 0 : failures_ + 1;
+    if (ok) waiting_since_ms_ = in_flight_ ? std::optional(now) : std::nullopt;
   }
   for (Step& step : batch.steps) {
     const auto found = shelves_.find(step.key);

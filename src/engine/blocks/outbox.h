@@ -49,6 +49,10 @@ class Outbox {
   uint64_t count() const { return missing_ - put_off(); }
   /// …whose root is put off on purpose: few nodes, of which peers hear by messages.
   uint64_t put_off() const;
+  /// How long nodes have been due without Kubo storing any.
+  uint64_t stalled_ms() const {
+    return waiting_since_ms_ ? world_.now_ms() - *waiting_since_ms_ : 0;
+  }
 
   void on_online();
   void on_offline();
@@ -135,6 +139,7 @@ class Outbox {
   std::map<Key, Bytes> saved_;   ///< Records for the next transaction; empty: none any more.
   std::set<ipld::Cid> fetched_;  ///< Need not be put once more.
   unsigned failures_ = 0;
+  std::optional<uint64_t> waiting_since_ms_;
 };
 
 }  // namespace ptwop::engine

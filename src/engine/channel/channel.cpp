@@ -148,6 +148,21 @@ void Channel::add_space(ChannelInfo& to) const {
   to.staying = staying();
 }
 
+std::vector<Member> Channel::members() const {
+  std::vector<Member> out;
+  if (!core_.membership) return out;
+  const auto& peers = core_.talk.replicator().peers();
+  for (const access::Member& member : core_.membership->members()) {
+    out.push_back({access::did_from(member.id), std::string(access::role_name(member.role)),
+                   member.since_ms});
+    if (member.id == core_.world.me.key())
+      out.back().version = sync::kThisRelease.text();
+    else if (const auto peer = peers.find(member.id); peer != peers.end())
+      out.back().version = peer->second.release.text();
+  }
+  return out;
+}
+
 UnreadyMembers Channel::unready() const {
   UnreadyMembers out;
   const auto& peers = core_.talk.replicator().peers();
@@ -157,7 +172,7 @@ UnreadyMembers Channel::unready() const {
     const auto peer = peers.find(member.id);
     if (peer == peers.end())
       out.unheard.push_back(access::did_from(member.id));
-    else if (peer->second.older)
+    else if (peer->second.release < sync::since::kCompaction)
       out.older.push_back(access::did_from(member.id));
   }
   return out;

@@ -137,6 +137,7 @@ class Channel {
   /// The number of data nodes that no other replica has reported holding.
   virtual uint64_t only_here() const;
   ChannelInfo info() const;
+  std::vector<Member> members() const;  ///< Empty without the manifest.
   /// Returns the members that may not support retention. Requires the manifest.
   UnreadyMembers unready() const;
   void add_space(ChannelInfo& to) const;

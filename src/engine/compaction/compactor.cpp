@@ -125,8 +125,8 @@ std::string_view Compactor::excerpt_obstacle(const Job& job) const {
   const sync::Replicator& replicator = talk_.replicator();
   bool admin_responded = is_admin() || PTWOP_MUTANT(excerpts_while_away);
   for (const auto& [key, peer] : replicator.peers()) {
-    if (peer.older && core_.is_member(key) && !replicator.peer_has(key, job.end) &&
-        !PTWOP_MUTANT(excerpts_beside_older))
+    if (peer.release < sync::since::kCompaction && core_.is_member(key) &&
+        !replicator.peer_has(key, job.end) && !PTWOP_MUTANT(excerpts_beside_older))
       return "older_member";
     admin_responded |= peer.last_seen_ms >= job.asked_ms && membership_->is_admin(key);
   }

@@ -88,7 +88,8 @@ std::optional<sync::Message> Talk::receive(
       own_key && direct && world_.twins.on_note(direct->bytes, channel_))
     return std::nullopt;
   if (own_key && message->boot == world_.boot) {
-    if (message->count > sync::kQuietCount + reach_.messages) world_.twins.suspect(channel_);
+    if (message->count > sync::kThisRelease.first_count() + reach_.messages)
+      world_.twins.suspect(channel_);
     return std::nullopt;
   }
   if (message->channel != channel_) return refuse("other_channel");
@@ -186,7 +187,7 @@ Bytes Talk::sealed(Body body, const access::Alias* alias) {
   message.channel = channel_;
   message.sender = alias ? alias->key : world_.me.key();
   message.boot = world_.boot;
-  message.count = sync::kQuietCount + ++reach_.messages;
+  message.count = sync::kThisRelease.first_count() + ++reach_.messages;
   message.body = std::move(body);
   const Bytes covered = sync::encode_unsigned(message);
   message.signature = alias ? access::sign_as(*alias, world_.me, "message", covered)

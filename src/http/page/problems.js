@@ -18,12 +18,16 @@ export function findingList(findings) {
       advice && h("p", {class: "hint"}, advice)))));
 }
 
-/** Returns the findings of the daemon and all channels. One that several channels share is merged. */
+/**
+ * Returns the findings of the daemon and all channels. One that several channels share is merged,
+ * and has the advice for the first.
+ */
 export function allFindings({findings, channels}) {
   const merged = new Map();
   for (const channel of channels) {
     for (const one of channel.findings) {
-      const key = `${one.text}\n${one.advice}`;
+      if (one.level === "note" && channel.level === "local") continue;
+      const key = one.text;
       if (!merged.has(key)) merged.set(key, {...one, channels: []});
       merged.get(key).channels.push(channel.name);
     }

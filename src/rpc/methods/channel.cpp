@@ -192,15 +192,12 @@ Result<void> check_keeping(const engine::Retention& kept, const types::Type& typ
 
 void render_members(json::Writer& w, const std::vector<engine::Member>& members) {
   w.key("members").array();
-  for (const engine::Member& member : members)
-    w.object()
-        .key("id")
-        .string(member.id)
-        .key("role")
-        .string(member.role)
-        .key("since_ms")
-        .number(member.since_ms)
-        .end_object();
+  for (const engine::Member& member : members) {
+    w.object().key("id").string(member.id).key("role").string(member.role);
+    w.key("since_ms").number(member.since_ms);
+    if (!member.version.empty()) w.key("version").string(member.version);
+    w.end_object();
+  }
   w.end_array();
 }
 

@@ -1,11 +1,13 @@
-// system.health and raft.status: the results of the engine's health checks.
+// system.health and raft.status: gathers the facts for the health rules, and renders findings.
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
 #include <algorithm>
+#include <filesystem>
 #include <span>
 
 #include "engine/engine.h"
+#include "rpc/health/rules.h"
 #include "rpc/methods/channels.h"
 #include "rpc/methods/partition.h"
 #include "rpc/reply.h"
@@ -16,6 +18,8 @@ namespace {
 using engine::HealthProblem;
 
 constexpr size_t kPartitionsListedMax = 100, kPartitionsNamedMax = 3;
+/// Other requests get their turn after this many channels were inspected.
+constexpr size_t kChannelsPerTurn = 32;
 
 std::span<const std::string> first_partitions(const HealthProblem& problem, size_t count) {
   return std::span(problem.partitions).first(std::min(count, problem.partitions.size()));
@@ -23,7 +27,7 @@ std::span<const std::string> first_partitions(const HealthProblem& problem, size
 
 /// Returns the cause, preceded by the channel and partitions that it affects.
 std::string problem_message(const HealthProblem& problem) {
-  if (problem.channel.empty()) return problem.cause;
+  if (problem.channel.empty() || problem.cause.empty()) return problem.channel + problem.cause;
   std::string where = problem.channel;
   const size_t count = problem.partitions.size();
   if (count > 0)
@@ -78,28 +82,28 @@ void write_repair(json::Writer& w, const RepairStatus& repair) {
   w.end_object();
 }
 
-std::vector<HealthProblem> disk_problems(const DiskStatus& disk, bool is_closed) {
-  HealthProblem problem{.kind = HealthProblem::Kind::damaged,
-                        .blocks_writes = is_closed,
-                        .cause = "the data folder is being repaired",
-                        .advice = "ptwopctl repair shows the progress."};
-  if (disk.repair && disk.repair->running) return {problem};
-  if (disk.damage.empty()) return {};
-  problem.cause = fmt::format("the data folder is damaged: {}", fmt::join(disk.damage, "; "));
-  problem.advice = "Run ptwopctl repair, and check the disk. See manual/repair.md.";
-  if (disk.repair && !disk.repair->error.empty())
-    problem.advice += " The last repair failed: " + disk.repair->error;
-  return {problem};
+void write_findings(json::Writer& w, const health::Findings& findings) {
+  w.key("findings").array();
+  for (const auto& [check, verdict, what] : findings) {
+    w.object().key("check").string(check);
+    w.key("verdict").string(health::kVerdictNames[static_cast<size_t>(verdict)]);
+    w.key("channel").string_or_null(what.channel);
+    w.key("message").string(problem_message(what)).key("advice").string(what.advice).end_object();
+  }
+  w.end_array();
 }
 
-void write_health(json::Writer& w, engine::Health health, const Disk& disk, bool is_closed) {
-  const DiskStatus folder = disk.status();
-  const auto damage = disk_problems(folder, is_closed);
-  health.problems.insert(health.problems.begin(), damage.begin(), damage.end());
-  w.key("can_write").boolean(health.can_write);
-  write_problems(w, health.problems);
+void write_health(json::Writer& w, const health::Facts& facts, bool writes_only) {
+  const health::Findings findings = health::examine(facts);
+  std::vector<HealthProblem> problems;
+  for (const health::Finding& finding : findings)
+    if (finding.verdict == health::Verdict::problem && (!writes_only || finding.what.blocks_writes))
+      problems.push_back(finding.what);
+  w.key("can_write").boolean(facts.engine.can_write);
+  write_problems(w, problems);
+  if (!writes_only) write_findings(w, findings);
   w.key("channels").array();
-  for (const engine::ChannelHealth& channel : health.channels) {
+  for (const engine::ChannelHealth& channel : facts.engine.channels) {
     const engine::GroupStatus& status = channel.status;
     w.object().key("channel").string(channel.name).key("can_write").boolean(status.why_not.empty());
     w.key("leader").string_or_null(status.leader).key("voters").number(status.voter_count);
@@ -109,10 +113,73 @@ void write_health(json::Writer& w, engine::Health health, const Disk& disk, bool
     w.key("partitions_unavailable").number(channel.partitions_unavailable).end_object();
   }
   w.end_array();
-  if (disk.is_backed_up()) w.key("backed_up").boolean(true);
-  if (folder.repair) write_repair(w, *folder.repair);
-  if (const auto aside = disk.set_aside(); !aside.empty()) write_strings(w, "set_aside", aside);
+  if (facts.backed_up) w.key("backed_up").boolean(true);
+  if (facts.disk.repair) write_repair(w, *facts.disk.repair);
+  if (!facts.set_aside.empty()) write_strings(w, "set_aside", facts.set_aside);
 }
+
+/// One call of system.health. It is created on the event loop, and continues on other threads.
+class Examination : public std::enable_shared_from_this<Examination> {
+ public:
+  Examination(Request& request, bool writes_only)
+      : backend_(request.backend),
+        later_(request.later()),
+        writes_only_(writes_only),
+        facts_{.identity = backend_.identity,
+               .data_folder = backend_.data,
+               .uptime_ms = backend_.clock->mono_ms() - backend_.started_mono_ms,
+               .is_closed = backend_.phase != Phase::ready,
+               .uses_kubo = backend_.uses_kubo,
+               .kubo = backend_.kubo,
+               .kubo_trouble = backend_.kubo_trouble(),
+               .relayed_channels = backend_.relayed_channels(),
+               .streams_open = backend_.streams_open(),
+               .engine = {.can_write = false}} {}
+
+  void start() {
+    const auto self = shared_from_this();
+    if (facts_.is_closed) return backend_.read([self] { self->respond(); });
+    if (!writes_only_) uninspected_ = backend_.directory->all();
+    backend_.submit([self](engine::Engine& engine) { self->inspect(engine); });
+  }
+
+ private:
+  void inspect(engine::Engine& engine) {
+    const auto self = shared_from_this();
+    for (size_t i = 0; i < kChannelsPerTurn && !uninspected_.empty(); ++i)
+      if (auto channel = engine.inspect(uninspected_.extract(uninspected_.begin()).key()))
+        facts_.channels.push_back(std::move(*channel));
+    if (!uninspected_.empty())
+      return backend_.submit([self](engine::Engine& next) { self->inspect(next); });
+    if (!writes_only_) facts_.stats = engine.stats();
+    engine.health([self](Result<engine::Health> checked) {
+      if (!checked) return self->later_.fail(checked.error());
+      self->facts_.engine = std::move(*checked);
+      self->respond();
+    });
+  }
+
+  void respond() {
+    facts_.now_ms = backend_.clock->wall_ms();
+    facts_.disk = backend_.disk.status();
+    facts_.set_aside = backend_.disk.set_aside();
+    facts_.backed_up = backend_.disk.is_backed_up();
+    std::error_code unknown;
+    const auto space = std::filesystem::space(facts_.data_folder, unknown);
+    if (!unknown) facts_.free_bytes = space.available;
+    std::string result;
+    json::Writer w(result);
+    write_health(w.object(), facts_, writes_only_);
+    w.end_object();
+    later_.result(result);
+  }
+
+  Backend& backend_;
+  const Later later_;
+  const bool writes_only_;
+  health::Facts facts_;
+  std::map<std::string, engine::ChannelRef> uninspected_;
+};
 
 }  // namespace
 
@@ -126,18 +193,10 @@ Result<void> raft_status(Request& request, const RaftStatusParams& params) {
   return {};
 }
 
-Result<void> system_health(Request& request, const SystemHealthParams&) {
-  Backend& backend = request.backend;
-  const bool is_closed = backend.phase != Phase::ready;
-  if (is_closed && !backend.is_closed_for_repair()) return backend.unready();
-  const auto done = request.later().done<engine::Health>(
-      [&backend, is_closed](json::Writer& w, const engine::Health& health) {
-        write_health(w, health, backend.disk, is_closed);
-      });
-  if (is_closed)
-    backend.read([done] { done(engine::Health{.can_write = false}); });
-  else
-    backend.submit([done](engine::Engine& engine) { engine.health(done); });
+Result<void> system_health(Request& request, const SystemHealthParams& params) {
+  const Backend& backend = request.backend;
+  if (backend.phase != Phase::ready && !backend.is_closed_for_repair()) return backend.unready();
+  std::make_shared<Examination>(request, params.writes_only)->start();
   return {};
 }
 

@@ -1,9 +1,9 @@
 #include "rpc/methods/past.h"
 
-#include <fmt/chrono.h>
 #include <fmt/format.h>
 
 #include "base/limits.h"
+#include "base/phrases.h"
 
 namespace ptwop::rpc {
 namespace {
@@ -12,10 +12,6 @@ namespace {
 constexpr int64_t kEarliestMs = 1'000'000'000'000;
 /// Time budget of one point-in-time read, because other reads share its thread.
 constexpr uint64_t kBudgetMs = 50;
-
-std::string utc(uint64_t ms) {
-  return fmt::format("{:%F %T} UTC", fmt::gmtime(static_cast<std::time_t>(ms / 1000)));
-}
 
 }  // namespace
 
@@ -31,7 +27,7 @@ Result<std::optional<uint64_t>> moment(const Request& request, std::optional<int
   if (time_ms > request.backend.clock->wall_ms() + limits::kFutureMs)
     return fail(Code::invalid_params,
                 fmt::format("That time is in the future. The daemon's clock shows {}.",
-                            utc(request.backend.clock->wall_ms())));
+                            utc_time(request.backend.clock->wall_ms())));
   return std::optional(time_ms);
 }
 
@@ -40,7 +36,7 @@ Result<void> check_retained(const engine::ChannelView& channel, uint64_t time_ms
   if (time_ms >= since_ms) return {};
   return fail(Code::forgotten, fmt::format("The channel's history is only retained since {}. "
                                            "channel.info shows its retention (history_ms).",
-                                           utc(since_ms)));
+                                           utc_time(since_ms)));
 }
 
 // Starts on the engine thread, which knows which nodes are valid and has their decryption keys.

@@ -31,10 +31,10 @@ std::string info_head(const Backend& backend, ClientRole role) {
     w.boolean(*kubo.streams);
   else
     w.null();
-  if (const uint64_t relayed = backend.relayed_channels ? backend.relayed_channels() : 0)
+  if (const uint64_t relayed = backend.relayed_channels())
     w.key("relayed_channels").number(relayed);
   w.key("refuses_messages").boolean(kubo.connected && kubo.refuses_messages).key("trouble");
-  w.string_or_null(backend.kubo_trouble ? backend.kubo_trouble() : "").end_object();
+  w.string_or_null(backend.kubo_trouble()).end_object();
   w.key("work");
   if (const char* method = backend.progress->method)
     w.object()

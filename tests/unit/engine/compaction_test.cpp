@@ -184,7 +184,7 @@ TEST_CASE("who says how long a channel keeps its past is told whose daemons may 
   hear(1, 1);
   CHECK(unready().unheard.empty());
   CHECK(unready().older == named);
-  hear(2, sync::kFirstCount + 1);
+  hear(2, (uint64_t{1} << 49) + 1);
   CHECK(unready().older.empty());
 }
 

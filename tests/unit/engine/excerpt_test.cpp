@@ -320,7 +320,7 @@ TEST_CASE("no excerpts are written") {
   net.run_ms(5 * kOneMinuteMs);
   CHECK(excerpts(net[1]) == 0);
   net[1].set_online(true);
-  hear(2, sync::kFirstCount + 1);
+  hear(2, (uint64_t{1} << 49) + 1);
   CHECK(becomes(net, 10 * kOneMinuteMs, [&] { return net.gone(1) > 0; }));
 }
 

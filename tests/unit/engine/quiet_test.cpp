@@ -89,10 +89,15 @@ TEST_CASE("quiet: writers keep hearing an admin, and a health check hears a quie
   for (int round = 0; round < 8; ++round) {
     net.run_ms(test::kHourMs / 3);
     CHECK(silent_ms(1, net[0].did()) < test::kHourMs * 2 / 3);
-    net[0]->health([](const auto&) {});
+    CHECK(net[0]->inspect("c")->silence.value_or(engine::Silence()).asked_for_ms == 0);
     net.run_ms(4'000);
     CHECK(silent_ms(0, "") < 10 * kOneMinuteMs);
   }
+  net[0].set_online(false);
+  net.run_ms(test::kHourMs / 3);
+  CHECK(net[0]->inspect("c")->silence.value().asked_for_ms == 0);
+  net.run_ms(4'000);
+  CHECK(net[0]->inspect("c")->silence.value().asked_for_ms >= 4'000);
 }
 
 TEST_CASE("quiet: a newcomer is not told of erased lists one by one") {

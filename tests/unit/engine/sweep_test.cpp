@@ -168,7 +168,7 @@ TEST_CASE("sweep: a member that cannot read excerpts and lacks the list is repor
   net.apply(0, {del_op(1)});
   for (uint64_t count = 1; count <= 4; ++count, net.pass(kOneDayMs / 4, 1)) hear(1, count);
   CHECK(reasons(net[0]) == "older_member");
-  hear(2, sync::kFirstCount + 1);
+  hear(2, (uint64_t{1} << 49) + 1);
   net.pass(4 * test::kHourMs, 4);
   CHECK(net.holders() == "");
 }

@@ -1,4 +1,4 @@
-test('unit rpc', executable('unit_rpc', 'allowances_test.cpp', 'bounds_test.cpp', 'clients_test.cpp', 'connection_test.cpp', 'feed_cursor_test.cpp', 'framing_test.cpp', 'methods_test.cpp', 'past_test.cpp', 'schema_test.cpp', 'session_test.cpp', 'verify_test.cpp',
+test('unit rpc', executable('unit_rpc', 'allowances_test.cpp', 'bounds_test.cpp', 'clients_test.cpp', 'connection_test.cpp', 'feed_cursor_test.cpp', 'framing_test.cpp', 'health_test.cpp', 'methods_test.cpp', 'past_test.cpp', 'schema_test.cpp', 'session_test.cpp', 'verify_test.cpp',
   kwargs: unit_program, dependencies: [rpc_dep, boost_dep, threads_dep],
   include_directories: include_directories('../..')), suite: 'unit')
 test('unit rpc schemas', import('python').find_installation(),

@@ -6,6 +6,7 @@
 
 #include "base/limits.h"
 #include "support/values.h"
+#include "sync/release.h"
 
 using namespace ptwop;
 using sync::Message;
@@ -137,4 +138,13 @@ TEST_CASE("the limits of messages") {
   Bytes covered;
   CHECK(sync::decode(Bytes(limits::kMessageBytesMax + 1, '\0'), covered).error().code ==
         Code::too_large);
+}
+
+TEST_CASE("a message's counter tells the release of its sender") {
+  using ptwop::sync::Release;
+  CHECK(Release::of(1).text() == "0.1.0");
+  CHECK(Release::of((uint64_t{1} << 49) + 1).text() == "0.2.0");
+  CHECK(Release::of((uint64_t{1} << 50) + 1).text() == "0.3.0");
+  CHECK(Release::of(ptwop::sync::kThisRelease.first_count() + 1).text() == PTWOP_VERSION);
+  CHECK(Release::of(Release("12.100.31").first_count() + 1).text() == "12.100.31");
 }

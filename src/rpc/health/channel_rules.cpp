@@ -1,0 +1,167 @@
+// The rules for a channel's access, peers and lists.
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <map>
+
+#include "base/phrases.h"
+#include "rpc/health/rules.h"
+
+namespace ptwop::rpc::health {
+namespace {
+
+using engine::ChannelFacts;
+using engine::ChannelInfo;
+
+constexpr uint64_t kResponseMs = 4'000, kStuckMs = 120'000;
+/// In a quiet channel, a member that is online still sends a message about once a day.
+constexpr uint64_t kMemberSilentMs = uint64_t{3} * 86'400'000;
+constexpr size_t kSilentNamedMax = 3;
+
+std::string grant_advice(const Facts& facts, const Report& report, std::string_view role) {
+  return fmt::format("Ask an admin of the channel to run: ptwopctl channel grant {} {} {}",
+                     shell_quoted(report.channel), facts.identity, role);
+}
+
+void explain_no_role(const Facts& facts, const ChannelInfo& info, const Report& report) {
+  std::string advice = grant_advice(facts, report, "read") + ".";
+  const auto cut = std::ranges::find_if(info.lists, [&](const engine::ListInfo& list) {
+    return list.writer == facts.identity && list.cut == "revoked";
+  });
+  if (cut != info.lists.end())
+    advice += fmt::format(
+        " Local writes made after the revocation can still be exported: "
+        "ptwopctl channel export {} FILE list={}",
+        shell_quoted(report.channel), cut->list);
+  if (cut != info.lists.end() || info.channel->revoked)
+    return report.problem(Kind::revoked, "this daemon's role was revoked", advice);
+  if (info.ticket_expires_ms != 0)
+    return report.problem(
+        Kind::no_role,
+        info.ticket_expires_ms < facts.now_ms
+            ? "the ticket expired at " + utc_time(info.ticket_expires_ms)
+            : "waiting for an admin to accept the ticket",
+        "An admin's daemon must be online. If one is, the ticket is revoked, expired or "
+        "already used: ask for a new ticket and join again. A revoked member needs a new grant "
+        "(channel grant).");
+  report.problem(
+      Kind::no_role,
+      "the channel cannot be read yet, because this replica has not received a grant",
+      advice + " No grant is needed if this replica only stores the channel for others.");
+}
+
+void check_access(const Facts& facts, const ChannelFacts& channel, const Report& report) {
+  const engine::ChannelView& view = *channel.info.channel;
+  if (!view.type.load())
+    return report.problem(
+        Kind::no_manifest, "its manifest has not been received, so its type is unknown",
+        "Any replica of the channel can supply it. Check the address, and that such a "
+        "replica and both Kubo nodes are running.");
+  if (view.readable && view.writable) return;
+  const std::string advice = grant_advice(facts, report, "write");
+  if (view.writable) return report.note("the channel can be written here but not read", advice);
+  if (!view.readable) return explain_no_role(facts, channel.info, report);
+  const bool is_reader = std::ranges::any_of(channel.members, [&](const engine::Member& member) {
+    return member.id == facts.identity && member.role == "read";
+  });
+  if (is_reader || channel.info.epoch == 0)
+    return report.note("the channel can be read here but not written", advice);
+  report.problem(Kind::no_role, "the channel cannot be written, because no grant is known here",
+                 advice);
+}
+
+void check_silent_members(const Facts& facts, const ChannelFacts& channel, const Report& report) {
+  if (facts.uptime_ms <= kMemberSilentMs) return;
+  std::map<std::string_view, uint64_t> seen_ms;
+  for (const engine::PeerInfo& peer : channel.info.peers) seen_ms[peer.id] = peer.last_seen_ms;
+  std::vector<std::string_view> silent;
+  for (const engine::Member& member : channel.members)
+    if (member.id != facts.identity &&
+        std::max(seen_ms[member.id], member.since_ms) + kMemberSilentMs < facts.now_ms)
+      silent.emplace_back(member.id);
+  if (silent.empty()) return;
+  const size_t named = std::min(silent.size(), kSilentNamedMax), more = silent.size() - named;
+  silent.resize(named);
+  report.note(fmt::format("silent for more than three days: {}{}", fmt::join(silent, ", "),
+                          more ? fmt::format(" and {} more", more) : ""),
+              fmt::format("Run ptwopctl doctor on those machines. If one is gone for good: "
+                          "ptwopctl channel revoke {} DID",
+                          shell_quoted(report.channel)));
+}
+
+void check_peers(const Facts& facts, const ChannelFacts& channel, const Report& report) {
+  const std::string advice = fmt::format(
+      "Check that another replica is running, and that both Kubo nodes have pubsub or "
+      "Libp2pStreamMounting enabled. To connect them, run ipfs id there, and here: ptwopctl "
+      "channel join {} via=ADDRESS. If neither machine can reach the other, set up a hub.",
+      channel.info.channel->address);
+  if (!channel.info.peers.empty() && !channel.silence)
+    check_silent_members(facts, channel, report);
+  else if (channel.members.size() == 1 && channel.members[0].id == facts.identity)
+    report.note("the channel has no other members yet",
+                fmt::format("ptwopctl channel invite {} ROLE; then on the other machine: ptwopctl "
+                            "channel join INVITATION",
+                            shell_quoted(report.channel)));
+  else if (!facts.kubo.connected)
+    report.note("no other replica can be reached without Kubo");
+  else if (!channel.silence)
+    report.problem(Kind::no_peers, "no other replica has been seen", advice);
+  else if (channel.silence->asked_for_ms < kResponseMs)
+    report.add(Verdict::pending, "waiting for the other replicas to respond");
+  else
+    report.problem(Kind::no_peers,
+                   "no other replica has been seen for " + rough_duration(channel.silence->for_ms),
+                   advice);
+}
+
+void check_missing(const ChannelInfo& info, const Report& report) {
+  if (info.missing == 0) return;
+  const bool is_stuck = info.missing_for_ms >= kStuckMs;
+  report.problem(
+      is_stuck || info.peers.empty() ? std::optional(Kind::sync_stuck) : std::nullopt,
+      fmt::format("{} not received yet{}", counted(info.missing, "node"),
+                  is_stuck
+                      ? ", and some have been missing for " + rough_duration(info.missing_for_ms)
+                      : ""),
+      "A replica that has them must be online. Large values need a direct connection to it or to "
+      "a hub, with Libp2pStreamMounting enabled. Nodes written by a clock that was ahead are "
+      "applied once their timestamp is reached.");
+}
+
+void check_lists(const ChannelInfo& info, const Report& report) {
+  if (info.outdated)
+    report.problem(Kind::outdated, "this version of ptwopd is too old to read the data",
+                   "Update ptwopd. The data already received is kept, and becomes readable then.");
+  for (const engine::ListInfo& list : info.lists)
+    if (!list.cut.empty())
+      report.note(
+          fmt::format("the list {} of {} is cut off ({})", list.list, list.writer, list.cut),
+          list.cut == "fork"
+              ? "Its writer used two copies of one data folder, or a restored copy. The cut-off "
+                "writes take effect once that writer's daemon re-appends them. Run only one copy."
+              : "");
+}
+
+}  // namespace
+
+void check_channel(const Facts& facts, const ChannelFacts& channel, Findings& out) {
+  const ChannelInfo& info = channel.info;
+  if (!info.damaged.empty()) return;  // The engine reports it, and its state is incomplete.
+  const Report report{out, "channel", info.channel->name};
+  const size_t before = out.size();
+  check_access(facts, channel, report);
+  check_peers(facts, channel, {out, "peers", report.channel});
+  check_missing(info, report);
+  check_lists(info, report);
+  check_retention(info, facts.now_ms, report);
+  if (out.size() == before && std::ranges::count(facts.engine.problems, report.channel,
+                                                 &engine::HealthProblem::channel) == 0)
+    report.ok("");
+  if (info.only_admin && !facts.backed_up)
+    report.note("this daemon is the only admin, and no backup of its key is known",
+                "Without that key nobody can manage the members or erase old data. Run "
+                "ptwopctl backup TO, or grant another member the role admin.");
+}
+
+}  // namespace ptwop::rpc::health

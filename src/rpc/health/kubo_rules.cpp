@@ -1,0 +1,109 @@
+// The rules for Kubo and its transports.
+#include <fmt/format.h>
+
+#include <charconv>
+
+#include "base/phrases.h"
+#include "rpc/health/rules.h"
+
+namespace ptwop::rpc::health {
+namespace {
+
+constexpr uint64_t kOutboxSlowMs = 1'000, kOutboxStuckMs = 15'000;
+constexpr unsigned kFixedKuboMinor = 43;
+
+bool is_vulnerable(std::string_view version) {
+  unsigned minor = 0;
+  return version.starts_with("0.") &&
+         std::from_chars(version.data() + 2, version.data() + version.size(), minor).ec ==
+             std::errc() &&
+         minor < kFixedKuboMinor;
+}
+
+void check_connection(const Facts& facts, const Report& report) {
+  if (!facts.uses_kubo)
+    return report.note("Kubo is disabled (--kubo none), so nothing is replicated",
+                       "To replicate, start ptwopd without that setting.");
+  if (!facts.kubo.connected)
+    return report.problem(
+        Kind::kubo_unreachable,
+        fmt::format("Kubo is unreachable{}{}: replication is paused. Local writes are kept ({} "
+                    "queued) and are sent when Kubo is back",
+                    facts.kubo_trouble.empty() ? "" : ", ", facts.kubo_trouble,
+                    counted(facts.stats.outbox, "node")),
+        "Start Kubo (ipfs daemon). If it is running, give ptwopd its address with --kubo or "
+        "PTWOP_KUBO (see ipfs config Addresses.API). If API.Authorizations is set, pass the "
+        "secret with --kubo-auth-file.");
+  report.ok("connected to Kubo " + facts.kubo.version);
+  if (is_vulnerable(facts.kubo.version))
+    report.note(
+        fmt::format("Kubo {} has known vulnerabilities: {}a search for other members can crash it",
+                    facts.kubo.version,
+                    facts.kubo.pubsub == true
+                        ? "any peer can exhaust its memory through pubsub (CVE-2026-46679), and "
+                        : ""),
+        "Update Kubo to 0.43.0 or later.");
+}
+
+void check_pubsub(const KuboSnapshot& kubo, const Report& report) {
+  if (!kubo.connected || !kubo.pubsub) return report.note("unknown until Kubo reports it");
+  if (*kubo.pubsub) return report.ok("Kubo's pubsub is on");
+  const bool streams = kubo.streams == true;
+  const std::string effect = streams ? "other replicas are notified over p2p streams only"
+                                     : "other replicas are not notified of new writes";
+  if (kubo.refuses_messages)
+    return report.problem(
+        Kind::no_pubsub, "Kubo's pubsub rejects messages from this machine: " + effect,
+        fmt::format("Kubo was started while the clock was behind, or the clock was ahead earlier. "
+                    "Correct the clock (timedatectl) and restart Kubo. If this persists, run ipfs "
+                    "pubsub reset --peer {} here and on the other replicas' machines.",
+                    shell_quoted(kubo.peer_id)));
+  report.problem(streams ? std::nullopt : std::optional(Kind::no_pubsub),
+                 "Kubo's pubsub is off: " + effect,
+                 "ipfs config --json Pubsub.Enabled true, then restart Kubo.");
+}
+
+void check_streams(const Facts& facts, const Report& report) {
+  const KuboSnapshot& kubo = facts.kubo;
+  if (!kubo.connected || !kubo.streams) return report.note("unknown until Kubo reports it");
+  if (*kubo.streams)
+    return report.ok(
+        fmt::format("Kubo's p2p streams are on (open to other replicas: {})", facts.streams_open));
+  // If pubsub works, Kubo's last error is about streams.
+  if (kubo.pubsub == true && !facts.kubo_trouble.empty())
+    return report.note("no p2p streams", facts.kubo_trouble);
+  report.note("Kubo's p2p streams are off: replication uses pubsub, which is slower",
+              "ipfs config --json Experimental.Libp2pStreamMounting true, then restart Kubo.");
+}
+
+void check_outbox(const Facts& facts, const Report& report) {
+  if (facts.stats.outbox == 0) return report.ok("all writes are stored in Kubo");
+  const std::string queued = counted(facts.stats.outbox, "node") + " queued for Kubo";
+  const uint64_t stalled_ms = facts.stats.outbox_stalled_ms;
+  if (!facts.kubo.connected) return report.note(queued);
+  if (stalled_ms < kOutboxStuckMs)
+    return report.add(stalled_ms < kOutboxSlowMs ? Verdict::ok : Verdict::pending, queued);
+  report.problem(
+      Kind::outbox_stuck, queued + ", which has stored nothing for " + rough_duration(stalled_ms),
+      "Check ptwopd's log for Kubo's error, and ipfs repo stat for a full disk or an exceeded "
+      "StorageMax.");
+}
+
+}  // namespace
+
+void check_kubo(const Facts& facts, Findings& out) {
+  check_connection(facts, {out, "kubo"});
+  check_pubsub(facts.kubo, {out, "pubsub"});
+  check_streams(facts, {out, "streams"});
+  check_outbox(facts, {out, "outbox"});
+  if (facts.relayed_channels > 0)
+    Report{out, "network"}.problem(
+        Kind::relayed,
+        fmt::format("in {}, the other members are connected only through a "
+                    "relay (/p2p-circuit), which carries no data",
+                    counted(facts.relayed_channels, "channel")),
+        "Set up a hub: a member on a public address, with the role send (see "
+        "manual/networks.md, \"Hubs\"). Or forward Kubo's port 4001 on one side's router.");
+}
+
+}  // namespace ptwop::rpc::health

@@ -1,0 +1,158 @@
+// The rules for retention, compaction and cut-off writes.
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <set>
+
+#include "base/phrases.h"
+#include "rpc/health/rules.h"
+
+namespace ptwop::rpc::health {
+namespace {
+
+constexpr uint64_t kReportLateMs = uint64_t{30} * 86'400'000;
+
+/// The reasons in `space.stays` that a user can act on. `{0}` is the channel.
+constexpr struct {
+  std::string_view why;
+  std::optional<Kind> problem;
+  std::string_view text, remedy;
+} kStayReasons[] = {
+    {"unconfirmed", Kind::unconfirmed,
+     "is kept because a compaction did not cover it, so other replicas may lack those writes",
+     "This replica keeps them until their writer or an admin has re-appended or confirmed them. "
+     "Bring one of those daemons online, or run ptwopctl channel export {0} FILE here and ptwopctl "
+     "channel import FILE there. Do not leave the channel before that."},
+    {"sum_differs", Kind::sum_differs,
+     "adds up to other totals than the admin's compaction states, so replicas may show different "
+     "sums",
+     "This replica keeps those lists. Compare ptwopctl count list {0} with an admin's replica, and "
+     "run ptwopctl channel verify {0} on both."},
+    {"admin_away",
+     {},
+     "cannot be reclaimed until an admin's daemon has been online",
+     "That daemon re-appends their live data. If all admins are gone for good, move to a new "
+     "channel (manual/recover.md). To list the admins: ptwopctl channel members {0}"},
+    {"copies_missing",
+     {},
+     "cannot be reclaimed until the copies of their live data have arrived",
+     "An admin's daemon re-appended that data. A replica of {0} that has it must be online."},
+    {"writer_away",
+     {},
+     "cannot be reclaimed until the writers' daemons have separated dead values from live ones",
+     "Those values share a batch or document. Update the writer's ptwopd and bring it online "
+     "together with an admin's. If the writer is gone or has the send role, rewrite or delete what "
+     "is still live of its writes to {0}."},
+    {"older_member",
+     {},
+     "cannot be reclaimed until a member with an older daemon has received them",
+     "Bring that member online, update its ptwopd, or revoke it. To list the members: ptwopctl "
+     "channel members {0}"},
+    {"future_compaction",
+     {},
+     "cannot be reclaimed until the time of a compaction that is stamped in the future has come",
+     "If this machine's clock is behind, correct it. If it was ahead when {0} was compacted, let "
+     "another admin's daemon compact, or leave the channel and join it again. Leaving discards "
+     "the writes that no other member has."},
+    {"unread",
+     {},
+     "cannot be reclaimed until they can be read here",
+     "Update ptwopd if a newer version writes to {0}. Otherwise this replica lacks a key, and "
+     "another admin's daemon, if there is one, will compact them."}};
+
+void check_staying(const engine::ChannelInfo& info, const Report& report) {
+  for (const auto& [why, problem, text, remedy] : kStayReasons) {
+    uint64_t bytes = 0;
+    std::set<std::string> writers;
+    for (const engine::RetainedList& list : info.staying)
+      if (list.why == why) {
+        bytes += list.bytes;
+        writers.insert(list.writer);
+      }
+    if (!writers.empty())
+      report.problem(
+          problem,
+          fmt::format("{} in old lists of {} {}", bytes < 1024 ? "data" : size_text(bytes),
+                      fmt::join(writers, ", "), text),
+          fmt::format(fmt::runtime(remedy), shell_quoted(report.channel)));
+  }
+}
+
+void check_late(const engine::ChannelInfo& info, uint64_t now_ms, const Report& report) {
+  const engine::LateWrites& late = info.late;
+  if (late.nodes == 0 || late.seen_ms + kReportLateMs < now_ms) return;
+  std::string advice =
+      "Newer deletions had already been dropped. Check that writer's data, and delete again what "
+      "has returned.";
+  if (info.kept.tombstone_ms)
+    advice += fmt::format(
+        " To remember deletions for longer: ptwopctl channel set {} tombstone_ms=DURATION",
+        shell_quoted(report.channel));
+  report.note(
+      fmt::format("{} may have brought deleted data back; the last one, by {}, arrived at {}",
+                  counted(late.nodes, "late write"), access::did_from(late.writer),
+                  utc_time(late.seen_ms)),
+      advice);
+}
+
+void check_cut_off(const engine::ChannelInfo& info, const Report& report) {
+  for (const auto& [key, cut] : info.cut_off) {
+    const std::string writer = access::did_from(key);
+    if (cut.writes > 0)
+      report.problem(
+          cut.needed ? std::optional(Kind::cut_off) : std::nullopt,
+          fmt::format("a revocation, key rotation or fork has cut off {} of {}{}",
+                      counted(cut.writes, "write"), writer,
+                      cut.needed ? fmt::format("; the values that {} of them replaced are erased",
+                                               cut.needed)
+                                 : ""),
+          fmt::format("On an admin's machine, ptwopctl channel adopt {} {} dry_run=true lists "
+                      "them. Without dry_run it accepts them, and discard=true rejects them. The "
+                      "writer gets no role back.",
+                      shell_quoted(report.channel), writer));
+    if (cut.kept > 0)
+      report.note(fmt::format("cut-off writes of {} to {} were re-appended, because "
+                              "the values that they replaced are erased: {}",
+                              writer, counted(cut.kept, "key"), cut.kept_keys),
+                  "Check those values if you do not trust that writer.");
+  }
+}
+
+void check_lost(const engine::ChannelInfo& info, uint64_t now_ms, const Report& report) {
+  for (const engine::LostList& list : info.lost)
+    if (list.seen_ms + kReportLateMs >= now_ms)
+      report.problem(
+          Kind::data_lost,
+          fmt::format("writes of {} may be lost: their list {} was compacted, and no member "
+                      "had all of its data",
+                      list.writer, list.list),
+          "They return if a replica that has them comes online, or is restored from a backup. "
+          "Otherwise write them again. This is reported for 30 days.");
+}
+
+void check_older(const engine::ChannelInfo& info, const Report& report) {
+  const types::Type* type = info.channel->type;
+  const bool sums = type && type->is_sum();
+  for (const std::string& id : info.older)
+    report.note(
+        fmt::format(
+            "the daemon of {} runs an older version, and may {}{}", id,
+            sums ? "show sums that omit data compacted before it joined"
+                 : "keep and show data that is past the channel's retention",
+            !sums && info.not_for_older ? ", and lack data compacted before it joined" : ""),
+        sums ? "Update ptwopd on that machine. It then catches up automatically."
+             : "Update ptwopd on that machine. It then catches up automatically. Until then, this "
+               "replica keeps a whole batch as long as any part of it is needed.");
+}
+
+}  // namespace
+
+void check_retention(const engine::ChannelInfo& info, uint64_t now_ms, const Report& report) {
+  check_staying(info, report);
+  check_late(info, now_ms, report);
+  check_cut_off(info, report);
+  check_lost(info, now_ms, report);
+  check_older(info, {report.out, "peers", report.channel});
+}
+
+}  // namespace ptwop::rpc::health

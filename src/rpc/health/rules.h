@@ -1,0 +1,35 @@
+// The health rules: pure functions from the daemon's state to findings. The engine itself judges
+// Raft groups and failed storage (engine::Health), because it holds writes back on that basis.
+#pragma once
+#include "engine/engine.h"
+#include "rpc/backend.h"
+#include "rpc/health/report.h"
+
+namespace ptwop::rpc::health {
+
+struct Facts {
+  std::string identity, data_folder;
+  uint64_t now_ms = 0, uptime_ms = 0;
+  bool is_closed = false;  ///< The database is closed for a repair, so only the disk is known.
+  bool uses_kubo = true;
+  KuboSnapshot kubo;
+  std::string kubo_trouble;
+  uint64_t relayed_channels = 0, streams_open = 0;
+  DiskStatus disk;
+  std::optional<uint64_t> free_bytes;
+  std::vector<std::string> set_aside;
+  bool backed_up = false;
+  engine::EngineStats stats;
+  engine::Health engine;
+  std::vector<engine::ChannelFacts> channels;
+};
+
+/// Applies all rules, and returns the findings in the order in which they are shown.
+Findings examine(const Facts& facts);
+
+// The parts of `examine`.
+void check_kubo(const Facts& facts, Findings& out);
+void check_channel(const Facts& facts, const engine::ChannelFacts& channel, Findings& out);
+void check_retention(const engine::ChannelInfo& info, uint64_t now_ms, const Report& report);
+
+}  // namespace ptwop::rpc::health

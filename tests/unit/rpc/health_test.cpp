@@ -1,0 +1,217 @@
+#include <doctest/doctest.h>
+
+#include "rpc/health/rules.h"
+
+namespace ptwop::rpc::health {
+namespace {
+
+constexpr uint64_t kToday = 1'795'259'036'000, kMonthMs = uint64_t{30} * 86'400'000;
+
+/// A daemon with one shared channel and nothing to report.
+struct Healthy {
+  Facts facts{.identity = "did:key:me",
+              .now_ms = kToday,
+              .kubo = {true, "0.43.0", "12D3", true, true},
+              .free_bytes = uint64_t{100} << 30,
+              .channels = {{.info = {.channel = std::make_shared<engine::ChannelView>(),
+                                     .peers = {{"did:key:you", kToday, -20}},
+                                     .epoch = 1},
+                            .members = {{"did:key:me", "admin", 1}, {"did:key:you", "write", 2}}}}};
+  engine::ChannelFacts& channel = facts.channels[0];
+  engine::ChannelInfo& info = channel.info;
+  engine::ChannelView& view = *info.channel;
+
+  Healthy() {
+    view.name = "my notes";
+    view.type = types::find_type("kv");
+    view.readable = view.writable = true;
+  }
+
+  /// "check/kind" for each problem, and "check/verdict" for the other findings that are not ok.
+  std::string found() const {
+    std::string out;
+    for (const auto& [check, verdict, what] : examine(facts)) {
+      if (verdict == Verdict::ok) continue;
+      if (verdict == Verdict::problem) CHECK_FALSE(what.advice.empty());
+      out.append(out.empty() ? "" : " ").append(check).append("/");
+      out += verdict == Verdict::problem ? engine::HealthProblem::name_of(what.kind)
+                                         : kVerdictNames[static_cast<size_t>(verdict)];
+    }
+    return out;
+  }
+
+  bool says(std::string_view text) const {
+    return std::ranges::any_of(examine(facts), [&](const Finding& finding) {
+      return finding.what.text().find(text) != std::string::npos;
+    });
+  }
+};
+
+TEST_CASE_FIXTURE(Healthy, "health: a missing Kubo is a problem unless it is disabled") {
+  CHECK(found().empty());
+  facts.kubo = {};
+  CHECK(found() == "kubo/kubo_unreachable pubsub/note streams/note");
+  facts.uses_kubo = false;
+  info.peers.clear();
+  CHECK(found() == "kubo/note pubsub/note streams/note clock/note peers/note");
+}
+
+TEST_CASE_FIXTURE(Healthy, "health: one transport is enough") {
+  facts.kubo.streams = false;
+  CHECK(found() == "streams/note");
+  CHECK(says("Libp2pStreamMounting"));
+  facts.kubo.pubsub = false;
+  CHECK(found() == "pubsub/no_pubsub streams/note");
+  facts.kubo.streams = true;
+  CHECK(found() == "pubsub/note");
+  facts.kubo.refuses_messages = true;
+  CHECK(found() == "pubsub/no_pubsub");
+  CHECK(says("ipfs pubsub reset --peer 12D3"));
+}
+
+TEST_CASE_FIXTURE(Healthy, "health: old Kubo versions and relays") {
+  facts.kubo.version = "0.42.1";
+  CHECK(found() == "kubo/note");
+  CHECK(says("CVE-2026-46679"));
+  facts.kubo.version = "1.0.0";
+  facts.relayed_channels = 2;
+  CHECK(found() == "network/relayed");
+}
+
+TEST_CASE_FIXTURE(Healthy, "health: clocks") {
+  for (const int64_t lead_ms : {int64_t{90'000}, int64_t{-90'000}, INT64_MIN}) {
+    info.peers[0].clock_lead_ms = lead_ms;
+    CHECK(found() == "clock/clock_skew");
+  }
+  info.peers[0].clock_lead_ms = 0;
+  channel.members[1].since_ms = kToday + 300'000;
+  CHECK(found() == "clock/clock_skew");
+}
+
+TEST_CASE_FIXTURE(Healthy, "health: the disk") {
+  facts.free_bytes = 10 << 20;
+  CHECK(found() == "disk/disk_low");
+  facts.engine.problems = {{.kind = Kind::disk_full, .advice = "Free space."}};
+  CHECK(found() == "disk/disk_full");
+}
+
+TEST_CASE_FIXTURE(Healthy, "health: the engine's problems are passed on") {
+  view.writable = false;
+  info.damaged = "a bad row";
+  facts.engine.problems = {{.kind = Kind::damaged, .channel = view.name, .advice = "Repair."},
+                           {.kind = Kind::duplicate_identity, .advice = "Stop one."}};
+  CHECK(found() == "channel/damaged identity/duplicate_identity");
+}
+
+TEST_CASE_FIXTURE(Healthy, "health: an outbox that does not drain") {
+  facts.stats.outbox = 9;
+  CHECK(found().empty());
+  facts.stats.outbox_stalled_ms = 2'000;
+  CHECK(found() == "outbox/pending");
+  facts.stats.outbox_stalled_ms = 15'000;
+  CHECK(found() == "outbox/outbox_stuck");
+}
+
+TEST_CASE_FIXTURE(Healthy, "health: silent peers get time to respond") {
+  channel.silence = {3'600'000, 0};
+  CHECK(found() == "peers/pending");
+  channel.silence->asked_for_ms = 4'000;
+  CHECK(found() == "peers/no_peers");
+  channel.silence.reset();
+  info.peers.clear();
+  CHECK(found() == "clock/note peers/no_peers");
+  channel.members.pop_back();
+  CHECK(found() == "clock/note peers/note");
+}
+
+TEST_CASE_FIXTURE(Healthy, "health: a member is silent only for as long as this daemon has run") {
+  channel.members.push_back({"did:key:away", "read", 3});
+  CHECK(found().empty());
+  facts.uptime_ms = 400'000'000;
+  CHECK(says("three days: did:key:away."));
+}
+
+TEST_CASE_FIXTURE(Healthy, "health: why a replica has no access") {
+  view.readable = view.writable = false;
+  CHECK(found() == "channel/no_role");
+  info.ticket_expires_ms = kToday + 1;
+  CHECK(says("waiting for an admin"));
+  facts.now_ms += 2;
+  CHECK(says("expired at"));
+  view.revoked = true;
+  CHECK(found() == "channel/revoked");
+  view.revoked = false;
+  info.lists = {{.list = "17", .writer = "did:key:me", .cut = "revoked"}};
+  CHECK(found() == "channel/revoked channel/note");
+  CHECK(says("channel export 'my notes' FILE list=17"));
+  view.type = nullptr;
+  CHECK(found() == "channel/no_manifest channel/note");
+}
+
+TEST_CASE_FIXTURE(Healthy, "health: limited access by design is a note") {
+  view.writable = false;
+  CHECK(found() == "channel/no_role");
+  SUBCASE("a reader") { channel.members[0].role = "read"; }
+  SUBCASE("a public channel") { info.epoch = 0; }
+  SUBCASE("a sensor") {
+    view.readable = false;
+    view.writable = true;
+  }
+  CHECK(found() == "channel/note");
+}
+
+TEST_CASE_FIXTURE(Healthy, "health: missing nodes and forks") {
+  info.missing = 4;
+  info.lists = {{.cut = "fork"}};
+  CHECK(found() == "channel/note channel/note");
+  info.missing_for_ms = 600'000;
+  CHECK(found() == "channel/sync_stuck channel/note");
+}
+
+TEST_CASE_FIXTURE(Healthy, "health: lists that stay are reported once for each reason") {
+  const auto with = [&](const std::string& why) {
+    info.staying = {{"1", "did:key:a", 20 << 20, why}, {"2", "did:key:a", 1 << 20, why}};
+    return found();
+  };
+  for (const char* why : {"copies_missing", "unread", "future_compaction", "writer_away",
+                          "older_member", "admin_away"}) {
+    CHECK(with(why) == "channel/note");
+    CHECK(says("21 MiB in old lists of did:key:a cannot be reclaimed until "));
+  }
+  CHECK(says("ptwopctl channel members 'my notes'"));
+  for (const char* why : {"fork", "revoked", "many_keys", "pending"}) CHECK(with(why).empty());
+  for (const std::string why : {"unconfirmed", "sum_differs"}) CHECK(with(why) == "channel/" + why);
+}
+
+TEST_CASE_FIXTURE(Healthy, "health: late and lost writes are reported for 30 days") {
+  info.late = {.nodes = 2, .seen_ms = kToday - kMonthMs};
+  info.lost = {{"1", "did:key:a", kToday - kMonthMs}};
+  CHECK(found() == "channel/note channel/data_lost");
+  CHECK(says("2 late writes"));
+  CHECK_FALSE(says("tombstone_ms="));
+  info.kept.tombstone_ms = 1;
+  CHECK(says("tombstone_ms="));
+  ++facts.now_ms;
+  CHECK(found().empty());
+}
+
+TEST_CASE_FIXTURE(Healthy, "health: cut-off writes are a problem if they replaced erased values") {
+  info.cut_off[{}].writes = 2;
+  CHECK(found() == "channel/note");
+  info.cut_off[{}].needed = 1;
+  CHECK(found() == "channel/cut_off");
+}
+
+TEST_CASE_FIXTURE(Healthy, "health: a member with an older daemon is named") {
+  info.older = {"did:key:a"};
+  CHECK(found() == "peers/note");
+  CHECK(says("the daemon of did:key:a runs an older version, and may keep"));
+  CHECK_FALSE(says("and lack data"));
+  info.not_for_older = true;
+  CHECK(says("and lack data"));
+  view.type = types::find_type("count");
+  CHECK(says("may show sums"));
+}
+
+}  // namespace
+}  // namespace ptwop::rpc::health
