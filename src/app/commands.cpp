@@ -13,7 +13,7 @@
 #include "app/identity_file.h"
 #include "app/repair.h"
 #include "app/system.h"
-#include "engine/directory.h"
+#include "engine/common/directory.h"
 #include "store/backup.h"
 #include "store/data_folder.h"
 #include "store/rocks_store.h"

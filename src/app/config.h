@@ -8,7 +8,7 @@
 #include "base/error.h"
 #include "base/limits.h"
 #include "base/log.h"
-#include "engine/ports.h"
+#include "engine/common/ports.h"
 #include "http/server.h"
 
 namespace ptwop::app {

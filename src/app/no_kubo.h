@@ -1,6 +1,6 @@
 // The ports of an engine that works on its store alone.
 #pragma once
-#include "engine/ports.h"
+#include "engine/common/ports.h"
 
 namespace ptwop::app {
 

@@ -6,7 +6,7 @@
 #include "access/identity.h"
 #include "base/limits.h"
 #include "engine/impl.h"
-#include "engine/raft_channel.h"
+#include "engine/replica/raft_channel.h"
 
 namespace ptwop::engine {
 

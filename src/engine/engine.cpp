@@ -9,9 +9,9 @@
 #include "base/limits.h"
 #include "base/log.h"
 #include "base/mutant.h"
+#include "engine/common/records.h"
 #include "engine/impl.h"
-#include "engine/raft_channel.h"
-#include "engine/records.h"
+#include "engine/replica/raft_channel.h"
 
 namespace ptwop::engine {
 namespace {
@@ -292,14 +292,17 @@ void Engine::write(const std::string& name, const types::CrdtType& type, std::ve
                    std::optional<int64_t> value) {
   const auto channel = impl_->writable(name, type);
   if (!channel) return impl_->refuse(done, channel.error());
-  impl_->touch(**channel).submit(
-      {type, std::move(ops), std::move(request), std::move(done), admit, std::move(keeper), value});
+  as_crdt(&impl_->touch(**channel))
+      ->submit({type, std::move(ops), std::move(request), std::move(done), admit, std::move(keeper),
+                value});
 }
 
 void Engine::on_ended() {
   for (const auto& [number, places] : impl_->keepers)
-    if (Channel* channel = impl_->channels.at(number); channel && !places.empty())
-      impl_->touch(*channel).check_ephemerals();
+    if (CrdtChannel* channel = as_crdt(impl_->channels.at(number)); channel && !places.empty()) {
+      impl_->touch(*channel);
+      channel->check_ephemerals();
+    }
 }
 
 void Engine::wait(const std::string& name, std::vector<std::string> tokens, uint64_t timeout_ms,

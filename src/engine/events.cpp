@@ -1,6 +1,6 @@
 // The engine's handlers for events from Kubo, from peers and from the timer.
 #include "engine/impl.h"
-#include "engine/raft_channel.h"
+#include "engine/replica/raft_channel.h"
 
 namespace ptwop::engine {
 namespace {

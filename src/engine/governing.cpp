@@ -2,7 +2,7 @@
 #include "access/ticket.h"
 #include "engine/engine.h"
 #include "engine/impl.h"
-#include "engine/raft_channel.h"
+#include "engine/replica/raft_channel.h"
 
 namespace ptwop::engine {
 namespace {
@@ -180,7 +180,7 @@ void Engine::purge(const std::string& name, uint64_t timeout_ms, Done<PurgeResul
                                "this machine's clock has jumped forward, and the new time is not "
                                "confirmed yet: nothing was written. If the clock is right, restart "
                                "ptwopd with --trust-clock-after 0 and try again"));
-  PurgeResult result{.before_ms = channel.purge_time_ms(), .unready = channel.unready()};
+  PurgeResult result{.before_ms = as_crdt(&channel)->purge_time_ms(), .unready = channel.unready()};
   const auto wait = [&e, number = channel.view()->number, timeout_ms, result,
                      done = std::move(done)](const Result<std::string>& at) mutable {
     const Channel* purged = e.channels.at(number);
@@ -188,7 +188,8 @@ void Engine::purge(const std::string& name, uint64_t timeout_ms, Done<PurgeResul
     result.at = *at;
     if (!purged) return done(result);
     e.waiters.add(
-        *purged, [ms = result.before_ms](const Channel& now) { return now.is_purged(ms); },
+        *purged,
+        [ms = result.before_ms](const Channel& now) { return as_crdt(&now)->is_purged(ms); },
         timeout_ms,
         [result, done](const Result<bool>& finished) mutable {
           result.done = finished.ok();

@@ -7,14 +7,16 @@
 #include <unordered_set>
 #include <vector>
 
-#include "engine/block_manager.h"
-#include "engine/channels.h"
-#include "engine/directory.h"
-#include "engine/health_monitor.h"
-#include "engine/maintenance.h"
-#include "engine/messaging.h"
-#include "engine/waiters.h"
-#include "engine/watchers.h"
+#include "engine/common/directory.h"
+#include "engine/engine.h"
+#include "engine/replica/crdt_channel.h"
+#include "engine/services/block_manager.h"
+#include "engine/services/channels.h"
+#include "engine/services/health_monitor.h"
+#include "engine/services/maintenance.h"
+#include "engine/services/messaging.h"
+#include "engine/services/waiters.h"
+#include "engine/services/watchers.h"
 
 namespace ptwop::engine {
 

@@ -9,7 +9,7 @@ namespace ptwop::engine {
 namespace {
 
 bool is_building(const Channel& channel, const std::string& path) {
-  return std::ranges::count(channel.index_status().building, path) > 0;
+  return std::ranges::count(as_crdt(&channel)->index_status().building, path) > 0;
 }
 
 }  // namespace
@@ -20,8 +20,11 @@ void Engine::index(const std::string& name, const IndexRequest& request, Done<In
   Channel* channel = e.channels.find(name);
   if (!channel) return e.refuse(done, no_channel(name));
   if (channel->aside()) return e.refuse(done, *channel->aside());
+  if (!channel->membership() || !as_crdt(channel))
+    return e.refuse(done, fail(Code::wrong_type, "the channel has no documents to index"));
   if (!request.path.empty())
-    if (const auto changed = e.touch(*channel).change_index(request.path, request.drop); !changed)
+    if (const auto changed = as_crdt(&e.touch(*channel))->change_index(request.path, request.drop);
+        !changed)
       return e.refuse(done, changed.error());
 
   const uint32_t number = channel->view()->number;
@@ -32,7 +35,7 @@ void Engine::index(const std::string& name, const IndexRequest& request, Done<In
     const Channel* now = e.channels.at(number);
     if (!now) return no_channel(name);
     if (now->aside()) return *now->aside();
-    if (!commit_failed() || !is_building(*now, request.path)) return now->index_status();
+    if (!commit_failed() || !is_building(*now, request.path)) return as_crdt(now)->index_status();
     const Error& error = *e.world.failed_commit;
     return fail(error.code, fmt::format("the index is not complete, and its build resumes once "
                                         "writes succeed again: {}",

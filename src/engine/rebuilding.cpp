@@ -2,8 +2,8 @@
 #include <fmt/format.h>
 
 #include "engine/impl.h"
-#include "engine/raft_channel.h"
 #include "engine/repair/row_repair.h"
+#include "engine/replica/raft_channel.h"
 
 namespace ptwop::engine {
 namespace {

@@ -1,9 +1,9 @@
 // Engine startup. All state is loaded from the local store.
 #include "base/log.h"
 #include "base/mutant.h"
+#include "engine/common/records.h"
 #include "engine/impl.h"
-#include "engine/raft_channel.h"
-#include "engine/records.h"
+#include "engine/replica/raft_channel.h"
 
 namespace ptwop::engine {
 

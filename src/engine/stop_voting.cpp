@@ -5,7 +5,7 @@
 #include <algorithm>
 
 #include "engine/impl.h"
-#include "engine/raft_channel.h"
+#include "engine/replica/raft_channel.h"
 
 namespace ptwop::engine {
 namespace {

@@ -4,7 +4,7 @@
 #include <functional>
 #include <memory>
 
-#include "engine/ports.h"
+#include "engine/common/ports.h"
 #include "kubo/client.h"
 
 namespace ptwop::kubo {

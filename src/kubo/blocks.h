@@ -5,7 +5,7 @@
 #include <memory>
 #include <vector>
 
-#include "engine/ports.h"
+#include "engine/common/ports.h"
 #include "kubo/api.h"
 
 namespace ptwop::kubo {

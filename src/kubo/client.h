@@ -13,7 +13,7 @@
 #include "base/bytes.h"
 #include "base/clock.h"
 #include "base/result.h"
-#include "engine/ports.h"
+#include "engine/common/ports.h"
 #include "ipld/cid.h"
 
 namespace boost::asio {

@@ -2,7 +2,7 @@
 #pragma once
 #include <functional>
 
-#include "engine/ports.h"
+#include "engine/common/ports.h"
 #include "kubo/client.h"
 
 namespace ptwop::kubo {

@@ -18,7 +18,7 @@
 
 #include "access/identity.h"
 #include "base/clock.h"
-#include "engine/ports.h"
+#include "engine/common/ports.h"
 #include "kubo/api.h"
 #include "kubo/retry.h"
 #include "kubo/routing.h"

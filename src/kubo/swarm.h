@@ -11,7 +11,7 @@
 #include <string>
 #include <vector>
 
-#include "engine/ports.h"
+#include "engine/common/ports.h"
 #include "kubo/retry.h"
 #include "kubo/routing.h"
 

@@ -11,7 +11,7 @@
 #include "base/bytes.h"
 #include "base/multiaddr.h"
 #include "base/result.h"
-#include "engine/ports.h"
+#include "engine/common/ports.h"
 
 namespace ptwop::kubo {
 

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "base/clock.h"
-#include "engine/directory.h"
+#include "engine/common/directory.h"
 #include "query/sql_text.h"
 
 namespace ptwop::sqldb {

@@ -7,7 +7,7 @@
 
 #include "base/clock.h"
 #include "base/json.h"
-#include "engine/directory.h"
+#include "engine/common/directory.h"
 #include "sqldb/cursors.h"
 
 namespace ptwop::sqldb {

@@ -9,8 +9,8 @@
 #include <string>
 
 #include "base/clock.h"
-#include "engine/directory.h"
-#include "engine/ports.h"
+#include "engine/common/directory.h"
+#include "engine/common/ports.h"
 #include "rpc/access_tokens.h"
 #include "rpc/clients.h"
 #include "rpc/disk.h"

@@ -3,7 +3,7 @@
 #pragma once
 #include <optional>
 
-#include "engine/change_feed.h"
+#include "engine/channel/change_feed.h"
 
 namespace ptwop::rpc {
 

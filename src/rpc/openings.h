@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "base/json.h"
-#include "engine/directory.h"
+#include "engine/common/directory.h"
 #include "rpc/allowances.h"
 
 namespace ptwop::rpc {

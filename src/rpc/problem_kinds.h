@@ -1,6 +1,6 @@
 // The values that the `kind` of a problem can have in the result of system.health.
 #pragma once
-#include "engine/problem.h"
+#include "engine/common/problem.h"
 
 namespace ptwop::rpc {
 

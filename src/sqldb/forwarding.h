@@ -7,7 +7,7 @@
 // daemons ignore that member, and return no cursor.
 #pragma once
 #include "base/answers.h"
-#include "engine/forwarding.h"
+#include "engine/common/forwarding.h"
 #include "sqldb/cursors.h"
 #include "sqldb/served_rows.h"
 #include "sqldb/task.h"

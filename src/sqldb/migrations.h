@@ -6,7 +6,7 @@
 #include <string>
 
 #include "base/clock.h"
-#include "engine/directory.h"
+#include "engine/common/directory.h"
 
 namespace ptwop::sqldb {
 

@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "base/mutant.h"
-#include "engine/consensus_results.h"
-#include "engine/directory.h"
+#include "engine/common/consensus_results.h"
+#include "engine/common/directory.h"
 #include "sql/pages.h"
 #include "sqldb/migrations.h"
 #include "types/sql.h"

@@ -6,7 +6,7 @@
 #include <string>
 
 #include "base/clock.h"
-#include "engine/change_feed.h"
+#include "engine/channel/change_feed.h"
 #include "sql/connection.h"
 
 namespace ptwop::sqldb {

@@ -9,7 +9,7 @@
 #include <memory>
 #include <mutex>
 
-#include "engine/forwarding.h"
+#include "engine/common/forwarding.h"
 #include "sql/bounds.h"
 #include "sqldb/task.h"
 

@@ -6,8 +6,8 @@
 #include <string>
 
 #include "base/clock.h"
-#include "engine/consensus_results.h"
-#include "engine/directory.h"
+#include "engine/common/consensus_results.h"
+#include "engine/common/directory.h"
 
 namespace ptwop::engine {
 class Engine;

@@ -8,7 +8,6 @@
 #include "base/json.h"
 #include "base/json_lazy.h"
 #include "base/limits.h"
-#include "base/mutant.h"
 #include "engine/engine.h"
 #include "sql/regexp.h"
 #include "sqldb/callbacks.h"
@@ -19,11 +18,7 @@ namespace {
 
 constexpr size_t kRowsMax = 100'000, kAnswerBytesMax = 4 << 20;
 constexpr size_t kAllResultsBytesMax = 16 << 20;  ///< Of all statements in one request.
-/// An interactive transaction is rolled back after kOpenMsMax. If other tasks are waiting, it is
-/// rolled back after kOpenMs, or after kIdleMs without a statement. kPollMs is the check interval.
-/// For a bulk transaction, kBulkMs replaces both kOpenMsMax and kOpenMs.
-constexpr uint64_t kOpenMsMax = 60'000, kOpenMs = 5'000, kIdleMs = 1'000, kPollMs = 50;
-constexpr uint64_t kBulkMs = 600'000;
+constexpr uint64_t kPollMs = 50;                  ///< The interval at which timeouts are checked.
 /// A migration may run this long, or until the deadline of the task that triggered it.
 constexpr uint64_t kMigrateMs = 60'000;
 /// Leaves room for a schema change that rewrites 256 MiB of rows, with the overhead of their pages.
@@ -95,7 +90,8 @@ void Writer::enqueue(SqlTask task) {
 /// cannot commit, if they are too large, or if the next task (`begin`, `recall`) may see only
 /// committed state. Also true while the writer is paused. The caller must hold `mutex_`.
 bool Writer::must_drain() const {
-  if (paused_ || awaits_forwarded()) return true;
+  if (paused_ || contention_.awaits_forwarded(waiting_.empty() ? nullptr : &waiting_.front()))
+    return true;
   if (in_flight_ == 0 || conflicted_ || in_flight_bytes_ > kInFlightBytesMax) return in_flight_ > 0;
   return !waiting_.empty() && (waiting_.front().kind == SqlTask::Kind::begin ||
                                waiting_.front().kind == SqlTask::Kind::recall);
@@ -104,8 +100,7 @@ bool Writer::must_drain() const {
 /// Schedules run() if a task can start and run() is not active. The caller must hold `mutex_`.
 void Writer::start() {
   arm_timer();
-  const bool idle =
-      !tx_.empty() ? tx_tasks_.empty() : must_drain() || (!conflicted_ && waiting_.empty());
+  const bool idle = tx_ ? tx_->queued.empty() : must_drain() || (!conflicted_ && waiting_.empty());
   if (running_ || idle) return;
   running_ = true;
   ports_.run([self = shared_from_this()] { self->run(); });
@@ -114,21 +109,21 @@ void Writer::start() {
 void Writer::run() {
   for (int count = 0;; ++count) {
     std::unique_lock lock(mutex_);
-    if (!tx_.empty() && !tx_tasks_.empty()) {
-      SqlTask next = std::move(tx_tasks_.front());
-      tx_tasks_.pop_front();
+    if (tx_ && !tx_->queued.empty()) {
+      SqlTask next = std::move(tx_->queued.front());
+      tx_->queued.pop_front();
       lock.unlock();
       run_in_tx(std::move(next));
       continue;
     }
-    if (tx_.empty() && conflicted_ && in_flight_ == 0) {
+    if (!tx_ && conflicted_ && in_flight_ == 0) {
       conflicted_ = cache_valid_ = false;
       migration_.clear();
       pages_->discard();
       std::ranges::move(retries_ | std::views::reverse, std::front_inserter(waiting_));
       retries_.clear();
     }
-    if (!tx_.empty() || must_drain() || waiting_.empty() || count >= kTasksPerRun) {
+    if (tx_ || must_drain() || waiting_.empty() || count >= kTasksPerRun) {
       running_ = false;
       start();
       return;
@@ -181,7 +176,7 @@ bool Writer::begin(SqlTask& task, uint64_t applied) {
   if (ready && *ready) ready = migrate(task);
   if (!ready) {
     const std::scoped_lock lock(mutex_);
-    task.done(error_for(task, ready.error()));
+    task.done(unknown_.error_for(task, ready.error()));
     return false;
   }
   if (!*ready) pause(std::move(task));
@@ -216,7 +211,7 @@ void Writer::resume(const Result<std::string>& caught_up) {
   paused_ = false;
   if (!caught_up && !is_timeout(caught_up.error()))
     for (const SqlTask& task : std::exchange(waiting_, {}))
-      task.done(error_for(task, caught_up.error()));
+      task.done(unknown_.error_for(task, caught_up.error()));
   start();
 }
 
@@ -289,12 +284,7 @@ void Writer::open(SqlTask task) {
   }
   {
     const std::scoped_lock lock(mutex_);
-    const uint64_t now = ports_.clock.mono_ms();
-    tx_ = task.tx;
-    tx_since_ms_ = now;
-    tx_idle_ms_ = now + kIdleMs;
-    tx_bulk_ = false;
-    open_task_ = task;
+    tx_.emplace(task, ports_.clock.mono_ms());
     arm_timer();
   }
   task.done(fmt::format(R"({{"tx":"{}"}})", task.tx));
@@ -302,7 +292,8 @@ void Writer::open(SqlTask task) {
 
 /// Starts the timer for check_timeouts() if anything can expire. The caller must hold `mutex_`.
 void Writer::arm_timer() {
-  if (timer_set_ || (tx_.empty() && waiting_.empty() && retries_.empty() && !reserved_)) return;
+  if (timer_set_ || (!tx_ && waiting_.empty() && retries_.empty() && !contention_.reserved()))
+    return;
   timer_set_ = true;
   ports_.after(kPollMs, [self = shared_from_this()] { self->check_timeouts(); });
 }
@@ -319,40 +310,30 @@ void Writer::check_timeouts() {
   };
   std::erase_if(waiting_, late);
   std::erase_if(retries_, late);
-  if (now >= reserved_until_ms_) reserved_.reset();
-  if (!tx_.empty() && !running_ && tx_expired()) {
-    SqlTask end = open_task_;
+  contention_.expire_reservation();
+  if (!running_ && tx_expired()) {
+    SqlTask end = tx_->begun_by;
     end.kind = SqlTask::Kind::rollback;
     end.done = [](const Result<std::string>&) {};
-    tx_tasks_.push_front(std::move(end));
+    tx_->queued.push_front(std::move(end));
   }
   start();
 }
 
-/// Returns `error`, or outcome_unknown if an earlier attempt at the same request may still commit:
-/// the failure of this attempt does not prove that nothing was written. The caller must hold
-/// `mutex_`.
-Error Writer::error_for(const SqlTask& task, const Error& error) const {
-  const bool may_commit = task.kind == SqlTask::Kind::recall || unknown_.contains(task.request);
-  if (!may_commit || PTWOP_MUTANT(unsure_is_no)) return error;
-  return fail(Code::outcome_unknown,
-              "The outcome is unknown: the transaction may still commit. Retry with the same "
-              "\"request\" or \"tx\" to find out. Without one, check the data before you retry.");
-}
-
 /// The caller must hold `mutex_`.
 Error Writer::timeout_error(const SqlTask& task) const {
-  return error_for(task, fail(Code::timed_out,
-                              "The transaction timed out, possibly because of conflicting writes "
-                              "or a schema change in progress. "
-                              "Nothing was written."));
+  return unknown_.error_for(
+      task, fail(Code::timed_out,
+                 "The transaction timed out, possibly because of conflicting writes "
+                 "or a schema change in progress. "
+                 "Nothing was written."));
 }
 
 void Writer::exec_in_tx(SqlTask task) {
   std::string out;
   task.abandoned = [this, left = std::move(task.abandoned)] {
     const std::scoped_lock lock(mutex_);
-    tx_bulk_ |= connection_.is_bulk();
+    if (tx_) tx_->is_bulk |= connection_.is_bulk();
     return tx_expired() || left();
   };
   auto rest = std::make_unique<SpooledCursor>(ports_.temp_folder,
@@ -369,8 +350,8 @@ void Writer::exec_in_tx(SqlTask task) {
   out += '}';
   if (done && task.cursor && rest->spool.used()) cursors_.add(*task.cursor, std::move(rest), out);
   const std::scoped_lock lock(mutex_);
-  tx_bulk_ |= connection_.is_bulk();
-  tx_idle_ms_ = ports_.clock.mono_ms() + kIdleMs;
+  tx_->is_bulk |= connection_.is_bulk();
+  tx_->keep_alive(ports_.clock.mono_ms());
   if (!connection_.in_transaction()) close();
   task.done(done ? Result<std::string>(std::move(out)) : done.error());
 }
@@ -378,7 +359,7 @@ void Writer::exec_in_tx(SqlTask task) {
 /// A transaction is not idle while its client reads the rows of a statement.
 void Writer::keep_alive(const std::string& tx) {
   const std::scoped_lock lock(mutex_);
-  if (tx == tx_) tx_idle_ms_ = ports_.clock.mono_ms() + kIdleMs;
+  if (is_open(tx)) tx_->keep_alive(ports_.clock.mono_ms());
 }
 
 void Writer::run_in_tx(SqlTask task) {
@@ -390,9 +371,9 @@ void Writer::run_in_tx(SqlTask task) {
     connection_.rollback();
   {
     const std::scoped_lock lock(mutex_);
-    task.channel = open_task_.channel;
-    task.partition = open_task_.partition;
-    task.claim = open_task_.claim;
+    task.channel = tx_->begun_by.channel;
+    task.partition = tx_->begun_by.partition;
+    task.claim = tx_->begun_by.claim;
     close();
   }
   if (!changes || task.kind == SqlTask::Kind::rollback)
@@ -404,22 +385,18 @@ void Writer::run_in_tx(SqlTask task) {
   pages_->end();
 }
 
-/// Whether the interactive transaction has exceeded a time limit. The caller must hold `mutex_`.
+/// The caller must hold `mutex_`.
 bool Writer::tx_expired() const {
-  const uint64_t now = ports_.clock.mono_ms(), open_ms = now - tx_since_ms_;
-  const bool idle = !running_ && now >= tx_idle_ms_;
-  // Under the lock, writers may be waiting on other daemons.
-  const bool others_wait = open_task_.claim || !std::ranges::all_of(waiting_, &SqlTask::background);
-  if (others_wait && idle) return true;
-  return open_ms >= (tx_bulk_ ? kBulkMs : others_wait ? kOpenMs : kOpenMsMax);
+  return tx_ && tx_->is_expired(ports_.clock.mono_ms(), running_,
+                                !std::ranges::all_of(waiting_, &SqlTask::background));
 }
 
 /// Ends the interactive transaction, and passes its remaining tasks to enqueue(). The caller must
 /// hold `mutex_`.
 void Writer::close() {
-  tx_.clear();
-  open_task_.claim.reset();
-  for (SqlTask& late : std::exchange(tx_tasks_, {})) enqueue(std::move(late));
+  std::deque<SqlTask> late = std::move(tx_->queued);
+  tx_.reset();
+  for (SqlTask& task : late) enqueue(std::move(task));
 }
 
 // --- single-call transactions --------------------------------------------------------------------
@@ -437,7 +414,7 @@ void Writer::execute(SqlTask task) {
   if (!proposal.answer && proposal.answer.error().code != Code::invalid_params) {
     cache_valid_ = false;
     const std::scoped_lock lock(mutex_);
-    return proposal.task.done(error_for(proposal.task, proposal.answer.error()));
+    return proposal.task.done(unknown_.error_for(proposal.task, proposal.answer.error()));
   }
   propose(std::move(proposal), changes);
 }

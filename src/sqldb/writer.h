@@ -5,17 +5,18 @@
 #pragma once
 #include <deque>
 #include <functional>
-#include <map>
 #include <memory>
 #include <mutex>
 #include <string>
 #include <vector>
 
 #include "sql/connection.h"
+#include "sqldb/contention.h"
 #include "sqldb/forwarding.h"
+#include "sqldb/open_transaction.h"
 #include "sqldb/pages.h"
 #include "sqldb/staging.h"
-#include "sqldb/write_lock.h"
+#include "sqldb/unknown_outcomes.h"
 
 namespace ptwop::sqldb {
 
@@ -34,9 +35,7 @@ class Writer : public std::enable_shared_from_this<Writer> {
   /// Whether no recent request has an unknown outcome. A writer must stay cached while one has.
   bool idle() {
     const std::scoped_lock lock(mutex_);
-    std::erase_if(unknown_,
-                  [now = ports_.clock.mono_ms()](const auto& item) { return now >= item.second; });
-    return unknown_.empty();
+    return unknown_.expire(ports_.clock.mono_ms());
   }
   std::string migration_error() {
     const std::scoped_lock lock(mutex_);
@@ -48,9 +47,9 @@ class Writer : public std::enable_shared_from_this<Writer> {
 
   void add(SqlTask task) {
     const std::scoped_lock lock(mutex_);
-    if (task.kind == SqlTask::Kind::begin) task.claim = reserved_;
-    if (!task.tx.empty() && task.tx == tx_)
-      tx_tasks_.push_back(std::move(task));
+    if (task.kind == SqlTask::Kind::begin) task.claim = contention_.reserved();
+    if (is_open(task.tx))
+      tx_->queued.push_back(std::move(task));
     else
       enqueue(std::move(task));
     start();
@@ -85,11 +84,11 @@ class Writer : public std::enable_shared_from_this<Writer> {
   void run_in_tx(SqlTask task);
   void exec_in_tx(SqlTask task);
   void keep_alive(const std::string& tx);
+  bool is_open(const std::string& tx) const { return tx_ && tx_->begun_by.tx == tx; }
   bool tx_expired() const;
   void close();
   void arm_timer();
   void check_timeouts();
-  Error error_for(const SqlTask& task, const Error& error) const;
   Error timeout_error(const SqlTask& task) const;
   Result<std::string> run_statements(const SqlTask& task, sql::Changes& changes);
   Result<void> run_all(const SqlTask& task, std::string& out, sql::Spool* spool = nullptr);
@@ -107,13 +106,7 @@ class Writer : public std::enable_shared_from_this<Writer> {
              std::function<void()> proceed);
   void on_staged_outcome(Proposal proposal, const Result<engine::ProposalResult>& result);
   void on_outcome(Proposal proposal, const Result<engine::ProposalResult>& result);
-  void note_unknown(const SqlTask& task);
   void vacuum_after(const SqlTask& task);
-
-  // Defined in writer_contention.cpp.
-  void prepare_retry(Proposal& proposal);
-  void note_committed(const Proposal& proposal);
-  bool awaits_forwarded() const;
   bool forward_if_contended(SqlTask& task);
   void on_forwarded(SqlTask task, std::optional<Result<std::string>> response);
 
@@ -123,21 +116,9 @@ class Writer : public std::enable_shared_from_this<Writer> {
   const std::shared_ptr<WriteLock> write_lock_;
   std::mutex mutex_;
   std::deque<SqlTask> waiting_;
-  std::string tx_;                ///< The open interactive transaction, or empty.
-  std::deque<SqlTask> tx_tasks_;  ///< Queued tasks that belong to `tx_`.
-  SqlTask open_task_;             ///< The task that began `tx_`.
-  /// Idempotency keys of requests that may still commit, each with the time to forget it.
-  std::map<std::string, uint64_t> unknown_;
-  uint64_t tx_since_ms_ = 0, tx_idle_ms_ = 0;
-  bool tx_bulk_ = false;  ///< See sql::Connection::is_bulk().
-  /// Keeps the lock for a client that is about to repeat an interactive transaction.
-  LockClaim reserved_;
-  bool reserved_for_bulk_ = false;
-  /// Since when all interactive transactions have lost their conflicts.
-  std::optional<uint64_t> losing_since_ms_;
-  uint64_t forward_until_ms_ = 0;
-  size_t forwarded_ = 0;  ///< Tasks that the leader is running. They count in `in_flight_` too.
-  uint64_t reserved_until_ms_ = 0;
+  std::optional<OpenTransaction> tx_;
+  UnknownOutcomes unknown_;
+  Contention contention_{ports_.clock, *write_lock_};
   bool paused_ = false;  ///< The next task waits for the lock.
   /// The schema version whose migration lost a conflict; it runs again under the lock.
   uint64_t contested_version_ = 0;

@@ -10,8 +10,6 @@
 namespace ptwop::sqldb {
 namespace {
 
-/// How long a request with an unknown outcome is remembered.
-constexpr uint64_t kUnknownMs = 600'000;
 constexpr size_t kRangeBytes = 16;  ///< Encoding overhead of one changed range.
 constexpr size_t kBulkBytes = 1 << 20;
 /// A schema change that leaves this many free pages starts a vacuum, in steps of the same size.
@@ -234,20 +232,25 @@ void Writer::on_outcome(Proposal proposal, const Result<engine::ProposalResult>&
   Error error;
   {
     const std::scoped_lock lock(mutex_);
-    if (!result) error = error_for(proposal.task, result.error());
+    if (!result) error = unknown_.error_for(proposal.task, result.error());
     --in_flight_;
     in_flight_bytes_ -= proposal.bytes;
     if (held && !repeated) {
       applied_ = std::max(applied_, proposal.number);
-      note_committed(proposal);
+      contention_.on_committed(proposal.task, proposal.bulk);
     } else {
       conflicted_ = true;
     }
     if (result)
       unknown_.erase(proposal.task.request);
     else if (result.error().code == Code::outcome_unknown)
-      note_unknown(proposal.task);
-    if (conflict) prepare_retry(proposal);
+      unknown_.add(proposal.task.request, ports_.clock.mono_ms());
+    if (conflict && !proposal.task.partition.starts_with(types::kSqlReserved)) {
+      if (proposal.task.kind == SqlTask::Kind::migrate && proposal.task.background)
+        contested_version_ = proposal.schema;
+      else
+        contention_.on_conflict(proposal.task, proposal.bulk);
+    }
     if (conflict && reruns) retries_.push_back(std::move(proposal.task));
     start();
   }
@@ -268,9 +271,40 @@ void Writer::on_outcome(Proposal proposal, const Result<engine::ProposalResult>&
   done(fmt::format(R"({}"at":"{}"}})", repeated ? its->answer : *proposal.answer, result->at));
 }
 
-/// Remembers that the request may still commit. The caller must hold `mutex_`.
-void Writer::note_unknown(const SqlTask& task) {
-  if (!task.request.empty()) unknown_[task.request] = ports_.clock.mono_ms() + kUnknownMs;
+/// Sends `task` to the leader if this daemon has recently lost a conflict. Returns false if the
+/// task must run here.
+bool Writer::forward_if_contended(SqlTask& task) {
+  {
+    const std::scoped_lock lock(mutex_);
+    if (!contention_.try_forward(task, in_flight_)) return false;
+    ++in_flight_;
+  }
+  const auto sent = std::make_shared<SqlTask>(std::move(task));
+  forwarding_.run_on_leader(*sent, [self = shared_from_this(), sent](const auto& response) {
+    self->on_forwarded(std::move(*sent), response);
+  });
+  return true;
+}
+
+void Writer::on_forwarded(SqlTask task, std::optional<Result<std::string>> response) {
+  std::unique_lock lock(mutex_);
+  --in_flight_;
+  contention_.on_forwarded(response.has_value());
+  if (!response) {
+    conflicted_ = true;
+    retries_.push_back(std::move(task));
+    return start();
+  }
+  if (*response) {
+    unknown_.erase(task.request);
+  } else if (response->error().code == Code::outcome_unknown) {
+    unknown_.add(task.request, ports_.clock.mono_ms());
+  } else if (response->error().code != Code::invalid_params) {
+    response = unknown_.error_for(task, response->error());
+  }
+  start();
+  lock.unlock();
+  task.done(*response);
 }
 
 /// Queues a step that returns free pages to the file system, on the partition of `task`.

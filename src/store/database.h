@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "engine/ports.h"
+#include "engine/common/ports.h"
 
 namespace ptwop::store {
 

@@ -7,7 +7,7 @@
 #include <optional>
 #include <vector>
 
-#include "engine/ports.h"
+#include "engine/common/ports.h"
 
 namespace ptwop::store {
 

@@ -14,7 +14,7 @@
 #include <cstdio>
 
 #include "base/log.h"
-#include "engine/ports.h"
+#include "engine/common/ports.h"
 #include "store/database_files.h"
 
 namespace ptwop::store {

@@ -3,7 +3,7 @@
 #include <memory>
 #include <vector>
 
-#include "engine/ports.h"
+#include "engine/common/ports.h"
 #include "store/data_folder.h"
 
 namespace ptwop::store {

@@ -5,7 +5,7 @@
 #include <set>
 
 #include "access/secret.h"
-#include "engine/ports.h"
+#include "engine/common/ports.h"
 #include "store/data_folder.h"
 
 namespace ptwop::store {

@@ -1,6 +1,6 @@
 // Chance that is none, and an engine's ports that lead nowhere.
 #pragma once
-#include "engine/ports.h"
+#include "engine/common/ports.h"
 
 namespace ptwop::fuzz {
 

@@ -1,6 +1,6 @@
 #include "disk.h"
 
-#include "engine/records.h"
+#include "engine/common/records.h"
 
 namespace ptwop::sim {
 

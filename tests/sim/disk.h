@@ -7,7 +7,7 @@
 #include <map>
 #include <set>
 
-#include "engine/ports.h"
+#include "engine/engine.h"  // Has the ports in every release.
 #include "random.h"
 
 namespace ptwop::sim {

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "base/bytes.h"
-#include "engine/directory.h"
+#include "engine/common/directory.h"
 #include "list/node.h"
 #include "random.h"
 

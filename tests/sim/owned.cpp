@@ -10,7 +10,7 @@
 
 #include "../support/replicas.h"
 #include "access/again.h"
-#include "engine/change_feed.h"
+#include "engine/channel/change_feed.h"
 #include "owned_authors.h"
 #include "seeds_main.h"
 

@@ -9,7 +9,7 @@
 #include <set>
 #include <vector>
 
-#include "engine/ports.h"
+#include "engine/common/ports.h"
 #include "random.h"
 
 namespace ptwop::sim {

@@ -11,7 +11,7 @@
 #include "../support/links.h"
 #include "checker.h"
 #include "disk.h"
-#include "engine/change_feed.h"
+#include "engine/channel/change_feed.h"
 #include "engine/engine.h"
 #include "hostile.h"
 #include "plan.h"

@@ -4,8 +4,8 @@
 #include <map>
 #include <mutex>
 
-#include "engine/ports.h"
-#include "engine/records.h"
+#include "engine/common/ports.h"
+#include "engine/common/records.h"
 
 namespace ptwop::test {
 

@@ -7,8 +7,8 @@
 #include <set>
 #include <vector>
 
+#include "engine/common/records.h"
 #include "engine/engine.h"
-#include "engine/records.h"
 #include "links.h"
 #include "memory_store.h"
 

@@ -49,7 +49,7 @@ ROWS = {
     "types/raft.cpp": ["`raft.txn`"],
 }
 # These check input from Kubo and peers, or report a passing condition that is not a limit.
-NOT_REQUESTS = ("access/key_file.cpp", "engine/blocks/", "engine/directory.cpp", "engine/turn.cpp", "kubo/", "list/", "net/", "store/", "sync/")
+NOT_REQUESTS = ("access/key_file.cpp", "engine/blocks/", "engine/common/directory.cpp", "engine/turn.cpp", "kubo/", "list/", "net/", "store/", "sync/")
 UNITS = {"KiB": 1 << 10, "MiB": 1 << 20, "s": 1000, "minutes": 60_000, "days": 86_400_000, "years": 366 * 86_400_000}
 
 

@@ -84,7 +84,7 @@ class Rooms(unittest.TestCase):
         self.assertEqual(unused, set())
 
     def test_the_lower_folders_of_the_engine_do_not_include_engine_h(self):
-        lower = [path for path in self.files() if re.match(r"engine/(turn|lists|talk|blocks)/", path.as_posix())]
+        lower = [path for path in self.files() if re.match(r"engine/\w+/", path.as_posix())]
         self.assertTrue(lower)
         self.assertEqual([str(path) for path in lower if "engine/engine.h" in reachable(path, includes_of)], [])
 
@@ -111,9 +111,7 @@ class Rooms(unittest.TestCase):
                 target, room = include.rpartition("/")[0], own.split("/")[0]
                 if target in may_use and target != own:
                     self.assertIn(target, may_use[own], f"{path}: {include}")
-                elif target == room:
-                    inner = [i for i in INCLUDE.findall((SRC / include).read_text()) if i.startswith(f"{room}/") and i.count("/") > 1]
-                    self.assertEqual(inner, [], f"{path}: {include} uses what is built on {own}")
+                self.assertNotEqual(target, room, f"{path}: {include} is part of the facade")
 
 
 class TheCheckItself(unittest.TestCase):

@@ -4,8 +4,8 @@
 
 #include <algorithm>
 
+#include "engine/common/records.h"
 #include "engine/lists/again.h"
-#include "engine/records.h"
 #include "ipld/dag_cbor.h"
 
 namespace ptwop::engine {

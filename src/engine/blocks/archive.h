@@ -4,8 +4,8 @@
 #include <functional>
 #include <optional>
 
-#include "engine/directory.h"
-#include "engine/ports.h"
+#include "engine/common/directory.h"
+#include "engine/common/ports.h"
 #include "list/position.h"
 
 namespace ptwop::engine {

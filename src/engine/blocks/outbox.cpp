@@ -5,7 +5,7 @@
 #include "base/limits.h"
 #include "base/log.h"
 #include "base/mutant.h"
-#include "engine/records.h"
+#include "engine/common/records.h"
 
 namespace ptwop::engine {
 namespace {

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "base/limits.h"
-#include "engine/records.h"
+#include "engine/common/records.h"
 #include "list/pack.h"
 
 namespace ptwop::engine {

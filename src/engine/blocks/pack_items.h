@@ -6,7 +6,7 @@
 #include <functional>
 #include <map>
 
-#include "engine/ports.h"
+#include "engine/common/ports.h"
 #include "list/node.h"
 
 namespace ptwop::engine {

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "base/mutant.h"
-#include "engine/records.h"
+#include "engine/common/records.h"
 #include "ipld/dag_cbor.h"
 
 namespace ptwop::engine {

@@ -7,8 +7,8 @@
 
 #include "access/manifest.h"
 #include "engine/blocks/pins.h"
+#include "engine/common/records.h"
 #include "engine/lists/lists.h"
-#include "engine/records.h"
 #include "list/pack.h"
 
 namespace ptwop::engine {

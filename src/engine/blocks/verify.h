@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "engine/blocks/outbox.h"
-#include "engine/directory.h"
-#include "engine/ports.h"
+#include "engine/common/directory.h"
+#include "engine/common/ports.h"
 #include "list/node.h"
 
 namespace ptwop::engine {

@@ -34,9 +34,6 @@ class Channel {
   virtual bool has_local_work() const = 0;
 
   // Steps of a turn.
-  /// Submits a local write. The caller has checked the channel, type and role. The reply is queued
-  /// in Turn::replies.
-  virtual void submit(Write write) = 0;
   /// Handles a message. `peer` is the daemon whose stream carried it. If `peer` is null, the
   /// message came from the pubsub topic and `from` is the Kubo peer that published it.
   virtual void on_message(std::string_view from, const list::PublicKey* peer, BytesView bytes) = 0;
@@ -44,8 +41,6 @@ class Channel {
   /// Called when Kubo has stored these large nodes.
   virtual void on_stored(const std::vector<sync::LargeNode>& large) = 0;
   virtual void tick() = 0;
-  /// Called when a client connection has closed that may have owned ephemeral documents here.
-  virtual void check_ephemerals() = 0;
   /// Monotonic time at which `tick` should next be called.
   virtual uint64_t due_ms() const = 0;
   /// Call before the commit. Applies local writes and received nodes to the state, as far as
@@ -83,10 +78,6 @@ class Channel {
 
   /// The numbers that prefix this channel's rows in the store.
   virtual std::vector<uint32_t> numbers() const { return {core_.number}; }
-
-  /// Starts to create the index on `path` in a `doc` channel, or drops it.
-  virtual Result<void> change_index(const std::string& path, bool drop) = 0;
-  virtual IndexStatus index_status() const = 0;
 
   virtual Imported import_blocks(std::vector<Bytes> blocks) = 0;
   /// Returns a reader of the accepted nodes in `store`, decrypted.
@@ -144,10 +135,6 @@ class Channel {
   bool has_new_forms() const;
   /// With retention enabled, returns the lists that are due for removal but cannot be removed yet.
   virtual std::vector<RetainedList> staying() const { return {}; }
-  /// Returns the time for a purge that covers every write on this replica.
-  virtual uint64_t purge_time_ms() const = 0;
-  /// True once this replica has done all that it can for the purge at `before_ms`.
-  virtual bool is_purged(uint64_t before_ms) const = 0;
 
  protected:
   Channel(const Shared& shared, uint32_t number, ChannelRecord record)

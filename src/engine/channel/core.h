@@ -8,12 +8,13 @@
 
 #include "access/membership.h"
 #include "access/ticket.h"
+#include "base/limits.h"
 #include "engine/blocks/bulk.h"
 #include "engine/blocks/outbox.h"
-#include "engine/engine.h"
+#include "engine/common/channel_results.h"
+#include "engine/common/records.h"
 #include "engine/lists/again.h"
 #include "engine/lists/lists.h"
-#include "engine/records.h"
 #include "engine/talk/talk.h"
 #include "engine/turn/world.h"
 

@@ -3,8 +3,8 @@
 #include <set>
 
 #include "access/again.h"
+#include "engine/common/records.h"
 #include "engine/lists/side_list.h"
-#include "engine/records.h"
 #include "types/keys.h"
 
 namespace ptwop::engine {

@@ -4,7 +4,7 @@
 #include <functional>
 
 #include "engine/channel/source.h"
-#include "engine/engine.h"
+#include "engine/common/channel_results.h"
 
 namespace ptwop::engine {
 

@@ -1,6 +1,7 @@
 // A local write, as passed to Channel::submit.
 #pragma once
-#include "engine/engine.h"
+#include "engine/common/channel_results.h"
+#include "engine/common/done.h"
 
 namespace ptwop::engine {
 
@@ -9,7 +10,7 @@ struct Write {
   std::vector<Bytes> ops;  ///< Written atomically, in one node.
   std::string request;     ///< Idempotency key, or empty.
   Done<Written> done;
-  Engine::Admit admit;
+  Admit admit;
   ClosedFlag keeper;             ///< The connection that owns the ephemeral document, or null.
   std::optional<int64_t> value;  ///< See Engine::write.
 };

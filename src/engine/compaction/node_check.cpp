@@ -1,7 +1,7 @@
 #include "engine/compaction/node_check.h"
 
 #include "base/mutant.h"
-#include "engine/directory.h"
+#include "engine/common/directory.h"
 
 namespace ptwop::engine {
 

@@ -16,8 +16,8 @@
 #include <set>
 #include <vector>
 
+#include "engine/common/forwarding.h"
 #include "engine/consensus/partitions.h"
-#include "engine/forwarding.h"
 
 namespace ptwop::engine {
 

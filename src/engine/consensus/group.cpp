@@ -89,21 +89,8 @@ Result<void> Group::load() {
     start.applied = record.committed;
     start.lost_log = record.lost_log;
     state_machine_.set(record.applied);
-    const raft::Point& base = record.base;
-    std::vector<raft::Entry> entries;
-    bool damaged = false;
-    PTWOP_CHECK(world_.ports.store.scan(
-        Table::nodes, entry_key(base.index + 1), entry_key(UINT64_MAX), false,
-        [&](BytesView key, BytesView value) {
-          auto entry = raft::entry_from(value, base.index + entries.size() + 1);
-          damaged = !entry || key != entry_key(entry->at.index);
-          if (!damaged) entries.push_back(std::move(*entry));
-          return !damaged;
-        }));
-    if (damaged) return fail(Code::corrupt, "the channel's Raft log is corrupt");
-    start.log = raft::Log(base, record.time_ms, std::move(entries));
+    PTWOP_TRY(start.log, log_store_.load(record));
   }
-  stored_to_ = start.log.last_index();
   raft_.emplace(std::move(start));
   PTWOP_CHECK(clock_.load(*raft_));
   PTWOP_CHECK(load_forgotten_version());
@@ -113,15 +100,7 @@ Result<void> Group::load() {
 }
 
 void Group::persist(const raft::Output& out) {
-  const raft::Log& log = raft_->log();
-  if (out.changed_from) {
-    for (uint64_t index = log.last_index() + 1; index <= stored_to_; ++index)
-      turn_.txn.erase(Table::nodes, entry_key(index));
-    for (uint64_t index = std::max(*out.changed_from, log.base().index + 1);
-         index <= log.last_index(); ++index)
-      turn_.txn.put(Table::nodes, entry_key(index), raft::encode(log.at(index)));
-    stored_to_ = log.last_index();
-  }
+  if (out.changed_from) log_store_.save(raft_->log(), *out.changed_from);
   // A leader may send entries while it is still syncing them, so that followers write in parallel.
   send_before_sync_ = send_before_sync_ && is_leader() && !out.must_persist && !alone_;
   if (out.changed_from || out.must_persist)
@@ -181,6 +160,12 @@ void Group::on_message(const list::PublicKey& from, BytesView message) {
     raft_->quiesce();
     quiesced_ = true;
   }
+}
+
+void Group::on_time(const list::PublicKey& from, BytesView payload) {
+  if (!raft_ || !raft_->votes(from) || !core_.is_member(from)) return;
+  clock_.follow(*raft_);  // an entry stamped in this turn makes the sender's reading obsolete
+  clock_.on_shared(payload);
 }
 
 void Group::on_proposal(const list::PublicKey& from, BytesView block) {
@@ -263,11 +248,12 @@ bool Group::idle() const { return proposals_.idle() && voters_.idle() && transfe
 
 void Group::tick() {
   const uint64_t now = world_.now_ms();
-  save_clock_if_due();
-  if (!raft_ || !core_.carries || now < (quiesced_ ? expiry_due_ms() : next_tick_ms_)) return;
+  if (raft_) expiry_.save_clock_if_due(quiesced_);
+  if (!raft_ || !core_.carries || now < (quiesced_ ? expiry_.due_ms(is_leader()) : next_tick_ms_))
+    return;
   if (quiesced_) {
     state_machine_.find_next_expiry();  // the expiring item may have been deleted
-    if (now < expiry_due_ms()) return;
+    if (now < expiry_.due_ms(is_leader())) return;
     wake();
   }
   // Align the ticks of all groups, so that their messages to the same daemon are batched.
@@ -276,13 +262,13 @@ void Group::tick() {
   for (const raft::Id& id : raft_->members().voters) core_.reach.lane.require(id);
   raft_->tick();
   maintain_voters();
-  if (membership_) renew_kept_snapshot();
+  if (membership_) log_store_.renew_kept_snapshot(*raft_, outgoing_);
   if (raft_->can_quiesce() && idle() && now > active_ms_ + kQuiesceAfterMs &&
-      now < expiry_due_ms()) {
+      now < expiry_.due_ms(is_leader())) {
     raft_->quiesce();
     quiesced_ = true;
   }
-  if (awaits_expiry()) clock_.share(*raft_, quiesced_);
+  if (expiry_.is_pending()) clock_.share(*raft_, quiesced_);
   if (now < follow_at_ms_) return;
   follow_at_ms_ = now + kResendMs;
   const bool lacks = membership_ && membership_->readable() && !transfer_.receiving() &&
@@ -332,8 +318,10 @@ bool Group::asleep() const {
 
 uint64_t Group::due_ms() const {
   if (!raft_ || !core_.carries) return UINT64_MAX;
-  if (proposals_.has_unbatched() || transfer_.has_work() || expiry_continues()) return 0;
-  return std::min({quiesced_ ? expiry_due_ms() : next_tick_ms_, flush_at_ms_, clock_due_ms()});
+  if (proposals_.has_unbatched() || transfer_.has_work() || expiry_.can_resume(is_leader()))
+    return 0;
+  return std::min({quiesced_ ? expiry_.due_ms(is_leader()) : next_tick_ms_, flush_at_ms_,
+                   expiry_.clock_due_ms()});
 }
 
 void Group::advance() {
@@ -343,12 +331,12 @@ void Group::advance() {
   alone_ = raft_->members().voters.size() < 2;
   send_before_sync_ = true;
   fetch_snapshot();
-  continue_expiry();
+  expiry_.resume(is_leader());
   apply_deferred_ = false;
   const bool flush_commit = world_.now_ms() >= flush_at_ms_;
   for (int round = 0; round < 2; ++round) {
     send_to_leader();
-    propose_expiry();
+    expiry_.propose(*raft_, proposals_, [this] { send_to_leader(); });
     raft::Output out = raft_->take(flush_commit);
     persist(out);
     // A follower acknowledges new entries before it applies older ones: the leader waits only for
@@ -366,9 +354,9 @@ void Group::advance() {
     flush_at_ms_ = UINT64_MAX;
   else if (flush_commit || flush_at_ms_ == UINT64_MAX)
     flush_at_ms_ = world_.now_ms() + kFlushDelayMs;
-  compact_log();
+  if (log_store_.compact(*raft_, state_machine_.number())) save();
   transfer_.send(*raft_, applied(), outgoing_);
-  const auto why = [this] { return why_not(); };
+  const auto why = [this] { return status().why_not; };
   voters_.complete(*raft_, applied(), why);
   proposals_.complete_reads(applied());
   proposals_.retry_locks();

@@ -18,8 +18,8 @@
 #include <optional>
 
 #include "engine/consensus/assessment.h"
-#include "engine/consensus/group_clock.h"
-#include "engine/consensus/group_record.h"
+#include "engine/consensus/expiry.h"
+#include "engine/consensus/log_store.h"
 #include "engine/consensus/proposals.h"
 #include "engine/consensus/snapshot_transfer.h"
 #include "engine/consensus/state_machine.h"
@@ -143,25 +143,13 @@ class Group : GroupPart {
   static list::ListId order_of(const ipld::Cid& channel);
 
  private:
-  static constexpr uint64_t kGroupTickMs = 100, kQuiesceAfterMs = 2'000;
-
   uint64_t group_ms() const { return clock_.now_ms(); }
   bool idle() const;
   bool has_streams() const;
   uint64_t tick_ms() const;
-  bool awaits_expiry() const;
-  uint64_t expiry_due_ms() const;
-  uint64_t clock_due_ms() const;
-  void save_clock_if_due();
   void send_to_leader();
-  bool expiry_continues() const;
-  void continue_expiry();
-  void propose_expiry();
   void on_proposal(const list::PublicKey& from, BytesView block);
   void persist(const raft::Output& out);
-  void compact_log();
-  bool keeps_snapshot() const;
-  void renew_kept_snapshot();
   void on_snapshot(const list::PublicKey& from, BytesView block);
   void fetch_snapshot();
   void restore(const Snapshot& snapshot);
@@ -172,31 +160,27 @@ class Group : GroupPart {
   void track_forgotten_version();
   void save();
   void apply();
-  std::string why_not() const;
   void send(const list::PublicKey& to, char kind, BytesView message);
-  Bytes entry_key(uint64_t index) const { return node_key(home_.number, home_.order, index); }
 
   std::optional<list::PublicKey> next_key_;
   std::optional<raft::Core> raft_;
-  uint64_t stored_to_ = 0;  ///< Last log index written to the store.
   GroupClock clock_{core_, home_};
   /// The last write version when this replica had recovered from a lost log; UINT64_MAX until then.
   uint64_t forgotten_version_ = 0;
   uint64_t next_tick_ms_ = 0, follow_at_ms_ = 0, announce_at_ms_ = 0;
   /// Deadline for a deferred commit notification or apply, unless an earlier turn does that work.
   uint64_t flush_at_ms_ = UINT64_MAX;
-  uint64_t ask_for_snapshot_at_ms_ = 0;
   bool quiesced_ = false;   ///< Ticking is suspended (raft::Core::quiesce).
   uint64_t active_ms_ = 0;  ///< Monotonic time of the last activity.
   StateMachine state_machine_;
   Proposals proposals_;
   SnapshotTransfer transfer_;
   Voters voters_;
+  LogStore log_store_{core_, home_, transfer_};
+  Expiry expiry_{core_, home_, state_machine_, clock_};
   /// Leader only: timestamp of each writer's last accepted proposal in this term, to drop resends.
   std::map<list::PublicKey, uint64_t> last_accepted_;
   uint64_t accepted_term_ = 0;
-  /// Leader only: the log index of a proposed expiry that leaves more items overdue.
-  std::optional<uint64_t> expiry_backlog_at_;
   Outgoing outgoing_;
   bool alone_ = true;  ///< The group has no second voter.
   /// `outgoing_` may be sent before this turn's commit is durable.

@@ -2,12 +2,15 @@
 // each of its partitions may have another (partitions.h).
 #pragma once
 #include "engine/channel/core.h"
+#include "engine/common/consensus_results.h"
 #include "engine/turn/transaction.h"
 
 namespace ptwop::engine {
 
+inline constexpr uint64_t kGroupTickMs = 100, kQuiesceAfterMs = 2'000;
+
 /// Where a group is stored and how it is addressed. A storage number is the key prefix of a set of
-/// rows (engine/records.h).
+/// rows (engine/common/records.h).
 struct GroupLocation {
   uint32_t number = 0;  ///< Storage number of the log.
   uint32_t state = 0;   ///< Storage number of the state; a snapshot can change it.

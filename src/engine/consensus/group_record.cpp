@@ -1,6 +1,6 @@
 #include "engine/consensus/group_record.h"
 
-#include "engine/records.h"
+#include "engine/common/records.h"
 #include "ipld/dag_cbor.h"
 
 namespace ptwop::engine {

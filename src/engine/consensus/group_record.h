@@ -1,8 +1,8 @@
-// The stored state of a Raft group: the row "g" in engine/records.h.
+// The stored state of a Raft group: the row "g" in engine/common/records.h.
 #pragma once
 #include <map>
 
-#include "engine/ports.h"
+#include "engine/common/ports.h"
 #include "raft/core.h"
 
 namespace ptwop::engine {

@@ -1,4 +1,4 @@
-// Group and Partitions: the facts from which their health is judged (assessment.h).
+// Group and Partitions: how far the replicas are, for position tokens and for assessment.h.
 #include "engine/consensus/partitions.h"
 
 namespace ptwop::engine {
@@ -41,7 +41,34 @@ std::optional<HealthProblem> Group::blocker() const {
   return now.blocker() ? std::optional(*now.blocker()) : std::nullopt;
 }
 
-std::string Group::why_not() const { return status().why_not; }
+Result<bool> Group::reached(const list::At& at) const {
+  if (at.position == state_machine_.position()) return true;
+  // A member with the role `send` stores entries without ever applying them.
+  const bool stores_only = membership_ && !membership_->readable() &&
+                           membership_->role(world_.me.key()) == access::Role::send;
+  if (at.position.number > (stores_only ? raft_->committed() : state_machine_.number()))
+    return false;
+  const raft::Log& log = raft_->log();
+  if (at.position.number > log.base().index) {
+    // No-op entries and membership changes carry no data, and have the tag 0.
+    const Bytes& data = log.at(at.position.number).data;
+    if (at.position.tag == (data.empty() ? 0 : ipld::Cid::of(data).tag())) return true;
+    return fail(Code::unreachable, "the Raft log has a different entry at that position");
+  }
+  PTWOP_TRY(const auto restart, types::last_forced_restart(state_stored()));
+  if (restart && at.position.number > restart->last && at.position.number < restart->first)
+    return fail(Code::unreachable, "that position was discarded by raft.restore");
+  return true;
+}
+
+std::vector<list::PublicKey> Group::others_with(uint64_t index) const {
+  std::vector<list::PublicKey> out;
+  // The leader of a later era may lack entries that were committed in ours.
+  if (!is_leader() && raft_->leader() && !raft_->outdated()) out.push_back(*raft_->leader());
+  for (const auto& [id, peer] : raft_->peers())
+    if (peer.match >= index) out.push_back(id);
+  return out;
+}
 
 Result<std::vector<GroupFacts>> Partitions::facts() const {
   std::vector<GroupFacts> out;

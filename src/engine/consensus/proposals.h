@@ -6,8 +6,8 @@
 #include <optional>
 #include <vector>
 
+#include "engine/common/consensus_results.h"
 #include "engine/consensus/group_part.h"
-#include "engine/consensus_results.h"
 #include "raft/core.h"
 
 namespace ptwop::engine {

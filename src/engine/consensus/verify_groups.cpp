@@ -2,8 +2,8 @@
 
 #include <fmt/format.h>
 
+#include "engine/common/records.h"
 #include "engine/consensus/group_record.h"
-#include "engine/records.h"
 
 namespace ptwop::engine {
 namespace {

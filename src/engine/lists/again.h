@@ -14,8 +14,8 @@
 
 #include "access/again.h"
 #include "base/mutant.h"
+#include "engine/common/records.h"
 #include "engine/lists/carrier_reader.h"
-#include "engine/records.h"
 #include "engine/turn/world.h"
 
 namespace ptwop::engine {

@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "access/membership.h"
+#include "engine/common/records.h"
 #include "engine/lists/pending_nodes.h"
-#include "engine/records.h"
 #include "engine/turn/world.h"
 #include "list/node.h"
 #include "sync/replicator.h"

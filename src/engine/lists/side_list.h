@@ -2,7 +2,7 @@
 // so the change feed ignores them (engine/compaction/README.md).
 #pragma once
 #include "access/excerpt.h"
-#include "engine/records.h"
+#include "engine/common/records.h"
 #include "types/retention.h"
 
 namespace ptwop::engine {

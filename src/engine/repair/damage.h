@@ -8,7 +8,7 @@
 #include <string_view>
 #include <vector>
 
-#include "engine/records.h"
+#include "engine/common/records.h"
 
 namespace ptwop::engine {
 

@@ -1,6 +1,6 @@
 #include "engine/repair/essential_rows.h"
 
-#include "engine/records.h"
+#include "engine/common/records.h"
 #include "types/doc_index.h"
 
 namespace ptwop::engine {

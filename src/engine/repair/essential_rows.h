@@ -4,7 +4,7 @@
 #pragma once
 #include <set>
 
-#include "engine/ports.h"
+#include "engine/common/ports.h"
 
 namespace ptwop::engine {
 

@@ -2,7 +2,7 @@
 // reports the channel's loss until the other members have made up for it or an operator accepts it.
 #pragma once
 #include "engine/channel/writer.h"
-#include "engine/problem.h"
+#include "engine/common/problem.h"
 
 namespace ptwop::engine {
 

@@ -3,8 +3,8 @@
 #pragma once
 #include <map>
 
+#include "engine/common/records.h"
 #include "engine/consensus/group_record.h"
-#include "engine/records.h"
 #include "engine/repair/damage.h"
 #include "engine/repair/row_writer.h"
 #include "engine/turn/world.h"

@@ -2,7 +2,7 @@
 #pragma once
 #include <utility>
 
-#include "engine/ports.h"
+#include "engine/common/ports.h"
 
 namespace ptwop::engine {
 

@@ -1,9 +1,9 @@
 // Decides what becomes of each cut-off node, in repeated passes over all of them. An admin
 // re-appends the needed ones at once, and the others on request (README.md).
 #pragma once
+#include "engine/common/cut_off_report.h"
 #include "engine/compaction/eraser.h"
 #include "engine/compaction/summed_nodes.h"
-#include "engine/cut_off_report.h"
 #include "engine/rescue/cut_off_nodes.h"
 
 namespace ptwop::engine {

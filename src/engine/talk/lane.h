@@ -22,7 +22,7 @@
 #include <unordered_map>
 #include <vector>
 
-#include "engine/ports.h"
+#include "engine/common/ports.h"
 #include "engine/talk/dial_plan.h"
 #include "engine/talk/topics.h"
 #include "ipld/cid.h"

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "engine/records.h"
+#include "engine/common/records.h"
 
 namespace ptwop::engine {
 namespace {

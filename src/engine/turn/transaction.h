@@ -4,7 +4,7 @@
 #include <array>
 #include <map>
 
-#include "engine/ports.h"
+#include "engine/common/ports.h"
 #include "engine/turn/key_filter.h"
 #include "types/type.h"
 

@@ -6,7 +6,7 @@
 #include <optional>
 #include <vector>
 
-#include "engine/done.h"
+#include "engine/common/done.h"
 #include "engine/turn/transaction.h"
 
 namespace ptwop::engine {

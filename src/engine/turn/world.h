@@ -3,8 +3,8 @@
 #include <set>
 
 #include "access/identity.h"
-#include "engine/ports.h"
-#include "engine/stats.h"
+#include "engine/common/ports.h"
+#include "engine/common/stats.h"
 #include "engine/turn/trusted_clock.h"
 #include "engine/turn/turn.h"
 #include "engine/turn/twin_detector.h"
@@ -39,7 +39,7 @@ struct World {
   /// and the state is too incomplete to compact.
   bool rebuilding = false;
 
-  // Health (engine/health_monitor.h).
+  // Health (engine/services/health_monitor.h).
   std::optional<Error> failed_commit;  ///< The store's last error, and its monotonic time.
   uint64_t failed_commit_ms = 0;
   std::map<uint32_t, VoterReports> voter_reports;  ///< By channel number.

@@ -6,7 +6,7 @@
 #include <string_view>
 #include <vector>
 
-#include "engine/problem.h"
+#include "engine/common/problem.h"
 
 namespace ptwop::rpc::health {
 

@@ -5,7 +5,7 @@
 #include <algorithm>
 
 #include "base/limits.h"
-#include "engine/change_feed.h"
+#include "engine/channel/change_feed.h"
 #include "ipld/dag_json.h"
 #include "rpc/feed_cursor.h"
 #include "rpc/methods/channels.h"

@@ -222,7 +222,7 @@ Result<void> submit_write(Request& request, Write write) {
   }
   request.backend.submit(
       [write = std::move(write), done = std::move(done)](engine::Engine& engine) mutable {
-        engine::Engine::Admit admit = std::move(write.admit);
+        engine::Admit admit = std::move(write.admit);
         if (!write.size.ok())
           admit = [&](const types::StateReader&, std::vector<Bytes>&) { return write.size; };
         engine.write(write.channel, *write.type, std::move(write.ops), std::move(write.request),

@@ -6,7 +6,7 @@
 #include <string_view>
 #include <vector>
 
-#include "engine/directory.h"
+#include "engine/common/directory.h"
 #include "engine/engine.h"
 #include "list/position.h"
 #include "rpc/cursor.h"
@@ -132,7 +132,7 @@ struct Write {
   };
   std::vector<Expected> expected = {};
   /// The last check, on the state that this write meets; without it, the type's own.
-  engine::Engine::Admit admit;
+  engine::Admit admit;
   /// The first place is held as long as this connection is there; null: none is.
   engine::ClosedFlag keeper = nullptr;
   /// If set, the response has this time instead of the type's result. It is stored with the

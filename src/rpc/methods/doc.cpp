@@ -99,7 +99,7 @@ Result<void> append_doc_change(std::string& out, const types::DocChange& change)
 
 /// Returns a hook that rebuilds the operations on the engine thread, against the documents' state
 /// at the time of the write.
-engine::Engine::Admit rebase_on_current_state(const Clock& clock) {
+engine::Admit rebase_on_current_state(const Clock& clock) {
   return [&clock](const types::StateReader& state, std::vector<Bytes>& ops) -> Result<void> {
     PTWOP_TRY(ops, types::doc_ops_upon(state, ops, clock.wall_ms()));
     return {};

@@ -182,8 +182,8 @@ Result<void> append_op(Write& write, const Clock& clock, const json::Value& op) 
 }
 
 /// Gives the put the expiry that the key has when the engine runs the write.
-engine::Engine::Admit with_current_expiry(const KvFormat& format, const Clock& clock,
-                                          std::string key, Bytes value) {
+engine::Admit with_current_expiry(const KvFormat& format, const Clock& clock, std::string key,
+                                  Bytes value) {
   return [&format, &clock, key = std::move(key), value = std::move(value)](
              const types::StateReader& state, std::vector<Bytes>& ops) -> Result<void> {
     PTWOP_TRY(const auto entry, types::kv_get(state, key, format));

@@ -1,5 +1,5 @@
 // The change feed during compaction: no missed change, no repeated change, no needless reset.
-#include "engine/change_feed.h"
+#include "engine/channel/change_feed.h"
 
 #include <doctest/doctest.h>
 

@@ -4,7 +4,7 @@
 #include "access/again.h"
 #include "access/body.h"
 #include "engine/blocks/archive.h"
-#include "engine/change_feed.h"
+#include "engine/channel/change_feed.h"
 #include "engine/turn/transaction.h"
 #include "ipld/dag_json.h"
 #include "messages.h"

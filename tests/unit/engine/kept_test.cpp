@@ -1,7 +1,7 @@
 // Private keys that wait in a channel's record: a ticket's, and those we had before.
 #include "alone.h"
 #include "chance.h"
-#include "engine/records.h"
+#include "engine/common/records.h"
 #include "ipld/dag_cbor.h"
 
 using namespace ptwop;

@@ -3,7 +3,7 @@
 #include <doctest/doctest.h>
 
 #include "engine/blocks/archive.h"
-#include "engine/directory.h"
+#include "engine/common/directory.h"
 #include "replicas.h"
 #include "types/kv.h"
 
@@ -46,7 +46,8 @@ inline size_t copies(Replica& replica, const char* channel = "c", size_t key_byt
 
 /// How many count, or wait to, at that replica.
 inline size_t excerpts(Replica& replica, const char* channel = "c") {
-  // A place, a digest and a carrier (engine/records.h). The key of an excerpt also has its rank.
+  // A place, a digest and a carrier (engine/common/records.h). The key of an excerpt also has its
+  // rank.
   return copies(replica, channel, (16 + 8 + 8) + 32 + (16 + 8));
 }
 

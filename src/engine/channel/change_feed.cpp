@@ -1,0 +1,281 @@
+#include "engine/channel/change_feed.h"
+
+#include <algorithm>
+
+#include "base/limits.h"
+#include "base/mutant.h"
+#include "types/keys.h"
+
+namespace ptwop::engine {
+namespace {
+
+constexpr size_t kReadMax = 8 << 20;      ///< Maximum bytes of nodes scanned for one page.
+constexpr size_t kNodeBytes = 512;        ///< Fixed cost per node, charged against kReadMax.
+constexpr uint64_t kClockSkewMs = 1'000;  ///< Tolerated clock skew between two daemons.
+
+/// An order-independent digest of the dropped lists, without side lists and those in `except`.
+uint64_t digest_of_gone(const DroppedLists& gone, const list::ClockMap& except = {}) {
+  uint64_t digest = 0;
+  for (const auto& [id, said_ms] : gone)
+    if (said_ms && !except.contains(id)) digest += read_be64(id.view()) ^ said_ms;
+  return digest;
+}
+
+}  // namespace
+
+FeedCursor FeedCursor::nothing(const WatchView& now, uint64_t wall_ms) {
+  return {.wall_ms = wall_ms,
+          .clock = now.clock,
+          .listed = Bytes(),
+          .gone_digest = digest_of_gone(*now.gone),
+          .traceless_ms = now.history->traceless_ms()};
+}
+
+bool FeedCursor::lost(const WatchView& now, const ChannelView& channel,
+                      uint64_t wall_now_ms) const {
+  const auto number_in = [](const list::ClockMap& in, const list::ListId& id) {
+    const auto found = in.find(id);
+    return found == in.end() ? 0 : found->second.number;
+  };
+  const auto less = [&](const auto& item) {
+    return number_in(now.clock, item.first) < item.second.number;
+  };
+  const auto again = [&](const auto& item) {
+    const uint64_t goal = number_in(ahead, item.first);
+    return goal < item.second.number && number_in(now.clock, item.first) > goal;
+  };
+  const auto missed = [&](const list::ListId& id) {
+    const auto until = now.history->forgotten(id);
+    return until && *until > number_in(clock, id);
+  };
+  const auto forgotten = [&](const auto& item) {
+    return number_in(clock, item.first) < item.second.number && missed(item.first);
+  };
+  const auto gone = [&](const auto& item) {
+    return now.gone->contains(item.first) && missed(item.first);
+  };
+  // A client that never saw a dropped list may have missed deletions that the list contained.
+  if (digest_of_gone(*now.gone, clock) != gone_digest) return true;
+  // A position that is missing here usually comes from a replica that is ahead, and will arrive. If
+  // it was reported before this daemon was restored from a backup, it may be gone for good.
+  const auto missing = [&](const auto& item) {
+    return less(item) && !now.gone->contains(item.first);
+  };
+  if (std::ranges::any_of(clock, missing))
+    if (const auto restored_ms = now.history->restored_ms();
+        restored_ms && *restored_ms > 0 && wall_ms < *restored_ms + limits::kFutureMs)
+      return true;
+  const uint64_t latest_traceless_ms = now.history->traceless_ms();
+  return (latest_traceless_ms != traceless_ms && wall_ms < latest_traceless_ms) ||
+         ((channel.keep_ms || latest_traceless_ms) &&
+          std::max(wall_ms, latest_ms) > wall_now_ms + kClockSkewMs) ||
+         std::ranges::any_of(clock, gone) || std::ranges::any_of(now.clock, forgotten) ||
+         (!expired.empty() && (wall_ms > wall_now_ms || latest_ms == 0)) ||
+         std::ranges::any_of(ahead, missing) ||
+         (!ahead.empty() && std::ranges::any_of(clock, again));
+}
+
+bool ChangeFeed::full() const {
+  return changes_.size() >= page_size_ || bytes_ >= limits::kPageBytesMax ||
+         (parts_ && !changes_.empty() && parts_->late());
+}
+
+/// Adds the current value of `row` to the page. `by` is the write that changed the row, or null
+/// during the initial listing.
+Result<void> ChangeFeed::emit_row(BytesView row, const std::optional<Bytes>& stored,
+                                  const Written* by) {
+  PlaceChange change{.place = type_.place_name(row)};
+  if (!change.place.starts_with(prefix_) || touched_.contains({Bytes(row)})) return {};
+  if (stored) {
+    PTWOP_TRY(change.shown, type_.show(*state_, row, *stored, now_ms_));
+  }
+  if (!change.shown && !by) return {};
+  if (type_.is_signed()) {
+    if (stored) {
+      PTWOP_TRY(types::SignedWrite write, type_.signed_write(*stored));
+      change.writer = write.writer;
+      change.time_ms = write.time_ms;
+      // An expired record still holds its value.
+      if (change.shown || type_.gone_ms(*stored) == 0) change.record = std::move(write.record);
+      bytes_ += change.record.size();
+    }
+  } else if (change.shown) {
+    change.writer = change.shown->writer;
+    change.time_ms = change.shown->time_ms;
+    bytes_ += change.shown->value.size();
+  } else {
+    if (by->writer != list::PublicKey{}) change.writer = by->writer;
+    change.time_ms = by->time_ms;
+  }
+  touched_.insert({Bytes(row)});
+  changes_.push_back(std::move(change));
+  return {};
+}
+
+void ChangeFeed::emit_part(const types::Touched& touched) {
+  if (!touched_.insert(touched).second) return;
+  PlaceChange change{.place = type_.place_name(touched.row)};
+  change.part = parts_->read(change.place, touched.part);
+  bytes_ += change.part->size();
+  changes_.push_back(std::move(change));
+}
+
+// New writes are emitted first, so that keys already sent by the initial listing stay up to date.
+Result<bool> ChangeFeed::tell(FeedCursor& at) {
+  for (const auto& [id, dropped_ms] : *now_.gone) at.clock.erase(id);
+  at.gone_digest = digest_of_gone(*now_.gone);
+  at.traceless_ms = now_.history->traceless_ms();
+  at.wall_ms = std::min(at.wall_ms, now_ms_);
+  at.latest_ms = std::max(at.latest_ms, now_ms_);
+  PTWOP_TRY(bool all, emit_writes(at));
+  if (all && at.listed) {
+    PTWOP_TRY(all, list_all(at));
+  }
+  if (all) {
+    PTWOP_TRY(all, emit_expired(at));
+  }
+  at.ahead = all ? list::ClockMap() : now_.clock;
+  return all;
+}
+
+Result<bool> ChangeFeed::list_all(FeedCursor& at) {
+  // If false, key names differ from row keys, so all rows must be scanned.
+  const bool by_name = type_.place_name(prefix_) == prefix_;
+  const auto after = at.listed->empty() ? std::nullopt : std::optional<std::string>(*at.listed);
+  const types::KeyRange range = types::page_range(by_name ? prefix_ : "", after, false);
+  std::vector<std::pair<Bytes, Bytes>> rows;
+  size_t bytes = 0;
+  bool more = false;
+  PTWOP_CHECK(state_->scan(types::Space::state, range.from, range.until, false,
+                           [&](BytesView row, BytesView stored) {
+                             more = rows.size() >= page_size_ || bytes >= limits::kPageBytesMax;
+                             if (more) return false;
+                             bytes += stored.size();
+                             rows.push_back({Bytes(row), Bytes(stored)});
+                             return true;
+                           }));
+  for (const auto& [row, stored] : rows) {
+    if (full()) {  // A document can be larger than its row, so the page may fill early.
+      more = true;
+      break;
+    }
+    PTWOP_CHECK(emit_row(row, stored, nullptr));
+    at.listed = row;
+  }
+  if (!more) at.listed.reset();
+  return !more;
+}
+
+Result<bool> ChangeFeed::emit_writes(FeedCursor& at) {
+  std::vector<list::ListId> lists;
+  if (at.rows) lists.push_back(at.partly);  // Finish the partly emitted node first.
+  for (const auto& [id, position] : now_.clock) lists.push_back(id);
+  for (const auto& [id, position] : at.clock) lists.push_back(id);
+  for (const list::ListId& id : lists) {
+    const auto there = now_.clock.find(id);
+    const uint64_t target = there == now_.clock.end() ? 0 : there->second.number;
+    PTWOP_TRY(const bool all, emit_list(at, id, target));
+    if (!all) return false;
+  }
+  return true;
+}
+
+/// Moves the cursor in `list` to `target`: forward for new nodes, backward for nodes that were
+/// rolled back. Returns false if the page filled first.
+Result<bool> ChangeFeed::emit_list(FeedCursor& at, const list::ListId& list, uint64_t target) {
+  uint64_t number = at.clock[list].number;
+  // If the direction has reversed since a node was partly emitted, emit that node again in full.
+  if (at.rows && at.partly == list && (at.back ? target >= number : target <= number)) {
+    at.back ? --number : ++number;
+    at.rows = 0;
+  }
+  bool all = true;
+  while (all && number != target) {
+    all = !full() && read_ < kReadMax;
+    if (!all) break;
+    const bool back = target < number;
+    if (back && PTWOP_MUTANT(taken_back_untold)) break;
+    PTWOP_TRY(const auto written, now_.history->node(list, back ? number : number + 1));
+    read_ += kNodeBytes;
+    if (!written) at.rows = 0;
+    // The cursor came from a replica that is ahead. The node is emitted when it arrives.
+    if (!written && back) {
+      PTWOP_TRY(const uint64_t last, now_.history->last(list, number));
+      number = std::max(target, last);
+      continue;
+    }
+    if (written) {
+      read_ += written->bytes;
+      PTWOP_TRY(all, emit_node(at, list, *written, back));
+    }
+    if (all) back ? --number : ++number;
+  }
+  if (number > 0)
+    at.clock[list].number = number;
+  else
+    at.clock.erase(list);
+  return all;
+}
+
+/// Emits the changes made by one node. Returns false if they did not all fit in the page.
+Result<bool> ChangeFeed::emit_node(FeedCursor& at, const list::ListId& list, const Written& written,
+                                   bool back) {
+  size_t next = at.partly == list ? at.rows : 0;
+  // The cursor came from a replica that found more rows for this node.
+  if (next > written.touched.size()) next = 0;
+  for (; next < written.touched.size() && !full(); ++next) {
+    if (!back && next < written.redundant.size() && written.redundant[next]) continue;
+    const types::Touched& touched = written.touched[next];
+    if (touched.is_prefix || !type_.place_name(touched.row).starts_with(prefix_)) continue;
+    if (parts_ && !touched.part.empty()) {
+      emit_part(touched);
+      continue;
+    }
+    PTWOP_TRY(const auto stored, state_->get(types::Space::state, touched.row));
+    PTWOP_CHECK(emit_row(touched.row, stored, &written));
+  }
+  const bool all = next == written.touched.size();
+  at.partly = all ? list::ListId{} : list;
+  at.rows = all ? 0 : next;
+  at.back = !all && back;
+  return all;
+}
+
+Result<bool> ChangeFeed::emit_expired(FeedCursor& at) {
+  constexpr size_t kRowsAhead = 1000;
+  for (bool more = true; more;) {
+    std::vector<std::pair<Bytes, uint64_t>> expired;
+    more = false;
+    PTWOP_CHECK(types::each_expiry(*state_, at.wall_ms, at.expired, at.latest_ms,
+                                   [&](BytesView row, uint64_t at_ms) {
+                                     if (!type_.place_name(row).starts_with(prefix_)) return true;
+                                     more = expired.size() == kRowsAhead;
+                                     if (!more) expired.push_back({Bytes(row), at_ms});
+                                     return !more;
+                                   }));
+    for (auto& [row, at_ms] : expired) {
+      if (full()) {
+        if (at.wall_ms > now_ms_) at.latest_ms = 0;
+        return false;
+      }
+      PTWOP_TRY(const auto stored, state_->get(types::Space::state, row));
+      const Written by{.time_ms = at_ms};
+      PTWOP_CHECK(emit_row(row, stored, &by));
+      at.wall_ms = at_ms;
+      at.expired = std::move(row);
+    }
+  }
+  at.wall_ms = at.latest_ms = now_ms_;
+  at.expired.clear();
+  return true;
+}
+
+Result<uint64_t> ChangeFeed::next_expiry_ms(uint64_t until_ms) const {
+  PTWOP_CHECK(types::each_expiry(*state_, now_ms_, {}, until_ms, [&](BytesView, uint64_t at_ms) {
+    until_ms = at_ms;
+    return false;
+  }));
+  return until_ms;
+}
+
+}  // namespace ptwop::engine

@@ -1,0 +1,112 @@
+// What readers on other threads may know of the channels without asking the engine's thread.
+#pragma once
+#include <atomic>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <string>
+
+#include "engine/common/ports.h"
+#include "ipld/cid.h"
+#include "types/type.h"
+
+namespace ptwop::engine {
+
+/// One channel of this replica. Immutable but for the atomics, which the engine's thread sets.
+struct ChannelView {
+  uint32_t number = 0;  ///< Prefix of all its keys in the store; never used again after `leave`.
+  /// Prefix of its rows in the tables `state` and `index`: `number`, until a Raft snapshot replaces
+  /// them. The replaced rows are erased only after this has changed.
+  std::atomic<uint32_t> state{0};
+  std::string name;     ///< Local.
+  std::string address;  ///< `/ptwop/<cid>`
+  ipld::Cid cid;
+  /// Null until the manifest is here; types::unknown_type where this version does not know it.
+  std::atomic<const types::Type*> type{nullptr};
+  std::atomic<bool> is_public{false};
+  std::atomic<bool> readable{false};
+  std::atomic<bool> writable{false};
+  std::atomic<bool> revoked{false};       ///< Our role was, and none was given since.
+  std::atomic<uint64_t> nodes{0};         ///< Applied, over all lists.
+  std::atomic<uint64_t> since_ms{0};      ///< It can be read as it was at any time since then.
+  std::atomic<uint64_t> traceless_ms{0};  ///< Applier::traceless_ms.
+  std::atomic<uint64_t> keep_ms{0};  ///< Entries of a `log` are shown for so long; 0: for ever.
+  std::atomic<bool> read{false};     ///< Set by readers: it is in use.
+};
+using ChannelRef = std::shared_ptr<ChannelView>;
+
+/// Names and addresses of the joined channels. Safe from any thread.
+class Directory {
+ public:
+  /// By local name or by address; null when there is none.
+  ChannelRef find(std::string_view name_or_address) const;
+  std::map<std::string, ChannelRef> all() const;  ///< By name.
+  void add(ChannelRef channel);
+  void remove(const ChannelRef& channel);
+
+ private:
+  mutable std::mutex mutex_;
+  std::map<std::string, ChannelRef, std::less<>> by_name_, by_address_;
+};
+
+/// Whether there are any in a store that no engine uses.
+Result<bool> has_channels(const StateStore& store);
+
+/// The first row of Space::state that clients see at that time.
+Bytes first_shown(const ChannelView& channel, uint64_t wall_ms);
+Bytes first_shown(uint64_t keep_ms, uint64_t wall_ms);
+
+/// A channel's state as committed, for reads from any thread. `mode` memory: see ReadMode.
+class StateView : public types::StateReader {
+ public:
+  /// Rows of Space::state before `first` are not shown.
+  StateView(const StoreReader& store, uint32_t channel, ReadMode mode = ReadMode::any,
+            Bytes first = {})
+      : store_(store), channel_(channel), mode_(mode), first_(std::move(first)) {}
+  Result<std::optional<Bytes>> get(types::Space space, BytesView key) const override;
+  Result<void> scan(types::Space space, BytesView from, BytesView until, bool reverse,
+                    const types::Visit& visit) const override;
+  /// Makes scans of Space::state leave out the rows that are deleted or expired at `now_ms`.
+  void omit_gone(const types::Type& type, uint64_t now_ms,
+                 std::function<bool()> cancelled = nullptr);
+
+ private:
+  const StoreReader& store_;
+  uint32_t channel_;
+  ReadMode mode_;
+  const Bytes first_;
+  std::optional<Omit> omit_;
+};
+
+/// Fails with no_channel if `store` lacks the channel. `channel.leave` can overtake a read, which
+/// must not take the erased state for an empty one.
+Result<void> check_joined(const StoreReader& store, uint32_t channel,
+                          ReadMode mode = ReadMode::any);
+
+/// A channel's latest committed state, as clients see it at `wall_ms`: scans omit deleted and
+/// expired rows. A read is repeated if a Raft snapshot replaced the state meanwhile.
+class LatestState final : public types::StateReader {
+ public:
+  /// The channel's type must be known.
+  LatestState(const StateStore& store, const ChannelView& channel, uint64_t wall_ms,
+              ReadMode mode = ReadMode::any)
+      : store_(store), channel_(channel), wall_ms_(wall_ms), mode_(mode) {}
+  Result<std::optional<Bytes>> get(types::Space space, BytesView key) const override;
+  Result<void> scan(types::Space space, BytesView from, BytesView until, bool reverse,
+                    const types::Visit& visit) const override;
+
+ private:
+  const StateStore& store_;
+  const ChannelView& channel_;
+  const uint64_t wall_ms_;
+  const ReadMode mode_;
+};
+
+/// The number under which the state of a partition lies; nothing: it is not here, or has no order
+/// of its own. Without a name: that of the channel's order; nothing: as any channel's.
+Result<std::optional<uint32_t>> partition_number(const StoreReader& store, uint32_t channel,
+                                                 std::string_view partition);
+/// Those that are here.
+Result<std::vector<std::string>> partitions_held(const StoreReader& store, uint32_t channel);
+
+}  // namespace ptwop::engine

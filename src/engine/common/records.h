@@ -1,0 +1,205 @@
+// How the engine's tables are laid out: keys that sort so that a prefix scan is a list or a
+// channel, and the records behind them (strict DAG-CBOR). All keys of one channel start with its
+// number (4 bytes, big-endian).
+//
+//   nodes   channel list number(8)            → the node's block; of an order: raft/message.h
+//   state   channel … (the type's)            → the type's
+//   index   channel … (the type's)            → the type's
+//   outbox  channel list                      → what Kubo has of this list: its newest root, and
+//                                               what stands in it (blocks/outbox.cpp)
+//   meta    "O" channel                       → nothing: it was joined with carry=false
+//           "L" channel                       → LossRecord
+//           "D" channel list number(8)        → a detached node (repair/recovery.h); an orphan has
+//                                               the longer key that it had under "a"
+//           "S" channel row                   → the row's hash, and a write that salvages its value
+//           "C" channel operation ID          → a claim (compaction/claims.h)
+//           "K" channel operation ID          → the erased copies of that operation's node
+//           "H" channel ~time(8) list         → the tags of its nodes (compaction/summed_nodes.h)
+//           "V" channel list                  → when it was erased without all of its copies
+//           "X" channel list number(8) tag(8) → a cut-off node (rescue/cut_off_item.h)
+//           "Y" the same                      → how that node ended (CutOffNodes::End)
+//           "A" channel writer key            → when a cut-off write was re-appended automatically
+//           "c" channel                       → ChannelRecord
+//           "l" channel list                  → ListRecord
+//           "f" channel list                  → the other node of the lowest fork known
+//           "a" channel list number(8) time(8) digest(32) list number(8)
+//                                             → a node's block: the node that the latter two name
+//                                               wrote it again (lists/again.h). Of an excerpt
+//                                               its rank (40) stands before the digest. If that
+//                                               carrier is in a side list, only the node's index
+//                                               in it (4 bytes)
+//           "d" channel                       → only from older versions: a partly erased node
+//                                               (Applier::restore_partly_undone)
+//           "e" channel                       → what others saw until then (wall, 8 bytes) may have
+//                                               gone without a trace
+//           "g" channel                       → what is decided of one order (consensus/group.cpp)
+//           "h" channel                       → its members' addresses (channel/contacts.h)
+//           "i" number                        → the descriptor of a group's kept snapshot
+//           "i" number CID                    → the size of its chunk (4 bytes). The chunk is in
+//                                               `nodes` (consensus/kept_snapshot.h)
+//           "k" channel key                   → what a group wrote that was replaced meanwhile, as
+//                                               in `state`; empty: it was deleted
+//           "m" channel list                  → up to where a list that began anew had been
+//                                               compacted (8 bytes)
+//           "o" channel                       → RetentionMarks
+//           "p" channel                       → CIDs of the blocks that may be pinned, newest last
+//           "q" channel list                  → ScanRecord
+//           "r" channel sha256(request)[0:16] → RequestRecord
+//           "s" channel                       → the last stamp that an operation carries (8 bytes),
+//                                               and the state's version (1; channel/stamps.cpp)
+//           "t" channel partition             → PartitionRecord
+//           "u" number state                  → nothing: a state that is still coming; "r": one
+//                                               that a snapshot has replaced
+//           "v"                               → when it last came from a backup (wall, 8 bytes)
+//           "w" identity                      → where its Kubo was (talk/lane.cpp)
+//           "y" number                        → a group's clock (consensus/group_clock.cpp)
+//           "z" channel                       → the last version that its Raft group may have seen
+//                                               before it lost its state (8 bytes)
+//           "j"                               → the trusted clock (turn/trusted_clock.cpp)
+//           "x" block                         → since when nothing links it
+//           (blocks/garbage_collector.cpp) "b" → boot counter (8 bytes)      "n" → the next number
+//           (4 bytes)
+#pragma once
+#include <algorithm>
+#include <map>
+#include <optional>
+
+#include "access/ticket.h"
+#include "engine/common/done.h"
+#include "engine/common/ports.h"
+#include "list/node.h"
+
+namespace ptwop::engine {
+
+/// A private key that is not ours, or not any more, sealed to who we are: nobody else may know it.
+struct KeptKey {
+  Bytes sealed;  ///< Of 32 bytes.
+  /// What a ticket is good for by which the channel was joined; none: who we were before.
+  access::Role role = access::Role::none;
+  uint64_t expires_ms = 0;  ///< The ticket.
+};
+
+/// Of one scan by who reads much: the store is held meanwhile.
+inline constexpr size_t kPieceBytes = 1 << 20;
+
+inline constexpr size_t kNumberBytes = 4;
+/// The kinds of rows in `meta` that go with their channel: one row each, or many.
+inline constexpr std::string_view kSingleRowKinds = "LOcdeghosyz",
+                                  kManyRowKinds = "ACDHKSVXYaiklfmqrtu";
+
+/// Returns the id under which a Raft log is stored, in place of a list id. By default that is the
+/// channel's main log.
+list::ListId raft_log_id(const ipld::Cid& channel, std::string_view partition = {},
+                         uint64_t made = 0);
+/// The same for the chunks of a kept snapshot.
+list::ListId kept_chunks_id();
+inline bool holds_raft_rows(const ipld::Cid& channel, const list::ListId& id) {
+  return id == raft_log_id(channel) || id == kept_chunks_id();
+}
+
+/// A channel that was there when the reading began.
+Error channel_left(const std::string& name);
+
+struct ChannelRecord {
+  std::string name;
+  ipld::Cid cid;
+  Bytes manifest;                   ///< The block; empty until it is here.
+  list::Incarnation data, control;  ///< Of this replica's own lists.
+  std::vector<KeptKey> kept;        ///< By which we ask for a role, until ours has it.
+};
+Bytes encode(const ChannelRecord& record);
+Result<ChannelRecord> decode_channel(BytesView bytes);
+
+struct ListRecord {
+  list::ListName name;
+  list::Position held;  ///< Held and checked.
+  ipld::Cid head;       ///< CID of that node
+  uint64_t time = 0;    ///< its time
+  list::Position applied;
+  uint64_t cut = 0;               ///< Lowest forked number known; 0: none.
+  uint64_t limit = UINT64_MAX;    ///< Up to which number it counts, by the channel's membership.
+  std::optional<list::At> grant;  ///< The one that its first node names.
+  /// Up to here the store has none of its nodes: what anybody can see of them counts where it was
+  /// written again (compaction/eraser.h).
+  list::Position compacted;
+
+  /// A fork or the channel's membership ends it before that node.
+  bool ends_before(uint64_t number) const { return limit < number || (cut > 0 && cut <= number); }
+  bool is_gone() const { return compacted.number > 0 && compacted.number == held.number; }
+
+  /// The number up to which nodes may count: beyond it there is nothing, a fork, or no role.
+  uint64_t countable() const {
+    return std::max(compacted.number, std::min({held.number, limit, cut ? cut - 1 : UINT64_MAX}));
+  }
+};
+Bytes encode(const ListRecord& record);
+Result<ListRecord> decode_list(BytesView bytes);
+/// All lists of a channel.
+Result<std::map<list::ListId, ListRecord>> read_lists(const StateStore& store, uint32_t channel);
+
+/// What this replica remembers of the lists that it has erased (engine/compaction/README.md).
+struct RetentionMarks {
+  uint64_t skipped_ms = 0;     ///< Deletions before this time may never have arrived here.
+  uint64_t dropped_stamp = 0;  ///< The latest deletion that was erased without a tombstone.
+  uint64_t erased_bytes = 0;   ///< Erased since the store was last asked to rewrite its files...
+  uint64_t reclaimed_ms = 0;   ///< ...which was at this time.
+  uint64_t late_nodes = 0, late_seen_ms = 0;  ///< See LateWrites.
+  list::PublicKey late_writer;
+};
+Bytes encode(const RetentionMarks& marks);
+Result<RetentionMarks> decode_marks(BytesView bytes);
+
+/// The outcome of the last scan of a list (compaction/compactor.h).
+struct ScanRecord {
+  uint64_t number = 0;       ///< The last node that was scanned.
+  uint64_t swept_ms = 0;     ///< The cutoff of the last sweep.
+  uint64_t next_ms = 0;      ///< No other scan is due before this time, except for a new cutoff.
+  uint64_t interval_ms = 0;  ///< The wait that led to `next_ms`.
+  std::string why;           ///< Why dead values stayed, as in RetainedList. Empty if none did.
+};
+Bytes encode(const ScanRecord& record);
+Result<ScanRecord> decode_scan(BytesView bytes);
+
+/// Of a partition with an order of its own; of the channel's order where its state was moved.
+struct PartitionRecord {
+  uint32_t number = 0, state = 0;  ///< engine/consensus/group_part.h
+  uint64_t made = 0;               ///< types::Placement::made
+};
+Bytes encode(const PartitionRecord& record);
+Result<PartitionRecord> decode_partition(BytesView bytes);
+
+/// What a repair could not bring back (repair/recovery.h).
+struct LossRecord {
+  std::vector<list::At> missing;  ///< How far lists reached before. The tags are not known.
+  bool uncertain = false;         ///< Writes may be lost of which there is no trace.
+  bool accepted = false;          ///< The channel no longer waits for them.
+  uint64_t saved_values = 0;
+  uint64_t missing_when_saved = 0;  ///< In nodes.
+};
+Bytes encode(const LossRecord& record);
+Result<LossRecord> decode_loss(BytesView bytes);
+Result<bool> has_loss_records(const StoreReader& store);
+
+struct RequestRecord {
+  uint64_t wall_ms = 0;  ///< When it was carried out.
+  Written written;
+};
+Bytes encode(const RequestRecord& record);
+Result<RequestRecord> decode_request(BytesView bytes);
+
+Bytes channel_prefix(uint32_t channel);
+Bytes list_prefix(uint32_t channel, const list::ListId& list);
+Bytes node_key(uint32_t channel, const list::ListId& list, uint64_t number);
+Bytes meta_key(char kind, uint32_t channel, BytesView rest = {});
+inline Bytes scan_key(uint32_t channel, const list::ListId& list) {
+  return meta_key('q', channel, list.view());
+}
+
+/// The first key after all that start with `prefix`; empty when there is none.
+Bytes after_prefix(BytesView prefix);
+
+/// Visits the rows whose keys start with `prefix`, until `visit` fails. It may write to the store.
+Result<void> each_row(const StoreReader& store, Table table, BytesView prefix,
+                      const std::function<Result<void>(BytesView key, BytesView value)>& visit);
+
+}  // namespace ptwop::engine

@@ -1,0 +1,52 @@
+#include "engine/replica/crdt_channel.h"
+
+#include <algorithm>
+
+namespace ptwop::engine {
+
+Result<void> CrdtChannel::load() {
+  PTWOP_CHECK(MemberChannel::load());
+  compactor_.start();
+  return indexer_.load();
+}
+
+void CrdtChannel::tick() {
+  MemberChannel::tick();
+  if (!core_.aside) ephemerals_.tick();
+}
+
+uint64_t CrdtChannel::due_ms() const {
+  if (core_.aside) return UINT64_MAX;
+  return std::min({MemberChannel::due_ms(), ephemerals_.due_ms(), indexer_.due_ms(),
+                   core_.carries ? compactor_.due_ms() : UINT64_MAX});
+}
+
+void CrdtChannel::apply() {
+  MemberChannel::apply();
+  if (!core_.aside) indexer_.advance();
+}
+
+Result<void> CrdtChannel::hand_over(const list::PublicKey& next) {
+  // Release ephemeral documents owned under the old key: their connections are closed.
+  ephemerals_.release_unowned();
+  return MemberChannel::hand_over(next);
+}
+
+// Nodes from a member whose clock is ahead are covered too.
+uint64_t CrdtChannel::purge_time_ms() const {
+  const uint64_t wall_ms = core_.world.wall_ms();
+  return std::clamp(stamps_.time_max() >> 16, wall_ms, wall_ms + limits::kFutureMs) + 1;
+}
+
+// Writers that are online need a moment for their excerpts, which are then scanned in turn.
+bool CrdtChannel::is_purged(uint64_t before_ms) const {
+  constexpr uint64_t kExcerptWaitMs = 15'000;
+  const auto goes_soon = [](const RetainedList& list) {
+    return list.why == "writer_away" || list.why == "pending";
+  };
+  return compactor_.has_swept(before_ms) &&
+         (!core_.talk.online() || core_.world.wall_ms() >= before_ms + kExcerptWaitMs ||
+          std::ranges::none_of(staying(), goes_soon));
+}
+
+}  // namespace ptwop::engine

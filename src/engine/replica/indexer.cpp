@@ -1,0 +1,45 @@
+#include "engine/replica/indexer.h"
+
+#include "types/doc.h"
+
+namespace ptwop::engine {
+namespace {
+
+/// A failed commit also fails the other requests of its turn, so it is not repeated at once.
+constexpr uint64_t kIndexRetryMs = 5'000;
+
+}  // namespace
+
+Result<void> Indexer::load() {
+  if (core_.type() != &types::doc_type()) return {};
+  if (world_.failed_commit) throttle_.rest(kIndexRetryMs);
+  return builder_.load(applier_.state());
+}
+
+Result<void> Indexer::change(const std::string& path, bool drop) {
+  ChannelState state = applier_.state();
+  auto changed = builder_.change(state, path, drop);
+  if (!changed && changed.error().code != Code::invalid_params) core_.break_turn(changed.error());
+  throttle_.wake();
+  turn_.sync_with_commit();
+  return changed;
+}
+
+void Indexer::advance() {
+  if (!builder_.indexes().pending || turn_.broken || !throttle_.begin()) return;
+  ChannelState state = applier_.state();
+  const auto advanced = builder_.advance(state, [this](size_t bytes) {
+    throttle_.spend(1, bytes);
+    return throttle_.has_budget();
+  });
+  if (!advanced) core_.break_turn(advanced.error());
+  // Otherwise another client's write would have to sync all earlier steps.
+  turn_.sync_with_commit();
+}
+
+IndexStatus Indexer::status() const {
+  const types::DocIndexes& indexes = builder_.indexes();
+  return {indexes.ready, indexes.building, builder_.done(), builder_.total()};
+}
+
+}  // namespace ptwop::engine

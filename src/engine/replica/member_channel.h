@@ -1,0 +1,107 @@
+// What channels of all types have in common. Members and keys are replicated in signed lists, so
+// this class receives and applies lists, and handles what forks and revocations cut off.
+#pragma once
+#include "engine/channel/arrivals.h"
+#include "engine/channel/channel.h"
+#include "engine/repair/recovery.h"
+#include "engine/rescue/adoption.h"
+#include "engine/rescue/rescue.h"
+
+namespace ptwop::engine {
+
+class MemberChannel : public Channel {
+ public:
+  MemberChannel(const Shared& shared, uint32_t number, ChannelRecord record)
+      : Channel(shared, number, std::move(record)) {}
+
+  Result<void> load() override;
+  void save() override;
+  void begin_anew() override { writer_.begin_anew(); }
+  Recovery& recovery() override { return recovery_; }
+  bool has_local_work() const override {
+    return applier_.behind() || eraser_.is_busy() || recovery_.is_busy();
+  }
+
+  void on_message(std::string_view from, const list::PublicKey* peer, BytesView bytes) override {
+    arrivals_.on_message(from, peer, bytes);
+  }
+  void on_block(const ipld::Cid& cid, const Result<Bytes>& block) override {
+    arrivals_.on_block(cid, block);
+  }
+  void on_stored(const std::vector<sync::LargeNode>& large) override { arrivals_.on_stored(large); }
+  void tick() override;
+  uint64_t due_ms() const override;
+  void apply() override;
+  void show() override;
+  void publish() override;
+
+  void take_manifest(BytesView block) override { roles_.take_manifest(block); }
+  list::At govern(const std::vector<Bytes>& ops) override { return writer_.write_control(ops); }
+  Result<std::vector<Bytes>> revocation_of(const list::PublicKey& id) override;
+  std::vector<list::ListId> limited_of(const list::PublicKey& writer, bool as_admin) const override;
+  Result<void> adopt_writes(const AdoptRequest& request, Adopted& state) override {
+    return adoption_.adopt(request, state);
+  }
+  void add_losses(ChannelInfo& to) const override {
+    to.cut_off = adoption_.report();
+    to.lost = eraser_.pending().lost();
+  }
+  void set_ticket(std::optional<access::Ticket> ticket) override {
+    invitations_.set_ticket(std::move(ticket));
+  }
+  Result<void> hand_over(const list::PublicKey& next) override {
+    return invitations_.hand_over(next);
+  }
+  Result<Settled> settle(const list::ListId& id, uint64_t upto) override {
+    return fork_recovery_.settle(id, upto);
+  }
+
+  Imported import_blocks(std::vector<Bytes> blocks) override;
+  std::unique_ptr<types::NodeSource> make_source(
+      std::shared_ptr<const StoreReader> store) const override {
+    return applier_.make_source(std::move(store));
+  }
+  std::unique_ptr<History> make_history() const override;
+  void add_to(EngineStats& stats) const override;
+
+ protected:
+  /// Handles a message that a member addressed to this daemon only.
+  virtual void on_direct(const list::PublicKey& from, BytesView bytes) {
+    rescue_.on_message(from, bytes);
+  }
+  /// Called in each turn in which this replica may compact lists.
+  virtual void compact_lists() {}
+  /// Called when the members or the re-appended nodes have changed.
+  virtual void on_validity_changed() {}
+  virtual void on_list_grown(const list::PublicKey& /*writer*/) {}
+  virtual void on_nodes_applied() {}
+
+  Roles roles_{core_};
+  Stamps stamps_{core_};
+  Applier applier_{core_, roles_, stamps_};
+  Writer writer_{core_, roles_, stamps_, applier_};
+  ForkRecovery fork_recovery_{core_, stamps_, applier_, writer_};
+  CutOffNodes cut_off_{core_, applier_};
+  Eraser eraser_{core_, stamps_, applier_, writer_,
+                 [this](const list::Node& node) { return cut_off_.add(node); }};
+
+ private:
+  void apply_all();
+  void compact();
+  void follow_events();
+
+  Adoption adoption_{core_, stamps_, applier_, writer_, eraser_, cut_off_};
+  Rescue rescue_{core_, stamps_, applier_, writer_, eraser_, cut_off_};
+  Recovery recovery_{core_, stamps_, applier_, writer_};
+  Invitations invitations_{core_, roles_, writer_};
+  Arrivals arrivals_{core_,
+                     roles_,
+                     writer_,
+                     fork_recovery_,
+                     invitations_,
+                     contacts_,
+                     [this](const auto& from, BytesView bytes) { on_direct(from, bytes); }};
+  uint64_t retry_at_ms_ = 0;
+};
+
+}  // namespace ptwop::engine
