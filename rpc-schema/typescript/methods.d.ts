@@ -91,6 +91,8 @@ export interface ChannelInfoResult {
   tombstone_ms?: number;
   cut_off?: Array<ChannelInfoResultCutOff>;
   lost?: Array<ChannelInfoResultLost>;
+  noun?: string;
+  features?: Array<string>;
   only_admin?: boolean;
   late?: ChannelInfoResultLate;
   older?: Array<string>;

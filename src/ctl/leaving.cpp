@@ -28,8 +28,7 @@ bool may_leave(Connection& connection, const json::Value& params) {
   // If channel.info fails, proceed: channel.leave will report the error.
   if (!info || !info->ok || member_integer(info->body, "only_here") == 0) return true;
   const std::string name(member_text(info->body, "name"));
-  const std::string_view type = member_text(info->body, "type");
-  const bool uses_raft = type == "raft" || type == "sql";  // these cannot be exported
+  const bool uses_raft = has_feature(info->body, "consensus");  // these cannot be exported
   note(fmt::format(
       "No other replica is known to have all the data in {0}: leaving may lose it permanently.\n"
       "To keep a copy first: ptwopctl {1}\n"

@@ -1,5 +1,6 @@
 // What ptwopctl makes of values, and out of them.
 #pragma once
+#include <algorithm>
 #include "base/json_value.h"
 #include "base/result.h"
 
@@ -21,5 +22,10 @@ using json::object_value;
 using json::set;
 using json::text_value;
 using json::to_json;
+
+/// Whether a result of channel.info lists this feature of the channel's type.
+inline bool has_feature(const json::Value& info, std::string_view feature) {
+  return std::ranges::count(member(info, "features").items, feature, &json::Value::text) > 0;
+}
 
 }  // namespace ptwop::ctl

@@ -10,9 +10,7 @@
 #include "sql/regexp.h"
 #include "sql/statement.h"
 #include "sql/watchdog.h"
-#include "types/doc.h"
 #include "types/doc_index.h"
-#include "types/sql.h"
 
 namespace ptwop::query {
 namespace {
@@ -115,7 +113,7 @@ Result<void> Query::add_channels(const Channels& channels, std::string_view sql)
     tables_.emplace(lower(channel->address), channel);
     if (usable) tables_.emplace(lowered, channel);
     tables.emplace(usable ? name : channel->address, channel);
-    if (channel->type.load() != &types::sql_type()) continue;
+    if (!channel->has(types::Feature::tables)) continue;
     databases_.emplace(lower(channel->address), channel);
     if (name_counts[lowered] == 1) databases_.emplace(lowered, channel);
   }
@@ -152,7 +150,7 @@ Result<bool> Query::add_named(const std::string& table) {
   if (const auto channel = tables_.find(lower(table)); channel != tables_.end()) {
     add_table(connection_.get(), table, channel->second, context_);
     reads_channels_ = true;
-    if (channel->second->type.load() == &types::doc_type())
+    if (channel->second->has(types::Feature::documents))
       PTWOP_CHECK(paths_.note_table(table, channel->second));
     return true;
   }

@@ -4,7 +4,6 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
-#include <array>
 
 #include "base/json_lazy.h"
 #include "base/limits.h"
@@ -75,11 +74,6 @@ void write_prefixes(json::Writer& w, const Prefixes& prefixes) {
   w.end_array();
 }
 
-bool has_keys(const types::Type& type) {
-  constexpr std::array<std::string_view, 5> kTypes = {"kv", "owned", "doc", "count", "raft"};
-  return std::ranges::find(kTypes, type.name()) != kTypes.end();
-}
-
 Result<void> check_prefixes(const Prefixes& prefixes, const Method& method, const Bound& bound,
                             const engine::ChannelRef& channel) {
   if (prefixes.empty()) return {};
@@ -90,7 +84,8 @@ Result<void> check_prefixes(const Prefixes& prefixes, const Method& method, cons
                             method.name));
   const std::string_view param = *method.keys;
   if (param.empty()) return {};
-  if (const types::Type* type = channel ? channel->type.load() : nullptr; type && !has_keys(*type))
+  if (const types::Type* type = channel ? channel->type.load() : nullptr;
+      type && !type->has(types::Feature::keys))
     return fail(Code::not_permitted,
                 "Access is limited to key prefixes, and this channel has no keys. Use a token "
                 "without prefixes.");

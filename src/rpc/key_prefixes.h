@@ -16,9 +16,6 @@ Result<Prefixes> prefixes_from(const json::Value& list);
 /// Writes the member `prefixes`: null if there are none.
 void write_prefixes(json::Writer& w, const Prefixes& prefixes);
 
-/// Whether the entries of this channel type have keys that their writers choose.
-bool has_keys(const types::Type& type);
-
 /// Returns the key in a signed record, without validating the rest. Error: invalid_params.
 Result<std::string> key_of_record(std::string_view text);
 

@@ -82,8 +82,6 @@ struct CommandStep {
 /// A type whose operations every replica applies in the order of a Raft log. They are never undone.
 class ConsensusType : public Type {
  public:
-  bool is_crdt() const final { return false; }
-
   /// True if the channel's partitions can have their own Raft groups (placement.h).
   virtual bool has_partitions() const { return false; }
   /// The name of the type's own operation, which is encoded as [name, request, …].

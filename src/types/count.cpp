@@ -59,6 +59,7 @@ Result<void> check_addition(int128 sum, int64_t by) {
 class Count final : public CrdtType {
  public:
   std::string_view name() const override { return "count"; }
+  Features features() const override { return {Feature::keys, Feature::sums}; }
 
   std::span<const Form> forms() const override {
     static constexpr Form kForms[] = {{"inc", {Item::key, Item::integer}}};
@@ -100,7 +101,6 @@ class Count final : public CrdtType {
     return state.put(Space::state, key, sum_bytes(sum));
   }
 
-  bool is_sum() const override { return true; }
   Result<std::optional<VisibleValue>> show(const StateReader&, BytesView, BytesView stored,
                                            uint64_t) const override {
     PTWOP_TRY(const Sum sum, sum_from(stored));

@@ -17,6 +17,9 @@ namespace {
 class Doc final : public CrdtType {
  public:
   std::string_view name() const override { return "doc"; }
+  Features features() const override {
+    return {Feature::keys, Feature::ids, Feature::documents, Feature::revert};
+  }
   bool is_lww() const override { return true; }
   std::span<const Form> forms() const override {
     static constexpr Form kForms[] = {{"put", {Item::key, Item::object}},
@@ -58,7 +61,6 @@ class Doc final : public CrdtType {
   }
 
   const EphemeralRules* ephemeral_rules() const override { return &doc_ephemeral_rules(); }
-  std::string_view place_word() const override { return "id"; }
   Result<std::optional<VisibleValue>> show(const StateReader& state, BytesView id, BytesView stored,
                                            uint64_t now_ms) const override {
     PTWOP_TRY(const auto row, doc_row_from(stored));

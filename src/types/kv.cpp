@@ -12,6 +12,7 @@ constexpr std::string_view kPut = "put";
 class Kv final : public LwwType {
  public:
   std::string_view name() const override { return "kv"; }
+  Features features() const override { return {Feature::keys, Feature::revert}; }
   std::span<const Form> forms() const override {
     static constexpr Form kForms[] = {{kPut, {Item::key, Item::value}},
                                       {kPut, {Item::key, Item::value, Item::time_ms}},  // expires

@@ -93,6 +93,7 @@ class LogJudge final : public Judge {
 class Log final : public CrdtType {
  public:
   std::string_view name() const override { return "log"; }
+  Features features() const override { return {Feature::ids, Feature::sequence}; }
 
   std::span<const Form> forms() const override {
     static constexpr Form kForms[] = {{kAdd, {Item::value}}, {"del", {Item::entry}}};
@@ -163,7 +164,6 @@ class Log final : public CrdtType {
 
   std::optional<BytesView> past_prefix() const override { return ""; }
 
-  std::string_view place_word() const override { return "id"; }
   Bytes row_of(const OpId& id, const Operation& op) const override {
     return op_id_bytes(op.word == kAdd ? id : op.entry);
   }

@@ -50,7 +50,8 @@ Result<void> replace_row(State& state, BytesView key, const OwnedRow* last, cons
 class Owned final : public CrdtType {
  public:
   std::string_view name() const override { return "owned"; }
-  bool is_signed() const override { return true; }
+  std::string_view noun() const override { return "kv"; }
+  Features features() const override { return {Feature::keys, Feature::signatures}; }
   std::span<const Form> forms() const override {
     using enum Item;
     static constexpr Form kForms[] = {{"put", {key, signed_ms, value, signature}},

@@ -142,6 +142,7 @@ class Txn {
 class Raft final : public ConsensusType {
  public:
   std::string_view name() const override { return "raft"; }
+  Features features() const override { return {Feature::consensus, Feature::keys}; }
   std::string_view word() const override { return kTxn; }
   Result<CommandResult> decide(CommandStep& step, CborReader& in, bool& keep) const override {
     return Txn(step).decide(in, keep);

@@ -166,6 +166,7 @@ class PageWriter {
 class Sql final : public ConsensusType {
  public:
   std::string_view name() const override { return "sql"; }
+  Features features() const override { return {Feature::consensus, Feature::tables}; }
   std::string_view word() const override { return kPages; }
   bool has_partitions() const override { return true; }
   std::string_view place_word() const override { return "partition"; }

@@ -12,6 +12,7 @@
 #include "base/bytes.h"
 #include "base/result.h"
 #include "list/position.h"
+#include "types/feature.h"
 #include "types/operation.h"
 #include "types/retention.h"
 
@@ -112,28 +113,31 @@ class Type {
  public:
   virtual ~Type() = default;
   virtual std::string_view name() const = 0;  ///< "kv"
+  /// The noun of the methods that read and write it.
+  virtual std::string_view noun() const { return name(); }
+  virtual Features features() const { return {}; }
+  bool has(Feature feature) const { return features().has(feature); }
 
   /// True for a CrdtType, false for an ConsensusType (consensus_type.h).
-  virtual bool is_crdt() const = 0;
+  bool is_crdt() const { return !has(Feature::consensus); }
 
   // How others read it, without knowing it.
   /// What clients call a place: "key" or "id".
-  virtual std::string_view place_word() const { return "key"; }
+  virtual std::string_view place_word() const { return has(Feature::ids) ? "id" : "key"; }
   /// All that an operation may change.
   virtual void add_touched(const OpId& id, BytesView op, std::vector<Touched>& touched) const = 0;
   virtual std::string place_name(BytesView row) const { return std::string(row); }
   /// The inverse; nothing for what cannot be such a name.
   virtual std::optional<Bytes> row_named(std::string_view name) const { return Bytes(name); }
   /// What it shows are integers that nobody wrote alone.
-  virtual bool is_sum() const { return false; }
+  bool is_sum() const { return has(Feature::sums); }
   /// What such a row shows now; nothing where clients see nothing.
   virtual Result<std::optional<VisibleValue>> show(const StateReader& state, BytesView row,
                                                    BytesView stored, uint64_t now_ms) const = 0;
   /// Returns the time from which `show` finds nothing in this row: 0 for a deletion, and UINT64_MAX
   /// if the row stays visible or is damaged.
   virtual uint64_t gone_ms(BytesView /*stored*/) const { return UINT64_MAX; }
-  /// True if authors sign their writes (record.h). Such a type keeps its tombstones for good.
-  virtual bool is_signed() const { return false; }
+  bool is_signed() const { return has(Feature::signatures); }
   virtual Result<SignedWrite> signed_write(BytesView /*stored*/) const {
     return fail(Code::internal, "this channel type has no signed records");
   }
@@ -143,8 +147,6 @@ class Type {
 /// applied operation can be undone.
 class CrdtType : public Type {
  public:
-  bool is_crdt() const final { return true; }
-
   /// All that its operations may look like.
   virtual std::span<const Form> forms() const = 0;
   /// Whether the latest of several writes counts (lww.h), so that operations may carry a stamp.

@@ -103,6 +103,8 @@ class ChannelInfoResult(TypedDict):
     tombstone_ms: NotRequired[int]
     cut_off: NotRequired[List[ChannelInfoResultCutOff]]
     lost: NotRequired[List[ChannelInfoResultLost]]
+    noun: NotRequired[str]
+    features: NotRequired[List[str]]
     only_admin: NotRequired[bool]
     late: NotRequired[ChannelInfoResultLate]
     older: NotRequired[List[str]]

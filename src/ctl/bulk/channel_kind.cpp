@@ -15,19 +15,20 @@ namespace {
 constexpr std::array<std::string_view, 4> kKindNames = {"kv", "doc", "log", "count"};
 
 /// What to use for a type that the command does not support.
-std::string other_command(std::string_view type, bool loading, const std::string& channel) {
-  if (type == "sql" && loading)
+std::string other_command(const json::Value& info, bool loading, const std::string& channel) {
+  if (has_feature(info, "tables") && loading)
     return fmt::format("Use: ptwopctl sql {} '.import FILE TABLE'", channel);
-  if (type == "sql")
+  if (has_feature(info, "tables"))
     return fmt::format(
         "Use: ptwopctl sql {0} .dump, or ptwopctl --csv sql {0} 'SELECT * FROM TABLE'", channel);
-  if (type == "raft" && loading)
+  if (has_feature(info, "consensus") && loading)
     return fmt::format("Pipe lines of `raft put {} KEY VALUE` into ptwopctl batch.", channel);
-  if (type == "raft") return fmt::format("Use: ptwopctl raft list {} --all", channel);
-  if (type == "owned")
+  if (has_feature(info, "consensus"))
+    return fmt::format("Use: ptwopctl raft list {} --all", channel);
+  if (has_feature(info, "signatures"))
     return "Its records must be signed by their authors. To move them, use ptwopctl channel export "
            "and ptwopctl channel import.";
-  return "This ptwopctl may be older than ptwopd.";
+  return "Check that ptwopctl and ptwopd have the same version.";
 }
 
 }  // namespace
@@ -55,8 +56,9 @@ std::optional<BulkChannel> open_bulk_channel(const Options& options, int& exit_c
   }
   const bool loading = command == "load";
   const std::string_view type = member_text(info->body, "type");
-  const auto* kind = std::ranges::find(kKindNames, type == "owned" && !loading ? "kv" : type);
-  if (kind != kKindNames.end())
+  const auto* kind = std::ranges::find(
+      kKindNames, info->body.find("noun") ? member_text(info->body, "noun") : type);
+  if (kind != kKindNames.end() && !(loading && has_feature(info->body, "signatures")))
     return BulkChannel{std::move(*connection), name,
                        static_cast<ChannelKind>(kind - kKindNames.begin())};
   if (type.empty())
@@ -64,7 +66,8 @@ std::optional<BulkChannel> open_bulk_channel(const Options& options, int& exit_c
         fmt::format("The type of {} is not known yet. {}", name, next_step(Code::no_manifest)));
   else
     complain(fmt::format("{} has the type {}, which {} does not support: nothing was written. {}",
-                         name, type, command, other_command(type, loading, shell_quoted(name))));
+                         name, type, command,
+                         other_command(info->body, loading, shell_quoted(name))));
   exit_code = kFailed;
   return std::nullopt;
 }

@@ -32,6 +32,12 @@ struct ChannelView {
   std::atomic<uint64_t> traceless_ms{0};  ///< Applier::traceless_ms.
   std::atomic<uint64_t> keep_ms{0};  ///< Entries of a `log` are shown for so long; 0: for ever.
   std::atomic<bool> read{false};     ///< Set by readers: it is in use.
+
+  /// False until the manifest is here.
+  bool has(types::Feature feature) const {
+    const types::Type* known = type;
+    return known && known->has(feature);
+  }
 };
 using ChannelRef = std::shared_ptr<ChannelView>;
 

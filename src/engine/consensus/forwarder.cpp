@@ -206,7 +206,7 @@ void Forwarder::on_request(const list::PublicKey& from, BytesView message) {
   const auto theirs =
       std::ranges::count_if(incoming_, [&](const auto& item) { return item.first.first == from; });
   const bool is_here = partitions_.holds(partition) ||
-                       (partition == "main" && core_.view->type == &types::sql_type());
+                       (partition == "main" && core_.view->has(types::Feature::tables));
   if (!world_.ports.called || !membership_->readable() || !is_here)
     return redirect(from, number, partition);
   if (incoming_.size() >= kIncomingMax || static_cast<size_t>(theirs) >= kIncomingPerMemberMax)

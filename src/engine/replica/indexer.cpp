@@ -1,7 +1,5 @@
 #include "engine/replica/indexer.h"
 
-#include "types/doc.h"
-
 namespace ptwop::engine {
 namespace {
 
@@ -11,7 +9,7 @@ constexpr uint64_t kIndexRetryMs = 5'000;
 }  // namespace
 
 Result<void> Indexer::load() {
-  if (core_.type() != &types::doc_type()) return {};
+  if (!core_.type() || !core_.type()->has(types::Feature::documents)) return {};
   if (world_.failed_commit) throttle_.rest(kIndexRetryMs);
   return builder_.load(applier_.state());
 }

@@ -2,7 +2,7 @@
 import {about} from "./about.js";
 import {authors} from "./authors.js";
 import {h, update} from "./dom.js";
-import {entries} from "./entries.js";
+import {entries, viewOf} from "./entries.js";
 import {locks} from "./locks.js";
 import {members} from "./members.js";
 import {onStatus} from "./monitor.js";
@@ -14,24 +14,21 @@ import {databases} from "./sql.js";
 import {voters} from "./voters.js";
 import {badge, empty} from "./widgets.js";
 
-/** The tabs of each type that need the read key. A tab is built by (channel, signal). */
-const DATA_TABS = {
-  kv: {Keys: entries, History: revert},
-  owned: {Records: entries, Authors: authors},
-  doc: {Documents: entries, History: revert},
-  log: {Entries: entries},
-  count: {Counters: entries},
-  raft: {Keys: entries, Locks: locks},
-  sql: {Tables: databases, Locks: locks},
-};
+/** The tabs that need the read key, by the type's features. A tab is built by (channel, signal). */
+const dataTabs = (has) => ({
+  ...(has.tables ? {Tables: databases} : {[viewOf(has).tab]: entries}),
+  ...(has.revert && {History: revert}),
+  ...(has.signatures && {Authors: authors}),
+  ...(has.consensus && {Locks: locks}),
+});
 
-function tabsOf({type, readable}) {
+function tabsOf({type, has, readable}) {
   const unreadable = () => empty(!type ? "Waiting for the channel to arrive from another replica."
     : readable ? "This version of ptwopd does not know the channel's type. Update it."
       : "This daemon does not have the channel's read key. Ask a channel admin to grant access.");
   return {
-    ...(readable && Object.hasOwn(DATA_TABS, type) ? DATA_TABS[type] : {Data: unreadable}),
-    ...(["raft", "sql"].includes(type) && {Voters: voters}),
+    ...(readable && (has.tables || viewOf(has)) ? dataTabs(has) : {Data: unreadable}),
+    ...(has.consensus && {Voters: voters}),
     ...(type && {Members: members}),
     About: about,
   };

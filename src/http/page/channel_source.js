@@ -14,22 +14,22 @@ const IN_VALUE = `t.value GLOB ?2 AND EXISTS (SELECT 1 FROM json_tree(t.value) A
   AND NOT (j.key IS 'bytes' AND (j.path GLOB '*./' OR j.path GLOB '*."/"')))`;
 
 /** A sort is "key", "value", "time", or "field:" and the name of a top-level field. */
-function statement({address, type}, columns, {filter, sort, descending}) {
-  const key = type === "doc" || type === "log" ? "id" : "key", args = [];
+function statement({address, has}, columns, {filter, sort, descending}) {
+  const key = has.ids ? "id" : "key", args = [];
   let from = quoted(address), where = "", order = "";
   if (filter) {
     args.push(containing(filter));
-    if (type !== "count") args.push(containing(stringify(filter).slice(1, -1)));
-    where = `WHERE ${type === "log" ? "" : `t.${key} GLOB ?1 OR `}${
-      type === "count" ? "t.value GLOB ?1" : IN_VALUE}`;
+    if (!has.sums) args.push(containing(stringify(filter).slice(1, -1)));
+    where = `WHERE ${has.sequence ? "" : `t.${key} GLOB ?1 OR `}${
+      has.sums ? "t.value GLOB ?1" : IN_VALUE}`;
   }
   if (sort) {
     // A scan returns a log in its own order, which its ids do not have as text.
-    if (type === "log") from = `(SELECT *, row_number() OVER () AS position FROM ${from})`;
-    const unique = type === "log" ? "t.position" : `t.${key}`;
+    if (has.sequence) from = `(SELECT *, row_number() OVER () AS position FROM ${from})`;
+    const unique = has.sequence ? "t.position" : `t.${key}`;
     const first = sort.startsWith("field:")
       ? `(SELECT j.value FROM json_each(t.value) AS j WHERE j.key = ?${args.push(sort.slice(6))})`
-      : {value: type === "count" ? "t.value" : "t.value ->> '$'", time: type !== "log" && "t.time_ms"}[sort];
+      : {value: has.sums ? "t.value" : "t.value ->> '$'", time: !has.sequence && "t.time_ms"}[sort];
     order = `ORDER BY ${[first, unique].filter(Boolean)
       .map((term) => `${term} ${descending ? "DESC" : "ASC"}`).join(", ")}`;
   }
@@ -39,9 +39,9 @@ function statement({address, type}, columns, {filter, sort, descending}) {
 const run = (params, signal) => call("query.run", {timeout_ms: TIMEOUT_MS, ...params}, signal);
 
 /** Returns the requests whose results together describe an entry. */
-function reads({address: channel, type}, key) {
-  if (type === "raft") return [["raft.get", {channel, key, stale: true}], ["raft.ttl", {channel, key}]];
-  if (type === "doc" || type === "log") return [[`${type}.get`, {channel, id: key}]];
+function reads({address: channel, noun, has}, key) {
+  if (has.consensus) return [["raft.get", {channel, key, stale: true}], ["raft.ttl", {channel, key}]];
+  if (has.ids) return [[`${noun}.get`, {channel, id: key}]];
   return [["kv.get", {channel, key, siblings: true}]];
 }
 
@@ -72,10 +72,10 @@ async function latest({address: channel}, offset, limit, signal) {
 
 /** Resolves to {entries, more}. An entry has `key`, `value`, `writer`, `time_ms` and `expires_ms`. */
 export async function readPage(channel, view, offset, limit, signal) {
-  const newest = channel.type === "log" && !view.filter && view.sort === "time" && view.descending;
+  const newest = channel.has.sequence && !view.filter && view.sort === "time" && view.descending;
   const quick = newest && await latest(channel, offset, limit, signal);
   if (quick) return quick;
-  const counters = channel.type === "count";
+  const counters = channel.has.sums;
   const {sql, args} = statement(channel,
     (key) => `${key}, ${counters ? "t.value" : "length(t.value), t.writer, t.time_ms"}`, view);
   const {rows, more} = await run({sql: `${sql} LIMIT ${limit + 1} OFFSET ${offset}`, args, limit}, signal);
@@ -87,7 +87,7 @@ export const countEntries = async (channel, {filter}, signal) =>
   (await run(statement(channel, () => "count(*)", {filter}), signal)).rows[0][0];
 
 export const readAllEntries = (channel, view, signal) => run({...CURSOR, ...statement(channel,
-  (key) => `${key}, t.value${channel.type === "count" ? "" : ", t.writer, t.time_ms"}`, view)}, signal);
+  (key) => `${key}, t.value${channel.has.sums ? "" : ", t.writer, t.time_ms"}`, view)}, signal);
 
 /** Returns the names of the top-level fields if all `values` are objects, and otherwise null. */
 export function fieldsOf(values) {
@@ -100,10 +100,10 @@ export function fieldsOf(values) {
 export const fieldOf = (value, name) => (value && Object.hasOwn(value, name) ? value[name] : undefined);
 
 /** Prepares `readAllEntries`' rows for a file. In CSV, each field of a document is a column. */
-export function shapeForExport({type}, {columns, rows}, format) {
-  if (type === "count") return {columns, rows};
+export function shapeForExport({has}, {columns, rows}, format) {
+  if (has.sums) return {columns, rows};
   const values = rows.map((row) => parse(row[1]));
-  const fields = format === "csv" && (type === "doc" || type === "log") && fieldsOf(values);
+  const fields = format === "csv" && has.ids && fieldsOf(values);
   const spread = fields && fields.length > 0 && fields.length <= 1000;
   return {
     columns: spread ? [columns[0], ...fields, ...columns.slice(2)] : columns,

@@ -16,25 +16,26 @@ import {quorumWarning} from "./voters.js";
 import {action, badge, dialog, failure, input} from "./widgets.js";
 
 const FIELDS_SHOWN = 24, HIGHLIGHT_MS = 1500;
-const TYPES = {
-  kv: {noun: ["key", "keys"], key: "Key", open: editKey},
-  raft: {noun: ["key", "keys"], key: "Key", open: editKey},
-  owned: {noun: ["record", "records"], key: "Key", open: editKey},
-  doc: {noun: ["document", "documents"], key: "ID", open: editDocument},
-  count: {noun: ["counter", "counters"], key: "Counter", open: editCounter},
-  log: {noun: ["entry", "entries"], key: "Time", open: showLogEntry},
-};
+/** The first feature that a type has decides how its entries are shown. */
+const VIEWS = Object.entries({
+  signatures: {tab: "Records", noun: ["record", "records"], key: "Key", open: editKey},
+  documents: {tab: "Documents", noun: ["document", "documents"], key: "ID", add: "document ID", open: editDocument},
+  sums: {tab: "Counters", noun: ["counter", "counters"], key: "Counter", add: "counter", open: editCounter},
+  sequence: {tab: "Entries", noun: ["entry", "entries"], key: "Time", add: "entry: JSON or text", open: showLogEntry},
+  keys: {tab: "Keys", noun: ["key", "keys"], key: "Key", open: editKey},
+});
+export const viewOf = (has) => VIEWS.find(([feature]) => has[feature])?.[1];
 
-const open = (channel, key) => TYPES[channel.type].open(channel, key)
+const open = (channel, key) => viewOf(channel.has).open(channel, key)
   .catch((error) => dialog(key, failure(error)));
 
 /** Returns a column for each top-level field of the page's values, or else one for whole values. */
-function valueColumns({type}, page, sort) {
+function valueColumns({has}, page, sort) {
   const values = page.map((entry) => entry.value).filter((value) => value !== undefined);
   const column = (title, id, read) => ({
     title, sort: id, number: allNumbers(values.map(read)), show: (entry) => cell(read(entry.value)),
   });
-  const fields = ((type === "doc" || type === "log") && fieldsOf(values)) || [];
+  const fields = (has.ids && fieldsOf(values)) || [];
   if (!fields.length) return {columns: [column("Value", "value", (value) => value)], hidden: 0};
   const shown = fields.slice(0, FIELDS_SHOWN);
   // The sorted column stays, even if no entry on this page has the field.
@@ -46,11 +47,11 @@ function valueColumns({type}, page, sort) {
 }
 
 function tabulate(channel, page, sort, isNew) {
-  const {type} = channel, {columns: values, hidden} = valueColumns(channel, page, sort);
+  const {has} = channel, {columns: values, hidden} = valueColumns(channel, page, sort);
   const label = ({key, time_ms: time}) =>
-    (type === "log" ? when(time) : type === "owned" ? key.replace(/^~[^/]+/, withNames) : key);
+    (has.sequence ? when(time) : has.signatures ? key.replace(/^~[^/]+/, withNames) : key);
   const columns = [
-    {title: TYPES[type].key, sort: type === "log" ? "time" : "key", show: (entry) => [
+    {title: viewOf(has).key, sort: has.sequence ? "time" : "key", show: (entry) => [
       h("button", {class: isNew(entry.key) ? "open new" : "open", "data-key": `open ${entry.key}`,
         title: entry.key, onclick: () => open(channel, entry.key)}, label(entry)),
       entry.conflict && badge("behind", "conflict"),
@@ -59,9 +60,9 @@ function tabulate(channel, page, sort, isNew) {
     ...values,
     page.some((entry) => entry.expires_ms)
       && {title: "Expires", show: (entry) => entry.expires_ms && expiry(entry.expires_ms)},
-    type !== "count" && {title: type === "owned" ? "Author" : "Writer",
+    !has.sums && {title: has.signatures ? "Author" : "Writer",
       show: (entry) => h("span", {class: "dim"}, person(entry.writer))},
-    type !== "count" && type !== "log"
+    !has.sums && !has.sequence
       && {title: "Updated", sort: "time", show: (entry) => h("span", {class: "dim"}, when(entry.time_ms))},
   ].filter(Boolean);
   return {
@@ -73,29 +74,29 @@ function tabulate(channel, page, sort, isNew) {
 
 /** The form that appends to a log, or opens the editor for a key that need not exist yet. */
 function addForm(channel) {
-  const {type, address} = channel, identity = status().system?.identity;
-  const label = {log: "New entry: JSON or text", doc: "New document ID", count: "New counter"}[type] ?? "New key";
+  const {has, address} = channel, identity = status().system?.identity;
+  const label = `New ${viewOf(has).add ?? "key"}`;
   const text = input({id: "fresh", required: true, placeholder: label, "aria-label": label});
   const add = async () => {
     // In an owned channel, an author's keys begin with its identity.
-    const own = type === "owned" && identity && !text.value.startsWith("~") && scope.value === "own";
-    if (type === "log") await call("log.add", {channel: address, value: fromJsonOrText(text.value)});
+    const own = has.signatures && identity && !text.value.startsWith("~") && scope.value === "own";
+    if (has.sequence) await call("log.add", {channel: address, value: fromJsonOrText(text.value)});
     else await open(channel, own ? `~${identity}/${text.value}` : text.value);
     text.value = "";
   };
   const scope = h("select", {"aria-label": "Owner of the new key"},
     h("option", {value: "own"}, "My key"), h("option", {value: "admins"}, "Admins' key"));
-  return h("form", {class: "row add"}, type === "owned" && identity && scope, text,
+  return h("form", {class: "row add"}, has.signatures && identity && scope, text,
     action("Add", add, {type: "submit", class: "main"}));
 }
 
 export function entries(channel, signal) {
-  const {type, name, address} = channel;
+  const {has, name, address} = channel;
   let changed = new Set(), changedAt = 0;
   const isNew = (key) => changed.has(key) && performance.now() - changedAt < HIGHLIGHT_MS;
   const {element, refresh} = grid({
-    name, noun: TYPES[type].noun,
-    order: type === "log" ? {sort: "time", descending: true} : {sort: "key", descending: false},
+    name, noun: viewOf(has).noun,
+    order: has.sequence ? {sort: "time", descending: true} : {sort: "key", descending: false},
     async page(view, offset, limit, loading) {
       const {entries: page, more} = await readPage(channel, view, offset, limit, loading);
       return {...tabulate(channel, page, view.sort, isNew), more};
@@ -108,5 +109,5 @@ export function entries(channel, signal) {
     [changed, changedAt] = [new Set(changes.map((one) => one.key ?? one.id)), performance.now()];
     refresh();
   });
-  return [type === "raft" && quorumWarning(address, signal), element];
+  return [has.consensus && quorumWarning(address, signal), element];
 }

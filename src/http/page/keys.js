@@ -43,7 +43,7 @@ const FAMILIES = {
 /** In an owned channel, only its author can write a key, and an admin can also delete it. */
 function rights(info, key) {
   const identity = status().system?.identity, writable = mayWrite(info);
-  if (info.type !== "owned" || !identity) return {mayPut: writable, mayDelete: writable};
+  if (!info.has.signatures || !identity) return {mayPut: writable, mayDelete: writable};
   const isAuthor = key.startsWith("~") ? key.startsWith(`~${identity}/`) : hasAdminRole(info);
   return {mayPut: writable && isAuthor, mayDelete: writable && (isAuthor || hasAdminRole(info))};
 }
@@ -56,7 +56,7 @@ function lostWrites(now) {
 }
 
 export async function editKey(info, key) {
-  const {address: channel} = info, family = info.type === "raft" ? "raft" : "kv";
+  const {address: channel} = info, family = info.noun;
   const {read, about, expiry} = FAMILIES[family], {mayPut, mayDelete} = rights(info, key);
   let stored;  // The entry last shown. Writes are conditional on its version.
   let saveUnedited = false;

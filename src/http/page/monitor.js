@@ -29,7 +29,8 @@ async function readFacts(state, signal) {
   state.channels = list.channels.map((summary, i) => {
     const [info, members] = details.slice(2 * i, 2 * i + 2);
     const unknown = info instanceof Refused && {peers: [], lists: [], error: info};
-    return {...summary, ...(unknown || info), members: result(members)?.members};
+    const has = Object.fromEntries((info.features ?? []).map((name) => [name, true]));
+    return {...summary, ...(unknown || info), has, members: result(members)?.members};
   }).filter((channel) => channel.error?.code !== NO_CHANNEL);
   state.system = result(system);
   setNames(result(names)?.names ?? [], state.system?.identity);
@@ -40,7 +41,7 @@ async function readFacts(state, signal) {
 }
 
 /** The request for tokens that cover a channel. A member need not hold other SQL partitions. */
-const positionCall = ({address: channel, type, readable}) => (type === "sql" && readable
+const positionCall = ({address: channel, has, readable}) => (has.tables && readable
   ? ["sql.query", {channel, sql: "SELECT 1", stale: true}] : ["channel.clock", {channel}]);
 
 /**

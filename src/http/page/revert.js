@@ -29,7 +29,7 @@ function change({key, id, now, then}) {
 }
 
 export function revert(info) {
-  const noun = info.type === "doc" ? "document" : "key";
+  const noun = info.has.documents ? "document" : "key";
   const time = input({id: "time", type: "datetime-local", step: "1", required: true,
     value: when(Date.now() - HOUR_MS).replace(" ", "T")});
   const prefix = input({id: "prefix"}), out = h("div", {class: "flow", "aria-live": "polite"});

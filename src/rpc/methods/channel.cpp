@@ -85,8 +85,16 @@ void render_losses(json::Writer& w, const engine::ChannelInfo& info) {
   w.end_array();
 }
 
+void render_features(json::Writer& w, const types::Type& type) {
+  w.key("noun").string(type.noun()).key("features").array();
+  for (size_t i = 0; i < types::kFeatureNames.size(); ++i)
+    if (type.has(static_cast<types::Feature>(i))) w.string(types::kFeatureNames[i]);
+  w.end_array();
+}
+
 void render_info(json::Writer& w, const engine::ChannelInfo& info) {
   render_summary(w, *info.channel, info.nodes);
+  if (const types::Type* type = info.channel->type) render_features(w, *type);
   w.key("lists").array();
   for (const engine::ListInfo& list : info.lists) {
     w.object().key("list").string(list.list).key("writer").string(list.writer);
@@ -178,7 +186,7 @@ Result<void> check_keeping(const engine::Retention& kept, const types::Type& typ
   if (kept.history_ms && !type.is_crdt())
     return fail(Code::wrong_type,
                 fmt::format("\"history_ms\" does not apply to channels of type {}.", type.name()));
-  if (kept.keep_ms && type.name() != "log")
+  if (kept.keep_ms && !type.has(types::Feature::sequence))
     return fail(Code::wrong_type,
                 "\"keep_ms\" applies only to log channels. In kv, set a time to live on each key.");
   if (kept.tombstone_ms && type.is_signed())

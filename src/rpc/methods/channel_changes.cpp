@@ -99,7 +99,7 @@ struct Call : std::enable_shared_from_this<Call> {
     });
   }
 
-  bool has_rows() const { return channel->type.load() == &types::sql_type(); }
+  bool has_rows() const { return channel->has(types::Feature::tables); }
   Result<void> init_cursor(const TimedView& now);
   void respond_or_wait(const TimedView& now);
 };

@@ -26,10 +26,11 @@ constexpr size_t kRevertBytes = 48 << 10;
 constexpr size_t kRowsPerScan = 10'000;
 
 /// Returns the advice for a channel type that cannot be reverted.
-std::string_view instead_of_reverting(std::string_view type) {
-  if (type == "log") return "it cannot be reverted. Delete the wrong entries with log.del";
-  if (type == "count") return "it cannot be reverted. Correct the totals with count.add";
-  if (type == "owned")
+std::string_view instead_of_reverting(const types::Type& type) {
+  if (type.has(types::Feature::sequence))
+    return "it cannot be reverted. Delete the wrong entries with log.del";
+  if (type.is_sum()) return "it cannot be reverted. Correct the totals with count.add";
+  if (type.is_signed())
     return "it cannot be reverted, because only its authors can sign their records again. Read the "
            "old values with as_of";
   return "it keeps no history. Write the old values again, or restore them from a backup";
@@ -151,7 +152,7 @@ class Revert {
                    ops = std::move(ops), changed = changed_](Engine& engine, auto done) {
           const auto admit = [&](const types::StateReader& state,
                                  std::vector<Bytes>& upon) -> Result<void> {
-            if (&type != &types::doc_type()) return {};
+            if (!type.has(types::Feature::documents)) return {};
             PTWOP_TRY(upon, types::doc_ops_upon(state, upon, clock.wall_ms()));
             return {};
           };
@@ -176,10 +177,11 @@ Result<void> channel_revert(Request& request, const ChannelRevertParams& params)
   PTWOP_TRY(const auto to, moment(request, params.to));
   PTWOP_CHECK(check_request_id(params.request));
   PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request));
-  const std::string_view type = channel->type.load()->name();
-  if (type != "kv" && type != "doc")
-    return fail(Code::wrong_type, fmt::format("The channel \"{}\" is of type {}: {}.",
-                                              channel->name, type, instead_of_reverting(type)));
+  const types::Type& type = *channel->type.load();
+  if (!type.has(types::Feature::revert))
+    return fail(Code::wrong_type,
+                fmt::format("The channel \"{}\" is of type {}: {}.", channel->name, type.name(),
+                            instead_of_reverting(type)));
   request.backend.work([later = request.later(AnswerSize::large),
                         revert = std::make_shared<Revert>(
                             request.backend, channel, *to, std::string(params.prefix.value_or("")),

@@ -32,18 +32,17 @@ Result<WriteLimits> write_limits_from(const GatewayOpenParams& params) {
 
 Result<void> check_can_open(const engine::ChannelView& channel, const Opening& opening) {
   // Reads of `raft` and `sql` channels involve other daemons or run the caller's code.
-  constexpr std::array<std::string_view, 5> kOpenTypes = {"kv", "owned", "doc", "log", "count"};
   const types::Type& type = *channel.type.load();
   const auto refuse = [&](std::string_view rule) {
     return fail(Code::wrong_type,
                 fmt::format("The channel \"{}\" is of type {}, and {}. Nothing was changed.",
                             channel.name, type.name(), rule));
   };
-  if (std::ranges::find(kOpenTypes, type.name()) == kOpenTypes.end())
-    return refuse("only kv, owned, doc, log and count channels can be opened");
-  if (opening.write && type.name() != "owned")
+  if (!type.is_crdt()) return refuse("only eventually consistent channels can be opened");
+  if (opening.write && !type.is_signed())
     return refuse("only owned channels can be opened for writing");
-  if (!opening.prefixes.empty() && !has_keys(type)) return refuse("has no keys to limit by prefix");
+  if (!opening.prefixes.empty() && !type.has(types::Feature::keys))
+    return refuse("has no keys to limit by prefix");
   return {};
 }
 
