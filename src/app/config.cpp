@@ -10,6 +10,7 @@
 #include "app/config_file.h"
 #include "base/duration.h"
 #include "base/home.h"
+#include "base/settings.h"
 #include "kubo/address.h"
 #include "net/unix_server.h"
 #include "rpc/clients.h"
@@ -137,6 +138,25 @@ std::map<std::string, uint32_t> apply_file(const std::string& file, CLI::App& ap
   return lines;
 }
 
+/// Makes the setting `name` of kSettings write to `target`.
+template <class T>
+CLI::Option* add_setting(CLI::App& app, std::string_view name, T& target) {
+  constexpr size_t kHelpColumns = 70;
+  const Setting& setting =
+      kSettings.at(std::ranges::find(kSettings, name, &Setting::name) - kSettings.begin());
+  const std::string flag = fmt::format("--{}", name);
+  std::string help(setting.help);
+  for (size_t at = 0; at + kHelpColumns < help.size(); help[at] = '\n')
+    at = help.rfind(' ', at + kHelpColumns);
+  CLI::Option* option = nullptr;
+  if constexpr (std::is_same_v<T, bool>)
+    option = app.add_flag(flag, target, help);
+  else
+    option = app.add_option(flag, target, help)->type_name(std::string(setting.value));
+  if (setting.form == Setting::texts) option->delimiter(',');
+  return option->envname(setting.variable());
+}
+
 // Throws Failure; CLI11's own errors are turned into it here.
 Config parse(const std::vector<std::string>& arguments) {
   Config config;
@@ -146,105 +166,32 @@ Config parse(const std::vector<std::string>& arguments) {
   CLI::App app("The PtwopDB daemon: a replicated database that syncs through a Kubo (IPFS) node.",
                "ptwopd");
   app.set_version_flag("--version", std::string("ptwopd ") + PTWOP_VERSION);
-  app.add_option("--data", config.data,
-                 "Data folder; holds one identity and is used by one daemon at a time")
-      ->type_name("DIR")
-      ->envname("PTWOP_DATA");
-  app.add_option("--socket", config.socket, "Unix socket for JSON-RPC")
-      ->type_name("PATH")
-      ->envname("PTWOP_SOCKET");
-  app.add_option(
-         "--kubo", config.kubo,
-         "Kubo API address: a URL, a multiaddr or 'none' (default: read from Kubo's api file)")
-      ->type_name("ADDRESS")
-      ->envname("PTWOP_KUBO");
-  app.add_option("--kubo-auth-file", config.kubo_auth_file,
-                 "File containing a secret from Kubo's API.Authorizations")
-      ->type_name("FILE")
-      ->envname("PTWOP_KUBO_AUTH_FILE");
-  app.add_option("--clients", config.clients,
-                 "Other users allowed to connect, comma-separated: uid:NUMBER=ROLE or "
-                 "gid:NUMBER=ROLE, where ROLE is read, write or admin")
-      ->type_name("RULES")
-      ->delimiter(',')
-      ->envname("PTWOP_CLIENTS");
-  app.add_option(
-         "--http", config.http.address,
-         "Also serve HTTP (access token required) on 127.0.0.1:PORT, [::1]:PORT or unix:/path")
-      ->type_name("ADDRESS")
-      ->envname("PTWOP_HTTP");
-  app.add_option("--http-host", config.http.hosts,
-                 "Additional host names that the HTTP server accepts, comma-separated")
-      ->type_name("NAMES")
-      ->delimiter(',')
-      ->envname("PTWOP_HTTP_HOST");
-  app.add_option("--http-origin", config.http.origins,
-                 "Additional allowed origins (CORS), such as https://example.org, comma-separated")
-      ->type_name("ORIGINS")
-      ->delimiter(',')
-      ->envname("PTWOP_HTTP_ORIGIN");
-  app.add_option("--http-trusted-proxy", config.http.trusted_proxies,
-                 "Proxies whose X-Forwarded-For header names the client of an open channel, "
-                 "comma-separated: addresses, networks such as 10.0.0.0/8, or unix")
-      ->type_name("ADDRESSES")
-      ->delimiter(',')
-      ->envname("PTWOP_HTTP_TRUSTED_PROXY");
-  app.add_flag("--http-behind-proxy", config.http.behind_proxy,
-               "Allow any --http address, because a proxy provides TLS")
-      ->envname("PTWOP_HTTP_BEHIND_PROXY");
-  app.add_flag("--no-connect", config.no_connect,
-               "Do not connect Kubo to other members, exchange addresses or search the DHT")
-      ->envname("PTWOP_NO_CONNECT");
-  app.add_option("--topics", config.topics,
-                 "Maximum number of pubsub subscriptions; with more channels, active ones take "
-                 "priority and the others rotate")
-      ->type_name("N")
-      ->envname("PTWOP_TOPICS");
-  app.add_option("--trust-clock-after", trust_after,
-                 "Uptime after which a clock that jumped forward by more than a day may erase "
-                 "data, such as 12h; 0 trusts it at once (default: 1d)")
-      ->type_name("TIME")
-      ->envname("PTWOP_TRUST_CLOCK_AFTER");
-  app.add_flag("--auto-repair", config.auto_repair,
-               "Repair a damaged data folder without an operator; never forces a new Raft group")
-      ->envname("PTWOP_AUTO_REPAIR");
-  app.add_option("--scrub-every", scrub_every,
-                 "Interval at which all checksums are verified in the background; 0 turns that off "
-                 "(default: 7d)")
-      ->type_name("TIME")
-      ->envname("PTWOP_SCRUB_EVERY");
-  app.add_option("--log-level", level, "debug, info, warn or error")
-      ->type_name("L")
-      ->envname("PTWOP_LOG_LEVEL");
-  app.add_option("--config", config.file, "Configuration file (TOML)")
-      ->type_name("FILE")
-      ->envname("PTWOP_CONFIG");
-  app.add_option("--restore", config.restore,
-                 "Restore this backup into the data folder, which must have no channels, and exit")
-      ->type_name("FROM");
-  app.add_flag("--repair", config.repair, "Repair the data folder if it is damaged, and exit")
-      ->excludes("--restore");
-  app.add_option("--passphrase-fd", config.passphrase_fd,
-                 "Read the private key's passphrase from this file descriptor (default: the "
-                 "systemd credential ptwop-passphrase, or a terminal prompt)")
-      ->type_name("N")
-      ->check(CLI::NonNegativeNumber);
-  auto* const set = app.add_flag("--set-passphrase", config.set_passphrase,
-                                 "Encrypt the private key with a new passphrase, and exit");
-  app.add_flag("--remove-passphrase", config.remove_passphrase,
-               "Store the private key unencrypted, and exit")
-      ->excludes(set);
-  app.add_option(
-         "--export-identity", config.export_identity,
-         "Export the private key to a new file, encrypted with a separate passphrase, and exit")
-      ->type_name("FILE")
+  add_setting(app, "data", config.data);
+  add_setting(app, "socket", config.socket);
+  add_setting(app, "kubo", config.kubo);
+  add_setting(app, "kubo-auth-file", config.kubo_auth_file);
+  add_setting(app, "clients", config.clients);
+  add_setting(app, "http", config.http.address);
+  add_setting(app, "http-host", config.http.hosts);
+  add_setting(app, "http-origin", config.http.origins);
+  add_setting(app, "http-trusted-proxy", config.http.trusted_proxies);
+  add_setting(app, "http-behind-proxy", config.http.behind_proxy);
+  add_setting(app, "no-connect", config.no_connect);
+  add_setting(app, "topics", config.topics);
+  add_setting(app, "trust-clock-after", trust_after);
+  add_setting(app, "auto-repair", config.auto_repair);
+  add_setting(app, "scrub-every", scrub_every);
+  add_setting(app, "log-level", level);
+  add_setting(app, "config", config.file);
+  add_setting(app, "restore", config.restore);
+  add_setting(app, "repair", config.repair)->excludes("--restore");
+  add_setting(app, "passphrase-fd", config.passphrase_fd)->check(CLI::NonNegativeNumber);
+  add_setting(app, "set-passphrase", config.set_passphrase);
+  add_setting(app, "remove-passphrase", config.remove_passphrase)->excludes("--set-passphrase");
+  add_setting(app, "export-identity", config.export_identity)
       ->excludes("--set-passphrase", "--remove-passphrase");
-  app.add_option("--new-passphrase-fd", config.new_passphrase_fd,
-                 "Read the new passphrase from this file descriptor")
-      ->type_name("N")
-      ->check(CLI::NonNegativeNumber);
-  app.add_flag("--check-config", config.check,
-               "Check the configuration, print the effective settings, and exit");
+  add_setting(app, "new-passphrase-fd", config.new_passphrase_fd)->check(CLI::NonNegativeNumber);
+  add_setting(app, "check-config", config.check);
   std::map<std::string, uint32_t> lines;
   try {
     app.parse(std::vector<std::string>(arguments.rbegin(), arguments.rend()));

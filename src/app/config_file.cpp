@@ -4,40 +4,16 @@
 
 #include <toml++/toml.h>
 #include <algorithm>
-#include <array>
 #include <cerrno>
 #include <cstring>
 #include <fstream>
+
+#include "base/settings.h"
 
 namespace ptwop::app {
 namespace {
 
 constexpr size_t kBytesMax = 1 << 20;
-
-enum class Form : uint8_t { text, number, texts, boolean };
-struct Known {
-  std::string_view name;
-  Form form;
-  std::string_view example;
-};
-constexpr std::array kKnown = {
-    Known{"data", Form::text, "\"/srv/ptwop\""},
-    Known{"socket", Form::text, "\"/run/ptwop/rpc.sock\""},
-    Known{"kubo", Form::text, "\"http://127.0.0.1:5001\""},
-    Known{"kubo-auth-file", Form::text, "\"/etc/ptwop/kubo-auth\""},
-    Known{"clients", Form::texts, "[\"uid:1001=read\", \"gid:100=write\"]"},
-    Known{"http", Form::text, "\"127.0.0.1:8421\""},
-    Known{"http-host", Form::texts, "[\"db.example.org\"]"},
-    Known{"http-origin", Form::texts, "[\"https://example.org\"]"},
-    Known{"http-trusted-proxy", Form::texts, "[\"127.0.0.1\"]"},
-    Known{"http-behind-proxy", Form::boolean, "true"},
-    Known{"no-connect", Form::boolean, "true"},
-    Known{"topics", Form::number, "300"},
-    Known{"auto-repair", Form::boolean, "true"},
-    Known{"scrub-every", Form::number, "\"7d\""},
-    Known{"trust-clock-after", Form::number, "\"1d\""},
-    Known{"log-level", Form::text, "\"info\""},
-};
 
 Result<std::string> content(const std::string& path) {
   errno = 0;
@@ -57,15 +33,15 @@ Result<std::string> content(const std::string& path) {
 
 /// Returns the setting's values as strings, or an empty vector if its TOML type does not fit
 /// `form`.
-std::vector<std::string> values_of(const toml::node& node, Form form) {
+std::vector<std::string> values_of(const toml::node& node, Setting::Form form) {
   std::vector<std::string> out;
   if (const auto* text = node.as_string()) {
     out.push_back(text->get());
-  } else if (const auto* number = node.as_integer(); number && form == Form::number) {
+  } else if (const auto* number = node.as_integer(); number && form == Setting::number) {
     out.push_back(std::to_string(number->get()));
-  } else if (const auto* is = node.as_boolean(); is && form == Form::boolean) {
+  } else if (const auto* is = node.as_boolean(); is && form == Setting::boolean) {
     out.emplace_back(is->get() ? "true" : "false");
-  } else if (const auto* array = node.as_array(); array && form == Form::texts) {
+  } else if (const auto* array = node.as_array(); array && form == Setting::texts) {
     for (const toml::node& item : *array) {
       if (!item.is_string()) return {};
       out.push_back(item.as_string()->get());
@@ -97,18 +73,19 @@ Result<std::map<std::string, FileSetting>> read_config_file(const std::string& p
   std::map<std::string, FileSetting> settings;
   for (const auto& [key, node] : table) {
     const uint32_t line = key.source().begin.line;
-    const auto* const known = std::ranges::find(kKnown, std::string_view(key.str()), &Known::name);
-    if (known == kKnown.end()) {
+    const auto* const known =
+        std::ranges::find(kSettings, std::string_view(key.str()), &Setting::name);
+    if (known == kSettings.end() || !known->is_in_file()) {
       std::string names;
-      for (const Known& one : kKnown)
-        names += fmt::format("{}{}", names.empty() ? "" : ", ", one.name);
+      for (const Setting& one : kSettings)
+        if (one.is_in_file()) names += fmt::format("{}{}", names.empty() ? "" : ", ", one.name);
       return wrong_line(
           path, line,
           fmt::format("unknown setting {}; valid settings: {}", toml_string(key.str()), names));
     }
     FileSetting setting{values_of(node, known->form), line};
     const auto* const array = node.as_array();
-    if (setting.values.empty() && !(array && array->empty() && known->form == Form::texts))
+    if (setting.values.empty() && !(array && array->empty() && known->form == Setting::texts))
       return wrong_line(path, line,
                         fmt::format("invalid value for {}; example: {} = {}", known->name,
                                     known->name, known->example));

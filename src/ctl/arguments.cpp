@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/bytes.h"
+#include "ctl/extras.h"
 #include "ctl/nearest.h"
 #include "ctl/status.h"
 #include "ctl/text.h"
@@ -192,9 +193,8 @@ Error no_such_name(const Method& method, std::string_view name, const Param* nea
 }
 
 Error unknown_noun(std::string_view word) {
-  std::vector<std::string_view> nouns = {"status", "call",    "batch", "watch",
-                                         "keep",   "lock",    "page",  "doctor",
-                                         "backup", "restore", "help",  "completion"};
+  std::vector<std::string_view> nouns;
+  for (const Extra& extra : extras()) nouns.push_back(extra.name);
   for (const Method& method : rpc::methods())
     if (const auto noun = method.name.substr(0, method.name.find('.'));
         std::ranges::find(nouns, noun) == nouns.end())

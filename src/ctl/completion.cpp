@@ -180,11 +180,11 @@ std::vector<std::string> candidates(std::span<const std::string> all,
     return out;
   }
   if (words.front() == "completion") return {"bash", "zsh", "fish"};
-  if (words.front() == "backup" || words.front() == "restore" || words.front() == "repair")
+  const Extra* named = find_extra(words.front());
+  const Operands operands = named ? named->operands : Operands::other;
+  if (operands == Operands::paths || (operands == Operands::channel_and_file && words.size() == 3))
     return paths_like(words.back());
-  if (words.front() == "load" && words.size() == 3) return paths_like(words.back());
-  if (words.front() == "watch" || words.front() == "keep" || words.front() == "lock" ||
-      words.front() == "load" || words.front() == "dump")
+  if (operands == Operands::channel || operands == Operands::channel_and_file)
     return words.size() == 2 ? channels() : out;
   if (words.front() == "call")
     for (const Method& method : rpc::methods())

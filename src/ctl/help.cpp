@@ -20,144 +20,6 @@ using rpc::Param;
 
 constexpr size_t kColumns = 100;
 
-constexpr std::array kExtras = {
-    Extra{"status", "status", "Show the identity, Kubo connection, channels and pending work", ""},
-    Extra{"doctor", "doctor", "Diagnose replication problems and suggest a remedy for each",
-          "Checks the daemon and its socket, Kubo, pubsub, p2p streams, clocks, disk space, peers\n"
-          "and each channel. Exits with 0 if there is no problem, and with 1 otherwise.\n\n"
-          "See manual/troubleshoot.md."},
-    Extra{"backup", "backup TO [--keep N]", "Back up the data folder while the daemon runs",
-          "Same as `system backup`. TO is a new folder or a previous backup. A previous backup is\n"
-          "updated incrementally, and stays usable until the update is complete.\n\n"
-          "--keep N keeps the newest N generations, which share unchanged files. The folder\n"
-          "remembers N. Each older generation is a file TO/BACKUP-TIME-NUMBER.\n\n"
-          "The backup contains the private key, unless that is stored outside the data folder.\n"
-          "Protect the backup as you protect the key. See manual/backup.md."},
-    Extra{
-        "restore", "restore FROM [DIR]", "Restore a data folder from a backup",
-        "Runs ptwopd --restore FROM, with --data DIR if DIR is given. The data folder must be\n"
-        "missing, empty or without channels, and no daemon may be using it. Existing files are\n"
-        "moved to its subfolder before-restore/.\n\n"
-        "FROM is a backup folder, or one of its BACKUP-* files for an older generation.\n\n"
-        "Every file is verified against its hash. If one is corrupt, it is named and nothing is\n"
-        "restored.\n\n"
-        "The restored daemon starts a new log in each channel, so its writes cannot conflict with\n"
-        "those it made after the backup. It fetches those from the other replicas. Do not start\n"
-        "the original daemon again. See manual/recover.md."},
-    Extra{"repair", "repair [DIR]", "Check the data folder, and repair it if it is damaged",
-          "Verifies every file. If one is damaged, the daemon copies the readable data into a new\n"
-          "database, and fetches the rest from Kubo and from the other members. It serves no\n"
-          "requests meanwhile. The damaged files are kept. Exits with 1 if a problem remains.\n\n"
-          "With DIR, runs ptwopd --repair --data DIR, for a daemon that is stopped.\n"
-          "See manual/repair.md."},
-    Extra{
-        "identity passphrase", "identity passphrase set|remove|export FILE [DIR]",
-        "Set or remove the private key's passphrase, or export an encrypted copy",
-        "set and remove run ptwopd --set-passphrase or --remove-passphrase, with --data DIR if\n"
-        "DIR is given. Stop the daemon first. The passphrase is read from the terminal; to pass\n"
-        "it on a file descriptor, run ptwopd directly. Once a passphrase is set, ptwopd reads it\n"
-        "at startup from --passphrase-fd, the systemd credential ptwop-passphrase or the\n"
-        "terminal.\n\n"
-        "export runs ptwopd --export-identity, and works while the daemon runs. It writes the key\n"
-        "to the new file FILE under a separate passphrase. The key in the data folder is\n"
-        "unchanged. See manual/keys.md."},
-    Extra{"call", "call METHOD [JSON|@file|-]",
-          "Call a method with JSON parameters (an object or an array)",
-          "The result is always printed as JSON, even on a terminal."},
-    Extra{
-        "batch", "batch", "Run requests from standard input, one per line, over one connection",
-        "Each line is a command without `ptwopctl` (kv put notes a 1), quoted as in a shell, or a\n"
-        "JSON object {\"method\":…,\"params\":…} with an optional \"id\". A quoted string may\n"
-        "span several lines. Empty lines and lines that start with # are skipped.\n\n"
-        "Up to 64 requests are in flight at once. Each sees the effects of earlier lines, because\n"
-        "writes are pipelined only with writes, and reads only with reads.\n\n"
-        "Prints one JSON-RPC response per request, in order. Its \"id\" is the request's, or else\n"
-        "the line number. Exits with 1 if any request failed."},
-    Extra{"watch", "watch CHANNEL [prefix=P] [since=now] [--state FILE] [--exec CMD]",
-          "Follow a channel and print each change on one line",
-          "Prints the current contents first, unless since=now is given. The line {\"anew\":true}\n"
-          "is a reset: discard your copy, because the full contents follow again.\n\n"
-          "--state saves the position in FILE, so that a restarted watch resumes there.\n\n"
-          "--exec runs CMD in a shell at least once after each group of changes, and retries it\n"
-          "until it succeeds. Terminating watch also ends a running CMD. See manual/changes.md."},
-    Extra{"keep", "keep CHANNEL ID @FILE [--check CMD] [--every SEC]",
-          "Maintain an ephemeral document, such as a service registration",
-          "Runs `doc put` with held=true and keeps the connection open. The document exists while\n"
-          "this command runs, also across a restart of the daemon. If it is deleted, keep says so\n"
-          "and writes it again. With ttl_ms, keep writes it again before it expires.\n\n"
-          "--check runs CMD in a shell at startup and every SEC seconds. If CMD fails or takes\n"
-          "longer than SEC, the document is deleted until CMD succeeds again. See\n"
-          "manual/recipes.md."},
-    Extra{
-        "lock", "lock CHANNEL NAME [--hold TIME] -- CMD [ARG …]",
-        "Run CMD while holding a distributed lock",
-        "Acquires the lock NAME in a raft channel and renews it while CMD runs. If it cannot be\n"
-        "renewed, or ptwopctl is killed, CMD and its descendants get SIGTERM, and SIGKILL up to\n"
-        "5 s later, before the lock can expire.\n\n"
-        "Only the fencing token in PTWOP_LOCK_TOKEN protects against a frozen CMD or machine. It\n"
-        "increases with each holder, so a resource that CMD writes to can reject a token lower\n"
-        "than one it has seen.\n\n"
-        "--every SEC renews the lock at least that often. It expires after three times SEC.\n\n"
-        "--wait 30s waits up to that long for the lock. The default is not to wait.\n\n"
-        "--hold 10m (or 500ms, 30s, 2h, 1d) holds the lock for at least that long, even if CMD\n"
-        "exits sooner. A cron job on several machines then runs on only one, provided that their\n"
-        "clocks differ by less than that time.\n\n"
-        "Exits with CMD's exit code, with 75 if another client holds the lock, or with 124 if the\n"
-        "lock was lost. See manual/recipes.md."},
-    Extra{
-        "sql", "sql CHANNEL [SQL] [--partition NAME] [--stale]",
-        "Open a SQL shell, or run a script, on a sql channel",
-        "The shell is modelled on sqlite3. Lines that begin with a dot are commands: .help lists\n"
-        "them, and `.import --help` explains how to load a CSV file.\n\n"
-        "If SQL is given, or standard input is not a terminal, the statements run as a script:\n"
-        "ptwopctl sql shop < file.sql. A script stops at the first error and reports its line.\n"
-        "--csv, --spreadsheet and --raw set the format of rows. A script may be UTF-8 or UTF-16,\n"
-        "with LF, CRLF or CR line ends. In a CRLF script, a line end in a string becomes LF.\n\n"
-        "BEGIN, or a SAVEPOINT outside a transaction, starts a transaction. It commits atomically\n"
-        "and may change up to 320 MiB. In a script, its queries print their rows, and commands\n"
-        "such as .tables see its uncommitted changes. If it has to run again after rows were\n"
-        "printed, it commits only if it returns the same rows. At a terminal, each statement is\n"
-        "tried against the current data and COMMIT runs them all again, so no lock is held while\n"
-        "you type.\n\n"
-        "With --stale, or after .stale on, queries outside a transaction need no quorum. They "
-        "read\n"
-        "this replica's copy, which may be out of date.\n\n"
-        "Foreign keys are on by default. PRAGMA foreign_keys=OFF turns them off for the\n"
-        "connection, even inside a transaction. DROP TABLE never cascades.\n\n"
-        "`sqlite3 x.db .dump | ptwopctl sql CHANNEL` loads a dump as one transaction. For a\n"
-        "larger database, or one with a contentless FTS5 table, use `sql import`.\n\n"
-        "If a channel has the same name as a command below, write: ptwopctl sql channel=exec\n\n"
-        "See manual/sql-shell.md, manual/sql.md and manual/sql-import.md."},
-    Extra{
-        "load", "load CHANNEL FILE [--key COLUMN]",
-        "Load CSV or JSON Lines into a kv, doc, log or count channel",
-        "FILE may be - for standard input. It is CSV with --csv or --spreadsheet, or if its name\n"
-        "ends in .csv or .tsv. Otherwise it is JSON Lines.\n\n"
-        "One field of each row is the key, and the others form the value. A log stores the whole\n"
-        "row, and a counter grows by the field `value`. The output of `dump` is recognized.\n\n"
-        "A CSV column holds numbers, booleans or JSON if all its cells convert without loss, and\n"
-        "otherwise text. --text makes all columns text. An empty cell leaves its field out.\n\n"
-        "The whole file is checked first. A bad row is named by its line, nothing is written, and\n"
-        "the exit code is 3. If the writing is interrupted, repeat the command. A log or count\n"
-        "channel does not add the same file's rows twice within a day, unless --label differs.\n\n"
-        "See manual/load.md."},
-    Extra{"dump", "dump CHANNEL [--csv|--spreadsheet]",
-          "Print a kv, owned, doc, log or count channel as JSON Lines or CSV",
-          "JSON Lines is the default, and `load` restores it exactly, with expiry times. Log\n"
-          "entries get new IDs. In CSV, each field of the values is a column.\n\n"
-          "A dump is not a snapshot: it may include writes that are made while it runs. If it is\n"
-          "incomplete, the exit code is not 0. See manual/load.md."},
-    Extra{"page", "page", "Open the web console in a browser, signed in",
-          "Prints a single-use link that is valid for one minute, and opens it if a desktop is\n"
-          "available. The daemon's HTTP server must be enabled: ptwopd --http 127.0.0.1:8421. See\n"
-          "manual/console.md."},
-    Extra{"help", "help [NOUN [VERB]]", "Show help for all commands, a group or one command", ""},
-    Extra{"completion", "completion bash|zsh|fish", "Print a completion script for a shell",
-          "bash:  source <(ptwopctl completion bash)\n"
-          "zsh:   source <(ptwopctl completion zsh)\n"
-          "fish:  ptwopctl completion fish | source"},
-};
-
 constexpr std::string_view kDurationRule =
     "A DURATION (every parameter whose name ends in _ms) is a number of milliseconds, or a whole "
     "number with a unit: 500ms, 90s, 10m, 12h, 30d. Inside JSON it is always milliseconds.";
@@ -283,7 +145,7 @@ std::string overview() {
   out += "\nGetting started:\n" + rows_of(rows);
   for (const Task& task : kTasks) {
     rows.clear();
-    for (const Extra& extra : kExtras)
+    for (const Extra& extra : extras())
       if (&task_of(extra.name) == &task) rows.emplace_back(extra.name, extra.summary);
     for (const Method& method : rpc::methods())
       if (&task_of(words_of(method)) == &task) rows.emplace_back(words_of(method), method.summary);
@@ -308,11 +170,6 @@ std::string extra_help(const Extra& extra) {
 
 }  // namespace
 
-std::span<const Extra> extras() { return kExtras; }
-const Extra* find_extra(std::string_view name) {
-  const auto found = std::ranges::find(kExtras, name, &Extra::name);
-  return found == kExtras.end() ? nullptr : found;
-}
 std::span<const std::string_view> argument_rules() { return kArgumentRules; }
 std::span<const std::string_view> exit_codes() { return kExitCodes; }
 
@@ -398,7 +255,7 @@ Result<std::string> help_text(std::span<const std::string_view> words) {
   std::vector<Word> command;
   for (const std::string_view word : words) command.push_back({std::string(word)});
   if (command.size() == 1) {
-    for (const Extra& extra : kExtras)
+    for (const Extra& extra : extras())
       if (extra.name.starts_with(fmt::format("{} ", words[0])))
         rows.emplace_back(extra.usage, extra.summary);
     if (!rows.empty()) return rows_of(rows);

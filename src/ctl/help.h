@@ -5,19 +5,10 @@
 #include <string_view>
 
 #include "base/result.h"
+#include "ctl/extras.h"
 #include "rpc/method.h"
 
 namespace ptwop::ctl {
-
-/// A command that is no method.
-struct Extra {
-  std::string_view name;
-  std::string_view usage;  ///< After "ptwopctl ".
-  std::string_view summary;
-  std::string_view details;  ///< Lines of at most 100 columns.
-};
-std::span<const Extra> extras();
-const Extra* find_extra(std::string_view name);
 
 inline constexpr std::string_view kManualLocation =
     "The manual is in /usr/share/doc/ptwopdb/manual (src/manual in the source tree).";

@@ -11,7 +11,7 @@
 #include "ctl/command.h"
 #include "ctl/connection.h"
 #include "ctl/output.h"
-#include "ctl/shell.h"
+#include "ctl/process/shell.h"
 #include "ctl/text.h"
 #include "ctl/values.h"
 

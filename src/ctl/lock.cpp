@@ -13,9 +13,9 @@
 #include <thread>
 #include <utility>
 
-#include "ctl/child.h"
 #include "ctl/connection.h"
 #include "ctl/output.h"
+#include "ctl/process/child.h"
 #include "ctl/text.h"
 #include "ctl/values.h"
 

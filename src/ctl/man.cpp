@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "base/settings.h"
 #include "ctl/arguments.h"
 #include "ctl/help.h"
 #include "ctl/schemas.h"
@@ -64,18 +65,7 @@ constexpr std::string_view kCtlFiles =
 
 constexpr std::string_view kDaemon =
     ".SH SYNOPSIS\n.B ptwopd\n"
-    "[\\fB\\-\\-data\\fP \\fIDIR\\fP] [\\fB\\-\\-socket\\fP \\fIPATH\\fP]\n"
-    "[\\fB\\-\\-kubo\\fP \\fIURL\\fP|\\fIMULTIADDR\\fP|\\fBnone\\fP] "
-    "[\\fB\\-\\-kubo\\-auth\\-file\\fP \\fIFILE\\fP] [\\fB\\-\\-no\\-connect\\fP]\n"
-    "[\\fB\\-\\-clients\\fP \\fIRULES\\fP] [\\fB\\-\\-http\\fP \\fIADDRESS\\fP "
-    "[\\fB\\-\\-http\\-host\\fP \\fINAMES\\fP] [\\fB\\-\\-http\\-origin\\fP \\fIORIGINS\\fP] "
-    "[\\fB\\-\\-http\\-behind\\-proxy\\fP]] [\\fB\\-\\-topics\\fP \\fIN\\fP] [\\fB\\-\\-config\\fP "
-    "\\fIFILE\\fP] [\\fB\\-\\-log\\-level\\fP \\fIL\\fP] [\\fB\\-\\-check\\-config\\fP] "
-    "[\\fB\\-\\-restore\\fP \\fIFROM\\fP]\n"
-    "[\\fB\\-\\-passphrase\\-fd\\fP \\fIN\\fP] [\\fB\\-\\-set\\-passphrase\\fP "
-    "[\\fB\\-\\-new\\-passphrase\\-fd\\fP "
-    "\\fIN\\fP]|\\fB\\-\\-remove\\-passphrase\\fP|\\fB\\-\\-export\\-identity\\fP \\fIFILE\\fP "
-    "[\\fB\\-\\-new\\-passphrase\\-fd\\fP \\fIN\\fP]]\n"
+    "[\\fIOPTION\\fP ...]\n"
     ".SH DESCRIPTION\n"
     "\\fBptwopd\\fP stores channels (logs, counters, key\\-value maps, documents and SQL "
     "databases) on this machine, replicates them through Kubo, and serves newline\\-delimited "
@@ -85,78 +75,9 @@ constexpr std::string_view kDaemon =
     ".PP\n"
     "An option that is listed with a variable can also be set in the environment and, except for "
     "\\fB\\-\\-config\\fP, in the configuration file. Flags override the environment, which "
-    "overrides the file.\n"
-    ".SH OPTIONS\n.TP\n\\fB\\-\\-data\\fP \\fIDIR\\fP (\\fBPTWOP_DATA\\fP)\n"
-    "The data folder. It holds one identity, which is generated at the first start, and only one "
-    "daemon can use it at a time. Default:\n"
-    ".I $XDG_STATE_HOME/ptwop\\fR,\n.I ~/.local/state/ptwop\\fR,\n"
-    "or\n.I /var/lib/ptwop\nas a system service.\n.TP\n"
-    "\\fB\\-\\-socket\\fP \\fIPATH\\fP (\\fBPTWOP_SOCKET\\fP)\n"
-    "The path of the unix socket, at most 107 bytes. Default:\n"
-    ".I $XDG_RUNTIME_DIR/ptwop/rpc.sock\\fR,\n.I /run/ptwop/rpc.sock\n"
-    "as a system service, else rpc.sock in the data folder.\n"
-    ".TP\n\\fB\\-\\-kubo\\fP \\fIADDRESS\\fP (\\fBPTWOP_KUBO\\fP)\n"
-    "Kubo's RPC API as a URL or a multiaddr, or \\fBnone\\fP. Default: the address in\n"
-    ".I $IPFS_PATH/api\nor\n.I ~/.ipfs/api\\fR.\nThe daemon retries until Kubo responds.\n"
-    ".TP\n\\fB\\-\\-kubo\\-auth\\-file\\fP \\fIFILE\\fP (\\fBPTWOP_KUBO_AUTH_FILE\\fP)\n"
-    "A file with the secret for Kubo's API, in the format of API.Authorizations: bearer:TOKEN, "
-    "basic:USER:PASSWORD, basic:BASE64 or a token alone. The file must not be readable by other "
-    "users.\n"
-    ".TP\n\\fB\\-\\-clients\\fP \\fIRULES\\fP (\\fBPTWOP_CLIENTS\\fP)\n"
-    "Access rules for other local users, comma\\-separated: uid:NUMBER=ROLE or gid:NUMBER=ROLE, "
-    "where ROLE is read, write or admin. The configuration file takes an array: clients = "
-    "[\"uid:1001=read\", \"gid:100=write\"]. The socket's folder must belong to one of their "
-    "groups and have mode 0750. Without rules, all members of that group are admins.\n"
-    ".TP\n\\fB\\-\\-http\\fP \\fIADDRESS\\fP (\\fBPTWOP_HTTP\\fP)\n"
-    "Also serve HTTP on 127.0.0.1:PORT, [::1]:PORT or unix:/path/to/socket. Clients need an access "
-    "token (\\fBptwopctl token add\\fP).\n"
-    ".TP\n\\fB\\-\\-http\\-host\\fP \\fINAMES\\fP (\\fBPTWOP_HTTP_HOST\\fP)\n"
-    "Additional host names that the HTTP server accepts, comma\\-separated.\n"
-    ".TP\n\\fB\\-\\-http\\-origin\\fP \\fIORIGINS\\fP (\\fBPTWOP_HTTP_ORIGIN\\fP)\n"
-    "Additional allowed origins (CORS), such as https://example.org, comma\\-separated.\n"
-    ".TP\n\\fB\\-\\-http\\-trusted\\-proxy\\fP \\fIADDRESSES\\fP "
-    "(\\fBPTWOP_HTTP_TRUSTED_PROXY\\fP)\n"
-    "Proxies whose X\\-Forwarded\\-For header names the client of an open channel, "
-    "comma\\-separated: addresses, networks such as 10.0.0.0/8, or unix.\n"
-    ".TP\n\\fB\\-\\-http\\-behind\\-proxy\\fP (\\fBPTWOP_HTTP_BEHIND_PROXY\\fP)\n"
-    "Allow any \\fB\\-\\-http\\fP address, because a proxy provides TLS.\n"
-    ".TP\n\\fB\\-\\-no\\-connect\\fP (\\fBPTWOP_NO_CONNECT\\fP)\n"
-    "Do not connect Kubo to other members, exchange addresses or search the DHT.\n"
-    ".TP\n\\fB\\-\\-topics\\fP \\fIN\\fP (\\fBPTWOP_TOPICS\\fP)\n"
-    "The maximum number of pubsub subscriptions (default 300). With more channels, active ones "
-    "take priority and the others rotate: with C channels, each is subscribed once every C/4 "
-    "seconds.\n"
-    ".TP\n\\fB\\-\\-trust\\-clock\\-after\\fP \\fITIME\\fP (\\fBPTWOP_TRUST_CLOCK_AFTER\\fP)\n"
-    "After the clock has jumped forward by more than a day, nothing is erased by the new time "
-    "until another member's clock agrees, or the daemon has run for this long in total (default "
-    "1d). 0 trusts the clock at once.\n"
-    ".TP\n\\fB\\-\\-auto\\-repair\\fP (\\fBPTWOP_AUTO_REPAIR\\fP)\n"
-    "Repair a damaged data folder without an operator. This never forces a new Raft group.\n"
-    ".TP\n\\fB\\-\\-scrub\\-every\\fP \\fITIME\\fP (\\fBPTWOP_SCRUB_EVERY\\fP)\n"
-    "Verify all checksums in the background at this interval (default 7d). 0 turns that off.\n"
-    ".TP\n\\fB\\-\\-log\\-level\\fP \\fIL\\fP (\\fBPTWOP_LOG_LEVEL\\fP)\n"
-    "debug, info, warn or error.\n.TP\n"
-    "\\fB\\-\\-config\\fP \\fIFILE\\fP (\\fBPTWOP_CONFIG\\fP)\n"
-    "The configuration file (TOML). Default:\n.I $XDG_CONFIG_HOME/ptwop/ptwopd.toml\\fR,\n"
-    "else\n.I /etc/ptwop/ptwopd.toml\\fR.\n.TP\n\\fB\\-\\-check\\-config\\fP\n"
-    "Print the effective configuration and exit.\n.TP\n"
-    "\\fB\\-\\-restore\\fP \\fIFROM\\fP\n"
-    "Restore the data folder from the backup in \\fIFROM\\fP (see ptwopctl backup) and exit. The "
-    "data folder must be missing, empty or without channels.\n"
-    ".TP\n\\fB\\-\\-repair\\fP\n"
-    "Repair the data folder if it is damaged (see ptwopctl repair) and exit.\n"
-    ".TP\n\\fB\\-\\-passphrase\\-fd\\fP \\fIN\\fP\n"
-    "Read the private key's passphrase from the first line of this file descriptor. By default it "
-    "is read from the systemd credential ptwop\\-passphrase, or else from the terminal. If it is "
-    "wrong, the daemon changes nothing and exits with 78.\n"
-    ".TP\n\\fB\\-\\-set\\-passphrase\\fP, \\fB\\-\\-remove\\-passphrase\\fP\n"
-    "Encrypt the private key with a new passphrase, or store it unencrypted, and exit. The new "
-    "passphrase is read from the terminal or from \\fB\\-\\-new\\-passphrase\\-fd\\fP \\fIN\\fP. "
-    "Stop the daemon first.\n"
-    ".TP\n\\fB\\-\\-export\\-identity\\fP \\fIFILE\\fP\n"
-    "Write the private key to the new file \\fIFILE\\fP, encrypted with a separate passphrase, and "
-    "exit. This works while the daemon runs.\n"
-    ".TP\n\\fB\\-\\-version\\fP, \\fB\\-\\-help\\fP\nPrint the version, or help, and exit.\n"
+    "overrides the file.\n";
+
+constexpr std::string_view kDaemonOperation =
     ".SH KUBO\n"
     "Replication needs Kubo's p2p streams (ipfs config \\-\\-json "
     "Experimental.Libp2pStreamMounting true) or its pubsub (ipfs config \\-\\-json Pubsub.Enabled "
@@ -190,6 +111,18 @@ std::string flag_items(std::span<const Flag> list) {
     out += '\n' + roff(flag.summary) + ".\n";
   }
   return out;
+}
+
+std::string setting_items() {
+  std::string out = ".SH OPTIONS\n";
+  for (const Setting& setting : kSettings) {
+    out += fmt::format(".TP\n\\fB\\-\\-{}\\fP", roff(setting.name));
+    if (!setting.value.empty()) out += fmt::format(" \\fI{}\\fP", setting.value);
+    if (setting.form != Setting::flag_only) out += fmt::format(" (\\fB{}\\fP)", setting.variable());
+    out += '\n' + roff(setting.help) + '\n';
+  }
+  return out +
+         ".TP\n\\fB\\-\\-version\\fP, \\fB\\-\\-help\\fP\nPrint the version, or help, and exit.\n";
 }
 
 /// "Set a key. Answers when it is durable here."
@@ -271,8 +204,8 @@ std::string ctl_page() {
 
 std::string daemon_page() {
   return header("ptwopd", 8, "the PtwopDB daemon, a replicated database on IPFS") +
-         std::string(kDaemon) + ".SH METHODS\n" + method_items() + error_items() +
-         see_also("\\fBptwopctl\\fP(1)");
+         std::string(kDaemon) + setting_items() + std::string(kDaemonOperation) + ".SH METHODS\n" +
+         method_items() + error_items() + see_also("\\fBptwopctl\\fP(1)");
 }
 
 }  // namespace

@@ -14,61 +14,6 @@
 namespace ptwop::ctl {
 namespace {
 
-constexpr std::array kFlags = {
-    Flag{"--json", Takes::nothing, "",
-         "Print the result as one line of JSON (the default in a pipe)"},
-    Flag{"--raw", Takes::nothing, "", "Print only the value: strings unquoted, bytes unchanged"},
-    Flag{"--all", Takes::nothing, "", "Fetch every page of a list and print one entry per line"},
-    Flag{"--csv", Takes::nothing, "",
-         "With query, sql and dump: all rows as exact CSV, or a non-zero exit code. Warns if a "
-         "cell looks like a formula. With load: read CSV"},
-    Flag{"--spreadsheet", Takes::nothing, "",
-         "Like --csv, for Excel: marked as UTF-8, with an apostrophe before each cell that it "
-         "would run, convert or round (=A1, 007, 1/2, integers of over 15 digits)"},
-    Flag{"--bytes", Takes::nothing, "", "Send the value (argument, @file or -) as bytes"},
-    Flag{"--text", Takes::nothing, "",
-         "Send the value (argument, @file or -) as a string, even if it looks like JSON"},
-    Flag{"--default", Takes::required, "V",
-         "If the key or entry is not found, print V and exit with 0"},
-    Flag{"--sync", Takes::optional, "PEER",
-         "After a write, wait until PEER (a did:key), or any peer, has it"},
-    Flag{"--repair", Takes::nothing, "", "With channel verify: repair the damage where possible"},
-    Flag{"--keep", Takes::required, "N", "With backup: keep the newest N generations"},
-    Flag{"--partition", Takes::required, "NAME",
-         "With sql CHANNEL: the partition to use (default main)"},
-    Flag{"--stale", Takes::nothing, "",
-         "With sql CHANNEL: read without a quorum; rows may be out of date"},
-    Flag{"--state", Takes::required, "FILE",
-         "With watch: save the position in FILE and resume from it"},
-    Flag{"--exec", Takes::required, "CMD", "With watch: run CMD after changes"},
-    Flag{"--check", Takes::required, "CMD",
-         "With keep: maintain the document only while CMD succeeds"},
-    Flag{"--every", Takes::required, "SEC",
-         "With keep: the check interval (default 10); with lock: a third of the lease (default 5)"},
-    Flag{"--hold", Takes::required, "TIME",
-         "With lock: hold the lock for at least TIME (10m, 2h, 1d), even after CMD exits"},
-    Flag{"--role", Takes::required, "ROLE", "With token add: read, write or admin"},
-    Flag{"--channel", Takes::required, "C",
-         "With token add: restrict the token to this channel (repeatable)"},
-    Flag{"--expires", Takes::required, "TIME",
-         "With token add: the token's lifetime (30d, 12h, 45m, 90s)"},
-    Flag{"--prefix", Takes::required, "P",
-         "With token add and gateway open: allow only keys that start with P (repeatable)"},
-    Flag{"--write", Takes::nothing, "",
-         "With gateway open: also accept signed writes without a token"},
-    Flag{"--to", Takes::required, "TIME",
-         "With channel revert: the time to revert to (10m or 2h ago, or \"2026-12-19 14:00\")"},
-    Flag{"--yes", Takes::nothing, "",
-         "With channel revert and gateway open: do not ask for confirmation"},
-    Flag{"--wait", Takes::optional, "SEC",
-         "Wait up to SEC seconds (default 30) for the daemon to start; with lock: also for the "
-         "lock"},
-    Flag{"--timeout", Takes::required, "SEC", "Wait up to SEC seconds (default 30) for a response"},
-    Flag{"--socket", Takes::required, "PATH", "The daemon's socket (also PTWOP_SOCKET)"},
-    Flag{"--help", Takes::nothing, "", "Show help, also for a group or a command"},
-    Flag{"--version", Takes::nothing, "", "Print the version"},
-};
-
 constexpr uint64_t kWaitDefaultMs = 30'000;
 constexpr uint64_t kDaysMax = 7, kHoldDaysMax = 30, kExpiresDaysMax = 100'000;
 constexpr double kSecondsMax = kDaysMax * 24 * 3600;
@@ -86,65 +31,146 @@ Result<uint64_t> milliseconds(std::string_view flag, std::string_view text) {
   return static_cast<uint64_t>(seconds * 1000);
 }
 
-Result<void> apply(Options& options, std::string_view flag,
-                   const std::optional<std::string>& value) {
-  if (flag == "--json") options.json = true;
-  if (flag == "--raw") options.raw = true;
-  if (flag == "--bytes" || flag == "--text") {
-    const ValueAs as = flag == "--text" ? ValueAs::text : ValueAs::bytes;
-    if (options.value_as != ValueAs::json_or_text && options.value_as != as)
-      return wrong("--text and --bytes cannot be combined.");
-    options.value_as = as;
-  }
-  if (flag == "--all") options.all = true;
-  if (flag == "--csv" && !options.csv) options.csv = CsvStyle::exact;
-  if (flag == "--spreadsheet") options.csv = CsvStyle::spreadsheet;
-  if (flag == "--repair") options.repair = true;
-  if (flag == "--partition") options.partition = *value;
-  if (flag == "--stale") options.stale = true;
-  if (flag == "--help") options.help = true;
-  if (flag == "--version") options.version = true;
-  if (flag == "--default") options.fallback = value;
-  if (flag == "--state") options.state = *value;
-  if (flag == "--exec") options.exec = *value;
-  if (flag == "--check") options.check = *value;
-  if (flag == "--every") {
-    PTWOP_TRY(options.every_ms, milliseconds(flag, *value));
-  }
-  if ((flag == "--partition" || flag == "--state" || flag == "--exec" || flag == "--check") &&
-      value->empty())
-    return wrong(fmt::format("{} must not be empty.", flag));
-  if (flag == "--keep") options.keep = value;
-  if (flag == "--to") options.to = value;
-  if (flag == "--yes") options.yes = true;
-  if (flag == "--role") options.role = *value;
-  if (flag == "--channel") options.channels.push_back(*value);
-  if (flag == "--prefix") options.prefixes.push_back(*value);
-  if (flag == "--write") options.write = true;
-  if (flag == "--expires") {
-    PTWOP_TRY(options.expires_ms, time_span(flag, *value, kExpiresDaysMax));
-  }
-  if (flag == "--hold") {
-    PTWOP_TRY(options.hold_ms, time_span(flag, *value, kHoldDaysMax));
-  }
-  if (options.every_ms == 0U || options.expires_ms == 0U || options.hold_ms == 0U)
-    return wrong(fmt::format("{} takes a value greater than 0.", flag));
-  if (flag == "--sync") options.sync = value.value_or("any");
-  if (flag == "--sync" && options.sync->empty())
-    return wrong("--sync= takes a did:key; --sync alone means any peer.");
-  if (flag == "--socket") options.socket = *value;
-  if (flag == "--socket" && value->empty()) return wrong("--socket must not be empty.");
-  if (flag == "--wait") {
-    options.wait_ms = kWaitDefaultMs;
-    if (value) {
-      PTWOP_TRY(options.wait_ms, milliseconds(flag, *value));
-    }
-  }
-  if (flag == "--timeout") {
-    PTWOP_TRY(options.timeout_ms, milliseconds(flag, *value));
-  }
+template <auto Field>
+Result<void> set_true(Options& options, std::string_view, const FlagValue&) {
+  options.*Field = true;
   return {};
 }
+
+template <auto Field>
+Result<void> set_any(Options& options, std::string_view, const FlagValue& value) {
+  options.*Field = *value;
+  return {};
+}
+
+template <auto Field>
+Result<void> set_filled(Options& options, std::string_view flag, const FlagValue& value) {
+  if (value->empty()) return wrong(fmt::format("{} must not be empty.", flag));
+  options.*Field = *value;
+  return {};
+}
+
+template <auto Field>
+Result<void> add_to(Options& options, std::string_view, const FlagValue& value) {
+  (options.*Field).push_back(*value);
+  return {};
+}
+
+template <auto Field>
+Result<void> set_seconds(Options& options, std::string_view flag, const FlagValue& value) {
+  PTWOP_TRY(options.*Field, value ? milliseconds(flag, *value) : kWaitDefaultMs);
+  return {};
+}
+
+template <auto Field, uint64_t DaysMax>
+Result<void> set_span(Options& options, std::string_view flag, const FlagValue& value) {
+  PTWOP_TRY(options.*Field, time_span(flag, *value, DaysMax));
+  return {};
+}
+
+template <CsvStyle Style>
+Result<void> set_csv(Options& options, std::string_view, const FlagValue&) {
+  if (options.csv != CsvStyle::spreadsheet) options.csv = Style;
+  return {};
+}
+
+template <ValueAs As>
+Result<void> set_value_as(Options& options, std::string_view, const FlagValue&) {
+  if (options.value_as != ValueAs::json_or_text && options.value_as != As)
+    return wrong("--text and --bytes cannot be combined.");
+  options.value_as = As;
+  return {};
+}
+
+Result<void> set_sync(Options& options, std::string_view, const FlagValue& value) {
+  if (value == "") return wrong("--sync= takes a did:key; --sync alone means any peer.");
+  options.sync = value.value_or("any");
+  return {};
+}
+
+constexpr std::array kFlags = {
+    Flag{"--json", Takes::nothing, "",
+         "Print the result as one line of JSON (the default in a pipe)", set_true<&Options::json>,
+         "*.* status doctor batch watch sql load dump"},
+    Flag{"--raw", Takes::nothing, "", "Print only the value: strings unquoted, bytes unchanged",
+         set_true<&Options::raw>, "*.* sql"},
+    Flag{"--all", Takes::nothing, "", "Fetch every page of a list and print one entry per line",
+         set_true<&Options::all>, "*.*"},
+    Flag{"--csv", Takes::nothing, "",
+         "With query, sql and dump: all rows as exact CSV, or a non-zero exit code. Warns if a "
+         "cell looks like a formula. With load: read CSV",
+         set_csv<CsvStyle::exact>, "sql sql.query query.run load dump"},
+    Flag{"--spreadsheet", Takes::nothing, "",
+         "Like --csv, for Excel: marked as UTF-8, with an apostrophe before each cell that it "
+         "would run, convert or round (=A1, 007, 1/2, integers of over 15 digits)",
+         set_csv<CsvStyle::spreadsheet>, "sql sql.query query.run load dump"},
+    Flag{"--bytes", Takes::nothing, "", "Send the value (argument, @file or -) as bytes",
+         set_value_as<ValueAs::bytes>, "*.*"},
+    Flag{"--text", Takes::nothing, "",
+         "Send the value (argument, @file or -) as a string, even if it looks like JSON",
+         set_value_as<ValueAs::text>, "*.* load"},
+    Flag{"--default", Takes::required, "V",
+         "If the key or entry is not found, print V and exit with 0", set_any<&Options::fallback>,
+         "*.*"},
+    Flag{"--sync", Takes::optional, "PEER",
+         "After a write, wait until PEER (a did:key), or any peer, has it", set_sync,
+         "*.* sql load"},
+    Flag{"--repair", Takes::nothing, "", "With channel verify: repair the damage where possible",
+         set_true<&Options::repair>, "*.*"},
+    Flag{"--keep", Takes::required, "N", "With backup: keep the newest N generations",
+         set_any<&Options::keep>, "system.backup"},
+    Flag{"--partition", Takes::required, "NAME",
+         "With sql CHANNEL: the partition to use (default main)", set_filled<&Options::partition>,
+         "sql"},
+    Flag{"--stale", Takes::nothing, "",
+         "With sql CHANNEL: read without a quorum; rows may be out of date",
+         set_true<&Options::stale>, "sql"},
+    Flag{"--state", Takes::required, "FILE",
+         "With watch: save the position in FILE and resume from it", set_filled<&Options::state>,
+         "watch"},
+    Flag{"--exec", Takes::required, "CMD", "With watch: run CMD after changes",
+         set_filled<&Options::exec>, "watch"},
+    Flag{"--check", Takes::required, "CMD",
+         "With keep: maintain the document only while CMD succeeds", set_filled<&Options::check>,
+         "keep"},
+    Flag{"--every", Takes::required, "SEC",
+         "With keep: the check interval (default 10); with lock: a third of the lease (default 5)",
+         set_seconds<&Options::every_ms>, "keep lock"},
+    Flag{"--hold", Takes::required, "TIME",
+         "With lock: hold the lock for at least TIME (10m, 2h, 1d), even after CMD exits",
+         set_span<&Options::hold_ms, kHoldDaysMax>, "lock"},
+    Flag{"--role", Takes::required, "ROLE", "With token add: read, write or admin",
+         set_any<&Options::role>, "token.add"},
+    Flag{"--channel", Takes::required, "C",
+         "With token add: restrict the token to this channel (repeatable)",
+         add_to<&Options::channels>, "token.add"},
+    Flag{"--expires", Takes::required, "TIME",
+         "With token add: the token's lifetime (30d, 12h, 45m, 90s)",
+         set_span<&Options::expires_ms, kExpiresDaysMax>, "token.add"},
+    Flag{"--prefix", Takes::required, "P",
+         "With token add and gateway open: allow only keys that start with P (repeatable)",
+         add_to<&Options::prefixes>, "token.add gateway.open"},
+    Flag{"--write", Takes::nothing, "",
+         "With gateway open: also accept signed writes without a token", set_true<&Options::write>,
+         "gateway.open"},
+    Flag{"--to", Takes::required, "TIME",
+         "With channel revert: the time to revert to (10m or 2h ago, or \"2026-12-19 14:00\")",
+         set_any<&Options::to>, "channel.revert"},
+    Flag{"--yes", Takes::nothing, "",
+         "With channel revert and gateway open: do not ask for confirmation",
+         set_true<&Options::yes>, "channel.revert gateway.open"},
+    Flag{"--wait", Takes::optional, "SEC",
+         "Wait up to SEC seconds (default 30) for the daemon to start; with lock: also for the "
+         "lock",
+         set_seconds<&Options::wait_ms>},
+    Flag{"--timeout", Takes::required, "SEC", "Wait up to SEC seconds (default 30) for a response",
+         set_seconds<&Options::timeout_ms>},
+    Flag{"--socket", Takes::required, "PATH", "The daemon's socket (also PTWOP_SOCKET)",
+         set_filled<&Options::socket>},
+    Flag{"--help", Takes::nothing, "", "Show help, also for a group or a command",
+         set_true<&Options::help>},
+    Flag{"--version", Takes::nothing, "", "Print the version", set_true<&Options::version>},
+};
 
 /// What to write for a flag that there is not.
 std::string instead_of(std::string_view flag) {
@@ -169,26 +195,14 @@ std::string_view csv_flag(const Options& options) {
 }
 
 std::string_view misplaced_flag(const Options& options, std::string_view command) {
-  constexpr std::array<std::string_view, 5> kWithCsv = {"sql", "sql.query", "query.run", "load",
-                                                        "dump"};
-  if (options.csv && std::ranges::find(kWithCsv, command) == kWithCsv.end())
-    return csv_flag(options);
-  if (command != "sql" && !options.partition.empty()) return "--partition";
-  if (command != "sql" && options.stale) return "--stale";
-  if (command != "watch" && !options.state.empty()) return "--state";
-  if (command != "watch" && !options.exec.empty()) return "--exec";
-  if (command != "keep" && !options.check.empty()) return "--check";
-  if (command != "keep" && command != "lock" && options.every_ms) return "--every";
-  if (command != "system.backup" && options.keep) return "--keep";
-  if (command != "lock" && options.hold_ms) return "--hold";
-  if (command != "channel.revert" && options.to) return "--to";
-  if (command != "channel.revert" && command != "gateway.open" && options.yes) return "--yes";
-  if (command != "gateway.open" && options.write) return "--write";
-  if (command != "gateway.open" && command != "token.add" && !options.prefixes.empty())
-    return "--prefix";
-  if (command != "token.add" && !options.role.empty()) return "--role";
-  if (command != "token.add" && !options.channels.empty()) return "--channel";
-  if (command != "token.add" && options.expires_ms) return "--expires";
+  for (const Flag* flag : options.given) {
+    const auto names = [all = fmt::format(" {} ", flag->commands)](std::string_view name) {
+      return all.find(fmt::format(" {} ", name)) != std::string::npos;
+    };
+    const bool is_method = command == "call" || command.find('.') != std::string_view::npos;
+    if (!flag->commands.empty() && !names(command) && !(is_method && names("*.*")))
+      return flag->name;
+  }
   return "";
 }
 
@@ -228,7 +242,10 @@ Result<Options> parse_options(std::span<const std::string> arguments) {
     if (is_own)
       options.command_flags.emplace_back(name, value);
     else
-      PTWOP_CHECK(apply(options, name, value));
+      PTWOP_CHECK(flag->set(options, name, value));
+    if (options.every_ms == 0U || options.expires_ms == 0U || options.hold_ms == 0U)
+      return wrong(fmt::format("{} takes a value greater than 0.", name));
+    options.given.push_back(&*flag);
   }
   if (options.json + options.raw + options.csv.has_value() > 1)
     return wrong(fmt::format("--json, --raw and {} cannot be combined.", csv_flag(options)));

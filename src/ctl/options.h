@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "base/result.h"
-#include "ctl/csv_writer.h"
+#include "ctl/csv/writer.h"
 #include "ctl/typed_value.h"
 
 namespace ptwop::ctl {
@@ -30,11 +30,18 @@ enum class Takes : uint8_t {
   required /* --flag V or --flag=V */
 };
 
+struct Options;
+using FlagValue = std::optional<std::string>;
+
 struct Flag {
   std::string_view name;  ///< With its dashes.
   Takes takes;
   std::string_view value;  ///< How its value is called in help; "" = none.
   std::string_view summary;
+  /// Stores the flag. Null for a command's own flag, which the command reads itself.
+  Result<void> (*set)(Options& options, std::string_view flag, const FlagValue& value) = nullptr;
+  /// The commands and methods that take it, between spaces; `*.*` is every method. "" = all.
+  std::string_view commands = {};
 };
 
 /// In the order of the help.
@@ -78,13 +85,14 @@ struct Options {
   std::optional<std::string> sync;      ///< --sync: a did:key, or "any".
   /// The command's own flags (command_flags) with their values, in the order given.
   std::vector<std::pair<std::string, std::optional<std::string>>> command_flags;
+  std::vector<const Flag*> given;
   std::vector<Word> words;
 };
 
 /// "--csv" or "--spreadsheet", whichever set `options.csv`.
 std::string_view csv_flag(const Options& options);
 
-/// A flag that was given and goes with another command only; "" = none.
+/// A flag that was given and goes with another command or method only; "" = none.
 std::string_view misplaced_flag(const Options& options, std::string_view command);
 
 /// Flags may stand anywhere before `--`. A lone `-` and what starts with one dash and is no flag

@@ -8,7 +8,7 @@
 #include "base/limits.h"
 #include "ctl/command.h"
 #include "ctl/connection.h"
-#include "ctl/csv_writer.h"
+#include "ctl/csv/writer.h"
 #include "ctl/help.h"
 #include "ctl/leaving.h"
 #include "ctl/name_book.h"

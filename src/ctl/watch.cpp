@@ -8,7 +8,7 @@
 
 #include "base/files.h"
 #include "ctl/connection.h"
-#include "ctl/shell.h"
+#include "ctl/process/shell.h"
 #include "ctl/text.h"
 #include "ctl/values.h"
 

@@ -4,8 +4,8 @@
 #include <charconv>
 
 #include "base/bytes.h"
-#include "ctl/sql/csv_file.h"
-#include "ctl/sql/number_text.h"
+#include "ctl/csv/file.h"
+#include "ctl/csv/number_text.h"
 #include "ctl/values.h"
 
 namespace ptwop::ctl {

@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "ctl/sql/import_rows.h"
+#include "ctl/csv/import_rows.h"
 #include "ctl/text.h"
 #include "ctl/values.h"
 

@@ -7,8 +7,8 @@
 #include "ctl/bulk/json_lines.h"
 #include "ctl/bulk/load_options.h"
 #include "ctl/bulk/row_form.h"
+#include "ctl/csv/import_layout.h"
 #include "ctl/progress.h"
-#include "ctl/sql/import_layout.h"
 
 namespace ptwop::ctl {
 

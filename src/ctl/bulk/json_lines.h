@@ -3,7 +3,7 @@
 #include <functional>
 
 #include "base/json.h"
-#include "ctl/sql/csv_file.h"
+#include "ctl/csv/file.h"
 
 namespace ptwop::ctl {
 

@@ -6,8 +6,8 @@
 #include <span>
 #include <string>
 
+#include "ctl/csv/import_options.h"
 #include "ctl/options.h"
-#include "ctl/sql/import_options.h"
 
 namespace ptwop::ctl {
 

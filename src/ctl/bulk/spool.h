@@ -1,7 +1,7 @@
 // Makes standard input and pipes readable more than once.
 #pragma once
 #include "base/files.h"
-#include "ctl/sql/csv_file.h"
+#include "ctl/csv/file.h"
 
 namespace ptwop::ctl {
 

@@ -5,9 +5,9 @@
 
 #include <algorithm>
 
+#include "ctl/csv/import_rows.h"
+#include "ctl/csv/import_values.h"
 #include "ctl/progress.h"
-#include "ctl/sql/import_rows.h"
-#include "ctl/sql/import_values.h"
 #include "ctl/sql/shell.h"
 #include "ctl/text.h"
 #include "ctl/values.h"

@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "base/json.h"
-#include "ctl/csv_writer.h"
+#include "ctl/csv/writer.h"
 
 namespace ptwop::ctl {
 

@@ -24,7 +24,7 @@ function isInterpreted(text) {
     !word || NUMBER_WORDS.includes(word) || (word.length >= 3 && MONTHS.some((one) => one.startsWith(word))));
 }
 
-/** Writes a cell like `ptwopctl --spreadsheet` (ctl/csv_writer.cpp): an apostrophe marks text. */
+/** Writes a cell like `ptwopctl --spreadsheet` (ctl/csv/writer.cpp): an apostrophe marks text. */
 function csvCell(value) {
   let text = typeof value === "string" ? value : (value ?? null) === null ? "" : stringify(value);
   const changes = typeof value === "string" ? isInterpreted(text)

@@ -1,8 +1,8 @@
-#include "ctl/sql/csv.h"
+#include "ctl/csv/reader.h"
 
 #include <doctest/doctest.h>
 
-#include "ctl/sql/number_text.h"
+#include "ctl/csv/number_text.h"
 
 using namespace ptwop;
 using namespace ptwop::ctl;

@@ -1,4 +1,4 @@
-#include "ctl/csv_writer.h"
+#include "ctl/csv/writer.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "ctl/child.h"
+#include "ctl/process/child.h"
 
 #include <poll.h>
 #include <sys/socket.h>

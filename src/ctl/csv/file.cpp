@@ -1,4 +1,4 @@
-#include "ctl/sql/csv_file.h"
+#include "ctl/csv/file.h"
 
 #include <fmt/format.h>
 

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "ctl/boot_clock.h"
+#include "ctl/process/boot_clock.h"
 
 namespace ptwop::ctl {
 

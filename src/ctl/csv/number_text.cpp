@@ -1,4 +1,4 @@
-#include "ctl/sql/number_text.h"
+#include "ctl/csv/number_text.h"
 
 #include <algorithm>
 #include <array>

@@ -1,4 +1,4 @@
-#include "ctl/supervisor.h"
+#include "ctl/process/supervisor.h"
 
 #include <fcntl.h>
 #include <poll.h>
@@ -12,7 +12,7 @@
 #include <cstring>
 #include <utility>
 
-#include "ctl/descendants.h"
+#include "ctl/process/descendants.h"
 
 namespace ptwop::ctl {
 namespace {

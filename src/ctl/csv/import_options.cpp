@@ -1,4 +1,4 @@
-#include "ctl/sql/import_options.h"
+#include "ctl/csv/import_options.h"
 
 #include <fmt/format.h>
 

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "base/json_value.h"
-#include "ctl/sql/import_layout.h"
+#include "ctl/csv/import_layout.h"
 
 namespace ptwop::ctl {
 

@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "ctl/sql/import_options.h"
-#include "ctl/sql/import_table.h"
+#include "ctl/csv/import_options.h"
+#include "ctl/csv/import_table.h"
 
 namespace ptwop::ctl {
 

@@ -1,4 +1,4 @@
-#include "ctl/sql/csv.h"
+#include "ctl/csv/reader.h"
 
 #include <fmt/format.h>
 

@@ -6,7 +6,7 @@
 #include <string_view>
 #include <vector>
 
-#include "ctl/sql/csv.h"
+#include "ctl/csv/reader.h"
 
 namespace ptwop::ctl {
 

@@ -1,4 +1,4 @@
-#include "ctl/shell.h"
+#include "ctl/process/shell.h"
 
 #include <fmt/format.h>
 #include <sys/wait.h>

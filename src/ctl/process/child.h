@@ -5,7 +5,7 @@
 
 #include <optional>
 
-#include "ctl/supervisor.h"
+#include "ctl/process/supervisor.h"
 
 namespace ptwop::ctl {
 

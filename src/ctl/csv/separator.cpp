@@ -1,4 +1,4 @@
-#include "ctl/sql/csv_separator.h"
+#include "ctl/csv/separator.h"
 
 #include <fmt/format.h>
 

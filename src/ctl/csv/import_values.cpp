@@ -1,10 +1,10 @@
-#include "ctl/sql/import_values.h"
+#include "ctl/csv/import_values.h"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 
-#include "ctl/sql/number_text.h"
+#include "ctl/csv/number_text.h"
 #include "ctl/text.h"
 #include "ctl/values.h"
 

@@ -1,4 +1,4 @@
-#include "ctl/descendants.h"
+#include "ctl/process/descendants.h"
 
 #include <unistd.h>
 

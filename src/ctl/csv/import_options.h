@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "ctl/sql/csv_file.h"
+#include "ctl/csv/file.h"
 
 namespace ptwop::ctl {
 

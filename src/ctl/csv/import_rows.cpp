@@ -1,4 +1,4 @@
-#include "ctl/sql/import_rows.h"
+#include "ctl/csv/import_rows.h"
 
 #include <fmt/format.h>
 

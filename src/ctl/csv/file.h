@@ -4,8 +4,8 @@
 #include <string>
 
 #include "base/files.h"
+#include "ctl/csv/reader.h"
 #include "ctl/decode.h"
-#include "ctl/sql/csv.h"
 
 namespace ptwop::ctl {
 

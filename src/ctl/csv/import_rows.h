@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "ctl/sql/import_layout.h"
+#include "ctl/csv/import_layout.h"
 
 namespace ptwop::ctl {
 

@@ -1,11 +1,11 @@
-#include "ctl/sql/import_table.h"
+#include "ctl/csv/import_table.h"
 
 #include <algorithm>
 #include <array>
 #include <map>
 
 #include "base/bytes.h"
-#include "ctl/sql/csv_file.h"
+#include "ctl/csv/file.h"
 
 namespace ptwop::ctl {
 namespace {

@@ -1,4 +1,4 @@
-#include "ctl/sql/import_layout.h"
+#include "ctl/csv/import_layout.h"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -7,8 +7,8 @@
 #include <set>
 
 #include "base/bytes.h"
-#include "ctl/sql/csv_separator.h"
-#include "ctl/sql/number_text.h"
+#include "ctl/csv/number_text.h"
+#include "ctl/csv/separator.h"
 #include "ctl/text.h"
 #include "ctl/values.h"
 

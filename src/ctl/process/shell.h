@@ -6,7 +6,7 @@
 #include <optional>
 #include <string>
 
-#include "ctl/child.h"
+#include "ctl/process/child.h"
 
 namespace ptwop::ctl {
 
