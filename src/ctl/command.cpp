@@ -16,9 +16,7 @@ Result<Call> read_direct(const Options& options, Input& input) {
   const auto& words = options.words;
   if (words.size() < 2 || words.size() > 3)
     return wrong("Usage: ptwopctl call METHOD [JSON|@file|-]");
-  Options others = options;
-  others.yes = false;  // `call` never asks, which is what --yes requests
-  if (const auto flag = misplaced_flag(others, "call"); !flag.empty())
+  if (const auto flag = misplaced_flag(options, "call"); !flag.empty())
     return wrong(fmt::format("{} cannot be used with call: nothing was sent.", flag));
   if (options.value_as == ValueAs::bytes)
     return wrong("--bytes cannot be used with call: write {\"/\":{\"bytes\":\"…\"}}.");

@@ -239,8 +239,7 @@ int run_keep(const Options& options) {
     return kUsage;
   }
   Options as_put = options;
-  as_put.check.clear();
-  as_put.every_ms.reset();
+  as_put.given.clear();  // They were checked for `keep`.
   as_put.words[0].text = "put";
   as_put.words.insert(as_put.words.begin(), Word{"doc"});
   as_put.words.push_back({"held=true"});

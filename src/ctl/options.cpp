@@ -158,7 +158,7 @@ constexpr std::array kFlags = {
          set_any<&Options::to>, "channel.revert"},
     Flag{"--yes", Takes::nothing, "",
          "With channel revert and gateway open: do not ask for confirmation",
-         set_true<&Options::yes>, "channel.revert gateway.open"},
+         set_true<&Options::yes>, "channel.revert gateway.open call"},
     Flag{"--wait", Takes::optional, "SEC",
          "Wait up to SEC seconds (default 30) for the daemon to start; with lock: also for the "
          "lock",

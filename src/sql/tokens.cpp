@@ -7,21 +7,32 @@ constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";  ///< SQLite reads i
 
 bool is_sql_digit(char c) { return c >= '0' && c <= '9'; }
 
+}  // namespace
+
 bool is_word_byte(char c) {
   return is_sql_digit(c) || (lower(c) >= 'a' && lower(c) <= 'z') || c == '_' || c == '$' ||
          (c & 0x80) != 0;
 }
 
-/// The token that `rest` starts with.
 Token first_token(std::string_view rest) {
   using Type = Token::Type;
   const char first = rest[0];
+  // As in SQLite, a vertical tab continues whitespace, but does not begin it.
+  if (first == ' ' || (first >= '\t' && first <= '\r' && first != '\v'))
+    return {Type::blank, rest.substr(0, rest.find_first_not_of(" \t\n\v\f\r"))};
+  if (rest.starts_with(kByteOrderMark)) return {Type::blank, rest.substr(0, kByteOrderMark.size())};
+  if (rest.starts_with("--")) return {Type::blank, rest.substr(0, rest.find('\n'))};
+  if (rest.starts_with("/*")) {
+    const size_t end = rest.find("*/", 2);
+    return end == std::string_view::npos ? Token{Type::open, rest}
+                                         : Token{Type::blank, rest.substr(0, end + 2)};
+  }
   if (first == '"' || first == '\'' || first == '`' || first == '[') {
     const char last = first == '[' ? ']' : first;
     size_t end = rest.find(last, 1);
     while (first != '[' && end < rest.size() - 1 && rest[end + 1] == last)
       end = rest.find(last, end + 2);
-    if (end == std::string_view::npos) return {Type::symbol, rest};
+    if (end == std::string_view::npos) return {Type::open, rest};
     return {first == '\'' ? Type::string : Type::name, rest.substr(0, end + 1)};
   }
   const bool parameter = first == '?' || first == ':' || first == '@' || first == '$';
@@ -38,8 +49,6 @@ Token first_token(std::string_view rest) {
   return {Type::symbol, rest.substr(0, 1)};
 }
 
-}  // namespace
-
 std::string Token::unquoted() const {
   std::string out;
   for (size_t i = 1; i + 1 < source.size(); ++i) {
@@ -50,24 +59,10 @@ std::string Token::unquoted() const {
 }
 
 Token take_token(std::string_view& rest) {
-  const auto skip_past = [&](std::string_view end) {
-    const size_t at = rest.find(end, 2);
-    rest.remove_prefix(at == std::string_view::npos ? rest.size() : at + end.size());
-  };
   while (!rest.empty()) {
-    if (static_cast<unsigned char>(rest[0]) <= ' ') {
-      rest.remove_prefix(1);
-    } else if (rest.starts_with(kByteOrderMark)) {
-      rest.remove_prefix(kByteOrderMark.size());
-    } else if (rest.starts_with("--")) {
-      skip_past("\n");
-    } else if (rest.starts_with("/*")) {
-      skip_past("*/");
-    } else {
-      const Token token = first_token(rest);
-      rest.remove_prefix(token.source.size());
-      return token;
-    }
+    const Token token = first_token(rest);
+    rest.remove_prefix(token.source.size());
+    if (token.type != Token::Type::blank && !token.source.starts_with("/*")) return token;
   }
   return {};
 }

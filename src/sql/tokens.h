@@ -11,8 +11,9 @@
 namespace ptwop::sql {
 
 struct Token {
-  /// A `word` is a keyword or a bare name, and a `name` is quoted.
-  enum class Type : uint8_t { symbol, word, name, string, number, parameter };
+  /// A `word` is a keyword or a bare name, and a `name` is quoted. A `blank` is whitespace or a
+  /// comment, and `open` is a quote or comment without its end.
+  enum class Type : uint8_t { symbol, word, name, string, number, parameter, blank, open };
   Type type = Type::symbol;
   std::string_view source;
 
@@ -22,9 +23,18 @@ struct Token {
       return std::ranges::equal(source, word, {}, [](char c) { return lower(c); });
     });
   }
+  bool is_quoted() const { return type == Type::name || type == Type::string; }
+  bool is_bare() const {
+    return type == Type::word || type == Type::number || type == Type::parameter;
+  }
   /// The content of a name or a string.
   std::string unquoted() const;
 };
+
+bool is_word_byte(char c);
+
+/// Returns the token that `rest`, which must not be empty, starts with.
+Token first_token(std::string_view rest);
 
 /// Removes the next token from `rest`, with the whitespace and comments before it. Returns a token
 /// with an empty `source` at the end.

@@ -10,6 +10,7 @@
 #include "base/limits.h"
 #include "engine/engine.h"
 #include "sql/regexp.h"
+#include "sql/tokens.h"
 #include "sqldb/callbacks.h"
 #include "sqldb/spooled_cursor.h"
 
@@ -35,12 +36,14 @@ sql::Bounds bounds_of(const SqlTask& task) {
 
 /// SQLite cannot run VACUUM in a transaction. An incremental vacuum also returns all free pages.
 std::string_view without_vacuum(std::string_view sql) {
-  constexpr std::string_view kIgnored = " \t\r\n;";
-  const size_t from = sql.find_first_not_of(kIgnored);
-  if (from == sql.npos) return sql;
-  const std::string_view text = sql.substr(from, sql.find_last_not_of(kIgnored) + 1 - from);
-  const std::string words = lower(std::string(text.substr(0, sizeof "vacuum main")));
-  return words == "vacuum" || words == "vacuum main" ? "PRAGMA incremental_vacuum" : sql;
+  std::string_view rest = sql;
+  const auto next = [&rest] { return sql::take_token(rest); };
+  sql::Token token = next();
+  while (token.is({";"})) token = next();
+  if (!token.is({"vacuum"})) return sql;
+  if (token = next(); token.is({"main"})) token = next();
+  while (token.is({";"})) token = next();
+  return token.source.empty() ? "PRAGMA incremental_vacuum" : sql;
 }
 
 /// A stored migration may create a view or trigger that names REGEXP, because older daemons

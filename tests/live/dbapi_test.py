@@ -2,6 +2,7 @@
 
 import contextlib
 import datetime
+import json
 import os
 import pathlib
 import re
@@ -19,7 +20,7 @@ from voters import ThreeCase
 
 sys.path.insert(0, str(REPO / "rpc-schema/python"))
 import ptwop  # noqa: E402
-from ptwop import dbapi  # noqa: E402
+from ptwop import dbapi, pragmas  # noqa: E402
 
 SQLALCHEMY = "sqlalchemy==2.1.10"
 WITH_SQLALCHEMY = """
@@ -255,6 +256,13 @@ class DbApi(fixtures.FolderCase):
             with self.subTest(part.__name__):
                 expected = list(part(lambda **options: sqlite3.connect(":memory:", **options)))
                 self.assertEqual(list(part(lambda part=part, **options: self.connect(partition=part.__name__, **options))), expected)
+
+    def test_the_shell_answers_the_same_pragmas(self):
+        db = self.connect()
+        for pragma in (*pragmas.FIXED, *pragmas.HINTS, *pragmas.ROWS, "wal_checkpoint(truncate)"):
+            cursor = db.execute(f"pragma {pragma}")
+            shell = json.loads(self.daemon.ctl("--json", "sql", "shop", f"pragma {pragma}").stdout)
+            self.assertEqual((shell["columns"], shell["rows"]), ([one[0] for one in cursor.description], [list(row) for row in cursor]))
 
     def test_pragmas_report_what_is_in_effect(self):
         db, other = self.connect(), self.connect()

@@ -62,15 +62,15 @@ std::optional<BadCharacter> find_bad_character(const SqlPiece& piece) {
                  "example with `iconv -f WINDOWS-1252 -t UTF-8`.");
   if (std::ranges::all_of(text, [](char c) { return (c & 0x80) == 0; })) return std::nullopt;
   for (size_t at = 0; at < text.size();) {
-    const SqlToken token = sql_token(text, at);
-    const std::string_view word = text.substr(at, token.end - at);
-    if (const auto bad = token.kind == SqlToken::Kind::word ? find_lookalike(word) : std::nullopt)
+    const sql::Token token = sql::first_token(text.substr(at));
+    const std::string_view word = token.source;
+    if (const auto bad = token.is_bare() ? find_lookalike(word) : std::nullopt)
       return found(at,
                    fmt::format("\"{}\" contains {} (U+{:04X}), which SQLite reads as a letter, "
                                "so the statement was not run. Replace it with {}. If it is "
                                "part of a name, put the name in double quotes.",
                                clean(cut(word, 40)), bad->name, bad->character, bad->replacement));
-    at = token.end;
+    at += token.source.size();
   }
   return std::nullopt;
 }
@@ -78,14 +78,14 @@ std::optional<BadCharacter> find_bad_character(const SqlPiece& piece) {
 std::string for_script(std::string_view statement) {
   std::string out;
   for (size_t at = 0; at < statement.size();) {
-    const SqlToken token = sql_token(statement, at);
-    std::string text(statement.substr(at, token.end - at));
-    if (token.kind == SqlToken::Kind::word && find_lookalike(text))
+    const sql::Token token = sql::first_token(statement.substr(at));
+    std::string text(token.source);
+    if (token.type == sql::Token::Type::word && find_lookalike(text))
       text = sql_quoted_name(text);
     else if (text.starts_with("--"))
       std::replace(text.begin(), text.end() - 1, '\r', ' ');  // a last CR belongs to the line end
     out += text;
-    at = token.end;
+    at += token.source.size();
   }
   return out;
 }

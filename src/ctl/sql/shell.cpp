@@ -19,6 +19,7 @@
 #include "ctl/sql/line_editor.h"
 #include "ctl/text.h"
 #include "ctl/values.h"
+#include "sql/pragmas.h"
 
 namespace ptwop::ctl {
 namespace {
@@ -204,7 +205,7 @@ int SqlShell::finish(SqlText& text) {
 // --- Statements ---
 
 int SqlShell::run(const SqlPiece& piece) {
-  if (const auto instead = sql_storage_pragma(piece.text))
+  if (const auto instead = sql::storage_pragma(piece.text))
     return instead->empty() ? kDone : run({piece.line, *instead});
   const SqlKind kind = piece.command ? SqlKind::query : sql_kind(piece.text);
   if (kind == SqlKind::write && !open_ && !source_.name.empty() && sql_can_be_batched(piece.text)) {

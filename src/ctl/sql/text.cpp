@@ -9,7 +9,7 @@
 namespace ptwop::ctl {
 namespace {
 
-using TokenKind = SqlToken::Kind;
+using TokenKind = sql::Token::Type;
 
 constexpr size_t kBlankBytesKept = 1024;
 
@@ -35,30 +35,15 @@ constexpr auto kKeywords = std::to_array<std::string_view>(
      "values",  "view",       "virtual",   "when",          "where",        "window",
      "with",    "without"});
 
-bool is_blank(char c) { return c == ' ' || c == '\t' || c == '\n' || c == '\r' || c == '\f'; }
-bool in_word(char c) {
-  return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '_' ||
-         c == '$' || static_cast<unsigned char>(c) >= 0x80;
-}
-
 bool is_keyword(const std::string& lowered) {
   return std::ranges::find(kKeywords, lowered) != kKeywords.end();
 }
 
-/// Returns the offset just past the closing quote, or npos if there is none. A doubled quote is an
-/// escape, except for `]`.
-size_t end_of_quote(std::string_view text, size_t at, char close) {
-  for (;; at += 2) {
-    at = text.find(close, at);
-    if (at == text.npos) return at;
-    if (close == ']' || at + 1 >= text.size() || text[at + 1] != close) return at + 1;
-  }
-}
-
-/// Like sql_token, but a CR also ends a `--` comment, as it ends the line in an editor.
-SqlToken script_token(std::string_view text, size_t at) {
-  if (text.substr(at, 2) != "--") return sql_token(text, at);
-  return {TokenKind::blank, std::min(text.find_first_of("\r\n", at), text.size())};
+/// Returns the token at `at`. A CR also ends a `--` comment, as it ends the line in an editor.
+sql::Token script_token(std::string_view text, size_t at) {
+  text.remove_prefix(at);
+  return sql::first_token(text.starts_with("--") ? text.substr(0, text.find_first_of("\r\n"))
+                                                 : text);
 }
 
 bool has_bare_lf(std::string_view text) {
@@ -72,10 +57,10 @@ std::string with_lf_line_ends(std::string_view text, bool crlf_is_data) {
   if (text.find('\r') == text.npos) return std::string(text);
   std::string out;
   for (size_t at = 0; at < text.size();) {
-    const SqlToken token = script_token(text, at);
-    for (; at < token.end; ++at) {
+    const sql::Token token = script_token(text, at);
+    for (const size_t end = at + token.source.size(); at < end; ++at) {
       const bool crlf = text.substr(at, 2) == "\r\n";
-      if (text[at] != '\r' || (token.kind == TokenKind::quoted && (crlf_is_data || !crlf)))
+      if (text[at] != '\r' || (token.is_quoted() && (crlf_is_data || !crlf)))
         out += text[at];
       else if (!crlf)
         out += '\n';
@@ -91,20 +76,12 @@ class Tokens {
   /// Returns the next token in lower case, or "" at the end. For a quoted token, returns only its
   /// opening quote.
   std::string next() {
-    while (at_ < text_.size()) {
-      const SqlToken token = sql_token(text_, at_);
-      const std::string_view lexeme = text_.substr(at_, token.end - at_);
-      at_ = token.end;
-      if (token.kind == TokenKind::blank) continue;
-      return token.kind == TokenKind::word ? lower(std::string(lexeme))
-                                           : std::string(lexeme.substr(0, 1));
-    }
-    return "";
+    const sql::Token token = sql::take_token(text_);
+    return lower(std::string(token.is_bare() ? token.source : token.source.substr(0, 1)));
   }
 
  private:
   std::string_view text_;
-  size_t at_ = 0;
 };
 
 /// Classifies a statement that begins with WITH by the first verb outside parentheses.
@@ -132,31 +109,6 @@ SqlKind kind_of_pragma(Tokens& tokens) {
 
 }  // namespace
 
-SqlToken sql_token(std::string_view text, size_t at) {
-  const auto closed = [&](TokenKind kind, size_t end) {
-    return end == text.npos ? SqlToken{TokenKind::open, text.size()} : SqlToken{kind, end};
-  };
-  const char c = text[at];
-  if (is_blank(c)) {
-    while (at < text.size() && is_blank(text[at])) ++at;
-    return {TokenKind::blank, at};
-  }
-  // SQLite skips a byte-order mark here. `cat a.sql b.sql` puts one in the middle of a script.
-  if (text.substr(at, 3) == "\xef\xbb\xbf") return {TokenKind::blank, at + 3};
-  if (text.substr(at, 2) == "--")
-    return {TokenKind::blank, std::min(text.find('\n', at), text.size())};
-  if (text.substr(at, 2) == "/*") {
-    const size_t end = text.find("*/", at + 2);
-    return closed(TokenKind::blank, end == text.npos ? end : end + 2);
-  }
-  if (c == '\'' || c == '"' || c == '`')
-    return closed(TokenKind::quoted, end_of_quote(text, at + 1, c));
-  if (c == '[') return closed(TokenKind::quoted, end_of_quote(text, at + 1, ']'));
-  if (!in_word(c)) return {TokenKind::sign, at + 1};
-  while (at < text.size() && in_word(text[at])) ++at;
-  return {TokenKind::word, at};
-}
-
 size_t count_line_ends(std::string_view text) {
   size_t count = 0;
   for (size_t at = 0; at < text.size(); ++at)
@@ -168,8 +120,8 @@ size_t count_line_ends(std::string_view text) {
 
 /// Tracks whether the statement is a CREATE TRIGGER, which ends only at `; END;`. The rules are
 /// those of sqlite3_complete().
-void SqlText::read(const SqlToken& token, std::string_view word) {
-  const std::string lowered = token.kind == TokenKind::word ? lower(std::string(word)) : "";
+void SqlText::read(std::string_view word) {
+  const std::string lowered = sql::is_word_byte(word[0]) ? lower(std::string(word)) : "";
   const bool same_head = (head_ == Head::explain && (lowered == "query" || lowered == "plan")) ||
                          (head_ == Head::create && (lowered == "temp" || lowered == "temporary"));
   if (head_ == Head::trigger) {
@@ -196,7 +148,7 @@ void SqlText::drop_blanks() {
   text_.erase(0, std::exchange(at_, 0));
   if (text_.size() < kBlankBytesKept) return;
   const bool block = text_.starts_with("/*"), line = text_.starts_with("--") || text_[0] == '#';
-  if (!block && !line && !is_blank(text_[0])) return;
+  if (!block && !line && sql::first_token(text_.substr(0, 1)).type != TokenKind::blank) return;
   const size_t end = text_.size() - (text_.ends_with("\r\n") ? 2 : 1);
   const std::string_view dropped = std::string_view(text_).substr(0, end);
   dropped_lines_ += count_line_ends(dropped);
@@ -207,19 +159,19 @@ void SqlText::drop_blanks() {
 std::optional<SqlPiece> SqlText::scan() {
   open_ = false;
   while (at_ < text_.size()) {
-    const SqlToken token = script_token(text_, at_);
-    const std::string_view lexeme = std::string_view(text_).substr(at_, token.end - at_);
+    const sql::Token token = script_token(text_, at_);
+    const std::string_view lexeme = token.source;
+    const size_t after = at_ + lexeme.size();
     // A token at the end of the buffer may continue in the next chunk of input.
-    const bool whole =
-        finished_ || token.end < text_.size() || lexeme == ";" || lexeme.ends_with('\n');
-    if (token.kind == TokenKind::open || !whole) {
-      open_ = token.kind == TokenKind::open;
+    const bool whole = finished_ || after < text_.size() || lexeme == ";" || lexeme.ends_with('\n');
+    if (token.type == TokenKind::open || !whole) {
+      open_ = token.type == TokenKind::open;
       return std::nullopt;
     }
-    if (token.kind == TokenKind::blank) {
+    if (token.type == TokenKind::blank) {
       if (!begun_) line_ += std::exchange(dropped_lines_, 0) + count_line_ends(lexeme);
       crlf_is_data_ = crlf_is_data_ || has_bare_lf(lexeme);
-      at_ = token.end;
+      at_ = after;
       continue;
     }
     if (!begun_) {
@@ -232,7 +184,7 @@ std::optional<SqlPiece> SqlText::scan() {
         return line;
       }
       if (lexeme == ";") {
-        at_ = token.end;
+        at_ = after;
         continue;
       }
       begun_ = true;
@@ -243,8 +195,8 @@ std::optional<SqlPiece> SqlText::scan() {
       text_.erase(0, 1);
       return piece;
     }
-    read(token, lexeme);
-    at_ = token.end;
+    read(lexeme);
+    at_ = after;
   }
   if (!finished_ || !begun_) return std::nullopt;
   return take(text_.size(), false);
@@ -313,46 +265,24 @@ bool sql_can_be_batched(std::string_view statement) {
 
 std::vector<std::string_view> sql_tokens(std::string_view statement) {
   std::vector<std::string_view> out;
-  for (size_t at = 0; at < statement.size();) {
-    const SqlToken token = sql_token(statement, at);
-    if (token.kind != TokenKind::blank) out.push_back(statement.substr(at, token.end - at));
-    at = token.end;
-  }
+  for (sql::Token token; !(token = sql::take_token(statement)).source.empty();)
+    out.push_back(token.source);
   return out;
 }
 
 std::string sql_unquoted(std::string_view token) {
-  if (token.size() < 2 || in_word(token[0])) return std::string(token);
-  std::string out;
-  for (size_t i = 1; i + 1 < token.size(); i += token[i] == token.back() ? 2 : 1) out += token[i];
-  return out;
+  if (token.size() < 2 || sql::is_word_byte(token[0])) return std::string(token);
+  return sql::Token{.source = token}.unquoted();
 }
 
 std::optional<bool> sql_pragma_flag(std::string_view pragma) {
   std::vector<std::string_view> tokens = sql_tokens(pragma);
   if (!tokens.empty() && tokens.back() == ")") tokens.pop_back();
-  if (tokens.size() < 2 || (tokens.end()[-2] != "=" && tokens.end()[-2] != "("))
+  if (tokens.size() < 2 || (!tokens.end()[-2].starts_with('=') && tokens.end()[-2] != "("))
     return std::nullopt;
   const std::string value = lower(sql_unquoted(tokens.back()));
   if (value == "1" || value == "on" || value == "true" || value == "yes") return true;
   if (value == "0" || value == "off" || value == "false" || value == "no") return false;
-  return std::nullopt;
-}
-
-std::optional<std::string> sql_storage_pragma(std::string_view statement) {
-  constexpr std::pair<std::string_view, std::string_view> kValues[] = {
-      {"busy_timeout", "0"}, {"cache_size", "-2000"}, {"journal_mode", "'delete'"},
-      {"mmap_size", "0"},    {"synchronous", "2"},    {"temp_store", "0"}};
-  Tokens tokens(statement);
-  if (tokens.next() != "pragma") return std::nullopt;
-  std::string name = tokens.next(), then = tokens.next();
-  if (name == "main" && then == ".") name = tokens.next(), then = tokens.next();
-  for (const auto& [known, value] : kValues) {
-    if (name != known) continue;
-    // As in SQLite, journal_mode reports the mode that remains in effect.
-    if (!then.empty() && name != "journal_mode") return "";
-    return "SELECT " + std::string(value) + " AS " + name;
-  }
   return std::nullopt;
 }
 
@@ -387,14 +317,14 @@ std::string sql_quoted_name(std::string_view name) {
 }
 
 std::string sql_name(std::string_view name) {
-  const bool plain = !name.empty() && std::ranges::all_of(name, in_word) && name[0] != '$' &&
-                     !(name[0] >= '0' && name[0] <= '9');
+  const bool plain = !name.empty() && std::ranges::all_of(name, sql::is_word_byte) &&
+                     name[0] != '$' && !(name[0] >= '0' && name[0] <= '9');
   return plain && !is_keyword(lower(std::string(name))) ? std::string(name) : sql_quoted_name(name);
 }
 
 size_t sql_last_word(std::string_view before) {
   size_t at = before.size();
-  while (at > 0 && in_word(before[at - 1])) --at;
+  while (at > 0 && sql::is_word_byte(before[at - 1])) --at;
   // Include a name's opening quote, or the dot of a command at the start of the line.
   if (at > 0 && (before[at - 1] == '"' || (before[at - 1] == '.' && at == 1))) --at;
   return at;

@@ -1,5 +1,4 @@
-// A lightweight SQL tokenizer for the shell: splits scripts, classifies statements and quotes
-// names.
+// SQL text in the shell: splits scripts, classifies statements and quotes names.
 #pragma once
 #include <cstdint>
 #include <optional>
@@ -7,21 +6,9 @@
 #include <string_view>
 #include <vector>
 
-namespace ptwop::ctl {
+#include "sql/tokens.h"
 
-struct SqlToken {
-  enum class Kind : uint8_t {
-    blank,  ///< White space or a comment.
-    word,
-    quoted,  ///< A string literal or a quoted name.
-    sign,
-    open,  ///< An unterminated quote or comment.
-  };
-  Kind kind = Kind::blank;
-  size_t end = 0;  ///< The offset just past the token.
-};
-/// Returns the token that begins at offset `at`. Requires at < text.size().
-SqlToken sql_token(std::string_view text, size_t at);
+namespace ptwop::ctl {
 
 /// Counts LF, CRLF and CR as one line end each.
 size_t count_line_ends(std::string_view text);
@@ -60,7 +47,7 @@ class SqlText {
 
  private:
   enum class Head : uint8_t { start, explain, create, trigger, other };
-  void read(const SqlToken& token, std::string_view word);
+  void read(std::string_view word);
   std::optional<SqlPiece> scan();
   void drop_blanks();
   SqlPiece take(size_t end, bool command);
@@ -104,9 +91,6 @@ std::vector<std::string_view> sql_tokens(std::string_view statement);
 std::string sql_unquoted(std::string_view token);
 /// The value that a PRAGMA sets, if it is ON or OFF in one of SQLite's spellings.
 std::optional<bool> sql_pragma_flag(std::string_view pragma);
-/// For a PRAGMA that tunes SQLite's storage, which the daemon manages itself: a SELECT of the fixed
-/// value, or "" if the PRAGMA returns no row. Returns nullopt for any other statement.
-std::optional<std::string> sql_storage_pragma(std::string_view statement);
 /// The module of a CREATE VIRTUAL TABLE in lower case; "" for any other statement.
 std::string sql_module(std::string_view statement);
 /// The `content` option of an FTS5 table: another table's name, or "" for a contentless one.
