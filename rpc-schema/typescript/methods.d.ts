@@ -680,6 +680,7 @@ export interface QueryNextResult {
   columns: Array<string>;
   rows: Array<Array<Value>>;
   more: boolean;
+  warning?: string;
   omitted?: Array<string>;
   cursor?: string;
 }
@@ -705,6 +706,7 @@ export interface QueryRunResult {
   columns: Array<string>;
   rows: Array<Array<Value>>;
   more: boolean;
+  warning?: string;
   omitted?: Array<string>;
   cursor?: string;
 }

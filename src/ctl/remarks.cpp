@@ -128,6 +128,7 @@ std::string remark(const Call& call, const json::Value& result, Connection& conn
   if (const json::Value* omitted = result.find("omitted"))
     return fmt::format("The result is incomplete: these partitions are unreachable: {}.",
                        clean_json(to_json(*omitted)));
+  if (call.method.starts_with("query.")) return clean(member_text(result, "warning"));
   if (call.method == "channel.import") return about_import(result);
   if (call.method == "system.backup") return about_backup(result);
   if (call.method == "channel.purge") return about_purge(call, result);

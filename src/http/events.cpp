@@ -26,11 +26,16 @@ class Events final : public Caller {
     // A stream has no ETag, so an If-None-Match with a list of tags is always satisfied.
     if (message.count(Field::if_match) || message[Field::if_none_match] == "*")
       if (auto refusal = unsupported_conditions(message)) return peer_.respond(std::move(*refusal));
+    // EventSource libraries add parameters of their own: the last event's ID, or a cache breaker.
+    std::string last(message["Last-Event-ID"]);
+    if (const std::string* id = target_.find("lastEventId"); id && last.empty()) last = *id;
+    std::erase_if(target_.query, [this](const auto& item) {
+      return item.first != "at" && !takes(method_, item.first);
+    });
     auto params = read_params(method_, target_, message);
     if (!params) return peer_.respond(problem(params.error()));
     params_ = std::move(params->call);
-    if (const std::string_view last = message["Last-Event-ID"]; !last.empty())
-      json::set(params_, "since", json::text_value(std::string(last)));
+    if (!last.empty()) json::set(params_, "since", json::text_value(last));
     if (!params->wait) return poll(0);
     wait(*params->wait, [this] { poll(0); });
   }
@@ -70,7 +75,7 @@ class Events final : public Caller {
   }
 
   const rpc::Method& method_;
-  const Target target_;
+  Target target_;
   json::Value params_;
   std::string at_;
   bool begun_ = false;

@@ -135,7 +135,7 @@ Begun by_method(Peer& peer, const ServerState& server, Token token, Target targe
 /// arrived, and while the daemon starts, that is all of them.
 std::vector<rpc::OpeningRef> openings_for(const Message& message, const Target& target,
                                           rpc::Backend& backend) {
-  const bool is_rpc = !target.channel && target.noun == "rpc" && target.query.empty() &&
+  const bool is_rpc = !target.channel && target.noun == "rpc" &&
                       (message.method == Verb::post || message.method == Verb::options);
   if (!is_rpc && !target.channel) return {};
   if (is_rpc || !backend.directory) return backend.openings.all(backend.directory);
@@ -207,12 +207,6 @@ Begun begin(Peer& peer, ServerState& server, Sender& sender) {
   if (!token) return unauthorized();
   sender.has_token = true;
   if (asset != files.end()) return message.reads() ? file(*asset) : wrong_verb("GET");
-  if (!target->channel && !target->query.empty() &&
-      (target->noun == "metrics" || target->noun == "rpc"))
-    return problem(
-        fail(Code::invalid_params,
-             fmt::format("/{} takes no query parameters, so the request was not carried out.",
-                         target->noun)));
   if (!target->channel && target->noun == "metrics")
     return message.reads() ? Begun(metrics_exchange(peer, server.services, std::move(token)))
                            : wrong_verb("GET");

@@ -27,7 +27,7 @@ std::optional<Response> repeated_header(const Message& message) {
 }
 
 /// RFC 9110, 13.1: If-Match overrides If-Unmodified-Since, and a full response to If-Modified-Since
-/// is always correct.
+/// is always correct. A write must ignore If-Modified-Since and If-Range.
 std::optional<Response> unknown_condition(const Message& message) {
   const auto refusal = [](std::string_view name) {
     return reject(400, fmt::format("{} is not supported", name),
@@ -35,28 +35,8 @@ std::optional<Response> unknown_condition(const Message& message) {
   };
   if (message.count(Field::if_unmodified_since) && !message.count(Field::if_match))
     return refusal("If-Unmodified-Since");
-  if (message.reads()) return std::nullopt;
-  for (const std::string_view name : {"If-Modified-Since", "If-Range", "If"})
-    if (message.count(name)) return refusal(name);
+  if (!message.reads() && message.count("If")) return refusal("If");
   return std::nullopt;
-}
-
-std::optional<Response> partial_or_encoded(const Message& message) {
-  const size_t size = message.body.size();
-  if (message.count(Field::range) ||
-      (message.count(Field::content_range) &&
-       !equals_ignore_case(message[Field::content_range],
-                           fmt::format("bytes 0-{}/{}", size - 1, size))))
-    return reject(400, "Partial writes (Content-Range, Range) are not supported",
-                  "Send the whole value");
-  const std::string codings = message.list(Field::content_encoding);
-  if (std::ranges::all_of(split(codings, ','),
-                          [](std::string_view one) { return equals_ignore_case(one, "identity"); }))
-    return std::nullopt;
-  Response response =
-      reject(415, "Content-Encoding is not supported in requests", "Send the body uncompressed");
-  response.headers += "Accept-Encoding: identity\r\n";
-  return response;
 }
 
 /// Whether text in this charset has the same bytes in UTF-8. Some HTTP libraries label all text as
@@ -68,6 +48,28 @@ bool same_in_utf8(const std::string& charset, std::string_view text) {
                              charset.starts_with("windows-125");
   return extends_ascii &&
          std::ranges::all_of(text, [](char c) { return static_cast<unsigned char>(c) < 0x80; });
+}
+
+std::optional<Response> partial_or_encoded(const Message& message) {
+  const size_t size = message.body.size();
+  if (message.count(Field::range) ||
+      (message.count(Field::content_range) &&
+       !equals_ignore_case(message[Field::content_range],
+                           fmt::format("bytes 0-{}/{}", size - 1, size))))
+    return reject(400, "Partial writes (Content-Range, Range) are not supported",
+                  "Send the whole value");
+  const std::string codings = message.list(Field::content_encoding);
+  // Some programs name the charset here.
+  const auto is_plain = [&](std::string_view one) {
+    const std::string name = lower(std::string(one));
+    return name == "identity" || name == "none" || name == "binary" ||
+           same_in_utf8(name, message.body);
+  };
+  if (std::ranges::all_of(split(codings, ','), is_plain)) return std::nullopt;
+  Response response =
+      reject(415, "Content-Encoding is not supported in requests", "Send the body uncompressed");
+  response.headers += "Accept-Encoding: identity\r\n";
+  return response;
 }
 
 }  // namespace

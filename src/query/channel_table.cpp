@@ -341,6 +341,9 @@ int column(sqlite3_vtab_cursor* base, sqlite3_context* to, int which) {
   } else if (which >= kIndexed) {
     const auto cell = types::doc_cell(shown.value, cursor.table().path(which));
     if (!cell) return SQLITE_ERROR;
+    QueryContext& context = *cursor.table().context;
+    context.has_read_paths = true;
+    if (*cell != types::Cell()) context.unseen_paths.erase(cursor.table().path(which));
     if (const auto* whole = std::get_if<int64_t>(&*cell)) sqlite3_result_int64(to, *whole);
     if (const auto* real = std::get_if<double>(&*cell)) sqlite3_result_double(to, *real);
     if (const auto* text = std::get_if<std::string>(&*cell)) set_text_result(to, *text);
@@ -384,7 +387,6 @@ std::string columns_of(const types::Type& type, const std::vector<std::string>& 
 
 void add_table(sqlite3* connection, const std::string& name, const engine::ChannelRef& channel,
                QueryContext& context, std::vector<UnindexedPath> paths) {
-  context.without_rowid.insert(name);
   sqlite3_create_module_v2(connection, name.c_str(), &kModule,
                            new Aux{channel, &context, std::move(paths)},
                            [](void* aux) { delete static_cast<Aux*>(aux); });

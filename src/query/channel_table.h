@@ -17,10 +17,6 @@ namespace ptwop::sqldb {
 class Forwarding;
 }
 
-namespace ptwop::sqldb {
-class Forwarding;
-}
-
 namespace ptwop::query {
 
 /// The state that all virtual tables of one query share.
@@ -38,6 +34,9 @@ struct QueryContext {
   SqlText text;
   std::set<std::string> without_rowid;  ///< Tables whose rowid the query must not read.
   bool reads_rowid = false;
+  /// The query's unindexed paths that no document has had a value at so far.
+  std::set<std::string> unseen_paths;
+  bool has_read_paths = false;
   /// Set while an internal statement runs, which the authorizer must allow.
   bool trusted = false;
 };

@@ -85,6 +85,9 @@ Result<std::vector<std::string>> PathColumns::named_paths(sqlite3* connection) {
 
 Result<sql::Statement> PathColumns::prepare(sqlite3* connection, std::string_view sql) {
   PTWOP_TRY(auto paths, named_paths(connection));
+  context_.has_read_paths = false;
+  for (const std::string& path : paths)
+    if (!is_indexed(path)) context_.unseen_paths.insert(path);
   const SqlText& text = context_.text;
   for (auto& [name, table] : tables_) table.read.clear();
   declare(connection, paths, text.has_nested_star);

@@ -1,6 +1,7 @@
 #include "query/query.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <set>
 
@@ -56,12 +57,14 @@ class Query final : public OpenQuery {
   Result<void> start(std::string_view sql, const json::Value* args, const Find& find);
   Error explain(Error error) const;
   Error interruption() const;
+  std::string take_warning();
 
   QueryContext context_;
   Bounds bounds_;                 ///< The limits of the current call.
   bool all_partitions_ = false;   ///< The query is a sql.query over all partitions.
   bool reads_channels_ = false;   ///< The query reads a channel whose type is not `sql`.
   std::optional<Error> refused_;  ///< Why the authorizer denied a read.
+  bool reads_key_hash_ = false;   ///< The query reads the rowid of a channel.
   PathColumns paths_{context_};
   /// By lower-case name or address: all readable channels, and the `sql` channels among them.
   std::map<std::string, engine::ChannelRef> tables_, databases_;
@@ -240,6 +243,7 @@ bool Query::allows_read(const std::string& table, const std::string& column) {
     return false;
   }
   context_.reads_rowid |= rowid;
+  reads_key_hash_ |= rowid && tables_.contains(lower(table));
   paths_.note_read(table, column);
   return true;
 }
@@ -287,6 +291,20 @@ Error Query::interruption() const {
   return known ? *context_.failed : sql::sqlite_error(nullptr, SQLITE_INTERRUPT);
 }
 
+/// Describes, once, what the query's author may have meant differently.
+std::string Query::take_warning() {
+  std::vector<std::string> sentences;
+  if (std::exchange(reads_key_hash_, false))
+    sentences.emplace_back(
+        "The rowid of a channel is a hash of the key, so it does not follow the order of the "
+        "writes.");
+  if (context_.has_read_paths && !context_.unseen_paths.empty())
+    sentences.push_back(fmt::format(
+        "No document that the query read has a value at \"{}\". Write a string in single quotes.",
+        fmt::join(std::exchange(context_.unseen_paths, {}), "\" or \"")));
+  return fmt::format("{}", fmt::join(sentences, " "));
+}
+
 Result<bool> Query::append_page(const Bounds& bounds, std::string& out) {
   bounds_ = bounds;
   context_.until_ms = bounds.until_ms;
@@ -302,6 +320,8 @@ Result<bool> Query::append_page(const Bounds& bounds, std::string& out) {
   for (const auto& [channel, partitions] : partitions_)
     for (const std::string& name : partitions.omitted()) names.string(name);
   if (!omitted.empty()) out += R"(,"omitted":[)" + omitted + ']';
+  if (const std::string warning = take_warning(); !warning.empty())
+    json::Writer(out += R"(,"warning":)").string(warning);
   return on_row();
 }
 

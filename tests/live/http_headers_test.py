@@ -110,8 +110,7 @@ class Conditions(HttpCase):
         for route in routes:
             self.refused(412, -32600, *route, If_Match="*")
         for route in (*routes, ("PUT", "/raft/raft/refused", {})):
-            for header in ("If_Unmodified_Since", "If_Modified_Since", "If_Range"):
-                self.refused(400, -32600, *route, **{header: DATE})
+            self.refused(400, -32600, *route, If_Unmodified_Since=DATE)
         self.assertEqual(clocks(), before)
         self.refused(404, 102, "GET", "/raft/raft/refused")
 
@@ -190,17 +189,25 @@ class Content(HttpCase):
 class Parameters(HttpCase):
     def test_unknown_and_contradicting(self):
         self.ask("PUT", "/kv/kv/k", {})
-        for target in ("/kv/kv?limit=1&limit=2", "/kv/kv/k?wait_ms=1&wait_ms=2", "/kv/kv/k?wait_ms=soon", "/kv/kv/k?siblings", "/kv/kv?=k", "/metrics?channel=kv"):
+        for target in ("/kv/kv?limit=1&limit=2", "/kv/kv/k?wait_ms=1&wait_ms=2", "/kv/kv/k?wait_ms=soon", "/kv/kv/k?siblings", "/kv/kv?=k"):
             self.refused(400, -32602, "GET", target)
-        for query in ("prefx=a", "prefix=a&prefix=b", "limit=0"):
+        for query in ("prefix=a&prefix=b", "limit=0"):
             self.refused(400, -32602, "GET", f"/changes/kv?{query}", Accept="text/event-stream")
-        self.refused(400, -32602, "POST", "/rpc?channel=kv", {"jsonrpc": "2.0", "id": 1, "method": "system.ready"})
         self.refused(400, -32602, "POST", "/count/count/a", {"key": "b"})
         self.refused(400, -32602, "POST", "/count/count/a?request=one", {}, Idempotency_Key="two")
         self.assertEqual(self.ask("POST", "/count/count/a", {"key": "a"})[2]["value"], 1)
         self.refused(400, -32600, "DELETE", "/kv/kv/k", {"if_version": 1})
         self.assertIn(b"HTTP/1.1 400 ", self.raw(self.head("DELETE /kv/kv/k", "Idempotency-Key: one", "Idempotency-Key: two")))
         self.assertEqual(self.ask("DELETE", "/kv/kv/k", {})[0], 200)
+
+    def test_harmless_additions_of_libraries_are_accepted(self):
+        self.assertEqual(self.ask("GET", "/metrics?module=x")[0], 200)
+        self.assertEqual(self.ask("POST", "/rpc?_=1", {"jsonrpc": "2.0", "id": 1, "method": "system.ready"})[0], 200)
+        since = self.ask("GET", "/changes/kv?since=now")[2]["at"]
+        for header in ({"If_Modified_Since": DATE}, {"If_Range": DATE}, {"Content_Encoding": "UTF-8"}):
+            self.assertEqual(self.ask("PUT", "/kv/kv/added", {}, **header)[0], 200)
+        event = self.next_event(self.events(f"/changes/kv?since=now&lastEventId={since}&_=1"))
+        self.assertEqual([change["key"] for change in json.loads(event["data"])["changes"]], ["added"])
 
     def test_event_streams_take_the_parameters_of_the_route(self):
         for key in "ab":

@@ -135,13 +135,24 @@ class Questions(OfflineCase):
             self.assertEqual(self.ask(f'SELECT "found" FROM quoted WHERE {where}'), [["found"]], where)
         self.assertEqual(self.ask('SELECT key FROM quoted WHERE ? = "all"', "all"), [["/a"]])
 
+    def test_doubtful_queries_run_with_a_warning(self):
+        self.create("doc", "routes")
+        for name, value in (("/api/a", {}), ("/api/b", {"port": 80})):
+            self.daemon.call("doc.put", channel="routes", id=name, value=value)
+        for sql, count, warning in (("count(DISTINCT rowid) FROM routes", 2, "hash of the key"),
+                                    ('count(*) FROM routes WHERE instr(id, "/api")', 0, '"/api".*single quotes'),
+                                    ('count("/port") FROM routes', 1, "^$")):
+            result = self.daemon.call("query.run", sql=f"SELECT {sql}")
+            self.assertEqual(result["rows"], [[count]])
+            self.assertRegex(result.get("warning", ""), warning)
+
     def test_rowid_is_right_or_refused(self):
         self.create("sql", "ids")
         self.execute("ids", "create table t(a)", "insert into t(rowid, a) values (2, 'x'), (7, 'y')", "create view v as select a from t", "create table w(a primary key) without rowid")
         self.assertEqual(self.ask('SELECT rowid FROM "ids.t"'), [[2], [7]])
         self.assertEqual(self.ask('SELECT count(*) FROM "ids.t" WHERE oid = 7'), [[1]])
         self.execute("ids", "create table t(a)", partition="second")
-        for table in ("ids.t", "ids.v", "ids.w", "kv", "log"):
+        for table in ("ids.t", "ids.v", "ids.w"):
             self.assertIn("has no rowid", self.refused("invalid_params", "query.run", {"sql": f'SELECT 1 FROM "{table}" ORDER BY rowid'})["message"])
         self.refused("invalid_params", "sql.query", {"channel": "ids", "partition": "*", "sql": "SELECT rowid FROM t"})
 

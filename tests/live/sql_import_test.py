@@ -114,7 +114,7 @@ class Files(unittest.TestCase):
         self.reads("Ann;2\nBob;3\n", AMOUNTS, [["Ann", 2], ["Bob", 3]])
         self.refuses("Ann;1,5\nBob;2,5\n", AMOUNTS, "--separator comma or --separator semicolon")
         self.reads("Ann;1,5\nBob;2,5\n", AMOUNTS, [["Ann", 1.5], ["Bob", 2.5]], "--separator semicolon --decimal comma")
-        self.refuses("a,b;c\n1,2;3\n", None, "--separator comma or --separator semicolon")
+        self.reads("a,b;c\n1,2;3\n", None, [["1", "2;3"]], warning="--separator semicolon would also fit")
         self.refuses("name;city\nAnn;Rome\nBob\n", None, "line 3: it has 1 cell.*semicolon")
 
     def test_other_separators_inside_cells_stay(self):
@@ -192,10 +192,10 @@ class Files(unittest.TestCase):
         self.reads(amounts("1.234"), AMOUNTS, stored(1.234), "--decimal point")
         self.refuses(amounts("1.5"), AMOUNTS, "not a number with a decimal comma", "--decimal comma")
         self.refuses(amounts("1.5", "2,5"), AMOUNTS, 'line 3: "2,5".*"1.5".* on line 2')
-        self.refuses(amounts("12 kg"), AMOUNTS, 'line 2: "12 kg" in column "amount" is not a number.*--as-is')
-        self.refuses(amounts("１２"), AMOUNTS, "is not a number")
+        for text in ("12 kg", "１２", "2024-01-02", "10.0.0.1"):
+            self.reads(amounts(text), AMOUNTS, stored(text), warning=f'line 2: "{text}" in column "amount" is not a number')
         self.reads(amounts("12 kg", "1,5", ""), AMOUNTS, stored("12 kg", "1,5", ""), "--as-is")
-        self.refuses(amounts(""), AMOUNTS + " not null", "line 2: .*is empty")
+        self.reads(amounts(""), AMOUNTS + " not null", stored(""), warning="line 2: .*is empty")
         self.reads(amounts("n/a"), AMOUNTS, stored("n/a"), warning='line 2: "n/a".*stored as text')
         self.reads(amounts("1,5", ""), "name, amount point", stored("1,5", ""))
         self.reads(amounts("1,5", "007"), None, stored("1,5", "007"), warning='line 2: "1,5".*stored as text')

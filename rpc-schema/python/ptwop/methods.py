@@ -687,6 +687,7 @@ class QueryNextResult(TypedDict):
     columns: List[str]
     rows: List[List[Value]]
     more: bool
+    warning: NotRequired[str]
     omitted: NotRequired[List[str]]
     cursor: NotRequired[str]
 
@@ -712,6 +713,7 @@ class QueryRunResult(TypedDict):
     columns: List[str]
     rows: List[List[Value]]
     more: bool
+    warning: NotRequired[str]
     omitted: NotRequired[List[str]]
     cursor: NotRequired[str]
 

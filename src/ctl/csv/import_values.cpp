@@ -50,10 +50,7 @@ Result<void> ImportValues::inspect(const CsvRow& row) {
     }
   }
   // Words in every numeric column of the first row are headings with other names, or a title.
-  if (std::exchange(may_be_header_, false) && word_ &&
-      std::ranges::none_of(row.cells, [](const std::string& cell) {
-        return plain_number(trimmed_cell(cell), '.').has_value();
-      }))
+  if (std::exchange(may_be_header_, false) && word_ && std::ranges::none_of(row.cells, has_digit))
     return about(*word_, fmt::format("is not a number, and the line does not name the columns of "
                                      "{}. Add --header if it has the headings, --header-line N if "
                                      "line N has them, or --no-header if it is data.",
@@ -67,22 +64,18 @@ Result<void> ImportValues::inspect_number(const CsvRow& row, size_t index) {
     if (!first) first = cell_at(row, index);
   };
   if (text.empty()) {
-    if (!columns_[index].required) return {};
-    return about(cell_at(row, index),
-                 "is empty, but the column needs a number. Fill it in, or remove the row.");
+    if (columns_[index].required) remember(empty_);
+    return {};
   }
   const auto point = options_.decimal == ',' ? std::nullopt : plain_number(text, '.');
   const auto comma = options_.decimal == '.' ? std::nullopt : plain_number(text, ',');
   if (!point && !comma) {
-    // SQLite would store "12 kg" as text, and then calculate with 12 and sort it after all numbers.
-    if (has_digit(text))
+    if (has_digit(text) && options_.decimal)
       return about(cell_at(row, index),
-                   fmt::format("is not a number{}. Correct it, or {} to store it as text.",
-                               !options_.decimal         ? ""
-                               : options_.decimal == '.' ? " with a decimal point"
-                                                         : " with a decimal comma",
-                               options_.decimal ? "use --as-is instead" : "add --as-is"));
-    remember(word_);
+                   fmt::format("is not a number with a decimal {}. Correct it, or use --as-is "
+                               "instead to store it as text.",
+                               options_.decimal == '.' ? "point" : "comma"));
+    remember(has_digit(text) ? mixed_ : word_);
   } else if (!point || !comma) {
     remember(point ? needs_point_ : needs_comma_);
   } else if (*point != *comma) {
@@ -120,7 +113,7 @@ json::Value ImportValues::convert(CsvRow row) const {
     std::string& cell = row.cells[i];
     if (columns_[i].type == ImportColumn::Type::number && !options_.as_is) {
       const std::string_view text = trimmed_cell(cell);
-      if (text.empty()) {
+      if (text.empty() && !columns_[i].required) {
         out.items.emplace_back();  // NULL
         continue;
       }
@@ -144,6 +137,10 @@ std::vector<std::string> ImportValues::notes() const {
   if (!options_.decimal)
     warn(needs_comma_, "has a decimal comma, so all numbers were read that way.");
   warn(word_, "is not a number. Such cells were stored as text, which sum() and avg() count as 0.");
+  warn(mixed_,
+       "is not a number. Such cells were stored as text: SQLite calculates only with their first "
+       "digits, and sorts them after all numbers.");
+  warn(empty_, "is empty, and the column does not allow NULL. Such cells were stored as text.");
   warn(odd_date_,
        "is not a date of the form YYYY-MM-DD. Such cells were not converted, so SQLite's date "
        "functions will not read them correctly.");

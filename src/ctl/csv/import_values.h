@@ -45,7 +45,8 @@ class ImportValues {
   bool may_be_header_;  ///< The next row is the first of the file, and may be unknown headings.
   char decimal_ = '.';
   // The first cell of each kind:
-  std::optional<Cell> needs_point_, needs_comma_, ambiguous_, word_, odd_date_, number_as_text_;
+  std::optional<Cell> needs_point_, needs_comma_, ambiguous_, word_, mixed_, empty_, odd_date_,
+      number_as_text_;
 };
 
 }  // namespace ptwop::ctl

@@ -95,7 +95,7 @@ Result<const CsvSample*> choose_by_shape(std::span<const CsvSample> samples,
   if (fitting.size() > 1) {
     const std::string first = separator_name(fitting[0]->format.separator);
     const std::string second = separator_name(fitting[1]->format.separator);
-    if (columns.empty() || fitting[0] != &commas || !commas_can_separate(*fitting[1]))
+    if (fitting[0] != &commas || !commas_can_separate(*fitting[1]))
       return wrong(fmt::format(
           "{0}: the separator could be {1} or {2}. Add --separator {1} or --separator {2}.", path,
           first, second));
