@@ -14,7 +14,7 @@ namespace ptwop::store {
 
 /// What this program reads and writes below the data folder. A change of any stored structure
 /// raises it.
-inline constexpr int kFormatVersion = 4;
+inline constexpr int kFormatVersion = 5;
 /// Data of this format needs no conversion. Opening it only raises the version, because older
 /// daemons cannot read the copies that compaction writes from then on, or find the state of a
 /// `raft` channel that a snapshot has replaced.

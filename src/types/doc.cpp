@@ -242,7 +242,7 @@ Result<std::vector<Bytes>> doc_ops_upon(const StateReader& state, const std::vec
       out.push_back(bytes);
       continue;
     }
-    if (stored && live && its.patched.empty()) its.bytes = row->base_bytes + row->places_bytes;
+    if (stored && live && its.patched.empty()) its.bytes = row->bytes();
     patch(its, op.value);
     // If this batch already rewrote the document, the patch needs no `upon`: it then applies to the
     // earlier operations of the same node.
@@ -258,7 +258,7 @@ Result<std::optional<DocEntry>> doc_get(const StateReader& state, std::string_vi
     PTWOP_TRY(const auto row, Document::row(state, id));
     if (!row || !row->live(now_ms)) return std::optional<DocEntry>();
     auto value = Document::value(state, id, *row);
-    if (!row->small()) {  // a large document takes several reads: retry if it changed
+    if (!row->has_value()) {  // a large document takes several reads: retry if it changed
       PTWOP_TRY(const auto after, Document::row(state, id));
       if (!after || after->last != row->last) continue;
     }
@@ -280,10 +280,9 @@ Result<DocPage> doc_list(const StateReader& state, std::string_view prefix,
         const auto row = doc_row_from(stored);
         if (!row) read = row.error();
         if (!row || !row->live(now_ms)) return read.ok();
-        page.more =
-            page_full(page.entries.size(), limit, bytes += row->base_bytes + row->places_bytes);
+        page.more = page_full(page.entries.size(), limit, bytes += row->bytes());
         if (page.more) return false;
-        if (!row->small()) large.push_back(page.entries.size());
+        if (!row->has_value()) large.push_back(page.entries.size());
         page.entries.push_back(entry_of(id, *row, row->value));
         return true;
       }));

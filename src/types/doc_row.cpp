@@ -41,7 +41,8 @@ DocWord doc_word(const Operation& op) {
 
 Bytes encode(const DocRow& row) {
   ipld::CborWriter out;
-  out.array(row.holds ? 15 : 14)
+  const bool has_spent = row.places > 0 && row.spent_bytes;
+  out.array(14 + row.holds.has_value() + has_spent)
       .bytes(rank_bytes(row.last))
       .unsigned_integer(static_cast<uint8_t>(row.last_word));
   out.bytes(row.last_writer.view());
@@ -59,13 +60,14 @@ Bytes encode(const DocRow& row) {
     write_rank(out, row.holds->last, row.last);
     for (const list::PublicKey& holder : row.holds->holders) out.bytes(holder.view());
   }
+  if (has_spent) out.unsigned_integer(*row.spent_bytes);
   return out.take();
 }
 
 Result<DocRow> doc_row_from(BytesView stored) {
   ipld::CborReader in(stored);
   DocRow row;
-  const size_t parts = in.array();  // 15 with the optional `holds`, else 14
+  const size_t parts = in.array();  // 14, and the optional `holds` and `spent_bytes`
   const auto last = rank_from(in.bytes(kRankBytes));
   const uint64_t word = in.unsigned_integer();
   if (!last || word > static_cast<uint8_t>(DocWord::free)) return corrupt_state("doc");
@@ -83,11 +85,15 @@ Result<DocRow> doc_row_from(BytesView stored) {
   row.places_bytes = in.unsigned_integer();
   row.marks = in.unsigned_integer();
   row.value = in.bytes();
-  if (parts == 15) {
+  if (parts > 14 && in.peek() == ipld::CborKind::array) {
     size_t left = in.array();
     row.holds = DocRow::Holds{read_rank(in, row.last), {}};
     while (in.ok() && --left > 0) row.holds->holders.push_back(read_writer(in));
   }
+  if (parts > 14U + row.holds.has_value())
+    row.spent_bytes = in.unsigned_integer();
+  else if (row.places > 0)
+    row.spent_bytes.reset();
   if (parts < 14 || !in.finish("document")) return corrupt_state("doc");
   return row;
 }

@@ -13,7 +13,8 @@ namespace ptwop::types {
 namespace {
 
 constexpr Rank kNone;
-constexpr size_t kFewPlaces = 16;  ///< Larger patches preload all patched paths.
+constexpr size_t kFewPlaces = 16;        ///< Larger patches may preload all patched paths.
+constexpr size_t kMergeBytes = 1 << 20;  ///< Patched paths are merged in portions of this size.
 constexpr size_t kOperationScanMax = 64;
 
 Bytes index_key(char kind, std::string_view id, BytesView rest = {}) {
@@ -24,6 +25,12 @@ Bytes index_key(char kind, std::string_view id, BytesView rest = {}) {
 }
 
 uint64_t bytes_of(BytesView path, BytesView value) { return path.size() + value.size(); }
+
+/// See DocRow::spent_bytes.
+uint64_t spent_bytes_of(BytesView path, BytesView value) {
+  const std::vector<BytesView> prefixes = path_prefixes(path);
+  return value.empty() || prefixes.size() < 2 ? path.size() : prefixes.end()[-2].size();
+}
 
 /// Visitor for each_patched(), which lists the patched paths at and below `path` in byte order.
 using VisitPlace = std::function<void(BytesView path, const Rank& rank, BytesView value)>;
@@ -51,10 +58,14 @@ Result<Rank> patched_by(const StateReader& state, std::string_view id, BytesView
   return *by;
 }
 
-Result<Bytes> patched(const StateReader& state, std::string_view id, BytesView base) {
+Result<Bytes> patched(const StateReader& state, std::string_view id, Bytes base) {
   std::vector<PatchedPlace> places;
+  size_t bytes = 0;
   PTWOP_CHECK(each_patched(state, id, {}, [&](BytesView path, const Rank&, BytesView value) {
     places.push_back({Bytes(path), Bytes(value)});
+    if ((bytes += bytes_of(path, value)) < kMergeBytes) return;
+    base = apply_paths(base, std::exchange(places, {}));
+    bytes = 0;
   }));
   return apply_paths(base, places);
 }
@@ -81,14 +92,14 @@ Result<std::optional<Document::Row>> Document::row(const StateReader& state, std
 }
 
 Result<Bytes> Document::value(const StateReader& state, std::string_view id, const Row& row) {
-  if (row.small()) return row.value;
+  if (row.has_value()) return row.value;
   Bytes base;
   if (row.root != kNone) {
     PTWOP_TRY(auto stored, state.get(Space::index, index_key('b', id)));
     if (!stored) return corrupt_state("doc");
     base = std::move(*stored);
   }
-  return row.places > 0 ? patched(state, id, base) : base;
+  return row.places > 0 ? patched(state, id, std::move(base)) : base;
 }
 
 Result<void> Document::operations(const StateReader& state, std::string_view id, const Row& row,
@@ -157,6 +168,13 @@ Result<Document> Document::open(State& state, std::string_view id) {
   Document out(state, id);
   PTWOP_TRY(auto row, Document::row(state, id));
   if (row) out.row_ = std::move(*row);
+  if (std::optional<uint64_t>& spent = out.row_.spent_bytes; !spent) {
+    spent = 0;
+    PTWOP_CHECK(each_patched(state, id, {}, [&](BytesView path, const Rank&, BytesView value) {
+      *spent += spent_bytes_of(path, value);
+    }));
+  }
+  if (!out.row_.small() && out.row_.has_value()) out.delta_.emplace();
   out.stored_apart_ = out.row_.apart();
   out.stored_expiry_ms_ = out.row_.expiry_ms();
   if (out.row_.holds) out.stored_holders_ = out.row_.holds->holders;
@@ -230,6 +248,7 @@ Result<void> Document::apply_put(const Rank& rank, const Operation& op) {
   row_.base_bytes = op.value.size();
   row_.expires_ms = op.time_ms;
   base_ = Bytes(op.value);
+  delta_.reset();
   new_base_ = changed_ = true;
   return {};
 }
@@ -239,7 +258,8 @@ Result<void> Document::apply_patch(const Rank& rank, const Operation& op) {
   each_patched_path(op.value, [&](const Path&, BytesView) { ++paths; });
   // No path of a patch lies below another, so it can conflict only with earlier patches.
   const bool first_patch = row_.places == 0;
-  if (paths > kFewPlaces && !first_patch) PTWOP_CHECK(read_places());
+  if (paths > kFewPlaces && !first_patch && row_.places < kFewPlaces * paths)
+    PTWOP_CHECK(read_places());
   const auto apply_path = [&](const Path& path, BytesView value) -> Result<void> {
     if (!first_patch) {
       PTWOP_TRY(const bool late, replaced(path, rank));
@@ -248,8 +268,16 @@ Result<void> Document::apply_patch(const Rank& rank, const Operation& op) {
     }
     PTWOP_CHECK(state_.put(Space::index, key('p', path), rank_bytes(rank).append(value)));
     ++row_.places;
-    row_.places_bytes += bytes_of(path, value);
-    if (places_) places_->insert_or_assign(path, Patched{rank, bytes_of(path, value)});
+    const Patched added{rank, bytes_of(path, value), spent_bytes_of(path, value)};
+    row_.places_bytes += added.bytes;
+    *row_.spent_bytes += added.spent_bytes;
+    if (places_) places_->insert_or_assign(path, added);
+    if (delta_ && rank > row_.shown)
+      delta_->push_back({path, Bytes(value)});
+    else if (delta_)  // Later patches below the path stay in effect.
+      PTWOP_CHECK(each_patched(state_, id_, path, [&](BytesView place, const Rank&, BytesView its) {
+        delta_->push_back({Bytes(place), Bytes(its)});
+      }));
     row_.marks += mark_of(rank.id);
     changed_ = true;
     return {};
@@ -284,6 +312,7 @@ Result<void> Document::clear_content() {
   row_.root = row_.shown = kNone;
   row_.base_bytes = row_.expires_ms = 0;
   base_ = Bytes();
+  delta_.reset();
   changed_ = true;
   return {};
 }
@@ -327,6 +356,7 @@ Result<void> Document::drop_places(BytesView path, const std::optional<Rank>& un
     if (places_) places_->erase(place);
     --row_.places;
     row_.places_bytes -= patched.bytes;
+    *row_.spent_bytes -= patched.spent_bytes;
     row_.marks -= mark_of(patched.rank.id);
     changed_ = true;
   }
@@ -337,7 +367,8 @@ Result<Document::Places> Document::places_in(BytesView path) const {
   Places places;
   PTWOP_CHECK(
       each_patched(state_, id_, path, [&](BytesView place, const Rank& rank, BytesView value) {
-        places.emplace_hint(places.end(), Bytes(place), Patched{rank, bytes_of(place, value)});
+        places.emplace_hint(places.end(), Bytes(place),
+                            Patched{rank, bytes_of(place, value), spent_bytes_of(place, value)});
       }));
   return places;
 }
@@ -364,9 +395,13 @@ Result<void> Document::load_base() {
 Result<void> Document::save() {
   if (row_.del < row_.shown) row_.del = kNone;
   const bool apart = row_.apart();
-  if (apart != stored_apart_ || (changed_ && row_.small())) PTWOP_CHECK(load_base());
-  if (changed_) row_.value.clear();
-  if (changed_ && row_.small() && row_.shown != kNone) {
+  const bool merges = changed_ && row_.wants_value() && row_.shown != kNone;
+  if (apart != stored_apart_ || (merges && !delta_)) PTWOP_CHECK(load_base());
+  if (changed_ && !merges) {
+    row_.value.clear();
+  } else if (merges && delta_) {
+    row_.value = apply_paths(row_.value, *std::exchange(delta_, std::nullopt));
+  } else if (merges) {
     row_.value = *base_;
     if (row_.places > 0) {
       PTWOP_TRY(row_.value, patched(state_, id_, *base_));

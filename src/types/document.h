@@ -85,7 +85,7 @@ class Document {
   Result<void> drop_places(BytesView path, const std::optional<Rank>& until);
   struct Patched {
     Rank rank;
-    uint64_t bytes = 0;
+    uint64_t bytes = 0, spent_bytes = 0;
   };
   using Places = std::map<Path, Patched, std::less<>>;
   Result<Places> places_in(BytesView path) const;
@@ -105,6 +105,8 @@ class Document {
   Row row_;
   std::optional<Places> places_;  ///< All patched paths, once loaded.
   std::optional<Bytes> base_;     ///< Value of the winning `put`, once loaded.
+  /// If set, the paths to apply to `row_.value`, which then need not be merged from all its parts.
+  std::optional<std::vector<PatchedPlace>> delta_;
   bool new_base_ = false, changed_ = false;
   bool stored_apart_ = false;                    ///< Whether index row `b` exists.
   uint64_t stored_expiry_ms_ = 0;                ///< The expiry time currently stored.

@@ -136,6 +136,29 @@ TEST_CASE("feed: a current follower sees nothing of compaction, nor of copies be
   }
 }
 
+TEST_CASE("feed: a write that was recovered from a fork is not repeated when it is copied") {
+  FeedNetwork net(2, "kv");
+  net.put(1, "common");
+  test::MemoryStore old;
+  old.copy_from(net[1].store());
+  net.put(1, "one branch");
+  net.run_ms(2'000);
+  net[1].set_online(false);
+  net[1].restart_from(old);
+  net.put(1, "other branch");
+  net[1].set_online(true);
+  net.run_ms(20'000);
+  REQUIRE(std::ranges::count(net[0].info("c").lists, "fork", &engine::ListInfo::cut) == 1);
+  for (const size_t writer : {1u, 0u}) {
+    net.end_list(writer);
+    FeedClient client(net[0]);
+    REQUIRE((client.copy.contains("one branch") && client.copy.contains("other branch")));
+    net.await_drop(0, &client);
+    net.skip_time();
+    check_undisturbed(client);
+  }
+}
+
 TEST_CASE("feed: sweeps, purges and tombstones neither reset a follower nor repeat a change") {
   for (const std::string type : {"log", "kv", "doc"})
     for (const bool purges : {false, true}) {

@@ -6,6 +6,7 @@
 
 #include "compacting.h"
 #include "types/doc_index_builder.h"
+#include "types/doc_row.h"
 #include "types/lww.h"
 
 using namespace ptwop;
@@ -405,5 +406,43 @@ TEST_CASE("any writers, any order, and all that was undone") {
     change_index(indexed, "/d", true);
     change_index(indexed, "/a/b/c", false);
     for (const char* path : {"/a", "/a/b", "/a/b/c"}) check_index(indexed, path);
+  }
+}
+
+TEST_CASE("doc: removed fields are not visited by reads and patches, in any order of arrival") {
+  Channel c(types::doc_type()), ordered(types::doc_type());
+  std::vector<Placed> all;
+  const auto add = [&](const std::string& patch) {
+    const uint64_t number = all.size() + 1;
+    all.push_back(ordered.write(1, number, number << 16, types::doc_patch_op("d", cbor(patch))));
+  };
+  constexpr size_t kRemoved = 1'000;
+  for (size_t i = 0; i < kRemoved; ++i) add(R"({"jobs":{"job)" + std::to_string(i) + R"(":null}})");
+  for (const Placed& placed : all) c.apply(placed);
+  SUBCASE("a current row") {}
+  SUBCASE("a row of format 4") {
+    auto row = *types::doc_row_from(**c.state.get(types::Space::state, "d"));
+    row.spent_bytes.reset();
+    row.value.clear();
+    REQUIRE(c.state.put(types::Space::state, "d", encode(row)).ok());
+    CHECK(read(c.state) == R"({"jobs":{}})");
+  }
+  add(R"({"first":1})");
+  c.apply(all.back());
+
+  std::mt19937 random(1);
+  for (int round = 0; round < 50; ++round) {
+    for (int i = 0; i < 4; ++i) {
+      std::string patch = std::array{"null", "{}", "1", "[2]"}[random() % 4];
+      for (size_t depth = 1 + random() % 3; depth > 0; --depth)
+        patch.insert(0, random() % 2 ? R"({"a":)" : R"({"b":)") += '}';
+      add(patch);
+    }
+    std::shuffle(all.end() - 4, all.end(), random);
+    c.state.visited = 0;
+    for (const Placed& placed : std::span(all).last(4)) c.apply(placed);
+    CHECK(read(c.state) == by_hand(all));
+    CHECK(c.state.visited < kRemoved / 10);
+    CHECK(*c.state.get(types::Space::state, "d") == *ordered.state.get(types::Space::state, "d"));
   }
 }
