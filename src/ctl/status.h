@@ -3,6 +3,7 @@
 #include <string>
 #include <vector>
 
+#include "base/json_value.h"
 #include "ctl/connection.h"
 
 namespace ptwop::ctl {

@@ -2,6 +2,7 @@
 // is the only place that decides what is wrong with a group, and what to advise.
 #pragma once
 #include "engine/channel/core.h"
+#include "engine/common/consensus_results.h"
 #include "raft/core.h"
 
 namespace ptwop::engine {

@@ -92,7 +92,7 @@ void LogStore::renew_kept_snapshot(const raft::Core& raft, Outgoing& outgoing) {
   const auto consider = [&](const raft::Id& id) {
     if (membership_->may_write(id) && access::reads(membership_->role(id))) readers.push_back(id);
   };
-  if (raft.leader()) consider(raft->leader());
+  if (raft.leader()) consider(*raft.leader());
   for (const auto& [id, peer] : raft.peers())
     if (peer.silent_ticks < raft::Core::kElectionTicks && peer.match >= log.base().index)
       consider(id);

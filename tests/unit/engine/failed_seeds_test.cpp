@@ -507,6 +507,40 @@ TEST_CASE("cut off: all members get a key from the lost branch of a revoked admi
   net.check_both({{kOwner, 7}, {kShop, 7}});
 }
 
+TEST_CASE("cut off: the admin of a Raft channel also learns the keys of a lost branch") {
+  const auto quotes_in = [](const char* type) {
+    Firm net(type, 5, std::nullopt);
+    const auto rekey = [&] {
+      net[kDeputy]->rekey("c", [](const auto&) {});
+      net.run_ms(10'000);
+    };
+    rekey();
+    for (const size_t away : {kBranch, kReader}) net[away].set_online(false);
+    test::MemoryStore image;
+    image.copy_from(net[kDeputy].store());
+    for (const size_t member : {kShop, kOwner}) {
+      net[kShop - member].set_online(false);
+      net[kDeputy].restart_from(image);
+      net[member].set_online(true);
+      for (int i = 0; i < 3; ++i) rekey();
+    }
+    net[kShop].set_online(true);
+    net.revoke_deputy();
+    size_t quotes = 0;
+    const auto count = [&](BytesView block) -> Result<void> {
+      quotes += block.find("quote") != BytesView::npos;
+      return {};
+    };
+    REQUIRE(
+        engine::read_archive(net[kOwner].store(), *net[kOwner]->directory().find("c"), {}, count)
+            .ok());
+    return quotes;
+  };
+  const size_t expected = quotes_in("kv");
+  CHECK(expected >= 3);
+  CHECK(quotes_in("raft") == expected);
+}
+
 // From the seed 9301344.
 TEST_CASE("cut off: a list with a tail is fetched again if its totals never applied") {
   Erasing net(2, 1, "count");
@@ -527,6 +561,38 @@ TEST_CASE("cut off: a list with a tail is fetched again if its totals never appl
   net.make_admin(1);
   net.run_ms(3 * kOneMinuteMs);
   CHECK(net.values(1)["n"] == ipld::CborWriter().integer(2).out());
+}
+
+TEST_CASE("cut off: taking back a summed list keeps the nodes beyond a fork") {
+  Erasing net(3, 1, "count");
+  net.join_as(1, "send");
+  net.join_as(kShop, "write");
+  Puppet admin(net, 'a', "admin");
+  const auto add = [&](int64_t by) {
+    return net.node_of(kShop, net.apply(kShop, {types::count_add_op("n", by)}));
+  };
+  const list::Node first = add(1);
+  add(1);
+  admin.govern({access::encode(access::PurgeOp{1})});
+  test::MemoryStore owner, shop;
+  owner.copy_from(net[kOwner].store());
+  shop.copy_from(net[kShop].store());
+  add(10);
+  const list::Node beyond = add(100);
+  net[kShop].set_online(false);
+  admin.govern({access::encode(admin.compaction(first, first))});
+  REQUIRE(becomes(net, kOneMinuteMs, [&] { return !erased_ends(net[1]).empty(); }));
+  net[kOwner].set_online(false);
+  net[kShop].restart_from(shop);
+  net.import(1, {list::encode(add(1'000))});
+  REQUIRE(std::ranges::count(net[1].info("c").lists, "fork", &engine::ListInfo::cut) == 1);
+  net[kOwner].restart_from(owner, true);
+  net.revoke(admin.me.did());
+  net[kOwner].set_online(true);
+  net.make_admin(1);
+  net.run_ms(3 * kOneMinuteMs);
+  CHECK(erased_ends(net[1]).empty());
+  CHECK(places_of(net[1], beyond.body).starts_with("table"));
 }
 
 // From the seed 9306998.

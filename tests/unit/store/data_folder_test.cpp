@@ -55,8 +55,8 @@ TEST_CASE("another format, a damaged or a missing one is refused and nothing is 
     CHECK(refused.error().code == Code::corrupt);
     CHECK(slurp(format) == text);
     if (text.starts_with("ptwopdb data 6")) {
-      CHECK(refused.error().message.find("format 5 (made by ptwopd 7.7.7)") != std::string::npos);
-      CHECK(refused.error().message.find("reads format 4") != std::string::npos);
+      CHECK(refused.error().message.find("format 6 (made by ptwopd 7.7.7)") != std::string::npos);
+      CHECK(refused.error().message.find("reads format 5") != std::string::npos);
     }
   }
   std::filesystem::remove(format);
