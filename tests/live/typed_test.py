@@ -156,8 +156,8 @@ class Typed(ClientCase):
     def test_values_are_stored_faithfully_or_refused(self):
         self.notes("")
         db = self.client()
-        for value, reason in (({1: "a"}, "has the key 1"), ({"a": [{None: 1}]}, r"value\['a'\]\[0\] has the key None"), ([math.nan], "NaN"),
-                              (1 << 63, "64-bit"), (-10**5000, "64-bit"), ("\udc80", "surrogate"), ({"\ud83d\ude00": 1}, "surrogate"),
+        for value, reason in (({1: "a", "1": "b"}, "has the key 1"), ({"a": [{b"k": 1}]}, r"value\['a'\]\[0\] has the key b'k'"), ([math.nan], "NaN"),
+                              (1 << 63, "64-bit"), (-10**5000, "64-bit"), ("\udc80", "surrogate"), ({"\ude00\ud83d": 1}, "surrogate"),
                               (math.inf, "cannot be stored exactly"), ({"/": "index.html"}, "CID"), ({"/": 1}, "reserved"), ({"/": CID, "a": 1}, "reserved")):
             with self.subTest(reason), self.assertRaisesRegex(ptwop.errors.InvalidParams, reason):
                 db.kv.put("notes", "k", value)
@@ -165,6 +165,14 @@ class Typed(ClientCase):
         value = [-(1 << 63), (1 << 63) - 1, 1.0, -0.0, 5e-324, True, "\U0001f600\0\n\u2028", '\\"Infinity', {"Infinity": b""}]
         db.kv.put("notes", "k", value)
         self.assertEqual(repr(db.kv.get("notes", "k")["value"]), repr(value))
+
+    def test_keys_and_surrogate_pairs_are_converted_as_by_json_dumps(self):
+        self.notes("")
+        db = self.client()
+        with self.assertLogs("ptwop") as logged:
+            db.kv.put("notes", "k", [{200: {None: b"a"}, True: "\\\ud83d\ude00", 1.5: 3, math.inf: 4}])
+        self.assertEqual(len(logged.output), 1)
+        self.assertEqual(db.kv.get("notes", "k")["value"], [{"200": {"null": b"a"}, "true": "\\😀", "1.5": 3, "Infinity": 4}])
 
     def test_errors_without_an_id_reach_the_caller(self):
         self.notes()

@@ -1,7 +1,9 @@
 """An encoded call: its bytes, how long it may take, and whether it is safe to retry."""
 import enum
+import functools
 import itertools
 import json
+import logging
 import math
 import re
 import uuid
@@ -14,7 +16,7 @@ from ptwop.values import to_json
 IDS = itertools.count(1)
 ENCODER = json.JSONEncoder(ensure_ascii=False, separators=(",", ":"))
 STRING_OR_INFINITY = re.compile(r'("[^"\\]*(?:\\.[^"\\]*)*")|Infinity')
-SURROGATE = re.compile(r"[\ud800-\udfff]")
+LONE_SURROGATE = re.compile(r"[\ud800-\udbff](?![\udc00-\udfff])|(?<![\ud800-\udbff])[\udc00-\udfff]")
 
 
 class Lane(enum.Enum):
@@ -26,11 +28,16 @@ class Lane(enum.Enum):
     HELD = enum.auto()  # Ephemeral documents last as long as their connection, so they get a dedicated one.
 
 
+@functools.cache
+def warn_once(message: str) -> None:
+    logging.getLogger("ptwop").warning(message)
+
+
 def fault(value: Any) -> str:
-    """Returns the path and reason for the first part of `value` that JSON cannot represent exactly,
+    """Returns the path and reason for the first part of `value` that JSON cannot represent,
     or "" if there is none."""
     if isinstance(value, str):
-        if not value.isascii() and SURROGATE.search(value):
+        if not value.isascii() and LONE_SURROGATE.search(value):
             return " contains a surrogate, which UTF-8 cannot encode: pass bytes instead"
     elif isinstance(value, int):
         if not -(1 << 63) <= value < 1 << 63:
@@ -40,9 +47,13 @@ def fault(value: Any) -> str:
             return " is NaN, which cannot be stored: pass None or a string"
     elif isinstance(value, dict):
         for key, part in value.items():
-            if not isinstance(key, str):
+            if isinstance(key, (int, float)) or key is None:
+                if json.dumps(key) in value:
+                    return f" has the key {key!r} also as a string: keep only one of them"
+                warn_once("A dict key that is not a string is stored and returned as a string. Convert it with str().")
+            elif not isinstance(key, str):
                 return f" has the key {key!r}, which is not a string: convert it with str()"
-            if found := fault(key) or fault(part):
+            if found := fault(str(key)) or fault(part):
                 return f"[{key!r}]{found}"
     elif isinstance(value, (list, tuple)):
         for index, part in enumerate(value):
@@ -57,7 +68,7 @@ def encode(document: dict[str, Any]) -> bytes:
     text = ENCODER.encode(document)
     if "Infinity" in text:
         text = STRING_OR_INFINITY.sub(lambda found: found[1] or "9e999", text)
-    return text.encode()
+    return text.encode(errors="backslashreplace")  # A surrogate pair becomes its JSON escapes.
 
 
 class Request:

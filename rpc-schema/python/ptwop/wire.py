@@ -3,10 +3,20 @@ import json
 import os
 import pathlib
 import socket
-from typing import Any, Protocol
+from typing import TYPE_CHECKING, Any, Protocol
 
 from ptwop.runtime import Runtime
 from ptwop.stream import Broken, Stream
+
+if TYPE_CHECKING:
+    from ptwop.http_wire import Http as Http
+else:
+    def __getattr__(name: str) -> type:
+        """Re-exports `Http` for released programs. The import is deferred, because its module imports this one."""
+        if name != "Http":
+            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+        from ptwop.http_wire import Http
+        return Http
 
 
 class Disconnected(ConnectionError):
