@@ -3,7 +3,7 @@ import { fromBase64Url, toBase64Url } from "./bases.js";
 import { concat } from "./cbor.js";
 import { ADDRESS, didOf, isKey, isTime, signFields, subtle } from "./record.js";
 import { openDatabase, resultOf, transact } from "./storage.js";
-import { toJson } from "./values.js";
+import { toJson, toJsonAt } from "./values.js";
 
 const EXPORT_PREFIX = "ptwop-author:";
 const PKCS8_HEAD = fromBase64Url("MC4CAQAwBQYDK2VwBCIEIA");  // RFC 8410; the 32-byte seed follows.
@@ -53,7 +53,7 @@ export class Author {
   async export() { return EXPORT_PREFIX + this.#seed; }
 
   async sign(address, key, value, { time_ms, expires_ms } = {}) {
-    return this.#sign(address, "put", key, time_ms, [toJson(value)], expires_ms === undefined ? [] : [expires_ms]);
+    return this.#sign(address, "put", key, time_ms, [toJsonAt(value, [], {})], expires_ms === undefined ? [] : [expires_ms]);
   }
 
   async signDeletion(address, key, { time_ms } = {}) { return this.#sign(address, "del", key, time_ms, [], []); }

@@ -2,7 +2,7 @@
 import { Disconnected, invalidRequest, LOCK_HELD, NOT_PERMITTED, OUTCOME_UNKNOWN, PtwopError, SHUTTING_DOWN, STARTING } from "./errors.js";
 import { Http } from "./http.js";
 import { METHODS } from "./methods.js";
-import { fromJson, stringify, toJsonAt } from "./values.js";
+import { fromJson, stringify, toJsonAt, warn } from "./values.js";
 
 const RETRY_PAUSE_MS = 200;
 const TIMER_MAX_MS = 2 ** 31 - 1;  // A longer timer fires at once.
@@ -32,13 +32,33 @@ const mayHaveRun = (error) => (error instanceof Disconnected ? error.sent : erro
  */
 const isInconclusive = (error) => error.code === NOT_PERMITTED || (error.retryable && error.code !== LOCK_HELD && error.code !== OUTCOME_UNKNOWN);
 
+function isOmitted(name, value) {
+  if (name === "limit" && (value === Infinity || Number.isNaN(value))) {
+    warn(`limit is ${value}, so the default applies`, "Give a finite limit, or none");
+    return true;
+  }
+  return value === undefined || (name === "ttl_ms" && value === Infinity);
+}
+
+function sqlArgument(value, path) {
+  if (!Number.isNaN(value)) return value ?? null;
+  warn(`${path.join(".")} is NaN, which SQLite treats as NULL`, "Use null instead of NaN");
+  return null;
+}
+
 function encode(method, params) {
+  const isSql = /^(sql|query)\./.test(method);
+  const inArgs = (path) => isSql && (path[0] === "args" || (path[0] === "statements" && path[2] === "args"));
   const rules = {
-    allowsInfinity: (path) => /^(sql|query)\./.test(method) && (path[0] === "args" || (path[0] === "statements" && path[2] === "args")),
+    allowsInfinity: inArgs,
+    replace(value, path) {
+      // -0 is a float when stored, but means 0 in SQL and in an integer parameter such as `by: -count`.
+      if (value === 0 && (inArgs(path) || !(path.includes("value") || path.includes("patch")))) return 0;
+      return inArgs(path) && path.indexOf("args") === path.length - 2 ? sqlArgument(value, path) : value;
+    },
   };
-  // -0 is a float when stored, but an integer parameter such as `by: -count` means 0.
-  const given = Object.entries(params).map(([name, value]) => [name, value === 0 && name !== "value" ? 0 : value]);
-  return toJsonAt(Object.fromEntries(given), [], rules);
+  const given = Object.entries(params).filter(([name, value]) => !isOmitted(name, value));
+  return Object.fromEntries(given.map(([name, value]) => [name, toJsonAt(value, [name], rules)]));
 }
 
 function checkSize(body) {
@@ -46,8 +66,13 @@ function checkSize(body) {
     throw invalidRequest(`The request exceeds ${REQUEST_BYTES_MAX} bytes: nothing was sent. Split it.`);
 }
 
-function refuseLongInteger(digits) {
-  throw new RangeError(`The result contains ${digits}, which a number cannot hold exactly. Create the client with { bigint: true }.`);
+/** Converts an integer beyond 2^53 to a number that has its exact value or prints as its digits. Throws if there is none. */
+function longToNumber(digits) {
+  const number = Number(digits), isExact = BigInt(number) === BigInt(digits), printsSame = String(number) === digits;
+  const remedy = "Create the client with { bigint: true }";
+  if (!isExact && !printsSame) throw new RangeError(`The result contains ${digits}, which a number cannot hold exactly. ${remedy}.`);
+  if (!printsSame) warn(`The result contains ${digits}, which as a number is printed and written back as ${number}`, remedy);
+  return number;
 }
 
 async function importNode() {
@@ -87,7 +112,7 @@ export class Caller {
       try {
         const result = await this.#attempt(transport, method, given, limitMs, signal);
         // A write has taken effect by now, so its result must not turn into an error.
-        return fromJson(result, this.#bigint || !reads ? BigInt : refuseLongInteger);
+        return fromJson(result, this.#bigint || !reads ? BigInt : longToNumber);
       } catch (error) {
         const retry = isUnavailable(error) && (harmless || idempotent || !mayHaveRun(error));
         if (!retry || signal?.aborted || performance.now() > until) {

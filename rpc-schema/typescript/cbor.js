@@ -48,7 +48,7 @@ function head(major, count) {
   return bytes;
 }
 
-/** Encodes the result of `toJson` or `parse`. */
+/** Encodes the result of `toJsonAt` or `parse`. */
 export function encode(json) {
   const parts = [], string = (major, bytes) => parts.push(head(major, bytes.length), bytes);
   const write = (item) => {

@@ -11,6 +11,12 @@ export class Link {
 /** Bytes are always returned as a Uint8Array. */
 export type Value = null | boolean | number | bigint | string | Uint8Array | ArrayBuffer | Link | Value[] | { [name: string]: Value };
 
+/**
+ * A value in a result. `Long` is `never` where no BigInt is returned. Members are `any`, so that a
+ * program can both assign a `Value` to one and read it as a narrower type.
+ */
+export type ResultValue<Long = bigint> = null | boolean | number | Long | string | Uint8Array | Link | any[] | { [name: string]: any };
+
 /** The request was refused. `kind` and `code` name the error; `retryable` says if the same request may succeed later. */
 export class PtwopError extends Error {
   readonly code: number;
@@ -26,7 +32,7 @@ export class Disconnected extends Error {
 
 export interface Transaction {
   /** Runs one statement. `args` is an array for ? placeholders, or an object for :name placeholders. */
-  exec(sql: string, args?: Value[] | { [name: string]: Value }): Promise<SqlExecResultResults>;
+  exec(sql: string, args?: Value[] | { [name: string]: Value }): Promise<SqlExecResultResults<ResultValue>>;
 }
 
 /** An Ed25519 key that signs records for `owned` channels. Needs WebCrypto: https://, localhost or Node 20. */
@@ -115,13 +121,17 @@ export interface Mirror {
   close(): void;
 }
 
-export interface Client extends Methods {}
-export class Client {
-  /**
-   * `where` is a socket path or an `http://…` URL; the default is the local daemon. With `bigint`,
-   * reads return integers beyond 2^53 as BigInt; without it they fail.
-   */
-  constructor(where?: string, options?: { token?: string; timeoutMs?: number; bigint?: boolean });
+export const Client: {
+  // The type parameter hides this overload from `extends Client`, which needs a single instance type.
+  /** `where` is a socket path or an `http://…` URL; the default is the local daemon. */
+  new <Off extends false>(where?: string, options?: { token?: string; timeoutMs?: number; bigint?: Off }): Client<never>;
+  /** With `bigint`, reads return integers beyond 2^53 as BigInt; without it they fail if digits would be lost. */
+  new (where?: string, options?: { token?: string; timeoutMs?: number; bigint?: boolean }): Client;
+  readonly prototype: Client;
+};
+
+/** `Client<never>` is a client without the option `bigint`. */
+export interface Client<Long = bigint> extends Methods<Long> {
   /** Calls any method, including one that is newer than this client. */
   call(method: string, params?: { [name: string]: Value | undefined }): Promise<unknown>;
   /**
@@ -129,7 +139,7 @@ export class Client {
    * copy, because the full content follows. After processing an item, you can resume by passing its
    * `at` as `since`. `signal` ends the loop.
    */
-  changes(channel: string, options?: { prefix?: string; since?: string; wait?: boolean; signal?: AbortSignal }): AsyncGenerator<(Change & { anew?: undefined; at?: string }) | { anew: true; at: string }>;
+  changes(channel: string, options?: { prefix?: string; since?: string; wait?: boolean; signal?: AbortSignal }): AsyncGenerator<(Change<ResultValue<Long>> & { anew?: undefined; at?: string }) | { anew: true; at: string }>;
   /** Opens a copy of the channel in IndexedDB, without waiting for the network. For browsers only. */
   mirror(channel: string, options?: MirrorOptions): Promise<Mirror>;
   /**

@@ -3,6 +3,7 @@ import { Caller, isUnavailable, pause } from "./caller.js";
 import { OTHER_VERSION, OVERLOADED } from "./errors.js";
 import { METHODS } from "./methods.js";
 import { Mirror } from "./mirror.js";
+import { warn } from "./values.js";
 
 export { Author } from "./author.js";
 export { Disconnected, PtwopError } from "./errors.js";
@@ -14,10 +15,16 @@ const FOLLOW_PAUSE_MS = 1000;
 
 /** Builds a call's parameters from its arguments: required ones by position, then one object with the optional ones. */
 function paramsOf(method, values) {
-  const { given } = METHODS[method], [options, ...extra] = values.slice(given.length);
-  const named = options ?? {};
-  if (Object.prototype.toString.call(named) !== "[object Object]" || extra.some((value) => value !== undefined))
-    throw new TypeError(`${method} takes (${[...given, "{ options }"].join(", ")}): nothing was sent. Pass optional parameters by name.`);
+  const { given, reads } = METHODS[method], [item, index, array] = values.slice(-3);
+  const isCallback = Array.isArray(array) && Number.isInteger(index) && array[index] === item;  // of map() or forEach()
+  const rest = values.slice(given.length, isCallback ? -2 : undefined);
+  const named = Object.prototype.toString.call(rest[0]) === "[object Object]" ? rest.shift() : {};
+  for (const extra of rest.filter((value) => (value ?? false) !== false)) {
+    const usage = `${method} takes (${[...given, "{ options }"].join(", ")})`;
+    // `condition && options` may be 0 or "", and Array.from() passes an index. In a write, a number may be a misplaced option.
+    if (extra && !(reads && typeof extra === "number")) throw new TypeError(`${usage}: nothing was sent. Pass optional parameters by name.`);
+    warn(`The argument ${JSON.stringify(extra)} is ignored`, usage);
+  }
   return { ...Object.fromEntries(given.map((name, i) => [name, values[i]])), ...named };
 }
 

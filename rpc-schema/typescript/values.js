@@ -1,9 +1,10 @@
-// Converts between JavaScript values and DAG-JSON. A value that would not be read back as it was written is refused.
+// Converts between JavaScript values and DAG-JSON. A value that would lose data is refused, and a doubtful one causes a warning.
 import { fromBase64, toBase64 } from "./bases.js";
 
 const DEPTH_MAX = 62;  // The daemon takes 64 levels of brackets, two of which are the request's own.
 const LONE_SURROGATE = /\p{Surrogate}/u;
 const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
+const OPAQUE = ["Error", "Promise", "RegExp", "String"];  // Their content is not in their fields.
 const REMEDIES = {
   Date: "Use toISOString() or getTime()",
   Map: "Use Object.fromEntries(map)",
@@ -25,14 +26,24 @@ const tagOf = (value) => Object.prototype.toString.call(value).slice(8, -1);
  * may have private state, which cannot be stored.
  */
 function isRecord(value) {
-  if (tagOf(value) !== "Object") return false;
+  const tag = tagOf(value), parent = Object.getPrototypeOf(value);
+  if (typeof value !== "object" || ArrayBuffer.isView(value) || tag in REMEDIES || OPAQUE.includes(tag)) return false;
   if (Object.keys(value).length > 0) return true;
-  const parent = Object.getPrototypeOf(value);
-  return parent === null || (Object.getPrototypeOf(parent) === null && parent.constructor?.name === "Object");
+  return parent === null || (Object.getPrototypeOf(parent) === null && Object.keys(parent).length === 0);
 }
 
+const warned = new Set();
+
+/** Prints a warning, once for each `remedy`. */
+export function warn(problem, remedy) {
+  if (!warned.has(remedy)) console.warn(`ptwop: ${problem}. ${remedy}.`);
+  warned.add(remedy);
+}
+
+const nameOf = (path) => path.join(".") || "The value";
+
 function refuse(path, problem, remedy) {
-  throw new TypeError(`${path.join(".") || "The value"} ${problem}: nothing was sent. ${remedy}.`);
+  throw new TypeError(`${nameOf(path)} ${problem}: nothing was sent. ${remedy}.`);
 }
 
 function checkText(text, path) {
@@ -44,25 +55,38 @@ function checkNumber(number, path, rules) {
   if (Number.isNaN(number) || (!Number.isFinite(number) && !rules.allowsInfinity?.(path)))
     refuse(path, `is ${number}, which cannot be stored`, "Use null or a string");
   // A number beyond the range of 64-bit integers is unambiguous: it is a float.
-  if (Number.isInteger(number) && !Number.isSafeInteger(number) && Math.abs(number) <= 2 ** 63)
-    refuse(path, `is ${number}, an integer beyond 2^53 that may have been rounded`, "Use a BigInt");
-  return number;
+  if (Math.abs(number) < 2 ** 53 || Math.abs(number) > 2 ** 63) return number;
+  const problem = `is ${number}, an integer beyond 2^53 that may have been rounded`;
+  if (Math.abs(number) === 2 ** 63) refuse(path, problem, "Use a BigInt");
+  warn(`${nameOf(path)} ${problem}`, "Use a BigInt");
+  return rules.keepsNumbers ? number : BigInt(String(number));  // The printed digits match what released clients stored.
 }
 
 function objectToJson(object, path, rules) {
   const isDagJson = Object.keys(object).length === 1 && typeof (object["/"]?.bytes ?? object["/"]) === "string";  // a link or bytes
   if (Object.hasOwn(object, "/") && !isDagJson) refuse(path, 'has the key "/", which is reserved', "Use a Link or a Uint8Array, or rename the key");
   if (Object.getOwnPropertySymbols(object).some((key) => Object.prototype.propertyIsEnumerable.call(object, key)))
-    refuse(path, "has a symbol as a key", "Use string keys");
-  const members = Object.entries(object).filter(([, member]) => member !== undefined);
+    warn(`${nameOf(path)} has a symbol as a key, which is left out`, "Use string keys");
+  const members = Object.entries(object).filter(([name, member]) => {
+    if (typeof member !== "function") return member !== undefined;
+    warn(`${nameOf([...path, name])} is a function, which is left out`, "Pass only data");
+    return false;
+  });
   return Object.fromEntries(members.map(([name, member]) => [checkText(name, path), toJsonAt(member, [...path, name], rules)]));
 }
 
 /**
  * Returns a checked copy of `value` in the form of DAG-JSON, for `stringify`. Throws a TypeError that names the `path` of what
- * cannot be stored. `rules.allowsInfinity(path)` says where infinity is accepted.
+ * cannot be stored. `rules.allowsInfinity(path)` says where infinity is accepted, and `rules.replace(value, path)` converts each
+ * part first. A whole number beyond 2^53 becomes a BigInt, unless `rules.keepsNumbers` is set.
  */
 export function toJsonAt(value, path, rules) {
+  if (typeof value?.toJSON === "function" && Object.hasOwn(value, "toJSON")) value = value.toJSON();
+  if (rules.replace) value = rules.replace(value, path);
+  if (value === undefined && typeof path.at(-1) === "number") {
+    warn(`${nameOf(path)} is undefined, and is stored as null`, "Use null in arrays");
+    return null;
+  }
   if (value === null || typeof value === "boolean") return value;
   if (typeof value === "string") return checkText(value, path);
   if (typeof value === "number") return checkNumber(value, path, rules);
@@ -80,9 +104,9 @@ export function toJsonAt(value, path, rules) {
   return refuse(path, `is of type ${value.constructor?.name || tag}, which cannot be stored`, remedy);
 }
 
-export const toJson = (value) => toJsonAt(value, [], {});
+export const toJson = (value) => toJsonAt(value, [], { keepsNumbers: true });
 
-/** JSON.stringify for the result of `toJson`, exact for every number. */
+/** JSON.stringify for the result of `toJsonAt`, exact for every number. */
 export function stringify(json) {
   if (typeof json === "bigint") return String(json);
   if (typeof json === "number") {

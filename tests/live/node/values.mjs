@@ -34,8 +34,8 @@ await run({
     const circular = {};
     circular.self = circular;
     const values = [new Date(0), new Map([[1, 2]]), new Set([1]), new Blob(["a"]), new Float32Array(1), new Int8Array(1), new DataView(new ArrayBuffer(1)),
-      /a/, new Error("a"), new URL("a:b"), Promise.resolve(), new (class User { #name = "a"; })(), Object.create({ inherited: 1 }), Object("a"), () => {},
-      Symbol("a"), { [Symbol("a")]: 1 }, NaN, Infinity, -Infinity, 2 ** 53, -(2 ** 63), 2n ** 63n, [undefined], new Array(1),
+      /a/, new Error("a"), new URL("a:b"), Promise.resolve(), new (class User { #name = "a"; })(), Object.create({ inherited: 1 }), Object("a"), [() => {}],
+      Symbol("a"), Object.assign(new Error("a"), { code: 1 }), NaN, Infinity, -Infinity, 2 ** 63, -(2 ** 63), 2n ** 63n, { toJSON: () => NaN },
       { "/": 1 }, { "/": CID, a: 2 }, new Link({}), "\ud83d", "a\ude00", { "\ud83d": 1 }, circular, nested(62, 1), nested(60, new Uint8Array(1))];
     for (const [i, value] of values.entries())
       await assert.rejects(db.doc.put("doc", "d", { field: value }), { name: "TypeError", message: /^value\.field.* nothing was sent/ }, `value ${i}`);
@@ -44,10 +44,11 @@ await run({
       () => db.kv.put("kv", "\ud83d", 1),
       () => db.kv.put("kv", "k", 1, { ttl_ms: NaN }),
       () => db.kv.put("kv", "k", 1, 60_000),
+      () => db.kv.put("kv", "k", 1, { if_version: () => 1 }),
       () => db.count.add("count", 5),
       () => db.count.add("count", { key: "a" }, 5),
-      () => db.sql.query("sql", "select ?", { args: [NaN] }),
-      () => db.sql.query("sql", "select 1", { limit: Infinity }),
+      () => db.sql.query("sql", "select ?", { args: [[NaN]] }),
+      () => db.sql.query("sql", "select 1", { timeout_ms: Infinity }),
     ]) await assert.rejects(call, { name: "TypeError", message: /nothing was sent/ }, String(call));
     await assert.rejects(db.kv.put("kv", "k", "€".repeat(1_500_000)), { name: "PtwopError", kind: "invalid_request" });
     await db.doc.batch("doc", [{ patch: { id: "d", patch: { a: null }, if_version: undefined } }]);
