@@ -15,7 +15,8 @@ from browser import PROGRAM, Browser
 from daemon import REPO, Daemon
 from kubo_nodes import free_port
 
-TOOLS = ("esbuild@0.28.2", "typescript@5.9.3", "vite@5.4.21")  # They all run on Node 18.
+TYPESCRIPT = "typescript@5.9.3"
+TOOLS = ("esbuild@0.28.2", TYPESCRIPT, "vite@5.4.21")  # They all run on Node 18.
 APP = """
 import { Client } from "ptwop";
 

@@ -14,7 +14,17 @@ from daemon import REPO, Daemon, Schemas
 RELEASED, RELEASED_WITH_SQL = "34ecff3", "9542e76"
 # The later release takes several times as long to build with optimization.
 OPTIONS = {RELEASED: [], RELEASED_WITH_SQL: ["-Doptimization=0", "-Dunity=on", "-Dunity_size=8"]}
+RELEASES_WITH_CLIENTS = (RELEASED_WITH_SQL, "77dcc7f")
 CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "ptwopdb/released"
+
+
+def extract(commit, folder, *paths):
+    """Writes the commit's files, or only `paths`, into `folder`. Skips the test in a shallow clone."""
+    if subprocess.run(["git", "cat-file", "-e", commit], cwd=REPO, capture_output=True).returncode:
+        raise unittest.SkipTest(f"the history of this checkout does not go back to {commit}")
+    folder.mkdir(parents=True, exist_ok=True)
+    subprocess.run(["tar", "-x"], cwd=folder, input=subprocess.check_output(["git", "archive", commit, *paths], cwd=REPO), check=True)
+    return folder
 
 
 def build(commit=RELEASED):
@@ -22,9 +32,6 @@ def build(commit=RELEASED):
     folder = CACHE / commit
     if folder.exists():
         return folder
-    archive = subprocess.run(["git", "archive", commit], cwd=REPO, capture_output=True)
-    if archive.returncode:
-        raise unittest.SkipTest(f"the history of this checkout does not go back to {commit}")
     CACHE.mkdir(parents=True, exist_ok=True)
     with contextlib.ExitStack() as stack:
         fcntl.flock(stack.enter_context((CACHE / ".lock").open("w")), fcntl.LOCK_EX)  # another suite may be building it
@@ -32,7 +39,7 @@ def build(commit=RELEASED):
             return folder
         new = pathlib.Path(tempfile.mkdtemp(prefix=".new-", dir=CACHE))
         stack.callback(shutil.rmtree, new, ignore_errors=True)
-        subprocess.run(["tar", "-x"], cwd=new, input=archive.stdout, check=True)
+        extract(commit, new)
         subprocess.run(["meson", "setup", "build", "--buildtype=release", *OPTIONS[commit]], cwd=new, check=True)
         subprocess.run(["ninja", "-C", "build", "src/app/ptwopd"], cwd=new, check=True)
         new.rename(folder)

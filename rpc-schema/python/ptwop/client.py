@@ -14,7 +14,7 @@ from ptwop.methods import AsyncMethods, Methods
 from ptwop.request import Lane, Request
 from ptwop.runtime import Asyncio, Blocking, finish
 from ptwop.session import Session
-from ptwop.wire import Disconnected as Disconnected  # Released programs import it from here.
+from ptwop.wire import Disconnected as Disconnected  # For released programs.
 from ptwop.wire import Socket, Wire
 
 # The maximum number of concurrent calls per client and lane; further calls queue. The daemon
