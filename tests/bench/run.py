@@ -40,6 +40,7 @@ import order  # noqa: E402
 import signed  # noqa: E402
 import space  # noqa: E402
 import wide_area  # noqa: E402
+import worst_cases  # noqa: E402
 
 DRIVER = ptwop.BUILD / "tests/bench/bench_driver"
 KEYS = 100_000
@@ -53,7 +54,7 @@ LIVE_LAG_S = 1.0
 STREAMS = 1_000
 LIST_BYTES = 16 << 20  # after which a writer begins a new one
 SECTIONS = ("reads", "writes", "encryption", "growth", "memory", "visible", "replicated", "cold", "live", "gap", "million", "http", "order", "databases",
-            "owned", "space", "mirror", "bulk", "repair")
+            "owned", "space", "mirror", "bulk", "repair", "worst_cases")
 ON_REQUEST = ("networks", "traffic")  # they need root
 
 
@@ -334,6 +335,12 @@ class Bench:
                            f"a tenth: {small.seconds:.3f} s; {small.mebibytes:.0f} MiB", f"{time_ratio:.1f}×; {memory_ratio:.1f}×",
                            f"≤ {growth.TIME_GOAL}×; ≤ {growth.MEMORY_GOAL}×; ≤ {growth.WAIT_GOAL_MS} ms",
                            time_ratio <= growth.TIME_GOAL and memory_ratio <= growth.MEMORY_GOAL and wait_ms <= growth.WAIT_GOAL_MS)
+
+    def worst_cases(self):
+        for scenario in worst_cases.SCENARIOS:
+            with ptwop.Daemon(self.fresh("worst")) as one:
+                for what, seconds, goal in worst_cases.measure(scenario, one):
+                    self.table.add(what, f"{seconds:.2f} s", "", "", f"< {goal:.2f} s", seconds < goal)
 
     @staticmethod
     def restart_ms(one):

@@ -24,7 +24,6 @@ TIME_LIMIT_S = 600
 FULL_CHECK_EVERY = 10
 CLIENTS = 4
 WINDOW = 24
-READY_CPU_LIMIT_S = 1.0
 TYPES = ("log", "count", "kv")
 
 
@@ -145,7 +144,6 @@ class Killed(unittest.TestCase):
                 fixtures.share(kind, kind, daemon, other)
             clients = [Client(f"client {number}") for number in range(CLIENTS)]
             killed = collections.Counter()
-            slowest = 0.0
             for kill in range(1, KILLS + 1):
                 for client in clients:
                     if not (kill > 1 and client.thread.is_alive()):
@@ -162,8 +160,6 @@ class Killed(unittest.TestCase):
                 for client in clients:
                     client.thread.join(PATIENCE_S)
                 daemon.start()
-                slowest = max(slowest, daemon.cpu_seconds())
-                self.assertLess(slowest, READY_CPU_LIMIT_S)
                 self.check_sums(daemon, clients)
                 self.check_fresh(daemon, clients)
                 if killed["daemon"] % FULL_CHECK_EVERY == 0:
@@ -192,7 +188,7 @@ class Killed(unittest.TestCase):
                 self.assertEqual(len(fixtures.lists_of(other, kind, daemon)), 1, "a restart continues its list")
             wait_until(lambda: daemon.call("system.info")["outbox"] == 0)
             print(f"  {acknowledged} writes acknowledged; {killed['daemon']} times the daemon and {killed['Kubo']} times its "
-                  f"Kubo killed; ready after {slowest:.2f} s of work at most")
+                  "Kubo killed")
 
 
 if __name__ == "__main__":

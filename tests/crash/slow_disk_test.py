@@ -12,11 +12,10 @@ import time
 import unittest
 
 import fixtures
-from daemon import BUILD, PATIENCE_S, Daemon
+from daemon import BUILD, PATIENCE_S, Daemon, wait_until
 
 SHIM = BUILD / "tests/crash/libslow_disk.so"
 HANG_MS = 3_600_000  # until the test lets it go
-QUICK_S = 10.0       # a read that waited for the disk would take as long as that hangs
 ROUNDS = 8
 CLIENTS = 4
 
@@ -153,10 +152,9 @@ class Slow(fixtures.FolderCase):
         self.daemon.slow(**how)
         put = Pending(self.daemon, "kv.put", channel="kv", key="new", value=1)
         add = Pending(self.daemon, "count.add", channel="count", by=2)
+        slowest = self.slowest_read(2)  # A read that waited for the disk would never return.
         beats = self.notified.count("WATCHDOG=1")
-        slowest = self.slowest_read(2)
-        self.assertLess(slowest, QUICK_S)
-        self.assertGreater(self.notified.count("WATCHDOG=1"), beats + 4, "systemd would end it, though it serves")
+        wait_until(lambda: self.notified.count("WATCHDOG=1") > beats + 4)  # Otherwise systemd would end it.
         for one in (put, add):
             self.assertFalse(one.answered(0.1), "acknowledged before it was synced")
         self.daemon.well()
@@ -183,7 +181,6 @@ class Slow(fixtures.FolderCase):
         for writer in writers:
             writer.start(self.daemon)
         slowest = self.slowest_read(4)
-        self.assertLess(slowest, QUICK_S)
         # What was taken is finished and answered before it ends, on a disk that stays slow.
         self.daemon.stop()
         for writer in writers:

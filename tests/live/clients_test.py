@@ -6,7 +6,7 @@ import select
 import unittest
 
 import fixtures
-from daemon import Daemon, RpcError, wait_until
+from daemon import PATIENCE_S, Daemon, RpcError, wait_until
 
 READER, WRITER, OTHER = 51001, 51002, 51003
 GROUP, WRITERS = 52000, 52001  # the socket's folder's, and one that a rule names
@@ -85,7 +85,7 @@ class Clients(fixtures.FolderCase):
     def test_admin(self):
         daemon = self.start(f"uid:{OTHER}=admin")
         self.assertEqual(self.as_user(OTHER, [GROUP], self.READ, self.WRITE, self.ADMIN, self.STOP), ["ok"] * 4)
-        self.assertEqual(daemon.process.wait(5), 0)
+        self.assertEqual(daemon.process.wait(PATIENCE_S), 0)
 
     def test_without_rules_the_group_is_as_the_daemon_itself(self):
         self.start()

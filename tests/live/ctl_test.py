@@ -151,7 +151,7 @@ class EveryMethod(Live):
         for command in (["system", "stop"], ["identity", "rotate"]):
             with support.Daemon(self.folder / command[1], binary=PTWOPD) as stopped:
                 self.assertTrue(json.loads(run(stopped.socket_path, *command).stdout)["stopping"])
-                self.assertEqual(stopped.process.wait(10), 0)
+                self.assertEqual(stopped.process.wait(LIMIT_S), 0)
 
     def test_help_of_every_method_is_its_schema(self):
         for name, schema in self.daemon.schemas.methods.items():
@@ -840,10 +840,12 @@ class Fakes(Folder):
             self.assertIn(b"larger than", self.ctl("system", "ready", code=UNREACHABLE).stderr)
 
     def test_timeout(self):
-        with self.fake(system__ready=lambda _: time.sleep(5)):
-            started = time.monotonic()
+        def late(_):
+            time.sleep(25)  # A client that used the default timeout of 30 s would get this response.
+            return {"ready": True, "reason": ""}
+
+        with self.fake(system__ready=late):
             self.assertIn(b"No response within 0.2 s", self.ctl("system", "ready", "--timeout", "0.2", code=UNREACHABLE).stderr)
-            self.assertLess(time.monotonic() - started, 3)
             self.ctl("batch", "--timeout", "0.2", stdin=b"system ready\n", code=UNREACHABLE)
 
     def test_wait_for_a_socket_that_is_not_there_yet(self):

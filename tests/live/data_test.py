@@ -124,12 +124,13 @@ class Contents(OfflineCase):
     def test_time_to_live(self):
         name = self.channel("kv")
         self.connection.call("kv.put", channel=name, key="k", value="old")
+        self.connection.call("kv.put", channel=name, key="k", value="lasting", ttl_ms=3_600_000)
+        self.assertEqual(self.connection.call("kv.get", channel=name, key="k")["value"], "lasting")
         self.connection.call("kv.put", channel=name, key="k", value="brief", ttl_ms=300)
         self.connection.call("kv.batch", channel=name, ops=[{"put": {"key": "b", "value": 1, "ttl_ms": 300}},
                                                             {"put": {"key": "stays", "value": 1, "ttl_ms": None}}])
-        self.assertEqual(self.connection.call("kv.get", channel=name, key="k")["value"], "brief")
         left = [{"key": "stays", "value": 1}]
-        wait_until(lambda: self.connection.call("kv.list", channel=name)["entries"] == left, 3)
+        wait_until(lambda: self.connection.call("kv.list", channel=name)["entries"] == left)
         self.refused("not_found", "kv.get", {"channel": name, "key": "k"})  # it hides what is older
         for ttl in (0, -1, 1.5, "1", 2**63):
             self.refused("invalid_params", "kv.put", {"channel": name, "key": "k", "value": 1, "ttl_ms": ttl})
@@ -169,7 +170,7 @@ class Contents(OfflineCase):
         self.connection.call("kv.put", channel=name, key="k", value=1)
         found = self.connection.call("kv.get", channel=name, key="k", siblings=True)
         self.assertEqual((found["writer"], found["siblings"]), (self.connection.call("identity.show")["id"], []))
-        self.assertLess(abs(found["time_ms"] - before), 5000)
+        self.assertTrue(before - 5000 < found["time_ms"] < time.time() * 1000 + 5000)
         self.assertNotIn("siblings", self.connection.call("kv.get", channel=name, key="k", siblings=False))
 
     def pages(self, method, limit, **params):
@@ -269,21 +270,16 @@ class ExactlyOnce(OfflineCase):
 
 
 class Deleted(OfflineCase):
-    def test_reads_do_not_pass_the_same_deleted_keys_again(self):
+    def test_reads_find_a_new_key_among_the_deleted_keys_that_they_skip(self):
         call, keys = self.connection.call, [f"k{number:05}" for number in range(30_000)]
-
-        def cpu_of(calls):
-            before = self.daemon.cpu_seconds()
-            results = self.connection.pipeline(calls, window=1, check_requests=False)
-            self.assertEqual([one for one in results if isinstance(one, RpcError)], [])
-            return self.daemon.cpu_seconds() - before
-
         for kind, word in (("kv", "key"), ("doc", "id")):
             ops = [{"put": {word: key, "value": {}}} for key in [*keys, "last"]] + [{"del": {word: key}} for key in keys]
-            writing = cpu_of((f"{kind}.batch", {"channel": kind, "ops": ops[first:first + 1000]}) for first in range(0, len(ops), 1000))
+            batches = [(f"{kind}.batch", {"channel": kind, "ops": ops[first:first + 1000]}) for first in range(0, len(ops), 1000)]
+            results = self.connection.pipeline(batches, window=1, check_requests=False)
+            self.assertEqual([one for one in results if isinstance(one, RpcError)], [])
             self.assertEqual([one[word] for one in call("channel.changes", channel=kind)["changes"]], ["last"])
-            for read in ((f"{kind}.list", {"channel": kind}), ("query.run", {"sql": f"SELECT count(*) FROM {kind}"})):
-                self.assertLess(cpu_of([read] * 60), writing / 2, read)
+            self.assertEqual([one[word] for one in call(f"{kind}.list", channel=kind)["entries"]], ["last"])
+            self.assertEqual(call("query.run", sql=f"SELECT count(*) FROM {kind}")["rows"], [[1]])
             call(f"{kind}.put", channel=kind, value={}, **{word: keys[15_000]})
             for reverse, found in ((False, [keys[15_000], "last"]), (True, ["last", keys[15_000]])):
                 self.assertEqual([one[word] for one in call(f"{kind}.list", channel=kind, reverse=reverse)["entries"]], found)

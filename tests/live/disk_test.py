@@ -139,7 +139,7 @@ class FullDisk(fixtures.FolderCase):
 
         self.daemon.free()
         add = [("count.add", {"channel": "count", "by": 2})]
-        wait_until(lambda: isinstance(self.daemon.pipeline(add)[0], dict), 20, 0.2)
+        wait_until(lambda: isinstance(self.daemon.pipeline(add)[0], dict), interval_s=0.2)
         self.assertEqual(self.daemon.call("count.get", channel="count")["value"], counted + 2)
         self.daemon.call("kv.put", channel="kv", key="after", value=1)
         self.assertEqual(self.keys(), self.written | {"after"})

@@ -308,11 +308,12 @@ class Http(HttpCase):
         self.assertIn("default-src 'none'", answer.getheader("Content-Security-Policy"))
 
     def test_token_command(self):
+        before = int(time.time() * 1000)
         made = subprocess.run([PTWOPCTL, "--socket", self.daemon.socket_path, "--raw", "token", "add", "by hand", "--role", "read",
                                "--channel", "kv", "--expires", "30d"], check=True, capture_output=True, text=True).stdout
         listed = {one["name"]: one for one in self.daemon.call("token.list")["tokens"]}["by hand"]
         self.assertEqual((listed["role"], len(listed["channels"])), ("read", 1))
-        self.assertAlmostEqual(listed["expires_ms"], (time.time() + 30 * 86400) * 1000, delta=60_000)
+        self.assertTrue(before <= listed["expires_ms"] - 30 * 86_400_000 <= time.time() * 1000)
         self.assertEqual(self.ask("GET", "/kv/kv", token=made.strip())[0], 200)
 
 

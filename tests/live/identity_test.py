@@ -191,7 +191,7 @@ class Carry(Case):
         other = self.make("other").start()
         imported = other.call("identity.import", **{"from": str(there)})
         self.assertEqual(imported, {"id": fixtures.identity(self.daemon), "stopping": True, "passphrase": True})
-        self.assertEqual(other.process.wait(5), STOPPED)
+        self.assertEqual(other.process.wait(PATIENCE_S), STOPPED)
         self.with_credential(other, "own").start()
         self.assertEqual(fixtures.identity(other), fixtures.identity(self.daemon))
         # From under one passphrase to another.
@@ -219,7 +219,7 @@ class Carry(Case):
         done = other.ctl("identity", "import", there)
         self.assertEqual(done.returncode, 0, done.stderr)
         self.assertIn(was, done.stdout)
-        self.assertEqual(other.process.wait(5), STOPPED)
+        self.assertEqual(other.process.wait(PATIENCE_S), STOPPED)
         # Without the passphrase it does not start, and says how to stay who it was.
         done = self.run_it("--socket", other.socket_path, "--kubo", "none", daemon=other, passphrase="q")
         self.assertEqual(done.returncode, CONFIG, done.stderr)
@@ -249,7 +249,7 @@ class Carry(Case):
         self.assertFalse((self.daemon.data / "identity.next").exists())
         self.daemon.call("channel.leave", channel="kv")
         self.assertTrue(self.daemon.call("identity.import", **{"from": str(there)})["stopping"])
-        self.assertEqual(self.daemon.process.wait(5), STOPPED)
+        self.assertEqual(self.daemon.process.wait(PATIENCE_S), STOPPED)
         self.daemon.start()
         self.assertEqual(fixtures.identity(self.daemon), fixtures.identity(other))
 
@@ -260,7 +260,7 @@ class Carry(Case):
         other = self.make("other").start()
         other.call("identity.export", to=str(there), clear=True)
         self.daemon.call("identity.import", **{"from": str(there)})
-        self.daemon.process.wait(5)
+        self.daemon.process.wait(PATIENCE_S)
         data = self.daemon.data
         (data / "rocksdb").rename(data / "replaced")
         (data / "store.key").unlink()
@@ -310,7 +310,7 @@ class Rotate(Case):
     def rotate(self):
         done = self.daemon.call("identity.rotate")
         self.assertTrue(done["stopping"])
-        self.assertEqual(self.daemon.process.wait(5), STOPPED)
+        self.assertEqual(self.daemon.process.wait(PATIENCE_S), STOPPED)
         return done["id"]
 
     def is_now(self, did):
@@ -426,7 +426,7 @@ class Memory(Case):
                                 if "ready" in line or "RLIMIT" in line))
         finally:
             done.terminate()
-            done.wait(5)
+            done.wait(PATIENCE_S)
             done.stderr.close()
 
 

@@ -9,7 +9,7 @@ import unittest
 
 import fixtures
 import kubo_nodes
-from daemon import Daemon, wait_until
+from daemon import PATIENCE_S, Daemon, wait_until
 from fixtures import cid_of, connected, share, wait_for
 
 
@@ -28,7 +28,7 @@ class Case(fixtures.FolderCase):
         self.stack.callback(daemon.kill)
         return daemon.start()
 
-    def log_says(self, daemon, pattern, timeout_s=10):
+    def log_says(self, daemon, pattern, timeout_s=PATIENCE_S):
         return wait_until(lambda: re.search(pattern, daemon.log_path.read_text(), re.IGNORECASE), timeout_s)
 
 

@@ -4,7 +4,7 @@ another."""
 import unittest
 
 import fixtures
-from daemon import wait_until
+from daemon import PATIENCE_S, wait_until
 from fixtures import TrioCase, identity, share, wait_for
 
 setUpModule = fixtures.set_up_trio
@@ -74,7 +74,7 @@ class Members(TrioCase):
         for daemon in (self.b, self.a):  # who may write, and the creator
             old = identity(daemon)
             fresh = daemon.call("identity.rotate")["id"]
-            daemon.process.wait(5)
+            daemon.process.wait(PATIENCE_S)
             daemon.start()
             self.assertEqual(identity(daemon), fresh)
             wait_until(lambda daemon=daemon: info(daemon, self.name)["writable"])

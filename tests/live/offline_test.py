@@ -118,7 +118,7 @@ class KuboGoesAway(TrioCase):
         share(self.name, "kv", self.a, self.b)
         self.addCleanup(self.start_again)
         self.trio.k2.kill()
-        wait_until(lambda: not connected(self.b), 20)
+        wait_until(lambda: not connected(self.b))
         info = self.b.call("system.info")["kubo"]
         self.assertEqual((info["state"], info["version"], info["peer_id"]), ("offline", None, None))
         at = self.b.call("kv.put", channel=self.name, key="b", value="while offline")["at"]
@@ -126,7 +126,7 @@ class KuboGoesAway(TrioCase):
         self.assertGreater(self.b.call("system.info")["outbox"], 0)
         other = self.a.call("kv.put", channel=self.name, key="a", value="meanwhile")["at"]
         self.start_again()
-        wait_until(lambda: connected(self.b), 20)
+        wait_until(lambda: connected(self.b))
         self.assertTrue(self.b.call("system.info")["kubo"]["version"].startswith("0."))
         wait_for(self.a, self.name, at)
         wait_for(self.b, self.name, other)

@@ -1,9 +1,10 @@
 """`query.run`: SQL over the channels of one moment, and nothing but that."""
 
-import threading
+import json
+import select
 import time
 
-from daemon import PATIENCE_S, Daemon
+from daemon import PATIENCE_S, Daemon, wait_until
 from fixtures import OfflineCase
 
 
@@ -213,9 +214,9 @@ class Questions(OfflineCase):
                 self.assertEqual(self.ask(f'SELECT id FROM "deep.n" WHERE {where} ORDER BY {order} LIMIT 50'), inside, (where, order))
         self.assertNotIn("B-TREE", self.plan('SELECT * FROM "deep.n" ORDER BY id DESC LIMIT 1'))
         self.assertIn("t=", self.plan("""SELECT * FROM "deep.n" WHERE t = 'a'"""))
-        before = self.daemon.cpu_seconds()
-        self.assertEqual(self.ask('SELECT count(*) FROM "deep.n" a JOIN "deep.n" b ON b.id = a.id + 1', timeout_ms=60_000), [[19999]])
-        self.assertLess(self.daemon.cpu_seconds() - before, 2)
+        join = 'SELECT count(*) FROM "deep.n" a JOIN "deep.n" b ON b.id = a.id + 1'
+        self.assertIn("id=", self.plan(join))
+        self.assertEqual(self.ask(join, timeout_ms=60_000), [[19999]])
 
     def test_bounds_hold_in_databases(self):
         self.create("sql", "large")
@@ -251,15 +252,15 @@ class Questions(OfflineCase):
         self.refused("too_large", "query.run", {"sql": "SELECT " + ", ".join(["?1"] * 50), "args": ["x" * 600_000]})
         self.assertEqual(self.ask("SELECT 1;; -- x\n ;"), [[1]])
         # Others go on meanwhile.
-        slow = threading.Thread(target=lambda: self.daemon.connect(validate=False).exchange(
-            {"jsonrpc": "2.0", "id": 1, "method": "query.run", "params": {"sql": endless + "max(x) FROM t", "timeout_ms": 2000}}))
-        slow.start()
-        started = time.monotonic()
-        self.create("count", "meanwhile")
-        self.connection.call("count.add", channel="meanwhile")
-        self.assertEqual(self.ask("SELECT value FROM meanwhile"), [[1]])
-        self.assertLess(time.monotonic() - started, 2)
-        slow.join()
+        with self.daemon.connect(validate=False) as slow:
+            before = self.daemon.cpu_seconds()
+            params = {"sql": endless + "max(x) FROM t", "timeout_ms": 600_000}
+            slow.send(json.dumps({"jsonrpc": "2.0", "id": 1, "method": "query.run", "params": params}).encode() + b"\n")
+            wait_until(lambda: self.daemon.cpu_seconds() > before + 0.1)
+            self.create("count", "meanwhile")
+            self.connection.call("count.add", channel="meanwhile")
+            self.assertEqual(self.ask("SELECT value FROM meanwhile"), [[1]])
+            self.assertEqual(select.select([slow.socket], [], [], 0)[0], [], "the slow query ended first")
 
 
 class Cursors(OfflineCase):

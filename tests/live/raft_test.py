@@ -7,7 +7,7 @@ import unittest
 
 import fixtures
 import voters
-from daemon import PTWOPCTL, Daemon, RpcError, wait_until
+from daemon import PATIENCE_S, PTWOPCTL, Daemon, RpcError, wait_until
 from fixtures import identity
 from voters import ThreeCase
 
@@ -183,7 +183,7 @@ class Alone(fixtures.FolderCase):
         self.assertEqual(self.one.call("raft.put", channel="seats", key="k", value=2, request="once")["version"], version)
         self.one.call("system.backup", to=str(self.folder / "backup"))
         self.one.call("identity.rotate")
-        self.one.process.wait(10)
+        self.one.process.wait(PATIENCE_S)
         self.one.start()
         self.assertEqual(self.one.call("raft.get", channel="seats", key="k")["value"], 1)
         self.assertGreater(self.one.call("raft.put", channel="seats", key="k", value=3)["version"], version)

@@ -4,7 +4,7 @@ import copy
 import json
 import unittest
 
-from daemon import Daemon, Schemas
+from daemon import PATIENCE_S, Daemon, Schemas
 from fixtures import ELSEWHERE, NO_ENTRY, NO_TOKEN, OfflineCase
 
 SOMEBODY = "did:key:z6MkhaXgBZDvotDkL5257faiztiGiC2QtKLGpbnnEGta2doK"
@@ -174,7 +174,7 @@ class Methods(OfflineCase):
                     results[method] = connection.call(method, **params)
                     volatile = example.get("x-volatile", [])
                     self.assertEqual(without(results[method], volatile), without(example["result"], volatile), method)
-            fresh.process.wait(5)  # the last one is system.stop
+            fresh.process.wait(PATIENCE_S)  # the last one is system.stop
             self.assertEqual(fresh.process.returncode, 0)
 
     # What cannot be provoked on a healthy daemon without Kubo. sync_test.py has those of roles.

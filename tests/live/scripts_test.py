@@ -189,14 +189,14 @@ class Demo(Started):
                 process, pids = self.keep()
                 self.assertEqual(len(pids), 4)
                 process.send_signal(number)
-                self.assertEqual(process.wait(20), code)
+                self.assertEqual(process.wait(PATIENCE_S), code)
                 self.all_gone(pids)
 
     def test_a_daemon_that_ends(self):
         process, pids = self.keep()
         daemons = [pid for pid in pids if pathlib.Path(f"/proc/{pid}/comm").read_text().strip() == "ptwopd"]
         os.kill(daemons[0], signal.SIGKILL)
-        self.assertEqual(process.wait(20), 1)
+        self.assertEqual(process.wait(PATIENCE_S), 1)
         self.says("A daemon exited")
         self.all_gone(pids)
 

@@ -4,7 +4,6 @@ import contextlib
 import json
 import pathlib
 import sqlite3
-import statistics
 import threading
 import unittest
 
@@ -29,22 +28,6 @@ class Alone(fixtures.FolderCase):
         super().setUp()
         self.one = self.daemon("one", None)
         self.one.call("channel.create", name="shop", type="sql")
-
-    def test_other_partitions_do_not_slow_a_write_down(self):
-        def cost(daemon):
-            before = daemon.cpu_seconds()
-            for _ in range(300):
-                execute(daemon, "insert into t values (1)", partition="first", timeout_ms=60_000)
-            return daemon.cpu_seconds() - before
-
-        alone = self.daemon("alone", None)
-        alone.call("channel.create", name="shop", type="sql")
-        for daemon in (alone, self.one):
-            daemon.call("sql.migrate", channel="shop", version=1, statements=[{"sql": "create table t(v)"}])
-        self.one.pipeline([("sql.exec", {"channel": "shop", "partition": f"p{number}", "statements": [{"sql": "select 1"}], "timeout_ms": 60_000})
-                           for number in range(1000)])
-        # CPU time varies with the machine's load, so the two daemons take turns.
-        self.assertLess(statistics.median(cost(self.one) / cost(alone) for _ in range(5)), 2)
 
     def test_a_transaction_is_whole(self):
         made = execute(self.one, "create table stock(item text primary key, left_over integer check (left_over >= 0))", ("insert into stock values (?, ?), (?, ?)", ["tea", 2, "cup", 1]))
@@ -284,9 +267,7 @@ class Alone(fixtures.FolderCase):
             made = client.pipeline([("sql.exec", {"channel": "shop", "partition": f"p{number}", "statements": [{"sql": "insert into t(b) values (1), (2)"}], "timeout_ms": 60_000}) for number in range(1000)])
         self.assertEqual([one for one in made if isinstance(one, RpcError)], [])
         for sql, expected in (("select count(*) from t", [[2000]]), ("select b from t where partition = 'p500'", [[1], [2]])):
-            before = self.one.cpu_seconds()
             self.assertEqual(ask(self.one, sql, partition="*", timeout_ms=60_000), expected)
-            self.assertLess(self.one.cpu_seconds() - before, 1.5)
 
     def test_many_write_at_once(self):
         execute(self.one, "create table t(a integer primary key, who)")

@@ -6,21 +6,12 @@ import json
 import random
 import socket
 import sqlite3
+import time
 
 import fixtures
 from daemon import RpcError, wait_until
 from http_case import HttpCase
-
-ZEROS = "hex(zeroblob(500000))"
-SLOW_ROWS = f"with recursive n(s) as (select {ZEROS} union all select replace(s, '0', '0') from n) select count(*) as rows from n"
-# Each takes half a minute or more if it is not interrupted.
-SLOW = {
-    "rows": SLOW_ROWS,
-    "patterns without a loop": "with t(s) as materialized (select hex(zeroblob(200000))) select " + ", ".join(["s like '%" + "0" * 50 + "1'"] * 2000) + " from t",
-    "calls without a loop": f"with t(s) as materialized (select {ZEROS}) select " + ", ".join([" + ".join(["unicode(upper(s))"] * 10)] * 2000) + " from t",
-    "one call": f"select length(trim({ZEROS}, replace(hex(zeroblob(40000)), '0', '1') || '0'))",
-}
-CPU_MAX_S = 1.5
+from slow_sql import QUADRATIC_IN_SQLITE, SLOW, SLOW_ROWS
 
 
 def request(method, **params):
@@ -33,15 +24,14 @@ class Interruption(HttpCase):
         super().setUpClass()
         cls.daemon.call("sql.exec", channel="sql", statements=[{"sql": "create table t(a)"}, {"sql": f"create view slow as {SLOW_ROWS}"}])
 
-    @contextlib.contextmanager
-    def little_cpu(self):
+    def is_idle(self):
         before = self.daemon.cpu_seconds()
-        yield
-        self.assertLess(self.daemon.cpu_seconds() - before, CPU_MAX_S)
+        time.sleep(0.2)
+        return self.daemon.cpu_seconds() == before
 
     def times_out(self, method, **params):
-        with self.little_cpu():
-            self.assertEqual(self.daemon.refusal(method, timeout_ms=150, **params).data["kind"], "timed_out")
+        self.assertEqual(self.daemon.refusal(method, timeout_ms=150, **params).data["kind"], "timed_out")
+        wait_until(self.is_idle)
 
     def test_a_query_ends_at_its_deadline(self):
         for name, sql in SLOW.items():
@@ -77,20 +67,16 @@ class Interruption(HttpCase):
 
         requests = (request("query.run", sql=SLOW_ROWS, timeout_ms=600_000), request("sql.query", channel="sql", sql=SLOW_ROWS, timeout_ms=600_000))
         for send, body in itertools.product((over_socket, over_http), requests):
-            with self.little_cpu():
-                for _ in range(2):  # two queries run at a time
-                    before = self.daemon.cpu_seconds()
-                    with send(body):
-                        wait_until(lambda: self.daemon.cpu_seconds() > before + 0.05)
-                self.assertEqual(self.daemon.call("query.run", sql="select 1")["rows"], [[1]])
+            for _ in range(2):  # two queries run at a time
+                before = self.daemon.cpu_seconds()
+                with send(body):
+                    wait_until(lambda: self.daemon.cpu_seconds() > before + 0.05)
+            wait_until(self.is_idle)  # These queries never end by themselves.
+            self.assertEqual(self.daemon.call("query.run", sql="select 1")["rows"], [[1]])
 
-    def test_functions_that_are_quadratic_in_sqlite_are_fast(self):
-        part = "hex(zeroblob(250000)) || '1'"
-        keys = lambda prefix: json.dumps({"in": {f"{prefix}{i}": 0 for i in range(35_000)}})
-        for sql, args, expected in ((f"select instr({ZEROS}, {part})", [], 0), (f"select length(replace({ZEROS}, {part}, ''))", [], 1_000_000),
-                                    ("select printf('%d%.*c', 1, 2000000000, 'x')", [], None), ("select format('%5.2000000000c', 'x')", [], None),
-                                    ("select count(*) from json_each(json_patch(?, ?), '$.in')", [keys("a"), keys("b")], 70_000)):
-            with self.subTest(sql), self.little_cpu():
+    def test_functions_that_are_quadratic_in_sqlite_take_large_arguments(self):
+        for sql, args, expected in QUADRATIC_IN_SQLITE:
+            with self.subTest(sql):
                 self.assertEqual(self.daemon.call("query.run", sql=sql, args=args, timeout_ms=60_000)["rows"], [[expected]])
 
 

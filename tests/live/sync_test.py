@@ -244,13 +244,14 @@ class Waiting(TrioCase):
         self.assertEqual(reached, [{"reached": True}])
 
     def test_peers(self):
+        before = time.time() * 1000
         share(self.name, "kv", self.a, self.b)
         at = self.a.call("kv.put", channel=self.name, key="k", value=1)["at"]
         wait_for(self.a, self.name, at, peer=identity(self.b))
         wait_for(self.a, self.name, at, peer="any")
         peers = self.a.call("channel.info", channel=self.name)["peers"]
         self.assertIn(identity(self.b), [peer["id"] for peer in peers])
-        self.assertTrue(all(abs(peer["last_seen_ms"] - time.time() * 1000) < 60_000 for peer in peers), peers)
+        self.assertTrue(all(before - 1000 < peer["last_seen_ms"] < time.time() * 1000 + 1000 for peer in peers), peers)
         # c has not joined.
         self.refused(302, self.a, "channel.wait", channel=self.name, at=at, peer=identity(self.c), timeout_ms=100)
 

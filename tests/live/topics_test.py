@@ -14,14 +14,12 @@ CHANNELS = 3 * TOPICS
 # Of 48 channels each has a turn in 64 seconds (src/engine/talk/topics.cpp), and what it hears is here a moment later. Pubsub
 # loses messages: what is missed in one turn is heard in the next.
 PERIOD_S = 64
-PROMISED_S = PERIOD_S + 8
-LATE_MAX = 2
+TURNS_LIMIT_S = 4 * PERIOD_S
 SOON_S = 5
 
 
 class Case(unittest.TestCase):
     streams = False
-    met_s = 3 * PERIOD_S
 
     @classmethod
     def setUpClass(cls):
@@ -50,7 +48,7 @@ class Case(unittest.TestCase):
                                   for name in cls.names])
         for outcome in made + joined + granted:
             assert not isinstance(outcome, Exception), outcome
-        wait_until(lambda: all(one["writable"] for one in cls.channels(cls.b).values()), cls.met_s, 0.2)
+        wait_until(lambda: all(one["writable"] for one in cls.channels(cls.b).values()), TURNS_LIMIT_S, 0.2)
 
     @staticmethod
     def channels(daemon):
@@ -83,8 +81,7 @@ class Turns(Case):
                 self.assertEqual(len(self.listening(daemon)), TOPICS)
                 wait_until(lambda node=node: len(self.subscribed(node)) <= TOPICS)
             nodes = self.add_everywhere(writer)
-            wait_until(lambda: len(self.late(reader, nodes)) <= LATE_MAX, PROMISED_S, 0.2)
-            wait_until(lambda: not self.late(reader, nodes), PERIOD_S, 0.2)
+            wait_until(lambda: not self.late(reader, nodes), TURNS_LIMIT_S, 0.2)
         totals = [[one.call("count.get", channel=name)["value"] for name in self.names] for one in self.daemons]
         self.assertEqual(totals[0], totals[1])
 
@@ -97,25 +94,40 @@ class Turns(Case):
             connection.call("channel.wait", channel=second, at=self.a.call("channel.clock", channel=second)["at"])
         self.a.call("count.get", channel=third)
         for name in asleep[:3]:
-            wait_until(lambda name=name: self.a.call("channel.info", channel=name)["listening"], SOON_S)
+            wait_until(lambda name=name: self.a.call("channel.info", channel=name)["listening"])
         # What the other then writes is heard without a turn.
-        start = time.monotonic()
         for name in asleep[:3]:
             nodes = {name: self.channels(self.b)[name]["nodes"] + 1}
             self.b.call("count.add", channel=name, by=1)
-            wait_until(lambda nodes=nodes: not self.late(self.a, nodes), SOON_S)
-        self.assertLess(time.monotonic() - start, 2 * SOON_S)
+            wait_until(lambda nodes=nodes: not self.late(self.a, nodes))
+        # Turns alone would subscribe to a channel for about a fifth of a round.
+        samples = []
+
+        def round_is_over():
+            samples.append(self.listening(self.a))
+            return len(set().union(*samples)) == CHANNELS
+
+        wait_until(round_is_over, TURNS_LIMIT_S, 0.2)
+        shares = [sum(name in sample for sample in samples) / len(samples) for name in asleep[:3]]
+        self.assertGreater(min(shares), 0.5)
 
 
 class Streams(Case):
     streams = True
-    met_s = 20
 
     def test_who_has_a_stream_needs_no_turn(self):
-        wait_until(lambda: self.a.call("system.stats")["streams"]["open"] > 0, 30, 0.1)
+        wait_until(lambda: self.a.call("system.stats")["streams"]["open"] > 0, interval_s=0.1)
         wait_until(lambda: len(self.listening(self.b)) == TOPICS)
         nodes = self.add_everywhere(self.a)
-        wait_until(lambda: not self.late(self.b, nodes), 2 * SOON_S, 0.1)
+        had_turn = set()
+
+        def all_arrived():
+            late = self.late(self.b, nodes)
+            had_turn.update(self.listening(self.b))
+            return not late
+
+        wait_until(all_arrived, interval_s=0.1)
+        self.assertLess(len(had_turn), CHANNELS, "the writes arrived only after every channel had a turn")
 
 
 if __name__ == "__main__":
