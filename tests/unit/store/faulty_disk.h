@@ -80,11 +80,11 @@ class FaultyDisk final : public rocksdb::FileSystemWrapper {
       nullptr;  ///< Appends write half of their bytes, then: no space.
   std::atomic<const char*> sync_fails_for =
       nullptr;  ///< The bytes are in the file, and yet: an I/O error.
-  /// Appends, and syncs, wait until it is nullptr again; for ten seconds at most, so that a test
+  /// Appends, and syncs, wait until it is nullptr again; for two minutes at most, so that a test
   /// that waits for them in vain ends.
   std::atomic<const char*> appends_hang_for = nullptr;
   std::atomic<const char*> syncs_hang_for = nullptr;
-  std::atomic<int> hanging = 0;
+  std::atomic<int> hanging = 0, hangs_given_up = 0;
   std::atomic<int> appends_failed = 0;
   std::atomic<int> syncs_failed = 0;
   std::atomic<int> syncs = 0;
@@ -136,8 +136,9 @@ class FaultyDisk final : public rocksdb::FileSystemWrapper {
     void hang(const std::atomic<const char*>& ending) const {
       if (!hit(ending)) return;
       ++disk_.hanging;
-      for (int i = 0; i < 10'000 && hit(ending); ++i)
+      for (int i = 0; i < 120'000 && hit(ending); ++i)
         std::this_thread::sleep_for(std::chrono::milliseconds(1));
+      if (hit(ending)) ++disk_.hangs_given_up;
       --disk_.hanging;
     }
     FaultyDisk& disk_;

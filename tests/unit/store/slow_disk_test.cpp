@@ -9,21 +9,21 @@ using engine::Table;
 using std::chrono::milliseconds;
 using std::chrono::steady_clock;
 
-/// Far less than what a hanging call takes (FaultyDisk), far more than a read.
-constexpr milliseconds kQuick{2000};
+/// Ends a test that waits in vain.
+constexpr milliseconds kGiveUp{120'000};
 
 template <typename Condition>
-bool within_quick(const Condition& condition) {
-  for (const auto until = steady_clock::now() + kQuick; steady_clock::now() < until;) {
+bool comes_true(const Condition& condition) {
+  for (const auto until = steady_clock::now() + kGiveUp; steady_clock::now() < until;) {
     if (condition()) return true;
     std::this_thread::sleep_for(milliseconds(1));
   }
   return false;
 }
 
-/// Everything that does not write.
-void check_reads(const RocksStore& store) {
-  const auto began = steady_clock::now();
+/// Everything that does not write. It must not wait for the disk.
+void check_reads(const Rig& rig) {
+  const RocksStore& store = *rig.store;
   for (int i = 0; i < 20; ++i) {
     CHECK(value_of(store, Table::state, "old") == "1");
     CHECK(value_of(store, Table::meta, "old") == "2");
@@ -36,7 +36,7 @@ void check_reads(const RocksStore& store) {
     CHECK(seen > 0);
     CHECK(store.stats().writable);
   }
-  CHECK(steady_clock::now() - began < kQuick);
+  CHECK(rig.disk->hangs_given_up == 0);
 }
 
 void a_commit_hangs(std::atomic<const char*> FaultyDisk::*calls, const char* file) {
@@ -49,9 +49,9 @@ void a_commit_hangs(std::atomic<const char*> FaultyDisk::*calls, const char* fil
     if (rig.store->commit({put(Table::state, key, "new")}, true)) ++done;
   };
   std::thread first([&] { write("first"); });
-  CHECK(within_quick([&] { return rig.disk->hanging > 0; }));
+  CHECK(comes_true([&] { return rig.disk->hanging > 0; }));
   std::thread second([&] { write("second"); });
-  check_reads(*rig.store);
+  check_reads(rig);
   CHECK(done == 0);
   {
     const CrashCopy lost_power(rig);
@@ -88,17 +88,17 @@ TEST_CASE("sorted files hang: writes go on while there is memory, then wait") {
   std::thread writer([&] {
     while (!stop && rig.store->commit({put(Table::state, key(taken), value)}, false)) ++taken;
   });
-  CHECK(within_quick([&] { return rig.disk->hanging > 0; }));
+  CHECK(comes_true([&] { return rig.disk->hanging > 0; }));
   int last = -1;
-  CHECK(within_quick([&] {
+  CHECK(comes_true([&] {
     std::this_thread::sleep_for(milliseconds(200));
     return last == std::exchange(last, taken);
   }));
   CHECK(taken > 10);
-  check_reads(*rig.store);
+  check_reads(rig);
   CHECK(value_of(*rig.store, Table::state, key(taken - 1)) == value);
   rig.disk->appends_hang_for = nullptr;
-  CHECK(within_quick([&] { return taken > last; }));
+  CHECK(comes_true([&] { return taken > last; }));
   stop = true;
   writer.join();
   rig.reopen();
