@@ -1,5 +1,5 @@
-// `ptwopctl doctor`: gathers the facts, from which checks.h makes findings. A new check is a fact
-// here, a function there, and a row in `examine`.
+// `ptwopctl doctor`: checks the socket and the daemon's version (checks.h), and shows the
+// daemon's own findings. A new check usually belongs in rpc/health/.
 #pragma once
 #include "ctl/options.h"
 #include "ctl/output.h"

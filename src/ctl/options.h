@@ -40,7 +40,7 @@ struct Flag {
   std::string_view summary;
   /// Stores the flag. Null for a command's own flag, which the command reads itself.
   Result<void> (*set)(Options& options, std::string_view flag, const FlagValue& value) = nullptr;
-  /// The commands and methods that take it, between spaces; `*.*` is every method. "" = all.
+  /// The commands and methods that take it, space-separated; `*.*` is every method. "" = all.
   std::string_view commands = {};
 };
 
@@ -85,7 +85,7 @@ struct Options {
   std::optional<std::string> sync;      ///< --sync: a did:key, or "any".
   /// The command's own flags (command_flags) with their values, in the order given.
   std::vector<std::pair<std::string, std::optional<std::string>>> command_flags;
-  std::vector<const Flag*> given;
+  std::vector<const Flag*> given;  ///< All flags, for misplaced_flag.
   std::vector<Word> words;
 };
 

@@ -57,7 +57,7 @@ class Query final : public OpenQuery {
   Result<void> start(std::string_view sql, const json::Value* args, const Find& find);
   Error explain(Error error) const;
   Error interruption() const;
-  std::string take_warning();
+  std::string take_warning(bool is_complete);
 
   QueryContext context_;
   Bounds bounds_;                 ///< The limits of the current call.
@@ -292,13 +292,13 @@ Error Query::interruption() const {
 }
 
 /// Describes, once, what the query's author may have meant differently.
-std::string Query::take_warning() {
+std::string Query::take_warning(bool is_complete) {
   std::vector<std::string> sentences;
   if (std::exchange(reads_key_hash_, false))
     sentences.emplace_back(
         "The rowid of a channel is a hash of the key, so it does not follow the order of the "
         "writes.");
-  if (context_.has_read_paths && !context_.unseen_paths.empty())
+  if (is_complete && context_.has_read_paths && !context_.unseen_paths.empty())
     sentences.push_back(fmt::format(
         "No document that the query read has a value at \"{}\". Write a string in single quotes.",
         fmt::join(std::exchange(context_.unseen_paths, {}), "\" or \"")));
@@ -320,7 +320,7 @@ Result<bool> Query::append_page(const Bounds& bounds, std::string& out) {
   for (const auto& [channel, partitions] : partitions_)
     for (const std::string& name : partitions.omitted()) names.string(name);
   if (!omitted.empty()) out += R"(,"omitted":[)" + omitted + ']';
-  if (const std::string warning = take_warning(); !warning.empty())
+  if (const std::string warning = take_warning(!on_row()); !warning.empty())
     json::Writer(out += R"(,"warning":)").string(warning);
   return on_row();
 }

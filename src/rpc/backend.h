@@ -91,7 +91,7 @@ struct Backend {
   std::function<uint64_t()> kubo_refused;
   /// Channels whose members are connected only through relays.
   std::function<uint64_t()> relayed_channels = [] { return 0; };
-  /// Streams that are open, and connections that led to nothing, by kind. May be unset.
+  /// Streams that are open, and connections that led to nothing, by kind (may be unset).
   std::function<uint64_t()> streams_open = [] { return 0; };
   std::function<std::map<std::string, uint64_t>()> streams_refused;
   /// What keeps Kubo or its pubsub from working, for a person; empty where nothing does.

@@ -1,5 +1,5 @@
-// The PRAGMAs that tune SQLite's storage. The daemon manages that itself and refuses them, so that
-// clients answer them. `live dbapi` checks that the Python client's copy gives the same rows.
+// The PRAGMAs that tune SQLite's storage. The daemon manages that itself and refuses them, so
+// clients answer them. The suite `live dbapi` compares them with those of the Python client.
 #pragma once
 #include <optional>
 #include <string>

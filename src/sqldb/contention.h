@@ -19,7 +19,7 @@ class Contention {
     if (clock_.mono_ms() >= reserved_until_ms_) reserved_.reset();
   }
 
-  /// Returns true if `task` must go to the leader. Then call `on_forwarded` with the outcome.
+  /// True if `task` goes to the leader; then call `on_forwarded`. `in_flight` includes such tasks.
   bool try_forward(const SqlTask& task, size_t in_flight);
   void on_forwarded(bool has_response);
   /// Whether `next`, which may be null, must wait for forwarded tasks, so that all commit in order.

@@ -16,8 +16,8 @@ namespace ptwop::store {
 /// raises it.
 inline constexpr int kFormatVersion = 5;
 /// Data of this format needs no conversion. Opening it only raises the version, because older
-/// daemons cannot read the copies that compaction writes from then on, or find the state of a
-/// `raft` channel that a snapshot has replaced.
+/// daemons cannot read what is written from then on: compaction's copies and a `raft` state that a
+/// snapshot has replaced (format 4), and DocRow::removed_bytes (format 5).
 inline constexpr int kOldestFormatVersion = 3;
 /// A folder with links to the database's files, while a backup is made.
 inline constexpr const char* kSnapshot = "snapshot";

@@ -25,7 +25,7 @@ class Release {
     code_ = parts[0] << 12 | parts[1] << 5 | parts[2];
   }
 
-  /// Returns the release of a message's sender. The first three count from 0, 2^49 and 2^50.
+  /// Returns the release of a message's sender. 0.1.0 to 0.3.0 count from 0, 2^49 and 2^50.
   static Release of(uint64_t count);
   /// The counter's starting value, from 0.4.0 on.
   constexpr uint64_t first_count() const { return code_ << kCounterBits; }

@@ -41,8 +41,8 @@ DocWord doc_word(const Operation& op) {
 
 Bytes encode(const DocRow& row) {
   ipld::CborWriter out;
-  const bool has_spent = row.places > 0 && row.spent_bytes;
-  out.array(14 + row.holds.has_value() + has_spent)
+  const bool has_removed = row.places > 0 && row.removed_bytes;
+  out.array(14 + row.holds.has_value() + has_removed)
       .bytes(rank_bytes(row.last))
       .unsigned_integer(static_cast<uint8_t>(row.last_word));
   out.bytes(row.last_writer.view());
@@ -60,14 +60,14 @@ Bytes encode(const DocRow& row) {
     write_rank(out, row.holds->last, row.last);
     for (const list::PublicKey& holder : row.holds->holders) out.bytes(holder.view());
   }
-  if (has_spent) out.unsigned_integer(*row.spent_bytes);
+  if (has_removed) out.unsigned_integer(*row.removed_bytes);
   return out.take();
 }
 
 Result<DocRow> doc_row_from(BytesView stored) {
   ipld::CborReader in(stored);
   DocRow row;
-  const size_t parts = in.array();  // 14, and the optional `holds` and `spent_bytes`
+  const size_t parts = in.array();  // 14, and the optional `holds` and `removed_bytes`
   const auto last = rank_from(in.bytes(kRankBytes));
   const uint64_t word = in.unsigned_integer();
   if (!last || word > static_cast<uint8_t>(DocWord::free)) return corrupt_state("doc");
@@ -91,9 +91,9 @@ Result<DocRow> doc_row_from(BytesView stored) {
     while (in.ok() && --left > 0) row.holds->holders.push_back(read_writer(in));
   }
   if (parts > 14U + row.holds.has_value())
-    row.spent_bytes = in.unsigned_integer();
+    row.removed_bytes = in.unsigned_integer();
   else if (row.places > 0)
-    row.spent_bytes.reset();
+    row.removed_bytes.reset();
   if (parts < 14 || !in.finish("document")) return corrupt_state("doc");
   return row;
 }

@@ -25,9 +25,9 @@ struct DocRow {
   uint64_t base_bytes = 0, places_bytes = 0;  ///< Size of the `put` value; of the patched paths.
   uint64_t marks = 0;                         ///< Sum of mark_of() over the patched paths.
   Bytes value;                                ///< The merged DAG-CBOR value, if has_value().
-  /// The part of `places_bytes` that adds nothing to the value: the paths of removed fields, and
-  /// the repeated names of parents. Rows of format 4 lack it until they are written again.
-  std::optional<uint64_t> spent_bytes = 0;
+  /// The part of `places_bytes` that removed fields take. Rows of format 4 lack it until they
+  /// are written again.
+  std::optional<uint64_t> removed_bytes = 0;
 
   struct Holds {
     Rank last;                             ///< The last `!hold` or `!free`.
@@ -37,9 +37,9 @@ struct DocRow {
   std::optional<Holds> holds;  ///< Set if the document has had a holder since the last `over`.
 
   bool small() const { return base_bytes + places_bytes <= kSmallBytes; }
-  /// True if the row is to hold the merged value: it is small, or much smaller than its parts.
+  /// True if the row is to hold the merged value: it is small, or mostly removed fields.
   bool wants_value() const {
-    return small() || 4 * spent_bytes.value_or(0) >= 3 * (base_bytes + places_bytes);
+    return small() || 4 * removed_bytes.value_or(0) >= 3 * (base_bytes + places_bytes);
   }
   bool has_value() const { return small() || !value.empty(); }
   /// About as large as the merged value, or larger.

@@ -26,10 +26,9 @@ Bytes index_key(char kind, std::string_view id, BytesView rest = {}) {
 
 uint64_t bytes_of(BytesView path, BytesView value) { return path.size() + value.size(); }
 
-/// See DocRow::spent_bytes.
-uint64_t spent_bytes_of(BytesView path, BytesView value) {
-  const std::vector<BytesView> prefixes = path_prefixes(path);
-  return value.empty() || prefixes.size() < 2 ? path.size() : prefixes.end()[-2].size();
+/// See DocRow::removed_bytes.
+uint64_t removed_bytes_of(BytesView path, BytesView value) {
+  return value.empty() && !path.ends_with(kBeObject) ? path.size() : 0;
 }
 
 /// Visitor for each_patched(), which lists the patched paths at and below `path` in byte order.
@@ -168,10 +167,10 @@ Result<Document> Document::open(State& state, std::string_view id) {
   Document out(state, id);
   PTWOP_TRY(auto row, Document::row(state, id));
   if (row) out.row_ = std::move(*row);
-  if (std::optional<uint64_t>& spent = out.row_.spent_bytes; !spent) {
-    spent = 0;
+  if (std::optional<uint64_t>& removed = out.row_.removed_bytes; !removed) {
+    removed = 0;
     PTWOP_CHECK(each_patched(state, id, {}, [&](BytesView path, const Rank&, BytesView value) {
-      *spent += spent_bytes_of(path, value);
+      *removed += removed_bytes_of(path, value);
     }));
   }
   if (!out.row_.small() && out.row_.has_value()) out.delta_.emplace();
@@ -268,9 +267,9 @@ Result<void> Document::apply_patch(const Rank& rank, const Operation& op) {
     }
     PTWOP_CHECK(state_.put(Space::index, key('p', path), rank_bytes(rank).append(value)));
     ++row_.places;
-    const Patched added{rank, bytes_of(path, value), spent_bytes_of(path, value)};
+    const Patched added{rank, bytes_of(path, value), removed_bytes_of(path, value)};
     row_.places_bytes += added.bytes;
-    *row_.spent_bytes += added.spent_bytes;
+    *row_.removed_bytes += added.removed_bytes;
     if (places_) places_->insert_or_assign(path, added);
     if (delta_ && rank > row_.shown)
       delta_->push_back({path, Bytes(value)});
@@ -356,7 +355,7 @@ Result<void> Document::drop_places(BytesView path, const std::optional<Rank>& un
     if (places_) places_->erase(place);
     --row_.places;
     row_.places_bytes -= patched.bytes;
-    *row_.spent_bytes -= patched.spent_bytes;
+    *row_.removed_bytes -= patched.removed_bytes;
     row_.marks -= mark_of(patched.rank.id);
     changed_ = true;
   }
@@ -368,7 +367,7 @@ Result<Document::Places> Document::places_in(BytesView path) const {
   PTWOP_CHECK(
       each_patched(state_, id_, path, [&](BytesView place, const Rank& rank, BytesView value) {
         places.emplace_hint(places.end(), Bytes(place),
-                            Patched{rank, bytes_of(place, value), spent_bytes_of(place, value)});
+                            Patched{rank, bytes_of(place, value), removed_bytes_of(place, value)});
       }));
   return places;
 }

@@ -85,7 +85,7 @@ class Document {
   Result<void> drop_places(BytesView path, const std::optional<Rank>& until);
   struct Patched {
     Rank rank;
-    uint64_t bytes = 0, spent_bytes = 0;
+    uint64_t bytes = 0, removed_bytes = 0;
   };
   using Places = std::map<Path, Patched, std::less<>>;
   Result<Places> places_in(BytesView path) const;

@@ -15,6 +15,7 @@ struct ImportColumn {
   std::string name;
   Type type = Type::other;
   bool required = false;  ///< NOT NULL, or part of the primary key.
+  bool strict = false;    ///< It is the rowid, or in a STRICT table.
 };
 /// Empty if the table does not exist yet.
 using ImportColumns = std::span<const ImportColumn>;

@@ -18,6 +18,12 @@ bool has_digit(std::string_view text) {
   return text.find_first_of("0123456789") != text.npos;
 }
 
+/// True for a number, a date or "12 kg", but not for a heading such as "Sales 2024".
+bool starts_like_number(const std::string& cell) {
+  const std::string_view text = trimmed_cell(cell);
+  return plain_number(text, '.') || has_digit(text.substr(0, 1));
+}
+
 /// An ISO date, a Julian day or a Unix time. A number of up to five digits is none of these in
 /// practice: it is how a spreadsheet counts days.
 bool is_sqlite_date(std::string_view text) {
@@ -50,11 +56,13 @@ Result<void> ImportValues::inspect(const CsvRow& row) {
     }
   }
   // Words in every numeric column of the first row are headings with other names, or a title.
-  if (std::exchange(may_be_header_, false) && word_ && std::ranges::none_of(row.cells, has_digit))
-    return about(*word_, fmt::format("is not a number, and the line does not name the columns of "
-                                     "{}. Add --header if it has the headings, --header-line N if "
-                                     "line N has them, or --no-header if it is data.",
-                                     clean(options_.table)));
+  const std::optional<Cell>& word = word_ ? word_ : mixed_;
+  if (std::exchange(may_be_header_, false) && word &&
+      std::ranges::none_of(row.cells, starts_like_number))
+    return about(*word, fmt::format("is not a number, and the line does not name the columns of "
+                                    "{}. Add --header if it has the headings, --header-line N if "
+                                    "line N has them, or --no-header if it is data.",
+                                    clean(options_.table)));
   return {};
 }
 
@@ -64,6 +72,9 @@ Result<void> ImportValues::inspect_number(const CsvRow& row, size_t index) {
     if (!first) first = cell_at(row, index);
   };
   if (text.empty()) {
+    if (columns_[index].required && columns_[index].strict)
+      return about(cell_at(row, index),
+                   "is empty, but the column needs a number. Fill it in, or remove the row.");
     if (columns_[index].required) remember(empty_);
     return {};
   }
@@ -75,6 +86,9 @@ Result<void> ImportValues::inspect_number(const CsvRow& row, size_t index) {
                    fmt::format("is not a number with a decimal {}. Correct it, or use --as-is "
                                "instead to store it as text.",
                                options_.decimal == '.' ? "point" : "comma"));
+    if (columns_[index].strict)
+      return about(cell_at(row, index),
+                   "is not a number, and the column cannot store text. Correct it.");
     remember(has_digit(text) ? mixed_ : word_);
   } else if (!point || !comma) {
     remember(point ? needs_point_ : needs_comma_);

@@ -150,14 +150,17 @@ int SqlShell::import(std::span<const std::string> words, const SqlPiece& piece) 
   json::Value name;
   name.kind = json::Kind::array;
   name.items.push_back(text_value(table));
-  const auto known =
-      rows_of("select name, type, \"notnull\" or pk from pragma_table_info(?)", &name, code);
+  const auto known = rows_of(
+      "select name, type, \"notnull\" or pk, "
+      "exists(select 1 from pragma_table_list(?1) where strict) or (pk and not "
+      "exists(select 1 from pragma_index_list(?1) where origin = 'pk')) from pragma_table_info(?1)",
+      &name, code);
   if (!known) return code;
   std::vector<ImportColumn> columns;
   columns.reserve(known->items.size());
   for (const json::Value& row : known->items)
-    columns.push_back(
-        {row.items[0].text, import_type(row.items[1].text), row.items[2].integer != 0});
+    columns.push_back({row.items[0].text, import_type(row.items[1].text), row.items[2].integer != 0,
+                       row.items[3].integer != 0});
 
   const auto plan = plan_import(*options, columns);
   if (!plan)

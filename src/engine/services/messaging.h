@@ -27,7 +27,7 @@ class Messaging {
   void use(const Channel& channel) { transports_.topics.use(channel.cid(), world_.now_ms()); }
   /// Asks the channel's peers for their version vectors.
   void ask(Channel& channel);
-  /// Asks for clocks if no peer has been heard for minutes, to tell quiet peers from absent ones.
+  /// If all peers have been silent for minutes, asks them to respond and returns the silence.
   std::optional<Silence> ask_if_silent(Channel& channel);
 
   /// Marks a channel as possibly having messages for the next `publish`.
@@ -53,7 +53,7 @@ class Messaging {
   World& world_;
   Channels& channels_;
   std::set<uint32_t> awake_;
-  std::map<ipld::Cid, uint64_t> asked_ms_;  ///< When the latest silence was first questioned.
+  std::map<ipld::Cid, uint64_t> asked_ms_;  ///< When silent peers were first asked.
 };
 
 }  // namespace ptwop::engine

@@ -56,7 +56,7 @@ export function channelView(signal, {channel: name, tab}) {
     problems.length > 0 && h("div", {class: "card"}, findingList(problems)));
     // The tabs are built again only if this daemon's access has changed, such as after joining.
     const access = channel
-      && [channel.address, channel.type, channel.readable, channel.writable, mayManage(channel)].join();
+      && [channel.address, channel.type, channel.noun, channel.readable, channel.writable, mayManage(channel)].join();
     if (body.hasChildNodes() && access === shown) return;
     shown = access;
     closing.abort();

@@ -29,8 +29,9 @@ async function readFacts(state, signal) {
   state.channels = list.channels.map((summary, i) => {
     const [info, members] = details.slice(2 * i, 2 * i + 2);
     const unknown = info instanceof Refused && {peers: [], lists: [], error: info};
-    const has = Object.fromEntries((info.features ?? []).map((name) => [name, true]));
-    return {...summary, ...(unknown || info), has, members: result(members)?.members};
+    const {noun, features = []} = (unknown && state.channels?.find((one) => one.address === summary.address)) || info;
+    const has = Object.fromEntries(features.map((name) => [name, true]));
+    return {...summary, ...(unknown || info), noun, features, has, members: result(members)?.members};
   }).filter((channel) => channel.error?.code !== NO_CHANNEL);
   state.system = result(system);
   setNames(result(names)?.names ?? [], state.system?.identity);

@@ -13,12 +13,13 @@ export const containing = (text) => `*${Array.from(text, (char) => {
   return cases.size > 1 || "*?[".includes(char) ? `[${[...cases].join("")}]` : char;
 }).join("")}*`;
 
-/** Returns a warning for each way in which the result of a query over partitions is incomplete. */
-export function partitionNotes({differs = [], omitted}) {
+/** Returns a warning for each way in which the result of a query is incomplete or doubtful. */
+export function partitionNotes({differs = [], omitted, warning}) {
   const notes = differs.map(({table, columns, partitions, count}) =>
     `${table} ${columns ? `has different columns (${columns.join(", ")})` : "is missing"} in ${
       partitions.join(", ")}${count > partitions.length ? ` and ${count - partitions.length} more` : ""}.`);
   if (omitted) notes.push(`Rows are missing, because these partitions are unreachable: ${omitted.join(", ")}.`);
+  if (warning) notes.push(warning);
   return notes.map((text) => h("p", {class: "notice behind"}, text));
 }
 

@@ -13,6 +13,8 @@ namespace {
 
 /// Writes from further ahead than kFutureMs are held back, so report skew well before that.
 constexpr uint64_t kSkewMs = limits::kFutureMs / 5;
+/// The clock of a replica that has been silent for longer is no longer compared.
+constexpr uint64_t kReadingMs = uint64_t{2} * 86'400'000;
 constexpr uint64_t kDiskLowBytes = uint64_t{512} << 20;
 
 struct Skew {
@@ -26,6 +28,9 @@ std::optional<Skew> largest_skew(const Facts& facts) {
   std::optional<Skew> worst;
   for (const engine::ChannelFacts& channel : facts.channels) {
     for (const engine::PeerInfo& peer : channel.info.peers) {
+      if (peer.last_seen_ms + kReadingMs < facts.now_ms ||
+          std::ranges::count(channel.members, peer.id, &engine::Member::id) == 0)
+        continue;
       const auto lead = static_cast<uint64_t>(peer.clock_lead_ms);
       const bool is_ahead = peer.clock_lead_ms > 0;
       worst = std::max(worst, {Skew{is_ahead ? lead : -lead, is_ahead, peer.id}});

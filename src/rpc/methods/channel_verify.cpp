@@ -106,7 +106,7 @@ class Verify {
     if (!type || type->is_crdt()) return {};
     PTWOP_TRY(auto problems, engine::check_groups(*backend_.store, *channel_, looked()));
     for (Problem& problem : problems) add_problem(std::move(problem));
-    if (!type || !type->has(types::Feature::tables) || !channel_->readable) return {};
+    if (!channel_->has(types::Feature::tables) || !channel_->readable) return {};
     PTWOP_TRY(const auto partitions, engine::partitions_held(*backend_.store, channel_->number));
     PTWOP_CHECK(check_partition("main"));
     for (const std::string& name : partitions) PTWOP_CHECK(check_partition(name));

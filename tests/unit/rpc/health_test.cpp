@@ -83,7 +83,9 @@ TEST_CASE_FIXTURE(Healthy, "health: clocks") {
     info.peers[0].clock_lead_ms = lead_ms;
     CHECK(found() == "clock/clock_skew");
   }
-  info.peers[0].clock_lead_ms = 0;
+  SUBCASE("a stranger's clock") { info.peers[0].id = "did:key:other"; }
+  SUBCASE("an old reading") { info.peers[0].last_seen_ms -= kMonthMs; }
+  CHECK(found() == "clock/note");
   channel.members[1].since_ms = kToday + 300'000;
   CHECK(found() == "clock/clock_skew");
 }

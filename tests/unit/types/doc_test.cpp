@@ -422,7 +422,7 @@ TEST_CASE("doc: removed fields are not visited by reads and patches, in any orde
   SUBCASE("a current row") {}
   SUBCASE("a row of format 4") {
     auto row = *types::doc_row_from(**c.state.get(types::Space::state, "d"));
-    row.spent_bytes.reset();
+    row.removed_bytes.reset();
     row.value.clear();
     REQUIRE(c.state.put(types::Space::state, "d", encode(row)).ok());
     CHECK(read(c.state) == R"({"jobs":{}})");
