@@ -5,6 +5,7 @@ import unittest
 
 import fixtures
 import health
+from daemon import Daemon
 from kubo_nodes import free_port
 
 
@@ -29,7 +30,10 @@ class Findings(fixtures.FolderCase):
         self.assert_problems(daemon, ["no_manifest"])
 
     def test_a_revoked_replica_without_kubo_or_a_manifest(self):
-        admin, member = self.daemon("admin", None), self.daemon("member", f"http://127.0.0.1:{free_port()}", **health.with_http())
+        admin = self.daemon("admin", None)
+        member = Daemon(self.folder / "member", f"http://127.0.0.1:{free_port()}", **health.with_http())
+        self.stack.callback(member.kill)
+        member.start()
         admin.call("channel.create", name="notes", type="kv")
         admin.call("channel.grant", channel="notes", id=fixtures.identity(member), role="write")
         admin.call("channel.revoke", channel="notes", id=fixtures.identity(member), now=True)

@@ -71,7 +71,7 @@ class Readme(fixtures.FolderCase):
         self.assertEqual(terminal.finish(), 0)
         self.assertRegex(terminal.screen.splitlines()[-1], r"^[1-9]\d* passed, 0 failed, \d+ skipped$")
         skipped = re.findall(r"^skipped +[\d.]+ s  (.*?):", terminal.screen, re.MULTILINE)
-        self.assertEqual(skipped, ["live clients"], "only the suite that needs root may be skipped entirely")
+        self.assertEqual(sorted(skipped), ["live clients", "live networks"], "only the suites that need root may be skipped entirely")
 
     def test_both_commands(self):
         run, test = readme_commands()

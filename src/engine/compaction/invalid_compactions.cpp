@@ -58,8 +58,8 @@ Result<bool> InvalidCompactions::take_back(uint64_t horizon_ms, Throttle& thrott
   NodeCheck check(core_, applier_, horizon_ms, world_.trusted_ms());
   if (core_.is_sum() && Sums::summed(list).number)
     PTWOP_CHECK(sums_.take_back(id, Sums::summed(list)));
-  for (uint64_t number = list.countable(); core_.is_sum() && number > list.compacted.number;
-       --number) {
+  for (uint64_t number = std::min(list.held.number, list.limit);
+       core_.is_sum() && number > list.compacted.number; --number) {
     PTWOP_TRY(const list::Node tail, lists_.node(id, number));
     PTWOP_CHECK(set_aside_(tail));
   }

@@ -205,7 +205,7 @@ bool RaftChannel::apply_deferred() {
 }
 
 void RaftChannel::on_direct(const list::PublicKey& from, BytesView bytes) {
-  if (!Group::is_for(bytes)) return;
+  if (!Group::is_for(bytes)) return MemberChannel::on_direct(from, bytes);
   if (const auto notice = Notice::from(bytes)) return on_notice(from, *notice);
   bytes[0] == 'P' ? partitions_.on_message(from, bytes) : group_.on_message(from, bytes);
 }
