@@ -3,6 +3,7 @@ that the generated files are up to date.
 
 A method's required parameters are positional, and its optional ones are passed by name.
 """
+
 import json
 import keyword
 import pathlib
@@ -65,7 +66,10 @@ class Language:
         return self.simple[kinds]
 
     def fields(self, name: str, schema: dict[str, Any]) -> list[tuple[str, str, bool]]:
-        return [(member, self.type_of(part, name + camel(member)), member in schema.get("required", ())) for member, part in schema["properties"].items()]
+        return [
+            (member, self.type_of(part, name + camel(member)), member in schema.get("required", ()))
+            for member, part in schema["properties"].items()
+        ]
 
     def union(self, parts: list[str]) -> str:
         return " | ".join(dict.fromkeys(parts))
@@ -78,7 +82,16 @@ class Language:
 
 
 class Python(Language):
-    simple = {"any": "Any", "value": "Value", "string": "str", "integer": "int", "number": "float", "boolean": "bool", "null": "None", "object": "dict[str, Value]"}
+    simple = {
+        "any": "Any",
+        "value": "Value",
+        "string": "str",
+        "integer": "int",
+        "number": "float",
+        "boolean": "bool",
+        "null": "None",
+        "object": "dict[str, Value]",
+    }
 
     def array(self, part: str) -> str:
         return f"List[{part}]"  # The builtin `list` may be shadowed by a method of that name.
@@ -94,8 +107,16 @@ class Python(Language):
 class TypeScript(Language):
     """A record that contains values is generic in their type `V`, which is narrower in results than in parameters."""
 
-    simple = {"any": "any", "value": "V", "string": "string", "integer": "number", "number": "number", "boolean": "boolean", "null": "null",
-              "object": "{ [name: string]: V }"}
+    simple = {
+        "any": "any",
+        "value": "V",
+        "string": "string",
+        "integer": "number",
+        "number": "number",
+        "boolean": "boolean",
+        "null": "null",
+        "object": "{ [name: string]: V }",
+    }
 
     def type_of(self, schema: dict[str, Any], name: str) -> str:
         kind = super().type_of(schema, name)
@@ -139,9 +160,11 @@ def python_method(method: dict[str, Any], types: Python, waits: bool) -> str:
     signature = ", ".join(part for part in ("self", given, f"*, {options}" if options else "") if part)
     passed = ", ".join(f'"{its}": {word(its)}' for its, _, _ in typed)
     call = f'self._call("{name}", {{{passed}}})'
-    return (f"    {'async ' if waits else ''}def {python_name(name.partition('.')[2])}({signature}) -> {result}:\n"
-            f'        """{method["summary"]}."""\n'
-            f"        return cast({json.dumps(result)}, {'await ' if waits else ''}{call})\n")
+    return (
+        f"    {'async ' if waits else ''}def {python_name(name.partition('.')[2])}({signature}) -> {result}:\n"
+        f'        """{method["summary"]}."""\n'
+        f"        return cast({json.dumps(result)}, {'await ' if waits else ''}{call})\n"
+    )
 
 
 def python_class(noun: str) -> str:
@@ -154,16 +177,22 @@ def python(document: dict[str, Any]) -> str:
     for waits in (False, True):
         prefix = "Async" if waits else ""
         for noun, methods in by_noun(document).items():
-            classes += (f"\n\nclass {prefix}{python_class(noun)}:\n    def __init__(self, call: {prefix}Call) -> None:\n        self._call = call\n\n"
-                        + "\n".join(python_method(method, types, waits) for method in methods))
+            classes += (
+                f"\n\nclass {prefix}{python_class(noun)}:\n    def __init__(self, call: {prefix}Call) -> None:\n        self._call = call\n\n"
+                + "\n".join(python_method(method, types, waits) for method in methods)
+            )
         classes += f"\n\nclass {prefix}Methods:\n    def __init__(self, call: {prefix}Call) -> None:\n" + "".join(
-            f"        self.{noun} = {prefix}{python_class(noun)}(call)\n" for noun in by_noun(document))
+            f"        self.{noun} = {prefix}{python_class(noun)}(call)\n" for noun in by_noun(document)
+        )
     reads = [method["name"] for method in document["methods"] if method["x-role"] == "read"]
     once = [method["name"] for method in document["methods"] if any(param["name"] == "request" for param in method["params"])]
-    return (f'"""{HEAD}"""\nfrom __future__ import annotations\n\nfrom collections.abc import Awaitable, Callable\nfrom typing import Any, List, NotRequired, TypedDict, cast\n\n'
-            "from ptwop.values import Value\n\nCall = Callable[[str, dict[str, Any]], Any]\nAsyncCall = Callable[[str, dict[str, Any]], Awaitable[Any]]\n\n"
-            f"READS = frozenset({json.dumps(reads)})\nONCE = frozenset({json.dumps(once)})  # These take an idempotency key (`request`).\n\n\n"
-            + "\n\n".join(types.made.values()) + classes)
+    return (
+        f'"""{HEAD}"""\nfrom __future__ import annotations\n\nfrom collections.abc import Awaitable, Callable\nfrom typing import Any, List, NotRequired, TypedDict, cast\n\n'
+        "from ptwop.values import Value\n\nCall = Callable[[str, dict[str, Any]], Any]\nAsyncCall = Callable[[str, dict[str, Any]], Awaitable[Any]]\n\n"
+        f"READS = frozenset({json.dumps(reads)})\nONCE = frozenset({json.dumps(once)})  # These take an idempotency key (`request`).\n\n\n"
+        + "\n\n".join(types.made.values())
+        + classes
+    )
 
 
 PYTHON_ERROR = '''from typing import Any
@@ -192,7 +221,12 @@ def python_errors(errors: dict[str, Any]) -> str:
     out = f'"""{HEAD}"""\n{PYTHON_ERROR}'
     for kind, error in errors.items():
         out += f'\n\nclass {camel(kind)}(Error):\n    """{error["message"]}"""\n'
-    return out + "\n\nBY_CODE: dict[int, type[Error]] = {" + ", ".join(f"{error['code']}: {camel(kind)}" for kind, error in errors.items()) + "}\n"
+    return (
+        out
+        + "\n\nBY_CODE: dict[int, type[Error]] = {"
+        + ", ".join(f"{error['code']}: {camel(kind)}" for kind, error in errors.items())
+        + "}\n"
+    )
 
 
 def typescript(document: dict[str, Any]) -> tuple[str, str]:
@@ -201,18 +235,32 @@ def typescript(document: dict[str, Any]) -> tuple[str, str]:
         nouns += f"  {noun}: {{\n"
         for method in methods:
             name = method["name"]
-            typed = [(param["name"], types.with_values("Value", param["schema"], camel(name) + camel(param["name"])), param["required"]) for param in method["params"]]
+            typed = [
+                (param["name"], types.with_values("Value", param["schema"], camel(name) + camel(param["name"])), param["required"])
+                for param in method["params"]
+            ]
             given = [f"{word(its)}: {kind}" for its, kind, needed in typed if needed]
             options = "; ".join(f"{its}?: {kind}{' | bigint' if its in LONG_INTEGERS else ''}" for its, kind, needed in typed if not needed)
             values = "ResultValue<Long>" if method["x-role"] == "read" else "ResultValue"  # A write can always return a BigInt.
             result = types.with_values(values, method["result"]["schema"], camel(name) + "Result")
-            nouns += (f"    /** {method['summary']}. */\n    {name.partition('.')[2]}({', '.join([*given, *([f'more?: {{ {options} }}'] if options else [])])}): "
-                      f"Promise<{result}>;\n")
+            nouns += (
+                f"    /** {method['summary']}. */\n    {name.partition('.')[2]}({', '.join([*given, *([f'more?: {{ {options} }}'] if options else [])])}): "
+                f"Promise<{result}>;\n"
+            )
         nouns += "  };\n"
-    declarations = (f'// {HEAD}\nimport type {{ ResultValue, Value }} from "./index.js";\n\n' + "\n".join(types.made.values())
-                    + f"\nexport interface Methods<Long = bigint> {{\n{nouns}}}\n")
-    table = {method["name"]: {"given": [param["name"] for param in method["params"] if param["required"]], "reads": method["x-role"] == "read",
-                              "once": any(param["name"] == "request" for param in method["params"])} for method in document["methods"]}
+    declarations = (
+        f'// {HEAD}\nimport type {{ ResultValue, Value }} from "./index.js";\n\n'
+        + "\n".join(types.made.values())
+        + f"\nexport interface Methods<Long = bigint> {{\n{nouns}}}\n"
+    )
+    table = {
+        method["name"]: {
+            "given": [param["name"] for param in method["params"] if param["required"]],
+            "reads": method["x-role"] == "read",
+            "once": any(param["name"] == "request" for param in method["params"]),
+        }
+        for method in document["methods"]
+    }
     rows = "".join(f"  {json.dumps(name)}: {json.dumps(row)},\n" for name, row in table.items())
     return declarations, f"// {HEAD}\nexport const METHODS = {{\n{rows}}};\n"
 
@@ -220,15 +268,21 @@ def typescript(document: dict[str, Any]) -> tuple[str, str]:
 def package_files() -> dict[pathlib.Path, str]:
     """The packages' manifests, with the version that meson.build states."""
     (version,) = re.findall(r"^  version: '(.*)',$", (FOLDER.parent / "meson.build").read_text(encoding="utf-8"), re.MULTILINE)
-    return {path: re.sub(r'^(version = |  "version": )".*"', rf'\1"{version}"', path.read_text(encoding="utf-8"), flags=re.MULTILINE)
-            for path in (FOLDER / "python/pyproject.toml", FOLDER / "typescript/package.json")}
+    return {
+        path: re.sub(r'^(version = |  "version": )".*"', rf'\1"{version}"', path.read_text(encoding="utf-8"), flags=re.MULTILINE)
+        for path in (FOLDER / "python/pyproject.toml", FOLDER / "typescript/package.json")
+    }
 
 
 def made() -> dict[pathlib.Path, str]:
     document = bundle("0", types_of_data())
     declarations, table = typescript(document)
-    return {FOLDER / "python/ptwop/methods.py": python(document), FOLDER / "python/ptwop/errors.py": python_errors(document["components"]["errors"]),
-            FOLDER / "typescript/methods.d.ts": declarations, FOLDER / "typescript/methods.js": table}
+    return {
+        FOLDER / "python/ptwop/methods.py": python(document),
+        FOLDER / "python/ptwop/errors.py": python_errors(document["components"]["errors"]),
+        FOLDER / "typescript/methods.d.ts": declarations,
+        FOLDER / "typescript/methods.js": table,
+    }
 
 
 def main() -> None:

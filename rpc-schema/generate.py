@@ -4,6 +4,7 @@ handler table and the embedded OpenRPC document.
 The handler of `kv.put` is `Result<void> kv_put(Request& request, const KvPutParams& params)`, in
 one of the given sources.
 """
+
 import argparse
 import json
 import pathlib
@@ -59,11 +60,15 @@ def param_type(param: dict[str, Any], schemas: dict[str, Any]) -> str | None:
 def param_row(method: dict[str, Any], param: dict[str, Any], schemas: dict[str, Any]) -> str:
     kind = param_type(param, schemas)
     if not kind:
-        sys.exit(f"{schema_of(method['name'])}: {method['name']}: {param['name']} does not have a supported parameter type "
-                 f"({', '.join(TYPES)}, or common.json's {', '.join(NAMED_TYPES)})")
+        sys.exit(
+            f"{schema_of(method['name'])}: {method['name']}: {param['name']} does not have a supported parameter type "
+            f"({', '.join(TYPES)}, or common.json's {', '.join(NAMED_TYPES)})"
+        )
     fallback = json.dumps(param["schema"]["default"]) if "default" in param["schema"] else ""
-    return (f"    {{{text(param['name'])}, ParamType::{kind}, {json.dumps(param['required'])}, {text(fallback)}, "
-            f"{text(param['summary'])}, {json.dumps(param['name'] in method.get('x-open', ()))}}},\n")
+    return (
+        f"    {{{text(param['name'])}, ParamType::{kind}, {json.dumps(param['required'])}, {text(fallback)}, "
+        f"{text(param['summary'])}, {json.dumps(param['name'] in method.get('x-open', ()))}}},\n"
+    )
 
 
 def method_table(document: dict[str, Any]) -> str:
@@ -79,11 +84,15 @@ def method_table(document: dict[str, Any]) -> str:
         route = f"{{{text(verb)}, {text(path)}, {text(http.get('body', ''))}, {json.dumps('answer' in http)}}}" if http else "{}"
         local = method.get("x-local", False) or any(param_type(param, schemas) == "path" for param in method["params"])
         keys = text(method["x-keys"]) if "x-keys" in method else "std::nullopt"
-        rows += (f"    {{{text(method['name'])}, ClientRole::{method['x-role']}, {text(method['summary'])}, "
-                 f"{name if method['params'] else '{}'}, {json.dumps(local)}, {route}, {json.dumps('x-open' in method)}, {keys}}},\n")
-    return ('#include "rpc/method.h"\n\nnamespace ptwop::rpc {\nnamespace {\n\n'
-            f"{params}\nconstexpr Method kMethods[] = {{\n{rows}}};\n\n}}  // namespace\n\n"
-            "std::span<const Method> methods() { return kMethods; }\n\n}  // namespace ptwop::rpc\n")
+        rows += (
+            f"    {{{text(method['name'])}, ClientRole::{method['x-role']}, {text(method['summary'])}, "
+            f"{name if method['params'] else '{}'}, {json.dumps(local)}, {route}, {json.dumps('x-open' in method)}, {keys}}},\n"
+        )
+    return (
+        '#include "rpc/method.h"\n\nnamespace ptwop::rpc {\nnamespace {\n\n'
+        f"{params}\nconstexpr Method kMethods[] = {{\n{rows}}};\n\n}}  // namespace\n\n"
+        "std::span<const Method> methods() { return kMethods; }\n\n}  // namespace ptwop::rpc\n"
+    )
 
 
 def struct_name(method: dict[str, Any]) -> str:
@@ -115,8 +124,10 @@ def method_params(document: dict[str, Any]) -> str:
     for method in document["methods"]:
         members = "".join(f"  {declaration};\n" for declaration, _ in fields(method, document))
         structs += f"struct {struct_name(method)} {{\n{members}}};\n{signature(method)};\n\n"
-    return ("// Each method's parameters and handler. The parameters are valid until the handler returns.\n"
-            f'#pragma once\n#include "rpc/request.h"\n\nnamespace ptwop::rpc {{\n\n{structs}}}  // namespace ptwop::rpc\n')
+    return (
+        "// Each method's parameters and handler. The parameters are valid until the handler returns.\n"
+        f'#pragma once\n#include "rpc/request.h"\n\nnamespace ptwop::rpc {{\n\n{structs}}}  // namespace ptwop::rpc\n'
+    )
 
 
 def handlers(document: dict[str, Any]) -> str:
@@ -132,29 +143,35 @@ def handlers(document: dict[str, Any]) -> str:
         run = f"[](Request& request, [[maybe_unused]] const Bound& bound) {{ return {function(method)}(request, {{{params}}}); }}"
         rows += f"    {{{run}, {' | '.join(f'in_phase(Phase::{phase})' for phase in phases)}}},\n"
     most = max(len(method["params"]) for method in document["methods"])
-    return ('#include "rpc/handler.h"\n#include "rpc/method_params.h"\n\nnamespace ptwop::rpc {\n\n'
-            f"static_assert({most} <= kParamsMax);\n\n"
-            f"static constexpr MethodHandler kHandlers[] = {{\n{rows}}};\n\n"
-            "const MethodHandler& handler_of(const Method& method) {\n"
-            "  return kHandlers[&method - methods().data()];\n}\n\n}  // namespace ptwop::rpc\n")
+    return (
+        '#include "rpc/handler.h"\n#include "rpc/method_params.h"\n\nnamespace ptwop::rpc {\n\n'
+        f"static_assert({most} <= kParamsMax);\n\n"
+        f"static constexpr MethodHandler kHandlers[] = {{\n{rows}}};\n\n"
+        "const MethodHandler& handler_of(const Method& method) {\n"
+        "  return kHandlers[&method - methods().data()];\n}\n\n}  // namespace ptwop::rpc\n"
+    )
 
 
 def openrpc(document: dict[str, Any]) -> str:
     # A byte array, because compilers may limit a string literal to 65,536 characters.
     codes = [str(byte) for byte in json.dumps(document, separators=(",", ":")).encode("ascii")]
-    lines = ",\n".join(",".join(codes[at:at + 40]) for at in range(0, len(codes), 40))
-    return ('#include "rpc/schema.h"\n\n'
-            f"static constexpr char kDocument[] = {{\n{lines}}};\n\n"
-            "std::string_view ptwop::rpc::openrpc_document() {\n"
-            "  return {kDocument, sizeof kDocument};\n}\n")
+    lines = ",\n".join(",".join(codes[at : at + 40]) for at in range(0, len(codes), 40))
+    return (
+        '#include "rpc/schema.h"\n\n'
+        f"static constexpr char kDocument[] = {{\n{lines}}};\n\n"
+        "std::string_view ptwop::rpc::openrpc_document() {\n"
+        "  return {kDocument, sizeof kDocument};\n}\n"
+    )
 
 
 def check_functions(document: dict[str, Any], sources: list[pathlib.Path]) -> None:
     written = {name: source for source in sources for name in FUNCTION.findall(source.read_text(encoding="utf-8"))}
     described = {function(method): method for method in document["methods"]}
     for name in set(described) - set(written):
-        sys.exit(f"{described[name]['name']} has a schema and no function: `{signature(described[name])}` "
-                 f"belongs in a file of {sources[0].parent} that src/rpc/meson.build names")
+        sys.exit(
+            f"{described[name]['name']} has a schema and no function: `{signature(described[name])}` "
+            f"belongs in a file of {sources[0].parent} that src/rpc/meson.build names"
+        )
     for name in set(written) - set(described):
         sys.exit(f"{written[name]}: {name} is a method's function, and {schema_of(name)} does not describe it")
 
@@ -169,8 +186,12 @@ def main() -> None:
     options = parser.parse_args()
     document = bundle(options.version, options.types)
     check_functions(document, options.sources)
-    for name, made in {"openrpc.cpp": openrpc(document), "method_table.cpp": method_table(document),
-                       "handlers.cpp": handlers(document), "method_params.h": method_params(document)}.items():
+    for name, made in {
+        "openrpc.cpp": openrpc(document),
+        "method_table.cpp": method_table(document),
+        "handlers.cpp": handlers(document),
+        "method_params.h": method_params(document),
+    }.items():
         path = options.folder / name
         if not path.exists() or path.read_text(encoding="utf-8") != made:  # Unchanged files are not recompiled.
             path.write_text(made, encoding="utf-8")

@@ -1,4 +1,5 @@
 """Generates the HTTP server's OpenAPI document from the methods' routes (`x-http`)."""
+
 import argparse
 import json
 import pathlib
@@ -17,8 +18,11 @@ def content(schema: dict[str, Any], *types: str) -> dict[str, Any]:
 def body_of(name: str, params: dict[str, Any], in_path: list[str]) -> dict[str, Any]:
     if name == "*":
         rest = {param: described for param, described in params.items() if param not in in_path}
-        schema = {"type": "object", "properties": {param: described["schema"] for param, described in rest.items()},
-                  "required": [param for param, described in rest.items() if described["required"]]}
+        schema = {
+            "type": "object",
+            "properties": {param: described["schema"] for param, described in rest.items()},
+            "required": [param for param, described in rest.items() if described["required"]],
+        }
         return content(schema, "application/json")
     if name == "patch":
         return content(params[name]["schema"], "application/merge-patch+json")
@@ -33,9 +37,13 @@ def http_parameters(method: dict[str, Any], params: dict[str, Any]) -> list[dict
     """The query parameters and headers that a route takes in addition to its method's parameters."""
     text = {"type": "string"}
     if method["x-http"]["route"].startswith("GET "):
-        out = [optional("at", "query", "Wait until this replica has the writes with these position tokens (Ptwop-At, separated by commas)", text),
-               optional("If-Match", "header", "Respond with 412 unless the response has one of these ETags", text),
-               optional("If-None-Match", "header", "Respond with 304 if the response has one of these ETags", text)]
+        out = [
+            optional(
+                "at", "query", "Wait until this replica has the writes with these position tokens (Ptwop-At, separated by commas)", text
+            ),
+            optional("If-Match", "header", "Respond with 412 unless the response has one of these ETags", text),
+            optional("If-None-Match", "header", "Respond with 304 if the response has one of these ETags", text),
+        ]
         if "wait_ms" not in params:
             out.append(optional("wait_ms", "query", "How long to wait for `at`", {"type": "integer", "minimum": 0, "default": 5000}))
         return out
@@ -43,7 +51,9 @@ def http_parameters(method: dict[str, Any], params: dict[str, Any]) -> list[dict
     if "request" in params or "if_version" in params:
         out.append(optional("Idempotency-Key", "header", "A retry with the same key returns the first result and writes nothing", text))
     if "if_version" in params:
-        out.append(optional("If-None-Match", "header", "Write only if the key has none of these ETags; `*`: only if it does not exist", text))
+        out.append(
+            optional("If-None-Match", "header", "Write only if the key has none of these ETags; `*`: only if it does not exist", text)
+        )
         if method["name"].startswith("raft."):
             out.append(optional("If-Match", "header", "Write only if the key has one of these ETags; `*`: only if it exists", text))
     return out
@@ -56,14 +66,30 @@ def operation(method: dict[str, Any], in_path: list[str]) -> dict[str, Any]:
     answers = http.get("answer") == "value"
     result = method["result"]["schema"]
     out = {
-        "operationId": method["name"], "summary": method["summary"], "description": method["description"],
-        "parameters": [{"name": name, "in": "path" if name in in_path else "query", "required": name in in_path,
-                        "description": params[name]["summary"], "schema": params[name]["schema"]} for name in (*in_path, *behind)]
-                      + http_parameters(method, params),
-        "responses": {"200": {"description": "The value itself" if answers else "The result",
-                              "content": content({} if answers else result, *(TYPES if answers else TYPES[1:2]))},
-                      "default": {"description": "An error", "content": content({"$ref": "#/components/schemas/problem"},
-                                                                                       "application/problem+json")}},
+        "operationId": method["name"],
+        "summary": method["summary"],
+        "description": method["description"],
+        "parameters": [
+            {
+                "name": name,
+                "in": "path" if name in in_path else "query",
+                "required": name in in_path,
+                "description": params[name]["summary"],
+                "schema": params[name]["schema"],
+            }
+            for name in (*in_path, *behind)
+        ]
+        + http_parameters(method, params),
+        "responses": {
+            "200": {
+                "description": "The value itself" if answers else "The result",
+                "content": content({} if answers else result, *(TYPES if answers else TYPES[1:2])),
+            },
+            "default": {
+                "description": "An error",
+                "content": content({"$ref": "#/components/schemas/problem"}, "application/problem+json"),
+            },
+        },
     }
     if body:
         out["requestBody"] = {"required": True, "content": body_of(body, params, in_path)}
@@ -72,29 +98,67 @@ def operation(method: dict[str, Any], in_path: list[str]) -> dict[str, Any]:
 
 def openapi(document: dict[str, Any]) -> dict[str, Any]:
     paths: dict[str, Any] = {
-        "/rpc": {"post": {"operationId": "rpc", "summary": "JSON-RPC 2.0: any method, and batches",
-                          "requestBody": {"required": True, "content": content({"type": ["object", "array"]}, "application/json")},
-                          "responses": {"200": {"description": "The JSON-RPC response", "content": content({}, "application/json")}}}},
-        "/metrics": {"get": {"operationId": "metrics", "summary": "Prometheus metrics", "responses": {"200": {"description": "Metrics in the Prometheus text format"}}}},
-        "/healthz": {"get": {"operationId": "healthz", "summary": "Whether the daemon is ready", "security": [],
-                             "responses": {"200": {"description": "Ready"}, "503": {"description": "Starting or stopping"}}}},
-        "/readyz": {"get": {"operationId": "readyz", "summary": "Whether the daemon can write", "security": [],
-                            "responses": {"200": {"description": "Writes are possible"},
-                                          "503": {"description": "Starting, stopping, a full disk or no quorum"}}}},
+        "/rpc": {
+            "post": {
+                "operationId": "rpc",
+                "summary": "JSON-RPC 2.0: any method, and batches",
+                "requestBody": {"required": True, "content": content({"type": ["object", "array"]}, "application/json")},
+                "responses": {"200": {"description": "The JSON-RPC response", "content": content({}, "application/json")}},
+            }
+        },
+        "/metrics": {
+            "get": {
+                "operationId": "metrics",
+                "summary": "Prometheus metrics",
+                "responses": {"200": {"description": "Metrics in the Prometheus text format"}},
+            }
+        },
+        "/healthz": {
+            "get": {
+                "operationId": "healthz",
+                "summary": "Whether the daemon is ready",
+                "security": [],
+                "responses": {"200": {"description": "Ready"}, "503": {"description": "Starting or stopping"}},
+            }
+        },
+        "/readyz": {
+            "get": {
+                "operationId": "readyz",
+                "summary": "Whether the daemon can write",
+                "security": [],
+                "responses": {
+                    "200": {"description": "Writes are possible"},
+                    "503": {"description": "Starting, stopping, a full disk or no quorum"},
+                },
+            }
+        },
     }
     for method in document["methods"]:
         if "x-http" in method:
             verb, path = method["x-http"]["route"].split(" ")
             paths.setdefault(path, {})[verb.lower()] = operation(method, re.findall(r"\{(\w+)\}", path))
-    problem = {"type": "object", "properties": {
-        "status": {"type": "integer"}, "title": {"type": "string"}, "detail": {"type": "string"},
-        "code": {"type": "integer", "description": "The JSON-RPC error code"}, "kind": {"type": "string"},
-        "retryable": {"type": "boolean"}}}
+    problem = {
+        "type": "object",
+        "properties": {
+            "status": {"type": "integer"},
+            "title": {"type": "string"},
+            "detail": {"type": "string"},
+            "code": {"type": "integer", "description": "The JSON-RPC error code"},
+            "kind": {"type": "string"},
+            "retryable": {"type": "boolean"},
+        },
+    }
     return {
-        "openapi": "3.1.0", "info": document["info"], "paths": paths, "security": [{"token": []}],
-        "components": {"schemas": {**document["components"]["schemas"], "problem": problem},
-                       "securitySchemes": {"token": {"type": "http", "scheme": "bearer",
-                                                     "description": "An access token from `ptwopctl token add NAME --role read`"}}},
+        "openapi": "3.1.0",
+        "info": document["info"],
+        "paths": paths,
+        "security": [{"token": []}],
+        "components": {
+            "schemas": {**document["components"]["schemas"], "problem": problem},
+            "securitySchemes": {
+                "token": {"type": "http", "scheme": "bearer", "description": "An access token from `ptwopctl token add NAME --role read`"}
+            },
+        },
     }
 
 

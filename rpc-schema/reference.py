@@ -2,6 +2,7 @@
 
 `python3 rpc-schema/reference.py` writes them. With `--check` it fails if they are out of date.
 """
+
 import json
 import pathlib
 import re
@@ -91,8 +92,12 @@ def parameter_row(parameter: dict[str, Any]) -> list[str]:
     schema = parameter["schema"]
     default = f"`{json.dumps(schema['default'])}`" if "default" in schema else ""
     maximum = f", at most {schema['maximum']:,}" if "maximum" in schema else ""
-    return [f"`{parameter['name']}`", type_name(schema) + maximum, "required" if parameter["required"] else default,
-            escaped(parameter["summary"])]
+    return [
+        f"`{parameter['name']}`",
+        type_name(schema) + maximum,
+        "required" if parameter["required"] else default,
+        escaped(parameter["summary"]),
+    ]
 
 
 def example_block(example: dict[str, Any]) -> str:
@@ -140,8 +145,10 @@ def methods_page(document: dict[str, Any]) -> list[str]:
 
 
 def errors_page(document: dict[str, Any]) -> list[str]:
-    rows = [[str(error["code"]), f"`{kind}`", "yes" if error["data"]["retryable"] else "no", escaped(error["message"])]
-            for kind, error in document["components"]["errors"].items()]
+    rows = [
+        [str(error["code"]), f"`{kind}`", "yes" if error["data"]["retryable"] else "no", escaped(error["message"])]
+        for kind, error in document["components"]["errors"].items()
+    ]
     return ["# Errors", ERRORS_INTRODUCTION, table(["Code", "Kind", "Retryable", "Meaning"], rows)]
 
 

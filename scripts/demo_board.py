@@ -60,12 +60,15 @@ def run(folder: pathlib.Path, daemons: dict[str, Any], gateways: list[str], ctl:
             build_site(site, address, order)
             print(f"  {stack.enter_context(serve(site))}  (uses the gateway {name}, {order[0]}, while that is up)")
         admin = f"{ctl} --socket {daemons['A'].socket_path}"
-        print(f"""
+        print(
+            f"""
 A is the admin. From another terminal, in this folder:
   list the posts:   {admin} kv list board
   remove a post:    {admin} kv del board 'KEY'
   block an author:  {admin} owned block board DID
   stop gateway A:   {admin} system stop
-Ctrl-C here stops everything and removes the data.""", flush=True)
+Ctrl-C here stops everything and removes the data.""",
+            flush=True,
+        )
         while any(daemon.running() for daemon in daemons.values()):
             time.sleep(0.5)

@@ -84,7 +84,7 @@ struct Backend {
   Openings openings;
   MemberNames member_names;
   bool serves_http = false;
-  std::string http;  ///< Where the page is: http://127.0.0.1:8421; empty: nowhere.
+  std::string http;       ///< Where the page is: http://127.0.0.1:8421; empty: nowhere.
   bool uses_kubo = true;  ///< False with --kubo none.
   KuboSnapshot kubo;
   /// Answers and messages of Kubo that were refused since start. May be unset.

@@ -275,17 +275,17 @@ Result<DocPage> doc_list(const StateReader& state, std::string_view prefix,
   std::vector<size_t> large;
   Result<void> read;
   const KeyRange range = page_range(prefix, after, reverse);
-  PTWOP_CHECK(state.scan(
-      Space::state, range.from, range.until, reverse, [&](BytesView id, BytesView stored) {
-        const auto row = doc_row_from(stored);
-        if (!row) read = row.error();
-        if (!row || !row->live(now_ms)) return read.ok();
-        page.more = page_full(page.entries.size(), limit, bytes += row->bytes());
-        if (page.more) return false;
-        if (!row->has_value()) large.push_back(page.entries.size());
-        page.entries.push_back(entry_of(id, *row, row->value));
-        return true;
-      }));
+  PTWOP_CHECK(state.scan(Space::state, range.from, range.until, reverse,
+                         [&](BytesView id, BytesView stored) {
+                           const auto row = doc_row_from(stored);
+                           if (!row) read = row.error();
+                           if (!row || !row->live(now_ms)) return read.ok();
+                           page.more = page_full(page.entries.size(), limit, bytes += row->bytes());
+                           if (page.more) return false;
+                           if (!row->has_value()) large.push_back(page.entries.size());
+                           page.entries.push_back(entry_of(id, *row, row->value));
+                           return true;
+                         }));
   if (!read) return read.error();
   for (size_t i = large.size(); i-- > 0;) {
     PTWOP_TRY(auto entry, doc_get(state, page.entries[large[i]].id, now_ms));

@@ -16,8 +16,12 @@ MEMORY_GOAL = 1.2  # of the peak at a tenth of the size
 
 # For each channel type: the flags of `load`, and the table that holds the same data in SQLite.
 KEYED = "(email TEXT PRIMARY KEY, name TEXT, city TEXT, visits INTEGER, score REAL)"
-KINDS = {"kv": (["--key", "email"], KEYED), "doc": (["--key", "email"], KEYED),
-         "log": ([], KEYED.replace(" PRIMARY KEY", "")), "count": (["--key", "email", "--value", "visits"], KEYED)}
+KINDS = {
+    "kv": (["--key", "email"], KEYED),
+    "doc": (["--key", "email"], KEYED),
+    "log": ([], KEYED.replace(" PRIMARY KEY", "")),
+    "count": (["--key", "email", "--value", "visits"], KEYED),
+}
 
 
 class Run(NamedTuple):
@@ -31,15 +35,19 @@ def write_csv(path: pathlib.Path, rows: int) -> None:
     with path.open("w") as file:
         file.write("email,name,city,visits,score\n")
         for number in range(rows):
-            file.write(f"{chance.getrandbits(24):06x}.{number}@example.org,Person {chance.getrandbits(32):x},"
-                       f"City {chance.randrange(500)},{chance.randrange(1000)},{chance.randrange(10_000) / 100}\n")
+            file.write(
+                f"{chance.getrandbits(24):06x}.{number}@example.org,Person {chance.getrandbits(32):x},"
+                f"City {chance.randrange(500)},{chance.randrange(1000)},{chance.randrange(10_000) / 100}\n"
+            )
 
 
 def timed(command: list[str], rows: int, output: pathlib.Path) -> Run:
     """GNU time reports the peak, because a child of Python starts with its parent's."""
     started = time.monotonic()
     with output.open("wb") as file:
-        done = subprocess.run(["/usr/bin/time", "-f", "%M", *command], stdin=subprocess.DEVNULL, stdout=file, stderr=subprocess.PIPE, text=True, check=False)
+        done = subprocess.run(
+            ["/usr/bin/time", "-f", "%M", *command], stdin=subprocess.DEVNULL, stdout=file, stderr=subprocess.PIPE, text=True, check=False
+        )
     seconds = time.monotonic() - started
     if done.returncode:
         sys.exit(f"{' '.join(command)}: {done.stderr}")

@@ -58,11 +58,22 @@ class Etcd:
     def __init__(self, folder, stack):
         self.addresses, peers = addresses(), addresses()
         members = ",".join(f"n{i}=http://{peer}" for i, peer in enumerate(peers))
-        self.pids = [start(stack, "etcd", f"--name=n{i}", f"--data-dir={folder}/etcd{i}", f"--initial-cluster={members}",
-                           f"--listen-client-urls=http://{client}", f"--advertise-client-urls=http://{client}",
-                           f"--listen-peer-urls=http://{peer}", f"--initial-advertise-peer-urls=http://{peer}",
-                           "--logger=zap", "--log-level=error")
-                     for i, (client, peer) in enumerate(zip(self.addresses, peers))]
+        self.pids = [
+            start(
+                stack,
+                "etcd",
+                f"--name=n{i}",
+                f"--data-dir={folder}/etcd{i}",
+                f"--initial-cluster={members}",
+                f"--listen-client-urls=http://{client}",
+                f"--advertise-client-urls=http://{client}",
+                f"--listen-peer-urls=http://{peer}",
+                f"--initial-advertise-peer-urls=http://{peer}",
+                "--logger=zap",
+                "--log-level=error",
+            )
+            for i, (client, peer) in enumerate(zip(self.addresses, peers))
+        ]
 
     def leader(self):
         opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))

@@ -9,14 +9,19 @@ ROWS_PER_FILL = 10_000
 
 def fill(rows):
     """SQL that appends rows like the load generator's."""
-    return (f"WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < {rows}) "
-            f"INSERT INTO t(key, value) SELECT printf('key-%08d', i), hex(randomblob({generator.VALUE_BYTES // 2})) FROM n")
+    return (
+        f"WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < {rows}) "
+        f"INSERT INTO t(key, value) SELECT printf('key-%08d', i), hex(randomblob({generator.VALUE_BYTES // 2})) FROM n"
+    )
 
 
 def refill(rows):
     """The transactions that leave the table with so many rows."""
-    return ["CREATE TABLE IF NOT EXISTS t(id INTEGER PRIMARY KEY, key, value)", "DELETE FROM t",
-            *(fill(min(ROWS_PER_FILL, rows - done)) for done in range(0, rows, ROWS_PER_FILL))]
+    return [
+        "CREATE TABLE IF NOT EXISTS t(id INTEGER PRIMARY KEY, key, value)",
+        "DELETE FROM t",
+        *(fill(min(ROWS_PER_FILL, rows - done)) for done in range(0, rows, ROWS_PER_FILL)),
+    ]
 
 
 def execute(ours, sql):
@@ -30,9 +35,11 @@ def beside_dqlite(ours, dqlite, rounds, scale):
         for sql in refill(rows):
             execute(ours, sql)
             generator.run(dqlite, 1, op="insert", setup=sql)
-        yield (rows,
-               generator.compare(both, rounds, 300 // scale, op="insert"),
-               generator.compare(both, rounds, 1_280 // scale, op="insert", clients=CLIENTS))
+        yield (
+            rows,
+            generator.compare(both, rounds, 300 // scale, op="insert"),
+            generator.compare(both, rounds, 1_280 // scale, op="insert", clients=CLIENTS),
+        )
 
 
 def export(ours, rows, file):

@@ -16,8 +16,12 @@ VALUE_BYTES = 200
 
 def build(*tags):
     go = subprocess.run([REPO / "scripts/kubo", "--go"], check=True, stdout=subprocess.PIPE, text=True).stdout.strip()
-    subprocess.run([go, "build", "-buildvcs=false", "-tags", ",".join(tags), "-o", PROGRAM, "."], cwd=REPO / "tests/bench/load",
-                   env={**os.environ, "GOTOOLCHAIN": "local", "CGO_ENABLED": "0"}, check=True)
+    subprocess.run(
+        [go, "build", "-buildvcs=false", "-tags", ",".join(tags), "-o", PROGRAM, "."],
+        cwd=REPO / "tests/bench/load",
+        env={**os.environ, "GOTOOLCHAIN": "local", "CGO_ENABLED": "0"},
+        check=True,
+    )
 
 
 def cpu_seconds(pids):

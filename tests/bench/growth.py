@@ -112,7 +112,7 @@ def require(condition, failure):
 
 
 def in_batches(field, operations, **params):
-    return [{field: operations[first:first + BATCH]} | params for first in range(0, len(operations), BATCH)]
+    return [{field: operations[first : first + BATCH]} | params for first in range(0, len(operations), BATCH)]
 
 
 def key_of(number):

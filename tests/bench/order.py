@@ -15,10 +15,12 @@ def beside_etcd(ours, etcd, rounds, scale):
     for keys in (KEYS // scale, 10 * KEYS // scale):
         for cluster in both:
             generator.run(cluster, keys, op="put", clients=CLIENTS)
-        yield (keys,
-               generator.compare(both, rounds, 300 // scale, op="put", keys=keys),
-               generator.compare(both, rounds, 300 // scale, op="get", keys=keys),
-               generator.compare(both, rounds, 10_000 // scale, op="put", keys=keys, clients=CLIENTS))
+        yield (
+            keys,
+            generator.compare(both, rounds, 300 // scale, op="put", keys=keys),
+            generator.compare(both, rounds, 300 // scale, op="get", keys=keys),
+            generator.compare(both, rounds, 10_000 // scale, op="put", keys=keys, clients=CLIENTS),
+        )
 
 
 def failover_s(ours):

@@ -49,11 +49,18 @@ def meeting(world, table):
 def two_sites(world, table):
     sites = long_lines.TwoSites(world)
     with sites.far.connect(validate=False) as far:
-        for what, transaction, goal in (("in one call", lambda: sites.execute(far, long_lines.INCREMENT), 3),
-                                        ("in three calls", lambda: sites.increment_in_several_calls(far), None)):
+        for what, transaction, goal in (
+            ("in one call", lambda: sites.execute(far, long_lines.INCREMENT), 3),
+            ("in three calls", lambda: sites.increment_in_several_calls(far), None),
+        ):
             times, _ = sites.while_the_leader_writes(lambda work=transaction: [seconds_of(work) for _ in range(TRANSACTIONS)])
-            table.compare(f"a SQL transaction {what} at a distant site, while the leader's site writes steadily, p50",
-                          (statistics.median(times) * 1000, long_lines.ROUND_TRIP_MS), "a round trip", lambda ms: f"{ms:.0f} ms", at_most=goal)
+            table.compare(
+                f"a SQL transaction {what} at a distant site, while the leader's site writes steadily, p50",
+                (statistics.median(times) * 1000, long_lines.ROUND_TRIP_MS),
+                "a round trip",
+                lambda ms: f"{ms:.0f} ms",
+                at_most=goal,
+            )
 
 
 def first_sync(world, table, payload_bytes, lossy):
@@ -72,13 +79,19 @@ def first_sync(world, table, payload_bytes, lossy):
 
 
 def measure(fresh, table, scale):
-    for scenario, *arguments in ((meeting,), (two_sites,), (first_sync, PAYLOAD_BYTES // scale, False), (first_sync, PAYLOAD_BYTES // scale, True)):
+    for scenario, *arguments in (
+        (meeting,),
+        (two_sites,),
+        (first_sync, PAYLOAD_BYTES // scale, False),
+        (first_sync, PAYLOAD_BYTES // scale, True),
+    ):
         with new_world(fresh("world")) as world:
             scenario(world, table, *arguments)
 
 
 def megabytes_per_hour(groups, seconds):
     """For each group of hosts, the mean of what one host sends and receives."""
+
     def totals():
         return [statistics.mean(sum(host.traffic()) for host in hosts) for hosts in groups]
 
@@ -111,6 +124,12 @@ def measure_idle(fresh, table, scale, say):
             daemon.process.send_signal(signal.SIGSTOP)
         suspended = megabytes_per_hour(groups, BASELINE_S / scale)
     for (members, channels, goal), total, kubo in zip(IDLE_GROUPS, running, suspended):
-        table.add(f"idle traffic per host, {members} members of {channels} channel{'s' * (channels > 1)}", f"{total - kubo:.3f} MB/h above Kubo's",
-                  f"Kubo alone {kubo:.3f} MB/h", f"{total / kubo:.2f}×", f"≤ {goal} MB/h", total - kubo <= goal)
+        table.add(
+            f"idle traffic per host, {members} members of {channels} channel{'s' * (channels > 1)}",
+            f"{total - kubo:.3f} MB/h above Kubo's",
+            f"Kubo alone {kubo:.3f} MB/h",
+            f"{total / kubo:.2f}×",
+            f"≤ {goal} MB/h",
+            total - kubo <= goal,
+        )
     table.add(f"streams among {len(streams)} members", f"{sum(streams) // 2}, at most {max(streams)} per daemon", "", "", "", None)

@@ -21,9 +21,7 @@ def cpu_of(daemon, calls, error=None):
     with daemon.connect(validate=False, timeout_s=LIMIT_MS / 1000) as connection:
         for outcome in connection.pipeline(calls, window=1):
             kind = outcome.data["kind"] if isinstance(outcome, RpcError) else None
-            assert kind == error, (
-                f"expected {error or 'success'}, got {str(outcome)[:200]}"
-            )
+            assert kind == error, f"expected {error or 'success'}, got {str(outcome)[:200]}"
     return daemon.cpu_seconds() - before
 
 
@@ -34,9 +32,7 @@ def call(method, **params):
 
 
 def execute(sql, **params):
-    return call(
-        "sql.exec", statements=[{"sql": sql}], **{"timeout_ms": LIMIT_MS} | params
-    )
+    return call("sql.exec", statements=[{"sql": sql}], **{"timeout_ms": LIMIT_MS} | params)
 
 
 def parsing(daemon):
@@ -64,9 +60,7 @@ def many_fields(daemon):
         dict.fromkeys(fields[20_000:], 1),
         dict.fromkeys(fields[::2]),
     )
-    calls = [call("doc.patch", id="d", patch=patch) for patch in patches] + [
-        call("doc.get", id="d")
-    ]
+    calls = [call("doc.patch", id="d", patch=patch) for patch in patches] + [call("doc.get", id="d")]
     yield "three patches and a read of 40,000 fields", cpu_of(daemon, calls), 10
 
 
@@ -76,9 +70,7 @@ def deleted_keys(daemon):
         ops = [{"put": {field: key, "value": {}}} for key in [*keys, "last"]]
         ops += [{"del": {field: key}} for key in keys]
         batches = [ops[first : first + 1000] for first in range(0, len(ops), 1000)]
-        writing = cpu_of(
-            daemon, [call(f"{kind}.batch", ops=batch) for batch in batches]
-        )
+        writing = cpu_of(daemon, [call(f"{kind}.batch", ops=batch) for batch in batches])
         daemon.call("channel.changes", channel=kind)
         reads = {
             "listings": call(f"{kind}.list"),
@@ -92,9 +84,7 @@ def deleted_keys(daemon):
 def large_values(daemon):
     daemon.call("kv.put", channel="kv", key="k", value="x" * 900_000)
     version = daemon.call("kv.get", channel="kv", key="k")["version"]
-    batch = call(
-        "kv.batch", ops=[{"del": {"key": "k", "if_version": version}}] * 70_000
-    )
+    batch = call("kv.batch", ops=[{"del": {"key": "k", "if_version": version}}] * 70_000)
     yield "`kv.batch`: 70,000 conditions on 900 KB", cpu_of(daemon, [batch]), 2.5
 
     cpu_of(daemon, [call("raft.put", key="k", value=[0] * 900_000)])
@@ -114,16 +104,10 @@ def partitions(daemon):
                 version=1,
                 statements=[{"sql": "create table t(v)"}],
             )
-        inserts = [
-            execute("insert into t values (1)", partition=f"p{number}")
-            for number in range(1000)
-        ]
+        inserts = [execute("insert into t values (1)", partition=f"p{number}") for number in range(1000)]
         cpu_of(daemon, inserts)
         # CPU time varies with the machine's load, so the two daemons take turns.
-        rounds = [
-            [cpu_of(one, inserts[:1] * 300) for one in (daemon, alone)]
-            for _ in range(5)
-        ]
+        rounds = [[cpu_of(one, inserts[:1] * 300) for one in (daemon, alone)] for _ in range(5)]
     among_many, by_itself = map(statistics.median, zip(*rounds))
     yield "300 writes to one of 1,000 partitions", among_many, 2 * by_itself
 
@@ -139,10 +123,7 @@ def partitions(daemon):
 
 
 def sql_functions(daemon):
-    calls = [
-        call("query.run", sql=sql, args=args, timeout_ms=LIMIT_MS)
-        for sql, args, _ in slow_sql.QUADRATIC_IN_SQLITE
-    ]
+    calls = [call("query.run", sql=sql, args=args, timeout_ms=LIMIT_MS) for sql, args, _ in slow_sql.QUADRATIC_IN_SQLITE]
     seconds = max(cpu_of(daemon, [one]) for one in calls)
     yield "the slowest function that is quadratic in SQLite", seconds, 1.5
 
@@ -157,14 +138,9 @@ def sql_deadlines(daemon):
         call("sql.query", sql="select * from slow", partition="*"),
         execute("select * from slow"),
     ]
-    for method, sql in itertools.product(
-        ("query.run", "sql.query"), slow_sql.SLOW.values()
-    ):
+    for method, sql in itertools.product(("query.run", "sql.query"), slow_sql.SLOW.values()):
         calls.append(call(method, sql=sql))
-    seconds = max(
-        cpu_of(daemon, [(method, params | {"timeout_ms": 150})], "timed_out")
-        for method, params in calls
-    )
+    seconds = max(cpu_of(daemon, [(method, params | {"timeout_ms": 150})], "timed_out") for method, params in calls)
     yield "the slowest statement with a timeout of 150 ms", seconds, 1.5
 
 
@@ -197,9 +173,7 @@ def watchdog(daemon):
         while len(times) < 10:
             if b"WATCHDOG=1" in systemd.recv(4096):
                 times.append(time.monotonic())
-    interval = statistics.median(
-        later - earlier for earlier, later in itertools.pairwise(times)
-    )
+    interval = statistics.median(later - earlier for earlier, later in itertools.pairwise(times))
     yield "wall time between heartbeats for a systemd watchdog of 0.2 s", interval, 0.2
 
 

@@ -107,8 +107,14 @@ class Data:
 
 
 def settings_of(daemon):
-    return [fixtures.identity(daemon), daemon.call("token.list"), daemon.call("member.names"), daemon.call("gateway.list"),
-            daemon.call("doc.index", channel="doc"), [(one["name"], one["address"]) for one in daemon.call("channel.list")["channels"]]]
+    return [
+        fixtures.identity(daemon),
+        daemon.call("token.list"),
+        daemon.call("member.names"),
+        daemon.call("gateway.list"),
+        daemon.call("doc.index", channel="doc"),
+        [(one["name"], one["address"]) for one in daemon.call("channel.list")["channels"]],
+    ]
 
 
 class Run:

@@ -55,13 +55,13 @@ class Client:
     def __init__(self, number, seed, daemons, channel):
         self.number = number
         self.rng = random.Random(f"{seed} {number}")
-        self.daemons = daemons[number % 3:] + daemons[:number % 3]
+        self.daemons = daemons[number % 3 :] + daemons[: number % 3]
         self.channel = channel
         self.connections = {}
         self.history = []
         self.outcomes = collections.Counter()
         self.versions = {}  # key -> the last one seen
-        self.tokens = {}    # lock -> ours
+        self.tokens = {}  # lock -> ours
         self.stopping = threading.Event()
         self.failure = None
         self.thread = threading.Thread(target=self.run, daemon=True)
@@ -95,12 +95,19 @@ class Client:
                 return "raft.unlock", {"name": name, "token": self.tokens.pop(name)}
             params = {"name": name, "ttl_ms": rng.choice((200, 1000, 5000)), "wait_ms": rng.choice((0, 0, 200))}
         elif method == "raft.txn":
-            params = {"if": rng.choice(([], [{"key": key, "version": version}],
-                                        [{"key": one, "version": self.versions.get(one, 0)} for one in (key, other)])),
-                      "then": rng.choice(([{"put": {"key": key, "value": value}}, {"put": {"key": other, "value": value}}],
-                                          [{"get": {"key": other}}, {"put": {"key": key, "value": value}}, {"get": {"key": key}}],
-                                          [{"del": {"key": key}}, {"put": {"key": other, "value": value}}])),
-                      "else": [{"get": {"key": key}}, {"get": {"key": other}}]}
+            params = {
+                "if": rng.choice(
+                    ([], [{"key": key, "version": version}], [{"key": one, "version": self.versions.get(one, 0)} for one in (key, other)])
+                ),
+                "then": rng.choice(
+                    (
+                        [{"put": {"key": key, "value": value}}, {"put": {"key": other, "value": value}}],
+                        [{"get": {"key": other}}, {"put": {"key": key, "value": value}}, {"get": {"key": key}}],
+                        [{"del": {"key": key}}, {"put": {"key": other, "value": value}}],
+                    )
+                ),
+                "else": [{"get": {"key": key}}, {"get": {"key": other}}],
+            }
         else:
             params = {"key": key}
             if method == "raft.put":
@@ -200,19 +207,27 @@ WRONG = {
     "a lost acknowledged write": [put(1, 2, "a", 1, 1), did(3, 4, "get", 102, key="a")],
     "a lost write below another": [put(1, 2, "a", 1, 1), put(3, 4, "a", 2, 1)],
     "a write done twice": [put(1, 2, "a", 1, 1), put(3, 4, "b", 1, 3)],
-    "a write that was refused, done": [put(1, 2, "a", 1, 1), did(3, 4, "put", {"code": 603, "version": 1}, key="a", value=2, if_version=0),
-                                       got(5, 6, "a", 2, 2)],
+    "a write that was refused, done": [
+        put(1, 2, "a", 1, 1),
+        did(3, 4, "put", {"code": 603, "version": 1}, key="a", value=2, if_version=0),
+        got(5, 6, "a", 2, 2),
+    ],
     "a condition that did not hold": [put(1, 2, "a", 1, 1), put(3, 4, "a", 2, 2, if_version=0)],
     "a write refused for no reason": [did(1, 2, "put", 603, key="a", value=1, if_version=0)],
     "a deleted key that is back": [put(1, 2, "a", 1, 1), did(3, 4, "del", {}, key="a"), got(5, 6, "a", 1, 1)],
-    "half a transaction": [did(1, 4, "txn", {"held": True, "results": [{"version": 1}] * 2}, if_=[], then=BOTH),
-                           got(2, 3, "a", 1, 1), did(5, 6, "get", 102, key="b")],
-    "half a transaction for a moment": [did(1, 9, "txn", {"held": True, "results": [{"version": 1}] * 2}, if_=[], then=BOTH),
-                                        got(2, 3, "a", 1, 1), did(4, 5, "get", 102, key="b")],
+    "half a transaction": [
+        did(1, 4, "txn", {"held": True, "results": [{"version": 1}] * 2}, if_=[], then=BOTH),
+        got(2, 3, "a", 1, 1),
+        did(5, 6, "get", 102, key="b"),
+    ],
+    "half a transaction for a moment": [
+        did(1, 9, "txn", {"held": True, "results": [{"version": 1}] * 2}, if_=[], then=BOTH),
+        got(2, 3, "a", 1, 1),
+        did(4, 5, "get", 102, key="b"),
+    ],
     "two holders of a lock": [locked(1, 2, 1), locked(3, 4, 2)],
     "a holder who lost it too soon": [locked(1, 2, 1), did(3, 4, "unlock", 605, name="l", token=1)],
-    "a lock held by nobody": [locked(1, 2, 1), did(3, 4, "unlock", {}, name="l", token=1),
-                              did(5, 6, "lock", 604, name="l", ttl_ms=1000)],
+    "a lock held by nobody": [locked(1, 2, 1), did(3, 4, "unlock", {}, name="l", token=1), did(5, 6, "lock", 604, name="l", ttl_ms=1000)],
     "an unknown write, there and gone": [put(1, None, "a", 1, None), got(2, 3, "a", 1, 1), did(4, 5, "get", 102, key="a")],
 }
 RIGHT = {
@@ -222,9 +237,18 @@ RIGHT = {
     "an unknown write that never comes": [put(1, None, "a", 1, None), put(2, 3, "a", 2, 1), got(4, 5, "a", 2, 1)],
     "a lock that ended": [locked(1, 2, 1), locked(3, SECOND + 1, 2), did(SECOND + 2, SECOND + 3, "unlock", 605, name="l", token=1)],
     "a lock let go, unheard": [locked(1, 2, 1), did(3, 4, "unlock", name="l", token=1), locked(5, 6, 2)],
-    "a transaction that did not hold": [put(1, 2, "a", 1, 1), did(
-        3, 4, "txn", {"held": False, "results": [{"value": 1, "version": 1}, None]}, if_=[{"key": "a", "version": 0}], then=BOTH,
-        else_=[{"get": {"key": "a"}}, {"get": {"key": "b"}}])],
+    "a transaction that did not hold": [
+        put(1, 2, "a", 1, 1),
+        did(
+            3,
+            4,
+            "txn",
+            {"held": False, "results": [{"value": 1, "version": 1}, None]},
+            if_=[{"key": "a", "version": 0}],
+            then=BOTH,
+            else_=[{"get": {"key": "a"}}, {"get": {"key": "b"}}],
+        ),
+    ],
 }
 
 
@@ -262,8 +286,10 @@ class Order(ThreeCase):
         asked, *others = sorted(self.daemons, key=lambda one: one is leader)
 
         def answers(*calls):
-            lines = [json.dumps({"jsonrpc": "2.0", "id": number, "method": method, "params": {"channel": "late", **params}}) + "\n"
-                     for number, (method, params) in enumerate(calls)]
+            lines = [
+                json.dumps({"jsonrpc": "2.0", "id": number, "method": method, "params": {"channel": "late", **params}}) + "\n"
+                for number, (method, params) in enumerate(calls)
+            ]
             with asked.connect(validate=False) as connection:
                 connection.send("".join(lines).encode())  # at once: one node has them all
                 threading.Timer(1, self.signal, [others, signal.SIGCONT]).start()
@@ -272,16 +298,18 @@ class Order(ThreeCase):
 
         self.signal(others, signal.SIGSTOP)
         both = [{"put": {"key": "b", "value": 1}}, {"get": {"key": "b"}}]
-        first, second = answers(("raft.put", {"key": "a", "value": 1, "timeout_ms": 100}),
-                                ("raft.txn", {"if": [], "then": both, "timeout_ms": 60_000}))
+        first, second = answers(
+            ("raft.put", {"key": "a", "value": 1, "timeout_ms": 100}), ("raft.txn", {"if": [], "then": both, "timeout_ms": 60_000})
+        )
         with self.subTest("each gets its own"):
             self.assertEqual((first, len(second["results"])), (UNKNOWN, 2), second)
 
         wait_until(lambda: asked.call("raft.status", channel="late")["leader"])
         self.signal(others, signal.SIGSTOP)
         wait_until(lambda: not asked.call("raft.status", channel="late")["leader"])
-        refused, _ = answers(("raft.put", {"key": "c", "value": 1, "timeout_ms": 100}),
-                             ("raft.put", {"key": "d", "value": 1, "timeout_ms": 60_000}))
+        refused, _ = answers(
+            ("raft.put", {"key": "c", "value": 1, "timeout_ms": 100}), ("raft.put", {"key": "d", "value": 1, "timeout_ms": 60_000})
+        )
         with self.subTest("what was refused is not done"):
             if refused == 601:
                 self.assertEqual(asked.refusal("raft.get", channel="late", key="c", timeout_ms=60_000).code, 102)
@@ -302,8 +330,11 @@ class Order(ThreeCase):
             history, done, outcomes = self.history(rng, self.daemons, channel, min(KILLS_A_HISTORY, KILLS - first))
             ended = time.monotonic()
             fits, said = check(history)
-            print(f"  {len(history)} operations in {ended - started:.1f} s, looked at in {time.monotonic() - ended:.1f} s; "
-                  f"{done}; {dict(outcomes)}", flush=True)
+            print(
+                f"  {len(history)} operations in {ended - started:.1f} s, looked at in {time.monotonic() - ended:.1f} s; "
+                f"{done}; {dict(outcomes)}",
+                flush=True,
+            )
             if not fits:
                 with tempfile.NamedTemporaryFile("w", prefix="ptwop-order-", suffix=".jsonl", delete=False) as kept:
                     kept.writelines(json.dumps(operation) + "\n" for operation in history)

@@ -42,8 +42,10 @@ TABLES = (
     "create table list(name text primary key, items text)",
     "create table ballast(place integer primary key, bytes blob)",
 )
-SEEN = ("select (select ifnull(max(place), 0) from done), (select group_concat(money) from (select money from account order by name)), "
-        "(select group_concat(items, '|') from (select items from list order by name)), (select count(*) from ballast)")
+SEEN = (
+    "select (select ifnull(max(place), 0) from done), (select group_concat(money) from (select money from account order by name)), "
+    "(select group_concat(items, '|') from (select items from list order by name)), (select count(*) from ballast)"
+)
 
 
 class Model:
@@ -79,14 +81,21 @@ def statements_of(name, what):
     out = [("insert into done(name, what) values (?, ?) returning place", [name, what])]
     if kind == "move":
         source, target, amount = rest
-        out += [("update account set money = money - ? where name = ? returning money", [int(amount), source]),
-                ("update account set money = money + ? where name = ? returning money", [int(amount), target])]
+        out += [
+            ("update account set money = money - ? where name = ? returning money", [int(amount), source]),
+            ("update account set money = money + ? where name = ? returning money", [int(amount), target]),
+        ]
     elif kind == "append":
         out.append(("update list set items = items || ' ' || ? where name = ? returning items", rest[::-1]))
     else:
-        out += [("delete from ballast", []),
-                (f"with recursive n(i) as (select 1 union all select i + 1 from n where i < ?) "
-                 f"insert into ballast select i, randomblob({BALLAST_BYTES}) from n", [int(rest[0])])]
+        out += [
+            ("delete from ballast", []),
+            (
+                f"with recursive n(i) as (select 1 union all select i + 1 from n where i < ?) "
+                f"insert into ballast select i, randomblob({BALLAST_BYTES}) from n",
+                [int(rest[0])],
+            ),
+        ]
     return [{"sql": sql, "args": args} for sql, args in out]
 
 
@@ -96,7 +105,7 @@ class Client:
     def __init__(self, number, seed, daemons, where):
         self.number = number
         self.rng = random.Random(f"{seed} {number}")
-        self.daemons = daemons[number % 3:] + daemons[:number % 3]
+        self.daemons = daemons[number % 3 :] + daemons[: number % 3]
         self.where = where  # parameters: a database
         self.connections = {}
         self.history = []  # (name, what, call, end, outcome, answer, way)
@@ -207,7 +216,9 @@ class Client:
 def check(history, done):
     """`done`: rows (place, name, what). Raises AssertionError where an answer does not fit to them."""
     places = {name: place for place, name, _ in done}
-    assert len(places) == len(done), f"done twice: {[one for one, count in collections.Counter(row[1] for row in done).items() if count > 1]}"
+    assert len(places) == len(done), (
+        f"done twice: {[one for one, count in collections.Counter(row[1] for row in done).items() if count > 1]}"
+    )
     assert [row[0] for row in done] == list(range(1, len(done) + 1)), "a place is empty"
     model, answers, states = Model(), {}, [Model().seen(0)]
     for place, name, what in done:
@@ -215,10 +226,14 @@ def check(history, done):
         states.append(model.seen(place))
 
     # The places that a transaction may have: after what ended before its call, before what was called after its end.
-    events = sorted([(call, 1, index) for index, (_, _, call, *_) in enumerate(history)]
-                    + [(end, 0, index) for index, (_, _, _, end, *_) in enumerate(history)])
-    place_of = [places.get(name) if outcome == "done" else answer[0] if outcome == "seen" else None
-                for name, _, _, _, outcome, answer, *_ in history]
+    events = sorted(
+        [(call, 1, index) for index, (_, _, call, *_) in enumerate(history)]
+        + [(end, 0, index) for index, (_, _, _, end, *_) in enumerate(history)]
+    )
+    place_of = [
+        places.get(name) if outcome == "done" else answer[0] if outcome == "seen" else None
+        for name, _, _, _, outcome, answer, *_ in history
+    ]
     earliest, latest = [0] * len(history), [len(done)] * len(history)
     last = 0
     for _, begins, index in events:
@@ -246,8 +261,9 @@ def check(history, done):
         if outcome == "refused":
             _, source, _, amount = what.split()
             column = ACCOUNTS.index(source)
-            assert any(int(states[place][1].split(",")[column]) < int(amount) for place in range(earliest[index], latest[index])), \
+            assert any(int(states[place][1].split(",")[column]) < int(amount) for place in range(earliest[index], latest[index])), (
                 f"there was enough: {about}"
+            )
         if outcome in ("seen", "stale"):
             assert answer == states[answer[0]], f"{about}, but it was {states[answer[0]]}"
         if outcome == "seen":
@@ -293,9 +309,14 @@ class Sql(ThreeCase):
         rng = random.Random(SEED)
         daemons = self.daemons
         where = {"channel": self.channel, "partition": ("main", "vault")[SEED % 2]}  # the latter has an order of its own
-        daemons[0].call("sql.exec", **where, timeout_ms=60_000, statements=[{"sql": sql} for sql in TABLES] + [
-            {"sql": "insert into account values (?, ?)", "args": [name, MONEY]} for name in ACCOUNTS] + [
-            {"sql": "insert into list values (?, '')", "args": [name]} for name in LISTS])
+        daemons[0].call(
+            "sql.exec",
+            **where,
+            timeout_ms=60_000,
+            statements=[{"sql": sql} for sql in TABLES]
+            + [{"sql": "insert into account values (?, ?)", "args": [name, MONEY]} for name in ACCOUNTS]
+            + [{"sql": "insert into list values (?, '')", "args": [name]} for name in LISTS],
+        )
         for daemon in daemons:  # whoever asks for what is there finds the tables
             daemon.call("sql.query", **where, sql="select 1", timeout_ms=60_000)
         clients = [Client(number, rng.random(), daemons, where) for number in range(CLIENTS)]

@@ -55,6 +55,7 @@ def noting_use(method):
     def noted(*arguments, **options):
         current["daemon"] = True
         return method(*arguments, **options)
+
     return noted
 
 
@@ -69,6 +70,7 @@ if os.environ.get("PTWOP_SOCKET"):
 def pytest_collection_finish():
     if os.environ.get("PTWOP_SOCKET") and "peewee" in sys.modules:
         from ptwop.peewee import Database, SqliteDatabase
+
         SqliteDatabase._connect = Database._connect
 
 

@@ -21,24 +21,53 @@ SQLALCHEMY, SQLITE_UTILS = "sqlalchemy==2.1.10", "sqlite-utils==4.4"
 PACKAGES = (SQLALCHEMY, SQLITE_UTILS, "pandas==3.1.2", "pytest==9.2.0", "hypothesis==6.179.0")
 # peewee's archives on PyPI have no tests. Debian's source package has them, with the version of the library that they test.
 PEEWEE_RELEASE, PEEWEE_SOURCE = "trixie", "peewee=3.17.7+dfsg-1"
-PEEWEE_CORE = ("db_tests", "expressions", "fields", "keys", "manytomany", "models", "model_save", "model_sql", "prefetch_tests", "queries", "regressions",
-               "results", "schema", "sql", "transactions")  # As listed in its tests/__init__.py.
+PEEWEE_CORE = (
+    "db_tests",
+    "expressions",
+    "fields",
+    "keys",
+    "manytomany",
+    "models",
+    "model_save",
+    "model_sql",
+    "prefetch_tests",
+    "queries",
+    "regressions",
+    "results",
+    "schema",
+    "sql",
+    "transactions",
+)  # As listed in its tests/__init__.py.
 
 
 def from_pypi(package):
     def download(python, folder):
         name = package.partition("=")[0]
-        subprocess.run([python, "-m", "pip", "download", "--quiet", "--no-deps", "--no-binary", name, "--dest", folder, package], check=True)
+        subprocess.run(
+            [python, "-m", "pip", "download", "--quiet", "--no-deps", "--no-binary", name, "--dest", folder, package], check=True
+        )
+
     return download
 
 
 def from_debian(python, folder):
     """Downloads peewee's source with package lists of its own, so the machine's do not change."""
-    mirrors = subprocess.run(["apt-get", "indextargets", "--format", "$(REPO_URI)", "Origin: Debian", "Label: Debian"],
-                             check=True, capture_output=True, text=True).stdout.split() or ["http://deb.debian.org/debian"]
+    mirrors = subprocess.run(
+        ["apt-get", "indextargets", "--format", "$(REPO_URI)", "Origin: Debian", "Label: Debian"],
+        check=True,
+        capture_output=True,
+        text=True,
+    ).stdout.split() or ["http://deb.debian.org/debian"]
     (folder / "lists/partial").mkdir(parents=True)
-    (folder / "sources.list").write_text(f"deb-src [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] {mirrors[0]} {PEEWEE_RELEASE} main\n")
-    settings = {"Etc::SourceList": folder / "sources.list", "Etc::SourceParts": "/dev/null", "State::Lists": folder / "lists", "Cache": folder}
+    (folder / "sources.list").write_text(
+        f"deb-src [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] {mirrors[0]} {PEEWEE_RELEASE} main\n"
+    )
+    settings = {
+        "Etc::SourceList": folder / "sources.list",
+        "Etc::SourceParts": "/dev/null",
+        "State::Lists": folder / "lists",
+        "Cache": folder,
+    }
     apt = ["apt-get", "-qq", *(f"-oDir::{name}={value}" for name, value in settings.items())]
     for command in (["update"], ["source", "--download-only", PEEWEE_SOURCE]):
         subprocess.run([*apt, *command], cwd=folder, check=True)
@@ -53,12 +82,22 @@ class Suite:
 
 
 SUITES = {
-    "sqlalchemy": Suite("SQLAlchemy 2.1.10, dialect suite without schemas and temporary tables", from_pypi(SQLALCHEMY),
-                        ("test/dialect/test_suite.py", "--dburi=sqlite+{driver}:///suite.db", "--requirements=sqlalchemy_requirements:DefaultRequirements")),
-    "pandas": Suite("pandas 3.1.2, SQL tests", None, ("--pyargs", "pandas.tests.io.test_sql", "-p", "pandas.conftest", "--noconftest", "-m", "not db", "--no-strict-data-files")),
+    "sqlalchemy": Suite(
+        "SQLAlchemy 2.1.10, dialect suite without schemas and temporary tables",
+        from_pypi(SQLALCHEMY),
+        ("test/dialect/test_suite.py", "--dburi=sqlite+{driver}:///suite.db", "--requirements=sqlalchemy_requirements:DefaultRequirements"),
+    ),
+    "pandas": Suite(
+        "pandas 3.1.2, SQL tests",
+        None,
+        ("--pyargs", "pandas.tests.io.test_sql", "-p", "pandas.conftest", "--noconftest", "-m", "not db", "--no-strict-data-files"),
+    ),
     "peewee": Suite("peewee 3.17.7, core tests", from_debian, tuple(f"tests/{name}.py" for name in PEEWEE_CORE)),
-    "sqlite-utils": Suite("sqlite-utils 4.4, all but the command-line and documentation tests", from_pypi(SQLITE_UTILS),
-                          ("tests", "--ignore-glob=tests/test_cli*", "--ignore=tests/test_docs.py")),
+    "sqlite-utils": Suite(
+        "sqlite-utils 4.4, all but the command-line and documentation tests",
+        from_pypi(SQLITE_UTILS),
+        ("tests", "--ignore-glob=tests/test_cli*", "--ignore=tests/test_docs.py"),
+    ),
 }
 
 
@@ -91,8 +130,25 @@ def run(name, python, on_daemon, extra=()):
             environment["PTWOP_SOCKET"] = str(daemon.socket_path)
         arguments = [argument.format(driver="ptwop" if on_daemon else "pysqlite") for argument in SUITES[name].arguments]
         print(f"{name} with {'ptwop.dbapi' if on_daemon else 'sqlite3'}:", file=sys.stderr)
-        done = subprocess.run([python, "-m", "pytest", "-p", "ptwop_plugin", "-q", "--tb=line", "--no-summary", "--maxfail=0", f"--basetemp={folder}/tests", *arguments, *extra],
-                              cwd=unpack(name, python, folder), env=environment, stdout=sys.stderr)
+        done = subprocess.run(
+            [
+                python,
+                "-m",
+                "pytest",
+                "-p",
+                "ptwop_plugin",
+                "-q",
+                "--tb=line",
+                "--no-summary",
+                "--maxfail=0",
+                f"--basetemp={folder}/tests",
+                *arguments,
+                *extra,
+            ],
+            cwd=unpack(name, python, folder),
+            env=environment,
+            stdout=sys.stderr,
+        )
         if done.returncode > 1:  # 1 means that some tests failed.
             sys.exit(f"compat: pytest could not run the tests of {name} (exit code {done.returncode}).")
         return json.loads((folder / "outcomes").read_text())

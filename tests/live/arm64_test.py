@@ -58,8 +58,12 @@ class Package(fixtures.FolderCase):
         for name in ("ptwopd", "ptwopctl"):
             segments = debian_root.output_of("aarch64-linux-gnu-readelf", "--segments", "--wide", Arm64.root / f"usr/bin/{name}.elf")
             self.assertEqual(set(re.findall(r"LOAD .* (\w+)\n", segments)), {"0x10000"})
-        daemon = self.daemon("d", None, binary=Arm64.build / "src/app/ptwopd",
-                             environment={"QEMU_PAGESIZE": "16384", "MALLOC_CONF": "stats_print:true,stats_print_opts:mdablxeh"})
+        daemon = self.daemon(
+            "d",
+            None,
+            binary=Arm64.build / "src/app/ptwopd",
+            environment={"QEMU_PAGESIZE": "16384", "MALLOC_CONF": "stats_print:true,stats_print_opts:mdablxeh"},
+        )
         daemon.call("channel.create", name="c", type="sql")
         daemon.call("sql.exec", channel="c", statements=[{"sql": "CREATE TABLE t AS SELECT zeroblob(100000) AS b"}], timeout_ms=60_000)
         daemon.restart()
@@ -71,8 +75,13 @@ class Suites(unittest.TestCase):
     """Other suites, with the arm64 programs."""
 
     def check(self, suite):
-        done = subprocess.run([sys.executable, REPO / "tests/support/run_suite.py", REPO / f"tests/live/{suite}_test.py"],
-                              env=os.environ | {"PTWOP_BUILD": str(Arm64.build)}, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        done = subprocess.run(
+            [sys.executable, REPO / "tests/support/run_suite.py", REPO / f"tests/live/{suite}_test.py"],
+            env=os.environ | {"PTWOP_BUILD": str(Arm64.build)},
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+        )
         # Indented, so that tests/run.py does not count its summary.
         self.assertEqual(done.returncode, 0, done.stdout[-5000:].replace("\n", "\n  "))
 
@@ -103,9 +112,14 @@ class Raft(fixtures.TrioCase):
     def test_sql_channel(self):
         daemons = [self.a, self.b, self.c]  # x86 is the first leader
         voters.begin(daemons, self.name, "sql")
-        for writer, sql in ((self.b, "CREATE TABLE t(name TEXT PRIMARY KEY, n)"), (self.a, "INSERT INTO t VALUES ('ä', -1), ('z', 0.1)"),
-                            (self.b, "INSERT INTO t SELECT name || 'é', n * 2 FROM t")):
+        for writer, sql in (
+            (self.b, "CREATE TABLE t(name TEXT PRIMARY KEY, n)"),
+            (self.a, "INSERT INTO t VALUES ('ä', -1), ('z', 0.1)"),
+            (self.b, "INSERT INTO t SELECT name || 'é', n * 2 FROM t"),
+        ):
             writer.call("sql.exec", channel=self.name, statements=[{"sql": sql}], timeout_ms=60_000)
         for reader in daemons:
-            self.assertEqual(reader.call("sql.query", channel=self.name, sql="SELECT * FROM t ORDER BY name", timeout_ms=60_000)["rows"],
-                             [["z", 0.1], ["zé", 0.2], ["ä", -1], ["äé", -2]])
+            self.assertEqual(
+                reader.call("sql.query", channel=self.name, sql="SELECT * FROM t ORDER BY name", timeout_ms=60_000)["rows"],
+                [["z", 0.1], ["zé", 0.2], ["ä", -1], ["äé", -2]],
+            )

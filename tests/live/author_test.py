@@ -54,8 +54,10 @@ class Vectors(unittest.TestCase):
         for one in VALID:
             with self.subTest(one["name"]):
                 record = ptwop.Record.verify(ADDRESS, one["record"])
-                self.assertEqual((record.key, record.author, record.time_ms, record.expires_ms, record.deleted, record.hash.hex()),
-                                 (one["key"], AUTHORS[one["author"]].did, one["time_ms"], one.get("expires_ms"), "deleted" in one, one["sha256_hex"]))
+                self.assertEqual(
+                    (record.key, record.author, record.time_ms, record.expires_ms, record.deleted, record.hash.hex()),
+                    (one["key"], AUTHORS[one["author"]].did, one["time_ms"], one.get("expires_ms"), "deleted" in one, one["sha256_hex"]),
+                )
                 self.assertEqual(exact(to_json(record.value)), exact(json.loads(one.get("value_json", "null"))))
 
     def test_invalid_records(self):
@@ -91,10 +93,29 @@ class Authors(unittest.TestCase):
     def test_invalid_arguments(self):
         key, circular = ALICE.prefix + "a", []
         circular.append(circular)
-        values = [2**63, float("nan"), float("inf"), "\ud800", {1: 2}, {"/": 1}, {"/": "x", "a": 1}, {"/": {"bytes": "!"}}, ptwop.Link("bafy"), circular]
-        for arguments in [("board", key, 1), (ADDRESS, "title", 1), (ADDRESS, AUTHORS["bob"].prefix, 1), (ADDRESS, key + "é" * 500, 1),
-                          (ADDRESS, key, 1, 0), (ADDRESS, key, 1, 1.5), (ADDRESS, key, 1, True), (ADDRESS, key, 1, 1, 0),
-                          *((ADDRESS, key, value) for value in values)]:
+        values = [
+            2**63,
+            float("nan"),
+            float("inf"),
+            "\ud800",
+            {1: 2},
+            {"/": 1},
+            {"/": "x", "a": 1},
+            {"/": {"bytes": "!"}},
+            ptwop.Link("bafy"),
+            circular,
+        ]
+        for arguments in [
+            ("board", key, 1),
+            (ADDRESS, "title", 1),
+            (ADDRESS, AUTHORS["bob"].prefix, 1),
+            (ADDRESS, key + "é" * 500, 1),
+            (ADDRESS, key, 1, 0),
+            (ADDRESS, key, 1, 1.5),
+            (ADDRESS, key, 1, True),
+            (ADDRESS, key, 1, 1, 0),
+            *((ADDRESS, key, value) for value in values),
+        ]:
             with self.subTest(ascii(arguments)), self.assertRaises(ValueError):
                 ALICE.sign(*arguments)
         with self.assertRaisesRegex(TypeError, "set"):
@@ -102,7 +123,13 @@ class Authors(unittest.TestCase):
 
     def test_damaged_records_raise_only_value_error(self):
         chance = random.Random(1)
-        records = ["", "=", "A", VALID[0]["record"] + "=", *(record_vectors.base64url(byte * 5000) for byte in (b"\x81", b"\xa1", b"\xd8\x2a", b"\x9b\xff"))]
+        records = [
+            "",
+            "=",
+            "A",
+            VALID[0]["record"] + "=",
+            *(record_vectors.base64url(byte * 5000) for byte in (b"\x81", b"\xa1", b"\xd8\x2a", b"\x9b\xff")),
+        ]
         for one in VALID * 40:
             data = bytearray(base64.urlsafe_b64decode(one["record"] + "=="))
             data[chance.randrange(len(data))] ^= chance.randrange(1, 256)
@@ -112,8 +139,12 @@ class Authors(unittest.TestCase):
                 ptwop.Record.verify(ADDRESS, record)
 
     def test_without_pynacl_only_signing_fails(self):
-        done = subprocess.run([sys.executable, "-SB", "-c", "import ptwop; print(ptwop.Client.__name__); ptwop.Author.create()"],
-                              cwd=REPO / "rpc-schema/python", capture_output=True, text=True)
+        done = subprocess.run(
+            [sys.executable, "-SB", "-c", "import ptwop; print(ptwop.Client.__name__); ptwop.Author.create()"],
+            cwd=REPO / "rpc-schema/python",
+            capture_output=True,
+            text=True,
+        )
         self.assertEqual(done.stdout, "Client\n")
         self.assertRegex(done.stderr.splitlines()[-1], "^ImportError: .*pip install .PyNaCl")
 
@@ -142,8 +173,10 @@ class InADaemon(FolderCase):
             with self.subTest(one["name"]):
                 self.assertEqual(self.one.call("owned.relay", channel=ADDRESS, record=one["record"])["status"], "stored")
         visible = [one for one in VALID if one["name"] not in ("expired", "deletion", VECTORS["tie"]["loser"]["name"])]
-        self.assertEqual({entry["key"]: exact(entry["value"]) for entry in self.one.call("kv.list", channel=ADDRESS)["entries"]},
-                         {one["key"]: exact(json.loads(one["value_json"])) for one in visible})
+        self.assertEqual(
+            {entry["key"]: exact(entry["value"]) for entry in self.one.call("kv.list", channel=ADDRESS)["entries"]},
+            {one["key"]: exact(json.loads(one["value_json"])) for one in visible},
+        )
 
     def test_it_signs_the_same_bytes_as_the_client(self):
         creator = AUTHORS["creator"]

@@ -27,9 +27,7 @@ class Quick(fixtures.FolderCase):
         self.assertEqual(done.returncode, 0, done.stderr)
         restored = self.daemon(value, None)
         self.assertEqual(fixtures.identity(restored), fixtures.identity(self.original))
-        self.assertEqual(
-            restored.call("kv.get", channel="notes", key="k")["value"], value
-        )
+        self.assertEqual(restored.call("kv.get", channel="notes", key="k")["value"], value)
         restored.call("kv.put", channel="notes", key="k", value="writable")
 
     def test_each_kept_generation_restores_its_own_data(self):

@@ -97,16 +97,22 @@ class Visitor(Browser):
 
     def shows(self, *texts, selector="#posts .text"):
         """Waits for exactly these texts, from the top."""
-        self.until(f"JSON.stringify([...document.querySelectorAll({json.dumps(selector)})].map((one) => one.textContent))"
-                   f" === JSON.stringify({json.dumps(texts)})")
+        self.until(
+            f"JSON.stringify([...document.querySelectorAll({json.dumps(selector)})].map((one) => one.textContent))"
+            f" === JSON.stringify({json.dumps(texts)})"
+        )
 
     def press(self, button, text):
-        self.run(f"[...document.querySelectorAll('#posts li')].find((one) => one.querySelector('.text').textContent === {json.dumps(text)})"
-                 f".querySelector('.{button}').click()")
+        self.run(
+            f"[...document.querySelectorAll('#posts li')].find((one) => one.querySelector('.text').textContent === {json.dumps(text)})"
+            f".querySelector('.{button}').click()"
+        )
 
     def editable(self):
-        return self.run("[...document.querySelectorAll('#posts li')].filter((one) => one.querySelector('.edit').checkVisibility())"
-                        ".map((one) => one.querySelector('.text').textContent)")
+        return self.run(
+            "[...document.querySelectorAll('#posts li')].filter((one) => one.querySelector('.edit').checkVisibility())"
+            ".map((one) => one.querySelector('.text').textContent)"
+        )
 
 
 def stored(daemon):
@@ -156,12 +162,17 @@ class Board(fixtures.FolderCase):
         bob.press("delete", "by Ada")
         bob.until("document.querySelector('#error').textContent")
         for other in (key, f"~{ada.did}/posts/new", "notice"):
-            self.assertIn(f"~{bob.did}/", bob.client(f"return put({json.dumps(other)}, {{ text: 'forged' }}).catch((error) => error.message)"))
-        self.assertEqual(bob.client(f"""
+            self.assertIn(
+                f"~{bob.did}/", bob.client(f"return put({json.dumps(other)}, {{ text: 'forged' }}).catch((error) => error.message)")
+            )
+        self.assertEqual(
+            bob.client(f"""
             const record = await me.sign(channel, {json.dumps(key.replace(ada.did, bob.did))}, {{ text: "forged" }}, {{ time_ms: Date.now() }});
             const moved = atob(record.replaceAll("-", "+").replaceAll("_", "/")).replace(me.did, {json.dumps(ada.did)});
             return relay(btoa(moved).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "")).catch((error) => error.kind)
-            """), "not_author")
+            """),
+            "not_author",
+        )
         self.assertEqual(set(stored(self.b)), {"by Ada", "by Bob"})
 
         ada.reload()
@@ -280,7 +291,9 @@ class Board(fixtures.FolderCase):
 
     def test_older_posts_are_shown_on_request(self):
         prefix = f"~{fixtures.identity(self.a)}/posts/"
-        self.a.pipeline([("kv.put", {"channel": "board", "key": f"{prefix}{n}", "value": {"text": str(n), "posted_ms": n}}) for n in range(1, 61)])
+        self.a.pipeline(
+            [("kv.put", {"channel": "board", "key": f"{prefix}{n}", "value": {"text": str(n), "posted_ms": n}}) for n in range(1, 61)]
+        )
         self.ada.shows(*map(str, range(60, 10, -1)))
         self.ada.click("Show older posts")
         self.ada.shows(*map(str, range(60, 0, -1)))
@@ -294,8 +307,13 @@ class Demo(fixtures.FolderCase):
         self.assertEqual(subprocess.run([REPO / "scripts/demo", "--help"], capture_output=True, text=True).stdout.count(option), 1)
         output = self.folder / "output"
         with open(output, "wb") as stream:
-            demo = subprocess.Popen([sys.executable, REPO / "scripts/demo.py", option], cwd=REPO, stdout=stream, stderr=stream,
-                                    env=os.environ | {"PTWOP_IPFS": fixtures.needs_kubo(), "TMPDIR": str(self.folder)})
+            demo = subprocess.Popen(
+                [sys.executable, REPO / "scripts/demo.py", option],
+                cwd=REPO,
+                stdout=stream,
+                stderr=stream,
+                env=os.environ | {"PTWOP_IPFS": fixtures.needs_kubo(), "TMPDIR": str(self.folder)},
+            )
         self.stack.callback(demo.wait)
         self.stack.callback(demo.terminate)
         wait_until(lambda: "Ctrl-C" in output.read_text() or demo.poll() is not None)

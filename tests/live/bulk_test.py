@@ -32,8 +32,27 @@ from daemon import wait_until  # noqa: E402
 
 LINK = {"/": "bafyreidykglsfhoixmivffc5uwhcgshx4j465xwqntbmu43nb2dzqwfvae"}
 BYTES = {"/": {"bytes": "AP8Q"}}
-VALUES = [None, True, 0, -2**63, 2**63 - 1, 1.0, 0.1, 1e300, "", "007", "a\r\nb\x00\x1b\u2028 \U0001f600", [], {}, [1, [2, {"a": None}]],
-          LINK, BYTES, {"value": 1}, {"id": "inner", "key": LINK, "expires_ms": 5}, "x" * ((900 << 10) - 5)]
+VALUES = [
+    None,
+    True,
+    0,
+    -(2**63),
+    2**63 - 1,
+    1.0,
+    0.1,
+    1e300,
+    "",
+    "007",
+    "a\r\nb\x00\x1b\u2028 \U0001f600",
+    [],
+    {},
+    [1, [2, {"a": None}]],
+    LINK,
+    BYTES,
+    {"value": 1},
+    {"id": "inner", "key": LINK, "expires_ms": 5},
+    "x" * ((900 << 10) - 5),
+]
 BATCH = 2000
 NAMES = (f"c{number}" for number in itertools.count())
 
@@ -102,21 +121,24 @@ class RoundTrip(Bulk):
     def test_keys_and_documents_keep_values_and_expiry_times(self):
         for kind, key, values in (("kv", "key", VALUES), ("doc", "id", [{}, *({"id": value} for value in VALUES[:-1])])):
             name = self.channel(kind)
-            ops = [{"put": {key: f"{number}\n\"", "value": value, "ttl_ms": 3_600_000 * (number % 2) or None}} for number, value in enumerate(values)]
+            ops = [
+                {"put": {key: f'{number}\n"', "value": value, "ttl_ms": 3_600_000 * (number % 2) or None}}
+                for number, value in enumerate(values)
+            ]
             self.daemon.call(f"{kind}.batch", channel=name, ops=ops)
             other = self.copy(kind, name)
-            before, after = (self.daemon.call(f"{kind}.get", channel=one, **{key: "1\n\""})["expires_ms"] for one in (name, other))
+            before, after = (self.daemon.call(f"{kind}.get", channel=one, **{key: '1\n"'})["expires_ms"] for one in (name, other))
             self.assertEqual(after, before)
 
     def test_a_log_keeps_its_order_and_equal_entries(self):
         name = self.channel("log")
         for values in (VALUES, [number % 7 for number in range(BATCH + 500)]):
             self.daemon.call("log.batch", channel=name, ops=[{"add": {"value": value}} for value in values])
-        self.assertEqual(exact(self.contents("log", self.copy("log", name))[:len(VALUES)]), exact(VALUES))
+        self.assertEqual(exact(self.contents("log", self.copy("log", name))[: len(VALUES)]), exact(VALUES))
 
     def test_counters(self):
         name = self.channel("count")
-        for number, by in enumerate((0, -5, 2**63 - 1, -2**63)):
+        for number, by in enumerate((0, -5, 2**63 - 1, -(2**63))):
             self.daemon.call("count.add", channel=name, key=f"00{number}", by=by)
         self.copy("count", name)
 
@@ -161,9 +183,11 @@ class Forms(Bulk):
         self.loads("doc", rows, {"a": {"value": {"n": 1}}, "b": {"value": {}, "unit": "m"}}, "--whole-row", suffix="")
 
     def test_a_column_is_converted_only_if_no_cell_loses_anything(self):
-        for cells, values in ((["1", "-9223372036854775808", "9007199254740993"], [1, -2**63, 2**53 + 1]),
-                              (["0.1", "2.0", "0.0001", "1e-05", "100000.0", "3"], [0.1, 2.0, 0.0001, 1e-05, 100000.0, 3]),
-                              (["true", "FALSE", "null", '{"a": [1]}', json.dumps(BYTES), json.dumps(LINK)], [True, False, None, {"a": [1]}, BYTES, LINK])):
+        for cells, values in (
+            (["1", "-9223372036854775808", "9007199254740993"], [1, -(2**63), 2**53 + 1]),
+            (["0.1", "2.0", "0.0001", "1e-05", "100000.0", "3"], [0.1, 2.0, 0.0001, 1e-05, 100000.0, 3]),
+            (["true", "FALSE", "null", '{"a": [1]}', json.dumps(BYTES), json.dumps(LINK)], [True, False, None, {"a": [1]}, BYTES, LINK]),
+        ):
             self.loads("log", self.column(cells), values, "--value", "v")
         for odd in ("007", "1.10", "+1", "-0", " 1", "1e5", "9223372036854775808", "0.12345678901234567890", '"1"', "NaN", "1,234", "[1"):
             cells = ["1"] * 60 + [odd]
@@ -216,11 +240,22 @@ class Refusals(Bulk):
         self.refuses("count", "key,value\na,1\nb,1.5\n", "line 3: .*integer")
         self.refuses("count", "key,value\na,1\nb,\n", "line 3: .*integer")
         deep = '{"key":"b","value":%s}'
-        for bad in ('{"key":"b","value":1', '{"key":"b","value":NaN}', '{"value":1}', '{"key":1.5,"value":1}', '{"key":"b"}', "[]",
-                    '{"key":"b","value":{"/":"no"}}', '{"key":"b","value":18446744073709551616}', '{"key":"b","value":1,"expires_ms":"soon"}',
-                    json.dumps({"key": "b", "value": 1, "expires_ms": 2**53}),
-                    json.dumps({"key": "k" * 1025, "value": 1}), json.dumps({"key": "b", "value": "x" * (900 << 10)}),
-                    json.dumps({"key": "b", "value": "\x01" * (800 << 10)}), deep % ("[" * 60 + "]" * 60)):
+        for bad in (
+            '{"key":"b","value":1',
+            '{"key":"b","value":NaN}',
+            '{"value":1}',
+            '{"key":1.5,"value":1}',
+            '{"key":"b"}',
+            "[]",
+            '{"key":"b","value":{"/":"no"}}',
+            '{"key":"b","value":18446744073709551616}',
+            '{"key":"b","value":1,"expires_ms":"soon"}',
+            json.dumps({"key": "b", "value": 1, "expires_ms": 2**53}),
+            json.dumps({"key": "k" * 1025, "value": 1}),
+            json.dumps({"key": "b", "value": "x" * (900 << 10)}),
+            json.dumps({"key": "b", "value": "\x01" * (800 << 10)}),
+            deep % ("[" * 60 + "]" * 60),
+        ):
             with self.subTest(bad=bad[:60]):
                 self.refuses("kv", '{"key":"a","value":1}\n\n' + bad, "line 3[:,]", suffix=".jsonl")
         self.loads("kv", deep % ("[" * 59 + "]" * 59), {"b": json.loads("[" * 59 + "]" * 59)}, suffix="")
@@ -245,8 +280,16 @@ class Refusals(Bulk):
         self.assertEqual(self.json("dump", name), {"key": key, "value": 1})
 
     def test_usage(self):
-        for arguments in (["load", "notes"], ["load", "notes", str(self.folder)], ["load", "notes", "missing.csv"], ["dump"],
-                          ["dump", "notes", "file"], ["dump", "notes", "--key", "a"], ["dump", "notes", "--raw"], ["load", "notes", "-", "--keys", "a"]):
+        for arguments in (
+            ["load", "notes"],
+            ["load", "notes", str(self.folder)],
+            ["load", "notes", "missing.csv"],
+            ["dump"],
+            ["dump", "notes", "file"],
+            ["dump", "notes", "--key", "a"],
+            ["dump", "notes", "--raw"],
+            ["load", "notes", "-", "--keys", "a"],
+        ):
             self.ctl(*arguments, code=USAGE)
         self.assertIn("channel list", self.attempt("dump", "nowhere", code=FAILED)[1])
         self.attempt("dump", "notes", path=self.folder / "no.sock", code=UNREACHABLE)
@@ -255,8 +298,12 @@ class Refusals(Bulk):
         self.assertIn(b"--header-line N", self.ctl("help", "load"))
         self.assertIn(rb"\-\-label", self.ctl("man", "ptwopctl"))
         socket = ["--socket", str(self.daemon.socket_path)]
-        for words, candidate in ((["dump", "not"], "notes"), (["load", "--key", "a", "not"], "notes"), (["load", "notes", "--la"], "--label"),
-                                 (["load", "notes", self.file("")[:-1]], ".csv")):
+        for words, candidate in (
+            (["dump", "not"], "notes"),
+            (["load", "--key", "a", "not"], "notes"),
+            (["load", "notes", "--la"], "--label"),
+            (["load", "notes", self.file("")[:-1]], ".csv"),
+        ):
             self.assertTrue(self.ctl("__complete", "--", *socket, *words).decode().endswith(candidate + "\n"), words)
 
 
@@ -267,8 +314,10 @@ class Repeats(Bulk):
         """A socket that passes requests to the daemon. `on_batch(number, send)` returns the response to each batch."""
         numbers = itertools.count(1)
         connection = self.enterContext(self.daemon.connect(validate=False))
-        answers = {"channel.info": lambda params: connection.call("channel.info", **params),
-                   f"{kind}.batch": lambda params: on_batch(next(numbers), lambda: connection.call(f"{kind}.batch", **params))}
+        answers = {
+            "channel.info": lambda params: connection.call("channel.info", **params),
+            f"{kind}.batch": lambda params: on_batch(next(numbers), lambda: connection.call(f"{kind}.batch", **params)),
+        }
         return self.enterContext(FakeDaemon(self.folder / next(NAMES), answers)).path
 
     def check_once(self, kind, name):
@@ -299,7 +348,9 @@ class Repeats(Bulk):
         rows = [{"key": "same", "value": number} for number in range(3 * BATCH)]
         name, path = self.channel("kv"), self.file(lines_of(rows), ".jsonl")
         socket = self.relay("kv", lambda number, send: refusal(501, "disk_full") if number == 1 else send())
-        self.assertIn(f"0 of 6000 rows were written. The next {2 * BATCH} may", self.attempt("load", name, path, path=socket, code=FAILED)[1])
+        self.assertIn(
+            f"0 of 6000 rows were written. The next {2 * BATCH} may", self.attempt("load", name, path, path=socket, code=FAILED)[1]
+        )
         self.attempt("load", name, path)
         self.assertEqual(self.contents("kv", name), {"same": 3 * BATCH - 1})
 
@@ -362,7 +413,9 @@ class CsvDump(Bulk):
         return name
 
     def test_every_field_is_a_column(self):
-        documents = {f"{number:04}": {"n": number} for number in range(1001)} | {"z": {"id": "own", "tags": ["a"], "photo": BYTES, "s": 'x,"\n'}}
+        documents = {f"{number:04}": {"n": number} for number in range(1001)} | {
+            "z": {"id": "own", "tags": ["a"], "photo": BYTES, "s": 'x,"\n'}
+        }
         name = self.filled("doc", [{"id": key, "value": value} for key, value in documents.items()])
         rows = self.rows(name)
         self.assertEqual(rows[:2], [["_id", "id", "n", "photo", "s", "tags"], ["0000", "", "0", "", "", ""]])
@@ -370,8 +423,10 @@ class CsvDump(Bulk):
         self.loads("doc", self.ctl("dump", name, "--csv"), documents)
 
     def test_other_values_have_one_column(self):
-        self.assertEqual(self.rows(self.filled("kv", [{"key": "a", "value": {"n": 1}}, {"key": "b", "value": "x"}])),
-                         [["key", "value"], ["a", '{"n":1}'], ["b", "x"]])
+        self.assertEqual(
+            self.rows(self.filled("kv", [{"key": "a", "value": {"n": 1}}, {"key": "b", "value": "x"}])),
+            [["key", "value"], ["a", '{"n":1}'], ["b", "x"]],
+        )
         self.assertEqual(self.rows(self.filled("kv", [{"key": "a", "value": BYTES}]))[0], ["key", "value"])
         self.assertEqual(self.rows(self.filled("log", [1]))[0], ["id", "time_ms", "writer", "value"])
         wide = self.filled("doc", [{"id": number, f"f{number}": 1} for number in range(1001)])
@@ -390,9 +445,14 @@ class CsvDump(Bulk):
     def test_an_incomplete_dump_fails(self):
         first = {"entries": [{"key": "a", "value": {"x": 1}}], "next": "a"}
         last, changed = ({"entries": [{"key": "b", "value": {field: 1}}], "next": None} for field in "xy")
-        for flags, pages, code in (([], [first, b""], UNREACHABLE), ([], [first, refusal(401, "no_read_key")], FAILED),
-                                   (["--csv"], [first, last, first, changed], FAILED)):
-            with FakeDaemon(self.folder / next(NAMES), {"channel.info": {"type": "kv"}, "kv.list": lambda _, pages=pages: pages.pop(0)}) as fake:
+        for flags, pages, code in (
+            ([], [first, b""], UNREACHABLE),
+            ([], [first, refusal(401, "no_read_key")], FAILED),
+            (["--csv"], [first, last, first, changed], FAILED),
+        ):
+            with FakeDaemon(
+                self.folder / next(NAMES), {"channel.info": {"type": "kv"}, "kv.list": lambda _, pages=pages: pages.pop(0)}
+            ) as fake:
                 self.assertIn("incomplete: it ends after 1 rows", self.attempt("dump", "any", *flags, path=fake.path, code=code)[1])
         with open("/dev/full", "wb") as full:
             self.assertEqual(run(self.daemon.socket_path, "dump", self.filled("log", [1]), stdout=full).returncode, FAILED)
@@ -402,8 +462,10 @@ class Batches(Bulk):
     """The methods that `load` calls."""
 
     def test_a_batch_with_a_bad_operation_writes_nothing(self):
-        for kind, good, bad in (("log", {"value": 1}, [{}, {"value": 1, "id": "a"}, {"value": {"/": 1}}]),
-                                ("count", {"key": "a", "by": 1}, [{"key": "a"}, {"by": 1}, {"key": "a", "by": 1.0}, {"key": "", "by": 1}])):
+        for kind, good, bad in (
+            ("log", {"value": 1}, [{}, {"value": 1, "id": "a"}, {"value": {"/": 1}}]),
+            ("count", {"key": "a", "by": 1}, [{"key": "a"}, {"by": 1}, {"key": "a", "by": 1.0}, {"key": "", "by": 1}]),
+        ):
             name = self.channel(kind)
             for ops in ([], [{"put": good}], *([{"add": good}, {"add": one}] for one in bad)):
                 self.assertEqual(self.daemon.refusal(f"{kind}.batch", channel=name, ops=ops).code, -32602, ops)
@@ -413,7 +475,9 @@ class Batches(Bulk):
         for kind, key in (("kv", "key"), ("doc", "id")):
             name = self.channel(kind)
             for more in ({"expires_ms": 0}, {"expires_ms": 2**53}, {"expires_ms": "1"}, {"expires_ms": 2**50, "ttl_ms": 1}):
-                self.assertEqual(self.daemon.refusal(f"{kind}.batch", channel=name, ops=[{"put": {key: "a", "value": {}} | more}]).code, -32602)
+                self.assertEqual(
+                    self.daemon.refusal(f"{kind}.batch", channel=name, ops=[{"put": {key: "a", "value": {}} | more}]).code, -32602
+                )
             self.daemon.call(f"{kind}.batch", channel=name, ops=[{"put": {key: "a", "value": {}, "expires_ms": 1}}])
             self.assertTrue(wait_until(lambda kind=kind, name=name: not self.entries(kind, name)))
 

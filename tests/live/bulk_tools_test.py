@@ -11,9 +11,11 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 import bulk_test  # noqa: E402
 import fixtures  # noqa: E402
 
-PEOPLE = {"ann": {"age": 31, "score": 0.5, "vip": True, "note": 'Zoë said "hi",\r\nand left'},
-          "bob": {"age": 2**40, "score": 1e-05, "vip": False, "note": "日本語"},
-          "cy": {"age": -1, "score": 100000.0, "vip": False}}
+PEOPLE = {
+    "ann": {"age": 31, "score": 0.5, "vip": True, "note": 'Zoë said "hi",\r\nand left'},
+    "bob": {"age": 2**40, "score": 1e-05, "vip": False, "note": "日本語"},
+    "cy": {"age": -1, "score": 100000.0, "vip": False},
+}
 
 # Reads the file with both tools and prints their rows. Each then writes the rows to FILE.TOOL.
 PROGRAM = """
@@ -74,7 +76,10 @@ class Tools(bulk_test.Bulk):
                 self.assertEqual(self.read(name, suffix)[1], {"duckdb": expected, "pandas": expected})
 
     def test_values_of_mixed_types_and_expiry_times(self):
-        rows = [{"key": f"k{number:02}", "value": value, "expires_ms": 2**45 if number % 2 else None} for number, value in enumerate(bulk_test.VALUES)]
+        rows = [
+            {"key": f"k{number:02}", "value": value, "expires_ms": 2**45 if number % 2 else None}
+            for number, value in enumerate(bulk_test.VALUES)
+        ]
         found = self.read(self.filled("kv", rows), ".jsonl")[1]
         self.assertEqual([row.get("expires_ms") for row in found["pandas"]], [row["expires_ms"] for row in rows])
         self.assertEqual([row["value"] for row in found["pandas"][8:]], [without_nulls(row["value"]) for row in rows[8:]])

@@ -84,8 +84,18 @@ class Core(fixtures.OfflineCase):
         forged, signed = (self.kv.get(self.name, f"cache:/v/{key}")["value"] for key in ("k", "other"))
         self.assertEqual(store_on(self.daemon, self.name, secrets=["new", "another"]).get("k"), b"forged")
         with self.assertLogs("ptwop"):
-            for value in (forged, signed, {**signed, "mac": "text"}, None, b"bytes", [], {}, {"id": "x" * 32, "parts": 1 << 60},
-                          {"id": "x" * 2000, "parts": 1}, {"id": "x" * 32, "parts": 5000}):
+            for value in (
+                forged,
+                signed,
+                {**signed, "mac": "text"},
+                None,
+                b"bytes",
+                [],
+                {},
+                {"id": "x" * 32, "parts": 1 << 60},
+                {"id": "x" * 2000, "parts": 1},
+                {"id": "x" * 32, "parts": 5000},
+            ):
                 self.kv.put(self.name, "cache:/v/k", value)
                 self.assertEqual((self.store.get("k"), self.store.get_many(["k"])), (None, {}), value)
                 self.assertTrue(self.store.add("k", b"mine", None), value)
@@ -268,4 +278,3 @@ class TwoMachines(fixtures.TrioCase):
 
     def test_flask(self):
         self.check_site("flask_site")
-

@@ -107,8 +107,11 @@ class Changes(OfflineCase):
                             call("add", by=chance.randint(-5, 5), **place())
                         else:
                             value = {"n": chance.randint(0, 9)}
-                            ops = [{"put": {**place(), "value": value}}, {"del": place()},
-                                   {"put": {**place(), "value": value, "ttl_ms": chance.randint(1, 60)}}]
+                            ops = [
+                                {"put": {**place(), "value": value}},
+                                {"del": place()},
+                                {"put": {**place(), "value": value, "ttl_ms": chance.randint(1, 60)}},
+                            ]
                             if kind == "doc":
                                 ops.append({"patch": {**place(), "patch": {str(chance.randint(0, 3)): value}}})
                             call("batch", ops=chance.choices(ops, k=chance.randint(1, 9)))
@@ -125,13 +128,29 @@ class Changes(OfflineCase):
     def test_a_copy_of_databases(self):
         chance = random.Random(11)
         channel = self.create("sql")
-        tables = ["create table if not exists t(id integer primary key, x)", "create table if not exists pair(a, b, x, primary key (b, a)) without rowid",
-                  "create table if not exists bare(x)"]
+        tables = [
+            "create table if not exists t(id integer primary key, x)",
+            "create table if not exists pair(a, b, x, primary key (b, a)) without rowid",
+            "create table if not exists bare(x)",
+        ]
         number = lambda: chance.randint(1, 12)
-        changes = [lambda: f"replace into t values ({number()}, {number()})", lambda: f"delete from t where id > {number()}", lambda: f"update or replace t set id = {number()} where id = {number()}",
-                   lambda: f"replace into pair values ({number() % 3}, 'b{number() % 3}', {number()})", lambda: f"update or ignore pair set a = a + 1 where x < {number()}",
-                   lambda: f"insert into bare values ({number()})", lambda: f"delete from bare where x = {number()}", lambda: f"update bare set x = {number()} where rowid % 3 = 1"]
-        rare = ["delete from t", "delete from pair", "drop table bare", "alter table t add column y{}", "with recursive n(i) as (select 1 union all select i + 1 from n where i < 1200) insert into bare select i from n"]
+        changes = [
+            lambda: f"replace into t values ({number()}, {number()})",
+            lambda: f"delete from t where id > {number()}",
+            lambda: f"update or replace t set id = {number()} where id = {number()}",
+            lambda: f"replace into pair values ({number() % 3}, 'b{number() % 3}', {number()})",
+            lambda: f"update or ignore pair set a = a + 1 where x < {number()}",
+            lambda: f"insert into bare values ({number()})",
+            lambda: f"delete from bare where x = {number()}",
+            lambda: f"update bare set x = {number()} where rowid % 3 = 1",
+        ]
+        rare = [
+            "delete from t",
+            "delete from pair",
+            "drop table bare",
+            "alter table t add column y{}",
+            "with recursive n(i) as (select 1 union all select i + 1 from n where i < 1200) insert into bare select i from n",
+        ]
         mirrors = [Mirror(self.connection, channel, limit) for limit in (1, 7, 1000)]
         for turn in range(60):
             for _ in range(chance.randint(0, 4)):
@@ -142,7 +161,9 @@ class Changes(OfflineCase):
                     statements = ["savepoint s", *statements, "rollback to s", chance.choice(changes)()]
                 partition = chance.choice(("main", "north"))
                 try:
-                    self.connection.call("sql.exec", channel=channel, partition=partition, statements=[{"sql": sql} for sql in [*tables, *statements]])
+                    self.connection.call(
+                        "sql.exec", channel=channel, partition=partition, statements=[{"sql": sql} for sql in [*tables, *statements]]
+                    )
                 except RpcError as error:  # a row of t has more columns than before
                     self.assertIn("columns", str(error))
                     self.connection.call("sql.exec", channel=channel, partition=partition, statements=[{"sql": "drop table t"}])
@@ -157,7 +178,9 @@ class Changes(OfflineCase):
                     mirror.connection = self.connection
         for mirror in mirrors:
             mirror.follow()
-            self.assertEqual(mirror.copy, {(partition, table): rows for partition in ("main", "north") for table, rows in mirror.tables(partition)})
+            self.assertEqual(
+                mirror.copy, {(partition, table): rows for partition in ("main", "north") for table, rows in mirror.tables(partition)}
+            )
             self.assertLess(mirror.looked, 60)
 
     def test_only_what_changed_is_told(self):
@@ -221,8 +244,7 @@ class Changes(OfflineCase):
         before = self.connection.call("kv.put", channel=channel, key="a", value=1)["at"]
         clock = self.connection.call("channel.clock", channel=channel)["at"]
         self.connection.call("kv.put", channel=channel, key="b", value=2)
-        told = lambda since: [change["key"] for change in self.connection.call("channel.changes", channel=channel,
-                                                                               since=since)["changes"]]
+        told = lambda since: [change["key"] for change in self.connection.call("channel.changes", channel=channel, since=since)["changes"]]
         self.assertEqual((told(clock), told(before), told("now")), (["b"], ["b"], []))
         at = self.connection.call("channel.changes", channel=other)["at"]
         for since in (at, at[:-3], "", "x", "!", self.connection.call("channel.clock", channel=other)["at"], [at]):
@@ -279,8 +301,9 @@ class Changes(OfflineCase):
         for connection in waiting:
             self.addCleanup(connection.close)
             connection.send(request.encode() * 77)
-        ask = lambda wait_ms: self.connection.exchange({"jsonrpc": "2.0", "id": 1, "method": "channel.changes",
-                                                        "params": waits | {"wait_ms": wait_ms}})
+        ask = lambda wait_ms: self.connection.exchange(
+            {"jsonrpc": "2.0", "id": 1, "method": "channel.changes", "params": waits | {"wait_ms": wait_ms}}
+        )
 
         def refused():
             random.choice(waiting).send(request.encode())  # takes the place that `ask` had

@@ -29,12 +29,19 @@ class ChildrenCase(OfflineCase):
 
     def start(self, *arguments, ignore=None):
         """Returns ptwopctl, which has no terminal, and the worker."""
+
         def set_signals():
             for number in (signal.SIGHUP, signal.SIGINT):
                 signal.signal(number, signal.SIG_IGN if number == ignore else signal.SIG_DFL)
 
-        process = subprocess.Popen(self.command(*arguments), stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
-                                   start_new_session=True, preexec_fn=set_signals)
+        process = subprocess.Popen(
+            self.command(*arguments),
+            stdin=subprocess.PIPE,
+            stdout=subprocess.DEVNULL,
+            stderr=subprocess.DEVNULL,
+            start_new_session=True,
+            preexec_fn=set_signals,
+        )
         self.addCleanup(process.communicate)
         self.addCleanup(process.kill)
         return process, Observed(self, self.pid_file)
@@ -75,7 +82,9 @@ class Lock(LockCase):
 
     def test_the_lock_is_held_until_a_terminated_worker_has_ended(self):
         go_on = self.folder / "go-on"
-        process, worker = self.start(*self.lock(self.worker(f"echo >> {self.cleaned}; until [ -e {go_on} ]; do sleep 0.01; done; exit") + "; true", "5"))
+        process, worker = self.start(
+            *self.lock(self.worker(f"echo >> {self.cleaned}; until [ -e {go_on} ]; do sleep 0.01; done; exit") + "; true", "5")
+        )
         process.terminate()
         wait_until(self.cleaned.exists)
         self.assertEqual(self.daemon.ctl("lock", "raft", self.name, "--wait", "300ms", "--", "true").returncode, 75)
@@ -107,7 +116,9 @@ class Terminal(LockCase):
             try:
                 for number in (signal.SIGINT, signal.SIGTSTP):
                     signal.signal(number, signal.SIG_DFL)
-                os.execvpe("bash", ["bash", "--norc", "--noediting", "-i"], {"PATH": os.environ["PATH"], "PS1": "prompt:$?:", "HISTFILE": ""})
+                os.execvpe(
+                    "bash", ["bash", "--norc", "--noediting", "-i"], {"PATH": os.environ["PATH"], "PS1": "prompt:$?:", "HISTFILE": ""}
+                )
             finally:
                 os._exit(99)
         self.addCleanup(os.waitpid, shell, 0)

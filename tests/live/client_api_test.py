@@ -38,9 +38,7 @@ def lines_of(*command, **options):
 
 def python_facts(root):
     environment = os.environ | {"PYTHONPATH": str(root / "rpc-schema/python")}
-    return lines_of(
-        sys.executable, "-B", REPO / "tests/support/python_api.py", env=environment
-    )
+    return lines_of(sys.executable, "-B", REPO / "tests/support/python_api.py", env=environment)
 
 
 def javascript_facts(root):
@@ -56,9 +54,7 @@ class ClientApi(fixtures.FolderCase):
         current = facts_of(REPO)
         for commit in older.RELEASES_WITH_CLIENTS:
             with self.subTest(commit):
-                released = facts_of(
-                    older.extract(commit, self.folder / commit, "rpc-schema")
-                )
+                released = facts_of(older.extract(commit, self.folder / commit, "rpc-schema"))
                 self.assertIn(example, released)
                 lost = {WIDENED.get(fact, fact) for fact in released} - current
                 if lost:

@@ -105,9 +105,7 @@ def comparison(package):
 class Releases(fixtures.FolderCase):
     def command(self, *words):
         environment = os.environ | {"PTWOP_BUILD": str(BUILD.resolve())}
-        done = subprocess.run(
-            words, cwd=self.folder, env=environment, capture_output=True, text=True
-        )
+        done = subprocess.run(words, cwd=self.folder, env=environment, capture_output=True, text=True)
         self.assertEqual(done.returncode, 0, (done.stdout + done.stderr)[-8000:])
         return done.stdout
 
@@ -118,9 +116,7 @@ class Releases(fixtures.FolderCase):
         for name in (name for release, name in EDITS if release == commit):
             path = tests / "live" / name
             for pattern, replacement in EDITS[commit, name].items():
-                text, count = re.subn(
-                    pattern, replacement, path.read_text(), flags=re.DOTALL
-                )
+                text, count = re.subn(pattern, replacement, path.read_text(), flags=re.DOTALL)
                 self.assertEqual(count, 1, pattern)
                 path.write_text(text)
         output = self.command(
@@ -139,14 +135,10 @@ class Releases(fixtures.FolderCase):
         old = older.extract(commit, self.folder, "rpc-schema") / "rpc-schema/typescript"
         old = old.rename(self.folder / "old")
         new = shutil.copytree(REPO / "rpc-schema/typescript", self.folder / "new")
-        self.command(
-            "npm", "install", "--no-audit", "--ignore-scripts", "--prefix=.", TYPESCRIPT
-        )
+        self.command("npm", "install", "--no-audit", "--ignore-scripts", "--prefix=.", TYPESCRIPT)
         tsc = "node_modules/.bin/tsc --noEmit --strict --target es2022 --module nodenext".split()
         for package in (old, new):
-            (package / "program.ts").write_text(
-                EVERY_PROGRAM + PROGRAMS.get(commit, "")
-            )
+            (package / "program.ts").write_text(EVERY_PROGRAM + PROGRAMS.get(commit, ""))
         self.command(*tsc, "old/program.ts", "new/program.ts")
 
         text = (old / "index.d.ts").read_text()

@@ -14,9 +14,15 @@ ENTRIES = 20
 
 class ClockJump(FolderCase):
     def machine(self, name, *extra, kubo=None):
-        daemon = Daemon(self.folder / name, kubo=kubo, extra=extra, environment={
-            "LD_PRELOAD": str(BUILD / "tests/live/libwrong_clock.so"),
-            "PTWOP_WRONG_CLOCK": str(self.folder / f"{name}.clock")})
+        daemon = Daemon(
+            self.folder / name,
+            kubo=kubo,
+            extra=extra,
+            environment={
+                "LD_PRELOAD": str(BUILD / "tests/live/libwrong_clock.so"),
+                "PTWOP_WRONG_CLOCK": str(self.folder / f"{name}.clock"),
+            },
+        )
         self.stack.callback(daemon.kill)
         return daemon.start()
 

@@ -64,7 +64,9 @@ class Cells(WithSql):
         for command in self.COMMANDS:
             output = self.ctl("--spreadsheet", *command, self.SELECT)
             self.assertTrue(output.startswith(codecs.BOM_UTF8), command)
-            self.assertEqual(rows_of(output, "utf-8-sig"), [["'@a", *"bcdef"], ["'=1+1", 'Zoë, "x"', "-5", "'007", "'9007199254740993", ""]])
+            self.assertEqual(
+                rows_of(output, "utf-8-sig"), [["'@a", *"bcdef"], ["'=1+1", 'Zoë, "x"', "-5", "'007", "'9007199254740993", ""]]
+            )
 
     def test_several_results_in_the_shell_share_one_mark_and_one_warning(self):
         script = b".headers off\nselect '=1';\nselect '=2';\n"
@@ -78,7 +80,13 @@ class Cells(WithSql):
 
     def test_the_flags_are_refused_where_they_would_do_nothing(self):
         for flag in ("--csv", "--spreadsheet"):
-            for words in (["kv", "list", "notes"], ["status"], ["man", "ptwopd"], ["call", "query.run", '["select 1"]'], ["query", "select 1", "--json"]):
+            for words in (
+                ["kv", "list", "notes"],
+                ["status"],
+                ["man", "ptwopd"],
+                ["call", "query.run", '["select 1"]'],
+                ["query", "select 1", "--json"],
+            ):
                 result = run(self.daemon.socket_path, flag, *words)
                 self.assertEqual((result.returncode, result.stdout), (USAGE, b""), words)
                 self.assertIn(flag.encode(), result.stderr)
@@ -138,6 +146,7 @@ class OtherDaemons(Folder):
 
     def test_a_daemon_without_cursors(self):
         for more, code in ((False, DONE), (True, FAILED)):
+
             def released(params, more=more):
                 if "cursor" in params:
                     return Exception({"code": -32602, "message": 'query.run has no parameter "cursor".'})
@@ -150,6 +159,7 @@ class OtherDaemons(Folder):
     def test_sql_query_without_cursors(self):
         """A released daemon refuses the parameter, or ignores it if it only holds the partition."""
         for refuses in (True, False):
+
             def released(params, refuses=refuses):
                 if "cursor" in params and refuses:
                     return Exception({"code": -32602, "message": 'sql.query has no parameter "cursor".'})

@@ -40,7 +40,9 @@ class Behind(voters.ThreeCase):
         owner.kubo = None
         mishaps.restore(owner, self.folder / "backup")
         self.assertEqual(owner.refusal("identity.rotate", only_if_safe=True).data["kind"], "not_reached")
-        self.assertEqual(owner.refusal("channel.revoke", channel="c", id=identity(self.leaver), only_if_safe=True).data["kind"], "not_reached")
+        self.assertEqual(
+            owner.refusal("channel.revoke", channel="c", id=identity(self.leaver), only_if_safe=True).data["kind"], "not_reached"
+        )
         self.assertIn("may cut off writes", owner.call("identity.rotate")["warning"])
         wait_until(lambda: not owner.running())
         owner.kubo = self.nodes[0]

@@ -20,7 +20,7 @@ from voters import ThreeCase
 
 sys.path.insert(0, str(REPO / "rpc-schema/python"))
 import ptwop  # noqa: E402
-from ptwop import dbapi, pragmas  # noqa: E402
+from ptwop import dbapi  # noqa: E402
 
 SQLALCHEMY = "sqlalchemy==2.1.10"
 WITH_SQLALCHEMY = """
@@ -98,9 +98,17 @@ def program(db, seen):
     seen(db.in_transaction)
     for row in db.execute("select *, length(photo) as size from item where name <> ':name' order by id"):
         seen((row["name"], tuple(row), row.keys(), row == row, row[-1], type(row)))
-    for wrong in ("insert into item(name, price) values ('tea', 1)", "insert into item(price) values (1)", "insert into item(name, price) values ('x', -1)",
-                  "insert into sale(item) values (99)", "insert into item(id, name) values ('x', 'x')", "selec", "select * from absent",
-                  "select ?", "select 1; select 2"):
+    for wrong in (
+        "insert into item(name, price) values ('tea', 1)",
+        "insert into item(price) values (1)",
+        "insert into item(name, price) values ('x', -1)",
+        "insert into sale(item) values (99)",
+        "insert into item(id, name) values ('x', 'x')",
+        "selec",
+        "select * from absent",
+        "select ?",
+        "select 1; select 2",
+    ):
         try:
             with db:
                 db.execute("insert into item(name) values ('gone')")
@@ -148,7 +156,9 @@ def program(db, seen):
 def conversions(connect):
     db = connect(detect_types=sqlite3.PARSE_DECLTYPES | sqlite3.PARSE_COLNAMES)
     db.execute("create table t(a raw blob(3), b text, c unknown)")
-    db.executemany("insert into t values (?1, ?1, ?1)", [[value] for value in (None, "", "ü", b"\0", 7, 2.0, 1 / 3, 1e20, 1.5e-7, -0.0, float("-inf"))])
+    db.executemany(
+        "insert into t values (?1, ?1, ?1)", [[value] for value in (None, "", "ü", b"\0", 7, 2.0, 1 / 3, 1e20, 1.5e-7, -0.0, float("-inf"))]
+    )
     for _ in ("in a transaction", "outside"):
         cursor = db.execute('select a, a as "x [named]", b as "y[none]", c, a || b from t')
         yield cursor.description, cursor.fetchall()
@@ -165,6 +175,7 @@ def factories(connect):
     class Connection(sqlite3.Connection):
         def cursor(self, factory=Cursor):
             return super().cursor(factory)
+
     db = connect(factory=Connection)
     db.row_factory = lambda cursor, row: dict(sqlite3.Row(cursor, row))
     cursor = db.cursor()
@@ -182,8 +193,21 @@ def factories(connect):
 
 def pragmas(connect):
     db = connect()
-    for pragma in ("user_version(4)", "user_version", "main.cache_size = -500", "cache_size", "read_uncommitted=1", "read_uncommitted", "busy_timeout",
-                   "busy_timeout=250", "database_list", "wal_checkpoint(full)", "synchronous=full", "'recursive_triggers'='on'", "legacy_alter_table=1"):
+    for pragma in (
+        "user_version(4)",
+        "user_version",
+        "main.cache_size = -500",
+        "cache_size",
+        "read_uncommitted=1",
+        "read_uncommitted",
+        "busy_timeout",
+        "busy_timeout=250",
+        "database_list",
+        "wal_checkpoint(full)",
+        "synchronous=full",
+        "'recursive_triggers'='on'",
+        "legacy_alter_table=1",
+    ):
         yield db.execute(f"pragma {pragma}").fetchall()
     yield len(db.execute("pragma compile_options").fetchall()) > 0
     db.executescript("""create table t(a); create view v as select * from t;
@@ -259,7 +283,7 @@ class DbApi(fixtures.FolderCase):
 
     def test_the_shell_answers_the_same_pragmas(self):
         db = self.connect()
-        for pragma in (*pragmas.FIXED, *pragmas.HINTS, *pragmas.ROWS, "wal_checkpoint(truncate)"):
+        for pragma in (*ptwop.pragmas.FIXED, *ptwop.pragmas.HINTS, *ptwop.pragmas.ROWS, "wal_checkpoint(truncate)"):
             cursor = db.execute(f"pragma {pragma}")
             shell = json.loads(self.daemon.ctl("--json", "sql", "shop", f"pragma {pragma}").stdout)
             self.assertEqual((shell["columns"], shell["rows"]), ([one[0] for one in cursor.description], [list(row) for row in cursor]))
@@ -276,7 +300,9 @@ class DbApi(fixtures.FolderCase):
             db.execute(f"create table {name}(a)")
             self.assertEqual([one.execute(f"pragma {name}").fetchone() for one in (db, other)], [(1,), (0,)])
             self.assertRaises(RpcError, self.write, f"select 1; pragma {name}=on")
-            self.assertEqual(self.daemon.call("sql.exec", channel="shop", statements=[{"sql": f"pragma {name}"}])["results"][0]["rows"], [[0]])
+            self.assertEqual(
+                self.daemon.call("sql.exec", channel="shop", statements=[{"sql": f"pragma {name}"}])["results"][0]["rows"], [[0]]
+            )
 
     def test_what_is_unsupported_fails(self):
         self.assertRaises(dbapi.NotSupportedError, self.connect().backup, sqlite3.connect(":memory:"))
@@ -367,7 +393,9 @@ class DbApi(fixtures.FolderCase):
 
     def test_a_mistake_that_ends_the_transaction(self):
         db = self.connect()
-        db.executescript("create table t(a primary key); create table u(a primary key on conflict rollback); insert into t values (1); insert into u values (1)")
+        db.executescript(
+            "create table t(a primary key); create table u(a primary key on conflict rollback); insert into t values (1); insert into u values (1)"
+        )
         db.execute("insert into t values (2)")
         with self.assertRaises(dbapi.IntegrityError):
             db.execute("insert or rollback into t values (1)")
@@ -383,7 +411,9 @@ class DbApi(fixtures.FolderCase):
         db.executescript("create table t(a primary key); insert into t values (1)")
         db.execute("insert into t values (2)")
         check = db._check_after_error
-        with unittest.mock.patch.object(db, "_check_after_error", lambda *arguments: (self.daemon.call("sql.rollback", tx=db._tx), check(*arguments))):
+        with unittest.mock.patch.object(
+            db, "_check_after_error", lambda *arguments: (self.daemon.call("sql.rollback", tx=db._tx), check(*arguments))
+        ):
             self.assertRaises(dbapi.IntegrityError, db.execute, "insert into t values (1)")
         with self.assertRaisesRegex(dbapi.OperationalError, "rollback"):
             db.execute("insert into t values (4)")
@@ -405,7 +435,9 @@ class DbApi(fixtures.FolderCase):
         db.execute("create table t(a)")
         for _ in range(4):
             with db:
-                db.execute("with recursive n(i) as (select 1 union all select i + 1 from n where i < 800) insert into t select zeroblob(900) from n")
+                db.execute(
+                    "with recursive n(i) as (select 1 union all select i + 1 from n where i < 800) insert into t select zeroblob(900) from n"
+                )
         (before,) = db.execute("pragma page_count").fetchone()
         db.execute("delete from t where rowid % 800 > 10")
         db.commit()
@@ -425,7 +457,9 @@ class DbApi(fixtures.FolderCase):
     def wide_table(self):
         """Fills a table whose 100 rows take three responses."""
         self.write("create table t(a integer primary key, b text)")
-        self.write("with recursive n(i) as (select 1 union all select i + 1 from n where i < 100) insert into t(b) select hex(zeroblob(50000)) from n")
+        self.write(
+            "with recursive n(i) as (select 1 union all select i + 1 from n where i < 100) insert into t(b) select hex(zeroblob(50000)) from n"
+        )
 
     def before_first_page(self, db, action):
         """Runs `action` with the cursor before the connection's first call of query.next."""
@@ -435,6 +469,7 @@ class DbApi(fixtures.FolderCase):
             while actions:
                 actions.pop()(cursor)
             return original(cursor, **params)
+
         return unittest.mock.patch.object(db._client.query, "next", next_page)
 
     def test_a_large_result_is_one_execution_on_one_snapshot(self):
@@ -476,7 +511,9 @@ class DbApi(fixtures.FolderCase):
         db._has_cursors = False  # as with a released daemon
         db.execute("create table t(a integer primary key, b text)")
         for _ in range(12):
-            db.execute("with recursive n(i) as (select 1 union all select i + 1 from n where i < 800) insert into t(b) select hex(zeroblob(500)) from n")
+            db.execute(
+                "with recursive n(i) as (select 1 union all select i + 1 from n where i < 800) insert into t(b) select hex(zeroblob(500)) from n"
+            )
             db.commit()
         rows = db.execute("select a, b from t order by b, a desc -- all").fetchall()
         self.assertEqual([a for a, _ in rows], list(range(9600, 0, -1)))
@@ -487,6 +524,7 @@ class DbApi(fixtures.FolderCase):
             if "OFFSET 0" in page["sql"] and self.connect().execute("select count(*) from t").fetchone() == (9600,):
                 self.write("insert into t(a) values (0)")
             return answer
+
         with unittest.mock.patch.object(db, "_query", others_write):
             self.assertEqual([a for a, _ in db.execute("select a, b from t order by a")], list(range(9601)))
         self.write("delete from t where a = 0")
@@ -498,15 +536,25 @@ class DbApi(fixtures.FolderCase):
 
     def test_sqlalchemy(self):
         python = fixtures.python_with(SQLALCHEMY)
-        done = subprocess.run([python, "-B", "-c", WITH_SQLALCHEMY, self.daemon.socket_path], capture_output=True, text=True, timeout=120,
-                              env={"PYTHONPATH": str(REPO / "rpc-schema/python")})
+        done = subprocess.run(
+            [python, "-B", "-c", WITH_SQLALCHEMY, self.daemon.socket_path],
+            capture_output=True,
+            text=True,
+            timeout=120,
+            env={"PYTHONPATH": str(REPO / "rpc-schema/python")},
+        )
         self.assertEqual((done.returncode, done.stderr), (0, ""))
 
     def test_the_example_runs(self):
         page = pathlib.Path(REPO / "rpc-schema/python/README.md").read_text()
         (example,) = [block for block in re.findall(r"```python\n(.*?)```", page, re.DOTALL) if "dbapi" in block]
-        done = subprocess.run([sys.executable, "-B", "-c", example], capture_output=True, text=True, timeout=60,
-                              env={"PYTHONPATH": str(REPO / "rpc-schema/python"), "PTWOP_SOCKET": str(self.daemon.socket_path)})
+        done = subprocess.run(
+            [sys.executable, "-B", "-c", example],
+            capture_output=True,
+            text=True,
+            timeout=60,
+            env={"PYTHONPATH": str(REPO / "rpc-schema/python"), "PTWOP_SOCKET": str(self.daemon.socket_path)},
+        )
         self.assertEqual((done.returncode, done.stderr), (0, ""))
 
 
@@ -534,6 +582,7 @@ class Three(ThreeCase):
                 failures.append(error)
             finally:
                 db.close()
+
         threads = [threading.Thread(target=write, args=(daemon,)) for daemon in self.daemons]
         for thread in threads:
             thread.start()
@@ -551,7 +600,9 @@ class Three(ThreeCase):
         with contextlib.closing(dbapi.connect("shop", socket=str(self.daemons[1].socket_path), stale=True)) as db:
             db.executescript("pragma journal_mode=wal; pragma foreign_keys=off; pragma recursive_triggers=on")
             self.assertEqual(db.execute("select count(*) from t").fetchone(), (30,))
-        shell = self.daemons[1].ctl("--raw", "sql", "shop", ".stale on\npragma synchronous=off; pragma main.journal_mode=wal; select count(*) from t")
+        shell = self.daemons[1].ctl(
+            "--raw", "sql", "shop", ".stale on\npragma synchronous=off; pragma main.journal_mode=wal; select count(*) from t"
+        )
         self.assertEqual((shell.stdout, shell.stderr), ("delete\n30\n", ""))
 
 

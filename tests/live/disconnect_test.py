@@ -66,9 +66,15 @@ class Disconnect(HttpCase):
 
     def test_http(self):
         body = request(*CHANGES, id=1)
-        polls = (self.head("GET /changes/kv?since=now&wait_ms=60000"), self.head("GET /changes/kv?since=now", "Accept: text/event-stream"),
-                 self.head("POST /rpc", "Content-Type: application/json", f"Content-Length: {len(body)}") + body)
-        closing = [self.open(data) for data in (*polls, self.head(f"GET /kv/kv/k?at={NO_TOKEN}&wait_ms=60000"), polls[0].replace(b"HTTP/1.1", b"HTTP/1.0"))]
+        polls = (
+            self.head("GET /changes/kv?since=now&wait_ms=60000"),
+            self.head("GET /changes/kv?since=now", "Accept: text/event-stream"),
+            self.head("POST /rpc", "Content-Type: application/json", f"Content-Length: {len(body)}") + body,
+        )
+        closing = [
+            self.open(data)
+            for data in (*polls, self.head(f"GET /kv/kv/k?at={NO_TOKEN}&wait_ms=60000"), polls[0].replace(b"HTTP/1.1", b"HTTP/1.0"))
+        ]
         staying = [self.open(data) for data in polls]
         for one in (*staying, closing[0]):
             one.shutdown(socket.SHUT_WR)

@@ -31,13 +31,21 @@ class Documents(OfflineCase):
         self.refused("not_found", "doc.del", {"channel": self.doc, "id": "d"})
         self.call("patch", id="d", patch={"y": {"z": None}})  # it begins anew
         self.assertEqual(self.value(), {"y": {}})
-        self.assertEqual([(set(change) & {"put", "patch", "deleted"}).pop() for change in self.call("history", id="d")["entries"]],
-                         ["patch", "deleted", "put", "patch", "put"])
+        self.assertEqual(
+            [(set(change) & {"put", "patch", "deleted"}).pop() for change in self.call("history", id="d")["entries"]],
+            ["patch", "deleted", "put", "patch", "put"],
+        )
 
     def test_places(self):
         self.call("put", id="d", value={"": 0, "a/b": 1, "m~n": {"list": ["x", {"y": None}]}})
-        for path, value in {"/": 0, "/a~1b": 1, "/m~0n/list/0": "x", "/m~0n/list/1": {"y": None}, "/m~0n/list/1/y": None,
-                            "": self.value()}.items():
+        for path, value in {
+            "/": 0,
+            "/a~1b": 1,
+            "/m~0n/list/0": "x",
+            "/m~0n/list/1": {"y": None},
+            "/m~0n/list/1/y": None,
+            "": self.value(),
+        }.items():
             self.assertEqual(self.value(path=path), value, path)
         for path in ("/x", "/a/b", "/m~0n/list/2", "/m~0n/list/-", "/m~0n/list/00", "/m~0n/list/0/x", "//"):
             self.refused("not_found", "doc.get", {"channel": self.doc, "id": "d", "path": path})
@@ -45,10 +53,17 @@ class Documents(OfflineCase):
             self.refused("invalid_params", "doc.get", {"channel": self.doc, "id": "d", "path": path})
 
     def test_bad_input(self):
-        for method, params in (("put", {"value": []}), ("put", {"value": {"/": {"bytes": "aGk"}}}), ("patch", {"patch": 1}),
-                               ("put", {"value": {}, "ttl_ms": 0}), ("patch", {"patch": None}), ("put", {"value": {}, "if_version": -1}),
-                               ("batch", {"ops": [{"patch": {"id": "d", "value": {}}}]}), ("batch", {"ops": []}),
-                               ("batch", {"ops": [{"del": {"id": "d"}, "put": {"id": "d", "value": {}}}]})):
+        for method, params in (
+            ("put", {"value": []}),
+            ("put", {"value": {"/": {"bytes": "aGk"}}}),
+            ("patch", {"patch": 1}),
+            ("put", {"value": {}, "ttl_ms": 0}),
+            ("patch", {"patch": None}),
+            ("put", {"value": {}, "if_version": -1}),
+            ("batch", {"ops": [{"patch": {"id": "d", "value": {}}}]}),
+            ("batch", {"ops": []}),
+            ("batch", {"ops": [{"del": {"id": "d"}, "put": {"id": "d", "value": {}}}]}),
+        ):
             params = {"channel": self.doc, **({} if method == "batch" else {"id": "d"}), **params}
             self.refused("invalid_params", f"doc.{method}", params)
         self.refused("too_large", "doc.patch", {"channel": self.doc, "id": "d", "patch": {"x" * 2050: 1}})
@@ -56,11 +71,21 @@ class Documents(OfflineCase):
 
     def test_batch_and_list(self):
         ops = [{"put": {"id": f"web/{i}", "value": {"n": i}}} for i in range(5)]
-        self.call("batch", ops=[*ops, {"patch": {"id": "web/0", "patch": {"m": 1}}}, {"del": {"id": "web/1"}},
-                                {"del": {"id": "nothing"}}, {"put": {"id": "z", "value": {}}}])
+        self.call(
+            "batch",
+            ops=[
+                *ops,
+                {"patch": {"id": "web/0", "patch": {"m": 1}}},
+                {"del": {"id": "web/1"}},
+                {"del": {"id": "nothing"}},
+                {"put": {"id": "z", "value": {}}},
+            ],
+        )
         entries = self.call("list", prefix="web/")["entries"]
-        self.assertEqual([(entry["id"], entry["value"]) for entry in entries],
-                         [("web/0", {"m": 1, "n": 0}), ("web/2", {"n": 2}), ("web/3", {"n": 3}), ("web/4", {"n": 4})])
+        self.assertEqual(
+            [(entry["id"], entry["value"]) for entry in entries],
+            [("web/0", {"m": 1, "n": 0}), ("web/2", {"n": 2}), ("web/3", {"n": 3}), ("web/4", {"n": 4})],
+        )
         found, after = [], None
         while True:
             page = self.call("list", limit=2, reverse=True, after=after)
@@ -156,7 +181,8 @@ class Documents(OfflineCase):
             call = lambda method, **params: self.connection.call(f"{noun}.{method}", channel=channel, **params)
             at = {name: "k"}
             refused = lambda version, method, **params: self.assertEqual(
-                self.refused("other_version", f"{noun}.{method}", {"channel": channel, **params})["data"].get("version"), version)
+                self.refused("other_version", f"{noun}.{method}", {"channel": channel, **params})["data"].get("version"), version
+            )
             refused(0, "put", value={}, if_version=7, **at)
             call("put", value={"a": 1}, if_version=0, **at)
             first = call("get", **at)["version"]
@@ -179,5 +205,4 @@ class Documents(OfflineCase):
         self.connection.call("kv.put", channel=kv, key="k", value=1)
         self.connection.call("kv.put", channel=kv, key="k", value=2)
         found = self.connection.call("kv.get", channel=kv, key="k")
-        self.assertEqual(self.connection.call("kv.list", channel=kv, details=True)["entries"],
-                         [{"key": "k", **found, "conflict": False}])
+        self.assertEqual(self.connection.call("kv.list", channel=kv, details=True)["entries"], [{"key": "k", **found, "conflict": False}])

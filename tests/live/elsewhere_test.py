@@ -25,7 +25,10 @@ class Elsewhere(ThreeCase):
         self.one.call("raft.add", channel="shop", id=identity(self.two), timeout_ms=60_000)
         wait_until(lambda: states(self.one, "shop") == ["follower", "leader"])
         self.write(self.one, "create table stock(item integer primary key, name text, left_over integer check (left_over >= 0), note text)")
-        self.write(self.one, "insert into stock with recursive n(i) as (select 1 union all select i + 1 from n where i < 1000) select i, 'item ' || i, i % 10, printf('%700d', i) from n")
+        self.write(
+            self.one,
+            "insert into stock with recursive n(i) as (select 1 union all select i + 1 from n where i < 1000) select i, 'item ' || i, i % 10, printf('%700d', i) from n",
+        )
         wait_until(lambda: self.entry(self.guest).get("here") is False)
         # Else it would fetch what it asks for.
         wait_until(lambda: [peer["lane"] for peer in self.guest.call("channel.info", channel="shop")["peers"]].count("stream") == 2)
@@ -42,8 +45,14 @@ class Elsewhere(ThreeCase):
 
     def test_a_write_that_calls_its_client_runs_here_and_again_after_a_conflict(self):
         client = self.stack.enter_context(self.guest.connect())
-        response = client.call("sql.exec", channel="shop", partition="paris", functions=[{"name": "twice"}], timeout_ms=60_000,
-                               statements=[{"sql": "update stock set left_over = twice(left_over) where item = 7"}])
+        response = client.call(
+            "sql.exec",
+            channel="shop",
+            partition="paris",
+            functions=[{"name": "twice"}],
+            timeout_ms=60_000,
+            statements=[{"sql": "update stock set left_over = twice(left_over) where item = 7"}],
+        )
         self.write(self.one, "update stock set left_over = 50 where item = 7")
         arguments = []
         while callback := response.get("callback"):
@@ -59,12 +68,19 @@ class Elsewhere(ThreeCase):
         self.assertEqual(sold["results"][0]["rows"], [[6]])
         self.assertTrue(guest.call("channel.wait", channel="shop", at=sold["at"], timeout_ms=5000))
         for daemon in (guest, self.one):
-            self.assertEqual(self.write(daemon, "update stock set left_over = left_over - 1 where item = 7 returning left_over", request="sale")["results"], sold["results"])
+            self.assertEqual(
+                self.write(daemon, "update stock set left_over = left_over - 1 where item = 7 returning left_over", request="sale")[
+                    "results"
+                ],
+                sold["results"],
+            )
         for daemon in self.daemons:
             self.assertEqual(self.ask(daemon, "select left_over from stock where item = 7"), [[6]])
         with self.assertRaises(RpcError) as refused:
             self.write(guest, "select 1", "update stock set left_over = -1")
-        self.assertEqual((refused.exception.code, refused.exception.data["statement"], refused.exception.data["constraint"]), (-32602, 2, "check"))
+        self.assertEqual(
+            (refused.exception.code, refused.exception.data["statement"], refused.exception.data["constraint"]), (-32602, 2, "check")
+        )
         self.assertIn("no such table", str(guest.refusal("sql.query", channel="shop", partition="paris", sql="select * from none")))
         many = self.ask(guest, "select item, printf('%1000d', item) from stock", limit=1000)
         self.assertEqual((len(many), many[-1][0], len(many[-1][1])), (1000, 1000, 1000))
@@ -101,9 +117,15 @@ class Elsewhere(ThreeCase):
         self.assertIn("paris", export.stderr)
 
     def test_a_forwarded_query_ends_when_its_client_leaves(self):
-        self.write(self.one, "create view endless as with recursive n(s) as (select hex(zeroblob(400000)) union all select replace(s, '0', '0') from n) select count(*) as rows from n")
+        self.write(
+            self.one,
+            "create view endless as with recursive n(s) as (select hex(zeroblob(400000)) union all select replace(s, '0', '0') from n) select count(*) as rows from n",
+        )
         self.two.call("sql.query", channel="shop", partition="paris", sql="select 1", timeout_ms=30_000)  # it has the view too
-        self.assertEqual(self.guest.refusal("sql.query", channel="shop", partition="paris", sql="select * from endless", timeout_ms=1000).data["kind"], "timed_out")
+        self.assertEqual(
+            self.guest.refusal("sql.query", channel="shop", partition="paris", sql="select * from endless", timeout_ms=1000).data["kind"],
+            "timed_out",
+        )
         holders_cpu = lambda: self.one.cpu_seconds() + self.two.cpu_seconds()
         for partition in ("paris", "*"):
             params = {"channel": "shop", "partition": partition, "sql": "select * from endless", "timeout_ms": 600_000}
@@ -117,8 +139,15 @@ class Elsewhere(ThreeCase):
 
     def test_a_cursor_stays_on_the_holder(self):
         def first_page(partition="paris"):
-            return self.guest.call("sql.query", channel="shop", partition=partition, sql="select item, note from stock order by random()",
-                                   limit=10, cursor=True, timeout_ms=30_000)
+            return self.guest.call(
+                "sql.query",
+                channel="shop",
+                partition=partition,
+                sql="select item, note from stock order by random()",
+                limit=10,
+                cursor=True,
+                timeout_ms=30_000,
+            )
 
         pages, closed, lost = [first_page(), first_page("*")], first_page()["cursor"], first_page()["cursor"]
         self.write(self.one, "delete from stock")
@@ -136,7 +165,10 @@ class Elsewhere(ThreeCase):
 
     def test_sessions_and_infinity_are_forwarded(self):
         def execute(sql, session):
-            return self.guest.call("sql.exec", channel="shop", partition="paris", timeout_ms=30_000, statements=[{"sql": sql}], session=session)
+            return self.guest.call(
+                "sql.exec", channel="shop", partition="paris", timeout_ms=30_000, statements=[{"sql": sql}], session=session
+            )
+
         result = execute("select last_insert_rowid(), -9e999", {"last_insert_rowid": 7})
         self.assertEqual((result["results"][0]["rows"], result["session"]["last_insert_rowid"]), ([[7, float("-inf")]], 7))
         self.assertFalse(self.entry(self.guest)["here"])
@@ -146,11 +178,25 @@ class Elsewhere(ThreeCase):
     def test_all_partitions_are_asked_as_one(self):
         call = self.one.call
         for name, first in (("rome", 5000), ("oslo", 7000)):
-            call("sql.exec", channel="shop", partition=name, timeout_ms=30_000, statements=[
-                {"sql": "create table stock(item integer primary key, name text, left_over integer)"},
-                {"sql": "insert into stock values (?1, 'first', 3), (?1 + 1, 'second', null), (?1 + 2, x'00ff', 9e999)", "args": [first]},
-            ])
-        call("sql.exec", channel="shop", partition="oslo", statements=[{"sql": "create table only_here(a)"}, {"sql": "insert into only_here values (1)"}])
+            call(
+                "sql.exec",
+                channel="shop",
+                partition=name,
+                timeout_ms=30_000,
+                statements=[
+                    {"sql": "create table stock(item integer primary key, name text, left_over integer)"},
+                    {
+                        "sql": "insert into stock values (?1, 'first', 3), (?1 + 1, 'second', null), (?1 + 2, x'00ff', 9e999)",
+                        "args": [first],
+                    },
+                ],
+            )
+        call(
+            "sql.exec",
+            channel="shop",
+            partition="oslo",
+            statements=[{"sql": "create table only_here(a)"}, {"sql": "insert into only_here values (1)"}],
+        )
         wait_until(lambda: len(self.guest.call("sql.partitions", channel="shop")["entries"]) == 3)
         questions = (
             "select partition, count(*) from stock group by partition order by 1",
@@ -176,7 +222,11 @@ class Elsewhere(ThreeCase):
         self.assertEqual({one["here"] for one in self.guest.call("sql.partitions", channel="shop")["entries"]}, {False})
 
     def test_results_equal_those_of_sqlite(self):
-        with self.one.connect() as writer, self.guest.connect(validate=False) as reader, contextlib.closing(World(1, writer, remote=True)) as world:
+        with (
+            self.one.connect() as writer,
+            self.guest.connect(validate=False) as reader,
+            contextlib.closing(World(1, writer, remote=True)) as world,
+        ):
             sources = world.add_database("shop", ("a", "A"))
             wait_until(lambda: len(self.guest.call("sql.partitions", channel="shop")["entries"]) == 3)
             world.compare(self, sources, 100, all_partitions(reader, "shop"))
@@ -194,6 +244,7 @@ class Elsewhere(ThreeCase):
         def signal_others(which):
             for daemon in (self.one, self.two):
                 daemon.process.send_signal(which)
+
         self.addCleanup(signal_others, signal.SIGCONT)
         signal_others(signal.SIGSTOP)
         ended = []
@@ -202,6 +253,7 @@ class Elsewhere(ThreeCase):
         def ask_all():
             with self.guest.connect() as connection:
                 ended.extend(connection.pipeline([question] * 4))
+
         waiting = threading.Thread(target=ask_all)
         waiting.start()
         time.sleep(1)

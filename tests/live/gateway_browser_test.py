@@ -44,8 +44,14 @@ class InBrowser(GatewayCase):
         self.open_app()
 
         def status(name, **headers):
-            options = {"method": "POST", "headers": {"Content-Type": "application/json", **headers}, "body": json.dumps(call("kv.list", channel=name))}
+            options = {
+                "method": "POST",
+                "headers": {"Content-Type": "application/json", **headers},
+                "body": json.dumps(call("kv.list", channel=name)),
+            }
             return self.page.run(f"fetch('{self.origin}/rpc', {json.dumps(options)}).then((response) => response.status, () => 'blocked')")
 
         token = self.daemon.call("token.add", name="t", role="read")["token"]
-        self.assertEqual([status(self.name), status(self.channel()), status(self.name, Authorization=f"Bearer {token}")], [200, "blocked", "blocked"])
+        self.assertEqual(
+            [status(self.name), status(self.channel()), status(self.name, Authorization=f"Bearer {token}")], [200, "blocked", "blocked"]
+        )

@@ -23,7 +23,12 @@ class Reading(GatewayCase):
         self.daemon.call("doc.put", channel=doc, id="a", value={"n": 1})
         self.daemon.call("count.add", channel=count, key="a", by=3)
         entry = self.daemon.call("log.add", channel=log, value=[1])["id"]
-        for target, expected in ((f"/kv/{kv}/a", b"text"), (f"/doc/{doc}/a?path=/n", 1), (f"/log/{log}/{entry}", [1]), (f"/count/{count}/a", {"value": 3})):
+        for target, expected in (
+            (f"/kv/{kv}/a", b"text"),
+            (f"/doc/{doc}/a?path=/n", 1),
+            (f"/log/{log}/{entry}", [1]),
+            (f"/count/{count}/a", {"value": 3}),
+        ):
             status, headers, body = self.ask("GET", target, Origin=FOREIGN)
             self.assertEqual((status, headers[ALLOW_ORIGIN], body), (200, "*", expected))
             self.assertEqual(self.ask("GET", target, If_None_Match=headers["ETag"])[0], 304)
@@ -42,11 +47,25 @@ class Reading(GatewayCase):
     def test_only_the_listed_methods_are_open(self):
         name = self.opened()
         passed = {method for method in self.daemon.schemas.methods if self.ask("POST", "/rpc", call(method, channel=name))[0] != 401}
-        self.assertEqual(passed, {f"{kind}.{verb}" for kind in ("kv", "doc", "log", "count") for verb in ("get", "list")} | {"channel.changes", "gateway.describe"})
+        self.assertEqual(
+            passed,
+            {f"{kind}.{verb}" for kind in ("kv", "doc", "log", "count") for verb in ("get", "list")}
+            | {"channel.changes", "gateway.describe"},
+        )
         at = self.daemon.call("kv.put", channel=name, key="a", value=1)["at"]
-        for verb, target in (("PUT", f"/kv/{name}/a"), ("DELETE", f"/kv/{name}/a"), ("GET", f"/kv/{name}/a?as_of=1700000000000"), ("GET", f"/kv/{name}?as_of=1700000000000"),
-                             ("GET", f"/kv/{name}/a?at={at}"), ("GET", f"/raft/{name}/a"), ("GET", f"/other/{name}"), ("GET", "/metrics"), ("POST", "/query"),
-                             ("GET", "/openapi.json"), ("GET", "/rpc")):
+        for verb, target in (
+            ("PUT", f"/kv/{name}/a"),
+            ("DELETE", f"/kv/{name}/a"),
+            ("GET", f"/kv/{name}/a?as_of=1700000000000"),
+            ("GET", f"/kv/{name}?as_of=1700000000000"),
+            ("GET", f"/kv/{name}/a?at={at}"),
+            ("GET", f"/raft/{name}/a"),
+            ("GET", f"/other/{name}"),
+            ("GET", "/metrics"),
+            ("POST", "/query"),
+            ("GET", "/openapi.json"),
+            ("GET", "/rpc"),
+        ):
             self.assertEqual(self.ask(verb, target)[0], 401, target)
         self.assertIn("?at=", self.ask("GET", f"/kv/{name}/a?at={at}")[2]["detail"])
         self.assertEqual(kind_of(self.rpc("kv.get", channel=name, key="a", siblings=True)), "not_permitted")
@@ -61,8 +80,15 @@ class Reading(GatewayCase):
         closed = self.channel()
 
         def responses(name, **headers):
-            bodies = (call("kv.list", channel=name), call("kv.list", channel=name, limit="x"), call("gateway.describe", channel=name), call("no.method"),
-                      [call("kv.list", channel=name)], {"jsonrpc": "2.0", "method": "kv.list", "params": [name]}, [])
+            bodies = (
+                call("kv.list", channel=name),
+                call("kv.list", channel=name, limit="x"),
+                call("gateway.describe", channel=name),
+                call("no.method"),
+                [call("kv.list", channel=name)],
+                {"jsonrpc": "2.0", "method": "kv.list", "params": [name]},
+                [],
+            )
             return [self.ask("GET", f"/kv/{name}/a", **headers), *(self.ask("POST", "/rpc", body, **headers) for body in bodies)]
 
         for headers, status in (({}, 401), ({"Origin": FOREIGN}, 403)):
@@ -148,13 +174,22 @@ class Prefixes(GatewayCase):
             self.daemon.call("kv.put", channel=name, key=key, value=1)
         for token, refused in ((None, 401), (self.token("b/", "d/"), 403)):
             self.assertEqual(self.ask("GET", f"/kv/{name}/d/1", token=token)[2], 1)
-            for target in (f"/kv/{name}/a/secret", f"/kv/{name}/a/none", f"/kv/{name}", f"/kv/{name}?prefix=b", f"/changes/{name}", f"/changes/{name}?prefix=c/"):
+            for target in (
+                f"/kv/{name}/a/secret",
+                f"/kv/{name}/a/none",
+                f"/kv/{name}",
+                f"/kv/{name}?prefix=b",
+                f"/changes/{name}",
+                f"/changes/{name}?prefix=c/",
+            ):
                 self.assertEqual(self.ask("GET", target, token=token)[0], refused, target)
             for reverse, place in ((False, b"a"), (True, b"z")):
                 page = {"channel": name, "prefix": "b/", "reverse": reverse}
                 cursor = self.rpc("kv.list", token, **page, limit=1)["result"]["next"]
                 moved = base64.urlsafe_b64encode(base64.urlsafe_b64decode(cursor + "==")[:8] + place).decode().rstrip("=")
-                self.assertCountEqual([one["key"] for one in self.rpc("kv.list", token, **page, after=moved)["result"]["entries"]], ["b/1", "b/2"])
+                self.assertCountEqual(
+                    [one["key"] for one in self.rpc("kv.list", token, **page, after=moved)["result"]["entries"]], ["b/1", "b/2"]
+                )
 
     def test_the_feed_names_no_other_keys(self):
         name = self.opened(prefixes=["b/"])
@@ -182,22 +217,37 @@ class Prefixes(GatewayCase):
             self.assertEqual(self.daemon.call(f"{noun}.list", channel=name)["entries"], [])
             self.assertIsNone(kind_of(self.rpc(f"{noun}.batch", token, channel=name, ops=ops[:1])))
         count, ops = self.channel("count"), [{"add": {"key": key, "by": 1}} for key in ("in/a", "out")]
-        self.assertEqual([kind_of(self.rpc("count.batch", token, channel=count, ops=some)) for some in (ops, ops[:1])], ["not_permitted", None])
+        self.assertEqual(
+            [kind_of(self.rpc("count.batch", token, channel=count, ops=some)) for some in (ops, ops[:1])], ["not_permitted", None]
+        )
 
     def test_cache_methods_stay_inside(self):
         name, token = self.channel(), self.token("in/")
         for key in ("in/a", "inner"):
             self.daemon.call("kv.put", channel=name, key=key, value=1)
-        for method, inside, outside in (("kv.get_many", {"keys": ["in/a"]}, {"keys": ["in/a", "inner"]}), ("kv.expire", {"key": "in/a"}, {"key": "inner"}),
-                                        ("kv.del_prefix", {"prefix": "in/"}, {"prefix": "in"})):
-            self.assertEqual([kind_of(self.rpc(method, token, channel=name, **params)) for params in (outside, inside)], ["not_permitted", None])
+        for method, inside, outside in (
+            ("kv.get_many", {"keys": ["in/a"]}, {"keys": ["in/a", "inner"]}),
+            ("kv.expire", {"key": "in/a"}, {"key": "inner"}),
+            ("kv.del_prefix", {"prefix": "in/"}, {"prefix": "in"}),
+        ):
+            self.assertEqual(
+                [kind_of(self.rpc(method, token, channel=name, **params)) for params in (outside, inside)], ["not_permitted", None]
+            )
         self.assertEqual(self.daemon.call("kv.list", channel=name)["entries"], [{"key": "inner", "value": 1}])
 
     def test_other_methods_are_refused(self):
         kv, log, token = self.channel(), self.channel("log"), self.token("in/")
-        calls = [call("kv.history", channel=kv, key="in/a"), call("query.run", sql="SELECT 1"), call("channel.revert", channel=kv, to=1, prefix="in/"),
-                 call("channel.info", channel=kv), call("raft.txn", channel=kv, then=[], **{"if": []}), call("channel.leave", channel=kv), call("log.list", channel=log),
-                 call("channel.changes", channel=log, prefix="in/"), call("doc.index", channel=kv)]
+        calls = [
+            call("kv.history", channel=kv, key="in/a"),
+            call("query.run", sql="SELECT 1"),
+            call("channel.revert", channel=kv, to=1, prefix="in/"),
+            call("channel.info", channel=kv),
+            call("raft.txn", channel=kv, then=[], **{"if": []}),
+            call("channel.leave", channel=kv),
+            call("log.list", channel=log),
+            call("channel.changes", channel=log, prefix="in/"),
+            call("doc.index", channel=kv),
+        ]
         self.assertEqual([kind_of(reply) for reply in self.ask("POST", "/rpc", calls, token=token)[2]], ["not_permitted"] * len(calls))
         self.assertEqual(self.ask("GET", "/metrics", token=token)[0], 403)
         self.assertEqual(kind_of(self.rpc("channel.changes", self.token("in/", channels=[kv]), channel=log, prefix="in/")), "no_channel")
@@ -215,7 +265,9 @@ class Prefixes(GatewayCase):
         self.assertIn(f'"{hashlib.blake2b(plain.encode(), digest_size=32).hexdigest()}"', path.read_text())
         self.daemon.restart()
         self.assertEqual([self.ask("GET", f"/kv/{name}?prefix={prefix}", token=token)[0] for prefix in ("in/", "")], [200, 403])
-        path.write_text(json.dumps([{field: value for field, value in one.items() if field != "prefixes"} for one in json.loads(path.read_text())]))
+        path.write_text(
+            json.dumps([{field: value for field, value in one.items() if field != "prefixes"} for one in json.loads(path.read_text())])
+        )
         self.daemon.restart()
         self.assertEqual([self.ask("GET", f"/kv/{name}", token=one)[0] for one in (token, plain)], [401, 200])
 

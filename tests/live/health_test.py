@@ -31,7 +31,9 @@ class HealthCase(fixtures.FolderCase):
     def begin(self, kind):
         voters.begin(self.daemons, "shop", kind)
         for partition in PARTITIONS if kind == "sql" else ():
-            self.daemons[0].call("sql.exec", channel="shop", partition=partition, statements=[{"sql": "CREATE TABLE t(x)"}], timeout_ms=60_000)
+            self.daemons[0].call(
+                "sql.exec", channel="shop", partition=partition, statements=[{"sql": "CREATE TABLE t(x)"}], timeout_ms=60_000
+            )
         self.wait_healthy()
 
     def wait_healthy(self):
@@ -94,8 +96,18 @@ class Health(HealthCase):
         self.assertEqual(health.get(c, "/readyz"), (503, "cannot write: no_leader\n"))
         self.assertEqual(health.get(c, "/healthz"), (200, "ready\n"))
         samples = health.metrics(c)
-        self.assertEqual([samples[name] for name in ("ptwop_can_write", 'ptwop_problems{kind="voter_away"}', 'ptwop_raft_has_leader{channel="shop"}',
-                                                     'ptwop_raft_partitions_unavailable{channel="shop"}')], [0, 2, 0, 2])
+        self.assertEqual(
+            [
+                samples[name]
+                for name in (
+                    "ptwop_can_write",
+                    'ptwop_problems{kind="voter_away"}',
+                    'ptwop_raft_has_leader{channel="shop"}',
+                    'ptwop_raft_partitions_unavailable{channel="shop"}',
+                )
+            ],
+            [0, 2, 0, 2],
+        )
         found = health.doctor(c, "channel")
         self.assertNotIn(self.ids[2], str(found))
         self.assertTrue(found[0]["remedy"].startswith("Start the unreachable voters"), found)

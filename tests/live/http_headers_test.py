@@ -88,8 +88,14 @@ class Conditions(HttpCase):
             self.ask("PUT", f"/{kind}/{kind}/read", {"n": 1})
         for target in (*(f"/{kind}/{kind}/read" for kind in KEYED), "/count/count/read", "/log/log", "/openapi.json"):
             tag = self.tag(target)
-            for header, value, status in (("If_None_Match", f'"x", W/{tag}', 304), ("If_None_Match", "*", 304), ("If_None_Match", '"x"', 200),
-                                          ("If_Match", f'"x", {tag}', 200), ("If_Match", "*", 200), ("If_Match", f"W/{tag}", 412)):
+            for header, value, status in (
+                ("If_None_Match", f'"x", W/{tag}', 304),
+                ("If_None_Match", "*", 304),
+                ("If_None_Match", '"x"', 200),
+                ("If_Match", f'"x", {tag}', 200),
+                ("If_Match", "*", 200),
+                ("If_Match", f"W/{tag}", 412),
+            ):
                 for verb in ("GET", "HEAD"):
                     self.assertEqual(self.ask(verb, target, **{header: value})[0], status, (verb, target, header, value))
         self.refused(404, 102, "GET", "/kv/kv/missing", If_None_Match="*")
@@ -100,8 +106,14 @@ class Conditions(HttpCase):
     def test_conditions_that_cannot_be_evaluated(self):
         entry = self.ask("POST", "/log/log", {})[2]["id"]
         call = {"jsonrpc": "2.0", "id": 1, "method": "kv.put", "params": ["kv", "refused", 1]}
-        routes = (("POST", "/log/log", {}), ("DELETE", f"/log/log/{entry}", None), ("POST", "/count/count/refused", {}), ("POST", "/rpc", call),
-                  ("POST", "/sql/sql", {"statements": [{"sql": "CREATE TABLE t(a)"}]}), ("POST", "/query", {"sql": "SELECT 1"}))
+        routes = (
+            ("POST", "/log/log", {}),
+            ("DELETE", f"/log/log/{entry}", None),
+            ("POST", "/count/count/refused", {}),
+            ("POST", "/rpc", call),
+            ("POST", "/sql/sql", {"statements": [{"sql": "CREATE TABLE t(a)"}]}),
+            ("POST", "/query", {"sql": "SELECT 1"}),
+        )
         clocks = lambda: [self.daemon.call("channel.clock", channel=name) for name in ("kv", "doc", "log", "count")]
         before = clocks()
         for route in routes:
@@ -143,10 +155,16 @@ class Content(HttpCase):
         self.assertEqual(self.ask("GET", "/kv/kv/file")[2], b"abcdef")
 
     def test_charsets(self):
-        for kind, body, status in (("text/plain; charset=UTF-8", "ü".encode(), 200), ('text/plain;CharSet="utf-8"', "ü".encode(), 200),
-                                   ("text/plain; charset=ISO-8859-1", b"ascii", 200), ("text/plain; charset=ISO-8859-1", "Ã¼".encode("latin-1"), 415),
-                                   ("text/plain; charset=utf-16le", "hi".encode("utf-16le"), 415), (f"{BYTES}; charset=utf-16le", b"h\0", 200),
-                                   (f"{JSON}; charset=windows-1252", '"Ã¼"'.encode("cp1252"), 415), (f"image/png, {JSON}", b"1", 415)):
+        for kind, body, status in (
+            ("text/plain; charset=UTF-8", "ü".encode(), 200),
+            ('text/plain;CharSet="utf-8"', "ü".encode(), 200),
+            ("text/plain; charset=ISO-8859-1", b"ascii", 200),
+            ("text/plain; charset=ISO-8859-1", "Ã¼".encode("latin-1"), 415),
+            ("text/plain; charset=utf-16le", "hi".encode("utf-16le"), 415),
+            (f"{BYTES}; charset=utf-16le", b"h\0", 200),
+            (f"{JSON}; charset=windows-1252", '"Ã¼"'.encode("cp1252"), 415),
+            (f"image/png, {JSON}", b"1", 415),
+        ):
             self.assertEqual(self.ask("PUT", "/kv/kv/charset", body, Content_Type=kind)[0], status, kind)
         for verb, target in (("POST", "/rpc"), ("POST", "/query"), ("PATCH", "/doc/doc/charset")):
             self.refused(415, -32600, verb, target, '{"Ã¼": 1}'.encode("latin-1"), Content_Type=f"{JSON}; charset=latin1")
@@ -162,14 +180,23 @@ class Content(HttpCase):
 
     def test_trailers_do_not_act_as_headers(self):
         head = self.head("PUT /kv/kv/trailed", "Transfer-Encoding: chunked")
-        self.assertRegex(self.raw(head + b'2\r\n42\r\n0\r\nContent-Type: application/json\r\n\r\n'), b"^HTTP/1.1 200 ")
+        self.assertRegex(self.raw(head + b"2\r\n42\r\n0\r\nContent-Type: application/json\r\n\r\n"), b"^HTTP/1.1 200 ")
         self.assertEqual(self.ask("GET", "/kv/kv/trailed")[2], b"42")
 
     def test_accept(self):
         self.ask("PUT", "/kv/kv/text", "hello", Content_Type=PLAIN)
-        for accept, kind in (("*/*", PLAIN), (f"text/plain, {JSON};q=0.5", PLAIN), (f"{JSON};q=0.1, */*", PLAIN), (f"{JSON};q=0.5, text/*;q=0.6", PLAIN),
-                             (f"{JSON}, text/plain, */*", JSON), (f"text/plain;q=0.2, {JSON};Q=0.8", JSON), ("text/plain;q=0, */*", JSON),
-                             ("application/*", JSON), ("text/html, *; q=.2", PLAIN), ("image/png", PLAIN)):
+        for accept, kind in (
+            ("*/*", PLAIN),
+            (f"text/plain, {JSON};q=0.5", PLAIN),
+            (f"{JSON};q=0.1, */*", PLAIN),
+            (f"{JSON};q=0.5, text/*;q=0.6", PLAIN),
+            (f"{JSON}, text/plain, */*", JSON),
+            (f"text/plain;q=0.2, {JSON};Q=0.8", JSON),
+            ("text/plain;q=0, */*", JSON),
+            ("application/*", JSON),
+            ("text/html, *; q=.2", PLAIN),
+            ("image/png", PLAIN),
+        ):
             self.assertEqual(self.ask("GET", "/kv/kv/text", Accept=accept)[1].getheader("Content-Type"), kind, accept)
         self.refused(406, -32600, "GET", "/kv/kv/text", Accept="image/png, */*;q=0")
         self.refused(406, -32600, "GET", "/kv/kv", Accept=f"{JSON};q=0")
@@ -178,8 +205,15 @@ class Content(HttpCase):
     def test_accept_encoding(self):
         self.ask("PUT", "/kv/kv/long", "x" * 5000, Content_Type=PLAIN)
         self.ask("PUT", "/kv/kv/short", "x", Content_Type=PLAIN)
-        for key, codings, coding in (("long", "gzip;q=0.5", "gzip"), ("long", "gzip;q=0.5, identity", None), ("long", "gzip;q=0, *", None),
-                                     ("long", "*", None), ("long", "identity;q=0, *", "gzip"), ("short", "gzip", None), ("short", "gzip, *;q=0", "gzip")):
+        for key, codings, coding in (
+            ("long", "gzip;q=0.5", "gzip"),
+            ("long", "gzip;q=0.5, identity", None),
+            ("long", "gzip;q=0, *", None),
+            ("long", "*", None),
+            ("long", "identity;q=0, *", "gzip"),
+            ("short", "gzip", None),
+            ("short", "gzip, *;q=0", "gzip"),
+        ):
             _, answer, body = self.ask("GET", f"/kv/kv/{key}", Accept_Encoding=codings)
             self.assertEqual(answer.getheader("Content-Encoding"), coding, codings)
             self.assertEqual(set(gzip.decompress(body) if coding else body), set(b"x"))

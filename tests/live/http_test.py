@@ -20,7 +20,11 @@ from terminal import on_terminal
 
 class Http(HttpCase):
     def test_values_are_what_they_are(self):
-        for kind, sent, value in ((PLAIN, "grüße", "grüße"), (BYTES, b"\0\xff", {"/": {"bytes": "AP8"}}), (JSON, '{"a":[1.5,null]}', {"a": [1.5, None]})):
+        for kind, sent, value in (
+            (PLAIN, "grüße", "grüße"),
+            (BYTES, b"\0\xff", {"/": {"bytes": "AP8"}}),
+            (JSON, '{"a":[1.5,null]}', {"a": [1.5, None]}),
+        ):
             sent = sent if isinstance(sent, bytes) else sent.encode()
             status, answer, written = self.ask("PUT", "/kv/kv/typed", sent, Content_Type=kind)
             self.assertEqual((status, answer.getheader("Ptwop-At")), (200, written["at"]))
@@ -39,7 +43,13 @@ class Http(HttpCase):
         self.refused(412, -32600, "PUT", "/kv/kv/typed", {}, If_Match='"1"')
 
     def test_keys_are_decoded_once(self):
-        for path, key in (("a/../b", "a/../b"), ("a%2F%2e%2e//b", "a/..//b"), ("%2525", "%25"), ("x%00y", "x\0y"), ("%C3%BC?ttl_ms=60000", "ü")):
+        for path, key in (
+            ("a/../b", "a/../b"),
+            ("a%2F%2e%2e//b", "a/..//b"),
+            ("%2525", "%25"),
+            ("x%00y", "x\0y"),
+            ("%C3%BC?ttl_ms=60000", "ü"),
+        ):
             self.assertEqual(self.ask("PUT", f"/kv/kv/{path}", "1", Content_Type=JSON)[0], 200)
             self.assertEqual(self.daemon.call("kv.get", channel="kv", key=key)["value"], 1)
         address = self.daemon.call("channel.info", channel="kv")["address"]
@@ -138,11 +148,15 @@ class Http(HttpCase):
 
     def test_bad_requests_are_bounded(self):
         good = f"Host: localhost\r\nAuthorization: Bearer {self.token}\r\n".encode()
-        for sent, status in ((b"hello\r\n\r\n", b"400"), (b"GET / HTTP/1.1\r\n\r\n", b"400"), (b"GET / HTTP/1.1\r\nHost: a\r\nHost: localhost\r\n\r\n", b"400"),
-                             (b"GET / HTTP/1.1\r\nHost: localhost\r\nX: " + b"x" * 100_000, b"431"),
-                             (b"PUT /kv/kv/a HTTP/1.1\r\nContent-Length: 99999999\r\n" + good + b"\r\n", b"413"),
-                             (b"PUT /kv/kv/a HTTP/1.1\r\nContent-Length: -1\r\n" + good + b"\r\n", b"400"),
-                             (b"GET /%00 HTTP/1.1\r\nHost: localhost\r\n\r\n", b"401")):
+        for sent, status in (
+            (b"hello\r\n\r\n", b"400"),
+            (b"GET / HTTP/1.1\r\n\r\n", b"400"),
+            (b"GET / HTTP/1.1\r\nHost: a\r\nHost: localhost\r\n\r\n", b"400"),
+            (b"GET / HTTP/1.1\r\nHost: localhost\r\nX: " + b"x" * 100_000, b"431"),
+            (b"PUT /kv/kv/a HTTP/1.1\r\nContent-Length: 99999999\r\n" + good + b"\r\n", b"413"),
+            (b"PUT /kv/kv/a HTTP/1.1\r\nContent-Length: -1\r\n" + good + b"\r\n", b"400"),
+            (b"GET /%00 HTTP/1.1\r\nHost: localhost\r\n\r\n", b"401"),
+        ):
             answer = self.raw(sent)
             self.assertTrue(answer.startswith(b"HTTP/1.1 " + status), (sent[:60], answer[:200]))
         self.assertEqual(self.raw(b"GET /kv"), b"")
@@ -159,7 +173,9 @@ class Http(HttpCase):
         self.refused(403, -32003, "PUT", "/kv/kv/a", {}, token=reader)
         self.refused(404, 101, "GET", "/doc/doc/d", token=reader)
         self.refused(403, -32003, "GET", "/metrics", token=reader)
-        rpc = lambda method, **params: self.ask("POST", "/rpc", {"jsonrpc": "2.0", "id": 1, "method": method, "params": params}, token=reader)[2]
+        rpc = lambda method, **params: self.ask(
+            "POST", "/rpc", {"jsonrpc": "2.0", "id": 1, "method": method, "params": params}, token=reader
+        )[2]
         self.assertEqual([one["name"] for one in rpc("channel.list")["result"]["channels"]], ["kv"])
         self.assertEqual(rpc("query.run", sql="SELECT name FROM channels")["result"]["rows"], [["kv"]])
         pages = {"sql": "VALUES (1), (2), (3)", "limit": 1, "cursor": True}
@@ -184,8 +200,12 @@ class Http(HttpCase):
             self.ask("PUT", f"/kv/kv/big{i}", "x" * 300_000, Content_Type="text/plain")
         answers = self.ask("POST", "/rpc", [call(i, "kv.get", channel="kv", key=f"big{i % 4}") for i in range(40)])[2]
         self.assertEqual(sorted((answer["id"], len(answer["result"]["value"])) for answer in answers), [(i, 300_000) for i in range(40)])
-        for method, params in (("system.backup", {"to": "/tmp/x"}), ("identity.rotate", {}), ("token.list", {}),
-                               ("doc.put", {"channel": "doc", "id": "a", "value": {}, "held": True})):
+        for method, params in (
+            ("system.backup", {"to": "/tmp/x"}),
+            ("identity.rotate", {}),
+            ("token.list", {}),
+            ("doc.put", {"channel": "doc", "id": "a", "value": {}, "held": True}),
+        ):
             self.assertEqual(self.ask("POST", "/rpc", call(1, method, **params))[2]["error"]["code"], -32003, method)
         self.assertEqual(self.ask("POST", "/rpc", {"jsonrpc": "2.0", "method": "system.ready"})[0], 204)
         self.refused(415, -32600, "POST", "/rpc", b"{}", Content_Type="text/plain")
@@ -194,7 +214,12 @@ class Http(HttpCase):
         """DNS rebinding, and pages that ask across sites."""
         for host, status in (("evil.test", 421), ("localhost:1", 200), ("[::1]:80", 200), ("DB.test", 200), ("127.0.0.1.evil.test", 421)):
             self.assertEqual(self.ask("GET", "/healthz", token="", Host=host)[0], status, host)
-        for origin, status in (("https://evil.test", 403), ("null", 403), (f"http://127.0.0.1:{self.port}", 200), ("https://other.test", 200)):
+        for origin, status in (
+            ("https://evil.test", 403),
+            ("null", 403),
+            (f"http://127.0.0.1:{self.port}", 200),
+            ("https://other.test", 200),
+        ):
             self.assertEqual(self.ask("GET", "/kv/kv", Origin=origin)[0], status, origin)
         status, answer, _ = self.ask("OPTIONS", "/kv/kv/a", token="", Origin="https://other.test", Access_Control_Request_Method="PUT")
         self.assertEqual((status, answer.getheader("Access-Control-Allow-Origin")), (204, "https://other.test"))
@@ -227,11 +252,25 @@ class Http(HttpCase):
         fixtures.needs_root("only root can count the daemon's open files")
         files = lambda: len(list(pathlib.Path(f"/proc/{self.daemon.process.pid}/fd").iterdir()))
         before = files()
-        endless = json.dumps({"sql": "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT max(i) FROM n", "timeout_ms": 600_000})
-        wait = json.dumps({"jsonrpc": "2.0", "id": 1, "method": "channel.changes", "params": {"channel": "kv", "since": "now", "wait_ms": 500}})
-        body = lambda target, text: self.head(f"POST {target}", "Content-Type: application/json", f"Content-Length: {len(text)}") + text.encode()
-        gone = [self.open(data) for data in (self.head(f"GET /kv/kv/gone?at={self.later_token()}&wait_ms=9000000000000"), body("/query", endless),
-                                             body("/query", endless), body("/rpc", wait)) for _ in range(3)]
+        endless = json.dumps(
+            {"sql": "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT max(i) FROM n", "timeout_ms": 600_000}
+        )
+        wait = json.dumps(
+            {"jsonrpc": "2.0", "id": 1, "method": "channel.changes", "params": {"channel": "kv", "since": "now", "wait_ms": 500}}
+        )
+        body = lambda target, text: (
+            self.head(f"POST {target}", "Content-Type: application/json", f"Content-Length: {len(text)}") + text.encode()
+        )
+        gone = [
+            self.open(data)
+            for data in (
+                self.head(f"GET /kv/kv/gone?at={self.later_token()}&wait_ms=9000000000000"),
+                body("/query", endless),
+                body("/query", endless),
+                body("/rpc", wait),
+            )
+            for _ in range(3)
+        ]
         self.assertEqual(self.daemon.call("query.run", sql="SELECT 1")["rows"], [[1]])  # users of this machine need not wait for them
         for number, one in enumerate(gone):
             if number % 2:
@@ -309,8 +348,26 @@ class Http(HttpCase):
 
     def test_token_command(self):
         before = int(time.time() * 1000)
-        made = subprocess.run([PTWOPCTL, "--socket", self.daemon.socket_path, "--raw", "token", "add", "by hand", "--role", "read",
-                               "--channel", "kv", "--expires", "30d"], check=True, capture_output=True, text=True).stdout
+        made = subprocess.run(
+            [
+                PTWOPCTL,
+                "--socket",
+                self.daemon.socket_path,
+                "--raw",
+                "token",
+                "add",
+                "by hand",
+                "--role",
+                "read",
+                "--channel",
+                "kv",
+                "--expires",
+                "30d",
+            ],
+            check=True,
+            capture_output=True,
+            text=True,
+        ).stdout
         listed = {one["name"]: one for one in self.daemon.call("token.list")["tokens"]}["by hand"]
         self.assertEqual((listed["role"], len(listed["channels"])), ("read", 1))
         self.assertTrue(before <= listed["expires_ms"] - 30 * 86_400_000 <= time.time() * 1000)
@@ -335,8 +392,11 @@ class Door(fixtures.FolderCase):
         browser.write_text(f'#!/bin/sh\nprintf %s "$*" >{seen}\n')
         browser.chmod(0o755)
         with Daemon(self.folder / "d", extra=["--http", f"127.0.0.1:{free_port()}"]) as daemon:
-            code, shown = on_terminal([PTWOPCTL, "--socket", daemon.socket_path, "page"], [],
-                                      {"PATH": f"{self.folder}:{os.environ['PATH']}", "DISPLAY": ":9", "XDG_RUNTIME_DIR": str(self.folder)})
+            code, shown = on_terminal(
+                [PTWOPCTL, "--socket", daemon.socket_path, "page"],
+                [],
+                {"PATH": f"{self.folder}:{os.environ['PATH']}", "DISPLAY": ":9", "XDG_RUNTIME_DIR": str(self.folder)},
+            )
         self.assertEqual(code, 0, shown)
         page = pathlib.Path(seen.read_text())
         self.assertEqual((page.parent, page.stat().st_mode & 0o777), (self.folder, 0o600))
@@ -353,4 +413,3 @@ class Door(fixtures.FolderCase):
             one.request("GET", "/openapi.json", headers={"Authorization": f"Bearer {token}"})
             self.assertEqual(one.getresponse().status, 200)
             one.close()
-

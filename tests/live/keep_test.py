@@ -18,8 +18,11 @@ class Keep(FolderCase):
 
     def keep(self, *arguments):
         with open(self.log, "wb") as log:
-            process = subprocess.Popen([PTWOPCTL, "--socket", self.local.socket_path, "keep", "services", "web", '{"port": 80}', *arguments],
-                                       stdin=subprocess.DEVNULL, stderr=log)
+            process = subprocess.Popen(
+                [PTWOPCTL, "--socket", self.local.socket_path, "keep", "services", "web", '{"port": 80}', *arguments],
+                stdin=subprocess.DEVNULL,
+                stderr=log,
+            )
         self.addCleanup(process.wait)
         self.addCleanup(process.kill)
         self.expect(REGISTERED)
@@ -52,8 +55,13 @@ class Keep(FolderCase):
         self.expect(REGISTERED, 2)
         self.assertEqual(self.ids(), ["web"])
         ports = iter(range(81, 100_000))
-        wait_until(lambda: self.local.call("doc.patch", channel="services", id="web", patch={"port": next(ports)})
-                   and "changed by another client" in self.log.read_text(), interval_s=0.2)
+        wait_until(
+            lambda: (
+                self.local.call("doc.patch", channel="services", id="web", patch={"port": next(ports)})
+                and "changed by another client" in self.log.read_text()
+            ),
+            interval_s=0.2,
+        )
 
     def test_a_ttl_is_refreshed(self):
         self.keep("ttl_ms=1000", "if_version=0")

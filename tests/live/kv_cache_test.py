@@ -32,7 +32,9 @@ class CacheMethods(OfflineCase):
         single = [{"key": key, **call("kv.get", channel=name, key=key)} for key in "ba"]
         expected = [{field: value for field, value in entry.items() if field not in ("writer", "time_ms")} for entry in single]
         self.assertIn("expires_ms", expected[0])
-        self.assertEqual(call("kv.get_many", channel=name, keys=["b", "expired", "missing", "deleted", "a"]), {"entries": expected, "next": None})
+        self.assertEqual(
+            call("kv.get_many", channel=name, keys=["b", "expired", "missing", "deleted", "a"]), {"entries": expected, "next": None}
+        )
         for keys in ([], [""], [1], ["k"] * 1001):
             self.refused("invalid_params", "kv.get_many", {"channel": name, "keys": keys})
 
@@ -44,7 +46,7 @@ class CacheMethods(OfflineCase):
         while keys:
             page = self.connection.call("kv.get_many", channel=name, keys=keys)
             found |= {entry["key"]: entry["value"] for entry in page["entries"]}
-            keys, calls = keys[page["next"]:] if page["next"] else [], calls + 1
+            keys, calls = keys[page["next"] :] if page["next"] else [], calls + 1
         self.assertEqual((found, calls), (values, 3))
 
     def test_expire_sets_and_removes_the_expiry(self):

@@ -21,7 +21,9 @@ class Combined(limit_case.LimitCase):
             kind = method["name"].partition(".")[0]
             for body, expected in ((value_of("zeros", VALUE_BYTES_MAX), 200), (ZEROS, 413)):
                 with self.subTest(method["name"], bytes=len(body)):
-                    statuses = self.together(lambda client: client.http(verb, path.format(channel=client.channel(kind), key="k", id="k"), body)[0])
+                    statuses = self.together(
+                        lambda client: client.http(verb, path.format(channel=client.channel(kind), key="k", id="k"), body)[0]
+                    )
                     self.assertEqual(set(statuses), {400 if method["x-http"]["body"] == "*" else expected})
 
     def test_values_of_tiny_elements_are_read_patched_and_copied(self):
@@ -49,8 +51,12 @@ class Combined(limit_case.LimitCase):
         replica, file = self.limited_daemon("replica"), str(self.folder / "doc.car")
         self.daemon.call("channel.export", channel=self.clients[0].channel("doc"), to=file)
         replica.call("channel.import", **{"from": file, "name": "doc"})
-        replica.call("channel.wait", channel="doc", at=self.daemon.call("channel.clock", channel=self.clients[0].channel("doc"))["at"],
-                     timeout_ms=int(PATIENCE_S * 1000))
+        replica.call(
+            "channel.wait",
+            channel="doc",
+            at=self.daemon.call("channel.clock", channel=self.clients[0].channel("doc"))["at"],
+            timeout_ms=int(PATIENCE_S * 1000),
+        )
         self.assertTrue(replica.call("doc.get", channel="doc", id="fields")["value"] == stored["fields"])
         replica.check_memory()
 
@@ -109,8 +115,11 @@ class Combined(limit_case.LimitCase):
     def test_many_clients_send_large_requests(self):
         """Together they send twice the memory limit, without waiting for responses."""
         self.create("sql")
-        params = {"channel": dumps(self.clients[0].channel("sql")), "timeout_ms": "600000",
-                  "statements": dumps([{"sql": "select length(?)", "args": ["x" * 1_000_000]}] * 4)}
+        params = {
+            "channel": dumps(self.clients[0].channel("sql")),
+            "timeout_ms": "600000",
+            "statements": dumps([{"sql": "select length(?)", "args": ["x" * 1_000_000]}] * 4),
+        }
         line = request_text("sql.exec", params).encode() + b"\n"
 
         def send(_):

@@ -42,8 +42,12 @@ MAY_GO_EITHER_WAY = (
     r" (to|from|file) of 4095 bytes",  # the file system limits each name in a path
     r'^doc\.batch ops of \d+ times {"(put|patch)',  # the daemon adds a few bytes: see limits_combined_test.py
     # The generated input is of a legal size, but invalid for another reason.
-    r"^channel\.join address", r"^doc\.index path of 255 ", r"^raft\.restore partition of 1024 ", r"^sql\.place voters of 64 ",
-    r"^sql\.query partition of 1024 ", r"^sql\.migrate statements(\[0]\.args null| of 1000 )",
+    r"^channel\.join address",
+    r"^doc\.index path of 255 ",
+    r"^raft\.restore partition of 1024 ",
+    r"^sql\.place voters of 64 ",
+    r"^sql\.query partition of 1024 ",
+    r"^sql\.migrate statements(\[0]\.args null| of 1000 )",
     r"^(sql\.query|query\.run) args",  # see limits_combined_test.py
     r"^query\.resume value",  # a SQL value has 1 MiB, which only a waiting statement checks: see sql_functions_test.py
 )
@@ -61,10 +65,14 @@ class EveryMethod(limit_case.LimitCase):
             served = set()
             inputs = list(self.inputs(method)) if method.startswith(ONLY or "") else []
             step = CLIENTS if SHARE_INPUTS else 1
-            for group in (inputs[at:at + step] for at in range(0, len(inputs), step)):
+            for group in (inputs[at : at + step] for at in range(0, len(inputs), step)):
                 with self.subTest(method):
-                    served |= set(self.together(lambda client: self.try_input(client, method, *group[client.number % len(group)]),
-                                                self.clients[:len(group)] if SHARE_INPUTS else None))
+                    served |= set(
+                        self.together(
+                            lambda client: self.try_input(client, method, *group[client.number % len(group)]),
+                            self.clients[: len(group)] if SHARE_INPUTS else None,
+                        )
+                    )
                 self.daemon.check_memory()
             if method not in ENDING and "x-not-run" not in self.schemas.methods[method]["examples"][0]:
                 served |= set(self.together(lambda client: self.run_examples(client, method)))
@@ -152,8 +160,12 @@ class Parsing(limit_case.LimitCase):
         self.assertEqual(socket.send("kv.put", put)[0], "too_large")
         self.assertEqual(web.http("PUT", f"/kv/{web.channel('kv')}/k", ZEROS)[0], 413)
         with self.daemon.connect() as connection:
-            for text, expected in ((f"[{put}]", b"too_large"), (repeated("0", ROOM // 2), b"1 to 100 requests"),
-                                   (put.replace('"value"', '"unknown"'), b"no parameter"), (put[:-1], b"parse_error")):
+            for text, expected in (
+                (f"[{put}]", b"too_large"),
+                (repeated("0", ROOM // 2), b"1 to 100 requests"),
+                (put.replace('"value"', '"unknown"'), b"no parameter"),
+                (put[:-1], b"parse_error"),
+            ):
                 connection.send(text.encode() + b"\n")
                 self.assertIn(expected, connection.read_line())
         self.assertLess(self.daemon.peak_bytes() - before, 64 << 20)

@@ -29,9 +29,14 @@ class Lock(OfflineCase):
 
     def start(self, *arguments, socket=None):
         """The running process, and its lock's token."""
-        process = subprocess.Popen([PTWOPCTL, "--socket", socket or self.daemon.socket_path, "lock", self.seats, "job", *arguments],
-                                   text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
-                                   preexec_fn=lambda: signal.signal(signal.SIGHUP, signal.SIG_DFL))  # a shell traps none that was ignored
+        process = subprocess.Popen(
+            [PTWOPCTL, "--socket", socket or self.daemon.socket_path, "lock", self.seats, "job", *arguments],
+            text=True,
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
+            preexec_fn=lambda: signal.signal(signal.SIGHUP, signal.SIG_DFL),
+        )  # a shell traps none that was ignored
         self.addCleanup(process.communicate)
         self.addCleanup(process.kill)
         return process, int(process.stdout.readline())
@@ -59,8 +64,9 @@ class Lock(OfflineCase):
         return 0
 
     def test_a_command_runs_as_it_would_alone(self):
-        done = self.ctl("--", "sh", "-c", 'cat; echo "$@" "$PTWOP_LOCK_TOKEN"; echo beside >&2; exit 7', "sh", "--raw", "a=1",
-                        stdin="in\n", code=7)
+        done = self.ctl(
+            "--", "sh", "-c", 'cat; echo "$@" "$PTWOP_LOCK_TOKEN"; echo beside >&2; exit 7', "sh", "--raw", "a=1", stdin="in\n", code=7
+        )
         text, words = done.stdout.splitlines()
         self.assertEqual((text, done.stderr), ("in", "beside\n"))
         *words, token = words.split()
@@ -114,7 +120,9 @@ class Lock(OfflineCase):
             self.assertEqual(self.end(process, "3\n"), (3, ""))
 
     def test_signals_are_passed_on(self):
-        process, _ = self.start("--", "sh", "-c", "trap 'exit 9' TERM; trap 'echo again' HUP; echo $PTWOP_LOCK_TOKEN; while :; do sleep 0.01; done")
+        process, _ = self.start(
+            "--", "sh", "-c", "trap 'exit 9' TERM; trap 'echo again' HUP; echo $PTWOP_LOCK_TOKEN; while :; do sleep 0.01; done"
+        )
         process.send_signal(signal.SIGHUP)
         self.assertEqual(process.stdout.readline(), "again\n")
         process.terminate()
@@ -122,8 +130,9 @@ class Lock(OfflineCase):
         self.assertEqual(self.left_ms(), 0)
 
     def test_it_has_the_terminal(self):
-        code, screen = on_terminal([PTWOPCTL, "--socket", self.daemon.socket_path, "lock", self.seats, "job", "--", sys.executable, "-c", ASKS],
-                                   ["\x03"])
+        code, screen = on_terminal(
+            [PTWOPCTL, "--socket", self.daemon.socket_path, "lock", self.seats, "job", "--", sys.executable, "-c", ASKS], ["\x03"]
+        )
         self.assertEqual((code, screen.split()[-1]), (0, "1"), screen)  # Ctrl-C came once
 
     def test_who_loses_it_is_ended(self):
@@ -180,8 +189,17 @@ class Lock(OfflineCase):
         self.take(wait_ms=5_000)  # not only after the 15 s for which it was taken
 
     def test_wrong_usage(self):
-        for arguments in ((), ("true",), ("--",), ("more", "--", "true"), ("--hold", "10", "--", "true"), ("--hold", "0s", "--", "true"),
-                          ("--hold", "31d", "--", "true"), ("--wait", "--", "true"), ("--check", "x", "--", "true")):
+        for arguments in (
+            (),
+            ("true",),
+            ("--",),
+            ("more", "--", "true"),
+            ("--hold", "10", "--", "true"),
+            ("--hold", "0s", "--", "true"),
+            ("--hold", "31d", "--", "true"),
+            ("--wait", "--", "true"),
+            ("--check", "x", "--", "true"),
+        ):
             with self.subTest(arguments=arguments):
                 self.assertTrue(self.ctl(*arguments, code=USAGE).stderr)
         self.assertIn("90s", self.ctl("--hold", "10 minutes", "--", "true", code=USAGE).stderr)

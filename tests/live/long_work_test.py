@@ -12,8 +12,11 @@ DOCUMENTS = 20_000
 def put_documents(daemon, count, generation=0):
     with daemon.connect(validate=False) as connection:
         for first in range(0, count, 1000):
-            connection.call("doc.batch", channel="people",
-                            ops=[{"put": {"id": f"p{i}", "value": {"age": i % 100, "generation": generation}}} for i in range(first, first + 1000)])
+            connection.call(
+                "doc.batch",
+                channel="people",
+                ops=[{"put": {"id": f"p{i}", "value": {"age": i % 100, "generation": generation}}} for i in range(first, first + 1000)],
+            )
 
 
 def query(daemon, sql):
@@ -33,8 +36,12 @@ class Indexes(FolderCase):
     def responses(self, *calls):
         """Sends the calls together, and returns their numbers and responses in order of arrival."""
         with self.d.connect() as connection:
-            connection.send("".join(json.dumps({"jsonrpc": "2.0", "id": number, "method": method, "params": {"channel": "people", **params}}) + "\n"
-                                    for number, (method, params) in enumerate(calls)).encode())
+            connection.send(
+                "".join(
+                    json.dumps({"jsonrpc": "2.0", "id": number, "method": method, "params": {"channel": "people", **params}}) + "\n"
+                    for number, (method, params) in enumerate(calls)
+                ).encode()
+            )
             return {reply["id"]: reply for reply in (connection.read_reply() for _ in calls)}
 
     def uses_index(self):
@@ -76,8 +83,12 @@ class Indexes(FolderCase):
         self.assertEqual(self.count(7), DOCUMENTS // 100 + moved - 1)
 
     def test_dropping_or_leaving_ends_the_wait(self):
-        replies = self.responses(("doc.index", {"path": "/age"}), ("doc.index", {"path": "/AGE"}), ("doc.index", {"path": "/age", "drop": True}),
-                                 ("doc.index", {"path": "/age", "wait_ms": -1}))
+        replies = self.responses(
+            ("doc.index", {"path": "/age"}),
+            ("doc.index", {"path": "/AGE"}),
+            ("doc.index", {"path": "/age", "drop": True}),
+            ("doc.index", {"path": "/age", "wait_ms": -1}),
+        )
         self.assertEqual([replies[number]["result"] for number in (0, 2)], [{"paths": []}] * 2)
         self.assertEqual([replies[number]["error"]["data"]["kind"] for number in (1, 3)], ["invalid_params"] * 2)
         self.index(path="/age", wait_ms=0)

@@ -27,19 +27,23 @@ def refuse(kind, **data):
 
 def alter(change):
     """A fault that passes each result through `change`."""
+
     def fault(params, forward):
         response = forward()
         change(response["result"])
         return response
+
     return fault
 
 
 def lose_response(gateway):
     """A fault that carries the call out and then takes the gateway down."""
+
     def fault(params, forward):
         forward()
         gateway.faults.clear()
         gateway.down = True
+
     return fault
 
 
@@ -151,8 +155,10 @@ class Owned(Case):
         self.call("kv.put", key="motd", value="hello")
         self.open()
         self.assertEqual(self.do("await m.loaded(); return shown()"), {"motd": "hello", "theirs": 1})
-        self.assertEqual(self.do("m.put(p + 'a', null); const { value, pending, author } = m.get(p + 'a'); return [value, pending, author === me.did]"),
-                         [None, True, True])
+        self.assertEqual(
+            self.do("m.put(p + 'a', null); const { value, pending, author } = m.get(p + 'a'); return [value, pending, author === me.did]"),
+            [None, True, True],
+        )
         self.do("m.put(p + 'a', 2); m.put(p + 'b', 3); m.delete(p + 'b'); await m.flush()")
         self.assertEqual(self.stored(), {"motd": "hello", "theirs": 1, "a": 2})
         self.assertEqual(self.do("return m.list({ prefix: p }).map(({ value, pending }) => [value, pending])"), [[2, False]])
@@ -196,10 +202,12 @@ class Owned(Case):
         self.do("await m.loaded(); await m.put(p + 'mine', 1); globalThis.sizes = new Set(); m.subscribe(() => sizes.add(m.list().length))")
         content = self.call("channel.changes", records=True)
         a, b, _ = sorted(content["changes"], key=lambda change: change["key"])
-        pages = {content["at"]: {"changes": [], "at": "page 1", "more": True, "anew": True},
-                 "page 1": {"changes": [a], "at": "page 2", "more": True, "anew": False},
-                 "page 2": {"changes": [b], "at": "page 3", "more": False, "anew": False},
-                 "page 3": {"changes": [], "at": "page 3", "more": False, "anew": False}}
+        pages = {
+            content["at"]: {"changes": [], "at": "page 1", "more": True, "anew": True},
+            "page 1": {"changes": [a], "at": "page 2", "more": True, "anew": False},
+            "page 2": {"changes": [b], "at": "page 3", "more": False, "anew": False},
+            "page 3": {"changes": [], "at": "page 3", "more": False, "anew": False},
+        }
         self.a.faults["channel.changes"] = lambda params, forward: {"result": pages.get(params["since"], pages[content["at"]])}
         self.wait("!m.list().some(({ key }) => key.endsWith('/c'))")
         self.assertEqual(self.do("return [shown(), Math.min(...sizes), m.status.queued]"), [{"a": 1, "b": 1, "mine": 1}, 3, 1])
@@ -214,11 +222,21 @@ class Owned(Case):
             for change in page["changes"]:
                 name, record = change["key"].split("/")[-1], change.pop("record")
                 altered = record[:-20] + ("A" if record[-20] != "A" else "B") + record[-19:]
-                change.update({"altered": {"record": altered}, "foreign": {"record": foreign}, "moved": {"record": moved},
-                               "unsigned": {"value": 2}, "good": {"record": record, "value": 2, "writer": "did:key:other"}}[name])
+                change.update(
+                    {
+                        "altered": {"record": altered},
+                        "foreign": {"record": foreign},
+                        "moved": {"record": moved},
+                        "unsigned": {"value": 2},
+                        "good": {"record": record, "value": 2, "writer": "did:key:other"},
+                    }[name]
+                )
+
         self.a.faults["channel.changes"] = alter(forge)
         self.open()
-        self.assertEqual(self.do("await m.loaded(); return [shown(), m.list()[0].author === (await Author.load('other')).did]"), [{"good": 1}, True])
+        self.assertEqual(
+            self.do("await m.loaded(); return [shown(), m.list()[0].author === (await Author.load('other')).did]"), [{"good": 1}, True]
+        )
         self.assertEqual(sorted(name for name, _ in self.reports("invalid")), ["altered", "foreign", "moved", "unsigned"])
 
     def test_a_forging_gateway_is_left(self):
@@ -236,8 +254,13 @@ class Owned(Case):
         self.assertEqual(self.a.sent("channel.changes"), [])
 
     def test_a_gateway_that_fails_or_withholds_writes_is_left(self):
-        faults = (refuse("not_permitted"), refuse("no_write_role"), refuse("rate_limited", retry_ms=3_600_000), lambda params, forward: None,
-                  lambda params, forward: {"result": {"status": "stored", "time_ms": 1}})
+        faults = (
+            refuse("not_permitted"),
+            refuse("no_write_role"),
+            refuse("rate_limited", retry_ms=3_600_000),
+            lambda params, forward: None,
+            lambda params, forward: {"result": {"status": "stored", "time_ms": 1}},
+        )
         for number, fault in enumerate(faults):
             with self.subTest(number):
                 self.a.faults["owned.relay"] = fault
@@ -269,6 +292,7 @@ class Owned(Case):
         def limit(params, forward):
             times.append(time.monotonic())
             return refuse("rate_limited", retry_ms=700)(params, forward) if len(times) == 1 else forward()
+
         self.a.faults["owned.relay"] = limit
         self.open(self.both())
         self.do("m.put(p + 'a', 1); m.put(p + 'b', 2); await m.flush()")
@@ -301,7 +325,9 @@ class Owned(Case):
         self.do("events.length = 0; const now = Date.now; Date.now = () => now() + 3_600_000")
         self.assertEqual(self.do("return shown()"), {})
         self.do("await m.put(p + 'b', 1, { ttl_ms: 200 })")
-        self.wait("events.filter(({ type }) => type === 'change').flatMap(({ keys }) => keys.map((key) => key.at(-1))).sort().join('') === 'abb'")
+        self.wait(
+            "events.filter(({ type }) => type === 'change').flatMap(({ keys }) => keys.map((key) => key.at(-1))).sort().join('') === 'abb'"
+        )
 
     def test_own_records_are_resent_after_a_revocation(self):
         port = free_port()
@@ -311,6 +337,7 @@ class Owned(Case):
             path = str(self.folder / f"{time.monotonic()}.car")
             source.call("channel.export", channel=self.address, to=path)
             target.call("channel.import", name="board", **{"from": path})
+
         self.call("channel.grant", id=other.call("identity.show")["id"], role="write")
         self.open()
         self.do("await m.put(p + 'gone', 1); await m.flush()")
@@ -363,8 +390,12 @@ class Owned(Case):
         self.a.faults["channel.changes"] = alter(lambda page: page["changes"] and page["changes"].extend(odd))
         for expected in (["deep", "long", "slash"], []):
             self.open(self.both())
-            seen = self.do("await m.loaded(); const { huge, proto, ...rest } = shown(); return [String(huge), Object.keys(proto), 'polluted' in proto, rest]")
-            self.assertEqual((seen, sorted(name for name, _ in self.reports("invalid"))), ([str(2**62), ["__proto__"], False, {}], expected))
+            seen = self.do(
+                "await m.loaded(); const { huge, proto, ...rest } = shown(); return [String(huge), Object.keys(proto), 'polluted' in proto, rest]"
+            )
+            self.assertEqual(
+                (seen, sorted(name for name, _ in self.reports("invalid"))), ([str(2**62), ["__proto__"], False, {}], expected)
+            )
         self.assertEqual(self.b.calls, [])  # The authors signed them, so the gateway did not lie.
 
 
@@ -401,7 +432,9 @@ class Kv(Case):
         self.assertEqual(self.stored(), {"changed": 9, "deleted": 9, "created": 9})
         self.open()
         self.wait("reports('conflict').length === 4")
-        self.assertCountEqual(self.reports("conflict"), [["changed", {"n": 1}], ["changed", {"n": 2}], ["deleted", None], ["created", {"n": 1}]])
+        self.assertCountEqual(
+            self.reports("conflict"), [["changed", {"n": 1}], ["changed", {"n": 2}], ["deleted", None], ["created", {"n": 1}]]
+        )
         self.do("await m.put('changed', { n: 10 }); await m.flush()")
         self.open()
         self.do("await m.put('changed', { n: 11 }); await m.flush()")
@@ -433,8 +466,12 @@ class Kv(Case):
     def test_the_stored_log_stays_small(self):
         self.open()
         for number in range(8):
-            self.daemon.pipeline([(f"{self.TYPE}.put", {"channel": self.address, "key" if self.TYPE == "kv" else "id": f"k{i}", "value": {"n": number}})
-                                  for i in range(600)])
+            self.daemon.pipeline(
+                [
+                    (f"{self.TYPE}.put", {"channel": self.address, "key" if self.TYPE == "kv" else "id": f"k{i}", "value": {"n": number}})
+                    for i in range(600)
+                ]
+            )
             self.wait(f"m.list().filter(({{ value }}) => value.n === {number}).length === 600")
         self.a.down = True
         self.open()

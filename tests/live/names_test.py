@@ -29,8 +29,13 @@ class Names(FolderCase):
         self.daemon.call("member.name", did=SOMEBODY, name="Zoë's laptop")
         self.daemon.call("member.name", did=self.me, name="old")
         with self.daemon.connect(validate=False) as connection:
-            for kind, did, name in (("exists", SOMEBODY, "old"), ("invalid_params", SOMEBODY, self.me), ("invalid_params", SOMEBODY, ""),
-                                    ("invalid_params", SOMEBODY, "\x1b[2J"), ("invalid_params", "did:key:z6Mk", "short")):
+            for kind, did, name in (
+                ("exists", SOMEBODY, "old"),
+                ("invalid_params", SOMEBODY, self.me),
+                ("invalid_params", SOMEBODY, ""),
+                ("invalid_params", SOMEBODY, "\x1b[2J"),
+                ("invalid_params", "did:key:z6Mk", "short"),
+            ):
                 self.assertEqual(connection.refusal("member.name", did=did, name=name).data["kind"], kind)
         self.assertEqual(self.names(), {"Zoë's laptop": SOMEBODY, "old": self.me})
         self.daemon.call("member.name", did=SOMEBODY)

@@ -54,8 +54,21 @@ class Nginx(fixtures.FolderCase):
         self.assertIsNone(nginx.poll())
 
     def command(self, target, *flags):
-        return ["curl", "-q", "-sS", "--noproxy", "*", "--max-time", str(PATIENCE_S), "-H", f"Host: {HOST}:{self.port}",
-                "-H", f"Authorization: Bearer {self.token}", *flags, f"http://127.0.0.1:{self.port}{target}"]
+        return [
+            "curl",
+            "-q",
+            "-sS",
+            "--noproxy",
+            "*",
+            "--max-time",
+            str(PATIENCE_S),
+            "-H",
+            f"Host: {HOST}:{self.port}",
+            "-H",
+            f"Authorization: Bearer {self.token}",
+            *flags,
+            f"http://127.0.0.1:{self.port}{target}",
+        ]
 
     def curl(self, target, *flags, sent=b""):
         """Status and body."""
@@ -79,7 +92,9 @@ class Nginx(fixtures.FolderCase):
 
     def test_keys_and_conditions_pass_unchanged(self):
         self.start_nginx()
-        self.assertEqual([self.curl("/kv/notes/a%2F%2Fb%25", "-X", "PUT", "--json", "1", "-H", "If-None-Match: *")[0] for _ in range(2)], [200, 412])
+        self.assertEqual(
+            [self.curl("/kv/notes/a%2F%2Fb%25", "-X", "PUT", "--json", "1", "-H", "If-None-Match: *")[0] for _ in range(2)], [200, 412]
+        )
         self.assertEqual(self.one.call("kv.get", channel="notes", key="a//b%")["value"], 1)
         prefix = "ü" * 510
         for last in "ab":
@@ -99,7 +114,9 @@ class Nginx(fixtures.FolderCase):
             command[command.index(f"Authorization: Bearer {self.token}")] = "Origin: https://app.test"
             return int(subprocess.run(command, capture_output=True, check=True).stdout[-3:])
 
-        self.assertEqual([status("127.0.0.2"), status("127.0.0.2", "-H", "X-Forwarded-For: 192.0.2.1"), status("127.0.0.3")], [400, 429, 400])
+        self.assertEqual(
+            [status("127.0.0.2"), status("127.0.0.2", "-H", "X-Forwarded-For: 192.0.2.1"), status("127.0.0.3")], [400, 429, 400]
+        )
 
     def follow(self):
         self.one.call("kv.put", channel="notes", key="first", value=1)

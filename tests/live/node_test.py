@@ -65,15 +65,19 @@ class Node(fixtures.FolderCase):
         daemon = self.stack.enter_context(Daemon(self.folder / "d"))
         daemon.call("channel.create", name="shop", type="sql")
         path = self.folder / "x.mjs"
-        path.write_text(f'import {{ Client, PtwopError }} from {json.dumps(str(REPO / "rpc-schema/typescript/index.js"))};\n'
-                        f"const db = new Client({json.dumps(str(daemon.socket_path))});\n{script}\nawait db.close();\n")
+        path.write_text(
+            f"import {{ Client, PtwopError }} from {json.dumps(str(REPO / 'rpc-schema/typescript/index.js'))};\n"
+            f"const db = new Client({json.dumps(str(daemon.socket_path))});\n{script}\nawait db.close();\n"
+        )
         done = subprocess.run(["node", path], capture_output=True, text=True, timeout=60)
         self.assertEqual(done.returncode, 0, done.stderr)
         return done.stdout
 
     def test_transactions(self):
-        self.assertEqual(json.loads(self.run_with_client(TRANSACTIONS)),
-                         {"first": 1, "why": "No", "wrong": True, "again": 2, "runs": 3, "bounded": "Others", "rows": ["kept", "again"]})
+        self.assertEqual(
+            json.loads(self.run_with_client(TRANSACTIONS)),
+            {"first": 1, "why": "No", "wrong": True, "again": 2, "runs": 3, "bounded": "Others", "rows": ["kept", "again"]},
+        )
 
     def test_the_example_runs(self):
         page = (REPO / "rpc-schema/typescript/README.md").read_text()
@@ -104,14 +108,20 @@ class Scripts(unittest.TestCase):
         cls.daemon = stack.enter_context(Daemon(cls.folder / "d", extra=["--http", f"127.0.0.1:{port}"]))
         for kind in ("kv", "doc", "count", "sql"):
             cls.daemon.call("channel.create", name=kind, type=kind)
-        cls.input = {"socket": str(cls.daemon.socket_path), "url": f"http://127.0.0.1:{port}",
-                     "token": cls.daemon.call("token.add", name="x", role="admin")["token"]}
+        cls.input = {
+            "socket": str(cls.daemon.socket_path),
+            "url": f"http://127.0.0.1:{port}",
+            "token": cls.daemon.call("token.add", name="x", role="admin")["token"],
+        }
 
     def run_script(self, script, name):
         with contextlib.ExitStack() as stack:
             given = json.dumps({**self.input, "folder": str(fixtures.temporary_folder(stack))})
-            node = stack.enter_context(subprocess.Popen(["node", script, name, given], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                                                        stderr=subprocess.STDOUT, text=True))
+            node = stack.enter_context(
+                subprocess.Popen(
+                    ["node", script, name, given], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True
+                )
+            )
             limit = threading.Timer(PATIENCE_S, node.kill)
             stack.callback(limit.cancel)
             limit.start()

@@ -23,14 +23,25 @@ class LargeResults(TrioCase):
     def test_clients_read_all_rows_without_cursors(self):
         """b holds the partition and has no cursors. a forwards queries to it."""
         share("large", "sql", self.b, self.a)
-        self.b.call("sql.exec", channel="large", partition="p", timeout_ms=30_000, statements=[
-            {"sql": "create table t(n, text)"},
-            {"sql": "with recursive c(n) as (select 1 union all select n + 1 from c where n < 100) insert into t select n, hex(zeroblob(50000)) from c"}])
+        self.b.call(
+            "sql.exec",
+            channel="large",
+            partition="p",
+            timeout_ms=30_000,
+            statements=[
+                {"sql": "create table t(n, text)"},
+                {
+                    "sql": "with recursive c(n) as (select 1 union all select n + 1 from c where n < 100) insert into t select n, hex(zeroblob(50000)) from c"
+                },
+            ],
+        )
         wait_until(lambda: [peer["lane"] for peer in self.a.call("channel.info", channel="large")["peers"]] == ["stream"])
         db = dbapi.connect("large", partition="p", socket=str(self.a.socket_path), timeout=30)
         self.assertEqual([n for n, _ in db.execute("select * from t order by -n")], list(range(100, 0, -1)))
         db.close()
-        dump = subprocess.run([PTWOPCTL, "--socket", self.a.socket_path, "sql", "large", "--partition", "p", ".dump"], capture_output=True, check=True)
+        dump = subprocess.run(
+            [PTWOPCTL, "--socket", self.a.socket_path, "sql", "large", "--partition", "p", ".dump"], capture_output=True, check=True
+        )
         self.assertEqual(dump.stdout.count(b"INSERT"), 100)
         self.assertFalse(self.a.call("sql.partitions", channel="large")["entries"][-1]["here"])
 
@@ -44,8 +55,13 @@ class Functions(TrioCase):
             self.addCleanup(db.close)
             for name in ("twice", "upper", "regexp"):
                 db.create_function(name, 1, lambda value: value * 2)
-        self.b.call("sql.exec", channel="functions", partition="p", timeout_ms=30_000, statements=[
-            {"sql": "create table twice(regexp)"}, {"sql": "insert into twice(regexp) values (1)"}])
+        self.b.call(
+            "sql.exec",
+            channel="functions",
+            partition="p",
+            timeout_ms=30_000,
+            statements=[{"sql": "create table twice(regexp)"}, {"sql": "insert into twice(regexp) values (1)"}],
+        )
         for name in ("twice", "upper"):
             self.assertRaisesRegex(dbapi.NotSupportedError, "too old", old.execute, f"update twice set regexp = {name}(regexp)")
         old.rollback()

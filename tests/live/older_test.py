@@ -40,8 +40,11 @@ class Owned(TrioCase):
         at = first.call("kv.put", channel=self.name, key=key, value="hello")["at"]
         wait_for(first, self.name, at, peer=identity(self.b))  # b holds the node, but never applies it
         # To a read, that release reports an unknown type as a missing manifest.
-        for method, params, kind in (("kv.get", {"key": key}, "no_manifest"), ("kv.list", {}, "no_manifest"),
-                                     ("kv.put", {"key": key, "value": "forged"}, "wrong_type")):
+        for method, params, kind in (
+            ("kv.get", {"key": key}, "no_manifest"),
+            ("kv.list", {}, "no_manifest"),
+            ("kv.put", {"key": key, "value": "forged"}, "wrong_type"),
+        ):
             self.assertEqual(self.b.refusal(method, channel=self.name, **params).data["kind"], kind)
         first.stop()
         self.c.call("channel.join", address=address, name=self.name)
@@ -123,8 +126,9 @@ class Clocks(TrioCase):
         """A write that carries a stamp of its own is void to b: that one value only, and until the next write."""
         clock = self.trio.folder / "clock"
         clock.write_text("0")
-        wrong = self.trio.daemon("wrong", self.trio.k1, environment={
-            "LD_PRELOAD": str(BUILD / "tests/live/libwrong_clock.so"), "PTWOP_WRONG_CLOCK": str(clock)})
+        wrong = self.trio.daemon(
+            "wrong", self.trio.k1, environment={"LD_PRELOAD": str(BUILD / "tests/live/libwrong_clock.so"), "PTWOP_WRONG_CLOCK": str(clock)}
+        )
         share(self.name, "kv", self.a, self.b, wrong)
         seen = self.a.call("kv.put", channel=self.name, key="k", value="before")["at"]
         wait_for(wrong, self.name, seen)
@@ -134,8 +138,9 @@ class Clocks(TrioCase):
         for one in (self.a, self.b):
             wait_for(one, self.name, [stamped, beside])
             self.assertEqual(one.call("kv.get", channel=self.name, key="other")["value"], "beside it")
-        self.assertEqual([one.call("kv.get", channel=self.name, key="k")["value"] for one in (self.a, self.b)],
-                         ["an hour behind", "before"])
+        self.assertEqual(
+            [one.call("kv.get", channel=self.name, key="k")["value"] for one in (self.a, self.b)], ["an hour behind", "before"]
+        )
         clock.write_text("0")
         at = wrong.call("kv.put", channel=self.name, key="k", value="right again")["at"]
         for one in (self.a, self.b):

@@ -92,7 +92,9 @@ class OneDaemon(Board, HttpCase):
         self.assertEqual(found["siblings"], [])
         for entry in (found, *self.call("kv.list", details=True)["entries"]):
             self.assertEqual({field: entry[field] for field in expected}, expected)
-        rows = self.daemon.call("query.run", sql=f'SELECT key, value, writer, time_ms FROM "{self.name}" WHERE writer = ?', args=[self.ada.did])["rows"]
+        rows = self.daemon.call(
+            "query.run", sql=f'SELECT key, value, writer, time_ms FROM "{self.name}" WHERE writer = ?', args=[self.ada.did]
+        )["rows"]
         self.assertEqual(rows, [[self.post, '"hello"', self.ada.did, self.past_ms]])
 
     def test_the_daemon_signs_with_its_identity(self):
@@ -165,7 +167,9 @@ class OneDaemon(Board, HttpCase):
 
     def test_a_time_may_be_only_slightly_ahead(self):
         before_ms = now_ms()
-        error = self.daemon.refusal("owned.relay", channel=self.name, record=self.ada.sign(self.address, self.post, 1, before_ms + 60 * MINUTE_MS))
+        error = self.daemon.refusal(
+            "owned.relay", channel=self.name, record=self.ada.sign(self.address, self.post, 1, before_ms + 60 * MINUTE_MS)
+        )
         self.assertEqual(error.data["kind"], "future_time")
         self.assertTrue(before_ms <= error.data["now_ms"] <= now_ms())
         self.assertEqual(self.relay(self.ada.sign(self.address, self.post, 2, now_ms() + 4 * MINUTE_MS)), "stored")
@@ -193,9 +197,13 @@ class OneDaemon(Board, HttpCase):
         self.assertEqual(self.refusal("kv.get", key=self.post), "not_found")
         self.assertEqual(self.daemon.call("query.run", sql=f'SELECT key FROM "{self.name}"')["rows"], [[self.bob.prefix]])
         self.assertEqual(self.refusal("owned.relay", record=self.ada.sign(self.address, self.post, 4, now_ms() + MINUTE_MS)), "blocked")
-        self.assertEqual([(one["author"], one["writer"]) for one in self.call("owned.blocked")["entries"]], [(self.ada.did, identity(self.admin))])
-        self.assertEqual({key: (change["deleted"], "record" in change) for key, change in self.changes(since, records=True).items()},
-                         dict.fromkeys([self.post, self.post + "2"], (True, False)))
+        self.assertEqual(
+            [(one["author"], one["writer"]) for one in self.call("owned.blocked")["entries"]], [(self.ada.did, identity(self.admin))]
+        )
+        self.assertEqual(
+            {key: (change["deleted"], "record" in change) for key, change in self.changes(since, records=True).items()},
+            dict.fromkeys([self.post, self.post + "2"], (True, False)),
+        )
         since = self.position()
         self.call("owned.unblock", author=self.ada.did)
         self.assertEqual((self.shown(), self.call("owned.blocked")["entries"]), (everything, []))
@@ -208,7 +216,9 @@ class OneDaemon(Board, HttpCase):
         self.relay(self.ada.sign(self.address, self.post, "second"))
         self.relay(self.ada.sign_deletion(self.address, self.post))
         history = self.call("kv.history", key=self.post)["entries"]
-        self.assertEqual([(one.get("put"), one["writer"]) for one in history], [(value, self.ada.did) for value in (None, "second", "first")])
+        self.assertEqual(
+            [(one.get("put"), one["writer"]) for one in history], [(value, self.ada.did) for value in (None, "second", "first")]
+        )
         self.assertEqual(history[-1]["time_ms"], self.past_ms)
         self.assertEqual((self.shown(), self.shown(as_of=moment_ms)), ({}, {self.post: "first"}))
         self.assertEqual(self.call("kv.get", key=self.post, as_of=moment_ms)["writer"], self.ada.did)
@@ -225,8 +235,10 @@ class OneDaemon(Board, HttpCase):
         self.relay(deletion)
         self.call("kv.del", key=self.bob.prefix)
         for records in (False, True):
-            self.assertEqual({key: (change["deleted"], change.get("record")) for key, change in self.changes(since, records=records).items()},
-                             {self.post: (True, deletion if records else None), self.bob.prefix: (True, None)})
+            self.assertEqual(
+                {key: (change["deleted"], change.get("record")) for key, change in self.changes(since, records=records).items()},
+                {self.post: (True, deletion if records else None), self.bob.prefix: (True, None)},
+            )
         self.assertEqual(self.changes(None, records=True), {})
 
     def test_http_routes(self):
@@ -293,7 +305,9 @@ class Replicas(Board, RetentionCase):
         self.relay(self.signed("hello"), self.gateway)
         self.exchange()
         for key, kind in ((self.post, "not_author"), ("title", "not_admin")):
-            self.assertEqual([self.refusal("kv.put", self.gateway, key=key, value=2), self.refusal("kv.del", self.gateway, key=key)], [kind] * 2)
+            self.assertEqual(
+                [self.refusal("kv.put", self.gateway, key=key, value=2), self.refusal("kv.del", self.gateway, key=key)], [kind] * 2
+            )
         for method in ("owned.block", "owned.unblock"):
             self.assertEqual(self.refusal(method, self.gateway, author=self.ada.did), "not_admin")
         self.assert_both_show({"title": "Board", mine: 1, self.post: "hello"})

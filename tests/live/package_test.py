@@ -73,8 +73,12 @@ class Package(fixtures.FolderCase):
         (self.folder / "data.tar").write_bytes(archive)
         shutil.copy(self.folder / "data.tar", self.machine.file("/tmp/data.tar"))
         self.machine.run("tar -C /var/lib/ptwop -xf /tmp/data.tar && chown -R ptwop: /var/lib/ptwop && systemctl enable --now ptwopd")
-        wanted = {name: len(channel["entries"]) for name, channel in released.expected(state)["channels"].items() if channel["type"] == "kv"}
-        count = lambda: {name: int(self.machine.run(f"ptwopctl --json kv list '{name}' --all | grep -o '\"key\":' | wc -l").stdout) for name in wanted}
+        wanted = {
+            name: len(channel["entries"]) for name, channel in released.expected(state)["channels"].items() if channel["type"] == "kv"
+        }
+        count = lambda: {
+            name: int(self.machine.run(f"ptwopctl --json kv list '{name}' --all | grep -o '\"key\":' | wc -l").stdout) for name in wanted
+        }
         self.assertEqual(count(), wanted)
         self.machine.run("dpkg -i /ptwopdb.deb")  # an upgrade: the daemon goes on
         self.assertEqual(count(), wanted)
@@ -84,7 +88,9 @@ class Package(fixtures.FolderCase):
 
     def units(self):
         """Whether the service and the socket are enabled, and whether they are active."""
-        return self.machine.run("for is in is-enabled is-active; do systemctl $is ptwopd.service ptwopd.socket; done", check=False).stdout.split()
+        return self.machine.run(
+            "for is in is-enabled is-active; do systemctl $is ptwopd.service ptwopd.socket; done", check=False
+        ).stdout.split()
 
     def pid(self):
         return int(self.machine.run("systemctl show --value --property MainPID ptwopd").stdout)
@@ -95,10 +101,12 @@ class Package(fixtures.FolderCase):
     def test_a_reinstall_keeps_the_enabled_state(self):
         self.machine.run("dpkg -i /ptwopdb.deb")
         self.assertEqual(self.units(), ["disabled", "disabled", "inactive", "inactive"])
-        for change, wanted in (("enable --now ptwopd", ["enabled", "disabled", "active", "inactive"]),
-                               ("disable --now ptwopd", ["disabled", "disabled", "inactive", "inactive"]),
-                               ("enable --now ptwopd.socket", ["disabled", "enabled", "inactive", "active"]),
-                               ("enable --now ptwopd", ["enabled", "enabled", "active", "active"])):
+        for change, wanted in (
+            ("enable --now ptwopd", ["enabled", "disabled", "active", "inactive"]),
+            ("disable --now ptwopd", ["disabled", "disabled", "inactive", "inactive"]),
+            ("enable --now ptwopd.socket", ["disabled", "enabled", "inactive", "active"]),
+            ("enable --now ptwopd", ["enabled", "enabled", "active", "active"]),
+        ):
             self.machine.run(f"systemctl {change} && dpkg -i /ptwopdb.deb")
             self.assertEqual(self.units(), wanted, change)
             self.machine.run("dpkg --remove ptwopdb && ! pgrep -x ptwopd && ! systemctl is-active ptwopd.socket")
@@ -160,9 +168,11 @@ class Package(fixtures.FolderCase):
     def test_the_containers_kubo_command(self):
         arguments = re.search(r"ipfs/kubo (daemon .*)", (REPO / "scripts/Containerfile").read_text())[1]
         self.assertIn("--migrate=true", arguments.split())
-        self.machine.run("export IPFS_PATH=/kubo && ipfs init --profile test && "
-                         f"systemd-run --unit=ipfs --setenv=IPFS_PATH ipfs {arguments} && "
-                         "until test -e /kubo/api; do systemctl is-active ipfs || exit; sleep 0.1; done && ipfs pubsub ls")
+        self.machine.run(
+            "export IPFS_PATH=/kubo && ipfs init --profile test && "
+            f"systemd-run --unit=ipfs --setenv=IPFS_PATH ipfs {arguments} && "
+            "until test -e /kubo/api; do systemctl is-active ipfs || exit; sleep 0.1; done && ipfs pubsub ls"
+        )
 
     def test_container(self):
         """What can be tried of it without containers: its command, in its environment, as its user."""
@@ -177,8 +187,10 @@ class Package(fixtures.FolderCase):
     def test_the_manual_is_included(self):
         listed = subprocess.run(["dpkg-deb", "--contents", self.packages["deb"]], check=True, capture_output=True, text=True).stdout
         manual = REPO / "src/manual"
-        self.assertEqual({name.rstrip("/") for name in re.findall(r"/usr/share/doc/ptwopdb/manual/(\S+)", listed)},
-                         {str(path.relative_to(manual)) for path in manual.rglob("*")})
+        self.assertEqual(
+            {name.rstrip("/") for name in re.findall(r"/usr/share/doc/ptwopdb/manual/(\S+)", listed)},
+            {str(path.relative_to(manual)) for path in manual.rglob("*")},
+        )
 
     def test_lintian(self):
         self.assertEqual(packages.lintian(self.packages["deb"]), "")

@@ -62,10 +62,16 @@ class Manage(PageCase):
         def state():
             return {one["key"]: one["value"] for one in self.daemon.call("kv.list", channel="my kv")["entries"]}
 
-        self.daemon.call("kv.batch", channel="my kv", ops=[{"put": {"key": key, "value": "old"}} for key in ("a/changed", "a/deleted", "b")])
+        self.daemon.call(
+            "kv.batch", channel="my kv", ops=[{"put": {"key": key, "value": "old"}} for key in ("a/changed", "a/deleted", "b")]
+        )
         second = int(time.time())
         wait_until(lambda: time.time() > second + 1.01)
-        self.daemon.call("kv.batch", channel="my kv", ops=[*({"put": {"key": key, "value": "new"}} for key in ("a/added", "a/changed", "b")), {"del": {"key": "a/deleted"}}])
+        self.daemon.call(
+            "kv.batch",
+            channel="my kv",
+            ops=[*({"put": {"key": key, "value": "new"}} for key in ("a/added", "a/changed", "b")), {"del": {"key": "a/deleted"}}],
+        )
         before = state()
         self.choose("kv")
         self.page.click("History")
@@ -95,7 +101,12 @@ class Manage(PageCase):
         self.choose("owned")
         self.page.click(f"~…{author[-8:]}/post")
         self.has("Only its owner can edit this key")
-        self.assertEqual(self.page.run("[...document.querySelectorAll('.editing button')].filter((one) => one.checkVisibility()).map((one) => one.innerText)"), ["Delete"])
+        self.assertEqual(
+            self.page.run(
+                "[...document.querySelectorAll('.editing button')].filter((one) => one.checkVisibility()).map((one) => one.innerText)"
+            ),
+            ["Delete"],
+        )
         self.page.click("Close")
         self.page.type("#fresh", "post")
         self.page.click("Add")

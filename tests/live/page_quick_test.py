@@ -19,11 +19,24 @@ class Quick(PageCase):
         self.has("Kubo is disabled")
         self.assertIn("Nothing is replicated", self.page.run("document.querySelector('.verdict h2').innerText"))
 
-        for kind, first_row in (("sql", ["grace"]), ("owned", ["rules", "be kind"]), ("doc", ["web", "8080"]), ("count", ["visits", "7"]), ("raft", ["12a", "ada"])):
+        for kind, first_row in (
+            ("sql", ["grace"]),
+            ("owned", ["rules", "be kind"]),
+            ("doc", ["web", "8080"]),
+            ("count", ["visits", "7"]),
+            ("raft", ["12a", "ada"]),
+        ):
             self.choose(kind)
             self.wait_rows([first_row], slice(2))
-        for tab, text in (("Locks", "nightly"), ("Voters", "is the leader"), ("Members", "granted admin"), ("About", "/ptwop/bafy"),
-                          ("my log", "started"), ("SQL query", "Query across channels"), ("Daemon", "Data folder")):
+        for tab, text in (
+            ("Locks", "nightly"),
+            ("Voters", "is the leader"),
+            ("Members", "granted admin"),
+            ("About", "/ptwop/bafy"),
+            ("my log", "started"),
+            ("SQL query", "Query across channels"),
+            ("Daemon", "Data folder"),
+        ):
             self.page.click(tab)
             self.has(text)
 

@@ -109,7 +109,9 @@ class Sync(BrowserCase):
         self.two.call("channel.create", name="notes", type="kv")
         self.two.call("kv.put", channel="notes", key="greeting", value="hello")
         self.page.click("Join a channel")
-        self.page.type("#invitation", f"ptwopctl channel join {self.two.call('channel.invite', channel='notes', role='write')['invitation']}")
+        self.page.type(
+            "#invitation", f"ptwopctl channel join {self.two.call('channel.invite', channel='notes', role='write')['invitation']}"
+        )
         self.confirm()
         wait_until(lambda: self.one.call("channel.info", channel="notes")["readable"])
         self.wait_rows([["greeting", "hello"]], slice(2))

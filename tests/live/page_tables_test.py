@@ -36,8 +36,10 @@ class Tables(PageCase):
         self.daemon.call("doc.batch", channel="my doc", ops=[{"put": {"id": key, "value": value}} for key, value in values.items()])
         self.choose("doc")
         self.has("1–50 of 300 documents")
-        self.assertEqual(self.page.run("[...document.querySelectorAll('th')].map((one) => [one.innerText, one.className])"),
-                         [["ID", ""], [ODD_FIELD, "number"], ["city", ""], ["n", "number"], ["Writer", ""], ["Updated", ""]])
+        self.assertEqual(
+            self.page.run("[...document.querySelectorAll('th')].map((one) => [one.innerText, one.className])"),
+            [["ID", ""], [ODD_FIELD, "number"], ["city", ""], ["n", "number"], ["Writer", ""], ["Updated", ""]],
+        )
         self.page.click("n")
         self.wait_rows([[str(n)] for n in range(50)], slice(3, 4))
         self.page.click("n")
@@ -45,15 +47,27 @@ class Tables(PageCase):
         self.page.click(ODD_FIELD)
         self.wait_rows([[f"d{299 - i}"] for i in range(50)], slice(1))
         self.keep("documents")
-        for text, expected in (("ZÜR", ["d299", "d199", "d099"]), ("city", []), ("d25[", []), ("d255", ["d255"]), ("*", []), ("-298", ["d298"]), ("' OR 1 --", [])):
+        for text, expected in (
+            ("ZÜR", ["d299", "d199", "d099"]),
+            ("city", []),
+            ("d25[", []),
+            ("d255", ["d255"]),
+            ("*", []),
+            ("-298", ["d298"]),
+            ("' OR 1 --", []),
+        ):
             self.page.type("#search", text)
             self.wait_rows([[one] for one in expected], slice(1))
         self.page.type("#search", "oslo")
         self.has("1–50 of 297 matching documents")
         lines = [json.loads(line) for line in self.export("JSON Lines", "my doc.jsonl").splitlines()]
-        self.assertEqual([(one["id"], one["value"]) for one in lines], [one for one in reversed(values.items()) if one[1]["city"] == "Oslo"])
+        self.assertEqual(
+            [(one["id"], one["value"]) for one in lines], [one for one in reversed(values.items()) if one[1]["city"] == "Oslo"]
+        )
         rows = list(csv.DictReader(io.StringIO(self.export("CSV", "my doc.csv").decode("utf-8-sig"))))
-        self.assertEqual([(row["id"], row["city"], int(row["n"])) for row in rows], [(one["id"], "Oslo", one["value"]["n"]) for one in lines])
+        self.assertEqual(
+            [(row["id"], row["city"], int(row["n"])) for row in rows], [(one["id"], "Oslo", one["value"]["n"]) for one in lines]
+        )
 
     def test_a_log_keeps_its_order(self):
         self.daemon.pipeline([("log.add", {"channel": "my log", "value": f"line {i}"}) for i in range(200)])
@@ -83,8 +97,10 @@ class Tables(PageCase):
             self.wait_rows([["c", "-100"], ["a", "10"]], slice(2))
 
     def test_a_sql_table_is_sorted_filtered_and_exported_as_a_whole(self):
-        self.execute('create table t(id integer primary key, "odd "" name" text)',
-                     "with recursive i(x) as (select 1 union all select x + 1 from i where x < 25000) insert into t select x, iif(x % 2, 'Émile', 'Ada') from i")
+        self.execute(
+            'create table t(id integer primary key, "odd "" name" text)',
+            "with recursive i(x) as (select 1 union all select x + 1 from i where x < 25000) insert into t select x, iif(x % 2, 'Émile', 'Ada') from i",
+        )
         self.choose("sql")
         self.has("1–50 of 25,000 rows")
         for order in ("ascending", "descending"):
@@ -93,16 +109,58 @@ class Tables(PageCase):
         self.page.type("#search", "éMI")
         self.has("1–50 of 12,500 matching rows")
         self.assertEqual(self.rows()[0], ["24999", "Émile"])
-        self.assertEqual([json.loads(line) for line in self.export("JSON Lines", "t.jsonl").splitlines()],
-                         [{"id": i, 'odd " name': "Émile"} for i in range(24999, 0, -2)])
+        self.assertEqual(
+            [json.loads(line) for line in self.export("JSON Lines", "t.jsonl").splitlines()],
+            [{"id": i, 'odd " name': "Émile"} for i in range(24999, 0, -2)],
+        )
 
     def test_csv_is_written_like_ptwopctl_writes_it_for_spreadsheets(self):
-        cells = ["=1+1", "+1", "-1+1", "@a", " =a", "\t=a", "\r=a", "＝a", "'a", "a;=b", 'a,"b"\n=c', "007", "1e5", "1.10", "21.5", "-5", "-0", "1/2", "SEPT2",
-                 "12:30 pm", "TRUE", "#N/A", "#REF!", "plain", "room 5", "", None, -5, 2.5, 1234567890123456789, {"/": {"bytes": "AP8"}}]
-        self.daemon.call("sql.exec", channel="my sql", statements=[
-            {"sql": 'create table t("=head")'}, {"sql": "insert into t values (-9e999)"}, *({"sql": "insert into t values (?)", "args": [one]} for one in cells)])
+        cells = [
+            "=1+1",
+            "+1",
+            "-1+1",
+            "@a",
+            " =a",
+            "\t=a",
+            "\r=a",
+            "＝a",
+            "'a",
+            "a;=b",
+            'a,"b"\n=c',
+            "007",
+            "1e5",
+            "1.10",
+            "21.5",
+            "-5",
+            "-0",
+            "1/2",
+            "SEPT2",
+            "12:30 pm",
+            "TRUE",
+            "#N/A",
+            "#REF!",
+            "plain",
+            "room 5",
+            "",
+            None,
+            -5,
+            2.5,
+            1234567890123456789,
+            {"/": {"bytes": "AP8"}},
+        ]
+        self.daemon.call(
+            "sql.exec",
+            channel="my sql",
+            statements=[
+                {"sql": 'create table t("=head")'},
+                {"sql": "insert into t values (-9e999)"},
+                *({"sql": "insert into t values (?)", "args": [one]} for one in cells),
+            ],
+        )
         query = 'SELECT * FROM "my sql.t"'
-        expected = subprocess.run([PTWOPCTL, "--socket", self.daemon.socket_path, "--spreadsheet", "query", query], check=True, capture_output=True).stdout
+        expected = subprocess.run(
+            [PTWOPCTL, "--socket", self.daemon.socket_path, "--spreadsheet", "query", query], check=True, capture_output=True
+        ).stdout
         self.assertIn(b"'=head\r\n'-9e999\r\n'=1+1\r\n", expected)
         self.choose("sql")
         self.has("32 rows")
@@ -116,8 +174,18 @@ class Tables(PageCase):
     def test_only_safe_values_become_images_and_links(self):
         cid = fixtures.cid_of(fixtures.ELSEWHERE)
         active = {"a": {"/": {"bytes": PNG}}, "b": f"data:image/png;base64,{PNG}==", "c": "https://example.org/a.png?b#c", "d": {"/": cid}}
-        inert = ["javascript:document.title=1", " javascript://example.org/%0adocument.title=1", "data:text/html,<b>", "file:///etc/hosts", "//example.org",
-                 "https://example.org@example.net/", "https://example.org/\u202egnp", f"data:image/svg+xml;base64,{SVG}", f"data:image/png;base64,{SVG}", {"/": {"bytes": SVG}}]
+        inert = [
+            "javascript:document.title=1",
+            " javascript://example.org/%0adocument.title=1",
+            "data:text/html,<b>",
+            "file:///etc/hosts",
+            "//example.org",
+            "https://example.org@example.net/",
+            "https://example.org/\u202egnp",
+            f"data:image/svg+xml;base64,{SVG}",
+            f"data:image/png;base64,{SVG}",
+            {"/": {"bytes": SVG}},
+        ]
         values = active | {f"inert {i}": value for i, value in enumerate(inert)} | {"nested": {"in": [*active.values(), *inert]}}
         self.daemon.call("kv.batch", channel="my kv", ops=[{"put": {"key": key, "value": value}} for key, value in values.items()])
         self.choose("kv")
@@ -125,8 +193,10 @@ class Tables(PageCase):
         self.page.click("nested")
         for within in ("main tbody", "dialog"):
             self.page.wait(f"[...document.querySelectorAll('{within} img')].map((one) => one.naturalWidth).join() === '1,1'")
-            self.assertEqual(self.page.run(f"[...document.querySelectorAll('{within} a')].map((one) => [one.href, one.rel])"),
-                             [[url, "noopener noreferrer"] for url in (active["c"], f"ipfs://{cid}")])
+            self.assertEqual(
+                self.page.run(f"[...document.querySelectorAll('{within} a')].map((one) => [one.href, one.rel])"),
+                [[url, "noopener noreferrer"] for url in (active["c"], f"ipfs://{cid}")],
+            )
         self.assertEqual(self.page.run("document.title"), "PtwopDB")
 
     def test_a_page_of_large_values_is_bounded(self):

@@ -86,7 +86,11 @@ class Page(PageCase):
         self.has("comes by itself")
 
     def test_text_stays_text(self):
-        for channel, write in (("my kv", {"key": MARKUP, "value": {MARKUP: MARKUP}}), ("my raft", {"key": MARKUP, "value": {MARKUP: MARKUP}}), ("my doc", {"id": MARKUP, "value": {MARKUP: MARKUP}})):
+        for channel, write in (
+            ("my kv", {"key": MARKUP, "value": {MARKUP: MARKUP}}),
+            ("my raft", {"key": MARKUP, "value": {MARKUP: MARKUP}}),
+            ("my doc", {"id": MARKUP, "value": {MARKUP: MARKUP}}),
+        ):
             self.daemon.call(f"{channel[3:]}.put", channel=channel, **write)
             self.visit(channel)
             self.page.click("<img")
@@ -241,7 +245,10 @@ class Page(PageCase):
     def test_databases(self):
         self.page.click("my sql")
         self.has("No tables yet")
-        self.execute("create table people(id integer primary key, name text, born integer)", "insert into people values (1, 'ada', 1815), (2, 'eve', 1920)")
+        self.execute(
+            "create table people(id integer primary key, name text, born integer)",
+            "insert into people values (1, 'ada', 1815), (2, 'eve', 1920)",
+        )
         self.page.click("people")
         self.page.wait("document.querySelectorAll('tbody tr').length === 2")
         self.assertEqual(self.rows(), [["1", "ada", "1815"], ["2", "eve", "1920"]])
@@ -271,7 +278,10 @@ class Page(PageCase):
         self.keep("partitions")
 
     def test_a_table_is_shown_in_steps(self):
-        self.execute("create table many(a)", "with recursive i(x) as (select 1 union all select x + 1 from i where x < 1500) insert into many select x from i")
+        self.execute(
+            "create table many(a)",
+            "with recursive i(x) as (select 1 union all select x + 1 from i where x < 1500) insert into many select x from i",
+        )
         self.page.click("my sql")
         self.page.click("many")
         for first in range(1, 1500, 50):
@@ -285,8 +295,15 @@ class Page(PageCase):
         self.has("The first 1,000 rows")
 
     def test_text_of_databases_stays_text(self):
-        self.daemon.call("sql.exec", channel="my sql", partition=MARKUP, statements=[
-            {"sql": 'create table "{0}"("{0}")'.format(MARKUP.replace('"', '""'))}, {"sql": 'insert into "{}" values (?)'.format(MARKUP.replace('"', '""')), "args": [MARKUP]}])
+        self.daemon.call(
+            "sql.exec",
+            channel="my sql",
+            partition=MARKUP,
+            statements=[
+                {"sql": 'create table "{0}"("{0}")'.format(MARKUP.replace('"', '""'))},
+                {"sql": 'insert into "{}" values (?)'.format(MARKUP.replace('"', '""')), "args": [MARKUP]},
+            ],
+        )
         self.page.click("my sql")
         self.has("No tables yet")
         self.page.type("#partition", MARKUP)
@@ -321,7 +338,10 @@ class Page(PageCase):
         self.page.wait("document.querySelectorAll('tbody tr').length === 2")
 
     def test_databases_on_a_telephone(self):
-        self.execute("create table people(id integer primary key, name text, about text, city text)", "insert into people values (1, 'ada', '" + "a long text " * 20 + "', 'london')")
+        self.execute(
+            "create table people(id integer primary key, name text, about text, city text)",
+            "insert into people values (1, 'ada', '" + "a long text " * 20 + "', 'london')",
+        )
         self.page.size(390, 800)
         self.page.colours("dark")
         self.page.click("my sql")

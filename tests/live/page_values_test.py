@@ -7,14 +7,26 @@ from page_case import PageCase
 
 LONG = 1234567890123456789
 HOUR_MS = 3_600_000
-MIXED = {"name": "ada", "id": LONG, "floats": [1.0, -0.0, 1e18, 1e-7], "bytes": {"/": {"bytes": "AP8"}}, "link": {"/": fixtures.cid_of(fixtures.ELSEWHERE)},
-         "json": f"[{LONG}]", "lines": "a\r\nb", "none": None, "__proto__": {"constructor": -LONG}, "empty": [{}, []]}
+MIXED = {
+    "name": "ada",
+    "id": LONG,
+    "floats": [1.0, -0.0, 1e18, 1e-7],
+    "bytes": {"/": {"bytes": "AP8"}},
+    "link": {"/": fixtures.cid_of(fixtures.ELSEWHERE)},
+    "json": f"[{LONG}]",
+    "lines": "a\r\nb",
+    "none": None,
+    "__proto__": {"constructor": -LONG},
+    "empty": [{}, []],
+}
 
 
 class Values(PageCase):
     def test_save_changes_only_what_was_edited(self):
         for kind, place in (("kv", "key"), ("raft", "key"), ("doc", "id")):
-            values = [MIXED] if kind == "doc" else [MIXED, '{"name": "ada"}', '"ada"', "ada\r\nline\r\n", "ada\r\nmixed\nends\r", "\n ada\0 "]
+            values = (
+                [MIXED] if kind == "doc" else [MIXED, '{"name": "ada"}', '"ada"', "ada\r\nline\r\n", "ada\r\nmixed\nends\r", "\n ada\0 "]
+            )
             for number, value in enumerate(values):
                 self.daemon.call(f"{kind}.put", channel=f"my {kind}", **{place: f"entry {number}"}, value=value, ttl_ms=HOUR_MS)
             self.choose(kind)
@@ -37,7 +49,9 @@ class Values(PageCase):
         self.assertEqual(self.daemon.call("doc.history", channel="my doc", id="entry 0")["entries"][0]["patch"], {"name": "bob"})
 
     def test_a_type_changes_only_on_request(self):
-        self.daemon.call("kv.batch", channel="my kv", ops=[{"put": {"key": "digits", "value": "5"}}, {"put": {"key": "object", "value": {"a": 1}}}])
+        self.daemon.call(
+            "kv.batch", channel="my kv", ops=[{"put": {"key": "digits", "value": "5"}}, {"put": {"key": "object", "value": {"a": 1}}}]
+        )
         self.choose("kv")
         self.edit("digits", "5", "6")
         self.closed()

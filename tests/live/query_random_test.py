@@ -15,7 +15,11 @@ FIRST_SEED, SEEDS = int(os.environ.get("PTWOP_SEED", "1")), int(os.environ.get("
 class RandomQueries(OfflineCase):
     def test_results_equal_those_of_sqlite(self):
         for seed in range(FIRST_SEED, FIRST_SEED + SEEDS):
-            with self.subTest(seed=seed), self.daemon.connect(validate=False) as connection, contextlib.closing(World(seed, connection)) as world:
+            with (
+                self.subTest(seed=seed),
+                self.daemon.connect(validate=False) as connection,
+                contextlib.closing(World(seed, connection)) as world,
+            ):
                 world.add_channels()
                 for name in (f"one{seed}", f"many{seed}"):
                     connection.call("channel.create", name=name, type="sql")

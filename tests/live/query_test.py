@@ -19,8 +19,11 @@ class Questions(OfflineCase):
     def test_each_type_is_a_table(self):
         for kind, name in (("kv", "t_kv"), ("doc", "t_doc"), ("log", "t_log"), ("count", "t_count")):
             self.create(kind, name)
-        self.connection.call("kv.batch", channel="t_kv", ops=[{"put": {"key": key, "value": value}}
-                                                              for key, value in (("a", {"n": 1}), ("b", "text"), ("c", [1.5, None]))])
+        self.connection.call(
+            "kv.batch",
+            channel="t_kv",
+            ops=[{"put": {"key": key, "value": value}} for key, value in (("a", {"n": 1}), ("b", "text"), ("c", [1.5, None]))],
+        )
         self.connection.call("kv.put", channel="t_kv", key="gone", value=1, ttl_ms=1)
         self.connection.call("doc.put", channel="t_doc", id="a", value={"port": 80})
         entry = self.connection.call("log.add", channel="t_log", value={"x": 1})["id"]
@@ -30,22 +33,40 @@ class Questions(OfflineCase):
         me = self.connection.call("identity.show")["id"]
         self.assertEqual(self.ask("SELECT DISTINCT writer FROM t_kv"), [[me]])
         self.assertEqual(self.ask("SELECT id FROM t_log WHERE id = ? AND time_ms > 0", entry), [[entry]])
-        self.assertEqual(self.ask("SELECT d.id, json_extract(d.value, '$.port'), c.value FROM t_doc d JOIN t_count c ON c.key = d.id"),
-                         [["a", 80, 2**40]])
+        self.assertEqual(
+            self.ask("SELECT d.id, json_extract(d.value, '$.port'), c.value FROM t_doc d JOIN t_count c ON c.key = d.id"),
+            [["a", 80, 2**40]],
+        )
         self.assertEqual(self.ask("SELECT type, columns FROM channels WHERE name = 't_count'"), [["count", "key TEXT, value INT"]])
 
     def test_keys_are_looked_up(self):
         self.create("kv", "keys")
         keys = [f"k{i:04}" for i in range(1500)] + ["ü", "k"]
         self.connection.call("kv.batch", channel="keys", ops=[{"put": {"key": key, "value": 0}} for key in keys])
-        for where, expected in (("key = 'k0007'", ["k0007"]), ("key >= 'k1498'", ["k1498", "k1499", "ü"]), ("key < 'k0001'", ["k", "k0000"]),
-                                ("key > 'k0001' AND key <= 'k0003'", ["k0002", "k0003"]), ("key = 5", []), ("key = NULL", []),
-                                ("key > x'00'", []), ("key BETWEEN 'k0300' AND 'k0900'", keys[300:901]), ("key > 'z' AND key < 'a'", [])):
+        for where, expected in (
+            ("key = 'k0007'", ["k0007"]),
+            ("key >= 'k1498'", ["k1498", "k1499", "ü"]),
+            ("key < 'k0001'", ["k", "k0000"]),
+            ("key > 'k0001' AND key <= 'k0003'", ["k0002", "k0003"]),
+            ("key = 5", []),
+            ("key = NULL", []),
+            ("key > x'00'", []),
+            ("key BETWEEN 'k0300' AND 'k0900'", keys[300:901]),
+            ("key > 'z' AND key < 'a'", []),
+        ):
             for order in ("", " DESC"):
                 found = [row[0] for row in self.ask(f"SELECT key FROM keys WHERE {where} ORDER BY key{order}", limit=5000)]
                 self.assertEqual(found, expected[::-1] if order else expected, where)
-        for where in ("key IN ('k0001', 'k0002') OR key > 'k1498'", "key = 'k0002' OR key > 'k1497'", "key >= 'k1499' OR key < 'k0001' OR key = 'k0500'"):
-            self.assertCountEqual(self.ask(f"SELECT key FROM keys WHERE {where}"), self.ask(f"SELECT key FROM keys WHERE {where.replace('key', '+key')}"), where)
+        for where in (
+            "key IN ('k0001', 'k0002') OR key > 'k1498'",
+            "key = 'k0002' OR key > 'k1497'",
+            "key >= 'k1499' OR key < 'k0001' OR key = 'k0500'",
+        ):
+            self.assertCountEqual(
+                self.ask(f"SELECT key FROM keys WHERE {where}"),
+                self.ask(f"SELECT key FROM keys WHERE {where.replace('key', '+key')}"),
+                where,
+            )
         plan = self.ask("EXPLAIN QUERY PLAN SELECT * FROM keys WHERE key = 'a'")[0][3]
         self.assertIn("key=", plan)
         self.assertEqual(len(self.ask("SELECT * FROM keys ORDER BY key", limit=5000)), len(keys))
@@ -53,22 +74,58 @@ class Questions(OfflineCase):
     def test_indexed_paths(self):
         self.create("doc", "services")
         puts = [{"put": {"id": f"s{i}", "value": {"port": i % 300, "tags": {"Zone": f"z{i % 7}"}}}} for i in range(3000)]
-        odd = {"a": 7.5, "b": "7", "c": None, "d": True, "e": [7], "f": 2**53 + 1, "j": 2**53, "g": -3, "h": "x" * 300 + "1", "i": "x" * 300 + "2"}
+        odd = {
+            "a": 7.5,
+            "b": "7",
+            "c": None,
+            "d": True,
+            "e": [7],
+            "f": 2**53 + 1,
+            "j": 2**53,
+            "g": -3,
+            "h": "x" * 300 + "1",
+            "i": "x" * 300 + "2",
+        }
         self.connection.call("doc.batch", channel="services", ops=puts)
         for path in ("/port", "/tags/Zone"):
             paths = self.connection.call("doc.index", channel="services", path=path)["paths"]
         self.assertEqual(paths, ["/port", "/tags/Zone"])
-        self.connection.call("doc.batch", channel="services", ops=[{"put": {"id": key, "value": {"port": value}}} for key, value in odd.items()])
+        self.connection.call(
+            "doc.batch", channel="services", ops=[{"put": {"id": key, "value": {"port": value}}} for key, value in odd.items()]
+        )
         self.connection.call("doc.del", channel="services", id="s7")
         self.connection.call("doc.patch", channel="services", id="s8", patch={"port": 7})
         whole = "json_extract(value, '$.port')"
-        for where in ("{} = 7", "{} = 7.5", "{} = '7'", "{} = 1", "{} > 298", "{} >= 299 AND {} < 'x'", "{} < 0", "{} <= 1", "{} = 9007199254740993", "{} = 9007199254740992",
-                      "{} > 5 AND {} < 4", "{} IN (1, 2, '7')", "{} = NULL", "{} IS NULL", "{} = x'07'", "{} < x'07'", "{} > 'x'", f"{{}} = '{'x' * 300}1'", "{} = '[7]'"):
-            found, expected = (self.ask(f"SELECT id, {column} FROM services WHERE {where.replace('{}', column)} ORDER BY id", limit=5000)
-                               for column in ('"/port"', whole))
+        for where in (
+            "{} = 7",
+            "{} = 7.5",
+            "{} = '7'",
+            "{} = 1",
+            "{} > 298",
+            "{} >= 299 AND {} < 'x'",
+            "{} < 0",
+            "{} <= 1",
+            "{} = 9007199254740993",
+            "{} = 9007199254740992",
+            "{} > 5 AND {} < 4",
+            "{} IN (1, 2, '7')",
+            "{} = NULL",
+            "{} IS NULL",
+            "{} = x'07'",
+            "{} < x'07'",
+            "{} > 'x'",
+            f"{{}} = '{'x' * 300}1'",
+            "{} = '[7]'",
+        ):
+            found, expected = (
+                self.ask(f"SELECT id, {column} FROM services WHERE {where.replace('{}', column)} ORDER BY id", limit=5000)
+                for column in ('"/port"', whole)
+            )
             self.assertEqual(found, expected, where)
-        self.assertEqual(self.ask('SELECT count(*) FROM services WHERE "/tags/Zone" = ? AND "/port" = 8', "z1"),
-                         self.ask("SELECT count(*) FROM services WHERE value LIKE '%z1%' AND value LIKE '%:8,%'"))
+        self.assertEqual(
+            self.ask('SELECT count(*) FROM services WHERE "/tags/Zone" = ? AND "/port" = 8', "z1"),
+            self.ask("SELECT count(*) FROM services WHERE value LIKE '%z1%' AND value LIKE '%:8,%'"),
+        )
         for order in ("", " DESC"):
             for where in ("", "WHERE {} > 298", "WHERE {} < 2", "WHERE {} IS NOT NULL", "WHERE {} = 7", "WHERE id < 's2'"):
                 for end in ("", " LIMIT 20"):
@@ -101,14 +158,17 @@ class Questions(OfflineCase):
             'SELECT id FROM hosts WHERE id = "/name"': [["web"]],
             'SELECT a.id FROM hosts a JOIN hosts b ON a."/on" = b.id': [["db"]],
             'SELECT "/port" FROM (SELECT * FROM hosts) ORDER BY "/port" DESC': [[8080], [5432], [None]],
-            'WITH r AS (SELECT * FROM rules) SELECT (SELECT 1 + "/port" FROM r) FROM hosts WHERE id = \'db\'': [[2]],
+            "WITH r AS (SELECT * FROM rules) SELECT (SELECT 1 + \"/port\" FROM r) FROM hosts WHERE id = 'db'": [[2]],
             'SELECT count(*) FROM hosts WHERE EXISTS (SELECT * FROM rules WHERE "/port" = 1)': [[3]],
             'SELECT count(*) FROM hosts JOIN rules USING ("/port")': [[0]],
             # No document has these paths, and they stand where a string would.
             'SELECT id FROM hosts WHERE id = "/etc/hosts" AND id LIKE "/etc/%" AND "/url" IN ("/api", "/API")': [["/etc/hosts"]],
             'SELECT id || "/" FROM hosts WHERE id = "db"': [["db/"]],
         }
-        stars = {'SELECT * FROM hosts WHERE "/port" = 8080': 5, 'SELECT * FROM hosts h JOIN rules r ON h."/port" > length(r.id) ORDER BY h.id': 9}
+        stars = {
+            'SELECT * FROM hosts WHERE "/port" = 8080': 5,
+            'SELECT * FROM hosts h JOIN rules r ON h."/port" > length(r.id) ORDER BY h.id': 9,
+        }
         without_index = {sql: self.connection.call("query.run", sql=sql) for sql in stars}
         self.assertEqual({sql: len(result["columns"]) for sql, result in without_index.items()}, stars)
         self.assertEqual(len(self.ask(f'SELECT * FROM "{address}"')[0]), 4)
@@ -126,13 +186,36 @@ class Questions(OfflineCase):
     def test_unknown_names_are_strings_only_where_that_makes_sense(self):
         self.create("kv", "quoted")
         self.connection.call("kv.put", channel="quoted", key="/a", value={"port": 1})
-        for rest in ('"/port" = 1', '1 = "/port"', '"/port" = key', '"kye" = ?1', '"kye" = "a"', '"kye" IN (1, 2)', '"kye" IS NULL', '"kye" NOT LIKE \'a%\'',
-                     '1 ORDER BY "kye"', '1 GROUP BY "kye"', 'length("/port")', '(SELECT sum("vlaue"))'):
+        for rest in (
+            '"/port" = 1',
+            '1 = "/port"',
+            '"/port" = key',
+            '"kye" = ?1',
+            '"kye" = "a"',
+            '"kye" IN (1, 2)',
+            '"kye" IS NULL',
+            "\"kye\" NOT LIKE 'a%'",
+            '1 ORDER BY "kye"',
+            '1 GROUP BY "kye"',
+            'length("/port")',
+            '(SELECT sum("vlaue"))',
+        ):
             error = self.refused("invalid_params", "query.run", {"sql": f"SELECT key FROM quoted WHERE {rest}"})
             self.assertIn("no such column", error["message"], rest)
         self.assertIn("no such column", self.refused("invalid_params", "query.run", {"sql": 'SELECT key, "/port" FROM quoted'})["message"])
-        for where in ('key = "/a"', '"key" != "/b"', 'key IN ("/a", "/b")', 'key BETWEEN "/" AND "/b"', 'key LIKE "/%"', '"key" = \'/a\'', '"x" != key',
-                      'replace(key, "/a", "b") = "b"', 'value ->> "port" = 1', '"/" || "a" = key', 'value != \'"kye" = 1\''):
+        for where in (
+            'key = "/a"',
+            '"key" != "/b"',
+            'key IN ("/a", "/b")',
+            'key BETWEEN "/" AND "/b"',
+            'key LIKE "/%"',
+            "\"key\" = '/a'",
+            '"x" != key',
+            'replace(key, "/a", "b") = "b"',
+            'value ->> "port" = 1',
+            '"/" || "a" = key',
+            "value != '\"kye\" = 1'",
+        ):
             self.assertEqual(self.ask(f'SELECT "found" FROM quoted WHERE {where}'), [["found"]], where)
         self.assertEqual(self.ask('SELECT key FROM quoted WHERE ? = "all"', "all"), [["/a"]])
 
@@ -140,27 +223,45 @@ class Questions(OfflineCase):
         self.create("doc", "routes")
         for name, value in (("/api/a", {}), ("/api/b", {"port": 80})):
             self.daemon.call("doc.put", channel="routes", id=name, value=value)
-        for sql, count, warning in (("count(DISTINCT rowid) FROM routes", 2, "hash of the key"),
-                                    ('count(*) FROM routes WHERE instr(id, "/api")', 0, '"/api".*single quotes'),
-                                    ('count("/port") FROM routes', 1, "^$")):
+        for sql, count, warning in (
+            ("count(DISTINCT rowid) FROM routes", 2, "hash of the key"),
+            ('count(*) FROM routes WHERE instr(id, "/api")', 0, '"/api".*single quotes'),
+            ('count("/port") FROM routes', 1, "^$"),
+        ):
             result = self.daemon.call("query.run", sql=f"SELECT {sql}")
             self.assertEqual(result["rows"], [[count]])
             self.assertRegex(result.get("warning", ""), warning)
 
     def test_rowid_is_right_or_refused(self):
         self.create("sql", "ids")
-        self.execute("ids", "create table t(a)", "insert into t(rowid, a) values (2, 'x'), (7, 'y')", "create view v as select a from t", "create table w(a primary key) without rowid")
+        self.execute(
+            "ids",
+            "create table t(a)",
+            "insert into t(rowid, a) values (2, 'x'), (7, 'y')",
+            "create view v as select a from t",
+            "create table w(a primary key) without rowid",
+        )
         self.assertEqual(self.ask('SELECT rowid FROM "ids.t"'), [[2], [7]])
         self.assertEqual(self.ask('SELECT count(*) FROM "ids.t" WHERE oid = 7'), [[1]])
         self.execute("ids", "create table t(a)", partition="second")
         for table in ("ids.t", "ids.v", "ids.w"):
-            self.assertIn("has no rowid", self.refused("invalid_params", "query.run", {"sql": f'SELECT 1 FROM "{table}" ORDER BY rowid'})["message"])
+            self.assertIn(
+                "has no rowid", self.refused("invalid_params", "query.run", {"sql": f'SELECT 1 FROM "{table}" ORDER BY rowid'})["message"]
+            )
         self.refused("invalid_params", "sql.query", {"channel": "ids", "partition": "*", "sql": "SELECT rowid FROM t"})
 
     def test_columns_of_databases(self):
         self.create("sql", "typed")
-        self.execute("typed", "create table s(a any) strict", "insert into s values ('1')", "create table b(a blob)", "insert into b values (x'00ff')",
-                     "create view v as select 1 + 1 as n", "create table m(a text)", "insert into m values ('2')")
+        self.execute(
+            "typed",
+            "create table s(a any) strict",
+            "insert into s values ('1')",
+            "create table b(a blob)",
+            "insert into b values (x'00ff')",
+            "create view v as select 1 + 1 as n",
+            "create table m(a text)",
+            "insert into m values ('2')",
+        )
         self.assertEqual(self.ask('SELECT count(*) FROM "typed.s" WHERE a = 1'), [[0]])
         self.assertEqual(self.ask('SELECT count(*) FROM "typed.b" WHERE a = ?', {"/": {"bytes": "AP8"}}), [[1]])
         self.assertEqual(self.ask('SELECT * FROM "typed.v" JOIN "typed.m" ON n = a'), [[2, "2"]])
@@ -187,17 +288,33 @@ class Questions(OfflineCase):
     def test_tables_of_databases(self):
         self.create("sql", "shop")
         self.create("kv", "cities")
-        self.execute("shop", "create table people(id integer primary key, name text collate nocase, city text, photo blob, odd)", "create index by_name on people(name)",
-                     "insert into people values (1, 'Ada', 'oslo', x'00ff', 7), (2, 'bob', 'rome', null, '7'), (3, 'Eve', 'oslo', null, 7.5)",
-                     "create view initials as select substr(name, 1, 1) as letter, id from people", 'create table "a.b ""c"""("x y" primary key) without rowid', 'insert into "a.b ""c""" values (1), (2), (3)')
+        self.execute(
+            "shop",
+            "create table people(id integer primary key, name text collate nocase, city text, photo blob, odd)",
+            "create index by_name on people(name)",
+            "insert into people values (1, 'Ada', 'oslo', x'00ff', 7), (2, 'bob', 'rome', null, '7'), (3, 'Eve', 'oslo', null, 7.5)",
+            "create view initials as select substr(name, 1, 1) as letter, id from people",
+            'create table "a.b ""c"""("x y" primary key) without rowid',
+            'insert into "a.b ""c""" values (1), (2), (3)',
+        )
         self.connection.call("kv.put", channel="cities", key="oslo", value="Norway")
-        self.assertEqual(self.ask('SELECT p.name, c.value FROM "shop.people" p JOIN cities c ON c.key = p.city ORDER BY p.id DESC'), [["Eve", '"Norway"'], ["Ada", '"Norway"']])
+        self.assertEqual(
+            self.ask('SELECT p.name, c.value FROM "shop.people" p JOIN cities c ON c.key = p.city ORDER BY p.id DESC'),
+            [["Eve", '"Norway"'], ["Ada", '"Norway"']],
+        )
         self.assertEqual(self.ask('SELECT * FROM "Shop.People" WHERE id = 1'), [[1, "Ada", "oslo", {"/": {"bytes": "AP8"}}, 7]])
         self.assertEqual(self.ask('SELECT "x y" FROM "shop.a.b ""c""" WHERE "x y" = 1 OR "x y" >= 3'), [[1], [3]])
-        self.assertEqual(self.ask('SELECT letter FROM "shop.initials" WHERE id = 2 OR letter = \'E\''), [["b"], ["E"]])
+        self.assertEqual(self.ask("SELECT letter FROM \"shop.initials\" WHERE id = 2 OR letter = 'E'"), [["b"], ["E"]])
         self.assertEqual(self.ask("""SELECT name FROM "shop.sqlite_schema" WHERE type = 'view'"""), [["initials"]])
-        self.execute("shop", "create table people(id integer primary key, name text collate nocase, city text, photo blob, odd)", "insert into people(name) values ('Zoe')", partition="south")
-        self.assertEqual(self.ask('SELECT partition, name FROM "shop.people" WHERE id = 1 ORDER BY partition'), [["main", "Ada"], ["south", "Zoe"]])
+        self.execute(
+            "shop",
+            "create table people(id integer primary key, name text collate nocase, city text, photo blob, odd)",
+            "insert into people(name) values ('Zoe')",
+            partition="south",
+        )
+        self.assertEqual(
+            self.ask('SELECT partition, name FROM "shop.people" WHERE id = 1 ORDER BY partition'), [["main", "Ada"], ["south", "Zoe"]]
+        )
         self.assertEqual(self.ask("""SELECT name FROM "shop.people" WHERE partition = 'south'"""), [["Zoe"]])
         self.connection.call("sql.place", channel="shop", partition="south", drop=True)
         address = self.daemon.call("channel.info", channel="shop")["address"]
@@ -212,16 +329,46 @@ class Questions(OfflineCase):
     def test_databases_look_up_rows(self):
         """What is handed down to them finds what SQLite finds where it looks at every row."""
         self.create("sql", "deep")
-        self.execute("deep", "create table n(id integer primary key, t text, c text collate nocase, r real, b, d decimal)", "create index t on n(t)", "create index c on n(c)", "create index b on n(b)",
-                     "with recursive i(x) as (select 1 union all select x + 1 from i where x < 20000) insert into n select x, x % 100, char(65 + x % 26 + x % 2 * 32), x / 8.0, case x % 3 when 0 then x % 50 when 1 then '' || x % 50 end, x % 9 from i")
-        values = ("5", "'5'", "'x'", "5.0", "x'35'", "null", "cast(5 as int)", "cast('5' as text)", "cast('5' as blob)", "(select 5)", "' 5'")
+        self.execute(
+            "deep",
+            "create table n(id integer primary key, t text, c text collate nocase, r real, b, d decimal)",
+            "create index t on n(t)",
+            "create index c on n(c)",
+            "create index b on n(b)",
+            "with recursive i(x) as (select 1 union all select x + 1 from i where x < 20000) insert into n select x, x % 100, char(65 + x % 26 + x % 2 * 32), x / 8.0, case x % 3 when 0 then x % 50 when 1 then '' || x % 50 end, x % 9 from i",
+        )
+        values = (
+            "5",
+            "'5'",
+            "'x'",
+            "5.0",
+            "x'35'",
+            "null",
+            "cast(5 as int)",
+            "cast('5' as text)",
+            "cast('5' as blob)",
+            "(select 5)",
+            "' 5'",
+        )
         for column in ("id", "t", "c", "r", "b", "d"):
             for operation in ("=", "<", ">=", "is"):
                 sql = " UNION ALL ".join(f"SELECT count(*), total(id) FROM n WHERE {column} {operation} {value}" for value in values)
-                self.assertEqual(self.ask(sql.replace(" n ", ' "deep.n" ')), self.connection.call("sql.query", channel="deep", sql=sql)["rows"], (column, operation))
-        for where in ("c = 'E'", "c = 'E' COLLATE BINARY", "c > 'y' AND c < 'Z'", "t IN ('5', '7', 8) AND id < 1000", "id BETWEEN 5 AND 7 OR t = '99'"):
+                self.assertEqual(
+                    self.ask(sql.replace(" n ", ' "deep.n" ')),
+                    self.connection.call("sql.query", channel="deep", sql=sql)["rows"],
+                    (column, operation),
+                )
+        for where in (
+            "c = 'E'",
+            "c = 'E' COLLATE BINARY",
+            "c > 'y' AND c < 'Z'",
+            "t IN ('5', '7', 8) AND id < 1000",
+            "id BETWEEN 5 AND 7 OR t = '99'",
+        ):
             for order in ("id", "id DESC", "t, id", "c DESC, id", "r"):
-                inside = self.connection.call("sql.query", channel="deep", sql=f"SELECT id FROM n WHERE {where} ORDER BY {order} LIMIT 50")["rows"]
+                inside = self.connection.call("sql.query", channel="deep", sql=f"SELECT id FROM n WHERE {where} ORDER BY {order} LIMIT 50")[
+                    "rows"
+                ]
                 self.assertEqual(self.ask(f'SELECT id FROM "deep.n" WHERE {where} ORDER BY {order} LIMIT 50'), inside, (where, order))
         self.assertNotIn("B-TREE", self.plan('SELECT * FROM "deep.n" ORDER BY id DESC LIMIT 1'))
         self.assertIn("t=", self.plan("""SELECT * FROM "deep.n" WHERE t = 'a'"""))
@@ -231,26 +378,53 @@ class Questions(OfflineCase):
 
     def test_bounds_hold_in_databases(self):
         self.create("sql", "large")
-        self.execute("large", "create table t(a)", "with recursive i(x) as (select 1 union all select x + 1 from i where x < 3000) insert into t select x from i",
-                     "create view endless as with recursive i(x) as (select 1 union all select x + 1 from i) select max(x) from i",
-                     "create view wide as select a.a, randomblob(10000) as b from t a, t c order by 2")
-        for sql, reason in (('SELECT * FROM "large.endless"', "timed_out"), ('SELECT count(*) FROM "large.t" a, "large.t" b, "large.t" c', "timed_out"), ('SELECT a FROM "large.wide"', "too_large")):
+        self.execute(
+            "large",
+            "create table t(a)",
+            "with recursive i(x) as (select 1 union all select x + 1 from i where x < 3000) insert into t select x from i",
+            "create view endless as with recursive i(x) as (select 1 union all select x + 1 from i) select max(x) from i",
+            "create view wide as select a.a, randomblob(10000) as b from t a, t c order by 2",
+        )
+        for sql, reason in (
+            ('SELECT * FROM "large.endless"', "timed_out"),
+            ('SELECT count(*) FROM "large.t" a, "large.t" b, "large.t" c', "timed_out"),
+            ('SELECT a FROM "large.wide"', "too_large"),
+        ):
             self.refused(reason, "query.run", {"sql": sql, "timeout_ms": 5000 if reason == "too_large" else 100})
         answer = self.connection.call("query.run", sql='SELECT a.a FROM "large.t" a, "large.t" b')
         self.assertEqual((len(answer["rows"]), answer["more"]), (1000, True))
 
     def test_does_nothing_but_read(self):
         self.create("kv", "kept")
-        for sql in ("ATTACH '/tmp/x' AS x", "PRAGMA journal_mode", "CREATE TABLE x(a)", "INSERT INTO kept VALUES (1, 2, 3, 4)", "DELETE FROM kept",
-                    "DROP TABLE kept", "SELECT load_extension('x')", "VACUUM INTO '/tmp/x'", "BEGIN", "UPDATE sqlite_master SET sql = ''", "SELECT * FROM pragma_database_list",
-                    "SELECT 1; SELECT 2", "", " ; ", "-- nothing", "SELECT ?", "SELECT * FROM nowhere", "CREATE VIRTUAL TABLE v USING kept"):
+        for sql in (
+            "ATTACH '/tmp/x' AS x",
+            "PRAGMA journal_mode",
+            "CREATE TABLE x(a)",
+            "INSERT INTO kept VALUES (1, 2, 3, 4)",
+            "DELETE FROM kept",
+            "DROP TABLE kept",
+            "SELECT load_extension('x')",
+            "VACUUM INTO '/tmp/x'",
+            "BEGIN",
+            "UPDATE sqlite_master SET sql = ''",
+            "SELECT * FROM pragma_database_list",
+            "SELECT 1; SELECT 2",
+            "",
+            " ; ",
+            "-- nothing",
+            "SELECT ?",
+            "SELECT * FROM nowhere",
+            "CREATE VIRTUAL TABLE v USING kept",
+        ):
             self.refused("invalid_params", "query.run", {"sql": sql})
         error = self.refused("invalid_params", "query.run", {"sql": "SELECT key FRM kept"})
         self.assertEqual(error["data"]["offset"], 15)
         for args in (["a", 1], {"b": 1}, 5):
             self.refused("invalid_params", "query.run", {"sql": "SELECT :a", "args": args})
         self.assertEqual(self.ask("SELECT ?, ?, ?, ?, ?", None, True, 2**62, 1.5, {"a": ["ü"]}), [[None, 1, 2**62, 1.5, '{"a":["ü"]}']])
-        self.assertEqual(self.ask("SELECT x'00ff', CAST(x'ff' AS TEXT), 9e999"), [[{"/": {"bytes": "AP8"}}, {"/": {"bytes": "/w"}}, float("inf")]])
+        self.assertEqual(
+            self.ask("SELECT x'00ff', CAST(x'ff' AS TEXT), 9e999"), [[{"/": {"bytes": "AP8"}}, {"/": {"bytes": "/w"}}, float("inf")]]
+        )
 
     def test_bounds(self):
         endless = "WITH RECURSIVE t(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM t) SELECT "
@@ -292,7 +466,9 @@ class Cursors(OfflineCase):
     def test_pages_come_from_one_snapshot(self):
         keys = [f"k{i:04}" for i in range(900)]
         self.connection.call("kv.batch", channel="kv", ops=[{"put": {"key": key, "value": 0}} for key in keys])
-        self.connection.call("sql.exec", channel="sql", statements=[{"sql": "create table t(a)"}, {"sql": "insert into t values ('x'), ('y')"}])
+        self.connection.call(
+            "sql.exec", channel="sql", statements=[{"sql": "create table t(a)"}, {"sql": "insert into t values ('x'), ('y')"}]
+        )
         page = self.first_page('SELECT key FROM kv UNION ALL SELECT a FROM "sql.t"', limit=2)
         self.connection.call("kv.del", channel="kv", key="k0800")
         self.connection.call("kv.put", channel="kv", key="new", value=1)
@@ -320,7 +496,10 @@ class Cursors(OfflineCase):
         self.refused("not_found", "query.next", {"cursor": second})
 
     def test_a_failed_page_closes_the_cursor(self):
-        for kind, rest in (("timed_out", "SELECT x FROM t WHERE x < 3"), ("too_large", "SELECT length(randomblob(iif(x < 3, 1, 1e8))) FROM t")):
+        for kind, rest in (
+            ("timed_out", "SELECT x FROM t WHERE x < 3"),
+            ("too_large", "SELECT length(randomblob(iif(x < 3, 1, 1e8))) FROM t"),
+        ):
             cursor = self.first_page(self.ENDLESS + rest)["cursor"]
             self.refused(kind, "query.next", {"cursor": cursor, "timeout_ms": 50 if kind == "timed_out" else 60_000})
             self.refused("not_found", "query.next", {"cursor": cursor})

@@ -27,8 +27,16 @@ class Snapshots(fixtures.FolderCase):
         wait_until(lambda: self.small_keys() == {"first": 0, "old": 0, "the last": 0})
 
     def write(self, values):
-        self.leader.call("raft.txn", channel="seats", **{"if": [], "then": [
-            {"del": {"key": key}} if value is None else {"put": {"key": key, "value": value}} for key, value in values.items()]})
+        self.leader.call(
+            "raft.txn",
+            channel="seats",
+            **{
+                "if": [],
+                "then": [
+                    {"del": {"key": key}} if value is None else {"put": {"key": key, "value": value}} for key, value in values.items()
+                ],
+            },
+        )
 
     def outrun(self, count, small):
         """Writes more than the log keeps while the replica is away."""
@@ -66,6 +74,7 @@ class Snapshots(fixtures.FolderCase):
                 self.assertTrue(self.replica.call("raft.list", channel="seats", prefix="first", stale=True)["entries"])
                 self.assertIn(now := self.small_keys(), (old, new))
                 return now == new
+
             wait_until(replaced, interval_s=0)
             self.replica.kill()  # perhaps before the old state is erased
             self.replica.start()
@@ -73,7 +82,9 @@ class Snapshots(fixtures.FolderCase):
             changes = self.replica.call("channel.changes", channel="seats", limit=1)["changes"]
             self.assertEqual([(one["key"], one["value"]) for one in changes], [("first", round_)])
             for key in ("first", "large 0", "large 14"):
-                self.assertEqual(*(one.call("raft.get", channel="seats", key=key, timeout_ms=20_000) for one in (self.replica, self.leader)))
+                self.assertEqual(
+                    *(one.call("raft.get", channel="seats", key=key, timeout_ms=20_000) for one in (self.replica, self.leader))
+                )
             old = new
 
     def test_discarded_writes_are_found_among_many_keys(self):
@@ -88,8 +99,10 @@ class Snapshots(fixtures.FolderCase):
         self.replica.call("raft.restore", channel="seats", timeout_ms=1000)
         self.leader.start()
         wait_until(lambda: self.leader.call("raft.get", channel="seats", key="m2500", stale=True)["value"] == 0)
-        self.assertEqual(self.leader.call("raft.aside", channel="seats")["entries"],
-                         [{"key": "first"}, {"key": "m2500", "value": 1}, {"key": "m4000"}, {"key": "the last", "value": 1}])
+        self.assertEqual(
+            self.leader.call("raft.aside", channel="seats")["entries"],
+            [{"key": "first"}, {"key": "m2500", "value": 1}, {"key": "m4000"}, {"key": "the last", "value": 1}],
+        )
 
 
 if __name__ == "__main__":

@@ -57,8 +57,12 @@ class Three(SeatsCase):
             a.call("raft.put", channel="seats", key="k", value=2, timeout_ms=500)
         self.assertEqual(refused.exception.code, 602)
         wait_until(lambda: not a.call("raft.status", channel="seats")["can_write"])
-        for method, params in (("raft.put", {"key": "n", "value": 3}), ("raft.get", {"key": "k"}), ("raft.lock", {"name": "l", "ttl_ms": 1000}),
-                               ("raft.remove", {"id": identity(a)})):
+        for method, params in (
+            ("raft.put", {"key": "n", "value": 3}),
+            ("raft.get", {"key": "k"}),
+            ("raft.lock", {"name": "l", "ttl_ms": 1000}),
+            ("raft.remove", {"id": identity(a)}),
+        ):
             with self.assertRaises(RpcError) as refused:
                 a.call(method, channel="seats", timeout_ms=300, **params)
             self.assertEqual(refused.exception.code, 601, method)
@@ -102,6 +106,7 @@ class Three(SeatsCase):
             before = sent()
             time.sleep(1)
             return sent() - before <= 3  # other channels' business
+
         wait_until(silent)
         wait_until(lambda: c.call("raft.lock", channel="seats", name="l", ttl_ms=1000, wait_ms=10_000)["token"] > lock["token"])
         wait_until(silent)
@@ -165,8 +170,10 @@ class Alone(fixtures.FolderCase):
             first = self.one.call("raft.locks", channel=channel, limit=1)
             second = self.one.call("raft.locks", channel=channel, limit=1, after=first["next"])
             self.assertIsNone(second["next"])
-            self.assertEqual([(one["name"], one["token"], one["ttl_ms"]) for one in first["entries"] + second["entries"]],
-                             [(name, tokens[name], 3_600_000) for name in "ac"])
+            self.assertEqual(
+                [(one["name"], one["token"], one["ttl_ms"]) for one in first["entries"] + second["entries"]],
+                [(name, tokens[name], 3_600_000) for name in "ac"],
+            )
             wait_until(lambda channel=channel: 0 < self.one.call("raft.locks", channel=channel)["entries"][0]["left_ms"] < 3_599_950)
 
     def test_a_key_shows_its_time_to_live(self):

@@ -48,8 +48,12 @@ class Readme(fixtures.FolderCase):
         cache = shutil.which("ccache") and output_of("ccache", "--get-config", "cache_dir").strip()
         if not cache or not os.path.isdir(cache):
             return None
-        self.system.environment |= {"CCACHE_DIR": fresh_system.SHARED, "CCACHE_READONLY": "1", "CCACHE_NOSTATS": "1",
-                                    "CCACHE_TEMPDIR": "/tmp/ccache"}
+        self.system.environment |= {
+            "CCACHE_DIR": fresh_system.SHARED,
+            "CCACHE_READONLY": "1",
+            "CCACHE_NOSTATS": "1",
+            "CCACHE_TEMPDIR": "/tmp/ccache",
+        }
         # The locale and -Werror are part of ccache's keys, although they change no object.
         self.system.environment |= {name: os.environ[name] for name in ("LANG", "LC_ALL", "LC_CTYPE", "LC_MESSAGES") if name in os.environ}
         options = BUILD / ".setup-options"

@@ -12,8 +12,11 @@ from daemon import RpcError, wait_until
 from fixtures import identity
 
 PARTITIONS = ("main", "north")
-PROCEDURES = {section.partition("\n")[0].lower().replace(" ", "_"): steps
-              for section in (MANUAL / "recover.md").read_text().split("\n## ") if (steps := steps_of(section))}
+PROCEDURES = {
+    section.partition("\n")[0].lower().replace(" ", "_"): steps
+    for section in (MANUAL / "recover.md").read_text().split("\n## ")
+    if (steps := steps_of(section))
+}
 
 
 def ask(daemon, method, **params):
@@ -36,21 +39,33 @@ class Procedures(ConsoleCase):
             self.one.call("channel.grant", channel="shop", id=identity(daemon), role="admin")
         self.values |= {"address": self.one.call("channel.info", channel="shop")["address"], "three-id": identity(self.three)}
         for partition in PARTITIONS:
-            self.one.call("sql.exec", channel="shop", partition=partition, timeout_ms=60_000,
-                          statements=[{"sql": "create table stock(item text primary key, pieces integer)"}])
+            self.one.call(
+                "sql.exec",
+                channel="shop",
+                partition=partition,
+                timeout_ms=60_000,
+                statements=[{"sql": "create table stock(item text primary key, pieces integer)"}],
+            )
         self.write(self.one, "early")
         for daemon in daemons:
             self.holds(daemon, ["early"])
 
     def write(self, daemon, item, partitions=PARTITIONS):
         for partition in partitions:
-            wait_until(lambda: ask(daemon, "sql.exec", partition=partition, request=item,  # noqa: B023
-                                   statements=[{"sql": "insert into stock values (?, 1)", "args": [item]}]))
+            wait_until(
+                lambda: ask(
+                    daemon,
+                    "sql.exec",
+                    partition=partition,
+                    request=item,  # noqa: B023
+                    statements=[{"sql": "insert into stock values (?, 1)", "args": [item]}],
+                )
+            )
 
     def holds(self, daemon, items, partitions=PARTITIONS):
         for partition in partitions:
             found = wait_until(lambda: ask(daemon, "sql.query", partition=partition, sql="select item from stock order by 1"))  # noqa: B023
-            self.assertEqual([item for item, in found["rows"]], items, partition)
+            self.assertEqual([item for (item,) in found["rows"]], items, partition)
 
     def follow_page(self):
         for step in PROCEDURES[self._testMethodName.removeprefix("test_")]:
@@ -71,6 +86,7 @@ class Procedures(ConsoleCase):
                 return True
             self.two.start()  # it was still catching up, which needs a quorum of the others
             self.holds(self.two, ["early", "late"])
+
         wait_until(reads_without_two)
         self.write(daemon, "next")
         self.holds(self.one, ["early", "late", "next"])
@@ -103,7 +119,7 @@ class Procedures(ConsoleCase):
         self.write(self.one, "next")
         self.holds(self.two, ["early", "next"])
         names = ask(self.two, "sql.query", sql="select name from sqlite_schema")["rows"]
-        self.assertLessEqual({"by_pieces", "later"}, {name for name, in names})
+        self.assertLessEqual({"by_pieces", "later"}, {name for (name,) in names})
 
     def test_replace_a_lost_folder(self):
         self.three.call("identity.export", to=str(self.folder / "key"), clear=True)
@@ -156,7 +172,9 @@ class Procedures(ConsoleCase):
         for name, kind in (("notes2", "kv"), ("seats2", "raft")):
             self.assertEqual(self.two.call(f"{kind}.get", channel=name, key="k")["value"], {"n": 1})
         for partition in PARTITIONS:
-            self.assertEqual(self.two.call("sql.query", channel="shop2", partition=partition, sql="select item from stock")["rows"], [["early"]])
+            self.assertEqual(
+                self.two.call("sql.query", channel="shop2", partition=partition, sql="select item from stock")["rows"], [["early"]]
+            )
 
 
 class Page(unittest.TestCase):

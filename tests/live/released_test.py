@@ -8,10 +8,15 @@ import fixtures
 import released
 from daemon import PTWOPCTL, Daemon, RpcError, wait_until
 
-WRITES = {"kv": ("kv.put", {"key": "written on", "value": 1}), "log": ("log.add", {"value": "written on"}),
-          "count": ("count.add", {"key": "written on"}), "doc": ("doc.put", {"id": "written on", "value": {}}),
-          "raft": ("raft.put", {"key": "written on", "value": 1}), "owned": ("kv.put", {"key": "written on", "value": 1}),
-          "sql": ("sql.exec", {"statements": [{"sql": "INSERT INTO people VALUES (1000, 'written on', NULL)"}]})}
+WRITES = {
+    "kv": ("kv.put", {"key": "written on", "value": 1}),
+    "log": ("log.add", {"value": "written on"}),
+    "count": ("count.add", {"key": "written on"}),
+    "doc": ("doc.put", {"id": "written on", "value": {}}),
+    "raft": ("raft.put", {"key": "written on", "value": 1}),
+    "owned": ("kv.put", {"key": "written on", "value": 1}),
+    "sql": ("sql.exec", {"statements": [{"sql": "INSERT INTO people VALUES (1000, 'written on', NULL)"}]}),
+}
 
 
 class Released(fixtures.FolderCase):
@@ -66,8 +71,10 @@ class Released(fixtures.FolderCase):
         daemon = self.started(self.folder / "owned")
         for name, records in json.loads((state / "replays.json").read_text()).items():
             outcomes = daemon.pipeline(("owned.relay", {"channel": name, "record": record}) for record in records)
-            self.assertEqual({one.data["kind"] if isinstance(one, RpcError) else one["status"] for one in outcomes},
-                             {"duplicate", "superseded", "blocked"})
+            self.assertEqual(
+                {one.data["kind"] if isinstance(one, RpcError) else one["status"] for one in outcomes},
+                {"duplicate", "superseded", "blocked"},
+            )
         self.same(released.show_all(daemon), released.expected(state))
 
     def test_backup(self):

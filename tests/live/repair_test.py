@@ -141,7 +141,9 @@ class Alone(fixtures.FolderCase):
     def test_a_repair_survives_a_kill(self):
         one = self.one
         one.call("channel.create", name="large", type="kv")
-        one.pipeline(("kv.batch", {"channel": "large", "ops": [{"put": {"key": f"{i}-{k}", "value": k}} for k in range(1000)]}) for i in range(50))
+        one.pipeline(
+            ("kv.batch", {"channel": "large", "ops": [{"put": {"key": f"{i}-{k}", "value": k}} for k in range(1000)]}) for i in range(50)
+        )
         one.stop()
         damage.by_size(one, "MANIFEST-*")[0].unlink()
         self.assertEqual(damage.problems(one.start(ready=False)), {"damaged"})
@@ -224,7 +226,11 @@ class Released(fixtures.FolderCase):
                 damage.repair_stopped(daemon)
                 daemon.start()
                 for name, before in released.expected(state)["channels"].items():
-                    self.assertEqual(json.dumps(released.show(daemon, name)["entries"], sort_keys=True), json.dumps(before["entries"], sort_keys=True), name)
+                    self.assertEqual(
+                        json.dumps(released.show(daemon, name)["entries"], sort_keys=True),
+                        json.dumps(before["entries"], sort_keys=True),
+                        name,
+                    )
 
 
 class WithKubo(voters.ThreeCase):

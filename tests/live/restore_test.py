@@ -77,6 +77,7 @@ class Alone(fixtures.FolderCase):
         def resume():
             self.assertEqual(self.one.refusal("raft.put", channel="raft", key="k", value=0, timeout_ms=1).code, 601)
             self.one.call("raft.add", channel="raft", id=identity(self.one))
+
         self.check_numbers_rise(True, resume)
 
     def test_numbers_rise_after_raft_restore(self):
@@ -128,8 +129,9 @@ class Alone(fixtures.FolderCase):
         write(self.one, "sql", 3, partition="south")
         for expected in (["restored", "restored", "has_quorum"], ["has_quorum"] * 3):
             result = self.one.call("raft.restore", channel="sql", partition="*", timeout_ms=500)
-            self.assertEqual([(one["partition"], one["outcome"]) for one in result["partitions"]],
-                             list(zip(("main", "north", "south"), expected)))
+            self.assertEqual(
+                [(one["partition"], one["outcome"]) for one in result["partitions"]], list(zip(("main", "north", "south"), expected))
+            )
             self.assertTrue(result["ok"])
         for partition in ("main", "north", "south", "new"):
             write(self.one, "sql", 2, partition=partition)
@@ -178,6 +180,7 @@ class Together(fixtures.TrioCase):
             except RpcError as error:
                 if error.code not in (102, 601):
                     raise
+
         for number in range(5):
             mishaps.restore(self.a, self.a.folder / "backup")
             self.a.call("raft.put", channel=self.name, key="k", value=number)
@@ -203,6 +206,7 @@ class Together(fixtures.TrioCase):
         def restore_all():
             done = self.c.ctl("--json", "raft", "restore", "sql", "partition=*", "timeout_ms=60000")
             return done.returncode, [one["outcome"] for one in json.loads(done.stdout)["partitions"]]
+
         b.kill()
         self.addCleanup(b.start)
         wait_until(lambda: restore_all() == (1, ["has_quorum", "failed"]))

@@ -40,7 +40,12 @@ class Erasure(RetentionCase):
         call("doc.put", channel="doc", id="deleted", value={"password": secret("doc", "deleted")})
         call("doc.del", channel="doc", id="deleted")
         call("doc.put", channel="doc", id="expired", value={"password": secret("doc", "expired")}, ttl_ms=1)
-        call("doc.put", channel="doc", id="user", value={"name": "Ada", "password": secret("doc", "field"), "pin": secret("doc", "removed field")})
+        call(
+            "doc.put",
+            channel="doc",
+            id="user",
+            value={"name": "Ada", "password": secret("doc", "field"), "pin": secret("doc", "removed field")},
+        )
         call("doc.patch", channel="doc", id="user", patch={"password": secret("doc", "patched field"), "city": "Oslo"})
         call("doc.patch", channel="doc", id="user", patch={"password": "new", "pin": None})
         with self.one.connect() as holder:
@@ -54,7 +59,9 @@ class Erasure(RetentionCase):
         return secrets
 
     def held(self, secrets):
-        return [(channel, name) for channel in secrets for name, secret in secrets[channel].items() if self.holds(self.one, channel, secret)]
+        return [
+            (channel, name) for channel in secrets for name, secret in secrets[channel].items() if self.holds(self.one, channel, secret)
+        ]
 
     def shown(self, daemon):
         return {kind: daemon.call(f"{kind}.list", channel=kind)["entries"] for kind in ("kv", "doc", "log")}
@@ -157,8 +164,11 @@ class Erasure(RetentionCase):
         self.assertEqual(settings("doc"), (30 * DAY_MS, 0))
         self.one.call("channel.create", name="count", type="count", history_ms=0)
         self.assertEqual(settings("count"), (0, None))
-        for refusal in (self.one.refusal("channel.set", channel="count", tombstone_ms=1), self.one.refusal("channel.purge", channel="count"),
-                        self.one.refusal("channel.create", name="raft", type="raft", tombstone_ms=1)):
+        for refusal in (
+            self.one.refusal("channel.set", channel="count", tombstone_ms=1),
+            self.one.refusal("channel.purge", channel="count"),
+            self.one.refusal("channel.create", name="raft", type="raft", tombstone_ms=1),
+        ):
             self.assertEqual(refusal.data["kind"], "wrong_type")
 
 

@@ -40,8 +40,11 @@ class Cursors(fixtures.FolderCase):
         return done.stdout
 
     def test_pages_come_from_one_execution_and_snapshot(self):
-        pages = [self.query("select n from t" + order, 7, **params)
-                 for order in ("", " order by random()") for params in ({}, {"stale": True}, {"partition": "*"})]
+        pages = [
+            self.query("select n from t" + order, 7, **params)
+            for order in ("", " order by random()")
+            for params in ({}, {"stale": True}, {"partition": "*"})
+        ]
         self.execute("drop table t")
         for page in pages:
             self.assertEqual(sorted(read_all(self.one, page["rows"], page["cursor"], 200)), [[n] for n in range(1, 501)])
@@ -114,8 +117,14 @@ class Cursors(fixtures.FolderCase):
         self.assertTrue(self.shell(sql, "--csv").splitlines() == ["n,text"] + [f"{n},{text}" for n, _ in rows])
 
     def test_a_dump_reads_each_table_from_one_snapshot(self):
-        self.execute("drop table t", "create table w(n primary key, text) without rowid", "insert into w " + numbers(45, "n, printf('%.*c', 100000, 'x')"))
-        with subprocess.Popen([PTWOPCTL, "--socket", self.one.socket_path, "--timeout", "60", "sql", "shop", ".dump"], stdout=subprocess.PIPE) as dump:
+        self.execute(
+            "drop table t",
+            "create table w(n primary key, text) without rowid",
+            "insert into w " + numbers(45, "n, printf('%.*c', 100000, 'x')"),
+        )
+        with subprocess.Popen(
+            [PTWOPCTL, "--socket", self.one.socket_path, "--timeout", "60", "sql", "shop", ".dump"], stdout=subprocess.PIPE
+        ) as dump:
             while not dump.stdout.readline().startswith(b"INSERT"):  # The pipe holds less than the first page.
                 self.assertIsNone(dump.poll())
             self.execute("delete from w")

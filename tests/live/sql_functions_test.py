@@ -54,7 +54,7 @@ def program(db):
     db.execute("create table t(n integer primary key, word text)")
     db.executemany("insert into t values (?, ?)", enumerate(["tea", "Cup", "pot", "é\0x", ""], 1))
     db.commit()
-    results = [None, True, -2**63, 2**63, 1.0, float("inf"), float("nan"), "", "é\0", "\ud800", b"", bytearray(b"\0\xff"), [], object()]
+    results = [None, True, -(2**63), 2**63, 1.0, float("inf"), float("nan"), "", "é\0", "\ud800", b"", bytearray(b"\0\xff"), [], object()]
     db.create_function("result", 1, results.__getitem__)
     db.create_function("Shown", -1, lambda *args: repr(args))
     db.create_function("shown", 1, lambda _: "one argument")
@@ -121,7 +121,9 @@ class Functions(fixtures.FolderCase):
         return db
 
     def execute(self, *statements, **params):
-        return self.one.call("sql.exec", channel="shop", statements=[{"sql": sql} for sql in statements], **{"timeout_ms": 60_000, **params})
+        return self.one.call(
+            "sql.exec", channel="shop", statements=[{"sql": sql} for sql in statements], **{"timeout_ms": 60_000, **params}
+        )
 
     def rows(self, sql, **params):
         return self.one.call("sql.query", channel="shop", sql=sql, timeout_ms=60_000, **params)["rows"]
@@ -132,7 +134,9 @@ class Functions(fixtures.FolderCase):
     def start_update(self, connection, **params):
         """Returns the continuation of a write that waits for the function f."""
         statements = [{"sql": "insert into item values (5)"}, {"sql": "update item set n = f(n) where n = 1"}]
-        response = connection.call("sql.exec", channel="shop", statements=statements, functions=[{"name": "f"}], **{"timeout_ms": LONG_MS, **params})
+        response = connection.call(
+            "sql.exec", channel="shop", statements=statements, functions=[{"name": "f"}], **{"timeout_ms": LONG_MS, **params}
+        )
         self.assertEqual((response["results"], response["callback"]["calls"]), ([], [{"function": 0, "method": "call", "args": [1]}]))
         return response["callback"]["continuation"]
 
@@ -179,9 +183,16 @@ class Functions(fixtures.FolderCase):
         schema = self.rows("select sql from sqlite_schema")
         uses = ("twice(1)", '"TWICE" /**/ (1)', "[twice](1)", "abs(1)", "'a' collate 'mine'", "1 not regexp 2", "regexp(1, 2)")
         for use in uses:
-            for sql in (f"create table x(a check ({use}))", f"create table x(a default ({use}))", f"create table x(a, b as ({use}))",
-                        f"create index x on item(n + {use})", f"create index x on item(n) where {use}", f"create view x as select {use}",
-                        f"create trigger x after insert on item begin select {use}; end", f"alter table item add x check ({use})"):
+            for sql in (
+                f"create table x(a check ({use}))",
+                f"create table x(a default ({use}))",
+                f"create table x(a, b as ({use}))",
+                f"create index x on item(n + {use})",
+                f"create index x on item(n) where {use}",
+                f"create view x as select {use}",
+                f"create trigger x after insert on item begin select {use}; end",
+                f"alter table item add x check ({use})",
+            ):
                 with self.subTest(sql), self.assertRaisesRegex(sqlite3.OperationalError, "A schema cannot use"):
                     db.execute(sql)
         refusal = self.one.refusal("sql.migrate", channel="shop", version=1, statements=[{"sql": "; create view x as select 1 regexp 2"}])
@@ -234,7 +245,9 @@ class Functions(fixtures.FolderCase):
         self.assertEqual(self.rows("select n from item"), [[1]])
 
     def test_only_its_own_client_resumes_a_statement_and_only_once(self):
-        mine, other = (self.stack.enter_context(ptwop.Client(self.url, token=self.token(name, role="write", channels=["shop"]))) for name in "ab")
+        mine, other = (
+            self.stack.enter_context(ptwop.Client(self.url, token=self.token(name, role="write", channels=["shop"]))) for name in "ab"
+        )
         response = mine.sql.exec("shop", [{"sql": "update item set n = f()"}], functions=[{"name": "f"}], timeout_ms=LONG_MS)
         continuation = response["callback"]["continuation"]
         self.assertRaises(ptwop.errors.NotFound, other.query.resume, continuation, value=2)
@@ -244,17 +257,34 @@ class Functions(fixtures.FolderCase):
         self.assertEqual(self.rows("select n from item"), [[4]])
 
     def test_invalid_declarations_and_results(self):
-        for wrong in (1, {}, {"name": ""}, {"name": "a\0"}, {"name": "f", "kind": 1}, {"name": "f", "arity": -2}, {"name": "f", "deterministic": 1},
-                      {"name": "sqlite_rename_table"}, {"name": "->"}):
+        for wrong in (
+            1,
+            {},
+            {"name": ""},
+            {"name": "a\0"},
+            {"name": "f", "kind": 1},
+            {"name": "f", "arity": -2},
+            {"name": "f", "deterministic": 1},
+            {"name": "sqlite_rename_table"},
+            {"name": "->"},
+        ):
             with self.subTest(wrong), self.one.connect(validate=False) as unchecked:
-                self.assertEqual(unchecked.refusal("sql.query", channel="shop", sql="select 1", functions=[wrong]).data["kind"], "invalid_params")
+                self.assertEqual(
+                    unchecked.refusal("sql.query", channel="shop", sql="select 1", functions=[wrong]).data["kind"], "invalid_params"
+                )
         client = self.stack.enter_context(self.one.connect())
-        for result, kind in (({"value": [1]}, "invalid_params"), ({"value": "x" * ((1 << 20) + 1)}, "too_large"), ({"error": "no"}, "invalid_params")):
+        for result, kind in (
+            ({"value": [1]}, "invalid_params"),
+            ({"value": "x" * ((1 << 20) + 1)}, "too_large"),
+            ({"error": "no"}, "invalid_params"),
+        ):
             self.assertEqual(client.refusal("query.resume", continuation=self.start_update(client), **result).data["kind"], kind)
         self.assertEqual(self.rows("select n from item"), [[1]])
         db = self.connect()
         db.create_function("count_of", -1, lambda *args: len(args))
-        self.assertRaisesRegex(sqlite3.OperationalError, "exceed 8 MiB", db.execute, f"select count_of({', '.join(['zeroblob(1000000)'] * 7)})")
+        self.assertRaisesRegex(
+            sqlite3.OperationalError, "exceed 8 MiB", db.execute, f"select count_of({', '.join(['zeroblob(1000000)'] * 7)})"
+        )
         self.assertEqual(db.execute("select length(twice(zeroblob(1 << 19)))").fetchall(), [(1 << 20,)])
         self.assertRaises(sqlite3.DataError, db.execute, "select twice(zeroblob(600000))")
         self.assertRaisesRegex(sqlite3.OperationalError, "single partition", self.connect(partition="*").execute, "select twice(1)")
@@ -267,7 +297,9 @@ class Functions(fixtures.FolderCase):
     def test_a_failed_collation_writes_nothing(self):
         db = self.connect(isolation_level=None)
         db.create_collation("broken", lambda a, b: 1 / 0)
-        self.assertRaisesRegex(sqlite3.OperationalError, "collation failed", db.execute, "delete from item where 'a' || n = 'b' collate broken")
+        self.assertRaisesRegex(
+            sqlite3.OperationalError, "collation failed", db.execute, "delete from item where 'a' || n = 'b' collate broken"
+        )
         self.assertEqual(self.rows("select n from item"), [[1]])
 
     def test_exceptions_keep_their_cause(self):
@@ -308,7 +340,9 @@ class Functions(fixtures.FolderCase):
         self.assertEqual([self.rows(sql), self.rows(sql, partition="*"), self.one.call("query.run", sql=sql)["rows"]], [expected] * 3)
         self.assertEqual(self.rows("select n from item where n regexp '^[0-9]$'", partition="*"), [[1]])
         for pattern, message in (("'('", "invalid REGEXP"), ("printf('%.1001c', 'a')", "1000 bytes"), ("'a{1000}'", "too complex")):
-            self.assertIn(message, str(self.one.refusal("sql.query", channel="shop", sql=f"select printf('%.500000c', 'a') regexp {pattern}")))
+            self.assertIn(
+                message, str(self.one.refusal("sql.query", channel="shop", sql=f"select printf('%.500000c', 'a') regexp {pattern}"))
+            )
 
 
 if __name__ == "__main__":

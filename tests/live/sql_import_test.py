@@ -40,7 +40,15 @@ class Files(unittest.TestCase):
 
     def shell(self, *arguments, stdin=b"", channel="shop", **more):
         environment = {"PATH": os.environ["PATH"], "HOME": str(self.folder), "PTWOP_SOCKET": str(self.daemon.socket_path)}
-        return subprocess.run([PTWOPCTL, "sql", channel, *arguments], input=stdin, capture_output=True, timeout=PATIENCE_S, env=environment, cwd=self.folder, **more)
+        return subprocess.run(
+            [PTWOPCTL, "sql", channel, *arguments],
+            input=stdin,
+            capture_output=True,
+            timeout=PATIENCE_S,
+            env=environment,
+            cwd=self.folder,
+            **more,
+        )
 
     def query(self, sql, channel="shop"):
         return self.daemon.call("sql.query", channel=channel, sql=sql, limit=10_000)["rows"]
@@ -53,7 +61,7 @@ class Files(unittest.TestCase):
         return self.table
 
     def column_names(self):
-        return [name for name, in self.query(f"select name from pragma_table_info('{self.table}')")]
+        return [name for (name,) in self.query(f"select name from pragma_table_info('{self.table}')")]
 
     def rows(self):
         return self.query(f"select * from {self.table} order by rowid")
@@ -135,7 +143,12 @@ class Files(unittest.TestCase):
         self.reads("CITY,Name\nRome,Ann\n", TEXTS, [["Ann", "Rome"]])
         self.reads("Last Name,first-name\nSmith,Ann\n", "first_name, last_name", [["Ann", "Smith"]])
         self.reads("ab,a_b\n1,2\n", "a_b, ab", [["2", "1"]])
-        self.reads("name\nAnn\n", "id integer primary key, name, city default 'Rome'", [[1, "Ann", "Rome"]], warning='no heading names "id", "city"')
+        self.reads(
+            "name\nAnn\n",
+            "id integer primary key, name, city default 'Rome'",
+            [[1, "Ann", "Rome"]],
+            warning='no heading names "id", "city"',
+        )
         extra = "city,note,name\nRome,x,Ann\n"
         self.refuses(extra, TEXTS, 'line 1: .*no column for the heading "note".*--ignore-extra')
         self.reads(extra, TEXTS, [["Ann", "Rome"]], "--ignore-extra")
@@ -182,7 +195,12 @@ class Files(unittest.TestCase):
         def stored(*values):
             return [["a", value] for value in values]
 
-        self.reads(amounts("1.234", "12,5", "1\u00a0234,5", "-1.234.567"), AMOUNTS, stored(1234, 12.5, 1234.5, -1234567), warning='line 3: "12,5".*decimal comma')
+        self.reads(
+            amounts("1.234", "12,5", "1\u00a0234,5", "-1.234.567"),
+            AMOUNTS,
+            stored(1234, 12.5, 1234.5, -1234567),
+            warning='line 3: "12,5".*decimal comma',
+        )
         self.reads(amounts("1,234", "1,234.5", " 2e3 ", "", separator=","), AMOUNTS, stored(1234, 1234.5, 2000, None))
         self.reads(amounts("1.234", separator=","), AMOUNTS, stored(1.234))
         self.reads(amounts("9,007,199,254,740,993"), "name, amount bigint", stored(9007199254740993))
@@ -205,8 +223,12 @@ class Files(unittest.TestCase):
         self.refuses(amounts("1,5"), None, "numeric columns", "--decimal comma")
 
     def test_warnings_about_dates_and_totals(self):
-        self.reads("day\n2024-01-02\n01/02/2024\n", "day date", [["2024-01-02"], ["01/02/2024"]], warning='line 3: "01/02/2024".*YYYY-MM-DD')
-        self.reads("day\n2460311.5\n1704153600\n45293\n", "day date", [[2460311.5], [1704153600], [45293]], warning='line 4: "45293".*YYYY-MM-DD')
+        self.reads(
+            "day\n2024-01-02\n01/02/2024\n", "day date", [["2024-01-02"], ["01/02/2024"]], warning='line 3: "01/02/2024".*YYYY-MM-DD'
+        )
+        self.reads(
+            "day\n2460311.5\n1704153600\n45293\n", "day date", [[2460311.5], [1704153600], [45293]], warning='line 4: "45293".*YYYY-MM-DD'
+        )
         self.reads("name,amount\nAnn,2\nTotal,2\n", AMOUNTS, [["Ann", 2], ["Total", 2]], warning="line 3: .*totals")
 
     def test_skip(self):
@@ -273,7 +295,12 @@ class Files(unittest.TestCase):
         self.assertRegex(done.stderr.decode(), "line 2: a quote .* 1 MiB")
 
     def test_wrong_options(self):
-        for options, cause in (("--skp 1", "no option --skp"), (r"--separator \t", "tab"), ("--header --no-header", "combined"), ("--header-line 0", "line number")):
+        for options, cause in (
+            ("--skp 1", "no option --skp"),
+            (r"--separator \t", "tab"),
+            ("--header --no-header", "combined"),
+            ("--header-line 0", "line number"),
+        ):
             done = self.load(PEOPLE, None, options)
             self.assertEqual(done.returncode, USAGE)
             self.assertIn(cause, done.stderr.decode())
@@ -300,7 +327,12 @@ class Files(unittest.TestCase):
 
     def test_an_endless_statement_does_not_fill_memory(self):
         limit = 256 << 20
-        for start, cause in (("insert into T values ('", "never closed"), ("insert into T /*", "never closed"), ("insert ", "semicolon"), (".read ", "semicolon")):
+        for start, cause in (
+            ("insert into T values ('", "never closed"),
+            ("insert into T /*", "never closed"),
+            ("insert ", "semicolon"),
+            (".read ", "semicolon"),
+        ):
             with (self.folder / "large.sql").open("wb") as file:
                 file.write(f"insert into T values (1);\n\n{start}".replace("T", self.new_table("a")).encode())
                 file.truncate(1 << 30)  # sparse

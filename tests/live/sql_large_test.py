@@ -14,8 +14,12 @@ from sql_test import ask, execute
 TIME_LIMIT_S = 1200
 LONG_MS = 600_000
 ROW_BYTES = 1000
-REBUILD = ("create table new(id integer primary key, name text not null)", "insert into new select id, name from events",
-           "drop table events", "alter table new rename to events")
+REBUILD = (
+    "create table new(id integer primary key, name text not null)",
+    "insert into new select id, name from events",
+    "drop table events",
+    "alter table new rename to events",
+)
 
 
 def change(daemon, *statements, **params):
@@ -25,8 +29,10 @@ def change(daemon, *statements, **params):
 
 
 def rows(count):
-    return f"with recursive n(i) as (select 1 union all select i + 1 from n where i < {count}) " \
-           f"insert into events(name, spare) select hex(randomblob({ROW_BYTES // 2 - 20})), 'x' from n"
+    return (
+        f"with recursive n(i) as (select 1 union all select i + 1 from n where i < {count}) "
+        f"insert into events(name, spare) select hex(randomblob({ROW_BYTES // 2 - 20})), 'x' from n"
+    )
 
 
 def fill(daemon, mib, **params):
@@ -42,7 +48,7 @@ def content(daemon, **params):
 
 
 def columns(daemon, **params):
-    return [name for name, in ask(daemon, "select name from pragma_table_info('events')", timeout_ms=LONG_MS, **params)]
+    return [name for (name,) in ask(daemon, "select name from pragma_table_info('events')", timeout_ms=LONG_MS, **params)]
 
 
 def integrity(daemon, **params):
@@ -66,10 +72,13 @@ def steady_writes(daemons, **params):
         try:
             with daemon.connect(timeout_s=LONG_MS / 1000) as client:
                 while not stop.is_set():
-                    client.call("sql.exec", channel="shop", statements=[{"sql": "insert into ticks values (1)"}], timeout_ms=LONG_MS, **params)
+                    client.call(
+                        "sql.exec", channel="shop", statements=[{"sql": "insert into ticks values (1)"}], timeout_ms=LONG_MS, **params
+                    )
                     written.append(daemon)
         except BaseException as error:
             failures.append(error)
+
     before = ask(daemons[0], "select count(*) from ticks", timeout_ms=LONG_MS, **params)[0][0]
     threads = [threading.Thread(target=write, args=(daemon,)) for daemon in daemons * 2]
     for thread in threads:
@@ -147,6 +156,7 @@ class Alone(fixtures.FolderCase):
 
         def writes():
             return self.one.call("system.stats")["writes"]["operations"]
+
         before = writes()
         thread = threading.Thread(target=run)
         thread.start()
@@ -185,8 +195,13 @@ class Three(voters.ThreeCase):
             rebuilt = follower.ctl("--timeout", "600", "sql", "shop", stdin=script, timeout_s=600)
             self.assertEqual(rebuilt.returncode, 0, rebuilt.stderr)
             with follower.connect(timeout_s=LONG_MS / 1000) as client:
-                migrated = client.call("sql.migrate", channel="shop", version=1, timeout_ms=LONG_MS,
-                                       statements=[{"sql": "create index by_name on events(name)"}])
+                migrated = client.call(
+                    "sql.migrate",
+                    channel="shop",
+                    version=1,
+                    timeout_ms=LONG_MS,
+                    statements=[{"sql": "create index by_name on events(name)"}],
+                )
             self.assertNotIn("failed", migrated)
         self.assert_everywhere(["id", "name"], before)
         self.assertEqual(ask(leader, "select count(*) from sqlite_schema where name = 'by_name' or sql like '%not null%'"), [[2]])
@@ -201,7 +216,9 @@ class Three(voters.ThreeCase):
         wait_until(lambda: sum(peer.get("lane") == "stream" for peer in guest.call("channel.info", channel="shop")["peers"]) >= 2)
         with steady_writes([a, b], partition="north"):
             change(guest, *REBUILD, partition="north")
-        self.assertEqual([one["here"] for one in guest.call("sql.partitions", channel="shop")["entries"] if one["partition"] == "north"], [False])
+        self.assertEqual(
+            [one["here"] for one in guest.call("sql.partitions", channel="shop")["entries"] if one["partition"] == "north"], [False]
+        )
         self.assert_everywhere(["id", "name"], before, partition="north")
         change(guest, "drop table events", partition="north")
         wait_until(lambda: disk_mib(a) < 10 and disk_mib(b) < 10)
@@ -215,6 +232,7 @@ class Three(voters.ThreeCase):
                 outcome.append(change(writer, "alter table events drop column spare"))
             except Exception as error:
                 outcome.append(error)
+
         content(watcher)
         committed = watcher.call("raft.status", channel="shop")["committed"]
         thread = threading.Thread(target=run)

@@ -56,7 +56,9 @@ def contents(db):
     """Every row of every ordinary table, with its rowid and the types of its values."""
     db.text_factory = lambda text: ("text", text)
     found = {}
-    for (_, name), without_rowid in db.execute("select name, wr from pragma_table_list where type = 'table' and name not like '%schema'").fetchall():
+    for (_, name), without_rowid in db.execute(
+        "select name, wr from pragma_table_list where type = 'table' and name not like '%schema'"
+    ).fetchall():
         found[name] = [repr(row) for row in db.execute(f'select {"" if without_rowid else "_rowid_,"} * from "{name.decode()}"')]
     return found, sorted(db.execute("select type, name from sqlite_schema")), db.execute("pragma user_version").fetchall()
 
@@ -92,7 +94,9 @@ class Scripts(unittest.TestCase):
         return (done.stderr if code else done.stdout).decode()
 
     def plain(self, script):
-        return subprocess.run(["sqlite3", "-bail", "-init", os.devnull, self.file], input=script.encode(), capture_output=True, check=True).stdout.decode()
+        return subprocess.run(
+            ["sqlite3", "-bail", "-init", os.devnull, self.file], input=script.encode(), capture_output=True, check=True
+        ).stdout.decode()
 
     def assert_as_sqlite3(self, script):
         expected = self.plain("pragma foreign_keys=on;\n" + script)
@@ -105,7 +109,9 @@ class Scripts(unittest.TestCase):
         return db
 
     def execute(self, *statements, **more):
-        return self.daemon.call("sql.exec", channel="shop", partition=self.partition, statements=[{"sql": sql} for sql in statements], **more)
+        return self.daemon.call(
+            "sql.exec", channel="shop", partition=self.partition, statements=[{"sql": sql} for sql in statements], **more
+        )
 
     def exported(self):
         self.daemon.call("sql.export", channel="shop", partition=self.partition, file=str(self.file))
@@ -151,6 +157,7 @@ class Scripts(unittest.TestCase):
         def migrate(version, script):
             statements = [{"sql": sql} for sql in script.split(";") if sql.strip()]
             return self.daemon.call("sql.migrate", channel="versions", version=version, statements=statements).get("failed")
+
         self.daemon.call("sql.exec", channel="versions", statements=[{"sql": "create table first(a)"}])
         self.assertEqual([migrate(1, TABLES), migrate(2, REBUILD), migrate(3, "pragma foreign_keys=off; delete from maker")], [None] * 3)
         self.assertEqual(self.daemon.call("sql.query", channel="versions", sql="select * from part")["rows"], [[1]])
@@ -161,8 +168,13 @@ class Scripts(unittest.TestCase):
     def test_alembic_changes_a_column_in_batch_mode(self):
         python = fixtures.python_with(*ALEMBIC)
         self.shell(TABLES)
-        done = subprocess.run([python, "-B", "-c", WITH_ALEMBIC, self.daemon.socket_path, self.partition], capture_output=True, text=True, timeout=120,
-                              env={"PYTHONPATH": str(REPO / "rpc-schema/python")})
+        done = subprocess.run(
+            [python, "-B", "-c", WITH_ALEMBIC, self.daemon.socket_path, self.partition],
+            capture_output=True,
+            text=True,
+            timeout=120,
+            env={"PYTHONPATH": str(REPO / "rpc-schema/python")},
+        )
         self.assertEqual(done.returncode, 0, done.stderr)
         self.assertEqual(self.shell("select * from part; select \"notnull\" from pragma_table_info('maker') where name = 'name'"), "1\n1\n")
 
@@ -219,13 +231,18 @@ class Scripts(unittest.TestCase):
         self.assertEqual(seen[2:], seen[:2])
 
     def test_queries_and_commands_see_the_open_transaction(self):
-        self.assert_as_sqlite3("begin; create table t(a); insert into t values (1) returning a;\n.tables\nselect a + 1 from t; rollback; select 3;")
+        self.assert_as_sqlite3(
+            "begin; create table t(a); insert into t values (1) returning a;\n.tables\nselect a + 1 from t; rollback; select 3;"
+        )
         self.assertIn("no such table", self.shell("begin; select * from t; rollback;", code=1))
 
     def converse(self):
         """A program that waits for the rows of a query before it sends the next statement."""
-        shell = self.enterContext(subprocess.Popen(self.command(), stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
-                                                   env=self.environment))
+        shell = self.enterContext(
+            subprocess.Popen(
+                self.command(), stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, env=self.environment
+            )
+        )
         self.addCleanup(shell.kill)
         shell.stdin.write("begin; select n from t;\n")
         shell.stdin.flush()
@@ -262,8 +279,22 @@ class Scripts(unittest.TestCase):
         self.assertEqual(self.shell("select x from t"), "-9e999\n9e999\n")
 
         def query(args):
-            return subprocess.run([PTWOPCTL, "--json", "sql", "query", "shop", "select count(*) from t where x = ?", f"args={args}", f"partition={self.partition}"],
-                                  capture_output=True, text=True, env=self.environment)
+            return subprocess.run(
+                [
+                    PTWOPCTL,
+                    "--json",
+                    "sql",
+                    "query",
+                    "shop",
+                    "select count(*) from t where x = ?",
+                    f"args={args}",
+                    f"partition={self.partition}",
+                ],
+                capture_output=True,
+                text=True,
+                env=self.environment,
+            )
+
         self.assertIn('"rows":[[1]]', query("[-9e999]").stdout)
         self.assertIn("out of range", query("[99999999999999999999]").stderr)
 
@@ -289,10 +320,14 @@ class Scripts(unittest.TestCase):
         self.plain(contentless)
         self.assertIn("sql import", self.shell(self.plain(".dump"), code=1))
         self.assertIn("sql export", self.shell(contentless + "\n.dump", code=1))
-        self.assertIn("sql import", self.shell("begin; create table t(a);" + "insert into t values (zeroblob(1000000));" * 340 + "commit;", code=1))
+        self.assertIn(
+            "sql import", self.shell("begin; create table t(a);" + "insert into t values (zeroblob(1000000));" * 340 + "commit;", code=1)
+        )
 
     def test_our_dump_loads_with_the_same_content(self):
-        self.shell(VIRTUAL + """
+        self.shell(
+            VIRTUAL
+            + """
             create table child(parent references parent, a check (a is not 0)); create table parent(id integer primary key, child references child(a));
             create unique index by_a on child(a) -- a comment
             ;
@@ -307,7 +342,8 @@ class Scripts(unittest.TestCase):
             insert into odd values (cast(x'ff00fe' as text)), (x''), (''), ('r1'), (x'74'), (-9223372036854775808), (9e999), (-9e999), (1.0),
                 (replace(printf('%.3000c', 'x'), 'x', char(13, 10))), (char(0, 39, 13)), (randomblob(900000)), (printf('%.900000c', char(1)));
             delete from note where rowid = 1; insert into outside(outside) values ('rebuild');
-            pragma user_version = 4; pragma foreign_keys=off; insert into child values (99, 1);""")
+            pragma user_version = 4; pragma foreign_keys=off; insert into child values (99, 1);"""
+        )
         chance = random.Random(1)
         reals = [5e-324, 1.7976931348623157e308, *(struct.unpack("d", chance.randbytes(8))[0] for _ in range(2000))]
         with self.connect() as db:

@@ -61,12 +61,19 @@ class Shell(fixtures.FolderCase):
         self.stack.callback(self.daemon.kill)
         self.daemon.start()
         self.daemon.call("channel.create", name="shop", type="sql")
-        self.environment = {"PATH": os.environ["PATH"], "HOME": str(self.folder), "TERM": "xterm", "PTWOP_SOCKET": str(self.daemon.socket_path)}
+        self.environment = {
+            "PATH": os.environ["PATH"],
+            "HOME": str(self.folder),
+            "TERM": "xterm",
+            "PTWOP_SOCKET": str(self.daemon.socket_path),
+        }
 
     def sql(self, *arguments, stdin=None, code=DONE, channel="shop"):
         """What it printed, or said where it has to fail."""
         given = {"stdin": subprocess.DEVNULL} if stdin is None else {"input": stdin.encode()}
-        done = subprocess.run([PTWOPCTL, "sql", channel, *arguments], capture_output=True, timeout=PATIENCE_S, env=self.environment, **given)
+        done = subprocess.run(
+            [PTWOPCTL, "sql", channel, *arguments], capture_output=True, timeout=PATIENCE_S, env=self.environment, **given
+        )
         self.assertEqual(done.returncode, code, done.stderr)
         return (done.stderr if code else done.stdout).decode()
 
@@ -95,7 +102,9 @@ class Shell(fixtures.FolderCase):
         said = self.sql(stdin=script, code=FAILED)
         self.assertIn("standard input, line 6:", said)
         self.assertEqual(self.sql("select a from t", "--raw"), "1\n")
-        said = self.sql(stdin="insert into t values (4);\ninsert into t values (5);\ninsert into t values (4);\ninsert into t values (6);", code=FAILED)
+        said = self.sql(
+            stdin="insert into t values (4);\ninsert into t values (5);\ninsert into t values (4);\ninsert into t values (6);", code=FAILED
+        )
         self.assertIn("line 3: SQLite says: UNIQUE", said)
         self.assertEqual(self.sql("select a from t", "--raw"), "1\n4\n5\n")
         self.assertIn("line 2: A string", self.sql(stdin="select 1;\nselect 'never closed;", code=USAGE))
@@ -112,11 +121,16 @@ class Shell(fixtures.FolderCase):
         # More statements than one call takes.
         many = "".join(f"insert into t values ({number});\n" for number in range(2, 2502))
         self.sql(stdin=f"begin;\n{many}commit;")
-        self.assertIn("line 2501: SQLite says: UNIQUE", self.sql(stdin=f"begin;\n{many.replace('(', '(-').replace('(-2501)', '(1)')}commit;", code=FAILED))
+        self.assertIn(
+            "line 2501: SQLite says: UNIQUE",
+            self.sql(stdin=f"begin;\n{many.replace('(', '(-').replace('(-2501)', '(1)')}commit;", code=FAILED),
+        )
         self.assertEqual(self.sql("select count(*), min(a) from t", "--raw"), "2501|1\n")
 
     def test_vacuum_gives_back_what_is_free(self):
-        self.sql("create table t(a); with recursive n(i) as (select 1 union all select i + 1 from n where i < 5000) insert into t select zeroblob(3000) from n;")
+        self.sql(
+            "create table t(a); with recursive n(i) as (select 1 union all select i + 1 from n where i < 5000) insert into t select zeroblob(3000) from n;"
+        )
         before = int(self.sql("pragma page_count", "--raw"))
         self.sql("delete from t where rowid > 10; vacuum; insert into t values (1);")
         self.assertLess(int(self.sql("pragma page_count", "--raw")), before / 100)
@@ -125,7 +139,9 @@ class Shell(fixtures.FolderCase):
     def test_names_that_are_commands(self):
         self.daemon.call("channel.create", name="exec", type="sql")
         self.assertIn('"rows":[[5]]', self.sql("select 5", channel="channel=exec"))
-        self.assertIn("STATEMENTS", self.sql("select 5", channel="query", code=USAGE).upper() + self.sql("shop", channel="exec", code=USAGE).upper())
+        self.assertIn(
+            "STATEMENTS", self.sql("select 5", channel="query", code=USAGE).upper() + self.sql("shop", channel="exec", code=USAGE).upper()
+        )
         self.assertIn('"rows":[[5]]', self.sql("shop", "select 5", channel="query"))
         self.assertIn("Did you mean sql query?", self.sql("shop", "select 5", channel="qurey", code=USAGE))
 
@@ -159,7 +175,8 @@ class Shell(fixtures.FolderCase):
         self.assertNotIn("fresh", self.sql(".tables"))
 
     def test_a_dump_makes_the_same_again(self):
-        self.sql(stdin='''
+        self.sql(
+            stdin='''
             create table child(id integer primary key, of references parent(id));
             create table parent(id integer primary key, "a ""b""" text, c real, d blob, twice as (id * 2));
             create table pairs(a, b, primary key (b, a)) without rowid;
@@ -173,12 +190,15 @@ class Shell(fixtures.FolderCase):
             insert into words(rowid, text) values (7, 'a word');
             insert into parent values (1, 'it''s;' || char(13, 10, 0, 27) || 'é', 0.1, x'00ff'), (-5, null, 1e300, 'text');
             with recursive c(x) as (select 2 union all select x + 1 from c where x < 9000) insert into parent(id, c) select x, x from c;
-            insert into child values (1, 9000);''')
+            insert into child values (1, 9000);'''
+        )
         dump = self.sql(".dump")
         self.daemon.call("channel.create", name="copy", type="sql")
         self.sql(channel="copy", stdin=dump)
         self.assertEqual(self.sql(".dump", channel="copy"), dump)
-        self.assertEqual(self.sql("""select hex("a ""b""\") from parent where id = 1""", "--raw", channel="copy"), "697427733B0D0A001BC3A9\n")
+        self.assertEqual(
+            self.sql("""select hex("a ""b""\") from parent where id = 1""", "--raw", channel="copy"), "697427733B0D0A001BC3A9\n"
+        )
         self.assertEqual(self.sql("select rowid from words where words match 'word'", "--raw", channel="copy"), "7\n")
         self.assertEqual(self.sql("insert into given default values returning id", "--raw", channel="copy"), "42\n")
         self.assertNotIn("CREATE TABLE parent", self.sql(".dump pairs"))

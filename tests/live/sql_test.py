@@ -30,10 +30,18 @@ class Alone(fixtures.FolderCase):
         self.one.call("channel.create", name="shop", type="sql")
 
     def test_a_transaction_is_whole(self):
-        made = execute(self.one, "create table stock(item text primary key, left_over integer check (left_over >= 0))", ("insert into stock values (?, ?), (?, ?)", ["tea", 2, "cup", 1]))
+        made = execute(
+            self.one,
+            "create table stock(item text primary key, left_over integer check (left_over >= 0))",
+            ("insert into stock values (?, ?), (?, ?)", ["tea", 2, "cup", 1]),
+        )
         self.assertEqual(made["results"][1]["changed"], 2)
         with self.assertRaises(RpcError) as refused:
-            execute(self.one, "update stock set left_over = left_over - 1 where item = 'tea'", "update stock set left_over = left_over - 2 where item = 'cup'")
+            execute(
+                self.one,
+                "update stock set left_over = left_over - 1 where item = 'tea'",
+                "update stock set left_over = left_over - 2 where item = 'cup'",
+            )
         self.assertEqual((refused.exception.code, refused.exception.data["statement"]), (-32602, 2))
         self.assertIn("CHECK", str(refused.exception))
         self.assertEqual(ask(self.one, "select * from stock order by item"), [["cup", 1], ["tea", 2]])
@@ -44,7 +52,11 @@ class Alone(fixtures.FolderCase):
         for partition in ("main", "other"):
             for number in range(1, 4):
                 for value in (number, -number):  # a new table, and then only a new row
-                    what = ["drop table if exists t", f"create table t(a, b{number})", f"insert into t values ({value}, 0)"] if value > 0 else [f"update t set a = {value}"]
+                    what = (
+                        ["drop table if exists t", f"create table t(a, b{number})", f"insert into t values ({value}, 0)"]
+                        if value > 0
+                        else [f"update t set a = {value}"]
+                    )
                     at = execute(self.one, *what, partition=partition)["at"]
                     for stale in (True, False, True):
                         asked = self.one.call("sql.query", channel="shop", sql="select * from t", partition=partition, stale=stale)
@@ -144,8 +156,14 @@ class Alone(fixtures.FolderCase):
                 return told, at
 
     def test_who_follows_hears_which_rows_changed(self):
-        execute(self.one, "create table stock(item text primary key, n integer)", "create table log(x)", "create table pair(a, b, c, primary key (b, a)) without rowid",
-                "create trigger noted after update on stock begin insert into log values (new.item || new.n); end", "insert into stock values ('tea', 1), ('cup', 2)")
+        execute(
+            self.one,
+            "create table stock(item text primary key, n integer)",
+            "create table log(x)",
+            "create table pair(a, b, c, primary key (b, a)) without rowid",
+            "create trigger noted after update on stock begin insert into log values (new.item || new.n); end",
+            "insert into stock values ('tea', 1), ('cup', 2)",
+        )
         at = self.one.call("channel.changes", channel="shop")["at"]
 
         def changes(*statements, limit=2, **params):
@@ -159,20 +177,38 @@ class Alone(fixtures.FolderCase):
 
         row = lambda table, key, **value: (("table", table), ("key", key), ("value", value) if value else ("deleted", True))
         self.assertEqual(changes("insert into stock values ('pot', 3)"), [row("stock", "pot", item="pot", n=3)])
-        self.assertEqual(changes("update stock set n = 5 where item = 'tea'"), [row("stock", "tea", item="tea", n=5), row("log", 1, x="tea5")])
+        self.assertEqual(
+            changes("update stock set n = 5 where item = 'tea'"), [row("stock", "tea", item="tea", n=5), row("log", 1, x="tea5")]
+        )
         self.assertEqual(changes("delete from stock where item = 'cup'"), [row("stock", "cup")])
-        self.assertEqual(changes("insert into stock values ('tea', 1) on conflict do update set n = n + 1"),
-                         [row("stock", "tea", item="tea", n=6), row("log", 2, x="tea6")])
-        self.assertEqual(changes("replace into pair values (1, x'00', 2.5)"), [row("pair", [{"/": {"bytes": "AA"}}, 1], a=1, b={"/": {"bytes": "AA"}}, c=2.5)])
-        self.assertEqual(changes("savepoint s", "delete from stock", "rollback to s", "insert into log values (null)"), [row("log", 3, x=None)])
+        self.assertEqual(
+            changes("insert into stock values ('tea', 1) on conflict do update set n = n + 1"),
+            [row("stock", "tea", item="tea", n=6), row("log", 2, x="tea6")],
+        )
+        self.assertEqual(
+            changes("replace into pair values (1, x'00', 2.5)"),
+            [row("pair", [{"/": {"bytes": "AA"}}, 1], a=1, b={"/": {"bytes": "AA"}}, c=2.5)],
+        )
+        self.assertEqual(
+            changes("savepoint s", "delete from stock", "rollback to s", "insert into log values (null)"), [row("log", 3, x=None)]
+        )
         self.assertEqual(changes("select * from stock", "update stock set n = 0 where item = 'none'"), [])
         # Each once, as it is now, whoever was away meanwhile.
         execute(self.one, "delete from log", "insert into stock values ('a', 1), ('b', 2), ('c', 3)")
         self.one.kill()
         self.one.start()
         execute(self.one, "delete from stock where item = 'a'", "update stock set item = 'd' where item = 'b'")
-        self.assertEqual(changes(limit=100), [(("table", "log"),), row("stock", "a"), row("stock", "b"), row("stock", "c", item="c", n=3),
-                                              row("stock", "d", item="d", n=2), row("log", 1, x="d2")])
+        self.assertEqual(
+            changes(limit=100),
+            [
+                (("table", "log"),),
+                row("stock", "a"),
+                row("stock", "b"),
+                row("stock", "c", item="c", n=3),
+                row("stock", "d", item="d", n=2),
+                row("log", 1, x="d2"),
+            ],
+        )
         many = "with recursive n(i) as (select 1 union all select i + 1 from n where i < 5000) insert into log select i from n"
         self.assertEqual(changes(many), [(("table", "log"),)])
         self.assertEqual(len(changes(many.replace("5000", "900"))), 900)
@@ -201,22 +237,38 @@ class Alone(fixtures.FolderCase):
         self.assertEqual(told[1], {"partition": "main", "table": "part", "key": 2})
 
     def test_a_large_transaction(self):
-        execute(self.one, "create table t(a integer primary key, b)", "with recursive n(i) as (select 1 union all select i + 1 from n where i < 5000) insert into t select i, randomblob(1000) from n", timeout_ms=30_000)
+        execute(
+            self.one,
+            "create table t(a integer primary key, b)",
+            "with recursive n(i) as (select 1 union all select i + 1 from n where i < 5000) insert into t select i, randomblob(1000) from n",
+            timeout_ms=30_000,
+        )
         self.assertEqual(ask(self.one, "select count(*), sum(length(b)) from t"), [[5000, 5_000_000]])
         self.assertEqual(ask(self.one, "pragma integrity_check"), [["ok"]])
         # Above 32 MiB it is staged. sql_large_test.py has the limit.
-        execute(self.one, "with recursive n(i) as (select 6000 union all select i + 1 from n where i < 46000) insert into t select i, randomblob(1000) from n", timeout_ms=80_000)
+        execute(
+            self.one,
+            "with recursive n(i) as (select 6000 union all select i + 1 from n where i < 46000) insert into t select i, randomblob(1000) from n",
+            timeout_ms=80_000,
+        )
         self.assertEqual(ask(self.one, "select count(*), sum(length(b)) from t", timeout_ms=30_000), [[45_001, 45_001_000]])
         self.assertEqual(ask(self.one, "pragma integrity_check", timeout_ms=30_000), [["ok"]])
 
     def test_a_little_in_each_of_many_rows(self):
-        execute(self.one, "create table t(a integer primary key, b integer, c text)", "with recursive n(i) as (select 1 union all select i + 1 from n where i < 200000) insert into t select i, (1 << 40) + abs(random() % (1 << 40)), 'between them' from n", timeout_ms=30_000)
+        execute(
+            self.one,
+            "create table t(a integer primary key, b integer, c text)",
+            "with recursive n(i) as (select 1 union all select i + 1 from n where i < 200000) insert into t select i, (1 << 40) + abs(random() % (1 << 40)), 'between them' from n",
+            timeout_ms=30_000,
+        )
         changed = execute(self.one, "update t set b = (1 << 40) + abs(random() % (1 << 40))", timeout_ms=30_000)["results"][0]["changed"]
         self.assertEqual(changed, 200_000)
         self.assertEqual(ask(self.one, "pragma integrity_check"), [["ok"]])
 
     def test_a_schema_for_all(self):
-        migrate = lambda version, *texts: self.one.call("sql.migrate", channel="shop", version=version, statements=[{"sql": text} for text in texts])
+        migrate = lambda version, *texts: self.one.call(
+            "sql.migrate", channel="shop", version=version, statements=[{"sql": text} for text in texts]
+        )
         execute(self.one, "create table odd(a)", partition="odd")
         migrate(1, "create table t(a)", "create table u(a)")
         migrate(1, "create table t(a)", "create table u(a)")
@@ -245,14 +297,29 @@ class Alone(fixtures.FolderCase):
 
     def test_all_partitions_as_one(self):
         for name, number in (("east", 1), ("north", 2), ("south", 3)):
-            execute(self.one, "create table sold(id integer primary key, price)", ("insert into sold values (1, ?), (2, 10)", [number]), partition=name)
+            execute(
+                self.one,
+                "create table sold(id integer primary key, price)",
+                ("insert into sold values (1, ?), (2, 10)", [number]),
+                partition=name,
+            )
         execute(self.one, "create table person(name)", "insert into person values ('ada')")
         everywhere = lambda sql, **params: self.one.call("sql.query", channel="shop", sql=sql, partition="*", **params)
         answer = everywhere("select * from sold where price < 10")
-        self.assertEqual((answer["columns"], answer["rows"]), (["partition", "id", "price"], [["east", 1, 1], ["north", 1, 2], ["south", 1, 3]]))
+        self.assertEqual(
+            (answer["columns"], answer["rows"]), (["partition", "id", "price"], [["east", 1, 1], ["north", 1, 2], ["south", 1, 3]])
+        )
         self.assertEqual(answer["differs"], [{"table": "sold", "columns": None, "partitions": ["main"], "count": 1}])
-        self.assertEqual(everywhere("select partition, sum(price) from sold where partition > ? group by partition", args=["east"])["rows"], [["north", 12], ["south", 13]])
-        self.assertEqual(everywhere("select a.partition, b.price from sold a join sold b on b.partition = a.partition and b.id = a.id + 1 where a.partition in ('east', 'south')")["rows"], [["east", 10], ["south", 10]])
+        self.assertEqual(
+            everywhere("select partition, sum(price) from sold where partition > ? group by partition", args=["east"])["rows"],
+            [["north", 12], ["south", 13]],
+        )
+        self.assertEqual(
+            everywhere(
+                "select a.partition, b.price from sold a join sold b on b.partition = a.partition and b.id = a.id + 1 where a.partition in ('east', 'south')"
+            )["rows"],
+            [["east", 10], ["south", 10]],
+        )
         execute(self.one, "alter table sold add column buyer text", "update sold set buyer = 'eve' where id = 1", partition="north")
         answer = everywhere("select partition, buyer from sold where buyer is not null or id = 2")
         self.assertEqual(answer["rows"], [["east", None], ["north", "eve"], ["north", None], ["south", None]])
@@ -264,7 +331,20 @@ class Alone(fixtures.FolderCase):
     def test_counts_over_a_thousand_partitions(self):
         self.one.call("sql.migrate", channel="shop", version=1, statements=[{"sql": "create table t(a integer primary key, b)"}])
         with self.one.connect() as client:
-            made = client.pipeline([("sql.exec", {"channel": "shop", "partition": f"p{number}", "statements": [{"sql": "insert into t(b) values (1), (2)"}], "timeout_ms": 60_000}) for number in range(1000)])
+            made = client.pipeline(
+                [
+                    (
+                        "sql.exec",
+                        {
+                            "channel": "shop",
+                            "partition": f"p{number}",
+                            "statements": [{"sql": "insert into t(b) values (1), (2)"}],
+                            "timeout_ms": 60_000,
+                        },
+                    )
+                    for number in range(1000)
+                ]
+            )
         self.assertEqual([one for one in made if isinstance(one, RpcError)], [])
         for sql, expected in (("select count(*) from t", [[2000]]), ("select b from t where partition = 'p500'", [[1], [2]])):
             self.assertEqual(ask(self.one, sql, partition="*", timeout_ms=60_000), expected)
@@ -280,6 +360,7 @@ class Alone(fixtures.FolderCase):
                         client.call("sql.exec", channel="shop", statements=[{"sql": "insert into t(who) values (?)", "args": [who]}])
             except Exception as error:  # noqa: BLE001
                 failures.append(error)
+
         threads = [threading.Thread(target=write, args=(number,)) for number in range(16)]
         for thread in threads:
             thread.start()
@@ -306,14 +387,17 @@ def make_file(path, megabytes=0, *settings):
             insert into picture values (1, 1.5, x'00ff00'), (2, 2.5, zeroblob(9000));
             insert into note values ('a quick brown fox'), ('a lazy dog');""")
         made.execute("create table large(id integer primary key, bytes blob)")
-        made.execute("with recursive n(i) as (select 1 union all select i + 1 from n where i < ?) insert into large select i, randomblob(100000) from n where i <= ?", (megabytes * 10, megabytes * 10))
+        made.execute(
+            "with recursive n(i) as (select 1 union all select i + 1 from n where i < ?) insert into large select i, randomblob(100000) from n where i <= ?",
+            (megabytes * 10, megabytes * 10),
+        )
         made.commit()
     return str(path)
 
 
 def rows_of(path):
     with contextlib.closing(sqlite3.connect(path)) as opened:
-        names = [name for name, in opened.execute("select name from sqlite_schema where type = 'table' order by name")]
+        names = [name for (name,) in opened.execute("select name from sqlite_schema where type = 'table' order by name")]
         return {name: sorted(opened.execute(f"select * from {name}"), key=repr) for name in names}
 
 
@@ -324,7 +408,12 @@ class Files(fixtures.FolderCase):
         self.one.call("channel.create", name="shop", type="sql")
 
     def test_there_and_back(self):
-        for name, settings in (("small pages", ["page_size=1024"]), ("wal", ["journal_mode=wal"]), ("utf-16", ["encoding='UTF-16le'"]), ("shrinks", ["auto_vacuum=full"])):
+        for name, settings in (
+            ("small pages", ["page_size=1024"]),
+            ("wal", ["journal_mode=wal"]),
+            ("utf-16", ["encoding='UTF-16le'"]),
+            ("shrinks", ["auto_vacuum=full"]),
+        ):
             with self.subTest(name):
                 file = make_file(self.folder / f"{name}?%.db", 30 if name == "wal" else 0, *settings)
                 before = pathlib.Path(file).read_bytes()
@@ -343,7 +432,13 @@ class Files(fixtures.FolderCase):
                 with contextlib.closing(sqlite3.connect(back)) as opened:
                     self.assertEqual(opened.execute("pragma integrity_check").fetchall(), [("ok",)])
                     self.assertEqual(opened.execute("select name from old").fetchall(), [("Böhm",)])
-                    self.assertEqual([opened.execute(f"pragma {name}").fetchone()[0] for name in ("user_version", "page_size", "auto_vacuum", "journal_mode")], [7, 4096, 2, "delete"])
+                    self.assertEqual(
+                        [
+                            opened.execute(f"pragma {name}").fetchone()[0]
+                            for name in ("user_version", "page_size", "auto_vacuum", "journal_mode")
+                        ],
+                        [7, 4096, 2, "delete"],
+                    )
         self.assertEqual([path for path in self.folder.iterdir() if path.name.endswith("-part")], [])
         self.assertFalse((self.one.data / "import").exists())
 
@@ -355,7 +450,13 @@ class Files(fixtures.FolderCase):
         short.write_bytes(pathlib.Path(good).read_bytes()[:500_000])
         with contextlib.closing(sqlite3.connect(row)) as made:
             made.executescript("create table t(a); insert into t values (zeroblob(2000000))")
-        for file, code, word in ((text, 502, "not a SQLite database"), (short, 502, "damaged"), (row, 105, "1 MiB"), (self.folder / "none", -32602, "none"), (self.folder, -32602, "regular")):
+        for file, code, word in (
+            (text, 502, "not a SQLite database"),
+            (short, 502, "damaged"),
+            (row, 105, "1 MiB"),
+            (self.folder / "none", -32602, "none"),
+            (self.folder, -32602, "regular"),
+        ):
             with self.subTest(file=file):
                 refused = refusal(file)
                 self.assertEqual(refused.code, code, refused)
@@ -383,7 +484,7 @@ class Files(fixtures.FolderCase):
                 made.executescript(f"pragma {setting}; create table t(a, b); insert into t values ('ada', 1234567)")
             whole = file.read_bytes()
             uncounted = whole[:28] + bytes(4) + whole[32:]  # as SQLite before 3.7 wrote it
-            for content in (whole[:-2], whole[:len(whole) // 2], uncounted[:-2]):
+            for content in (whole[:-2], whole[: len(whole) // 2], uncounted[:-2]):
                 file.write_bytes(content)
                 refused = self.one.refusal("sql.import", channel="shop", file=str(file), partition=setting)
                 self.assertIn(f"ends after {len(content)} of its {len(whole)} bytes", str(refused))
@@ -428,7 +529,9 @@ class Files(fixtures.FolderCase):
         self.assertEqual(listed, {"main": (1, None), "other": (1, None)})
         self.one.call("sql.migrate", channel="shop", version=2, statements=[{"sql": "update t set a = 5 where a = 1"}])
         told = self.one.call("channel.changes", channel="shop", since=told["at"])["changes"]
-        self.assertEqual(sorted((one["partition"], one["key"], one["value"]["a"]) for one in told), [("main", 1, 5), ("other", 1, 5), ("other", 2, 2)])
+        self.assertEqual(
+            sorted((one["partition"], one["key"], one["value"]["a"]) for one in told), [("main", 1, 5), ("other", 1, 5), ("other", 2, 2)]
+        )
 
     def test_an_import_that_is_killed_leaves_nothing(self):
         file = make_file(self.folder / "large.db", 50)
@@ -440,12 +543,14 @@ class Files(fixtures.FolderCase):
                     client.call("sql.import", channel="shop", file=file)
             except Exception as error:  # noqa: BLE001
                 failures.append(error)
+
         thread = threading.Thread(target=take_in)
         thread.start()
 
         def half():
             work = self.one.call("system.info").get("work") or {}
             return work.get("method") == "sql.import" and work["done_bytes"] > 0.6 * work["bytes"] > 0
+
         wait_until(half)
         folder = self.one.data / "import"
         self.assertEqual([one.name for one in folder.iterdir()], ["copy"])
@@ -464,7 +569,11 @@ class Three(ThreeCase):
     channel, kind = "shop", "sql"
 
     def test_all_write_the_same_database(self):
-        execute(self.daemons[0], "create table account(name text primary key, money integer check (money >= 0))", "insert into account values ('a', 100), ('b', 100)")
+        execute(
+            self.daemons[0],
+            "create table account(name text primary key, money integer check (money >= 0))",
+            "insert into account values ('a', 100), ('b', 100)",
+        )
         failures = []
         ask(self.daemons[2], "select 1")  # it is here
         at = self.daemons[2].call("channel.changes", channel="shop")["at"]
@@ -472,11 +581,20 @@ class Three(ThreeCase):
         def move(daemon, frm, to):
             for _ in range(15):
                 try:
-                    execute(daemon, ("update account set money = money - 7 where name = ?", [frm]), ("update account set money = money + 7 where name = ?", [to]), timeout_ms=30_000)
+                    execute(
+                        daemon,
+                        ("update account set money = money - 7 where name = ?", [frm]),
+                        ("update account set money = money + 7 where name = ?", [to]),
+                        timeout_ms=30_000,
+                    )
                 except RpcError as error:
                     if "CHECK" not in str(error):
                         failures.append(error)
-        threads = [threading.Thread(target=move, args=(daemon, *way)) for daemon, way in zip(self.daemons, (("a", "b"), ("b", "a"), ("a", "b")), strict=True)]
+
+        threads = [
+            threading.Thread(target=move, args=(daemon, *way))
+            for daemon, way in zip(self.daemons, (("a", "b"), ("b", "a"), ("a", "b")), strict=True)
+        ]
         for thread in threads:
             thread.start()
         for thread in threads:
@@ -513,6 +631,7 @@ class Three(ThreeCase):
             with one.connect() as client, contextlib.suppress(RpcError):
                 client.call("sql.exec", channel="shop", statements=[{"sql": "insert into t values (1)"}], timeout_ms=timeout_ms)
             answered.append(timeout_ms)
+
         patient = threading.Thread(target=write, args=(8000,))
         patient.start()
         for timeout_ms in (1000, 1001, 1002):
@@ -542,6 +661,7 @@ class Three(ThreeCase):
                     written.append(daemon)
             except BaseException as error:
                 failures.append(error)
+
         threads = [threading.Thread(target=write, args=(daemon,)) for daemon in (a, guest)]
         for thread in threads:
             thread.start()

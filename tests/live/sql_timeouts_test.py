@@ -61,11 +61,17 @@ class Interruption(HttpCase):
 
         def over_http(body):
             client = socket.create_connection(("127.0.0.1", self.port))
-            client.sendall(f"POST /rpc HTTP/1.1\r\nHost: db.test\r\nAuthorization: Bearer {self.token}\r\n"
-                           f"Content-Type: application/json\r\nContent-Length: {len(body)}\r\n\r\n".encode() + body)
+            client.sendall(
+                f"POST /rpc HTTP/1.1\r\nHost: db.test\r\nAuthorization: Bearer {self.token}\r\n"
+                f"Content-Type: application/json\r\nContent-Length: {len(body)}\r\n\r\n".encode()
+                + body
+            )
             return client
 
-        requests = (request("query.run", sql=SLOW_ROWS, timeout_ms=600_000), request("sql.query", channel="sql", sql=SLOW_ROWS, timeout_ms=600_000))
+        requests = (
+            request("query.run", sql=SLOW_ROWS, timeout_ms=600_000),
+            request("sql.query", channel="sql", sql=SLOW_ROWS, timeout_ms=600_000),
+        )
         for send, body in itertools.product((over_socket, over_http), requests):
             for _ in range(2):  # two queries run at a time
                 before = self.daemon.cpu_seconds()
@@ -83,8 +89,11 @@ class Interruption(HttpCase):
 class Shutdown(fixtures.FolderCase):
     def test_slow_statements_do_not_delay_it(self):
         daemon = self.daemon("one", None)
-        calls = [("query.run", {"sql": SLOW_ROWS}), ("sql.exec", {"channel": "a", "statements": [{"sql": SLOW_ROWS}]}),
-                 ("sql.migrate", {"channel": "b", "version": 1, "statements": [{"sql": SLOW_ROWS}]})]
+        calls = [
+            ("query.run", {"sql": SLOW_ROWS}),
+            ("sql.exec", {"channel": "a", "statements": [{"sql": SLOW_ROWS}]}),
+            ("sql.migrate", {"channel": "b", "version": 1, "statements": [{"sql": SLOW_ROWS}]}),
+        ]
         for name in "ab":
             daemon.call("channel.create", name=name, type="sql")
             daemon.call("sql.exec", channel=name, statements=[{"sql": "create table t(a)"}])
@@ -98,7 +107,22 @@ class Shutdown(fixtures.FolderCase):
 class SameResults(fixtures.FolderCase):
     """The functions that the daemon replaces, compared with SQLite's own."""
 
-    VALUES = ["null", "''", "x''", "0", "12", "-1.5", "'1'", "'a'", "'aa'", "'aaaba'", "' äa€ä '", "'ä€ '", "x'61006100'", "'a' || char(0) || 'b'"]
+    VALUES = [
+        "null",
+        "''",
+        "x''",
+        "0",
+        "12",
+        "-1.5",
+        "'1'",
+        "'a'",
+        "'aa'",
+        "'aaaba'",
+        "' äa€ä '",
+        "'ä€ '",
+        "x'61006100'",
+        "'a' || char(0) || 'b'",
+    ]
     BROKEN_TEXT = ["x'61'", "x'a4'", "cast(x'a461c3' as text)", "cast(x'c3' as text)", "char(0)"]
 
     def compare(self, encoding, expressions, args=()):
@@ -108,7 +132,7 @@ class SameResults(fixtures.FolderCase):
                 plain.executescript(f"pragma encoding='{encoding}'; create table t as select 1")
                 self.one.call("sql.import", channel="sql", partition=encoding, file=str(file))
             for first in range(0, len(expressions), 500):
-                part = expressions[first:first + 500]
+                part = expressions[first : first + 500]
                 sql = "select " + ", ".join(f"typeof({one}) || hex({one})" for one in part) + " from t"
                 try:
                     expected = plain.execute(sql, args).fetchone()
@@ -128,7 +152,10 @@ class SameResults(fixtures.FolderCase):
         for encoding, values in (("UTF-8", self.VALUES + self.BROKEN_TEXT), ("UTF-16le", self.VALUES)):
             pairs = [f"{a}, {b}" for a in values for b in values]
             self.compare(encoding, [f"{name}({pair})" for name in ("instr", "trim", "ltrim", "rtrim") for pair in pairs])
-            self.compare(encoding, [f"replace({pair}, {new})" for pair in pairs for new in ("null", "''", "'äaa'") if encoding == "UTF-8" or "x'" not in pair])
+            self.compare(
+                encoding,
+                [f"replace({pair}, {new})" for pair in pairs for new in ("null", "''", "'äaa'") if encoding == "UTF-8" or "x'" not in pair],
+            )
             formats = ["'%s|%d|%.3c'", "'%*.*c%%%n%q'", "'%5-c%.9999999c'", "'%.*s%'", "'%!8.2f'", "null", "''"]
             self.compare(encoding, ["printf()"] + [f"printf({one}, {value}, 9, {value})" for one in formats for value in values])
         self.compare("UTF-8", ["printf('%%%n%*d%.*c', 3, 9999999, 4, 'x')", "length(printf('%.*c', 1000000, 'x'))"])
@@ -139,12 +166,21 @@ class SameResults(fixtures.FolderCase):
         def value(depth):
             if depth == 0 or chance.random() < 0.3:
                 return chance.choice(["null", "1.50", "true", '"a\\"}:,"', '[null, {"a": null}]', "{}"])
-            keys = chance.choices("ab", k=3) if chance.random() < 0.05 else chance.sample(["a", "b", "c", "", "\\u0061", "{"], chance.randrange(5))
+            keys = (
+                chance.choices("ab", k=3)
+                if chance.random() < 0.05
+                else chance.sample(["a", "b", "c", "", "\\u0061", "{"], chance.randrange(5))
+            )
             return "{" + ", ".join(f'"{key}" : {value(depth - 1)}' for key in keys) + "}"
 
         for padding in ("", "x" * 40_000):  # only large arguments take the daemon's own code
             for _ in range(100):
                 args = [f'{{"padding": "{padding}", "in": {value(3)}}}' for _ in range(2)]
                 self.compare("UTF-8", ["json_array(json_patch(?1, ?2))"], args)
-            for args in ([f'"{padding}"', f'{{"a": null, "b": "{padding}"}}'], [f'{{"a": "{padding}"}}', f'["{padding}"]'], [f'"{padding}', f'"{padding}"'], [None, "{}"]):
+            for args in (
+                [f'"{padding}"', f'{{"a": null, "b": "{padding}"}}'],
+                [f'{{"a": "{padding}"}}', f'["{padding}"]'],
+                [f'"{padding}', f'"{padding}"'],
+                [None, "{}"],
+            ):
                 self.compare("UTF-8", ["json_patch(?1, ?2)"], args)

@@ -156,9 +156,19 @@ class Typed(ClientCase):
     def test_values_are_stored_faithfully_or_refused(self):
         self.notes("")
         db = self.client()
-        for value, reason in (({1: "a", "1": "b"}, "has the key 1"), ({"a": [{b"k": 1}]}, r"value\['a'\]\[0\] has the key b'k'"), ([math.nan], "NaN"),
-                              (1 << 63, "64-bit"), (-10**5000, "64-bit"), ("\udc80", "surrogate"), ({"\ude00\ud83d": 1}, "surrogate"),
-                              (math.inf, "cannot be stored exactly"), ({"/": "index.html"}, "CID"), ({"/": 1}, "reserved"), ({"/": CID, "a": 1}, "reserved")):
+        for value, reason in (
+            ({1: "a", "1": "b"}, "has the key 1"),
+            ({"a": [{b"k": 1}]}, r"value\['a'\]\[0\] has the key b'k'"),
+            ([math.nan], "NaN"),
+            (1 << 63, "64-bit"),
+            (-(10**5000), "64-bit"),
+            ("\udc80", "surrogate"),
+            ({"\ude00\ud83d": 1}, "surrogate"),
+            (math.inf, "cannot be stored exactly"),
+            ({"/": "index.html"}, "CID"),
+            ({"/": 1}, "reserved"),
+            ({"/": CID, "a": 1}, "reserved"),
+        ):
             with self.subTest(reason), self.assertRaisesRegex(ptwop.errors.InvalidParams, reason):
                 db.kv.put("notes", "k", value)
         self.assertEqual(db.kv.list("notes")["entries"], [])
@@ -348,7 +358,11 @@ class Following(ClientCase):
 
         self.notes()
         polls = self.count_polls()
-        followers = [self.in_thread(lambda way=way, run=run: run(way)) for way in self.ways for run in (follow, lambda way: asyncio.run(follow_async(way)))]
+        followers = [
+            self.in_thread(lambda way=way, run=run: run(way))
+            for way in self.ways
+            for run in (follow, lambda way: asyncio.run(follow_async(way)))
+        ]
         wait_until(lambda: polls() == 4)
         with self.assertLogs("ptwop", "WARNING") as logged, retry_clock(itertools.repeat(math.inf)):
             self.daemon.stop()
@@ -409,9 +423,15 @@ class Proxied(ClientCase):
         self.db = self.client("proxy")
 
     def test_a_write_is_retried_and_applied_once(self):
-        self.front.script += [replace_answer(502), replace_answer(503), replace_answer(504), replace_answer(200),
-                              lambda request, forward: response(200, forward())[:-5], lambda request, forward: response(502, b'{"message": "x"}'),
-                              lambda request, forward: response(200, b'{"id": "other", "result": {"value": 7}}')]
+        self.front.script += [
+            replace_answer(502),
+            replace_answer(503),
+            replace_answer(504),
+            replace_answer(200),
+            lambda request, forward: response(200, forward())[:-5],
+            lambda request, forward: response(502, b'{"message": "x"}'),
+            lambda request, forward: response(200, b'{"id": "other", "result": {"value": 7}}'),
+        ]
         self.assertEqual(self.db.count.add("sums", key="k")["value"], 1)
         self.assertEqual((len(self.front.requests), self.db.count.get("sums", key="k")["value"]), (8, 1))
 
@@ -457,7 +477,10 @@ class Proxied(ClientCase):
     def test_response_framings(self):
         def chunked(body):
             parts = b"".join(b"%X;a=b\r\n%b\r\n" % (len(part), part) for part in (body[:11], body[11:]))
-            return b"HTTP/1.1 103 Hints\r\n\r\nHTTP/1.1 200 OK\r\ntransfer-encoding: Chunked\r\nConnection: close\r\n\r\n%b0\r\nA: b\r\n\r\n" % parts
+            return (
+                b"HTTP/1.1 103 Hints\r\n\r\nHTTP/1.1 200 OK\r\ntransfer-encoding: Chunked\r\nConnection: close\r\n\r\n%b0\r\nA: b\r\n\r\n"
+                % parts
+            )
 
         for frame in (chunked, lambda body: b"HTTP/1.0 200 OK\r\n\r\n" + body):
             self.front.script.append(lambda request, forward: frame(forward()))

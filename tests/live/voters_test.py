@@ -22,8 +22,14 @@ def leave_on_terminal(daemon, channel, typed):
     ours, theirs = pty.openpty()
     try:
         os.write(ours, typed)
-        done = subprocess.run([PTWOPCTL, "--socket", daemon.socket_path, "channel", "leave", channel],
-                              stdin=theirs, stdout=subprocess.DEVNULL, stderr=theirs, timeout=PATIENCE_S, check=False)
+        done = subprocess.run(
+            [PTWOPCTL, "--socket", daemon.socket_path, "channel", "leave", channel],
+            stdin=theirs,
+            stdout=subprocess.DEVNULL,
+            stderr=theirs,
+            timeout=PATIENCE_S,
+            check=False,
+        )
     finally:
         os.close(theirs)
     screen = b""

@@ -32,9 +32,15 @@ class Editor:
     """A program that keeps the document open."""
 
     def __init__(self, case, daemon, timeout_s=PATIENCE_S):
-        self.process = case.stack.enter_context(subprocess.Popen(
-            ["node", "editor.mjs", daemon.socket_path, str(timeout_s * 1000)], cwd=case.folder, text=True,
-            stdin=subprocess.PIPE, stdout=subprocess.PIPE))
+        self.process = case.stack.enter_context(
+            subprocess.Popen(
+                ["node", "editor.mjs", daemon.socket_path, str(timeout_s * 1000)],
+                cwd=case.folder,
+                text=True,
+                stdin=subprocess.PIPE,
+                stdout=subprocess.PIPE,
+            )
+        )
         case.stack.callback(self.process.kill)
         self.text()
 
@@ -72,7 +78,9 @@ class Recipe(ConsoleCase):
         cls.addClassCleanup(stack.close)
         cls.project = fixtures.temporary_folder(stack)
         install = re.search(r"^npm install .*", PAGE, re.MULTILINE)[0].replace("yjs", YJS).replace("/path/to/PtwopDB", str(REPO))
-        subprocess.run([*install.split(), "--prefix", cls.project, "--no-audit", "--no-fund", "--ignore-scripts", "--silent"], check=True, timeout=300)
+        subprocess.run(
+            [*install.split(), "--prefix", cls.project, "--no-audit", "--no-fund", "--ignore-scripts", "--silent"], check=True, timeout=300
+        )
 
     def setUp(self):
         super().setUp()
@@ -165,8 +173,10 @@ class Recipe(ConsoleCase):
 
     def test_a_snapshot_keeps_an_edit_whose_predecessor_is_still_missing(self):
         ada = self.alone()
-        ada.run("globalThis.updates = []; const other = new Y.Doc(); other.on('update', (update) => updates.push(update));"
-                "for (const word of ['three', 'two ', 'one ']) other.getText().insert(0, word)")
+        ada.run(
+            "globalThis.updates = []; const other = new Y.Doc(); other.on('update', (update) => updates.push(update));"
+            "for (const word of ['three', 'two ', 'one ']) other.getText().insert(0, word)"
+        )
         ada.run("db.log.add('draft', updates[1]).then(() => db.log.add('draft', updates[2]))")
         ada.squash()
         self.assertEqual(len(entries(self.a)), 1)

@@ -39,7 +39,7 @@ class Schedule:
         self.number = 0
         self.everybody = range(1, replicas + 1)
         self.leader = None
-        self.asked = set()    # steps with a read: asked twice, the two may answer with another of both
+        self.asked = set()  # steps with a read: asked twice, the two may answer with another of both
         self.leaving = set()  # may have been put out
         self.left = set()
         self.ask({"do": "begin", "replicas": replicas, "voters": voters})
@@ -70,8 +70,9 @@ class Schedule:
         for link in news.split():
             sender, to = link.split(">")
             self.on_way[int(sender), int(to)].append(self.number)
-        leaders = [(int(state[1:].split("/")[0]), number)
-                   for number, state in enumerate(states.split("|")[0].split(), 1) if state[0] == "L"]
+        leaders = [
+            (int(state[1:].split("/")[0]), number) for number, state in enumerate(states.split("|")[0].split(), 1) if state[0] == "L"
+        ]
         leader = max(leaders)[1] if leaders else None
         if leader != self.leader:  # what it said when it led before is for the next rest: the answers differ
             for link in self.on_way:
@@ -110,8 +111,9 @@ def disturb(schedule, rng):
     chance = rng.random()
     if chance < 0.6 and links:
         kind = rng.random()
-        schedule.pass_on(*rng.choice(links), which=kind < 0.1, what="lose" if kind > 0.9 else "deliver",
-                         **({"again": True} if 0.1 < kind < 0.2 else {}))
+        schedule.pass_on(
+            *rng.choice(links), which=kind < 0.1, what="lose" if kind > 0.9 else "deliver", **({"again": True} if 0.1 < kind < 0.2 else {})
+        )
     elif chance < 0.7:
         schedule.do("propose", leader)
     elif chance < 0.75:
@@ -294,9 +296,12 @@ def difference(steps, ours, theirs):
         if same and our_rest and their_rest:
             our_known, their_known = our_rest[1].split(), their_rest[1].split()
             our_reads, their_reads = (dict(read.split("=") for read in rest[3].split()) for rest in (our_rest, their_rest))
-            same = (our_rest[0] == their_rest[0] and our_rest[2] == their_rest[2]
-                    and all(our_known[one] == their_known[one] for one in members)
-                    and all(our_reads[read] == their_reads[read] for read in our_reads.keys() & their_reads.keys()))
+            same = (
+                our_rest[0] == their_rest[0]
+                and our_rest[2] == their_rest[2]
+                and all(our_known[one] == their_known[one] for one in members)
+                and all(our_reads[read] == their_reads[read] for read in our_reads.keys() & their_reads.keys())
+            )
         if not same:
             return number, our, their
     return None
@@ -315,14 +320,14 @@ def disagree(steps, core):
 
 def shortest(steps, core):
     """What still differs when no step can be left out."""
-    steps = steps[:disagree(steps, core)[0] + 1]
+    steps = steps[: disagree(steps, core)[0] + 1]
     size = len(steps) // 2
     while size:
         at = len(steps) - size
         while at > 0:
-            fewer = steps[:at] + steps[at + size:]
+            fewer = steps[:at] + steps[at + size :]
             if found := disagree(fewer, core):
-                steps = fewer[:found[0] + 1]
+                steps = fewer[: found[0] + 1]
                 at = min(at, len(steps))
             at -= size
         size //= 2
@@ -331,8 +336,9 @@ def shortest(steps, core):
 
 def conversation(steps, ours, theirs):
     """Steps with both answers, to be read."""
-    return "".join(f"{json.dumps(step)}\n    core {our.partition(chr(9))[0]}\n    etcd {their}\n"
-                   for step, our, their in zip(steps, ours, theirs))
+    return "".join(
+        f"{json.dumps(step)}\n    core {our.partition(chr(9))[0]}\n    etcd {their}\n" for step, our, their in zip(steps, ours, theirs)
+    )
 
 
 class Beside(unittest.TestCase):
@@ -375,5 +381,9 @@ class Beside(unittest.TestCase):
         theirs = [run([etcd()], schedule.steps) for schedule in schedules]
         for bug in BUGS:
             with self.subTest(bug):
-                self.assertTrue(any(difference(schedule.steps, run([CORE, "--mutant", bug], schedule.steps), answers)
-                                    for schedule, answers in zip(schedules, theirs)))
+                self.assertTrue(
+                    any(
+                        difference(schedule.steps, run([CORE, "--mutant", bug], schedule.steps), answers)
+                        for schedule, answers in zip(schedules, theirs)
+                    )
+                )

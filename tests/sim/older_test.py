@@ -14,10 +14,30 @@ ROOMS = ("engine", "sync", "types", "access", "list", "ipld", "base")
 def build_library():
     """Both engines have the same names: this one keeps its own to itself."""
     released, library = older.build(), BUILD / "tests/sim/libolder.so"
-    subprocess.run([*os.environ.get("CXX", "c++").split(), "-std=c++20", "-O1", "-shared", "-fPIC", "-DPTWOP_RELEASED",
-                    f"-I{released / 'src'}", "-o", library, "older_daemon.cpp", "disk.cpp",
-                    *(released / f"build/src/{room}/lib{room}.a" for room in ROOMS), "-Wl,-Bsymbolic,--exclude-libs,ALL,-z,defs",
-                    "-lfmt", "-lsimdjson", "-lsodium", "-lzstd", "-lcrypto"], cwd=REPO / "tests/sim", check=True)
+    subprocess.run(
+        [
+            *os.environ.get("CXX", "c++").split(),
+            "-std=c++20",
+            "-O1",
+            "-shared",
+            "-fPIC",
+            "-DPTWOP_RELEASED",
+            f"-I{released / 'src'}",
+            "-o",
+            library,
+            "older_daemon.cpp",
+            "disk.cpp",
+            *(released / f"build/src/{room}/lib{room}.a" for room in ROOMS),
+            "-Wl,-Bsymbolic,--exclude-libs,ALL,-z,defs",
+            "-lfmt",
+            "-lsimdjson",
+            "-lsodium",
+            "-lzstd",
+            "-lcrypto",
+        ],
+        cwd=REPO / "tests/sim",
+        check=True,
+    )
     return library
 
 

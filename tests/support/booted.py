@@ -40,8 +40,7 @@ def cached_root(release=RELEASE, packages=PACKAGES):
 def install_into(folder):
     """Our programs, pages and units as `meson install` puts them, and the libraries that the root lacks."""
     root = cached_root()
-    subprocess.run(["meson", "install", "-C", BUILD, "--no-rebuild", "--quiet", "--destdir", folder], check=True,
-                   capture_output=True)
+    subprocess.run(["meson", "install", "-C", BUILD, "--no-rebuild", "--quiet", "--destdir", folder], check=True, capture_output=True)
     for line in subprocess.run(["ldd", PTWOPD, PTWOPCTL], check=True, capture_output=True, text=True).stdout.splitlines():
         if " => /" not in line:
             continue
@@ -79,9 +78,27 @@ class Machine:
         place.mkdir()
         self.log = folder / "console"
         with open(self.log, "wb") as log:
-            self.process = subprocess.Popen(["unshare", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc", "sh", "-c",
-                                             BOOT, "sh", self.group, place, programs, root or cached_root()], stdin=subprocess.DEVNULL,
-                                            stdout=log, stderr=log)
+            self.process = subprocess.Popen(
+                [
+                    "unshare",
+                    "--mount",
+                    "--pid",
+                    "--fork",
+                    "--kill-child",
+                    "--mount-proc",
+                    "sh",
+                    "-c",
+                    BOOT,
+                    "sh",
+                    self.group,
+                    place,
+                    programs,
+                    root or cached_root(),
+                ],
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+            )
         try:
             self.pid = self._find_systemd()
             subprocess.run(self.enter("systemctl", "is-system-running", "--wait"), capture_output=True, timeout=PATIENCE_S)
@@ -108,8 +125,13 @@ class Machine:
 
     def run(self, command, user="root", check=True, stdin=None):
         """A shell's command line there, as a unit of its own; the finished process."""
-        done = subprocess.run(self.enter("systemd-run", "-q", "--pipe", "--wait", f"--uid={user}", "sh", "-c", command),
-                              input=stdin, capture_output=True, text=True, timeout=PATIENCE_S)
+        done = subprocess.run(
+            self.enter("systemd-run", "-q", "--pipe", "--wait", f"--uid={user}", "sh", "-c", command),
+            input=stdin,
+            capture_output=True,
+            text=True,
+            timeout=PATIENCE_S,
+        )
         if check and done.returncode:
             raise AssertionError(f"{command}: {done.returncode}\n{done.stdout}{done.stderr}")
         return done

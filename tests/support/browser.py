@@ -22,10 +22,17 @@ class Browser:
         read_end, self.commands = os.pipe()
         self.answers, write_end = os.pipe()
         # Not sh, which knows no descriptors beyond 9.
-        command = (f"exec {PROGRAM} --headless=new --no-sandbox --disable-gpu --no-first-run --disable-background-networking "
-                   f"--remote-debugging-pipe --user-data-dir={profile} --window-size={width},{height} about:blank 3<&{read_end} 4>&{write_end}")
-        self.process = subprocess.Popen(["bash", "-c", command], pass_fds=(read_end, write_end), stdout=subprocess.DEVNULL,
-                                        stderr=subprocess.DEVNULL, start_new_session=True)
+        command = (
+            f"exec {PROGRAM} --headless=new --no-sandbox --disable-gpu --no-first-run --disable-background-networking "
+            f"--remote-debugging-pipe --user-data-dir={profile} --window-size={width},{height} about:blank 3<&{read_end} 4>&{write_end}"
+        )
+        self.process = subprocess.Popen(
+            ["bash", "-c", command],
+            pass_fds=(read_end, write_end),
+            stdout=subprocess.DEVNULL,
+            stderr=subprocess.DEVNULL,
+            start_new_session=True,
+        )
         os.close(read_end)
         os.close(write_end)
         self.unread, self.session = b"", None
@@ -87,8 +94,10 @@ class Browser:
 
     def type(self, selector, text):
         self.wait(f"!!document.querySelector({json.dumps(selector)})")
-        self.run(f"{{ const field = [...document.querySelectorAll({json.dumps(selector)})].at(-1); field.value = {json.dumps(text)}; "
-                 "field.dispatchEvent(new Event('input', {bubbles: true})); }")
+        self.run(
+            f"{{ const field = [...document.querySelectorAll({json.dumps(selector)})].at(-1); field.value = {json.dumps(text)}; "
+            "field.dispatchEvent(new Event('input', {bubbles: true})); }"
+        )
 
     def keys(self, *pressed):
         """Keys by their names, and text: where the keyboard is."""

@@ -51,12 +51,22 @@ class Machine:
         self.daemon_process = daemon.process
         self.environment = {key: value for key, value in os.environ.items() if not key.startswith("PTWOP_")} | {
             "PATH": f"{PTWOPCTL.parent.resolve()}:{PTWOPD.parent.resolve()}:{case.folder / 'bin'}:{os.environ['PATH']}",
-            "HOME": str(daemon.folder), "XDG_CONFIG_HOME": str(daemon.folder), "XDG_STATE_HOME": str(daemon.folder),
-            "PTWOP_DATA": str(daemon.data), "PTWOP_SOCKET": str(daemon.socket_path), "IPFS_PATH": str(node.folder)}
+            "HOME": str(daemon.folder),
+            "XDG_CONFIG_HOME": str(daemon.folder),
+            "XDG_STATE_HOME": str(daemon.folder),
+            "PTWOP_DATA": str(daemon.data),
+            "PTWOP_SOCKET": str(daemon.socket_path),
+            "IPFS_PATH": str(node.folder),
+        }
 
     def spawn(self, command, **streams):
-        return subprocess.Popen(["bash", "-c", "\n".join([*self.assignments, command])], env=self.environment,
-                                cwd=self.case.folder, stdin=subprocess.DEVNULL, **streams)
+        return subprocess.Popen(
+            ["bash", "-c", "\n".join([*self.assignments, command])],
+            env=self.environment,
+            cwd=self.case.folder,
+            stdin=subprocess.DEVNULL,
+            **streams,
+        )
 
     def start_daemon(self, command):
         self.daemon_process = self.spawn(f"exec {command}", stderr=subprocess.DEVNULL)

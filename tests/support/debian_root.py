@@ -51,11 +51,25 @@ def cached(release, packages, pins=""):
         with tempfile.NamedTemporaryFile("w") as options, tempfile.NamedTemporaryFile("w") as preferences:
             print(apt_options(), file=options, flush=True)
             print(pins, file=preferences, flush=True)
-            made = subprocess.run(["unshare", "--mount", "mmdebstrap", "--mode=root", "--variant=minbase", "--format=directory",
-                                   f"--aptopt={options.name}", f"--include={packages}",
-                                   f'--setup-hook=install -m 644 {preferences.name} "$1/etc/apt/preferences"',
-                                   release, fresh, *apt_sources(release)],
-                                  stdin=subprocess.DEVNULL, capture_output=True, text=True)
+            made = subprocess.run(
+                [
+                    "unshare",
+                    "--mount",
+                    "mmdebstrap",
+                    "--mode=root",
+                    "--variant=minbase",
+                    "--format=directory",
+                    f"--aptopt={options.name}",
+                    f"--include={packages}",
+                    f'--setup-hook=install -m 644 {preferences.name} "$1/etc/apt/preferences"',
+                    release,
+                    fresh,
+                    *apt_sources(release),
+                ],
+                stdin=subprocess.DEVNULL,
+                capture_output=True,
+                text=True,
+            )
         if made.returncode:
             raise unittest.SkipTest(f"no root of Debian {release} can be made: {made.stderr.strip()[-300:]}")
         (fresh / "etc/apt/apt.conf.d/99mmdebstrap").unlink(missing_ok=True)  # the options may hold a proxy's password
@@ -70,8 +84,22 @@ def extract(release, architecture, package, folder):
     """Unpacks a .deb into `folder`, with the packages that apt chooses for its dependencies and nothing else."""
     with tempfile.NamedTemporaryFile("w") as options:
         print(apt_options(), file=options, flush=True)
-        made = subprocess.run(["mmdebstrap", "--variant=extract", f"--mode={'chrootless' if os.geteuid() else 'root'}", "--skip=check/qemu",
-                               f"--architectures={architecture}", f"--aptopt={options.name}", f"--include={package}",
-                               f'--setup-hook=install -D "{package}" "$1{package}"', release, folder, *apt_sources(release)],
-                              stdin=subprocess.DEVNULL, capture_output=True, text=True)
+        made = subprocess.run(
+            [
+                "mmdebstrap",
+                "--variant=extract",
+                f"--mode={'chrootless' if os.geteuid() else 'root'}",
+                "--skip=check/qemu",
+                f"--architectures={architecture}",
+                f"--aptopt={options.name}",
+                f"--include={package}",
+                f'--setup-hook=install -D "{package}" "$1{package}"',
+                release,
+                folder,
+                *apt_sources(release),
+            ],
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            text=True,
+        )
     assert made.returncode == 0, made.stderr[-3000:]

@@ -20,8 +20,15 @@ USER, UID = "newcomer", 1000
 HOME = f"/home/{USER}"
 SHARED = "/mnt/shared"
 PROXY_VARIABLES = ("http_proxy", "https_proxy", "no_proxy", "HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY")
-REGISTRY_VARIABLES = (*PROXY_VARIABLES, "PIP_INDEX_URL", "PIP_EXTRA_INDEX_URL", "PIP_TRUSTED_HOST", "PIP_DEFAULT_TIMEOUT",
-                      "GOPROXY", "GOSUMDB")
+REGISTRY_VARIABLES = (
+    *PROXY_VARIABLES,
+    "PIP_INDEX_URL",
+    "PIP_EXTRA_INDEX_URL",
+    "PIP_TRUSTED_HOST",
+    "PIP_DEFAULT_TIMEOUT",
+    "GOPROXY",
+    "GOSUMDB",
+)
 
 # Arguments: an empty folder, the overlay's lower folders, a folder to share.
 START = f"""
@@ -124,9 +131,25 @@ class FreshSystem:
         for name in ("mounts", "empty"):
             (self.folder / name).mkdir()
         self.process = subprocess.Popen(
-            ["unshare", "--mount", "--pid", "--fork", "--kill-child", "bash", "-c", START, "bash", self.folder / "mounts",
-             f"{self.folder}/files:{self.root}", shared or self.folder / "empty"],
-            stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+            [
+                "unshare",
+                "--mount",
+                "--pid",
+                "--fork",
+                "--kill-child",
+                "bash",
+                "-c",
+                START,
+                "bash",
+                self.folder / "mounts",
+                f"{self.folder}/files:{self.root}",
+                shared or self.folder / "empty",
+            ],
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+        )
         if (line := self.process.stdout.readline()) != "ready\n":
             self.stop()
             raise unittest.SkipTest(f"this machine does not allow the namespaces or mounts of the test: {line.strip()}")
@@ -138,17 +161,41 @@ class FreshSystem:
     def _enter(self, *command):
         namespaces = f"/proc/{self.process.pid}/ns"
         # nsenter stays as the command's parent, and must outlive a Ctrl-C to report the command's exit code.
-        return ["env", "--ignore-signal=INT", "nsenter", f"--mount={namespaces}/mnt", f"--pid={namespaces}/pid_for_children",
-                "/usr/bin/env", "--default-signal=INT", "-i", "PATH=/usr/sbin:/usr/bin", *map(str, command)]
+        return [
+            "env",
+            "--ignore-signal=INT",
+            "nsenter",
+            f"--mount={namespaces}/mnt",
+            f"--pid={namespaces}/pid_for_children",
+            "/usr/bin/env",
+            "--default-signal=INT",
+            "-i",
+            "PATH=/usr/sbin:/usr/bin",
+            *map(str, command),
+        ]
 
     def _as_user(self, line, folder):
-        return self._enter("setpriv", "--reuid", USER, "--regid", USER, "--init-groups", "env", "--chdir", folder,
-                           *(f"{name}={value}" for name, value in self.environment.items()), "bash", "-c", line)
+        return self._enter(
+            "setpriv",
+            "--reuid",
+            USER,
+            "--regid",
+            USER,
+            "--init-groups",
+            "env",
+            "--chdir",
+            folder,
+            *(f"{name}={value}" for name, value in self.environment.items()),
+            "bash",
+            "-c",
+            line,
+        )
 
     def run(self, line, folder):
         """Runs a shell command as the user and returns its output."""
-        return subprocess.run(self._as_user(line, folder), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True,
-                              check=True, timeout=PATIENCE_S).stdout
+        return subprocess.run(
+            self._as_user(line, folder), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True, check=True, timeout=PATIENCE_S
+        ).stdout
 
     def terminal(self, line, folder, answers):
         """Starts a shell command as the user on a terminal, where sudo's prompt is answered too."""

@@ -64,7 +64,9 @@ class GatewayCase(fixtures.FolderCase):
             response = connection.getresponse()
             body = response.read()
         headers = {name: value for name, value in response.getheaders() if name != "Date"}
-        self.assertEqual((headers["X-Content-Type-Options"], headers["Content-Security-Policy"]), ("nosniff", "default-src 'none'; sandbox"))
+        self.assertEqual(
+            (headers["X-Content-Type-Options"], headers["Content-Security-Policy"]), ("nosniff", "default-src 'none'; sandbox")
+        )
         return response.status, headers, json.loads(body) if body and "json" in headers.get("Content-Type", "") else body
 
     def ask(self, *request, **more):
@@ -78,5 +80,12 @@ class GatewayCase(fixtures.FolderCase):
         wait_until(lambda: self.daemon.call("system.stats")["queues"]["in_flight"] == count)
 
     def ctl(self, *words, stdin=subprocess.DEVNULL, stderr=subprocess.PIPE):
-        return subprocess.run([PTWOPCTL, "--socket", self.daemon.socket_path, *words], stdin=stdin, stdout=subprocess.PIPE, stderr=stderr,
-                              text=True, timeout=PATIENCE_S, check=False)
+        return subprocess.run(
+            [PTWOPCTL, "--socket", self.daemon.socket_path, *words],
+            stdin=stdin,
+            stdout=subprocess.PIPE,
+            stderr=stderr,
+            text=True,
+            timeout=PATIENCE_S,
+            check=False,
+        )

@@ -28,9 +28,17 @@ def go_program(folder):
         go = run_or_skip("no suitable Go could be found or installed", [REPO / "scripts/kubo", "--go"]).strip()
         cache.mkdir(parents=True, exist_ok=True)
         with tempfile.TemporaryDirectory(dir=cache) as new:
-            run_or_skip(f"the Go modules of {folder} could not be downloaded", [go, "list", "-deps", "."], cwd=source,
-                        env={**os.environ, "GOTOOLCHAIN": "local"})
-            subprocess.run([go, "build", "-trimpath", "-buildvcs=false", "-o", f"{new}/new", "."], cwd=source, check=True,
-                           env={**os.environ, "GOTOOLCHAIN": "local"})
+            run_or_skip(
+                f"the Go modules of {folder} could not be downloaded",
+                [go, "list", "-deps", "."],
+                cwd=source,
+                env={**os.environ, "GOTOOLCHAIN": "local"},
+            )
+            subprocess.run(
+                [go, "build", "-trimpath", "-buildvcs=false", "-o", f"{new}/new", "."],
+                cwd=source,
+                check=True,
+                env={**os.environ, "GOTOOLCHAIN": "local"},
+            )
             os.replace(f"{new}/new", built)
     return built

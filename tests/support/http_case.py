@@ -19,8 +19,9 @@ class HttpCase(fixtures.FolderCase):
         cls.addClassCleanup(cls.shared.close)
         cls.port = free_port()
         folder = fixtures.temporary_folder(cls.shared)
-        cls.daemon = cls.shared.enter_context(Daemon(folder / "d", extra=["--http", f"127.0.0.1:{cls.port}", "--http-host", "db.test",
-                                                                          "--http-origin", "https://other.test"]))
+        cls.daemon = cls.shared.enter_context(
+            Daemon(folder / "d", extra=["--http", f"127.0.0.1:{cls.port}", "--http-host", "db.test", "--http-origin", "https://other.test"])
+        )
         for kind in ("kv", "doc", "count", "log", "raft", "sql"):
             cls.daemon.call("channel.create", name=kind, type=kind)
         cls.token = cls.daemon.call("token.add", name="all", role="admin")["token"]

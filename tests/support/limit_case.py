@@ -81,8 +81,11 @@ class LimitCase(unittest.TestCase):
         self.daemon = self.limited_daemon("d", extra=["--http", f"127.0.0.1:{self.port}"])
         self.schemas = Schemas()
         self.document = self.daemon.call("rpc.discover")
-        self.local = {method["name"] for method in self.document["methods"]
-                      if method.get("x-local") or any(param["schema"].get("$ref", "").endswith("/path") for param in method["params"])}
+        self.local = {
+            method["name"]
+            for method in self.document["methods"]
+            if method.get("x-local") or any(param["schema"].get("$ref", "").endswith("/path") for param in method["params"])
+        }
         self.token = self.daemon.call("token.add", name="clients", role="admin")["token"]
         self.clients = [Client(self, number) for number in range(CLIENTS)]
         self.pool = self.stack.enter_context(concurrent.futures.ThreadPoolExecutor(64))
@@ -141,4 +144,5 @@ class LimitCase(unittest.TestCase):
         def send(client):
             channel = {} if method == "query.run" else {"channel": dumps(client.channel(method.partition(".")[0]))}
             return client.send(method, request_text(method, {**channel, **params}))[0]
+
         return set(self.together(send))

@@ -18,8 +18,26 @@ ROOM = REQUEST_BYTES_MAX - 4096  # for one parameter; the rest of the request ne
 DEPTH = 56  # a request may be 64 levels deep, of which it needs up to 8 around a value
 INT64_MAX = 2**63 - 1
 LETTERS = [chr(code) for code in range(35, 127) if chr(code) not in "\\/"]
-UNDERSTOOD = {"type", "description", "default", "enum", "pattern", "minimum", "maximum", "minLength", "maxLength", "minItems", "maxItems",
-              "x-max-bytes", "items", "properties", "required", "additionalProperties", "anyOf", "oneOf"}
+UNDERSTOOD = {
+    "type",
+    "description",
+    "default",
+    "enum",
+    "pattern",
+    "minimum",
+    "maximum",
+    "minLength",
+    "maxLength",
+    "minItems",
+    "maxItems",
+    "x-max-bytes",
+    "items",
+    "properties",
+    "required",
+    "additionalProperties",
+    "anyOf",
+    "oneOf",
+}
 # For each pattern, the first of these that matches is used. {} is filled to reach the wanted length.
 STRING_FORMS = ("{}", "/{}", "/ptwop/b{}", "ptwop-ticket:b{}", "did:key:z6Mk{}", "/dns/{}")
 

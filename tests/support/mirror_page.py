@@ -39,7 +39,9 @@ class Files(http.server.SimpleHTTPRequestHandler):
 
 def serve_client(stack):
     """Serves the page, and returns its origin."""
-    return serve(stack, http.server.ThreadingHTTPServer(("127.0.0.1", 0), functools.partial(Files, directory=REPO / "rpc-schema/typescript")))
+    return serve(
+        stack, http.server.ThreadingHTTPServer(("127.0.0.1", 0), functools.partial(Files, directory=REPO / "rpc-schema/typescript"))
+    )
 
 
 class Tabs(Browser):
@@ -65,7 +67,9 @@ class Tabs(Browser):
 
     def do(self, body):
         """Runs the body of an async function."""
-        return self.run(f"Promise.race([(async () => {{ {body} }})(), new Promise((_, fail) => setTimeout(fail, {PATIENCE_S * 1000}, 'timed out'))])")
+        return self.run(
+            f"Promise.race([(async () => {{ {body} }})(), new Promise((_, fail) => setTimeout(fail, {PATIENCE_S * 1000}, 'timed out'))])"
+        )
 
 
 class Gateway(http.server.ThreadingHTTPServer):
@@ -106,7 +110,9 @@ class Forwarder(http.server.BaseHTTPRequestHandler):
 
         def forward():
             with contextlib.closing(http.client.HTTPConnection("127.0.0.1", gateway.port, timeout=PATIENCE_S)) as daemon:
-                daemon.request("POST", "/rpc", body, {name: self.headers[name] for name in ("Authorization", "Content-Type") if self.headers[name]})
+                daemon.request(
+                    "POST", "/rpc", body, {name: self.headers[name] for name in ("Authorization", "Content-Type") if self.headers[name]}
+                )
                 return json.loads(daemon.getresponse().read())
 
         with contextlib.suppress(OSError, http.client.HTTPException):

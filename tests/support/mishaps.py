@@ -80,12 +80,14 @@ class Mishaps:
 
     def change(self, daemon, method, **params):
         """Repeats a change of voters that an election or a slow voter has interrupted."""
+
         def done():
             try:
                 return daemon.call(method, channel=self.channel, timeout_ms=20_000, **params)
             except RpcError as error:
                 if error.code not in (601, 602, -32001) and "would have no quorum" not in error.message:
                     raise
+
         wait_until(done)
 
     def add(self, victim, admin):
@@ -121,6 +123,7 @@ class Mishaps:
             victim.process.wait()
             victim.kill()  # closes the connection
             victim.start().call("channel.join", address=self.address, name=self.channel)
+
         self.lose_state(victim, witness, third, come_back)
 
     def restore_from_backup(self, victim, witness, third):

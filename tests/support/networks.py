@@ -156,7 +156,21 @@ class World(Namespace):
         self.spawn([*self.prefix, "vde_switch", "--hub", "--tap", far, "--sock", wire])
         wait_until((wire / "ctl").exists)
         loss = ["-l", str(loss_percent)] if loss_percent else []
-        self.spawn([*self.prefix, "sh", "-c", 'exec "$@" 2>/dev/null', "-", "wirefilter", "-v", f"{wire}:tap://{near}", "-d", str(round_trip_ms // 2), *loss])
+        self.spawn(
+            [
+                *self.prefix,
+                "sh",
+                "-c",
+                'exec "$@" 2>/dev/null',
+                "-",
+                "wirefilter",
+                "-v",
+                f"{wire}:tap://{near}",
+                "-d",
+                str(round_trip_ms // 2),
+                *loss,
+            ]
+        )
 
     def throttle(self, host, rate="1mbit"):
         for namespace, interface in ((host, "eth0"), (self, host.cable)):

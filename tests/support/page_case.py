@@ -33,7 +33,9 @@ class BrowserCase(fixtures.FolderCase):
         self.page.wait(f"document.body.innerText.includes({text!r})")
 
     def rows(self, within="main"):
-        return self.page.run(f"[...document.querySelectorAll({within + ' tbody tr'!r})].map((row) => [...row.cells].map((cell) => cell.innerText))")
+        return self.page.run(
+            f"[...document.querySelectorAll({within + ' tbody tr'!r})].map((row) => [...row.cells].map((cell) => cell.innerText))"
+        )
 
     def wait_rows(self, expected, columns=slice(None), within="main"):
         with contextlib.suppress(AssertionError):

@@ -67,10 +67,7 @@ def module_facts(module):
         if hasattr(module, "__all__"):
             public = name in module.__all__
         else:
-            public = is_class and (
-                value.__module__ == module.__name__
-                or name in (*ptwop.__all__, *INTERNAL)
-            )
+            public = is_class and (value.__module__ == module.__name__ or name in (*ptwop.__all__, *INTERNAL))
         if public and not name.startswith("_"):
             yield f"{full_name} exists"
             if is_class and name not in INTERNAL:

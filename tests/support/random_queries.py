@@ -10,8 +10,35 @@ import sqlite3
 from daemon import RpcError
 
 NUMBERS = [0, 1, 1, 2, 5, -1, 10, 1.0, 1.5, -0.5, 2**53, 2**53 + 1, float(2**53), 2**63 - 1, 1e300]
-TEXTS = ["1", "1", "01", "1.0", " 1", "1 ", "+1", "1e0", "2", "5", "10", "-1", ".5", "1.5", "1x", "!", "a", "a", "A", "a ", "ab", "Ab", "b", "ü",
-         "[1]", "x" * 300 + "1", "x" * 300 + "2"]
+TEXTS = [
+    "1",
+    "1",
+    "01",
+    "1.0",
+    " 1",
+    "1 ",
+    "+1",
+    "1e0",
+    "2",
+    "5",
+    "10",
+    "-1",
+    ".5",
+    "1.5",
+    "1x",
+    "!",
+    "a",
+    "a",
+    "A",
+    "a ",
+    "ab",
+    "Ab",
+    "b",
+    "ü",
+    "[1]",
+    "x" * 300 + "1",
+    "x" * 300 + "2",
+]
 SCALARS = [*NUMBERS, *TEXTS, "", None, None]
 VALUES = [*SCALARS, b"1", b"a", b""]
 JSON_VALUES = [*SCALARS, True, False, [1], [], {"x": 1}, {"x": "1"}, ["a", None]]
@@ -24,7 +51,10 @@ PARTITIONS = ("main", "a", "A", "1", "01")
 # In the reference, all partitions are one table, and {p} stands for its column `partition`.
 VIEWS = {
     "plain": ("SELECT {p} a, b, c FROM {t}", "abc"),
-    "computed": ("SELECT {p} a + 0 AS a, b COLLATE NOCASE AS b, CAST(c AS TEXT) AS c, CAST(a AS INT) AS d, CAST(b AS REAL) AS e, +c AS f FROM {u}", "abcdef"),
+    "computed": (
+        "SELECT {p} a + 0 AS a, b COLLATE NOCASE AS b, CAST(c AS TEXT) AS c, CAST(a AS INT) AS d, CAST(b AS REAL) AS e, +c AS f FROM {u}",
+        "abcdef",
+    ),
     "grouped": ("SELECT {p} id % 3 AS a, count(*) AS b FROM {t} GROUP BY {p} id % 3", "ab"),
     "doubled": ("SELECT {p} a, b FROM {t} UNION ALL SELECT {p} a, b FROM {t}", "ab"),
 }
@@ -77,7 +107,9 @@ class World:
         values = {key: choice([1, 2, 10, 1.5, "a", None, [1]]) for key in keys}
         call("kv.batch", channel=names["kv"], ops=[{"put": {"key": key, "value": value}} for key, value in values.items()])
         self.copy(names["kv"], ["key TEXT", "value TEXT"], [(key, json.dumps(value)) for key, value in values.items()])
-        self.copy(names["log"], ["id TEXT", "value TEXT"], [(call("log.add", channel=names["log"], value=n)["id"], str(n)) for n in (1, 5, 1)])
+        self.copy(
+            names["log"], ["id TEXT", "value TEXT"], [(call("log.add", channel=names["log"], value=n)["id"], str(n)) for n in (1, 5, 1)]
+        )
         sums = {key: choice([1, 2, 5, -1, 10]) for key in keys[:5]}
         for key, by in sums.items():
             call("count.add", channel=names["count"], key=key, by=by)
@@ -107,7 +139,9 @@ class World:
                 its.extend({"sql": f"INSERT INTO {table} VALUES (?, ?, ?, ?)", "args": [to_json(value) for value in row]} for row in rows)
         sources = [Source(f'"{channel}.{table}"', ["partition", "id", *"abc", *"abc"]) for table in "tu"]
         for name, (select, columns) in VIEWS.items():
-            self.reference.execute(f'CREATE VIEW "{channel}.{name}" AS ' + select.format(p="partition,", t=sources[0].name, u=sources[1].name))
+            self.reference.execute(
+                f'CREATE VIEW "{channel}.{name}" AS ' + select.format(p="partition,", t=sources[0].name, u=sources[1].name)
+            )
             for its in statements.values():
                 its.append({"sql": f"CREATE VIEW {name} AS " + select.format(p="", t="t", u="u")})
             sources.append(Source(f'"{channel}.{name}"', ["partition", *columns, *columns]))
@@ -128,7 +162,10 @@ class World:
     def operand(self, columns):
         choice = self.random.choice
         text = choice(columns) if columns and self.random.random() < 0.8 else self.constant(VALUES)
-        return choice([text] * 12 + [f"+{text}", f"CAST({text} AS {choice(['INT', 'TEXT', 'REAL', 'NUMERIC'])})", f"{text} COLLATE {choice(COLLATIONS)}"])
+        return choice(
+            [text] * 12
+            + [f"+{text}", f"CAST({text} AS {choice(['INT', 'TEXT', 'REAL', 'NUMERIC'])})", f"{text} COLLATE {choice(COLLATIONS)}"]
+        )
 
     def condition(self, columns, others, sources, depth=2):
         """Compares one of `columns` with `others` or with constants."""
@@ -148,7 +185,12 @@ class World:
         inner = [f"s{depth}.{column}" for column in source.columns]
         if kind < 13 and self.random.random() < 0.5:
             pair = f"{self.operand(inner)}, {self.operand(inner)}"
-            right = choice([f"IN (SELECT {pair} FROM {source.name} s{depth})", f"{choice(COMPARISONS)} ({self.operand(others)}, {self.operand(others)})"])
+            right = choice(
+                [
+                    f"IN (SELECT {pair} FROM {source.name} s{depth})",
+                    f"{choice(COMPARISONS)} ({self.operand(others)}, {self.operand(others)})",
+                ]
+            )
             return f"({left}, {self.operand(columns)}) {right}"
         if kind < 14:
             return f"{left} {choice(['IN', 'IN', 'NOT IN'])} (SELECT {self.operand(inner)} FROM {source.name} s{depth})"
@@ -226,5 +268,6 @@ def query_run(connection):
 
 
 def all_partitions(connection, channel):
-    return lambda sql, args: connection.call("sql.query", channel=channel, partition="*", sql=sql.replace(f'"{channel}.', '"'), args=args,
-                                             limit=100_000, timeout_ms=60_000)["rows"]
+    return lambda sql, args: connection.call(
+        "sql.query", channel=channel, partition="*", sql=sql.replace(f'"{channel}.', '"'), args=args, limit=100_000, timeout_ms=60_000
+    )["rows"]

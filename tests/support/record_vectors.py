@@ -94,7 +94,15 @@ class Key:
 
 def channel_of(creator):
     """The address of a public `owned` channel, and a CAR file that holds its manifest."""
-    fields = {"kind": "manifest", "salt": bytes(range(16)), "type": "owned", "public": True, "created": TIME_MS, "creator": creator.public, "version": 1}
+    fields = {
+        "kind": "manifest",
+        "salt": bytes(range(16)),
+        "type": "owned",
+        "public": True,
+        "created": TIME_MS,
+        "creator": creator.public,
+        "version": 1,
+    }
     block = cbor({**fields, "signature": creator.sign(b"ptwop/manifest/1\0" + cbor(fields))})
     cid = cid_of(block)
     header, section = cbor({"roots": [link(cid)], "version": 1}), cid + block
@@ -112,9 +120,17 @@ def valid(address, name, author, rest, *value, time_ms=TIME_MS, expires_ms=None)
     fields = ["put" if value else "del", key, time_ms, *value, *([expires_ms] if expires_ms else [])]
     message = message_of(address, fields)
     record = cbor([*fields, author.sign(message)])
-    return {"name": name, "author": author.name, "key": key, "time_ms": time_ms, **({"value_json": dag_json(*value)} if value else {"deleted": True}),
-            **({"expires_ms": expires_ms} if expires_ms else {}),
-            "signed_hex": message.hex(), "record": base64url(record), "sha256_hex": hashlib.sha256(record).hexdigest()}
+    return {
+        "name": name,
+        "author": author.name,
+        "key": key,
+        "time_ms": time_ms,
+        **({"value_json": dag_json(*value)} if value else {"deleted": True}),
+        **({"expires_ms": expires_ms} if expires_ms else {}),
+        "signed_hex": message.hex(),
+        "record": base64url(record),
+        "sha256_hex": hashlib.sha256(record).hexdigest(),
+    }
 
 
 def valid_records(address, alice, bob):
@@ -217,8 +233,11 @@ def invalid_records(address, alice, bob, creator):
         "tag other than 42": with_value("c101"),
         "link without a CID": signed([*put[:3], link(b"hello")]),
     }
-    return [{"name": name, "error": error, "record": base64url(record)}
-            for error, records in (("not_author", not_author), ("invalid_params", malformed)) for name, record in records.items()]
+    return [
+        {"name": name, "error": error, "record": base64url(record)}
+        for error, records in (("not_author", not_author), ("invalid_params", malformed))
+        for name, record in records.items()
+    ]
 
 
 def vectors():
@@ -226,9 +245,14 @@ def vectors():
     address, car = channel_of(creator)
     tie = [valid(address, f"tie: {value}", alice, "tie", value) for value in ("heads", "tails")]
     loser, winner = sorted(tie, key=lambda one: one["sha256_hex"])
-    return {"authors": {key.name: key.describe() for key in keys}, "address": address, "channel_car_hex": car.hex(),
-            "valid": valid_records(address, alice, bob), "tie": {"loser": loser, "winner": winner},
-            "invalid": invalid_records(address, alice, bob, creator)}
+    return {
+        "authors": {key.name: key.describe() for key in keys},
+        "address": address,
+        "channel_car_hex": car.hex(),
+        "valid": valid_records(address, alice, bob),
+        "tie": {"loser": loser, "winner": winner},
+        "invalid": invalid_records(address, alice, bob, creator),
+    }
 
 
 if __name__ == "__main__":

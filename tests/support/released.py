@@ -18,11 +18,31 @@ from daemon import REPO, Daemon, wait_until
 
 STATES = REPO / "tests/released"
 OF_A_CHANNEL = ("address", "type", "nodes", "readable", "writable")
-OF_AN_ENTRY = {"log": ("id", "value", "writer", "time_ms"), "kv": ("key", "value"), "count": ("key", "value"),
-               "doc": ("id", "value", "writer", "time_ms"), "raft": ("key", "value", "version"),
-               "owned": ("key", "value", "writer", "time_ms")}
-VALUES = [None, True, 0, -1, 2**63 - 1, -(2**63), 1.5, -0.0, 1e300, "", 'ü\n"\\', "日本語", [1, [2, {"a": None}]],
-          {"b": {"/": {"bytes": "aGVsbG8"}}}, "x" * 5000]
+OF_AN_ENTRY = {
+    "log": ("id", "value", "writer", "time_ms"),
+    "kv": ("key", "value"),
+    "count": ("key", "value"),
+    "doc": ("id", "value", "writer", "time_ms"),
+    "raft": ("key", "value", "version"),
+    "owned": ("key", "value", "writer", "time_ms"),
+}
+VALUES = [
+    None,
+    True,
+    0,
+    -1,
+    2**63 - 1,
+    -(2**63),
+    1.5,
+    -0.0,
+    1e300,
+    "",
+    'ü\n"\\',
+    "日本語",
+    [1, [2, {"a": None}]],
+    {"b": {"/": {"bytes": "aGVsbG8"}}},
+    "x" * 5000,
+]
 
 
 def states():
@@ -57,10 +77,14 @@ def show(daemon, name):
         if not page["next"]:
             break
         after = {"after": page["next"]}
-    return {**{field: info[field] for field in OF_A_CHANNEL},
-            "entries": [{field: entry[field] for field in OF_AN_ENTRY.get(info["type"], entry)} for entry in entries],
-            "members": [{field: member[field] for field in ("id", "role", "since_ms")}
-                        for member in daemon.call("channel.members", channel=name)["members"]]}
+    return {
+        **{field: info[field] for field in OF_A_CHANNEL},
+        "entries": [{field: entry[field] for field in OF_AN_ENTRY.get(info["type"], entry)} for entry in entries],
+        "members": [
+            {field: member[field] for field in ("id", "role", "since_ms")}
+            for member in daemon.call("channel.members", channel=name)["members"]
+        ],
+    }
 
 
 def show_all(daemon):
@@ -71,8 +95,15 @@ def show_all(daemon):
 def write(daemon):
     """A channel of each type, private and public, with entries replaced and deleted, and others in them."""
     reader = "did:key:z6MkhaXgBZDvotDkL5257faiztiGiC2QtKLGpbnnEGta2doK"
-    for name, kind, public in (("settings", "kv", False), ("open notes é", "kv", True), ("events", "log", False),
-                               ("visits", "count", False), ("config", "doc", False), ("seats", "raft", False), ("shop", "sql", False)):
+    for name, kind, public in (
+        ("settings", "kv", False),
+        ("open notes é", "kv", True),
+        ("events", "log", False),
+        ("visits", "count", False),
+        ("config", "doc", False),
+        ("seats", "raft", False),
+        ("shop", "sql", False),
+    ):
         daemon.call("channel.create", name=name, type=kind, public=public)
     daemon.call("channel.grant", channel="settings", id=reader, role="read")
     daemon.call("channel.grant", channel="events", id=reader, role="admin")
@@ -82,15 +113,16 @@ def write(daemon):
         daemon.call("kv.batch", channel=name, ops=[{"put": {"key": f"batch {i}", "value": i}} for i in range(20)])
         for i in range(0, 40, 3):
             daemon.call("kv.del", channel=name, key=f"key/{i}/ß")
-    ids = [daemon.call("log.add", channel="events", value={"i": i, "v": VALUES[i % len(VALUES)]})["id"]
-           for i in range(120)]
+    ids = [daemon.call("log.add", channel="events", value={"i": i, "v": VALUES[i % len(VALUES)]})["id"] for i in range(120)]
     for one in ids[::17]:
         daemon.call("log.del", channel="events", id=one)
     for i in range(100):
         daemon.call("count.add", channel="visits", key=f"page {i % 9}", by=i * i)
     for i in range(60):
         daemon.call("doc.put", channel="config", id=f"service {i % 20}", value={"port": i, "more": {"v": VALUES[i % len(VALUES)]}})
-        daemon.call("doc.patch", channel="config", id=f"service {i % 25}", patch={"port": None, "more": {f"field {i}": i, "text": "x" * 200 * i}})
+        daemon.call(
+            "doc.patch", channel="config", id=f"service {i % 25}", patch={"port": None, "more": {f"field {i}": i, "text": "x" * 200 * i}}
+        )
     for i in range(0, 20, 3):
         daemon.call("doc.del", channel="config", id=f"service {i}")
     daemon.call("doc.patch", channel="config", id="service 3", patch={"begun": "anew"})
@@ -100,10 +132,23 @@ def write(daemon):
     for i in range(0, 50, 7):
         daemon.call("raft.del", channel="seats", key=f"seat {i}")
     daemon.call("raft.lock", channel="seats", name="for ever", ttl_ms=30 * 24 * 3600 * 1000)
-    daemon.call("sql.migrate", channel="shop", version=1, statements=[{"sql": "CREATE TABLE people(id INTEGER PRIMARY KEY, name, more)"}, {"sql": "CREATE INDEX by_name ON people(name)"}])
+    daemon.call(
+        "sql.migrate",
+        channel="shop",
+        version=1,
+        statements=[{"sql": "CREATE TABLE people(id INTEGER PRIMARY KEY, name, more)"}, {"sql": "CREATE INDEX by_name ON people(name)"}],
+    )
     for i in range(20):
-        daemon.call("sql.exec", channel="shop", partition=("main", "south")[i % 2], request=f"request {i}",
-                    statements=[{"sql": "INSERT INTO people VALUES (?, ?, zeroblob(? * 40))", "args": [i, f"somebody {i}", i]}, {"sql": "DELETE FROM people WHERE id % 7 = 3"}])
+        daemon.call(
+            "sql.exec",
+            channel="shop",
+            partition=("main", "south")[i % 2],
+            request=f"request {i}",
+            statements=[
+                {"sql": "INSERT INTO people VALUES (?, ?, zeroblob(? * 40))", "args": [i, f"somebody {i}", i]},
+                {"sql": "DELETE FROM people WHERE id % 7 = 3"},
+            ],
+        )
     with daemon.connect() as connection:
         for i in range(6):
             connection.call("doc.put", channel="config", id=f"held {i}", value={"i": i}, held=True)
@@ -124,10 +169,16 @@ def write_owned(daemon):
     for name, public in (("board", True), ("private board", False)):
         address = daemon.call("channel.create", name=name, type="owned", public=public)["address"]
         ada, bob, spammer, pardoned = authors = [Author.create() for _ in range(4)]
-        records = [author.sign(address, f"{author.prefix}post/{i % 5}/ß", VALUES[(i + 4 * number) % len(VALUES)])
-                   for number, author in enumerate(authors) for i in range(8)]
-        records += [ada.sign_deletion(address, f"{ada.prefix}post/1/ß"), ada.sign(address, ada.prefix + "expires", 1, expires_ms=2**53 - 1),
-                    ada.sign(address, f"{ada.prefix}post/2/ß", "expired", expires_ms=int(time.time() * 1000))]
+        records = [
+            author.sign(address, f"{author.prefix}post/{i % 5}/ß", VALUES[(i + 4 * number) % len(VALUES)])
+            for number, author in enumerate(authors)
+            for i in range(8)
+        ]
+        records += [
+            ada.sign_deletion(address, f"{ada.prefix}post/1/ß"),
+            ada.sign(address, ada.prefix + "expires", 1, expires_ms=2**53 - 1),
+            ada.sign(address, f"{ada.prefix}post/2/ß", "expired", expires_ms=int(time.time() * 1000)),
+        ]
         for record in records:
             assert daemon.call("owned.relay", channel=name, record=record)["status"] == "stored"
         daemon.call("kv.del", channel=name, key=f"{bob.prefix}post/3/ß")

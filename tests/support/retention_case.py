@@ -29,8 +29,12 @@ class RetentionCase(FolderCase):
         self.machines = []
 
     def machine(self, name, kubo=None):
-        daemon = self.daemon(name, kubo, extra=["--trust-clock-after", "0"], environment={
-            "LD_PRELOAD": str(BUILD / "tests/live/libwrong_clock.so"), "PTWOP_WRONG_CLOCK": str(self.folder / "clock")})
+        daemon = self.daemon(
+            name,
+            kubo,
+            extra=["--trust-clock-after", "0"],
+            environment={"LD_PRELOAD": str(BUILD / "tests/live/libwrong_clock.so"), "PTWOP_WRONG_CLOCK": str(self.folder / "clock")},
+        )
         self.machines.append(daemon)
         return daemon
 
@@ -68,8 +72,11 @@ class RetentionCase(FolderCase):
 
     def findings(self, daemon, verdict):
         """The text of doctor's findings about channels."""
-        return "\n".join(one["text"] for one in json.loads(daemon.ctl("--json", "doctor").stdout)
-                         if (one["check"], one["verdict"]) == ("channel", verdict))
+        return "\n".join(
+            one["text"]
+            for one in json.loads(daemon.ctl("--json", "doctor").stdout)
+            if (one["check"], one["verdict"]) == ("channel", verdict)
+        )
 
     def assert_forgotten(self, daemon, method, **params):
         with self.assertRaises(RpcError) as caught:

@@ -15,8 +15,28 @@ from daemon import PATIENCE_S
 def certificate(folder):
     """A self-signed certificate for `localhost`, with its key, in one file."""
     path = folder / "localhost.pem"
-    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-subj", "/CN=localhost",
-                    "-addext", "subjectAltName=DNS:localhost", "-keyout", path, "-out", path], check=True, capture_output=True)
+    subprocess.run(
+        [
+            "openssl",
+            "req",
+            "-x509",
+            "-newkey",
+            "ec",
+            "-pkeyopt",
+            "ec_paramgen_curve:prime256v1",
+            "-nodes",
+            "-subj",
+            "/CN=localhost",
+            "-addext",
+            "subjectAltName=DNS:localhost",
+            "-keyout",
+            path,
+            "-out",
+            path,
+        ],
+        check=True,
+        capture_output=True,
+    )
     return path
 
 
@@ -26,9 +46,11 @@ def response(status, body=b"<html>from the proxy</html>"):
 
 def replace_answer(status):
     """A step: the daemon carries the request out, but the client gets the proxy's own page."""
+
     def step(request, forward):
         forward()
         return response(status)
+
     return step
 
 
@@ -39,8 +61,9 @@ def refuse(status):
 
 def answer_error(code, retryable=True):
     """A step: a JSON-RPC error, as if from the daemon."""
-    return lambda request, forward: response(200, json.dumps(
-        {"id": request["id"], "error": {"code": code, "message": "Scripted.", "data": {"retryable": retryable}}}).encode())
+    return lambda request, forward: response(
+        200, json.dumps({"id": request["id"], "error": {"code": code, "message": "Scripted.", "data": {"retryable": retryable}}}).encode()
+    )
 
 
 class ScriptedProxy(http.server.ThreadingHTTPServer):
@@ -77,7 +100,12 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
         def forward():
             with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.server.daemon_port, timeout=PATIENCE_S)) as daemon:
-                daemon.request("POST", self.path, body, {name: self.headers[name] for name in ("Authorization", "Content-Type") if name in self.headers})
+                daemon.request(
+                    "POST",
+                    self.path,
+                    body,
+                    {name: self.headers[name] for name in ("Authorization", "Content-Type") if name in self.headers},
+                )
                 return daemon.getresponse().read()
 
         step = self.server.script.popleft() if self.server.script else None

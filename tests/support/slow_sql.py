@@ -17,9 +17,7 @@ SLOW = {
 }
 
 NEAR_MATCH = "hex(zeroblob(250000)) || '1'"
-WIDE_OBJECTS = [
-    json.dumps({"in": {f"{prefix}{i}": 0 for i in range(35_000)}}) for prefix in "ab"
-]
+WIDE_OBJECTS = [json.dumps({"in": {f"{prefix}{i}": 0 for i in range(35_000)}}) for prefix in "ab"]
 # Each has a statement, its arguments and its result.
 QUADRATIC_IN_SQLITE = (
     (f"select instr({ZEROS}, {NEAR_MATCH})", [], 0),

@@ -20,14 +20,28 @@ class Sites:
         self.folder = shutil.copytree(REPO / "tests/support/sites", folder / "sites")
 
     def environment(self, daemon, **more):
-        return {"PATH": f"{PTWOPCTL.parent}:{os.environ['PATH']}", "HOME": str(self.folder),
-                "PYTHONPATH": f"{REPO}/rpc-schema/python:{self.folder}", "PYTHONDONTWRITEBYTECODE": "1",
-                "DJANGO_SETTINGS_MODULE": "settings", "PTWOP_SOCKET": str(daemon.socket_path), **more}
+        return {
+            "PATH": f"{PTWOPCTL.parent}:{os.environ['PATH']}",
+            "HOME": str(self.folder),
+            "PYTHONPATH": f"{REPO}/rpc-schema/python:{self.folder}",
+            "PYTHONDONTWRITEBYTECODE": "1",
+            "DJANGO_SETTINGS_MODULE": "settings",
+            "PTWOP_SOCKET": str(daemon.socket_path),
+            **more,
+        }
 
     def run(self, daemon, *arguments, fails=False, stdin="", **environment):
         """Runs Python. Returns its output, including standard error."""
-        done = subprocess.run([self.python, *arguments], cwd=self.folder, env=self.environment(daemon, **environment), input=stdin, text=True,
-                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=LIMIT_S)
+        done = subprocess.run(
+            [self.python, *arguments],
+            cwd=self.folder,
+            env=self.environment(daemon, **environment),
+            input=stdin,
+            text=True,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            timeout=LIMIT_S,
+        )
         assert bool(done.returncode) == fails, done.stdout
         return done.stdout
 
@@ -37,9 +51,22 @@ class Sites:
     def serve(self, stack, daemon, module, **environment):
         """Starts gunicorn with two forked workers of four threads. Returns its URL."""
         with socket.create_server(("127.0.0.1", 0)) as listener:
-            server = subprocess.Popen([self.python, "-m", "gunicorn", "--preload", "--workers=2", "--threads=4", "--log-level=warning",
-                                       f"--bind=fd://{listener.fileno()}", f"{module}:app"],
-                                      cwd=self.folder, env=self.environment(daemon, **environment), pass_fds=[listener.fileno()])
+            server = subprocess.Popen(
+                [
+                    self.python,
+                    "-m",
+                    "gunicorn",
+                    "--preload",
+                    "--workers=2",
+                    "--threads=4",
+                    "--log-level=warning",
+                    f"--bind=fd://{listener.fileno()}",
+                    f"{module}:app",
+                ],
+                cwd=self.folder,
+                env=self.environment(daemon, **environment),
+                pass_fds=[listener.fileno()],
+            )
             stack.callback(server.wait)
             stack.callback(server.terminate)
             return f"http://127.0.0.1:{listener.getsockname()[1]}"

@@ -49,7 +49,17 @@ ROWS = {
     "types/raft.cpp": ["`raft.txn`"],
 }
 # These check input from Kubo and peers, or report a passing condition that is not a limit.
-NOT_REQUESTS = ("access/key_file.cpp", "engine/blocks/", "engine/common/directory.cpp", "engine/turn.cpp", "kubo/", "list/", "net/", "store/", "sync/")
+NOT_REQUESTS = (
+    "access/key_file.cpp",
+    "engine/blocks/",
+    "engine/common/directory.cpp",
+    "engine/turn.cpp",
+    "kubo/",
+    "list/",
+    "net/",
+    "store/",
+    "sync/",
+)
 UNITS = {"KiB": 1 << 10, "MiB": 1 << 20, "s": 1000, "minutes": 60_000, "days": 86_400_000, "years": 366 * 86_400_000}
 
 
@@ -67,8 +77,12 @@ def limits_in(schema, definitions):
 
 class Table(unittest.TestCase):
     def test_every_file_that_refuses_has_its_rows(self):
-        sources = {str(path.relative_to(REPO / "src")) for pattern in ("*.cpp", "*.h") for path in (REPO / "src").rglob(pattern)
-                   if REFUSAL.search(path.read_text())}
+        sources = {
+            str(path.relative_to(REPO / "src"))
+            for pattern in ("*.cpp", "*.h")
+            for path in (REPO / "src").rglob(pattern)
+            if REFUSAL.search(path.read_text())
+        }
         refusing = {name for name in sources if not name.startswith(NOT_REQUESTS)}
         self.assertEqual(refusing, set(ROWS), "Add the limit to src/manual/limits.md, and name its row in ROWS.")
         for name, rows in ROWS.items():
@@ -80,8 +94,14 @@ class Table(unittest.TestCase):
         stated |= {2**53 - 1} if "2⁵³ − 1" in TABLE else set()
         definitions = json.loads((REPO / "rpc-schema/common.json").read_text())["$defs"]
         nouns = [json.loads(path.read_text()) for path in (REPO / "rpc-schema").glob("*.json")]
-        limits = {(method["name"], param["name"], limit) for noun in nouns if isinstance(noun, list) for method in noun
-                  for param in method["params"] for limit in limits_in(param["schema"], definitions)}
+        limits = {
+            (method["name"], param["name"], limit)
+            for noun in nouns
+            if isinstance(noun, list)
+            for method in noun
+            for param in method["params"]
+            for limit in limits_in(param["schema"], definitions)
+        }
         self.assertGreater(len(limits), 100)
         self.assertEqual({one for one in limits if one[2] not in stated}, set())
 

@@ -13,8 +13,13 @@ PAGE_IN_COMMENT = re.compile(r'([\w./-]*\b[\w-]+\.md)(?:, "([^"]+)")?')
 
 
 def files(*patterns):
-    listed = subprocess.run(["git", "ls-files", "--cached", "--others", "--exclude-standard", "--", *patterns],
-                            cwd=REPO, check=True, capture_output=True, text=True).stdout
+    listed = subprocess.run(
+        ["git", "ls-files", "--cached", "--others", "--exclude-standard", "--", *patterns],
+        cwd=REPO,
+        check=True,
+        capture_output=True,
+        text=True,
+    ).stdout
     return [REPO / name for name in listed.splitlines() if (REPO / name).exists()]
 
 
@@ -26,8 +31,7 @@ def anchors(page):
 
 def exists(name):
     """Pages name a file of src/ by its room, and a pair of files without their ending."""
-    return any((REPO / folder / (name + ending)).exists()
-               for folder in ("", "src") for ending in ("", ".h", ".cpp", ".py"))
+    return any((REPO / folder / (name + ending)).exists() for folder in ("", "src") for ending in ("", ".h", ".cpp", ".py"))
 
 
 class Pages(unittest.TestCase):

@@ -1,4 +1,5 @@
 """PtwopDB for Python: `ptwop.Client().kv.put("notes", "greeting", "hello")`."""
+
 from ptwop import errors
 from ptwop.author import Author, Record
 from ptwop.changes import Change

@@ -1,4 +1,5 @@
 """Signs and verifies the records of `owned` channels. Needs PyNaCl, the package's extra `author`."""
+
 import dataclasses
 import hashlib
 import importlib

@@ -9,6 +9,7 @@ Keys in the channel, all below `cache:PREFIX/`:
 Each write of a split value has a new ID and stores its parts before its entry, so writers never
 share parts. The MAC covers the key and the whole value.
 """
+
 import contextlib
 import dataclasses
 import functools
@@ -75,8 +76,17 @@ class Store:
     `add` and `update` are atomic among the clients of one daemon.
     """
 
-    def __init__(self, channel: str, prefix: str, secrets: Sequence[str | bytes], *, socket: str = "", url: str = "", token: str = "",
-                 timeout_s: float = 5.0) -> None:
+    def __init__(
+        self,
+        channel: str,
+        prefix: str,
+        secrets: Sequence[str | bytes],
+        *,
+        socket: str = "",
+        url: str = "",
+        token: str = "",
+        timeout_s: float = 5.0,
+    ) -> None:
         if not secrets or not all(secrets):
             raise ValueError("The cache signs its values and needs a secret. Set SECRET_KEY or the cache option `secret`.")
         self._kv = shared_client(url or socket, token, timeout_s).kv
@@ -173,7 +183,7 @@ class Store:
     def _read(self, names: list[str]) -> Iterator[tuple[str, Any]]:
         """Yields the names that exist, in order, with their values."""
         done = 0
-        while asked := names[done:done + KEYS_PER_CALL]:
+        while asked := names[done : done + KEYS_PER_CALL]:
             page = self._kv.get_many(self._channel, asked)
             yield from ((entry["key"], entry["value"]) for entry in page["entries"])
             done += len(asked) if page["next"] is None else page["next"]
@@ -191,7 +201,9 @@ class Store:
         if isinstance(data, bytes) and isinstance(mac, bytes):
             if any(hmac.compare_digest(mac, self._mac(key, data, number)) for number in range(len(self._mac_keys))):
                 return data
-        log.warning("Ignored an entry with a wrong signature in the cache channel %r. Check that all machines use the same secret.", self._channel)
+        log.warning(
+            "Ignored an entry with a wrong signature in the cache channel %r. Check that all machines use the same secret.", self._channel
+        )
         return None
 
     def _mac(self, key: str, data: bytes, secret: int = 0) -> bytes:
@@ -204,7 +216,7 @@ class Store:
         value |= {"data": data} if len(data) <= PART_BYTES else {"id": uuid.uuid4().hex, "parts": math.ceil(len(data) / PART_BYTES)}
         ttl_ms = milliseconds(ttl_s)
         for number, name in enumerate(self._part_names(key, Entry(value))):
-            self._kv.put(self._channel, name, data[number * PART_BYTES:(number + 1) * PART_BYTES], ttl_ms=ttl_ms)
+            self._kv.put(self._channel, name, data[number * PART_BYTES : (number + 1) * PART_BYTES], ttl_ms=ttl_ms)
         while True:
             old = self._entry(key)
             if not overwrite and self._data(key, old) is not None:

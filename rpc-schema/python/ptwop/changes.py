@@ -1,4 +1,5 @@
 """Follows a channel's changes across restarts of the daemon and of the program."""
+
 import dataclasses
 import hashlib
 import json
@@ -42,9 +43,16 @@ class Change:
 
 
 def change_from(entry: dict[str, Any]) -> Change:
-    return Change(entry.get("partition") or entry.get("key") or entry.get("id", ""), entry.get("value"), entry.get("deleted", False),
-                  entry.get("writer"), entry.get("time_ms", 0), entry.get("anew", False), entry.get("table", ""),
-                  entry.get("key") if "table" in entry else None)
+    return Change(
+        entry.get("partition") or entry.get("key") or entry.get("id", ""),
+        entry.get("value"),
+        entry.get("deleted", False),
+        entry.get("writer"),
+        entry.get("time_ms", 0),
+        entry.get("anew", False),
+        entry.get("table", ""),
+        entry.get("key") if "table" in entry else None,
+    )
 
 
 def digest(entry: dict[str, Any]) -> str:
@@ -74,7 +82,7 @@ class Position:
         entries, earlier = page["changes"], self._handed
 
         def continues() -> bool:
-            return earlier == [digest(entry) for entry in entries[:len(earlier)]]
+            return earlier == [digest(entry) for entry in entries[: len(earlier)]]
 
         # A full listing reports no deletions, so one that differs from the interrupted listing
         # needs a reset marker.
@@ -86,7 +94,7 @@ class Position:
             if digest(entry) != finished:
                 break
             self._handed.append(finished)
-        for entry in entries[len(self._handed):]:
+        for entry in entries[len(self._handed) :]:
             self._note(entry)
             yield change_from(entry)
 

@@ -1,4 +1,5 @@
 """The blocking client and the asyncio client."""
+
 import asyncio
 import contextlib
 import os
@@ -49,8 +50,15 @@ class Client(Methods):
         with self._slot(request):
             return finish(self._session.call(request, self._timeout_s, started))
 
-    def changes(self, channel: str, *, prefix: str | None = None, since: str | None = None,
-                state: str | os.PathLike[str] | None = None, wait: bool = True) -> Iterator[Change]:
+    def changes(
+        self,
+        channel: str,
+        *,
+        prefix: str | None = None,
+        since: str | None = None,
+        state: str | os.PathLike[str] | None = None,
+        wait: bool = True,
+    ) -> Iterator[Change]:
         """Yields the channel's content, then each change. With `since="now"` it yields only changes
         made after the iteration starts. With `wait=False` it ends once it has caught up.
 
@@ -98,8 +106,15 @@ class AsyncClient(AsyncMethods):
         async with self._slots(request.lane):
             return await self._session.call(request, self._timeout_s, started)
 
-    async def changes(self, channel: str, *, prefix: str | None = None, since: str | None = None,
-                      state: str | os.PathLike[str] | None = None, wait: bool = True) -> AsyncIterator[Change]:
+    async def changes(
+        self,
+        channel: str,
+        *,
+        prefix: str | None = None,
+        since: str | None = None,
+        state: str | os.PathLike[str] | None = None,
+        wait: bool = True,
+    ) -> AsyncIterator[Change]:
         """See `Client.changes`."""
         with contextlib.closing(Follower(self._session, self._timeout_s, channel, prefix, Position(since, state), wait)) as follower:
             while page := await follower.next_page():

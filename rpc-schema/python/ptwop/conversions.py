@@ -1,4 +1,5 @@
 """Turns the rows of a result into the values that sqlite3 would return: `detect_types` and `text_factory`."""
+
 import re
 import sqlite3
 from collections.abc import Callable, Sequence

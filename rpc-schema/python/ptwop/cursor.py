@@ -1,4 +1,5 @@
 """The cursor of `ptwop.dbapi`. It runs statements through its connection, and converts their rows."""
+
 import contextlib
 import sqlite3
 from collections.abc import Iterable, Iterator
@@ -17,6 +18,7 @@ from ptwop.step import EMPTY_RESULT, Result, Step, last_id
 
 if TYPE_CHECKING:
     from ptwop.dbapi import Connection
+
     BaseCursor = object
 else:
     BaseCursor = sqlite3.Cursor
@@ -68,7 +70,9 @@ class Cursor(BaseCursor):
     def _show(self, statement: Statement, result: Result) -> None:
         columns, detect_types = result["columns"], self.connection._detect_types
         if detect_types & PARSE_DECLTYPES and "declared_types" not in result and statement.verb == "select":
-            raise NotSupportedError('PARSE_DECLTYPES needs a single partition, not "*", and the current version of every daemon that holds it')
+            raise NotSupportedError(
+                'PARSE_DECLTYPES needs a single partition, not "*", and the current version of every daemon that holds it'
+            )
         types = result.get("declared_types") or [None] * len(columns)
         self._converters = [converter_of(column, declared, detect_types) for column, declared in zip(columns, types, strict=True)]
         self.description = tuple((column_name(column, detect_types), None, None, None, None, None, None) for column in columns)

@@ -2,6 +2,7 @@
 
 Each value has exactly one encoding, which is what makes it possible to sign it.
 """
+
 import math
 import struct
 from typing import Any
@@ -97,7 +98,7 @@ class Reader:
         start, self._offset = self._offset, self._offset + size
         if self._offset > len(self._data):
             raise ValueError("The CBOR is cut off.")
-        return self._data[start:self._offset]
+        return self._data[start : self._offset]
 
 
 def decode(data: bytes, depth: int = 0) -> Value:

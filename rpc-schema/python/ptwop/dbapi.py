@@ -2,6 +2,7 @@
 
 It shares sqlite3's exceptions, Row class, adapters and converters, so code that uses them needs no change.
 """
+
 import contextlib
 import functools
 import hashlib
@@ -56,10 +57,43 @@ from ptwop.statements import PLACES_MAX, Statement
 from ptwop.step import EMPTY_RESULT, Result, Step
 from ptwop.wire import Disconnected
 
-__all__ = ["PARSE_COLNAMES", "PARSE_DECLTYPES", "Binary", "Connection", "Cursor", "DataError", "DatabaseError", "Date", "DateFromTicks", "Error",
-           "IntegrityError", "InterfaceError", "InternalError", "NotSupportedError", "OperationalError", "PrepareProtocol", "ProgrammingError", "Row", "Time",
-           "TimeFromTicks", "Timestamp", "TimestampFromTicks", "Warning", "adapt", "adapters", "apilevel", "complete_statement", "connect", "converters",
-           "paramstyle", "register_adapter", "register_converter", "sqlite_version", "sqlite_version_info", "threadsafety"]
+__all__ = [
+    "PARSE_COLNAMES",
+    "PARSE_DECLTYPES",
+    "Binary",
+    "Connection",
+    "Cursor",
+    "DataError",
+    "DatabaseError",
+    "Date",
+    "DateFromTicks",
+    "Error",
+    "IntegrityError",
+    "InterfaceError",
+    "InternalError",
+    "NotSupportedError",
+    "OperationalError",
+    "PrepareProtocol",
+    "ProgrammingError",
+    "Row",
+    "Time",
+    "TimeFromTicks",
+    "Timestamp",
+    "TimestampFromTicks",
+    "Warning",
+    "adapt",
+    "adapters",
+    "apilevel",
+    "complete_statement",
+    "connect",
+    "converters",
+    "paramstyle",
+    "register_adapter",
+    "register_converter",
+    "sqlite_version",
+    "sqlite_version_info",
+    "threadsafety",
+]
 
 apilevel, paramstyle, threadsafety = "2.0", "qmark", 2
 sqlite_version_info = (3, 38, 0)  # The oldest SQLite version that a daemon may use.
@@ -72,8 +106,14 @@ CURSOR_ATTEMPTS = 3  # How often a query runs if the daemon closes its cursor ea
 TIMEOUT_MS_MAX, REQUEST_BYTES_MAX = 600_000, 4 << 20
 SESSION_FLAGS = ("legacy_alter_table", "recursive_triggers")  # Off by default, and unknown to older daemons.
 # The limits in which the daemon differs from SQLite's defaults. The number of parameters is the oldest supported SQLite's.
-LIMITS = {sqlite3.SQLITE_LIMIT_LENGTH: 1 << 20, sqlite3.SQLITE_LIMIT_LIKE_PATTERN_LENGTH: 1000, sqlite3.SQLITE_LIMIT_ATTACHED: 0,
-          sqlite3.SQLITE_LIMIT_WORKER_THREADS: 0, sqlite3.SQLITE_LIMIT_VARIABLE_NUMBER: PLACES_MAX, sqlite3.SQLITE_LIMIT_SQL_LENGTH: REQUEST_BYTES_MAX}
+LIMITS = {
+    sqlite3.SQLITE_LIMIT_LENGTH: 1 << 20,
+    sqlite3.SQLITE_LIMIT_LIKE_PATTERN_LENGTH: 1000,
+    sqlite3.SQLITE_LIMIT_ATTACHED: 0,
+    sqlite3.SQLITE_LIMIT_WORKER_THREADS: 0,
+    sqlite3.SQLITE_LIMIT_VARIABLE_NUMBER: PLACES_MAX,
+    sqlite3.SQLITE_LIMIT_SQL_LENGTH: REQUEST_BYTES_MAX,
+}
 
 T = TypeVar("T")
 
@@ -94,6 +134,7 @@ def __getattr__(name: str) -> int:
 def unsupported(name: str) -> Callable[..., NoReturn]:
     def method(*arguments: Any, **keywords: Any) -> NoReturn:
         raise NotSupportedError(f"{name}() is not available for a sql channel")
+
     return method
 
 
@@ -110,7 +151,9 @@ class Connection(BaseConnection):
     Warning, Error, InterfaceError, DatabaseError, DataError = Warning, Error, InterfaceError, DatabaseError, DataError
     OperationalError, IntegrityError, InternalError = OperationalError, IntegrityError, InternalError
     ProgrammingError, NotSupportedError = ProgrammingError, NotSupportedError
-    autocommit = property(lambda self: getattr(sqlite3, "LEGACY_TRANSACTION_CONTROL", -1), doc="Read-only: `isolation_level` controls transactions.")
+    autocommit = property(
+        lambda self: getattr(sqlite3, "LEGACY_TRANSACTION_CONTROL", -1), doc="Read-only: `isolation_level` controls transactions."
+    )
     backup, blobopen, deserialize, serialize = map(unsupported, ("backup", "blobopen", "deserialize", "serialize"))
     enable_load_extension, load_extension, interrupt = map(unsupported, ("enable_load_extension", "load_extension", "interrupt"))
     getconfig, setconfig, setlimit = map(unsupported, ("getconfig", "setconfig", "setlimit"))
@@ -323,9 +366,22 @@ class Connection(BaseConnection):
         """Runs statements in the open transaction. Returns a fingerprint of the outcome, and the
         results or the SQL error. An SQL error normally leaves the transaction open."""
         try:
-            response = self._functions.run(functions, writes=True, send=lambda declared: self._with_cursor(lambda cursor: self._client.sql.exec(
-                self._channel, statements, tx=self._tx, timeout_ms=self._timeout_ms, session=self._unsent_session, cursor=cursor,
-                functions=declared), wanted=len(statements) == 1))
+            response = self._functions.run(
+                functions,
+                writes=True,
+                send=lambda declared: self._with_cursor(
+                    lambda cursor: self._client.sql.exec(
+                        self._channel,
+                        statements,
+                        tx=self._tx,
+                        timeout_ms=self._timeout_ms,
+                        session=self._unsent_session,
+                        cursor=cursor,
+                        functions=declared,
+                    ),
+                    wanted=len(statements) == 1,
+                ),
+            )
             self._fetch_rest_in_transaction(response["results"][-1], response.get("cursor"))
         except errors.InvalidParams as error:
             return repr((error.data, str(error))).encode(), error
@@ -377,8 +433,13 @@ class Connection(BaseConnection):
     def _replay(self, why: errors.Error | Disconnected, until: float) -> None:
         """Begins a new transaction and replays the recorded steps. Raises OperationalError if a
         result differs or the deadline `until` passes."""
-        reason = ("Another client wrote first" if isinstance(why, errors.OtherVersion) else "The connection to the daemon was lost" if isinstance(why, Disconnected)
-                  else "The transaction was open for too long while other clients were waiting")
+        reason = (
+            "Another client wrote first"
+            if isinstance(why, errors.OtherVersion)
+            else "The connection to the daemon was lost"
+            if isinstance(why, Disconnected)
+            else "The transaction was open for too long while other clients were waiting"
+        )
         while True:
             if time.monotonic() > until:
                 self._fail_transaction(f"{reason}, and the transaction could not be replayed in time. Nothing was written")
@@ -416,7 +477,9 @@ class Connection(BaseConnection):
             self._report(statement.expanded(parameters))
         if verb in ("begin", "commit", "end") or ends:
             if (verb == "begin") == self.in_transaction:
-                raise OperationalError("cannot start a transaction within a transaction" if self._tx else f"cannot {verb} - no transaction is active")
+                raise OperationalError(
+                    "cannot start a transaction within a transaction" if self._tx else f"cannot {verb} - no transaction is active"
+                )
             {"begin": self._begin, "rollback": self._rollback}.get(verb, self._commit)()
             return Step([], [EMPTY_RESULT])
         if verb == "pragma" and (result := self._run_pragma(statement)):
@@ -428,8 +491,11 @@ class Connection(BaseConnection):
             self._begin()
         try:
             used = self._functions.used_by(statement.text)
-            step = (self._run_in_transaction([bound], used) if self._tx
-                    else Step([], [self._query(bound, functions=used) if statement.read_only else self._exec([bound], used)[0]]))
+            step = (
+                self._run_in_transaction([bound], used)
+                if self._tx
+                else Step([], [self._query(bound, functions=used) if statement.read_only else self._exec([bound], used)[0]])
+            )
         except errors.Error:
             if outermost:  # A SAVEPOINT that fails begins no transaction.
                 self._rollback()
@@ -465,7 +531,7 @@ class Connection(BaseConnection):
         if verb == "release" and latest == 0:
             self._commit()
         else:
-            del self._savepoints[latest + (verb == "rollback"):]
+            del self._savepoints[latest + (verb == "rollback") :]
 
     def _vacuum(self) -> Step:
         """Vacuums in steps, so that other writers do not wait and no size limit applies. Stops when a step frees no pages."""
@@ -478,9 +544,19 @@ class Connection(BaseConnection):
         request = uuid.uuid4().hex
         for last in (False, True):
             try:
-                result = self._functions.run(functions, writes=True, send=lambda declared: self._client.sql.exec(
-                    self._channel, statements, partition=self._partition, request=request, timeout_ms=self._timeout_ms,
-                    session=self._with_types(self._session), functions=declared))
+                result = self._functions.run(
+                    functions,
+                    writes=True,
+                    send=lambda declared: self._client.sql.exec(
+                        self._channel,
+                        statements,
+                        partition=self._partition,
+                        request=request,
+                        timeout_ms=self._timeout_ms,
+                        session=self._with_types(self._session),
+                        functions=declared,
+                    ),
+                )
                 self._session = result.get("session", self._session)  # an older daemon that holds the partition returns none
                 return result["results"]
             except errors.OutcomeUnknown:  # A retry with the same idempotency key returns the outcome.
@@ -511,10 +587,25 @@ class Connection(BaseConnection):
         """Runs a query outside a transaction. If its cursor is lost, runs it again from the start."""
         attempts = CURSOR_ATTEMPTS
         while True:
-            response = self._functions.run(functions, writes=False, send=lambda declared: self._with_cursor(lambda cursor: self._client.sql.query(
-                self._channel, bound["sql"], args=bound.get("args"), partition=self._partition, limit=ROWS_MAX, timeout_ms=self._timeout_ms,
-                session=None if self._partition == "*" else self._with_types(self._session), stale=self.stale or None, cursor=cursor,
-                functions=declared), wanted=whole))
+            response = self._functions.run(
+                functions,
+                writes=False,
+                send=lambda declared: self._with_cursor(
+                    lambda cursor: self._client.sql.query(
+                        self._channel,
+                        bound["sql"],
+                        args=bound.get("args"),
+                        partition=self._partition,
+                        limit=ROWS_MAX,
+                        timeout_ms=self._timeout_ms,
+                        session=None if self._partition == "*" else self._with_types(self._session),
+                        stale=self.stale or None,
+                        cursor=cursor,
+                        functions=declared,
+                    ),
+                    wanted=whole,
+                ),
+            )
             if omitted := response.get("omitted"):
                 raise OperationalError(f"The result would be incomplete, because these partitions are unreachable: {', '.join(omitted)}")
             result = cast(Result, {**EMPTY_RESULT, **response})
@@ -549,8 +640,10 @@ class Connection(BaseConnection):
                 if not result["more"]:
                     return rows
             if time.monotonic() > until:
-                raise OperationalError("The result exceeds the response limit (4 MiB, 100,000 rows), and concurrent writes keep changing it. "
-                                       "Select fewer rows, or run the query after BEGIN")
+                raise OperationalError(
+                    "The result exceeds the response limit (4 MiB, 100,000 rows), and concurrent writes keep changing it. "
+                    "Select fewer rows, or run the query after BEGIN"
+                )
 
 
 @functools.lru_cache(maxsize=128)
@@ -562,9 +655,22 @@ def rebased(factory: Any, base: type) -> Any:
     return factory
 
 
-def connect(database: str | os.PathLike[str], timeout: float = 5.0, detect_types: int = 0, isolation_level: str | None = "", check_same_thread: bool = False,
-            factory: type[sqlite3.Connection] | type[Connection] = Connection, cached_statements: int = 128, uri: bool = False, *, partition: str | None = None,
-            socket: str = "", url: str = "", token: str = "", stale: bool = False) -> Connection:
+def connect(
+    database: str | os.PathLike[str],
+    timeout: float = 5.0,
+    detect_types: int = 0,
+    isolation_level: str | None = "",
+    check_same_thread: bool = False,
+    factory: type[sqlite3.Connection] | type[Connection] = Connection,
+    cached_statements: int = 128,
+    uri: bool = False,
+    *,
+    partition: str | None = None,
+    socket: str = "",
+    url: str = "",
+    token: str = "",
+    stale: bool = False,
+) -> Connection:
     """Connects to the `sql` channel named `database`.
 
     `partition` selects one of the channel's databases. `socket` overrides the daemon's socket path;
@@ -574,6 +680,8 @@ def connect(database: str | os.PathLike[str], timeout: float = 5.0, detect_types
     `check_same_thread`, `cached_statements` and `uri` are accepted for compatibility with sqlite3
     and ignored.
     """
-    connection: Connection = rebased(cast(Any, factory), Connection)(Client(url or socket, token=token), os.fspath(database), partition, timeout, isolation_level)
+    connection: Connection = rebased(cast(Any, factory), Connection)(
+        Client(url or socket, token=token), os.fspath(database), partition, timeout, isolation_level
+    )
     connection.stale, connection._detect_types = stale, detect_types
     return connection

@@ -1,4 +1,5 @@
 """The Flask-Caching backend for `kv` channels: `CACHE_TYPE = "ptwop.flask_caching.Cache"`."""
+
 # mypy: disable-error-code="import-not-found,misc"
 from collections.abc import Sequence
 from typing import Any, Self

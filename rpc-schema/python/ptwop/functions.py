@@ -3,6 +3,7 @@
 A request declares the functions that its statement names. The daemon runs the statement, and
 responds with a `callback` whenever it needs a result. `query.resume` returns that result.
 """
+
 import contextlib
 import dataclasses
 import functools
@@ -157,7 +158,9 @@ class Registry:
         callbacks. Returns the result of the request that `send` made."""
         if not functions:
             return send(None)
-        response: Any = send([{"name": one.name, "kind": one.kind, "arity": one.arity, "deterministic": one.deterministic} for one in functions])
+        response: Any = send(
+            [{"name": one.name, "kind": one.kind, "arity": one.arity, "deterministic": one.deterministic} for one in functions]
+        )
         if "callback" not in response:
             return cast(T, response)
         evaluator = Evaluator(functions)
@@ -191,6 +194,8 @@ class Registry:
         try:
             return self._client._send(request)
         except errors.NotFound as gone:
-            message = ("The statement timed out, or the daemon restarted, while a user-defined function was running. "
-                       "This attempt wrote nothing. If the function is slow, connect with a longer `timeout`")
+            message = (
+                "The statement timed out, or the daemon restarted, while a user-defined function was running. "
+                "This attempt wrote nothing. If the function is slow, connect with a longer `timeout`"
+            )
             raise errors.TimedOut({"code": TIMED_OUT, "message": message, "data": {"kind": "timed_out", "retryable": True}}) from gone

@@ -2,6 +2,7 @@
 
 `http.client` cannot wait in an event loop, so this module reads the responses itself.
 """
+
 import dataclasses
 import re
 import socket
@@ -86,8 +87,11 @@ def error_of(response: Response) -> dict[str, Any]:
         message += f" (to {location})"
     nearest = PROXY_ERRORS.get(response.status, errors.InvalidRequest)
     kind = re.sub("(?<=.)(?=[A-Z])", "_", nearest.__name__).lower()
-    return {"code": CODES[nearest], "message": f"{message}. Check the URL and the proxy's settings.",
-            "data": {"kind": kind, "retryable": nearest is errors.Overloaded, "status": response.status}}
+    return {
+        "code": CODES[nearest],
+        "message": f"{message}. Check the URL and the proxy's settings.",
+        "data": {"kind": kind, "retryable": nearest is errors.Overloaded, "status": response.status},
+    }
 
 
 class Http:
@@ -104,8 +108,10 @@ class Http:
         path = urllib.parse.quote(parts.path.rstrip("/"), safe="/%:@!$&'()*+,;=")
         host = parts.netloc if parts.netloc.isascii() else parts.netloc.encode("idna").decode()
         authorization = f"Authorization: Bearer {token}\r\n" if token else ""
-        self._head = (f"POST {path}/rpc HTTP/1.1\r\nHost: {host}\r\n{authorization}"
-                      "Accept-Encoding: identity\r\nContent-Type: application/json\r\nContent-Length: ").encode()
+        self._head = (
+            f"POST {path}/rpc HTTP/1.1\r\nHost: {host}\r\n{authorization}"
+            "Accept-Encoding: identity\r\nContent-Type: application/json\r\nContent-Length: "
+        ).encode()
 
     async def connect(self, runtime: Runtime, timeout_s: float) -> Stream:
         reason = ""

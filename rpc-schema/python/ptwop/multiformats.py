@@ -1,4 +1,5 @@
 """Converts CIDs, did:key identifiers and base64url between text and bytes. Invalid input raises ValueError."""
+
 import base64
 import re
 

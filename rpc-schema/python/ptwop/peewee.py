@@ -2,6 +2,7 @@
 
 It takes the keyword arguments of `peewee.SqliteDatabase` and of `dbapi.connect`, such as `partition`.
 """
+
 from typing import Any
 
 from peewee import SqliteDatabase  # type: ignore[import-not-found,import-untyped,unused-ignore]

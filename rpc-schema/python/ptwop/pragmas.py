@@ -1,16 +1,27 @@
 """The PRAGMAs that `ptwop.dbapi` answers itself, because they configure a connection to a file."""
+
 import contextlib
 
 # The daemon manages storage, and every commit is durable. Setting one of these has no effect, and
 # reading it returns the value that describes the daemon.
-FIXED: dict[str, int | str] = {"journal_mode": "delete", "journal_size_limit": -1, "locking_mode": "normal", "mmap_size": 0, "synchronous": 2,
-                               "temp_store": 0, "wal_autocheckpoint": 1000}
+FIXED: dict[str, int | str] = {
+    "journal_mode": "delete",
+    "journal_size_limit": -1,
+    "locking_mode": "normal",
+    "mmap_size": 0,
+    "synchronous": 2,
+    "temp_store": 0,
+    "wal_autocheckpoint": 1000,
+}
 # In SQLite too, these guarantee nothing: one is a hint, and the other applies only to a shared cache.
 HINTS = {"cache_size": -2000, "read_uncommitted": 0}
 # These return their value also when they are set.
 REPORTING = ("busy_timeout", "journal_mode", "journal_size_limit", "locking_mode", "mmap_size", "wal_autocheckpoint")
 # The rows of a database that has no file and no write-ahead log.
-ROWS: dict[str, dict[str, int | str]] = {"database_list": {"seq": 0, "name": "main", "file": ""}, "wal_checkpoint": {"busy": 0, "log": -1, "checkpointed": -1}}
+ROWS: dict[str, dict[str, int | str]] = {
+    "database_list": {"seq": 0, "name": "main", "file": ""},
+    "wal_checkpoint": {"busy": 0, "log": -1, "checkpointed": -1},
+}
 FLAGS = dict.fromkeys(("1", "on", "true", "yes"), True) | dict.fromkeys(("0", "off", "false", "no"), False)
 
 

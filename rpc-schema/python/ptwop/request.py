@@ -1,4 +1,5 @@
 """An encoded call: its bytes, how long it may take, and whether it is safe to retry."""
+
 import enum
 import functools
 import itertools
@@ -76,8 +77,9 @@ class Request:
         given = {name: value for name, value in params.items() if value is not None or name == "value"}
         for name, value in given.items():
             if found := fault(value):
-                raise errors.InvalidParams({"code": -32602, "message": f"{name}{found}. Nothing was sent.",
-                                            "data": {"kind": "invalid_params", "retryable": False}})
+                raise errors.InvalidParams(
+                    {"code": -32602, "message": f"{name}{found}. Nothing was sent.", "data": {"kind": "invalid_params", "retryable": False}}
+                )
         if given.get("held"):
             self.lane = Lane.HELD
         elif "tx" in given:
@@ -95,5 +97,6 @@ class Request:
         waits = (given.get("wait_ms"), given.get("timeout_ms"))
         self.wait_s = max([0, *(ms for ms in waits if isinstance(ms, (int, float)) and math.isfinite(ms))]) / 1000
         self.id = next(IDS)
-        self.data = encode({"jsonrpc": "2.0", "id": self.id, "method": method,
-                            "params": {name: to_json(value) for name, value in given.items()}})
+        self.data = encode(
+            {"jsonrpc": "2.0", "id": self.id, "method": method, "params": {name: to_json(value) for name, value in given.items()}}
+        )

@@ -3,6 +3,7 @@
 The rest of the client is written once, as coroutines that wait only through a `Runtime`. With
 `Blocking` those coroutines never suspend, so `finish` runs them without an event loop.
 """
+
 import asyncio
 import socket
 import time

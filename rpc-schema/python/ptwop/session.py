@@ -1,4 +1,5 @@
 """Sends requests over pooled connections, and retries them when that is safe."""
+
 import contextlib
 import time
 import weakref

@@ -2,6 +2,7 @@
 
 Keyword arguments of `dbapi.connect` go in the query string, such as `?partition=north`.
 """
+
 from typing import Any
 
 from sqlalchemy.dialects.sqlite.pysqlite import SQLiteDialect_pysqlite  # type: ignore[import-not-found,unused-ignore]

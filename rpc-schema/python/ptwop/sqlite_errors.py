@@ -1,4 +1,5 @@
 """Converts the client's errors to the exceptions that sqlite3 raises."""
+
 import re
 import sqlite3
 from sqlite3 import (
@@ -15,10 +16,19 @@ from ptwop import errors
 from ptwop.functions import TOO_BIG
 from ptwop.wire import Disconnected
 
-KINDS: dict[type[Exception], type[Error]] = {errors.TooLarge: DataError, errors.Corrupt: DatabaseError, errors.Internal: InternalError,
-                                             errors.MethodNotFound: NotSupportedError}
-CODES: dict[type[Exception], str] = {errors.TooLarge: "SQLITE_TOOBIG", errors.Corrupt: "SQLITE_CORRUPT", errors.Internal: "SQLITE_INTERNAL",
-                                     errors.DiskFull: "SQLITE_FULL", errors.NoWriteRole: "SQLITE_READONLY"}
+KINDS: dict[type[Exception], type[Error]] = {
+    errors.TooLarge: DataError,
+    errors.Corrupt: DatabaseError,
+    errors.Internal: InternalError,
+    errors.MethodNotFound: NotSupportedError,
+}
+CODES: dict[type[Exception], str] = {
+    errors.TooLarge: "SQLITE_TOOBIG",
+    errors.Corrupt: "SQLITE_CORRUPT",
+    errors.Internal: "SQLITE_INTERNAL",
+    errors.DiskFull: "SQLITE_FULL",
+    errors.NoWriteRole: "SQLITE_READONLY",
+}
 CONSTRAINTS = {"unique": "UNIQUE", "not_null": "NOTNULL", "check": "CHECK", "foreign_key": "FOREIGNKEY", "trigger": "TRIGGER"}
 
 
@@ -36,7 +46,10 @@ def as_sqlite3(error: errors.Error | Disconnected) -> Error:
     if constraint := error.data.get("constraint"):
         return with_code(IntegrityError(message), "_".join(filter(None, ("SQLITE_CONSTRAINT", CONSTRAINTS.get(constraint)))))
     if re.fullmatch(r'sql\.\w+ has no parameter "\w+"\.', message):
-        return with_code(NotSupportedError(f"{message} The daemon is too old for this client, and the statement was not run. Upgrade the daemon"), "SQLITE_ERROR")
+        return with_code(
+            NotSupportedError(f"{message} The daemon is too old for this client, and the statement was not run. Upgrade the daemon"),
+            "SQLITE_ERROR",
+        )
     if message == TOO_BIG:
         return with_code(DataError(message), "SQLITE_TOOBIG")
     if message == "datatype mismatch":

@@ -1,4 +1,5 @@
 """A minimal SQL tokenizer: splits scripts, classifies statements and binds their parameters."""
+
 import dataclasses
 import functools
 import math
@@ -9,11 +10,14 @@ from typing import Any
 
 from ptwop.pragmas import FLAGS
 
-TOKEN = re.compile(r"""(?P<nothing> \s+ | --[^\n]* | /\*.*?(?:\*/|\Z) )
+TOKEN = re.compile(
+    r"""(?P<nothing> \s+ | --[^\n]* | /\*.*?(?:\*/|\Z) )
                      | (?P<quoted> '(?:[^']|'')*' | "(?:[^"]|"")*" | `(?:[^`]|``)*` | \[[^\]]*\] )
                      | (?P<place> \?\d* | [:@$]\w+ )
                      | (?P<word> \w[\w$]* )
-                     | (?P<sign> . )""", re.VERBOSE | re.DOTALL)
+                     | (?P<sign> . )""",
+    re.VERBOSE | re.DOTALL,
+)
 CHANGES = ("insert", "update", "delete", "replace")
 WRITING_PRAGMAS = ("incremental_vacuum", "optimize")
 SETTABLE_PRAGMAS = ("application_id", "defer_foreign_keys", "foreign_keys", "legacy_alter_table", "recursive_triggers", "user_version")
@@ -80,12 +84,16 @@ class Statement:
     def expanded(self, given: Any) -> str:
         """Returns the text with the parameters as literals, for a trace callback."""
         values = self._values(given)
-        return self.parts[0] + "".join(quoted_value(values[place - 1]) + part for place, part in zip(self.places, self.parts[1:], strict=True))
+        return self.parts[0] + "".join(
+            quoted_value(values[place - 1]) + part for place, part in zip(self.places, self.parts[1:], strict=True)
+        )
 
     def _values(self, given: Any) -> list[Any]:
         if isinstance(given, Mapping):
             if "?" in self.names:
-                raise sqlite3.ProgrammingError(f"Binding {self.names.index('?') + 1} has no name, but you supplied a dictionary (which has only names).")
+                raise sqlite3.ProgrammingError(
+                    f"Binding {self.names.index('?') + 1} has no name, but you supplied a dictionary (which has only names)."
+                )
             try:
                 return [adapted(given[name[1:]], number) for number, name in enumerate(self.names, 1)]
             except KeyError as error:
@@ -93,7 +101,9 @@ class Statement:
         if not isinstance(given, Sequence) and not (hasattr(given, "__len__") and hasattr(given, "__getitem__")):
             raise sqlite3.ProgrammingError("parameters are of unsupported type")
         if len(given) != len(self.names):
-            raise sqlite3.ProgrammingError(f"Incorrect number of bindings supplied. The current statement uses {len(self.names)}, and there are {len(given)} supplied.")
+            raise sqlite3.ProgrammingError(
+                f"Incorrect number of bindings supplied. The current statement uses {len(self.names)}, and there are {len(given)} supplied."
+            )
         return [adapted(given[number], number + 1) for number in range(len(given))]
 
 
@@ -138,8 +148,8 @@ def split(script: str) -> list[str]:
     """Splits a script into statements. Semicolons inside a trigger body do not end a statement."""
     found, begun = [], 0
     for token in TOKEN.finditer(script):
-        if token[0] == ";" and sqlite3.complete_statement(script[begun:token.end()]):
-            found.append(script[begun:token.start()])
+        if token[0] == ";" and sqlite3.complete_statement(script[begun : token.end()]):
+            found.append(script[begun : token.start()])
             begun = token.end()
     return [text for text in [*found, script[begun:]] if any(token.lastgroup != "nothing" for token in TOKEN.finditer(text))]
 
@@ -175,7 +185,7 @@ def parsed(sql: str) -> Statement | None:
             else:
                 number = names.index(name) + 1 if name != "?" and name in names else len(names) + 1
             names += ["?"] * (number - len(names) - 1) + [name] * (number > len(names))
-            parts.append(text[begun:token.start()])
+            parts.append(text[begun : token.start()])
             places.append(number)
             begun = token.end()
     return Statement(text, tuple(words[:8]), verb, (*parts, text[begun:]), tuple(places), tuple(names))

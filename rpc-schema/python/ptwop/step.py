@@ -1,4 +1,5 @@
 """What `ptwop.dbapi` records of the statements that it has run, so that it can replay a transaction."""
+
 import dataclasses
 
 from ptwop.functions import Used

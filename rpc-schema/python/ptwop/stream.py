@@ -1,4 +1,5 @@
 """A buffered connection, plain or with TLS, that belongs to the process that opened it."""
+
 import os
 import socket
 import ssl
@@ -116,7 +117,7 @@ class TlsStream(Stream):
     async def send(self, data: bytes) -> None:
         rest = memoryview(data)
         while rest:
-            rest = rest[await self._pump(lambda: self._tls.write(rest)):]
+            rest = rest[await self._pump(lambda: self._tls.write(rest)) :]
         await super().send(self._outgoing.read())
 
     def ready(self) -> bool:

@@ -1,4 +1,5 @@
 """Converts between Python values (including bytes and links) and DAG-JSON."""
+
 import base64
 import dataclasses
 from typing import Any, Union

@@ -1,4 +1,5 @@
 """How a request reaches the daemon: the interface, and the unix socket."""
+
 import json
 import os
 import pathlib
@@ -11,11 +12,13 @@ from ptwop.stream import Broken, Stream
 if TYPE_CHECKING:
     from ptwop.http_wire import Http as Http
 else:
+
     def __getattr__(name: str) -> type:
         """Re-exports `Http` for released programs. The import is deferred, because its module imports this one."""
         if name != "Http":
             raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
         from ptwop.http_wire import Http
+
         return Http
 
 

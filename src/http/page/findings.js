@@ -90,7 +90,8 @@ function judgeChannel(channel, known) {
   const cutOff = known.system?.kubo.state !== "connected" && others.length > 0;
   const blind = !known.system || Object.keys(known.failures).length > 0;
   const isChecked = known.health?.findings.some((one) => one.channel === channel.name);
-  const level = worst([...all.map((one) => one.level), cutOff && "away", (blind || !known.checks || !isChecked) && "checking"]);
+  const level = worst([...all.map((one) => one.level), cutOff && "away",
+    (blind || !known.checks || !isChecked) && "checking"]);
   const label = level === "checking" && blind ? "Unknown" : LABELS[level];
   return {...channel, others, level, label, findings: all.filter((one) => one.text)};
 }

@@ -341,16 +341,16 @@ Result<void> raft_lock(Request& request, const RaftLockParams& params) {
                       proposal.at);
     return {};
   };
-  request.backend.submit(
-      [channel = std::string(params.channel), name = std::string(params.name),
-       ttl_ms = static_cast<uint64_t>(params.ttl_ms),
-       wait_ms = static_cast<uint64_t>(params.wait_ms),
-       id = std::string(params.request.value_or("")),
-       timeout_ms = static_cast<uint64_t>(params.timeout_ms),
-       later = request.later(AnswerSize::large), render](engine::Engine& engine) {
-        engine.lock(channel, name, id, ttl_ms, wait_ms, timeout_ms, respond_with(later, render),
-                    [later] { return later.left(); });
-      });
+  request.backend.submit([channel = std::string(params.channel), name = std::string(params.name),
+                          ttl_ms = static_cast<uint64_t>(params.ttl_ms),
+                          wait_ms = static_cast<uint64_t>(params.wait_ms),
+                          id = std::string(params.request.value_or("")),
+                          timeout_ms = static_cast<uint64_t>(params.timeout_ms),
+                          later = request.later(AnswerSize::large),
+                          render](engine::Engine& engine) {
+    engine.lock(channel, name, id, ttl_ms, wait_ms, timeout_ms, respond_with(later, render),
+                [later] { return later.left(); });
+  });
   return {};
 }
 

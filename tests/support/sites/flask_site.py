@@ -6,7 +6,9 @@ from flask_caching import Cache
 
 app = Flask(__name__)
 app.secret_key = "shared"
-cache = Cache(app, config={"CACHE_TYPE": "ptwop.flask_caching.Cache", "CACHE_OPTIONS": {"channel": os.environ["SITE_CACHE"], "timeout_s": 60}})
+cache = Cache(
+    app, config={"CACHE_TYPE": "ptwop.flask_caching.Cache", "CACHE_OPTIONS": {"channel": os.environ["SITE_CACHE"], "timeout_s": 60}}
+)
 cache.get("count")  # With `gunicorn --preload`, the workers inherit this connection.
 
 

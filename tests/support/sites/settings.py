@@ -1,4 +1,5 @@
 """A Django site for `live cache` and `live django`. SITE_OPTIONS holds the database's OPTIONS as JSON."""
+
 import json
 import os
 
@@ -11,12 +12,34 @@ TIME_ZONE = "Europe/Berlin"
 DEFAULT_AUTO_FIELD = "django.db.models.BigAutoField"
 PASSWORD_HASHERS = ["django.contrib.auth.hashers.MD5PasswordHasher"]  # Fast.
 INSTALLED_APPS = [*(f"django.contrib.{name}" for name in ("admin", "auth", "contenttypes", "sessions", "messages")), "shop"]
-MIDDLEWARE = ["django.contrib.sessions.middleware.SessionMiddleware", "django.contrib.auth.middleware.AuthenticationMiddleware",
-              "django.contrib.messages.middleware.MessageMiddleware"]
-TEMPLATES = [{"BACKEND": "django.template.backends.django.DjangoTemplates", "APP_DIRS": True, "OPTIONS": {"context_processors": [
-    "django.template.context_processors.request", "django.contrib.auth.context_processors.auth",
-    "django.contrib.messages.context_processors.messages"]}}]
+MIDDLEWARE = [
+    "django.contrib.sessions.middleware.SessionMiddleware",
+    "django.contrib.auth.middleware.AuthenticationMiddleware",
+    "django.contrib.messages.middleware.MessageMiddleware",
+]
+TEMPLATES = [
+    {
+        "BACKEND": "django.template.backends.django.DjangoTemplates",
+        "APP_DIRS": True,
+        "OPTIONS": {
+            "context_processors": [
+                "django.template.context_processors.request",
+                "django.contrib.auth.context_processors.auth",
+                "django.contrib.messages.context_processors.messages",
+            ]
+        },
+    }
+]
 
-DATABASES = {"default": {"ENGINE": "ptwop.django", "NAME": "shop", "OPTIONS": {"timeout": 60, **json.loads(os.environ.get("SITE_OPTIONS", "{}"))}}}
-CACHES = {name: {"BACKEND": "ptwop.django.cache.Cache", "LOCATION": os.environ.get("SITE_CACHE", "cache"), "KEY_PREFIX": prefix,
-                 "OPTIONS": {"timeout_s": 60, "MAX_ENTRIES": 1}} for name, prefix in (("default", ""), ("other", "other"))}
+DATABASES = {
+    "default": {"ENGINE": "ptwop.django", "NAME": "shop", "OPTIONS": {"timeout": 60, **json.loads(os.environ.get("SITE_OPTIONS", "{}"))}}
+}
+CACHES = {
+    name: {
+        "BACKEND": "ptwop.django.cache.Cache",
+        "LOCATION": os.environ.get("SITE_CACHE", "cache"),
+        "KEY_PREFIX": prefix,
+        "OPTIONS": {"timeout_s": 60, "MAX_ENTRIES": 1},
+    }
+    for name, prefix in (("default", ""), ("other", "other"))
+}

@@ -2,6 +2,7 @@
 
 NAME is the channel. OPTIONS are keyword arguments of `dbapi.connect`.
 """
+
 # mypy: disable-error-code="import-not-found,misc,untyped-decorator"
 import contextlib
 import itertools
@@ -42,7 +43,9 @@ class DatabaseClient(BaseDatabaseClient):
     def settings_to_cmd_args_env(cls, settings_dict: dict[str, Any], parameters: Sequence[str]) -> tuple[list[str], None]:
         options = settings_dict["OPTIONS"]
         if options.get("url"):
-            raise CommandError("dbshell needs the daemon's socket, but this database has a `url`. Run `ptwopctl sql` on the daemon's machine.")
+            raise CommandError(
+                "dbshell needs the daemon's socket, but this database has a `url`. Run `ptwopctl sql` on the daemon's machine."
+            )
         flags = [word for name in ("socket", "partition") if options.get(name) for word in (f"--{name}", str(options[name]))]
         if options.get("stale"):
             flags.append("--stale")

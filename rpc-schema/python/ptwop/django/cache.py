@@ -1,4 +1,5 @@
 """The Django cache backend for `kv` channels: `"BACKEND": "ptwop.django.cache.Cache"`."""
+
 # mypy: disable-error-code="import-not-found,misc"
 import pickle
 from collections.abc import Iterable

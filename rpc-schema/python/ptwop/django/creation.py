@@ -1,4 +1,5 @@
 """Test databases for `manage.py test`. Each is a new channel that only the local daemon has."""
+
 # mypy: disable-error-code="import-not-found,misc"
 import contextlib
 import sys
@@ -29,7 +30,10 @@ class DatabaseCreation(BaseDatabaseCreation):
     def _create_test_db(self, verbosity: int, autoclobber: bool, keepdb: bool = False) -> str:
         name = self._get_test_db_name()
         if not self._create(name) and not keepdb:
-            if not autoclobber and input(f"The channel '{name}' exists. Type 'yes' to delete it and run the tests, or 'no' to cancel: ") != "yes":
+            if (
+                not autoclobber
+                and input(f"The channel '{name}' exists. Type 'yes' to delete it and run the tests, or 'no' to cancel: ") != "yes"
+            ):
                 self.log("Tests cancelled.")
                 sys.exit(1)
             self._recreate(name, verbosity)

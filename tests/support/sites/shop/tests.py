@@ -1,4 +1,5 @@
 """What `manage.py test` runs in `live django`."""
+
 import datetime
 import decimal
 
@@ -18,9 +19,12 @@ class Queries(TestCase):
     @classmethod
     def setUpTestData(cls):
         cls.ada = Customer.objects.create(name="ada")
-        Order.objects.bulk_create([
-            Order(customer=cls.ada, placed=NEW_YEAR, total="1.50", paid=True, details={"items": ["tea"]}, receipt=b"\0\xff"),
-            Order(customer=cls.ada, placed=NEW_YEAR + datetime.timedelta(days=40), total="3.50")])
+        Order.objects.bulk_create(
+            [
+                Order(customer=cls.ada, placed=NEW_YEAR, total="1.50", paid=True, details={"items": ["tea"]}, receipt=b"\0\xff"),
+                Order(customer=cls.ada, placed=NEW_YEAR + datetime.timedelta(days=40), total="3.50"),
+            ]
+        )
 
     def test_migrated_rows_are_there(self):
         self.assertTrue(Permission.objects.filter(codename="add_order").exists())
