@@ -12,8 +12,8 @@ std::string counted(uint64_t count, std::string_view noun) {
 std::string rough_duration(uint64_t ms) {
   const uint64_t s = ms / 1000;
   if (s < 120) return fmt::format("{} s", s);
-  if (s < 120 * 60) return fmt::format("{} min", s / 60);
-  if (s < 48 * 3600) return fmt::format("{} h", s / 3600);
+  if (s / 60 < 120) return fmt::format("{} min", s / 60);
+  if (s / 3600 < 48) return fmt::format("{} h", s / 3600);
   return fmt::format("{} days", s / 86400);
 }
 

@@ -134,6 +134,7 @@ int run_daemon(std::vector<std::string> arguments, const std::string& data, Outp
   arguments.insert(arguments.begin(), program);
   if (!data.empty()) arguments.insert(arguments.end(), {"--data", data});
   std::vector<char*> argv;
+  argv.reserve(arguments.size() + 1);
   for (std::string& argument : arguments) argv.push_back(argument.data());
   argv.push_back(nullptr);
   out.flush();

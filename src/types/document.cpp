@@ -62,7 +62,8 @@ Result<Bytes> patched(const StateReader& state, std::string_view id, Bytes base)
   size_t bytes = 0;
   PTWOP_CHECK(each_patched(state, id, {}, [&](BytesView path, const Rank&, BytesView value) {
     places.push_back({Bytes(path), Bytes(value)});
-    if ((bytes += bytes_of(path, value)) < kMergeBytes) return;
+    bytes += bytes_of(path, value);
+    if (bytes < kMergeBytes) return;
     base = apply_paths(base, std::exchange(places, {}));
     bytes = 0;
   }));

@@ -2,7 +2,7 @@
 
 #include "engine/common/records.h"
 
-#include "engine/turn/transaction.h"
+#include "engine/common/state_keys.h"
 
 namespace ptwop::engine {
 

@@ -120,10 +120,10 @@ Result<std::map<list::ListId, ListRecord>> read_lists(const StateStore& store, u
                          "from a backup");
           return false;
         }
-        lists.emplace(list::ListId::from(key.substr(prefix.size())), std::move(*record));
+        lists.emplace(list::ListId::from(key.substr(prefix.size())), *record);
         return true;
       }));
-  PTWOP_CHECK(decoded);
+  if (!decoded) return decoded.error();
   return lists;
 }
 

@@ -100,22 +100,6 @@ Changes Transaction::take() {
   return out;
 }
 
-Table table_of(types::Space space) {
-  return space == types::Space::state ? Table::state : Table::index;
-}
-
-Bytes state_key(uint32_t channel, BytesView key) {
-  Bytes out;
-  out.reserve(kChannelBytes + key.size());
-  append_be32(out, channel);
-  return out.append(key);
-}
-
-StateBounds::StateBounds(uint32_t channel, BytesView from_key, BytesView until_key)
-    : from(state_key(channel, from_key)),
-      until(until_key.empty() ? after_prefix(channel_prefix(channel))
-                              : state_key(channel, until_key)) {}
-
 Result<std::optional<Bytes>> ChannelState::get(types::Space space, BytesView key) const {
   if (keys_ && space == types::Space::state && !keys_->may_have(key)) return std::optional<Bytes>();
   return txn_.get(table_of(space), state_key(channel_, key));

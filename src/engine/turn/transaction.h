@@ -4,7 +4,7 @@
 #include <array>
 #include <map>
 
-#include "engine/common/ports.h"
+#include "engine/common/state_keys.h"
 #include "engine/turn/key_filter.h"
 #include "types/type.h"
 
@@ -64,12 +64,4 @@ class ChannelState : public types::State {
 };
 
 /// A type's space as a table, its keys with the channel's number in front.
-Table table_of(types::Space space);
-Bytes state_key(uint32_t channel, BytesView key);
-/// The bounds of a scan within one channel.
-struct StateBounds {
-  Bytes from, until;
-  StateBounds(uint32_t channel, BytesView from_key, BytesView until_key);
-};
-
 }  // namespace ptwop::engine

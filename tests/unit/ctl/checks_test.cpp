@@ -12,14 +12,14 @@ using namespace ptwop::ctl;
 
 namespace {
 
-json::Value parsed(std::string_view text) { return *json::parse(text); }
+json::Value result_of(std::string_view text) { return *json::parse(text); }
 
 /// A daemon that has nothing to complain of.
 Facts healthy() {
   return {.socket = "/run/ptwop/rpc.sock",
-          .ready = parsed(R"({"ready":true,"reason":""})"),
-          .info = parsed(R"({"version":")" PTWOP_VERSION R"("})"),
-          .health = parsed(R"({"findings":[]})")};
+          .ready = result_of(R"({"ready":true,"reason":""})"),
+          .info = result_of(R"({"version":")" PTWOP_VERSION R"("})"),
+          .health = result_of(R"({"findings":[]})")};
 }
 
 /// The checks that found a problem, once each, in order.
@@ -46,7 +46,7 @@ TEST_CASE("all is well") {
 TEST_CASE("each thing that is wrong is found, with a remedy") {
   Facts facts = healthy();
   SUBCASE("not ready") {
-    facts.ready = parsed(R"({"ready":false,"reason":"opening"})");
+    facts.ready = result_of(R"({"ready":false,"reason":"opening"})");
     CHECK(problems(facts) == "daemon");
   }
   SUBCASE("others may enter the folder") {
@@ -60,7 +60,7 @@ TEST_CASE("each thing that is wrong is found, with a remedy") {
 TEST_CASE("what other people chose to write is shown harmlessly") {
   Facts facts = healthy();
   facts.health =
-      parsed(R"({"findings":[{"check":"\u001b","message":"a\u001b[2J","advice":"\u001b"}]})");
+      result_of(R"({"findings":[{"check":"\u001b","message":"a\u001b[2J","advice":"\u001b"}]})");
   CHECK(count_problems(examine(facts)) == 1);
   CHECK(findings_text(examine(facts), 80).find('\x1b') == std::string::npos);
 }
