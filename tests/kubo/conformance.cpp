@@ -114,7 +114,11 @@ TEST_CASE_FIXTURE(Pair, "a Kubo says who it is") {
   CHECK(a.states[0] == std::pair(true, true));
 }
 
-TEST_CASE_FIXTURE(Pair, "blocks go in by the batch and come out at the other node") {
+TEST_CASE_FIXTURE(World, "blocks go in by the batch and come out at the other node") {
+  // No fetch may time out here, so the short timeout of Pair does not fit.
+  KuboReplica a{loop, {.address = api_a}}, b{loop, {.address = api_b, .block_timeout_ms = 60'000}};
+  REQUIRE(a.connect());
+  REQUIRE(b.connect());
   std::vector<engine::Block> blocks;
   for (int i = 0; i < 1500; ++i) blocks.push_back(block_of(numbered_block(fresh(), {}, i % 700)));
   for (int i = 0; i < 8; ++i)

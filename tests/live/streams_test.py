@@ -10,7 +10,7 @@ import unittest
 
 import fixtures
 import kubo_nodes
-from daemon import PATIENCE_S, wait_until
+from daemon import BUILD, PATIENCE_S, wait_until
 from fixtures import connected, identity, pinned, share, wait_for
 
 
@@ -172,7 +172,8 @@ class BesidePubsub(StreamsCase):
             self.linked(a, b)
             late = silent.enter_context(socket.create_connection(("127.0.0.1", port), timeout=PATIENCE_S))
             self.assertEqual(late.recv(100), b"")  # after 5 s of silence
-        self.assertLess(a.resident_bytes() - before, 8 << 20)
+        if BUILD.name != "build-tsan":  # There, resident memory is mostly the sanitizer's shadow and history.
+            self.assertLess(a.resident_bytes() - before, 8 << 20)
 
     def test_two_beside_one_kubo_and_what_a_killed_one_left(self):
         a, c = self.daemon("a", self.k1), self.daemon("c", self.k1)

@@ -259,7 +259,10 @@ TEST_CASE_FIXTURE(Connected, "hostile lines in a stream do no harm") {
   for (const auto& message : a.messages) CHECK(message.from == "12D3KooWFake0");
 }
 
-TEST_CASE_FIXTURE(Connected, "connections are used again, and their number is bounded") {
+TEST_CASE_FIXTURE(World, "connections are used again, and their number is bounded") {
+  // A fetch that times out closes its connection, so this client has the default timeouts.
+  KuboReplica a{loop, {.address = fake.api()}};
+  REQUIRE(a.connect());
   for (int i = 0; i < 50; ++i) CHECK(a.put({block_of(numbered_block(i))}));
   CHECK(fake.connections() <= 2);
   for (int i = 0; i < 500; ++i) a.client.get(ipld::Cid::of(numbered_block(i % 50)));
