@@ -26,7 +26,7 @@ constexpr uint64_t kArrivingMsMax = 180'000;
 constexpr uint64_t kMembersMs = 3'000;  ///< How long a newcomer's data waits for control lists.
 /// While requests go unanswered, a large group publishes one per kBroadcastGapMs in all, after a
 /// burst from each member.
-constexpr uint64_t kSmallGroup = 8, kBroadcastGapMs = 500, kBroadcastBurst = 2;
+constexpr uint64_t kBroadcastGapMs = 500, kBroadcastBurst = 2;
 constexpr unsigned kBackoffMax = 5;
 constexpr unsigned kTriesMax = 12;
 constexpr unsigned kStreamTries = 2;  ///< Then its roots are tried.
@@ -136,14 +136,18 @@ void Replicator::on_held(const list::ListId& list, bool by_us, uint64_t now_ms) 
   suppressed_ = 0;
   quiet_ = 0;
   confirmations_due_ = kConfirmations;
-  // What others sent us, others have too: only own writes need our clock soon. The window grows
-  // with the group, so that all its members together send about two clocks a second at most.
-  const uint64_t window_ms = kAfterChangeMs * (duties_.relays ? 1 : 1 + peers_.size() / 2);
+  // What others sent us, others have too: only own writes need our clock soon.
+  if (!by_us) received_ms_ = now_ms;
   if (by_us) written_ = list;
   if (by_us)
     clock_within(now_ms, kAfterChangeMs);
   else if (!std::exchange(change_scheduled_, true))
-    clock_within(now_ms, 2 * kAfterChangeMs + jitter_.between(0, window_ms));
+    clock_within(now_ms, 2 * kAfterChangeMs + jitter_.between(0, window_ms()));
+}
+
+// It grows with the group, so that all members together send about two clocks a second at most.
+uint64_t Replicator::window_ms() const {
+  return kAfterChangeMs * (duties_.relays ? 1 : 1 + peers_.size() / 2);
 }
 
 void Replicator::on_connected(uint64_t now_ms) {

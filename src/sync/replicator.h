@@ -155,6 +155,8 @@ class Replicator {
   bool peer_has(const list::PublicKey& peer, const list::At& at) const;
 
  private:
+  static constexpr size_t kSmallGroup = 8;
+
   static constexpr size_t kStrangerClockMax = 256;
   static constexpr uint64_t kWantDelayMs = 40;  ///< What a clock names may still be on its way.
   static constexpr uint64_t kChannelsFree =
@@ -211,6 +213,7 @@ class Replicator {
   bool is_covered(ClockOrigin origin, uint64_t now_ms);
   /// Widens the delay of a response in a large group, so that the first suppresses the others.
   uint64_t spread_ms() const;
+  uint64_t window_ms() const;  ///< The period over which clocks after a change are spread.
   bool is_last_write_confirmed() const;
   uint64_t quiet_ms(uint64_t now_ms);
   void give_up(std::map<list::ListId, Wanted>::iterator& it, uint64_t now_ms);
@@ -242,6 +245,7 @@ class Replicator {
       0;                ///< Equal clocks to hear after a change, before ours is omitted.
   unsigned quiet_ = 0;  ///< Clocks since something changed here.
   bool change_scheduled_ = false;  ///< A clock is scheduled because of another writer's change.
+  uint64_t received_ms_ = 0;       ///< When another writer's list last changed here.
   std::optional<list::ListId> written_;  ///< The list of our last write.
   bool carries_ = true;
   std::set<list::ListId> ignored_;
