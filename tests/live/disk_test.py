@@ -192,7 +192,7 @@ class FullVoters(fixtures.FolderCase):
         self.assertIn("disk is full", health.doctor(c, "disk")[0]["text"])
         self.assertEqual(health.metrics(c)['ptwop_problems{kind="disk_full"}'], 1)
         for daemon in (a, b):
-            self.assertEqual(health.problems(daemon), ["disk_full", "no_fault_tolerance"])
+            self.assertEqual(health.problems(daemon), ["disk_full", "disk_low", "no_fault_tolerance"])
             self.assertEqual(health.get(daemon, "/readyz")[0], 200)
 
         b.fill()
@@ -205,7 +205,7 @@ class FullVoters(fixtures.FolderCase):
 
         for daemon in (b, c):
             daemon.free()
-        wait_until(lambda: not any(health.problems(daemon) for daemon in daemons))
+        wait_until(lambda: all(health.problems(daemon) == ["disk_low"] for daemon in daemons))  # These disks are small.
         c.call("raft.put", **put, timeout_ms=20_000)
         self.assertFalse([one for one in health.doctor(c, "disk") if "full" in one["text"]])
 

@@ -133,7 +133,7 @@ class Page(PageCase):
         self.has("/ptwop/bafy")
         self.page.click("Daemon")
         self.has(self.daemon.call("identity.show")["id"])
-        self.has("Kubo is not reachable")
+        self.has("Kubo is disabled")
         self.keep("daemon")
         self.page.click("Overview")
         self.page.wait("document.querySelectorAll('svg.plot:has(path)').length === 4")

@@ -87,7 +87,8 @@ function judgeChannel(channel, known) {
     ? [finding("problem", "The channel's status could not be read.", channel.error.message)]
     : [...reported(known.health, channel.name), ...(known.system ? syncFindings(channel, others) : [])];
   // A confirmation says nothing about writes that cannot get here.
-  const cutOff = known.system?.kubo.state !== "connected" && others.length > 0;
+  const cutOff = others.length > 0 && (known.system.kubo.state !== "connected"
+    || known.health?.problems.some(({kind}) => kind === "kubo_unreachable"));
   const blind = !known.system || Object.keys(known.failures).length > 0;
   const isChecked = known.health?.findings.some((one) => one.channel === channel.name);
   const level = worst([...all.map((one) => one.level), cutOff && "away",
