@@ -117,7 +117,7 @@ class Sync(BrowserCase):
         self.wait_rows([["greeting", "hello"]], slice(2))
         self.two.call("channel.revoke", channel="notes", id=fixtures.identity(self.one))
         self.has("This daemon's role was revoked")
-        self.assertEqual(self.rows(), [])
+        self.wait_rows([])
 
     def test_a_conflict_is_shown_and_settled(self):
         fixtures.share("notes", "kv", self.one, self.two)
