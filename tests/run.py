@@ -30,7 +30,7 @@ QUICK_LIVE = (
     "live changes", "live clients", "live clock_jump", "live clocks", "live ctl", "live ctl_csv", "live data", "live dbapi",
     "live disconnect", "live documents", "live long_work", "live http", "live http_headers", "live lock", "live manual", "live members",
     "live node", "live page_quick", "live past", "live query", "live query_random", "live raft", "live raft_snapshot", "live released",
-    "live restore", "live rpc", "live sql", "live sql_cursors", "live sql_functions",
+    "live restore", "live rpc", "live sql", "live sql_cursors", "live sql_functions", "live sql_lock",
     "live sql_import", "live sql_scripts", "live sql_shell", "live sql_timeouts", "live start", "live streams", "live sync", "live typed",
     "live author", "live owned", "live changes_compaction", "live limits", "live networks", "live retention",
     "live kv_cache", "live names", "live repair", "live cut_off", "crash damage",
@@ -38,7 +38,8 @@ QUICK_LIVE = (
 )
 QUICK_KILLS = "8"
 # These also run with the daemon of a sanitized build, where it has all its threads.
-THREADED = ("live rpc", "live streams", "live sync", "live gateway", "live gateway_writes", "live sql_functions", "live repair", "live cut_off")
+THREADED = ("live rpc", "live streams", "live sync", "live gateway", "live gateway_writes", "live sql_functions", "live sql_lock",
+            "live repair", "live cut_off")
 DEEP_UNITS = ("access", "sync", "lane", "engine", "net", "kubo", "sql", "rpc", "ctl")
 DEEP = (*(f"{name} [build-" for name in THREADED), *(f"unit {name} [build-asan]" for name in DEEP_UNITS),
         *(f"sim {name} [build-asan]" for name in ("short", "sql", "owned")),

@@ -24,7 +24,7 @@ export function pause(ms, signal) {
 /** The daemon is down, stopping or starting. */
 export const isUnavailable = (error) => error instanceof Disconnected || error.code === SHUTTING_DOWN || error.code === STARTING;
 
-const mayHaveRun = (error) => (error instanceof Disconnected ? error.sent : error.code === SHUTTING_DOWN);
+export const mayHaveRun = (error) => (error instanceof Disconnected ? error.sent : error.code === SHUTTING_DOWN);
 
 /**
  * The daemon raises these errors before it checks the idempotency key, so they reveal nothing about

@@ -145,8 +145,9 @@ export interface Client<Long = bigint> extends Methods<Long> {
   /**
    * Runs `work` in a transaction, which commits when `work` returns and rolls back if it throws.
    * After a write conflict `work` runs again, up to `tries` times in total (default 10).
+   * With `immediate`, and on each retry, it first waits up to `waitMs` (default 5,000) for the write lock.
    */
-  transaction<T>(channel: string, work: (tx: Transaction) => Promise<T>, options?: { partition?: string; tries?: number }): Promise<T>;
+  transaction<T>(channel: string, work: (tx: Transaction) => Promise<T>, options?: { partition?: string; tries?: number; immediate?: boolean; waitMs?: number }): Promise<T>;
   /** Ends every `changes()` loop and mirror, and closes the connection. */
   close(): Promise<void>;
 }

@@ -1,8 +1,9 @@
 // PtwopDB for Node and browsers: `await new Client().kv.put("notes", "greeting", "hello")`.
 import { Caller, isUnavailable, pause } from "./caller.js";
-import { OTHER_VERSION, OVERLOADED } from "./errors.js";
+import { OVERLOADED } from "./errors.js";
 import { METHODS } from "./methods.js";
 import { Mirror } from "./mirror.js";
+import { Transactions } from "./transaction.js";
 import { warn } from "./values.js";
 
 export { Author } from "./author.js";
@@ -33,12 +34,14 @@ export class Client {
   #options;
   #newCaller;
   #caller;
+  #transactions;
   #followers = new Set();
 
   constructor(where = "", options = {}) {
     [this.#where, this.#options] = [where, options];
     this.#newCaller = () => new Caller(where, options);
     this.#caller = this.#newCaller();
+    this.#transactions = new Transactions(this, this.#newCaller);
     for (const method of Object.keys(METHODS)) {
       const [noun, verb] = method.split(".");
       this[noun] ??= {};
@@ -47,7 +50,7 @@ export class Client {
   }
 
   /** Calls any method, including one that is newer than this client. */
-  call(method, params = {}) { return this.#caller.call(method, params); }
+  call(method, params = {}) { return (this.#transactions.callerOf(params?.tx) ?? this.#caller).call(method, params); }
 
   /**
    * Yields the channel's content, then each change; with `since: "now"`, only new changes. After
@@ -96,29 +99,7 @@ export class Client {
    * Runs `work` in a transaction, which commits when `work` returns and rolls back if it throws.
    * After a write conflict `work` runs again, up to `tries` times in total.
    */
-  async transaction(channel, work, { partition, tries = 10 } = {}) {
-    for (let left = tries; ; left--) {
-      const { tx } = await this.sql.begin(channel, { partition });
-      const exec = async (sql, args) => {
-        const [its] = (await this.sql.exec(channel, [{ sql, args }], { tx })).results;
-        if (its.more) throw new RangeError("The result exceeds the response limit (100,000 rows, 4 MiB). Select fewer rows.");
-        return its;
-      };
-      let result;
-      try {
-        result = await work({ exec });
-      } catch (error) {
-        await this.sql.rollback(tx).catch(() => {});  // The daemon expires it anyway.
-        throw error;
-      }
-      try {
-        await this.sql.commit(tx);
-        return result;
-      } catch (error) {
-        if (error.code !== OTHER_VERSION || left <= 1) throw error;
-      }
-    }
-  }
+  async transaction(channel, work, options = {}) { return this.#transactions.run(channel, work, options); }
 
   /** Ends every `changes()` loop and mirror, and closes the connection. Calls that were already sent still get their responses. */
   close() {

@@ -962,6 +962,11 @@ export interface SqlMigrateResultFailed {
   reason: string;
 }
 
+export interface SqlOutcomeResult {
+  committed: boolean;
+  at?: string;
+}
+
 export interface SqlPartitionsResult {
   entries: Array<SqlPartitionsResultEntries>;
   next: string | null;
@@ -1332,23 +1337,25 @@ export interface Methods<Long = bigint> {
   };
   sql: {
     /** Begin an interactive transaction. */
-    begin(channel: string, more?: { partition?: string; wait_ms?: number }): Promise<SqlBeginResult>;
+    begin(channel: string, more?: { partition?: string; wait_ms?: number; immediate?: boolean }): Promise<SqlBeginResult>;
     /** Commit a transaction. */
-    commit(tx: string, more?: { timeout_ms?: number }): Promise<SqlCommitResult>;
+    commit(tx: string, more?: { timeout_ms?: number; busy_timeout_ms?: number }): Promise<SqlCommitResult>;
     /** Run SQL statements in one atomic transaction. */
-    exec(channel: string, statements: Array<SqlExecStatements<Value>>, more?: { partition?: string; request?: string; tx?: string; timeout_ms?: number; session?: Session; cursor?: boolean; functions?: Array<Functions<Value>> }): Promise<SqlExecResult<ResultValue>>;
+    exec(channel: string, statements: Array<SqlExecStatements<Value>>, more?: { partition?: string; request?: string; tx?: string; timeout_ms?: number; session?: Session; cursor?: boolean; functions?: Array<Functions<Value>>; busy_timeout_ms?: number }): Promise<SqlExecResult<ResultValue>>;
     /** Export a database to a plain SQLite file. */
     export(channel: string, file: string, more?: { partition?: string }): Promise<SqlExportResult>;
     /** Import a plain SQLite file into a channel. */
     import(channel: string, file: string, more?: { partition?: string; schema?: number; replace?: boolean }): Promise<SqlImportResult>;
     /** Apply a schema migration to all databases of a channel. */
     migrate(channel: string, version: number, statements: Array<SqlMigrateStatements<Value>>, more?: { timeout_ms?: number }): Promise<SqlMigrateResult>;
+    /** Find out whether a transaction has committed. */
+    outcome(channel: string, tx: string, more?: { partition?: string; timeout_ms?: number }): Promise<SqlOutcomeResult>;
     /** List the databases (partitions) of a channel. */
     partitions(channel: string, more?: { after?: string; limit?: number }): Promise<SqlPartitionsResult>;
     /** Choose the voters that store a partition. */
     place(channel: string, partition: string, more?: { voters?: Array<string>; drop?: boolean; timeout_ms?: number }): Promise<SqlPlaceResult>;
     /** Run a SELECT on a sql channel. */
-    query(channel: string, sql: string, more?: { args?: Value; partition?: string; stale?: boolean; limit?: number; timeout_ms?: number; session?: Session; cursor?: boolean; functions?: Array<Functions<Value>> }): Promise<SqlQueryResult<ResultValue<Long>>>;
+    query(channel: string, sql: string, more?: { args?: Value; partition?: string; stale?: boolean; limit?: number; timeout_ms?: number; session?: Session; cursor?: boolean; functions?: Array<Functions<Value>>; busy_timeout_ms?: number }): Promise<SqlQueryResult<ResultValue<Long>>>;
     /** Roll back a transaction. */
     rollback(tx: string): Promise<SqlRollbackResult>;
   };

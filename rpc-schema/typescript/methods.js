@@ -87,6 +87,7 @@ export const METHODS = {
   "sql.export": {"given": ["channel", "file"], "reads": false, "once": false},
   "sql.import": {"given": ["channel", "file"], "reads": false, "once": false},
   "sql.migrate": {"given": ["channel", "version", "statements"], "reads": false, "once": false},
+  "sql.outcome": {"given": ["channel", "tx"], "reads": false, "once": false},
   "sql.partitions": {"given": ["channel"], "reads": true, "once": false},
   "sql.place": {"given": ["channel", "partition"], "reads": false, "once": false},
   "sql.query": {"given": ["channel", "sql"], "reads": true, "once": false},

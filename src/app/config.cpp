@@ -163,6 +163,7 @@ Config parse(const std::vector<std::string>& arguments) {
   config.arguments = arguments;
   std::string level = "info", trust_after = format_duration(config.trust_clock_after_ms);
   std::string scrub_every = format_duration(config.scrub_every_ms);
+  std::string transaction_limit = format_duration(config.transaction_limit_ms);
   CLI::App app("The PtwopDB daemon: a replicated database that syncs through a Kubo (IPFS) node.",
                "ptwopd");
   app.set_version_flag("--version", std::string("ptwopd ") + PTWOP_VERSION);
@@ -181,6 +182,7 @@ Config parse(const std::vector<std::string>& arguments) {
   add_setting(app, "trust-clock-after", trust_after);
   add_setting(app, "auto-repair", config.auto_repair);
   add_setting(app, "scrub-every", scrub_every);
+  add_setting(app, "transaction-limit", transaction_limit);
   add_setting(app, "log-level", level);
   add_setting(app, "config", config.file);
   add_setting(app, "restore", config.restore);
@@ -230,6 +232,7 @@ Config parse(const std::vector<std::string>& arguments) {
   };
   read_time("trust-clock-after", trust_after, config.trust_clock_after_ms);
   read_time("scrub-every", scrub_every, config.scrub_every_ms);
+  read_time("transaction-limit", transaction_limit, config.transaction_limit_ms);
   if (!wrong) return config;
   const auto line = lines.find(std::string(wrong->setting));
   throw Failure{kExitConfig, line == lines.end()
@@ -296,6 +299,7 @@ std::string describe(const Config& config) {
   out += fmt::format("topics = {}\n", config.topics);
   if (config.auto_repair) out += "auto-repair = true\n";
   out += fmt::format("scrub-every = \"{}\"\n", format_duration(config.scrub_every_ms));
+  out += fmt::format("transaction-limit = \"{}\"\n", format_duration(config.transaction_limit_ms));
   out += fmt::format("trust-clock-after = \"{}\"\n", format_duration(config.trust_clock_after_ms));
   return out + fmt::format("log-level = \"{}\"\n", kLevels[static_cast<size_t>(config.log_level)]);
 }

@@ -37,9 +37,10 @@ struct Config {
   uint64_t trust_clock_after_ms = engine::kTrustClockAfterMsDefault;
   size_t topics = limits::kTopicsDefault;  ///< So many are listened to at a time.
   bool auto_repair = false;
-  uint64_t scrub_every_ms = uint64_t{7} * 86'400'000;  ///< 0: never.
-  bool repair = false;                                 ///< --repair
-  bool check = false;                      ///< --check-config
+  uint64_t scrub_every_ms = uint64_t{7} * 86'400'000;     ///< 0: never.
+  uint64_t transaction_limit_ms = uint64_t{30} * 60'000;  ///< 0: none.
+  bool repair = false;                                    ///< --repair
+  bool check = false;                                     ///< --check-config
   std::string restore;                 ///< --restore: a backup's folder; absolute. Empty: serve.
   int passphrase_fd = -1;              ///< --passphrase-fd; -1: not given.
   int new_passphrase_fd = -1;          ///< --new-passphrase-fd; the same.

@@ -562,7 +562,8 @@ void Daemon::on_ready(const Result<void>& opened, bool damaged) {
   backend_.store = store_.get();
   std::error_code ignored;
   std::filesystem::remove_all(config_.data + '/' + sqldb::kImportFolder, ignored);  // by a crash
-  backend_.databases = sql_.open(clock_, entropy_, *store_, backend_.submit, config_.data);
+  backend_.databases = sql_.open(clock_, entropy_, *store_, backend_.submit, config_.data,
+                                 config_.transaction_limit_ms);
   backend_.phase = rpc::Phase::ready;
   backend_.reason.clear();
   if (!announce("serving")) return stop();

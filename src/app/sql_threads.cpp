@@ -41,7 +41,7 @@ bool SqlThreads::ask(std::function<void()> question, bool guests) {
 sqldb::Databases* SqlThreads::open(const Clock& clock, Entropy& entropy,
                                    const engine::StateStore& store,
                                    std::function<void(std::function<void(engine::Engine&)>)> submit,
-                                   std::string temp_folder) {
+                                   std::string temp_folder, uint64_t transaction_limit_ms) {
   const auto run = [this](std::function<void()> job) {
     asio::post(transactions_, unless_stopping(std::move(job)));
   };
@@ -55,8 +55,9 @@ sqldb::Databases* SqlThreads::open(const Clock& clock, Entropy& entropy,
       timer->async_wait([timer, job](const boost::system::error_code&) { job(); });
     });
   };
-  databases_ = std::make_unique<sqldb::Databases>(sqldb::Databases::Ports{
-      clock, entropy, store, std::move(submit), run, serve, wait, after, std::move(temp_folder)});
+  databases_ = std::make_unique<sqldb::Databases>(
+      sqldb::Databases::Ports{clock, entropy, store, std::move(submit), run, serve, wait, after,
+                              std::move(temp_folder), transaction_limit_ms});
   return databases_.get();
 }
 

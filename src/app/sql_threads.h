@@ -26,7 +26,7 @@ class SqlThreads {
   /// returns.
   sqldb::Databases* open(const Clock& clock, Entropy& entropy, const engine::StateStore& store,
                          std::function<void(std::function<void(engine::Engine&)>)> submit,
-                         std::string temp_folder);
+                         std::string temp_folder, uint64_t transaction_limit_ms);
   /// Drops queued jobs and waits for running ones. From now on, every SQL statement is interrupted.
   void join();
 

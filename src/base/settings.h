@@ -77,6 +77,9 @@ inline constexpr std::array kSettings = {
     Setting{
         "scrub-every", "TIME", Setting::number, "\"7d\"",
         "Verify all checksums in the background at this interval (default 7d). 0 turns that off."},
+    Setting{"transaction-limit", "TIME", Setting::number, "\"30m\"",
+            "Roll back an IMMEDIATE transaction of SQL that is still open after this time (default "
+            "30m). 0 is no limit."},
     Setting{"log-level", "L", Setting::text, "\"info\"", "debug, info, warn or error."},
     Setting{"config", "FILE", Setting::flag_or_variable, "",
             "The configuration file (TOML). Default: $XDG_CONFIG_HOME/ptwop/ptwopd.toml, else "

@@ -33,10 +33,10 @@ bool says(const Result<Answer>& answer, Code code) {
   return answer && !answer->ok && member_integer(answer->body, "code") == static_cast<int>(code);
 }
 
-bool lacks_cursors(const Result<Answer>& answer, std::string_view method) {
+bool lacks_parameter(const Result<Answer>& answer, std::string_view method, std::string_view name) {
   return says(answer, Code::invalid_params) &&
          member_text(answer->body, "message") ==
-             fmt::format("{} has no parameter \"cursor\".", method);
+             fmt::format("{} has no parameter \"{}\".", method, name);
 }
 
 std::string random_id() {

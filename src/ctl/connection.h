@@ -36,8 +36,8 @@ int report_open_failure(const Error& error);
 
 /// The daemon answered with that error.
 bool says(const Result<Answer>& answer, Code code);
-/// Whether a released daemon refused the request because `method` has no parameter `cursor` there.
-bool lacks_cursors(const Result<Answer>& answer, std::string_view method);
+/// Whether the daemon refused `method` because it is too old to have the parameter `name`.
+bool lacks_parameter(const Result<Answer>& answer, std::string_view method, std::string_view name);
 /// For a `request` that nobody else gives.
 std::string random_id();
 

@@ -177,7 +177,7 @@ class Request {
     // An older daemon that holds the partition of a sql.query ignores `cursor`.
     const bool ignored = answer && member_true(answer->body, "more") &&
                          !answer->body.find("cursor") && wanted > kCursorPageRows;
-    if (!ignored && !lacks_cursors(answer, call_.method)) return answer;
+    if (!ignored && !lacks_parameter(answer, call_.method, "cursor")) return answer;
     params = call_.params;
     set(params, "limit", integer_value(std::min(wanted, kResponseRowsMax)));
     return connection_.call(call_.method, params, answer_ms(call_));

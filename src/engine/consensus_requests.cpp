@@ -122,6 +122,26 @@ void Engine::lock(const std::string& name, std::string lock, std::string request
       std::move(done));
 }
 
+void Engine::request_lease(const GroupRef& of, LeaseRequest wanted) {
+  Impl& e = *impl_;
+  const auto channel = e.raft_channel(of.channel);
+  if (!channel) return e.refuse(wanted.on_change, channel.error());
+  if (const auto may = e.writable(of.channel, *(*channel)->view()->type.load()); !may)
+    return e.refuse(wanted.on_change, may.error());
+  if (const auto room = e.world.ports.store.check_writable(); !room)
+    return e.refuse(wanted.on_change, room.error());
+  e.with_group(of, wanted.creates_partition, wanted.timeout_ms,
+               [&e, of, wanted](const Result<Group*>& group) mutable {
+                 if (group && *group) return (*group)->leases().request(wanted);
+                 e.refuse(wanted.on_change, group ? no_partition(of) : group.error());
+               });
+}
+
+void Engine::on_lease_released(const GroupRef& of) {
+  // Looking up a group makes it take part in this turn.
+  if (has_group(of)) impl_->with_group(of, false, 0, [](const Result<Group*>&) {});
+}
+
 void Engine::applied(const GroupRef& of, Done<std::string> done) {
   const auto channel = impl_->raft_channel(of.channel);
   if (!channel) return impl_->refuse(done, channel.error());

@@ -129,6 +129,9 @@ class Engine {
   void lock(const std::string& channel, std::string name, std::string request, uint64_t ttl_ms,
             uint64_t wait_ms, uint64_t timeout_ms, Done<ProposalResult> done,
             std::function<bool()> left = nullptr);
+  /// Requests the group's write lease. Call on_lease_released() after setting `wanted.released`.
+  void request_lease(const GroupRef& of, LeaseRequest wanted);
+  void on_lease_released(const GroupRef& of);
   /// Answered once all is applied here that anybody was told of before this call: a token of that.
   void read_barrier(const GroupRef& of, uint64_t timeout_ms, Done<std::string> done);
   /// What is applied here; of a partition that was not held, once it is here.

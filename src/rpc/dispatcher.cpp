@@ -228,6 +228,7 @@ Result<void> Dispatcher::permitted(const Method& method, const Bound& bound,
   PTWOP_CHECK(check_prefixes(token.prefixes, method, bound, seen ? channel : nullptr));
   if (token.channels.empty() || method.name == "channel.list" || method.name.starts_with("query."))
     return {};
+  if (!name && bound_param(method, bound, "tx")) return {};  // Only sql.begin reveals a `tx`.
   if (std::ranges::find(method.params, "channel", &Param::name) == method.params.end())
     return fail(
         Code::not_permitted,

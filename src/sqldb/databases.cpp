@@ -9,7 +9,6 @@ namespace {
 
 /// Idle writers stay cached, with their SQLite connections, until there are this many writers.
 constexpr size_t kWritersKept = 8;
-constexpr size_t kTxBytes = 16;
 /// The outcome of a commit can be looked up for this many recent interactive transactions.
 constexpr size_t kBegunKept = 10'000;
 
@@ -45,7 +44,7 @@ void Databases::query_via_engine(SqlTask task) {
     };
     const uint64_t now = ports_.clock.mono_ms();
     task.stale ? engine.applied(of, on_ready)
-               : engine.read_barrier(of, task.until_ms - std::min(now, task.until_ms), on_ready);
+               : engine.read_barrier(of, task.wait_left_ms(now), on_ready);
   });
 }
 
@@ -65,7 +64,7 @@ void Databases::run(SqlTask task) {
       task.channel = begun->second.first;
       task.partition = begun->second.second;
     }
-    if (task.tx.empty() || begun != begun_.end()) {
+    if (task.tx.empty() || begun != begun_.end() || task.kind == SqlTask::Kind::recall) {
       // A writer with work in progress has other references.
       if (writers_.size() >= kWritersKept)
         std::erase_if(writers_, [](const auto& item) {

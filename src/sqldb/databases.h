@@ -15,6 +15,8 @@ namespace ptwop::sqldb {
 
 /// The subfolder of the data folder in which sql.import keeps its temporary copy of a file.
 inline constexpr const char* kImportFolder = "import";
+/// The random bytes in the ID of an interactive transaction, which is in hexadecimal.
+inline constexpr size_t kTxBytes = 16;
 
 class Databases {
  public:

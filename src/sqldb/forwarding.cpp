@@ -86,6 +86,13 @@ CursorOwner owner_of(const engine::IncomingRequest& call) {
   return {CursorOwner::Kind::daemon, Bytes(call.from.view()) + call.channel->address};
 }
 
+/// A forwarded request has one timeout, so the first attempt gets only the task's time for waiting.
+/// Returns true if that was too short for its statements to run.
+bool needs_more_time(const SqlTask& task, const Result<std::string>& response) {
+  return task.busy_ms && !response && response.error().code == Code::timed_out &&
+         !response.error().data.starts_with(kLockedData);
+}
+
 bool is_page_request(BytesView request) {
   CborReader in(request);
   return in.array() == 3 && in.text() == kPageRequest;
@@ -97,7 +104,7 @@ engine::ForwardRequest Forwarding::request_for(const SqlTask& task) const {
   const bool writes = task.kind == SqlTask::Kind::exec;
   return {.partition = task.partition,
           .bytes = encode_request(task),
-          .timeout_ms = task.until_ms - std::min(ports_.clock.mono_ms(), task.until_ms),
+          .timeout_ms = task.response_ms(ports_.clock.mono_ms()),
           .writes = writes,
           .again = !writes || !task.request.empty(),
           .abandoned = writes ? nullptr : task.abandoned};
@@ -105,20 +112,26 @@ engine::ForwardRequest Forwarding::request_for(const SqlTask& task) const {
 
 void Forwarding::run(SqlTask task) const {
   engine::ForwardRequest request = request_for(task);
-  ports_.submit([this, request = std::move(request),
-                 task = std::move(task)](engine::Engine& engine) {
-    engine.forward(
-        task.channel->address, request,
-        [this, task](const Result<std::optional<engine::ForwardResponse>>& answer) {
-          if (!answer) return task.done(answer.error());
-          if (!*answer) {
-            SqlTask its = task;
-            its.local = true;
-            return run_locally_(std::move(its));
-          }
-          ports_.run([this, task, response = **answer] { task.done(result_for(task, response)); });
-        });
-  });
+  ports_.submit(
+      [this, request = std::move(request), task = std::move(task)](engine::Engine& engine) {
+        engine.forward(task.channel->address, request,
+                       [this, task](const Result<std::optional<engine::ForwardResponse>>& answer) {
+                         if (!answer) return task.done(answer.error());
+                         if (!*answer) {
+                           SqlTask its = task;
+                           its.local = true;
+                           return run_locally_(std::move(its));
+                         }
+                         ports_.run([this, task, response = **answer] {
+                           const auto result = result_for(task, response);
+                           if (!needs_more_time(task, result)) return task.done(result);
+                           SqlTask longer = task;
+                           longer.busy_ms = 0;
+                           longer.start_waiting(ports_.clock.mono_ms());
+                           run(std::move(longer));
+                         });
+                       });
+      });
 }
 
 void Forwarding::run_on_leader(const SqlTask& task, LeaderDone done) const {
@@ -132,6 +145,7 @@ void Forwarding::run_on_leader(const SqlTask& task, LeaderDone done) const {
     if (!response) return done(Result<std::string>(response.error()));
     ports_.run([this, task, done, bytes = (*response)->bytes] {
       auto text = text_from(bytes);
+      if (needs_more_time(task, text)) return done(std::nullopt);
       text ? await_commit(task, std::move(*text), done) : done(text);
     });
   };
@@ -145,7 +159,7 @@ void Forwarding::await_commit(const SqlTask& task, std::string response, LeaderD
   const auto parsed = json::parse_lazy(response);
   const json::Value* const at = parsed ? parsed->find("at") : nullptr;
   if (!at) return done(Result<std::string>(malformed_response()));
-  const uint64_t left_ms = task.until_ms - std::min(ports_.clock.mono_ms(), task.until_ms);
+  const uint64_t left_ms = task.left_ms(ports_.clock.mono_ms());
   ports_.submit([channel = task.channel, at = at->text, left_ms, response = std::move(response),
                  done = std::move(done)](engine::Engine& engine) {
     // The transaction has committed, even if this wait fails.

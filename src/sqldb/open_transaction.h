@@ -11,25 +11,38 @@ inline constexpr uint64_t kBulkMs = 600'000;
 
 class OpenTransaction {
  public:
-  OpenTransaction(SqlTask task, uint64_t now_ms)
-      : begun_by(std::move(task)), since_ms_(now_ms), used_ms_(now_ms) {}
+  /// See SqlPorts::transaction_limit_ms.
+  OpenTransaction(SqlTask task, uint64_t now_ms, uint64_t limit_ms)
+      : begun_by(std::move(task)), limit_ms_(limit_ms), since_ms_(now_ms), used_ms_(now_ms) {}
 
   void keep_alive(uint64_t now_ms) { used_ms_ = now_ms; }
-  /// It expires after kOpenMsMax. If others are waiting, it expires after kOpenMs, or after kIdleMs
-  /// without a statement. For a bulk transaction, kBulkMs replaces both kOpenMsMax and kOpenMs.
+  uint64_t age_ms(uint64_t now_ms) const { return now_ms - since_ms_; }
+  /// An immediate transaction expires at its limit, or if its client is gone while others wait. Any
+  /// other expires after kOpenMsMax. If others are waiting, it expires after kOpenMs, or after
+  /// kIdleMs without a statement. For a bulk transaction, kBulkMs replaces both kOpenMsMax and
+  /// kOpenMs.
   bool is_expired(uint64_t now_ms, bool is_running, bool others_wait) const {
+    if (begun_by.is_immediate)
+      return (limit_ms_ && age_ms(now_ms) >= limit_ms_) ||
+             (others_wait && is_client_gone(now_ms, is_running));
     others_wait |= begun_by.claim != nullptr;  // Writers may be waiting on other daemons.
     if (others_wait && !is_running && now_ms >= used_ms_ + kIdleMs) return true;
-    return now_ms - since_ms_ >= (is_bulk ? kBulkMs : others_wait ? kOpenMs : kOpenMsMax);
+    return age_ms(now_ms) >= (is_bulk ? kBulkMs : others_wait ? kOpenMs : kOpenMsMax);
   }
 
   const SqlTask begun_by;
   std::deque<SqlTask> queued;
-  bool is_bulk = false;  ///< See sql::Connection::is_bulk().
+  bool is_bulk = false;                                       ///< See sql::Connection::is_bulk().
+  engine::ClosedFlag client_closed = begun_by.client_closed;  ///< Of the latest request.
 
  private:
+  bool is_client_gone(uint64_t now_ms, bool is_running) const {
+    return now_ms >= used_ms_ + kSilentMs && (client_closed ? client_closed->load() : !is_running);
+  }
+
+  static constexpr uint64_t kSilentMs = 3'000;
   static constexpr uint64_t kOpenMsMax = 60'000, kOpenMs = 5'000, kIdleMs = 1'000;
-  uint64_t since_ms_, used_ms_;
+  uint64_t limit_ms_, since_ms_, used_ms_;
 };
 
 }  // namespace ptwop::sqldb

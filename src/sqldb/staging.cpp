@@ -47,7 +47,7 @@ Result<void> Staging::step() {
                 "The transaction timed out while its changes were being replicated. Nothing was "
                 "written. A transaction of this size copies the whole partition: run it again with "
                 "a longer timeout (timeout_ms or --timeout).");
-  PTWOP_TRY(const bool locked, lock_->held());
+  PTWOP_TRY(const bool locked, lock_ ? lock_->held() : Result<bool>(true));
   if (!locked) {
     schedule(kStagingPollMs);
     return {};

@@ -18,6 +18,7 @@ class Staging : public std::enable_shared_from_this<Staging> {
   using Done = std::function<void(const Result<std::optional<Bytes>>&)>;
 
   /// `task` gives the partition and the deadline. The caller must claim `lock` before start().
+  /// `lock` may be null, if other writers already wait.
   Staging(const SqlPorts& ports, std::shared_ptr<const WriteLock> lock, const SqlTask& task,
           Bytes base, std::shared_ptr<const sql::Pages> pages);
 

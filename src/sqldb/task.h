@@ -1,5 +1,6 @@
 // A request to a partition of a `sql` channel, and the services that this module needs to run it.
 #pragma once
+#include <algorithm>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -24,6 +25,14 @@ using LockClaim = std::shared_ptr<const void>;
 inline bool is_timeout(const Error& error) {
   return error.code == Code::no_majority || error.code == Code::outcome_unknown;
 }
+
+/// Whether the error of a `recall` proves that the transaction has not committed, and never will.
+inline bool is_not_committed(const Error& error) {
+  return error.code == Code::not_found || error.code == Code::other_version;
+}
+
+/// In the `data` of a timed_out error: the task was still waiting for other transactions.
+inline constexpr std::string_view kLockedData = R"("locked":true)";
 
 /// The client that may read a cursor. Each kind has its own limit on open cursors.
 struct CursorOwner {
@@ -62,6 +71,11 @@ struct SqlTask {
   std::optional<CursorOwner> cursor = {};
   /// Set if the statements may call functions in the client; see Callbacks::attach().
   std::shared_ptr<Conversation> conversation = nullptr;
+  bool is_immediate = false;  ///< The transaction holds the Lease from its beginning.
+  /// Becomes true when the client's connection closes. Null over HTTP, and outside a transaction.
+  engine::ClosedFlag client_closed = nullptr;
+  /// If not 0, limits each wait for the lock or a quorum. See start_waiting().
+  uint64_t busy_ms = 0, busy_until_ms = UINT64_MAX;
 
   // For Kind::query only.
   size_t rows = 0;
@@ -73,6 +87,22 @@ struct SqlTask {
   LockClaim claim = nullptr;  ///< If set, the task starts only once this daemon holds the lock.
   bool background = false;    ///< The daemon's own work; no client waits for it.
   std::optional<uint64_t> losing_since_ms = {};  ///< When it first lost a conflict.
+  bool found_mark = false;                       ///< See Lease::is_required().
+  uint64_t lease = 0;                            ///< See Lease::cover().
+
+  bool needs_lease() const { return is_immediate || found_mark; }
+  void start_waiting(uint64_t now_ms) { busy_until_ms = busy_ms ? now_ms + busy_ms : UINT64_MAX; }
+  uint64_t left_ms(uint64_t now_ms) const { return until_ms - std::min(now_ms, until_ms); }
+  /// How long the task may still wait before it runs.
+  uint64_t wait_left_ms(uint64_t now_ms) const {
+    return std::min(left_ms(now_ms), busy_until_ms - std::min(now_ms, busy_until_ms));
+  }
+  /// How long to wait for a response from other daemons. Giving up leaves a write's outcome
+  /// unknown, so a short `busy_ms` does not apply.
+  uint64_t response_ms(uint64_t now_ms) const {
+    constexpr uint64_t kResponseMsMin = 5'000;
+    return std::min(left_ms(now_ms), busy_ms ? std::max(busy_ms, kResponseMsMin) : UINT64_MAX);
+  }
 };
 
 struct SqlPorts {
@@ -92,6 +122,8 @@ struct SqlPorts {
   std::function<void(uint64_t ms, std::function<void()>)> after;
   /// Holds the temporary files of large transactions and cursors. If empty, they stay in memory.
   std::string temp_folder = {};
+  /// An immediate transaction ends after this time. 0 is no limit.
+  uint64_t transaction_limit_ms = 0;
   /// A transaction that writes more than this is committed through Staging.
   size_t staged_above_bytes = 32 << 20;
 };

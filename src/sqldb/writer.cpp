@@ -60,7 +60,8 @@ Error no_tx() {
               "This transaction is not open. Its uncommitted changes are discarded. A transaction "
               "expires after 60 s or, if other writers are waiting, after 5 s in total or 1 s "
               "without a statement. One that changes the schema or more than 1 MiB may take 10 "
-              "minutes in total.");
+              "minutes in total. An IMMEDIATE one lasts until its client is gone, or for the "
+              "daemon's transaction-limit.");
 }
 
 Writer::Writer(const SqlPorts& ports, Forwarding& forwarding, Cursors& cursors)
@@ -89,10 +90,46 @@ void Writer::enqueue(SqlTask task) {
   waiting_.push_back(std::move(task));
 }
 
+/// The caller must hold `mutex_`.
+void Writer::retry(SqlTask task) {
+  conflicted_ = true;
+  task.start_waiting(ports_.clock.mono_ms());
+  retries_.push_back(std::move(task));
+}
+
+/// The caller must hold `mutex_`.
+const SqlTask* Writer::next_task() const {
+  if (!retries_.empty()) return &retries_.front();
+  return waiting_.empty() ? nullptr : &waiting_.front();
+}
+
+/// Releases or requests the lease between transactions. It covers only the tasks that were waiting
+/// when it was requested, so that no daemon starves. A writer that waits for the WriteLock must not
+/// hold it, or two daemons could deadlock. The caller must hold `mutex_`.
+void Writer::update_lease() {
+  if (running_ || tx_ || in_flight_ > 0) return;
+  const SqlTask* const next = paused_ ? nullptr : next_task();
+  if (next && lease_.covers(*next)) return;
+  if (!next || !lease_.is_waiting()) {
+    lease_.release();
+    if (!next || !next->needs_lease()) return;
+    lease_.request(*next, [writer = weak_from_this()](uint64_t number, engine::LeaseStatus status) {
+      const auto self = writer.lock();
+      if (!self) return;
+      const std::scoped_lock lock(self->mutex_);
+      self->lease_.update(number, std::move(status));
+      self->start();
+    });
+  }
+  for (SqlTask& task : retries_) lease_.cover(task);
+  for (SqlTask& task : waiting_) lease_.cover(task);
+}
+
 /// Whether the proposals in flight must return before the next task starts. They must if they
 /// cannot commit, if they are too large, or if the next task (`begin`, `recall`) may see only
-/// committed state. Also true while the writer is paused. The caller must hold `mutex_`.
+/// committed state. Also true while the writer waits for a lock. The caller must hold `mutex_`.
 bool Writer::must_drain() const {
+  if (const SqlTask* const next = next_task(); next && lease_.blocks(*next)) return true;
   if (paused_ || contention_.awaits_forwarded(waiting_.empty() ? nullptr : &waiting_.front()))
     return true;
   if (in_flight_ == 0 || conflicted_ || in_flight_bytes_ > kInFlightBytesMax) return in_flight_ > 0;
@@ -103,6 +140,7 @@ bool Writer::must_drain() const {
 /// Schedules run() if a task can start and run() is not active. The caller must hold `mutex_`.
 void Writer::start() {
   arm_timer();
+  update_lease();
   const bool idle = tx_ ? tx_->queued.empty() : must_drain() || (!conflicted_ && waiting_.empty());
   if (running_ || idle) return;
   running_ = true;
@@ -115,6 +153,8 @@ void Writer::run() {
     if (tx_ && !tx_->queued.empty()) {
       SqlTask next = std::move(tx_->queued.front());
       tx_->queued.pop_front();
+      tx_->client_closed = next.client_closed;
+      tx_->keep_alive(ports_.clock.mono_ms());
       lock.unlock();
       run_in_tx(std::move(next));
       continue;
@@ -174,7 +214,7 @@ bool Writer::begin(SqlTask& task, uint64_t applied) {
     return false;
   }
   cache_valid_ &= *since == PendingPages::Since::nothing;
-  if (forward_if_contended(task)) return false;
+  if (wait_for_lease(task) || forward_if_contended(task)) return false;
   Result<bool> ready = may_start(task);
   if (ready && *ready) ready = migrate(task);
   if (!ready) {
@@ -184,6 +224,16 @@ bool Writer::begin(SqlTask& task, uint64_t applied) {
   }
   if (!*ready) pause(std::move(task));
   return *ready;
+}
+
+/// Queues `task` again, and returns true, if it must request the lease first.
+bool Writer::wait_for_lease(SqlTask& task) {
+  task.found_mark =
+      Lease::is_required(pages_->last()) && !task.partition.starts_with(types::kSqlReserved);
+  const std::scoped_lock lock(mutex_);
+  if (!lease_.blocks(task)) return false;
+  waiting_.push_front(std::move(task));
+  return true;
 }
 
 /// Whether the WriteLock allows `task` to start on the current snapshot.
@@ -280,16 +330,22 @@ Result<bool> Writer::migrate(SqlTask& task) {
 // --- interactive transactions --------------------------------------------------------------------
 
 void Writer::open(SqlTask task) {
+  std::unique_lock lock(mutex_);
+  const bool needs_fence = task.is_immediate && lease_.needs_fence(pages_->stored().head().id);
+  lock.unlock();
+  if (needs_fence) {
+    propose_empty(std::move(task));
+    return pages_->end();
+  }
   const auto begun = connection_.begin(pages_, std::exchange(cache_valid_, true));
   if (!begun) {
     pages_->end();
     return task.done(begun.error());
   }
-  {
-    const std::scoped_lock lock(mutex_);
-    tx_.emplace(task, ports_.clock.mono_ms());
-    arm_timer();
-  }
+  lock.lock();
+  tx_.emplace(task, ports_.clock.mono_ms(), ports_.transaction_limit_ms);
+  arm_timer();
+  lock.unlock();
   task.done(fmt::format(R"({{"tx":"{}"}})", task.tx));
 }
 
@@ -308,8 +364,9 @@ void Writer::check_timeouts() {
   timer_set_ = false;
   const uint64_t now = ports_.clock.mono_ms();
   const auto late = [&](const SqlTask& task) {
-    if (now >= task.until_ms) task.done(timeout_error(task));
-    return now >= task.until_ms;
+    if (task.wait_left_ms(now) > 0) return false;
+    task.done(timeout_error(task));
+    return true;
   };
   std::erase_if(waiting_, late);
   std::erase_if(retries_, late);
@@ -325,11 +382,26 @@ void Writer::check_timeouts() {
 
 /// The caller must hold `mutex_`.
 Error Writer::timeout_error(const SqlTask& task) const {
-  return unknown_.error_for(
-      task, fail(Code::timed_out,
-                 "The transaction timed out, possibly because of conflicting writes "
-                 "or a schema change in progress. "
-                 "Nothing was written."));
+  const std::string& holder = lease_.status().holder;
+  Error error{Code::timed_out,
+              "The transaction timed out, possibly because of conflicting writes or a schema "
+              "change in progress.",
+              std::string(kLockedData)};
+  if (tx_) {
+    error.message = fmt::format(
+        "The write lock is held by another client of this daemon, whose transaction has been open "
+        "for {} ms.",
+        tx_->age_ms(ports_.clock.mono_ms()));
+  } else if (!holder.empty()) {
+    error.message = fmt::format("The write lock is held by a client of the daemon {}.", holder);
+    error.data += fmt::format(R"(,"holder":"{}")", holder);
+  } else if (lease_.is_waiting()) {
+    error = fail(Code::no_majority,
+                 "No leader granted the write lock in time. ptwopctl doctor shows whether the "
+                 "quorum is lost.");
+  }
+  error.message += " Nothing was written.";
+  return unknown_.error_for(task, error);
 }
 
 void Writer::exec_in_tx(SqlTask task) {
@@ -354,6 +426,8 @@ void Writer::exec_in_tx(SqlTask task) {
   if (done && task.cursor && rest->spool.used()) cursors_.add(*task.cursor, std::move(rest), out);
   const std::scoped_lock lock(mutex_);
   tx_->is_bulk |= connection_.is_bulk();
+  if (!done && done.error().code == Code::timed_out && tx_expired())
+    done = Error{Code::timed_out, no_tx().message, done.error().data + R"(,"expired":true)"};
   tx_->keep_alive(ports_.clock.mono_ms());
   if (!connection_.in_transaction()) close();
   task.done(done ? Result<std::string>(std::move(out)) : done.error());
@@ -377,6 +451,7 @@ void Writer::run_in_tx(SqlTask task) {
     task.channel = tx_->begun_by.channel;
     task.partition = tx_->begun_by.partition;
     task.claim = tx_->begun_by.claim;
+    task.is_immediate = tx_->begun_by.is_immediate;
     close();
   }
   if (!changes || task.kind == SqlTask::Kind::rollback)
@@ -391,7 +466,8 @@ void Writer::run_in_tx(SqlTask task) {
 /// The caller must hold `mutex_`.
 bool Writer::tx_expired() const {
   return tx_ && tx_->is_expired(ports_.clock.mono_ms(), running_,
-                                !std::ranges::all_of(waiting_, &SqlTask::background));
+                                lease_.status().others_wait ||
+                                    !std::ranges::all_of(waiting_, &SqlTask::background));
 }
 
 /// Ends the interactive transaction, and passes its remaining tasks to enqueue(). The caller must
@@ -404,12 +480,17 @@ void Writer::close() {
 
 // --- single-call transactions --------------------------------------------------------------------
 
+/// Proposes a transaction without changes. For a `begin` it is a fence, which gets a new ID.
+void Writer::propose_empty(SqlTask task) {
+  propose({std::move(task), last_number_ + 1, ports_.entropy.bytes(types::kSqlIdBytes),
+           std::string("{")},
+          {.count = pages_->count(), .ranges = {}, .rows = std::vector<Bytes>()});
+}
+
 void Writer::execute(SqlTask task) {
   // `migrate` and `recall` have no statements to run. They propose an empty transaction, whose
   // outcome shows whether the earlier work has committed.
-  if (task.kind != SqlTask::Kind::exec)
-    return propose({std::move(task), 0, ports_.entropy.bytes(types::kSqlIdBytes), std::string("{")},
-                   {.count = pages_->count(), .ranges = {}, .rows = {}});
+  if (task.kind != SqlTask::Kind::exec) return propose_empty(std::move(task));
   Proposal proposal{std::move(task), last_number_ + 1, ports_.entropy.bytes(types::kSqlIdBytes),
                     std::string()};
   sql::Changes changes{.count = pages_->count(), .ranges = {}, .rows = {}};

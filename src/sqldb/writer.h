@@ -13,6 +13,7 @@
 #include "sql/connection.h"
 #include "sqldb/contention.h"
 #include "sqldb/forwarding.h"
+#include "sqldb/lease.h"
 #include "sqldb/open_transaction.h"
 #include "sqldb/pages.h"
 #include "sqldb/staging.h"
@@ -48,7 +49,7 @@ class Writer : public std::enable_shared_from_this<Writer> {
   void add(SqlTask task) {
     const std::scoped_lock lock(mutex_);
     if (task.kind == SqlTask::Kind::begin) task.claim = contention_.reserved();
-    if (is_open(task.tx))
+    if (is_open(task.tx) && task.kind != SqlTask::Kind::recall)
       tx_->queued.push_back(std::move(task));
     else
       enqueue(std::move(task));
@@ -71,7 +72,11 @@ class Writer : public std::enable_shared_from_this<Writer> {
   };
 
   void enqueue(SqlTask task);
+  const SqlTask* next_task() const;
   bool must_drain() const;
+  void update_lease();
+  bool wait_for_lease(SqlTask& task);
+  void retry(SqlTask task);
   void start();
   void run();
   bool begin(SqlTask& task, uint64_t applied);
@@ -80,6 +85,7 @@ class Writer : public std::enable_shared_from_this<Writer> {
   void resume(const Result<std::string>& caught_up);
   Result<bool> migrate(SqlTask& task);
   void execute(SqlTask task);
+  void propose_empty(SqlTask task);
   void open(SqlTask task);
   void run_in_tx(SqlTask task);
   void exec_in_tx(SqlTask task);
@@ -119,6 +125,7 @@ class Writer : public std::enable_shared_from_this<Writer> {
   std::optional<OpenTransaction> tx_;
   UnknownOutcomes unknown_;
   Contention contention_{ports_.clock, *write_lock_};
+  Lease lease_{ports_};
   bool paused_ = false;  ///< The next task waits for the lock.
   /// The schema version whose migration lost a conflict; it runs again under the lock.
   uint64_t contested_version_ = 0;

@@ -36,26 +36,30 @@ std::optional<StoredResponse> stored_response(const types::CommandResult& outcom
   return in.ok() ? std::optional(out) : std::nullopt;
 }
 
-/// Encodes `ranges` as the parts of transaction `write`.
-std::vector<Bytes> encode_parts(types::SqlWrite write, const std::vector<sql::Range>& ranges) {
+/// Encodes `ranges` as the parts of transaction `write`. Replicas keep the old ID after a
+/// transaction without changes, unless it has several parts. So a fence has two empty ones.
+std::vector<Bytes> encode_parts(types::SqlWrite write, const std::vector<sql::Range>& ranges,
+                                bool is_fence) {
   std::vector<Bytes> ops;
   size_t bytes = 0;
+  const auto end_part = [&] {
+    ops.push_back(types::sql_pages_op({.request = {},
+                                       .partition = write.partition,
+                                       .base = write.base,
+                                       .id = write.id,
+                                       .part = write.part++,
+                                       .more = true,
+                                       .schema = write.schema,
+                                       .count = write.count,
+                                       .ranges = std::exchange(write.ranges, {}),
+                                       .rows = std::vector<Bytes>(),
+                                       .what = {},
+                                       .answer = {}}));
+    bytes = 0;
+  };
+  if (is_fence) end_part();
   for (const sql::Range& range : ranges) {
-    if (bytes > types::kSqlPartBytes) {
-      ops.push_back(types::sql_pages_op({.request = {},
-                                         .partition = write.partition,
-                                         .base = write.base,
-                                         .id = write.id,
-                                         .part = write.part++,
-                                         .more = true,
-                                         .schema = write.schema,
-                                         .count = write.count,
-                                         .ranges = std::exchange(write.ranges, {}),
-                                         .rows = std::vector<Bytes>(),
-                                         .what = {},
-                                         .answer = {}}));
-      bytes = 0;
-    }
+    if (bytes > types::kSqlPartBytes) end_part();
     write.ranges.push_back({range.page, range.offset, range.bytes});
     bytes += range.bytes.size() + kRangeBytes;
   }
@@ -74,8 +78,14 @@ Writer::IfMissing Writer::if_missing(const SqlTask& task) {
 }
 
 void Writer::propose(Proposal proposal, const sql::Changes& changes, uint64_t schema) {
-  if (is_vacuum_step(proposal.task)) pages_->last().copy(proposal.id.data(), kContentIdBytes);
-  const bool changed = changes.database || !changes.ranges.empty() ||
+  if (is_vacuum_step(proposal.task)) {
+    pages_->last().copy(proposal.id.data(), kContentIdBytes);
+  } else {
+    const std::scoped_lock lock(mutex_);
+    lease_.mark(proposal.id, pages_->last(), proposal.task.is_immediate);
+  }
+  const bool is_fence = proposal.task.kind == SqlTask::Kind::begin;
+  const bool changed = is_fence || changes.database || !changes.ranges.empty() ||
                        changes.count != pages_->count() || schema != pages_->schema();
   types::SqlWrite write{.request = {},
                         .partition = proposal.task.partition,
@@ -104,9 +114,11 @@ void Writer::propose(Proposal proposal, const sql::Changes& changes, uint64_t sc
       changes.free_pages >= kVacuumPages || (proposal.task.background && shrinks);
   if (changes.database)
     return propose_staged(std::move(proposal), std::move(write), changes.database);
-  std::vector<Bytes> ops = encode_parts(std::move(write), changes.ranges);
+  std::vector<Bytes> ops = encode_parts(std::move(write), changes.ranges, is_fence);
   for (const Bytes& op : ops) proposal.bytes += op.size();
   proposal.bulk |= proposal.bytes >= kBulkBytes;
+  if (proposal.bytes >= kBulkBytes)
+    proposal.task.busy_ms = 0;  // Replicating it is work, not a wait.
   if (changed) {
     ++last_number_;
     if (const auto added = pages_->add(proposal.number, proposal.id, schema, changes); !added) {
@@ -141,13 +153,16 @@ void Writer::propose_staged(Proposal proposal, types::SqlWrite write,
 
   pages_ = std::make_shared<PendingPages>();  // `database` still reads the old ones
   proposal.number = 0;
+  proposal.task.busy_ms = 0;
+  std::shared_ptr<const WriteLock> awaited;
   {
     const std::scoped_lock lock(mutex_);
+    if (!lease_.is_held()) awaited = write_lock_;  // see update_lease()
     ++in_flight_;
     conflicted_ = true;  // the next task waits for the outcome, and starts from the stored pages
   }
-  const auto staging = std::make_shared<Staging>(ports_, write_lock_, proposal.task, write.base,
-                                                 std::move(database));
+  const auto staging =
+      std::make_shared<Staging>(ports_, awaited, proposal.task, write.base, std::move(database));
   staging_ = staging;
   write.from = staging->name();
   const auto self = shared_from_this();
@@ -205,11 +220,10 @@ void Writer::on_staged_outcome(Proposal proposal, const Result<engine::ProposalR
 /// if all earlier parts arrived.
 void Writer::submit(const SqlTask& task, std::vector<Bytes> ops, IfMissing missing,
                     OnOutcome done) {
-  ports_.submit([&clock = ports_.clock, group = group_of(task.channel, task.partition),
-                 until = task.until_ms, missing, ops = std::move(ops),
+  ports_.submit([group = group_of(task.channel, task.partition),
+                 left_ms = task.response_ms(ports_.clock.mono_ms()), missing, ops = std::move(ops),
                  done = std::move(done)](engine::Engine& engine) {
     const OnOutcome ignore = [](const Result<engine::ProposalResult>&) {};
-    const uint64_t left_ms = until - std::min(clock.mono_ms(), until);
     for (const Bytes& op : ops) {
       const OnOutcome& then = &op == &ops.back() ? done : ignore;
       if (missing == IfMissing::create)
@@ -229,6 +243,8 @@ void Writer::on_outcome(Proposal proposal, const Result<engine::ProposalResult>&
   // own migrations run again before the next task.
   const bool reruns = proposal.task.kind == SqlTask::Kind::exec ||
                       (proposal.task.kind == SqlTask::Kind::migrate && !proposal.task.background);
+  const bool is_fence = proposal.task.kind == SqlTask::Kind::begin;
+  const bool runs_again = is_fence ? result.ok() : conflict && reruns;
   Error error;
   {
     const std::scoped_lock lock(mutex_);
@@ -251,14 +267,19 @@ void Writer::on_outcome(Proposal proposal, const Result<engine::ProposalResult>&
       else
         contention_.on_conflict(proposal.task, proposal.bulk);
     }
-    if (conflict && reruns) retries_.push_back(std::move(proposal.task));
+    if (runs_again) retry(std::move(proposal.task));
     start();
   }
-  if (conflict && reruns) return;
+  if (runs_again) return;
+  if (is_fence && error.code == Code::outcome_unknown)
+    error = fail(
+        Code::no_majority,
+        "No quorum confirmed the write lock in time. Nothing was written. Run ptwopctl doctor.");
   if (conflict)
     return proposal.task.done(fail(Code::other_version,
                                    "Another transaction committed first, so nothing was written. "
-                                   "Begin the transaction again."));
+                                   "Begin the transaction again. With BEGIN IMMEDIATE "
+                                   "(immediate=true), it waits for other writers instead."));
   const auto& done = proposal.task.done;
   if (!result) return done(error);
   if (!repeated && proposal.vacuum_next) vacuum_after(proposal.task);
@@ -276,7 +297,7 @@ void Writer::on_outcome(Proposal proposal, const Result<engine::ProposalResult>&
 bool Writer::forward_if_contended(SqlTask& task) {
   {
     const std::scoped_lock lock(mutex_);
-    if (!contention_.try_forward(task, in_flight_)) return false;
+    if (lease_.is_requested() || !contention_.try_forward(task, in_flight_)) return false;
     ++in_flight_;
   }
   const auto sent = std::make_shared<SqlTask>(std::move(task));
@@ -291,8 +312,7 @@ void Writer::on_forwarded(SqlTask task, std::optional<Result<std::string>> respo
   --in_flight_;
   contention_.on_forwarded(response.has_value());
   if (!response) {
-    conflicted_ = true;
-    retries_.push_back(std::move(task));
+    retry(std::move(task));
     return start();
   }
   if (*response) {

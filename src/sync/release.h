@@ -45,6 +45,7 @@ inline constexpr Release kFirst{"0.1.0"};
 inline constexpr Release kCompaction{"0.2.0"};  ///< Knows compaction and excerpts.
 inline constexpr Release kQuiet{"0.3.0"};       ///< Does not need regular messages from its peers.
 inline constexpr Release kNumbered{"0.4.0"};    ///< Sends its version number.
+inline constexpr Release kWriteQueue{"0.4.0"};  ///< As a leader, grants write leases.
 }  // namespace since
 
 }  // namespace ptwop::sync

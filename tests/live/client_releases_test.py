@@ -15,9 +15,12 @@ from daemon import BUILD, REPO
 TIME_LIMIT_S = 1800
 SUITES = ("node", "typed", "dbapi")
 LATER_SUITES = ("author", "sql_functions", "cache", "django", "mirror", "bundle")
+# A commit's outcome now stays unknown only if sql.outcome fails too.
+NO_OUTCOME = {r'(unittest.mock.patch.object\(db._client.sql, )"commit"([^:]*):': r'\1"commit"\2, \1"outcome"\2:'}
 # The deliberate differences, as edits of the released tests: {pattern: replacement}.
 EDITS = {
     ("9542e76", "dbapi_test.py"): {
+        **NO_OUTCOME,
         # A message was reworded.
         "Nothing of it was written": "Nothing was written",
         # As in sqlite3, a connection is usable after ON CONFLICT ROLLBACK.
@@ -26,6 +29,7 @@ EDITS = {
         r'pages = db\._ask\n.*?where a = 0"\)': "",
         r'with self.assertRaisesRegex\(dbapi.DataError, "pages"\):': "if True:",
     },
+    ("77dcc7f", "dbapi_test.py"): NO_OUTCOME,
     # This release refused input that 9542e76 accepted, and that is accepted again.
     ("77dcc7f", "typed_test.py"): {
         r'\(\{1: "a"\}.*?has the key None"\), ': "",

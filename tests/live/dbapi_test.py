@@ -78,6 +78,13 @@ with engine.connect().execution_options(isolation_level="AUTOCOMMIT") as connect
 with engine.connect() as connection:
     assert connection.scalar(sa.text("select count(*) from person")) == 2003
     assert sa.inspect(connection).get_foreign_keys("order")[0]["referred_table"] == "person"
+with sa.create_engine(engine.url.update_query_dict({"transaction_mode": "IMMEDIATE"})).begin():
+    try:
+        with sa.create_engine(engine.url.update_query_dict({"timeout": "2"})).begin() as other:
+            other.execute(sa.insert(Person), {"name": "late"})
+        sys.exit("the write lock was not held")
+    except sa.exc.OperationalError as error:
+        assert "database is locked" in str(error)
 """
 
 
@@ -357,6 +364,7 @@ class DbApi(fixtures.FolderCase):
         db = self.connect()
         db.execute("create table t(a)")
         db.execute("insert into t values (1)")
+        db._client.sql.outcome = unittest.mock.Mock(side_effect=ptwop.Disconnected("Gone", sent=False))
         with unittest.mock.patch.object(db._client.sql, "commit", side_effect=ptwop.Disconnected("Gone", sent=True)):
             with self.assertRaisesRegex(dbapi.OperationalError, "not known"):
                 db.commit()

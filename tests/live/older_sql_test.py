@@ -1,5 +1,6 @@
 """A daemon of the release with `raft` and `sql` channels (b) works beside those of today."""
 
+import contextlib
 import os
 import subprocess
 import sys
@@ -44,6 +45,16 @@ class LargeResults(TrioCase):
         )
         self.assertEqual(dump.stdout.count(b"INSERT"), 100)
         self.assertFalse(self.a.call("sql.partitions", channel="large")["entries"][-1]["here"])
+
+
+class WriteLock(TrioCase):
+    def test_immediate_transactions_work_under_either_leader(self):
+        for name, daemons in (("old leader", (self.b, self.a)), ("new leader", (self.a, self.b))):
+            share(name, "sql", *daemons)
+            for count, daemon in enumerate((self.a, self.b) * 3, 1):
+                with contextlib.closing(dbapi.connect(name, socket=str(daemon.socket_path), timeout=30)) as db:
+                    db.executescript("begin immediate; create table if not exists t(n); insert into t values (1); commit")
+                    self.assertEqual(db.execute("select sum(n) from t").fetchall(), [(count,)])
 
 
 class Functions(TrioCase):

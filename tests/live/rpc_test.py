@@ -251,6 +251,7 @@ class Methods(OfflineCase):
             ("sql.commit", "other_version"): None,
             ("sql.commit", "too_large"): None,
             ("sql.commit", "timed_out"): None,
+            ("sql.outcome", "too_large"): {"channel": "sql", "tx": "0" * 32, "partition": "k" * 1025},
             ("sql.rollback", "not_found"): {"tx": "nothing"},
             ("sql.exec", "not_found"): {"channel": "sql", "statements": [{"sql": "select 1"}], "tx": "nothing"},
             ("sql.exec", "too_large"): {"channel": "sql", "statements": [{"sql": "select 1"}], "partition": "k" * 1025},

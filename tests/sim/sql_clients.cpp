@@ -21,6 +21,7 @@ std::string seen_in(const std::string& answer) {
 SqlClients::SqlClients(uint64_t seed, SqlReplicas& replicas)
     : random_(mix(seed, 4)),
       replicas_(replicas),
+      uses_lease_(seed % 3 == 0),
       large_in_(seed % 8 ? "" : random_.pick<const char*>({kMain, kMoves, kEnds})) {}
 
 void SqlClients::begin() {
@@ -142,9 +143,11 @@ void SqlClients::over_calls(size_t at, size_t number) {
         if (!there) return not_done(there.error());
         sqldb::SqlTask task = task_of(number);
         task.kind = sqldb::SqlTask::Kind::begin;
+        task.is_immediate = uses_lease_ && random_.below(2);
         replicas_.ask(at, 0, task, [=, this](const Result<std::string>& begun) mutable {
           if (!begun) return not_done(begun.error());
           task.kind = sqldb::SqlTask::Kind::exec;
+          task.is_immediate = false;
           task.tx = json::parse(*begun)->find("tx")->text;
           replicas_.ask(at, random_.below(500), task, [=, this](const Result<std::string>& answer) {
             const bool commits = answer && random_.below(8);
@@ -164,9 +167,22 @@ void SqlClients::commit(size_t at, size_t number, const std::string& tx, const s
                   check(answer.error());
                   const Code code = answer.error().code;
                   if (code == Code::outcome_unknown) return commit(at, number, tx, seen);
-                  end(number, code == Code::shutting_down ? Fate::unknown : Fate::not_done,
-                      answer.error().message);
+                  if (code == Code::shutting_down) return recall(at, number, tx, seen);
+                  end(number, Fate::not_done, answer.error().message);
                 });
+}
+
+/// Finds out the outcome of a commit after its daemon has crashed, as sql.outcome does.
+void SqlClients::recall(size_t at, size_t number, const std::string& tx, const std::string& seen) {
+  replicas_.ask(
+      at, 0,
+      {.kind = sqldb::SqlTask::Kind::recall, .tx = tx, .partition = history_.all[number].database},
+      [=, this](const Result<std::string>& answer) {
+        if (answer) return end(number, Fate::done, seen);
+        check(answer.error());
+        if (!sqldb::is_not_committed(answer.error())) return recall(at, number, tx, seen);
+        end(number, Fate::not_done, answer.error().message);
+      });
 }
 
 void SqlClients::read(size_t at, const std::string& database) {

@@ -30,10 +30,12 @@ class SqlClients {
   void once(size_t at, size_t number, bool unsure);
   void over_calls(size_t at, size_t number);
   void commit(size_t at, size_t number, const std::string& tx, const std::string& seen);
+  void recall(size_t at, size_t number, const std::string& tx, const std::string& seen);
   void read(size_t at, const std::string& database);
 
   Random random_;
   SqlReplicas& replicas_;
+  const bool uses_lease_;       ///< Some transactions are immediate.
   const std::string large_in_;  ///< Where some transactions are.
   size_t busy_ = 0;
   SqlHistory history_;

@@ -52,9 +52,14 @@ from ptwop.cursor import Cursor
 from ptwop.functions import Registry, Used
 from ptwop.methods import Session, SqlExecStatements
 from ptwop.pragmas import Settings
-from ptwop.sqlite_errors import as_sqlite3, with_code
+from ptwop.sqlite_errors import as_sqlite3, locked
 from ptwop.statements import PLACES_MAX, Statement
 from ptwop.step import EMPTY_RESULT, Result, Step
+from ptwop.timeouts import DEFAULT_TIMEOUT, Timeouts, lacks, within
+from ptwop.timeouts import STATEMENT_MS as STATEMENT_MS  # For released programs, like the next two.
+from ptwop.timeouts import TIMEOUT_MS_MAX as TIMEOUT_MS_MAX
+from ptwop.timeouts import WAIT_MS as WAIT_MS
+from ptwop.transactions import Transactions, UnknownOutcome
 from ptwop.wire import Disconnected
 
 __all__ = [
@@ -100,10 +105,10 @@ sqlite_version_info = (3, 38, 0)  # The oldest SQLite version that a daemon may 
 sqlite_version = "3.38.0"
 
 ROWS_MAX = 100_000  # Per response.
-WAIT_MS, STATEMENT_MS = 200, 5000  # Minimum timeouts: for waiting on other transactions, and for running a statement.
 VACUUM_PAGES = 100
 CURSOR_ATTEMPTS = 3  # How often a query runs if the daemon closes its cursor early.
-TIMEOUT_MS_MAX, REQUEST_BYTES_MAX = 600_000, 4 << 20
+REQUEST_BYTES_MAX = 4 << 20
+LOCKING_MODES = ("immediate", "exclusive")
 SESSION_FLAGS = ("legacy_alter_table", "recursive_triggers")  # Off by default, and unknown to older daemons.
 # The limits in which the daemon differs from SQLite's defaults. The number of parameters is the oldest supported SQLite's.
 LIMITS = {
@@ -138,14 +143,20 @@ def unsupported(name: str) -> Callable[..., NoReturn]:
     return method
 
 
+def has_ended(error: BaseException) -> bool:
+    """Whether a statement failed because the daemon's transaction is gone."""
+    is_expired = isinstance(error, errors.TimedOut) and "expired" in error.data
+    return is_expired or isinstance(error, (errors.NotFound, errors.ShuttingDown, Disconnected))
+
+
 class Connection(BaseConnection):
     """A connection to a `sql` channel. A transaction begins before the first INSERT, UPDATE, DELETE
     or REPLACE, unless `isolation_level` is None.
 
-    While other clients are waiting, the daemon aborts a transaction that has been open for 5 s or
-    idle for 1 s. It also rejects a commit if another write came first. In both cases the connection
-    replays the transaction's statements, and continues if they return the same results. Otherwise
-    it raises OperationalError, and nothing was written.
+    An IMMEDIATE transaction holds the write lock across machines. Any other is aborted if clients are
+    waiting and it has been open for 5 s or idle for 1 s, or if another write comes first. The connection
+    then takes the lock and replays the transaction's statements, and continues if they return the same
+    results. Otherwise it raises OperationalError, and nothing was written.
     """
 
     Warning, Error, InterfaceError, DatabaseError, DataError = Warning, Error, InterfaceError, DatabaseError, DataError
@@ -165,16 +176,18 @@ class Connection(BaseConnection):
         self.stale = False
         """Whether queries outside a transaction read this replica's copy without a quorum. It may be out of date."""
         self._client, self._channel, self._partition = client, channel, partition
-        self._timeout_ms = min(max(STATEMENT_MS, int(timeout * 1000)), TIMEOUT_MS_MAX)
         self._settings = Settings(int(timeout * 1000))
+        self._timeouts = Timeouts(timeout, self._settings)
+        self._transactions = Transactions(client, channel, partition, self._timeouts)
         self._detect_types = 0
         self._trace: Callable[[str], object] | None = None
         self._empty = sqlite3.Connection(":memory:", check_same_thread=False)  # For the base class of the cursors.
         self._lock, self._pid = threading.RLock(), os.getpid()
         self._closed = False
         self._has_cursors = True  # False once the daemon has refused the parameter `cursor`.
-        self._functions = Registry(client, self._timeout_ms)
+        self._functions = Registry(client, self._timeouts)
         self._tx = ""
+        self._is_immediate = False  # As the program began it.
         self._steps: list[Step] = []
         self._inserted = Step([], [{"changed": 0, "last_id": 0}])  # The last step that inserted a row.
         self._savepoints: list[str] = []  # Outermost first. Empty unless a SAVEPOINT began the transaction.
@@ -261,20 +274,14 @@ class Connection(BaseConnection):
         with self._guard():
             if self._failure:
                 raise OperationalError(self._failure)
-            until = time.monotonic() + self._timeout_ms / 1000
-            while self._tx:
-                try:
-                    self._client.sql.commit(self._tx, timeout_ms=self._timeout_ms)
-                except (errors.NotFound, errors.OtherVersion) as error:
-                    self._replay(error, until)
-                except (errors.OutcomeUnknown, errors.TimedOut, errors.ShuttingDown, Disconnected) as error:
-                    if isinstance(error, Disconnected) and not error.sent:
-                        raise
-                    advice = ". If it is large, connect with a longer `timeout`" if isinstance(error, errors.TimedOut) else ""
-                    self._fail_transaction(f"It is not known whether the transaction was committed. Check before you repeat it{advice}")
-                    raise OperationalError(self._failure) from error
-                else:
-                    self._end()
+            until = 0.0
+            try:
+                while self._tx and (why := self._transactions.commit(self._tx)):
+                    self._replay(why, until := until or self._timeouts.retry_deadline())
+            except UnknownOutcome as error:
+                self._fail_transaction("It is not known whether the transaction was committed. Check before you repeat it")
+                raise OperationalError(self._failure) from error.__cause__
+            self._end()
 
     def rollback(self) -> None:
         with self._guard():
@@ -287,8 +294,7 @@ class Connection(BaseConnection):
             tx, self._failure = self._tx, ""
             self._end()
             if tx:
-                with contextlib.suppress(errors.Error, Disconnected):  # The daemon expires it anyway.
-                    self._client.sql.rollback(tx)
+                self._transactions.rollback(tx)
 
     def close(self) -> None:
         if not self._closed:
@@ -310,6 +316,7 @@ class Connection(BaseConnection):
 
     def __del__(self) -> None:
         if not getattr(self, "_closed", True):
+            self._transactions.stop_heartbeats()
             self._client.close()
             self._empty.close()
 
@@ -341,21 +348,23 @@ class Connection(BaseConnection):
 
     # --- transactions
 
-    def _begin(self) -> None:
-        if not self._steps:  # A replay starts from the same session state as the first attempt.
-            self._session_at_begin = self._session
+    def _begin(self, mode: str = "") -> None:
+        self._session_at_begin, self._is_immediate = self._session, mode.lower() in LOCKING_MODES
+        self._begin_attempt(self._is_immediate)
+
+    def _begin_attempt(self, immediate: bool) -> None:
         self._unsent_session = self._with_types(self._session_at_begin)
-        wait_ms = min(max(WAIT_MS, self._settings.busy_timeout_ms), TIMEOUT_MS_MAX)
         try:
-            self._tx = self._client.sql.begin(self._channel, partition=self._partition, wait_ms=wait_ms)["tx"]
+            self._tx = self._transactions.begin(immediate)
         except errors.TimedOut as error:
-            raise with_code(OperationalError("database is locked"), "SQLITE_BUSY") from error  # Programs match this exact text.
+            raise locked(error) from error
 
     def _begin_implicitly(self) -> None:
         self._report(f"BEGIN {self._level}")
-        self._begin()
+        self._begin(self._level or "")
 
     def _end(self) -> None:
+        self._transactions.stop_heartbeats()
         self._tx, self._steps, self._savepoints = "", [], []
 
     def _fail_transaction(self, why: str) -> None:
@@ -374,7 +383,7 @@ class Connection(BaseConnection):
                         self._channel,
                         statements,
                         tx=self._tx,
-                        timeout_ms=self._timeout_ms,
+                        timeout_ms=self._timeouts.run_ms,
                         session=self._unsent_session,
                         cursor=cursor,
                         functions=declared,
@@ -400,18 +409,19 @@ class Connection(BaseConnection):
             self._fetch_rest(result, cursor)
         except (errors.Error, Disconnected):
             # The statement ran, but will not be recorded. Undo it: the next statement replays the others.
-            with contextlib.suppress(errors.Error, Disconnected):
-                self._client.sql.rollback(self._tx)
+            self._transactions.rollback(self._tx)
             raise
 
     def _run_in_transaction(self, statements: list[SqlExecStatements], functions: Used = ()) -> Step:
-        until = time.monotonic() + self._timeout_ms / 1000
+        until = 0.0
         while True:
             try:
                 digest, results = self._attempt(statements, functions)
                 break
-            except (errors.NotFound, Disconnected) as error:
-                self._replay(error, until)
+            except (errors.Error, Disconnected) as error:
+                if not has_ended(error):
+                    raise
+                self._replay(error, until := until or self._timeouts.retry_deadline())
         step = Step(statements, [] if isinstance(results, errors.Error) else results, digest, functions)
         self._steps.append(step)
         if isinstance(results, errors.Error):
@@ -431,21 +441,23 @@ class Connection(BaseConnection):
             pass  # The next statement will detect it.
 
     def _replay(self, why: errors.Error | Disconnected, until: float) -> None:
-        """Begins a new transaction and replays the recorded steps. Raises OperationalError if a
+        """Begins an immediate transaction and replays the recorded steps. Raises OperationalError if a
         result differs or the deadline `until` passes."""
         reason = (
             "Another client wrote first"
             if isinstance(why, errors.OtherVersion)
+            else "The daemon ended the transaction, because of a time limit or a restart"
+            if isinstance(why, (errors.NotFound, errors.TimedOut))
             else "The connection to the daemon was lost"
-            if isinstance(why, Disconnected)
-            else "The transaction was open for too long while other clients were waiting"
         )
+        advice = "" if self._is_immediate else ". An IMMEDIATE transaction makes other writers wait instead"
         while True:
+            self._transactions.rollback(self._tx)  # It may still hold the lock.
             if time.monotonic() > until:
                 self._fail_transaction(f"{reason}, and the transaction could not be replayed in time. Nothing was written")
                 raise OperationalError(self._failure) from why
             try:
-                self._begin()
+                self._begin_attempt(immediate=True)
                 for step in self._steps:
                     digest, results = self._attempt(step.statements, step.functions)
                     if isinstance(results, list):
@@ -456,11 +468,13 @@ class Connection(BaseConnection):
                         break
                 else:
                     return
-            except (errors.NotFound, Disconnected):
-                continue
-            with contextlib.suppress(errors.Error, Disconnected):
-                self._client.sql.rollback(self._tx)
-            self._fail_transaction(f"{reason}, and replaying the transaction gave different results. Nothing was written")
+            except BaseException as error:
+                if has_ended(error):
+                    continue
+                self._transactions.rollback(self._tx)  # A partial replay must not be committed.
+                raise
+            self._transactions.rollback(self._tx)
+            self._fail_transaction(f"{reason}, and replaying the transaction gave different results. Nothing was written{advice}")
             raise OperationalError(self._failure) from why
 
     # --- statements
@@ -480,7 +494,7 @@ class Connection(BaseConnection):
                 raise OperationalError(
                     "cannot start a transaction within a transaction" if self._tx else f"cannot {verb} - no transaction is active"
                 )
-            {"begin": self._begin, "rollback": self._rollback}.get(verb, self._commit)()
+            {"begin": lambda: self._begin(*words[1:2]), "rollback": self._rollback}.get(verb, self._commit)()
             return Step([], [EMPTY_RESULT])
         if verb == "pragma" and (result := self._run_pragma(statement)):
             return Step([], [result])
@@ -547,12 +561,12 @@ class Connection(BaseConnection):
                 result = self._functions.run(
                     functions,
                     writes=True,
-                    send=lambda declared: self._client.sql.exec(
+                    send=lambda declared: self._timeouts.call(
+                        self._client.sql.exec,
                         self._channel,
                         statements,
                         partition=self._partition,
                         request=request,
-                        timeout_ms=self._timeout_ms,
                         session=self._with_types(self._session),
                         functions=declared,
                     ),
@@ -570,7 +584,7 @@ class Connection(BaseConnection):
             try:
                 return call(True)
             except errors.InvalidParams as error:
-                if not re.fullmatch(r'sql\.\w+ has no parameter "cursor"\.', str(error)):
+                if not lacks(error, "cursor"):
                     raise
                 self._has_cursors = False
         return call(None)
@@ -579,7 +593,7 @@ class Connection(BaseConnection):
         """Adds the cursor's rows to `result`. They are read at once, so the cursor cannot expire
         while the program works on them."""
         while cursor:
-            page = self._client.query.next(cursor, limit=ROWS_MAX, timeout_ms=self._timeout_ms)
+            page = self._client.query.next(cursor, limit=ROWS_MAX, timeout_ms=self._timeouts.run_ms)
             result["rows"] += page["rows"]
             result["more"], cursor = page["more"], page.get("cursor")
 
@@ -591,13 +605,13 @@ class Connection(BaseConnection):
                 functions,
                 writes=False,
                 send=lambda declared: self._with_cursor(
-                    lambda cursor: self._client.sql.query(
+                    lambda cursor: self._timeouts.call(
+                        self._client.sql.query,
                         self._channel,
                         bound["sql"],
                         args=bound.get("args"),
                         partition=self._partition,
                         limit=ROWS_MAX,
-                        timeout_ms=self._timeout_ms,
                         session=None if self._partition == "*" else self._with_types(self._session),
                         stale=self.stale or None,
                         cursor=cursor,
@@ -624,7 +638,7 @@ class Connection(BaseConnection):
             raise DataError("The statement was executed, but its result exceeds the response limit (4 MiB)")
         if statement.verb not in ("select", "values") or re.search(r"\brandom(blob)?\b", statement.text, re.IGNORECASE):
             raise DataError("The result exceeds the response limit (4 MiB, 100,000 rows), and this statement cannot be paginated")
-        until = time.monotonic() + self._timeout_ms / 1000
+        until = self._timeouts.retry_deadline()
         while True:
             rows: list[Any] = []
             first_at = None
@@ -657,7 +671,7 @@ def rebased(factory: Any, base: type) -> Any:
 
 def connect(
     database: str | os.PathLike[str],
-    timeout: float = 5.0,
+    timeout: float = DEFAULT_TIMEOUT,
     detect_types: int = 0,
     isolation_level: str | None = "",
     check_same_thread: bool = False,
@@ -670,12 +684,15 @@ def connect(
     url: str = "",
     token: str = "",
     stale: bool = False,
+    statement_timeout: float | None = None,
 ) -> Connection:
     """Connects to the `sql` channel named `database`.
 
     `partition` selects one of the channel's databases. `socket` overrides the daemon's socket path;
-    `url` and `token` connect over HTTP instead. `timeout` is how many seconds a statement may run
-    or wait for other transactions. `stale` sets `Connection.stale`.
+    `url` and `token` connect over HTTP instead. `stale` sets `Connection.stale`.
+
+    `timeout` is how many seconds to wait for the write lock or a quorum. `statement_timeout` is how many
+    a statement may take, up to 600. Its default is 600 or, if `timeout` is given, that but at least 5.
 
     `check_same_thread`, `cached_statements` and `uri` are accepted for compatibility with sqlite3
     and ignored.
@@ -684,4 +701,6 @@ def connect(
         Client(url or socket, token=token), os.fspath(database), partition, timeout, isolation_level
     )
     connection.stale, connection._detect_types = stale, detect_types
+    if statement_timeout is not None:
+        connection._timeouts.statement_ms = within(1, statement_timeout * 1000)
     return connection

@@ -17,6 +17,7 @@ from ptwop import errors
 from ptwop.client import Client
 from ptwop.methods import Callback, CallbackCalls, Functions
 from ptwop.request import Request
+from ptwop.timeouts import Timeouts
 from ptwop.statements import TOKEN
 
 T = TypeVar("T")
@@ -123,8 +124,8 @@ class Evaluator:
 class Registry:
     """The functions of one connection. The caller must hold the connection's lock."""
 
-    def __init__(self, client: Client, timeout_ms: int) -> None:
-        self._client, self._timeout_s = client, timeout_ms / 1000
+    def __init__(self, client: Client, timeouts: Timeouts) -> None:
+        self._client, self._timeouts = client, timeouts
         self._functions: dict[Name, dict[int, Function]] = {}  # By name and arity.
         self.holds_writer = False
         """True while a statement that holds the partition's writer waits for a function."""
@@ -190,12 +191,12 @@ class Registry:
     def _resume(self, callback: Callback, value: Any = None, error: str | None = None) -> Any:
         request = Request("query.resume", {"continuation": callback["continuation"], "value": value, "error": error})
         # The response may be that of the whole statement, which may have written.
-        request.wait_s, request.repeatable = self._timeout_s, False
+        request.wait_s, request.repeatable = self._timeouts.run_ms / 1000, False
         try:
             return self._client._send(request)
         except errors.NotFound as gone:
             message = (
                 "The statement timed out, or the daemon restarted, while a user-defined function was running. "
-                "This attempt wrote nothing. If the function is slow, connect with a longer `timeout`"
+                "This attempt wrote nothing. If the function is slow, connect with a longer `statement_timeout`"
             )
             raise errors.TimedOut({"code": TIMED_OUT, "message": message, "data": {"kind": "timed_out", "retryable": True}}) from gone

@@ -968,6 +968,11 @@ class SqlMigrateResultFailed(TypedDict):
     reason: str
 
 
+class SqlOutcomeResult(TypedDict):
+    committed: bool
+    at: NotRequired[str]
+
+
 class SqlPartitionsResult(TypedDict):
     entries: List[SqlPartitionsResultEntries]
     next: str | None
@@ -1537,17 +1542,17 @@ class Sql:
     def __init__(self, call: Call) -> None:
         self._call = call
 
-    def begin(self, channel: str, *, partition: str | None = None, wait_ms: int | None = None) -> SqlBeginResult:
+    def begin(self, channel: str, *, partition: str | None = None, wait_ms: int | None = None, immediate: bool | None = None) -> SqlBeginResult:
         """Begin an interactive transaction."""
-        return cast("SqlBeginResult", self._call("sql.begin", {"channel": channel, "partition": partition, "wait_ms": wait_ms}))
+        return cast("SqlBeginResult", self._call("sql.begin", {"channel": channel, "partition": partition, "wait_ms": wait_ms, "immediate": immediate}))
 
-    def commit(self, tx: str, *, timeout_ms: int | None = None) -> SqlCommitResult:
+    def commit(self, tx: str, *, timeout_ms: int | None = None, busy_timeout_ms: int | None = None) -> SqlCommitResult:
         """Commit a transaction."""
-        return cast("SqlCommitResult", self._call("sql.commit", {"tx": tx, "timeout_ms": timeout_ms}))
+        return cast("SqlCommitResult", self._call("sql.commit", {"tx": tx, "timeout_ms": timeout_ms, "busy_timeout_ms": busy_timeout_ms}))
 
-    def exec(self, channel: str, statements: List[SqlExecStatements], *, partition: str | None = None, request: str | None = None, tx: str | None = None, timeout_ms: int | None = None, session: Session | None = None, cursor: bool | None = None, functions: List[Functions] | None = None) -> SqlExecResult:
+    def exec(self, channel: str, statements: List[SqlExecStatements], *, partition: str | None = None, request: str | None = None, tx: str | None = None, timeout_ms: int | None = None, session: Session | None = None, cursor: bool | None = None, functions: List[Functions] | None = None, busy_timeout_ms: int | None = None) -> SqlExecResult:
         """Run SQL statements in one atomic transaction."""
-        return cast("SqlExecResult", self._call("sql.exec", {"channel": channel, "statements": statements, "partition": partition, "request": request, "tx": tx, "timeout_ms": timeout_ms, "session": session, "cursor": cursor, "functions": functions}))
+        return cast("SqlExecResult", self._call("sql.exec", {"channel": channel, "statements": statements, "partition": partition, "request": request, "tx": tx, "timeout_ms": timeout_ms, "session": session, "cursor": cursor, "functions": functions, "busy_timeout_ms": busy_timeout_ms}))
 
     def export(self, channel: str, file: str, *, partition: str | None = None) -> SqlExportResult:
         """Export a database to a plain SQLite file."""
@@ -1561,6 +1566,10 @@ class Sql:
         """Apply a schema migration to all databases of a channel."""
         return cast("SqlMigrateResult", self._call("sql.migrate", {"channel": channel, "version": version, "statements": statements, "timeout_ms": timeout_ms}))
 
+    def outcome(self, channel: str, tx: str, *, partition: str | None = None, timeout_ms: int | None = None) -> SqlOutcomeResult:
+        """Find out whether a transaction has committed."""
+        return cast("SqlOutcomeResult", self._call("sql.outcome", {"channel": channel, "tx": tx, "partition": partition, "timeout_ms": timeout_ms}))
+
     def partitions(self, channel: str, *, after: str | None = None, limit: int | None = None) -> SqlPartitionsResult:
         """List the databases (partitions) of a channel."""
         return cast("SqlPartitionsResult", self._call("sql.partitions", {"channel": channel, "after": after, "limit": limit}))
@@ -1569,9 +1578,9 @@ class Sql:
         """Choose the voters that store a partition."""
         return cast("SqlPlaceResult", self._call("sql.place", {"channel": channel, "partition": partition, "voters": voters, "drop": drop, "timeout_ms": timeout_ms}))
 
-    def query(self, channel: str, sql: str, *, args: Value | None = None, partition: str | None = None, stale: bool | None = None, limit: int | None = None, timeout_ms: int | None = None, session: Session | None = None, cursor: bool | None = None, functions: List[Functions] | None = None) -> SqlQueryResult:
+    def query(self, channel: str, sql: str, *, args: Value | None = None, partition: str | None = None, stale: bool | None = None, limit: int | None = None, timeout_ms: int | None = None, session: Session | None = None, cursor: bool | None = None, functions: List[Functions] | None = None, busy_timeout_ms: int | None = None) -> SqlQueryResult:
         """Run a SELECT on a sql channel."""
-        return cast("SqlQueryResult", self._call("sql.query", {"channel": channel, "sql": sql, "args": args, "partition": partition, "stale": stale, "limit": limit, "timeout_ms": timeout_ms, "session": session, "cursor": cursor, "functions": functions}))
+        return cast("SqlQueryResult", self._call("sql.query", {"channel": channel, "sql": sql, "args": args, "partition": partition, "stale": stale, "limit": limit, "timeout_ms": timeout_ms, "session": session, "cursor": cursor, "functions": functions, "busy_timeout_ms": busy_timeout_ms}))
 
     def rollback(self, tx: str) -> SqlRollbackResult:
         """Roll back a transaction."""
@@ -2039,17 +2048,17 @@ class AsyncSql:
     def __init__(self, call: AsyncCall) -> None:
         self._call = call
 
-    async def begin(self, channel: str, *, partition: str | None = None, wait_ms: int | None = None) -> SqlBeginResult:
+    async def begin(self, channel: str, *, partition: str | None = None, wait_ms: int | None = None, immediate: bool | None = None) -> SqlBeginResult:
         """Begin an interactive transaction."""
-        return cast("SqlBeginResult", await self._call("sql.begin", {"channel": channel, "partition": partition, "wait_ms": wait_ms}))
+        return cast("SqlBeginResult", await self._call("sql.begin", {"channel": channel, "partition": partition, "wait_ms": wait_ms, "immediate": immediate}))
 
-    async def commit(self, tx: str, *, timeout_ms: int | None = None) -> SqlCommitResult:
+    async def commit(self, tx: str, *, timeout_ms: int | None = None, busy_timeout_ms: int | None = None) -> SqlCommitResult:
         """Commit a transaction."""
-        return cast("SqlCommitResult", await self._call("sql.commit", {"tx": tx, "timeout_ms": timeout_ms}))
+        return cast("SqlCommitResult", await self._call("sql.commit", {"tx": tx, "timeout_ms": timeout_ms, "busy_timeout_ms": busy_timeout_ms}))
 
-    async def exec(self, channel: str, statements: List[SqlExecStatements], *, partition: str | None = None, request: str | None = None, tx: str | None = None, timeout_ms: int | None = None, session: Session | None = None, cursor: bool | None = None, functions: List[Functions] | None = None) -> SqlExecResult:
+    async def exec(self, channel: str, statements: List[SqlExecStatements], *, partition: str | None = None, request: str | None = None, tx: str | None = None, timeout_ms: int | None = None, session: Session | None = None, cursor: bool | None = None, functions: List[Functions] | None = None, busy_timeout_ms: int | None = None) -> SqlExecResult:
         """Run SQL statements in one atomic transaction."""
-        return cast("SqlExecResult", await self._call("sql.exec", {"channel": channel, "statements": statements, "partition": partition, "request": request, "tx": tx, "timeout_ms": timeout_ms, "session": session, "cursor": cursor, "functions": functions}))
+        return cast("SqlExecResult", await self._call("sql.exec", {"channel": channel, "statements": statements, "partition": partition, "request": request, "tx": tx, "timeout_ms": timeout_ms, "session": session, "cursor": cursor, "functions": functions, "busy_timeout_ms": busy_timeout_ms}))
 
     async def export(self, channel: str, file: str, *, partition: str | None = None) -> SqlExportResult:
         """Export a database to a plain SQLite file."""
@@ -2063,6 +2072,10 @@ class AsyncSql:
         """Apply a schema migration to all databases of a channel."""
         return cast("SqlMigrateResult", await self._call("sql.migrate", {"channel": channel, "version": version, "statements": statements, "timeout_ms": timeout_ms}))
 
+    async def outcome(self, channel: str, tx: str, *, partition: str | None = None, timeout_ms: int | None = None) -> SqlOutcomeResult:
+        """Find out whether a transaction has committed."""
+        return cast("SqlOutcomeResult", await self._call("sql.outcome", {"channel": channel, "tx": tx, "partition": partition, "timeout_ms": timeout_ms}))
+
     async def partitions(self, channel: str, *, after: str | None = None, limit: int | None = None) -> SqlPartitionsResult:
         """List the databases (partitions) of a channel."""
         return cast("SqlPartitionsResult", await self._call("sql.partitions", {"channel": channel, "after": after, "limit": limit}))
@@ -2071,9 +2084,9 @@ class AsyncSql:
         """Choose the voters that store a partition."""
         return cast("SqlPlaceResult", await self._call("sql.place", {"channel": channel, "partition": partition, "voters": voters, "drop": drop, "timeout_ms": timeout_ms}))
 
-    async def query(self, channel: str, sql: str, *, args: Value | None = None, partition: str | None = None, stale: bool | None = None, limit: int | None = None, timeout_ms: int | None = None, session: Session | None = None, cursor: bool | None = None, functions: List[Functions] | None = None) -> SqlQueryResult:
+    async def query(self, channel: str, sql: str, *, args: Value | None = None, partition: str | None = None, stale: bool | None = None, limit: int | None = None, timeout_ms: int | None = None, session: Session | None = None, cursor: bool | None = None, functions: List[Functions] | None = None, busy_timeout_ms: int | None = None) -> SqlQueryResult:
         """Run a SELECT on a sql channel."""
-        return cast("SqlQueryResult", await self._call("sql.query", {"channel": channel, "sql": sql, "args": args, "partition": partition, "stale": stale, "limit": limit, "timeout_ms": timeout_ms, "session": session, "cursor": cursor, "functions": functions}))
+        return cast("SqlQueryResult", await self._call("sql.query", {"channel": channel, "sql": sql, "args": args, "partition": partition, "stale": stale, "limit": limit, "timeout_ms": timeout_ms, "session": session, "cursor": cursor, "functions": functions, "busy_timeout_ms": busy_timeout_ms}))
 
     async def rollback(self, tx: str) -> SqlRollbackResult:
         """Roll back a transaction."""

@@ -8,13 +8,15 @@ from typing import Any
 from peewee import SqliteDatabase  # type: ignore[import-not-found,import-untyped,unused-ignore]
 
 from ptwop import dbapi
+from ptwop.timeouts import DEFAULT_TIMEOUT
 
 
 class Database(SqliteDatabase):  # type: ignore[misc,unused-ignore]
     server_version = dbapi.sqlite_version_info
 
     def _connect(self) -> Any:
-        connection = dbapi.connect(self.database, timeout=self._timeout, isolation_level=None, **self.connect_params)
+        timeout = DEFAULT_TIMEOUT if self._timeout == DEFAULT_TIMEOUT else self._timeout  # peewee always passes one.
+        connection = dbapi.connect(self.database, timeout=timeout, isolation_level=None, **self.connect_params)
         try:
             self._add_conn_hooks(connection)
         except BaseException:

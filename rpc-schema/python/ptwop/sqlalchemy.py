@@ -1,6 +1,7 @@
 """The SQLAlchemy dialect for `sql` channels: `create_engine("sqlite+ptwop:///shop")`.
 
-Keyword arguments of `dbapi.connect` go in the query string, such as `?partition=north`.
+Keyword arguments of `dbapi.connect` go in the query string, such as `?partition=north`. With
+`?transaction_mode=IMMEDIATE`, each transaction takes the write lock before its first statement.
 """
 
 from typing import Any
@@ -14,6 +15,7 @@ from ptwop import dbapi
 class Dialect(SQLiteDialect_pysqlite):  # type: ignore[misc,unused-ignore]
     driver = "ptwop"
     supports_statement_cache = True
+    _transaction_mode = ""
 
     @classmethod
     def import_dbapi(cls) -> Any:
@@ -23,8 +25,15 @@ class Dialect(SQLiteDialect_pysqlite):  # type: ignore[misc,unused-ignore]
         """Skips the base class's hook. It registers `regexp` and `floor`, which the daemon evaluates faster itself."""
         return None
 
+    def do_begin(self, dbapi_connection: Any) -> None:
+        if self._transaction_mode and dbapi_connection.isolation_level is not None and not dbapi_connection.in_transaction:
+            dbapi_connection.execute(f"BEGIN {self._transaction_mode}")
+
     def create_connect_args(self, url: Any) -> Any:
         options: dict[str, Any] = dict(url.query)
-        for name, kind in (("timeout", float), ("detect_types", int), ("stale", bool)):
+        self._transaction_mode = options.pop("transaction_mode", "").upper()
+        if self._transaction_mode not in ("", "DEFERRED", "IMMEDIATE", "EXCLUSIVE"):
+            raise ValueError("transaction_mode must be DEFERRED, IMMEDIATE or EXCLUSIVE")
+        for name, kind in (("timeout", float), ("statement_timeout", float), ("detect_types", int), ("stale", bool)):
             coerce_kw_type(options, name, kind)
         return [url.database], options

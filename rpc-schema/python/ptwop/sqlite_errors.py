@@ -37,12 +37,26 @@ def with_code(error: Error, name: str) -> Error:
     return error
 
 
+def locked(error: errors.Error) -> Error:
+    """Programs compare the text with SQLite's, so it stays exact where SQLite could raise it: if the holder is on this machine."""
+    details = f"{error} To wait longer, connect with a longer `timeout`."
+    if "holder" in error.data:
+        return with_code(OperationalError(f"database is locked. {details}"), "SQLITE_BUSY")
+    exact = OperationalError("database is locked")
+    exact.add_note(details)
+    return with_code(exact, "SQLITE_BUSY")
+
+
 def as_sqlite3(error: errors.Error | Disconnected) -> Error:
     """Converts a client error to the matching sqlite3 exception."""
     if not isinstance(error, errors.Error):
         return with_code(OperationalError(str(error)), "SQLITE_IOERR")
     match = re.fullmatch(r"(?:Statement \d+: )?(?:SQLite says|At character \d+): (.*)\.", str(error), re.DOTALL)
     message = match[1] if match else str(error)
+    if isinstance(error, errors.TimedOut):
+        if "locked" in error.data:
+            return locked(error)
+        message = re.sub(r'"timeout_ms"|timeout_ms or --timeout', "`statement_timeout`", message)
     if constraint := error.data.get("constraint"):
         return with_code(IntegrityError(message), "_".join(filter(None, ("SQLITE_CONSTRAINT", CONSTRAINTS.get(constraint)))))
     if re.fullmatch(r'sql\.\w+ has no parameter "\w+"\.', message):

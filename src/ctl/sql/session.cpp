@@ -93,7 +93,7 @@ Result<Answer> SqlSession::query(std::string_view sql, const json::Value* args, 
   // connection.
   if (!answer && !first && !interrupted && answer.error().code == Code::internal)
     answer = call("sql.query", params);
-  if (cursor && lacks_cursors(answer, "sql.query")) return query(sql, args);
+  if (cursor && lacks_parameter(answer, "sql.query", "cursor")) return query(sql, args);
   return answer;
 }
 
@@ -151,6 +151,37 @@ Result<Answer> SqlSession::execute(json::Value statements, const json::Value& st
       return answer;
     options_.wait_ms = std::max(options_.wait_ms.value_or(0), kReconnectWaitMs);
   }
+}
+
+Result<Answer> SqlSession::begin(bool immediate) {
+  json::Value params = database();
+  if (!immediate) return call("sql.begin", params);
+  set(params, "wait_ms", integer_value(static_cast<int64_t>(timeout_ms_)));
+  set(params, "immediate", boolean_value(true));
+  auto answer = call("sql.begin", params);
+  return lacks_parameter(answer, "sql.begin", "immediate") ? begin(false) : std::move(answer);
+}
+
+Result<Answer> SqlSession::commit(const std::string& tx) {
+  json::Value params = object_value();
+  set(params, "tx", text_value(tx));
+  add_timeout(params);
+  auto answer = call("sql.commit", params);
+  const bool is_unknown =
+      !answer || says(answer, Code::outcome_unknown) || says(answer, Code::shutting_down);
+  if (!is_unknown || interrupted) return answer;
+  connection_.reset();
+  options_.wait_ms = std::max(options_.wait_ms.value_or(0), kReconnectWaitMs);
+  params = database();
+  set(params, "tx", text_value(tx));
+  add_timeout(params);
+  auto outcome = call("sql.outcome", params);
+  if (!outcome || !outcome->ok) return answer;
+  if (member_true(outcome->body, "committed")) return outcome;
+  outcome->ok = false;
+  set(outcome->body, "code", integer_value(static_cast<int>(Code::not_found)));
+  set(outcome->body, "message", text_value("The commit was interrupted. Nothing was written."));
+  return outcome;
 }
 
 Result<Answer> SqlSession::partitions(const std::string& after) {

@@ -52,6 +52,10 @@ class SqlSession {
 
   // For SqlTransaction.
   Result<Answer> call(std::string_view method, const json::Value& params);
+  /// Begins a plain transaction instead if the daemon is too old for an immediate one.
+  Result<Answer> begin(bool immediate);
+  /// If the response is lost, finds out the outcome. not_found means that nothing was written.
+  Result<Answer> commit(const std::string& tx);
   /// One sql.exec that starts from `state`, with the retry of write().
   Result<Answer> execute(json::Value statements, const json::Value& state);
   /// The parameters `channel` and `partition`.

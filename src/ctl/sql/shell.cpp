@@ -123,11 +123,13 @@ int SqlShell::run_interactive() {
     }
     text.add(line + '\n');
     if (run_pieces(text) != kDone) text.clear();
-    if (open_) open_->transaction.release();  // a dot command may have left it open in the daemon
+    if (open_) open_->transaction.pause();  // a dot command may have left it open in the daemon
     if (!out_.flush()) return kFailed;
   }
   if (!quit_) note("");
-  if (open_) note("The open transaction was rolled back. Nothing in it was written.");
+  if (!open_) return kDone;
+  open_->transaction.release();
+  note("The open transaction was rolled back. Nothing in it was written.");
   return kDone;
 }
 

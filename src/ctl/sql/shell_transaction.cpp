@@ -7,6 +7,7 @@
 #include "ctl/sql/shell.h"
 #include "ctl/text.h"
 #include "ctl/values.h"
+#include "sql/tokens.h"
 
 namespace ptwop::ctl {
 
@@ -15,6 +16,16 @@ int SqlShell::begin(const SqlPiece& piece) {
     return report_error(piece.line,
                         "A transaction is already open. End it with COMMIT or ROLLBACK.");
   open_.emplace(session_, piece.line);
+  std::string_view rest = piece.text;
+  if (sql::take_token(rest).is({"begin"}) && sql::take_token(rest).is({"immediate", "exclusive"})) {
+    if (const auto locked = open_->transaction.lock(); !locked || !locked->ok) {
+      open_.reset();
+      const SqlStatement statement{piece.text, {}, piece.line};
+      return failed(locked, {&statement, 1}, "No transaction was begun.");
+    }
+    if (source_.at_prompt) note("Writers on all machines now wait for COMMIT or ROLLBACK.");
+    return kDone;
+  }
   if (source_.at_prompt)
     note(
         "Until COMMIT, each statement is only a dry run. COMMIT runs them all again as one "
@@ -56,16 +67,16 @@ int SqlShell::add(const SqlPiece& piece) {
         kind == SqlKind::query || lower(piece.text).find("returning") != std::string::npos;
     return transaction.has_full_request() ? run_pending() : kDone;
   }
-  // A person who is typing must not block other writers.
+  // A person who is typing must not block other writers without asking for it.
   const auto answer = transaction.run();
-  transaction.release();
+  transaction.pause();
   if (!answer || !answer->ok) {
     const int code = failed(answer, transaction.statements(),
                             "The statement was discarded. The transaction is still open.");
     transaction.remove_last();
     return code;
   }
-  if (kind == SqlKind::query) transaction.remove_last();
+  if (kind == SqlKind::query && !transaction.is_immediate()) transaction.remove_last();
   const json::Value& result = member(answer->body, "results").items.back();
   if (kind == SqlKind::write && !result.find("columns") && !sql_defines(piece.text))
     note(fmt::format("{} (Not written until COMMIT.)", rows_changed(result)));
@@ -85,6 +96,7 @@ int SqlShell::commit(const SqlPiece& piece) {
   if (const int code = restore_virtual_tables(); code != kDone) return code;
   const size_t count = open_->transaction.statements().size();
   if (count == 0) {
+    open_->transaction.release();
     open_.reset();
     if (source_.at_prompt) note("The transaction was empty. Nothing was written.");
     return kDone;
@@ -113,6 +125,7 @@ int SqlShell::transaction_failed(const Result<Answer>& answer) {
     return failed(answer, open_->transaction.statements(),
                   "Nothing in the transaction was written. It is still open: COMMIT retries it, "
                   "ROLLBACK discards it.");
+  open_->transaction.release();
   const std::vector<SqlStatement> statements = open_->transaction.take_statements();
   open_.reset();
   const bool too_much = says(answer, Code::too_large) || says(answer, Code::timed_out) ||

@@ -31,13 +31,22 @@ Answer conflict_answer() {
   answer.body = object_value();
   set(answer.body, "code", integer_value(static_cast<int>(Code::other_version)));
   set(answer.body, "message",
-      text_value(
-          "The transaction had to run again because of another writer or a long pause, and "
-          "no longer returns the rows that were printed. Nothing was written: run it again."));
+      text_value("The transaction had to run again because of another writer or a long pause, and "
+                 "no longer returns the rows that were printed. Nothing was written: run it again. "
+                 "BEGIN IMMEDIATE makes other writers wait."));
   return answer;
 }
 
 }  // namespace
+
+Result<Answer> SqlTransaction::lock() {
+  is_immediate_ = true;
+  return run();
+}
+
+void SqlTransaction::pause() {
+  if (!is_immediate_) release();
+}
 
 void SqlTransaction::add(SqlStatement statement) {
   pending_bytes_ += statement.sql.size();
@@ -45,8 +54,10 @@ void SqlTransaction::add(SqlStatement statement) {
 }
 
 void SqlTransaction::remove_last() {
-  release();
+  pause();
   statements_.pop_back();
+  row_hashes_.erase(statements_.size());
+  sent_ = std::min(sent_, statements_.size());
   reported_ = std::min(reported_, statements_.size());
 }
 
@@ -54,6 +65,10 @@ bool SqlTransaction::has_full_request() const { return pending_bytes_ >= kReques
 
 void SqlTransaction::release() {
   row_hashes_.clear();
+  roll_back();
+}
+
+void SqlTransaction::roll_back() {
   if (tx_.empty()) return;
   // on failure, the daemon times it out
   (void)session_.call("sql.rollback", tx_params(std::exchange(tx_, {})));
@@ -90,25 +105,32 @@ json::Value SqlTransaction::request_from(size_t first) const {
 
 Result<Answer> SqlTransaction::advance(bool commit) {
   for (int attempts = 1;; ++attempts) {
-    auto answer = attempt(commit);
+    const bool only_last = !commit && !tx_.empty() && sent_ + 1 == statements_.size();
+    auto answer = attempt(commit, attempts > 1);
     if (answer && answer->ok) {
       reported_ = statements_.size();
       pending_bytes_ = 0;
       return answer;
     }
-    // Unless release() has cleared it, the daemon has ended this transaction.
+    // A mistake at the prompt does not cost the lock. A statement that is not removed runs again.
+    if (is_immediate_ && only_last && says(answer, Code::invalid_params)) {
+      --sent_;
+      return answer;
+    }
+    // Unless roll_back() has cleared it, the daemon has ended this transaction.
     const bool ended = says(answer, Code::not_found) || says(answer, Code::other_version);
     if (!ended || tx_.empty() || attempts == kAttemptsMax) {
-      release();
+      // An immediate transaction still has to reproduce its rows when COMMIT is repeated.
+      is_immediate_ ? roll_back() : release();
       return answer;
     }
     tx_.clear();
   }
 }
 
-Result<Answer> SqlTransaction::attempt(bool commit) {
+Result<Answer> SqlTransaction::attempt(bool commit, bool is_replay) {
   if (tx_.empty()) {
-    PTWOP_TRY(Answer begun, session_.call("sql.begin", session_.database()));
+    PTWOP_TRY(Answer begun, session_.begin(is_immediate_ || is_replay));
     if (!begun.ok) return begun;
     tx_ = member_text(begun.body, "tx");
     sent_ = 0;
@@ -119,9 +141,7 @@ Result<Answer> SqlTransaction::attempt(bool commit) {
     if (!sent.ok) return sent;
   }
   if (commit) {
-    json::Value params = tx_params(tx_);
-    session_.add_timeout(params);
-    PTWOP_TRY(Answer committed, session_.call("sql.commit", params));
+    PTWOP_TRY(Answer committed, session_.commit(tx_));
     if (!committed.ok) return committed;
     tx_.clear();
   }
@@ -157,7 +177,7 @@ Result<Answer> SqlTransaction::send_next(json::Value& results) {
     const auto shown = row_hashes_.find(index);
     if (shown != row_hashes_.end() &&
         shown->second != std::hash<std::string>()(to_json(member(result, "rows")))) {
-      release();
+      roll_back();
       return conflict_answer();
     }
     if (index++ >= reported_) results.items.push_back(result);

@@ -18,8 +18,11 @@ class SqlTransaction {
  public:
   explicit SqlTransaction(SqlSession& session) : session_(session), start_(session.state()) {}
 
+  /// Makes it an immediate transaction, and waits for the write lock. Call before add().
+  Result<Answer> lock();
+  bool is_immediate() const { return is_immediate_; }
   void add(SqlStatement statement);
-  /// Forgets the last statement. Calls release().
+  /// Forgets the last statement, which must be a query or have failed. Calls pause().
   void remove_last();
   std::span<const SqlStatement> statements() const { return statements_; }
   /// Hands over the statements of a transaction that has failed.
@@ -35,10 +38,13 @@ class SqlTransaction {
   /// Rolls back in the daemon, but keeps the statements. A later run may return different rows
   /// without causing a conflict.
   void release();
+  /// Calls release(), unless the transaction is immediate.
+  void pause();
 
  private:
+  void roll_back();
   Result<Answer> advance(bool commit);
-  Result<Answer> attempt(bool commit);
+  Result<Answer> attempt(bool commit, bool is_replay);
   Result<Answer> send_next(json::Value& results);
   json::Value request_from(size_t first) const;
 
@@ -49,6 +55,7 @@ class SqlTransaction {
   size_t sent_ = 0;      ///< Statements that ran in `tx_`.
   size_t reported_ = 0;  ///< Statements whose results were returned.
   size_t pending_bytes_ = 0;
+  bool is_immediate_ = false;
   /// Hashes of the rows already returned, by statement index.
   std::map<size_t, size_t> row_hashes_;
 };

@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "engine/common/done.h"
 #include "engine/common/problem.h"
 #include "types/raft.h"
 
@@ -31,6 +32,28 @@ struct ProposalResult {
   /// Upper bound on the group's current clock. An expiry time minus this value is a safe lower
   /// bound on the time remaining.
   uint64_t group_ms = 0;
+};
+
+/// The state of this daemon's request for a group's write lease (consensus/write_queue.h).
+struct LeaseStatus {
+  enum class State : uint8_t {
+    waiting,
+    held,         ///< Also, this replica has applied the writes of all earlier holders.
+    unavailable,  ///< For example, the leader is too old to grant leases.
+  };
+  State state = State::waiting;
+  std::string holder;  ///< The did:key of the other daemon that holds it, if that is known.
+  bool others_wait = false;
+  /// Changes whenever an earlier holder may not know that its lease has ended.
+  uint8_t generation = 0;
+  bool operator==(const LeaseStatus&) const = default;
+};
+
+struct LeaseRequest {
+  ClosedFlag released;          ///< Ends the request or the lease.
+  Done<LeaseStatus> on_change;  ///< Called for every change.
+  bool creates_partition = false;
+  uint64_t timeout_ms = 0;  ///< For finding or creating the partition.
 };
 
 struct DiscardedWrites {

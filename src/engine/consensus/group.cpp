@@ -231,6 +231,7 @@ void Group::on_connected(const list::PublicKey& peer) {
 }
 
 void Group::on_disconnected(const list::PublicKey& peer) {
+  leases_.on_disconnected(peer);
   if (!raft_ || raft_->leader() != peer) return;
   // An idle voter waits for the next request. The next leader would never contact a non-voter.
   if (quiesced_ && votes(world_.me.key())) return;
@@ -244,7 +245,9 @@ void Group::wake() {
   if (std::exchange(quiesced_, false)) next_tick_ms_ = active_ms_;
 }
 
-bool Group::idle() const { return proposals_.idle() && voters_.idle() && transfer_.idle(); }
+bool Group::idle() const {
+  return proposals_.idle() && voters_.idle() && transfer_.idle() && leases_.idle();
+}
 
 void Group::tick() {
   const uint64_t now = world_.now_ms();
@@ -360,6 +363,7 @@ void Group::advance() {
   voters_.complete(*raft_, applied(), why);
   proposals_.complete_reads(applied());
   proposals_.retry_locks();
+  leases_.advance(*raft_, state_machine_.number());
   proposals_.fail_timed_out([this] { return blocker(); });
   if (send_before_sync_ && !turn_.broken) publish();
 }

@@ -19,6 +19,7 @@
 
 #include "engine/consensus/assessment.h"
 #include "engine/consensus/expiry.h"
+#include "engine/consensus/leases.h"
 #include "engine/consensus/log_store.h"
 #include "engine/consensus/proposals.h"
 #include "engine/consensus/snapshot_transfer.h"
@@ -67,6 +68,11 @@ class Group : GroupPart {
   Proposals& proposals() {
     wake();
     return proposals_;
+  }
+  /// Returns the requests for the write lease, and wakes the group.
+  Leases& leases() {
+    wake();
+    return leases_;
   }
   /// Adds or removes the voter `id`. See Voters::change.
   void change(const list::PublicKey& id, VoterChange how, uint64_t timeout_ms,
@@ -177,6 +183,7 @@ class Group : GroupPart {
   SnapshotTransfer transfer_;
   Voters voters_;
   LogStore log_store_{core_, home_, transfer_};
+  Leases leases_{core_, home_};
   Expiry expiry_{core_, home_, state_machine_, clock_};
   /// Leader only: timestamp of each writer's last accepted proposal in this term, to drop resends.
   std::map<list::PublicKey, uint64_t> last_accepted_;

@@ -1,4 +1,4 @@
-// Notices: optional messages about one Raft log, which neither wake its group nor need a response.
+// Notices: optional messages about one Raft log. Only those about leases wake its group.
 // The format is 'P', the log's id, a kind byte and the payload. That is the envelope of a
 // partition's messages (partitions.h), in which older daemons ignore an unknown kind or log.
 #pragma once
@@ -16,18 +16,23 @@ struct Notice {
     confirm = 'C',  ///< [index, tag]: the sender has reached this position
     probe = 'h',    ///< Asks for a `report`. Both are defined in health_probe.h.
     report = 'H',
+    lease_request = 'l',  ///< Both are defined in leases.h.
+    lease_reply = 'L',
   };
   Kind kind = Kind::time;
   list::ListId log;
   BytesView payload;
 
+  static bool is_about_lease(Kind of) {
+    return of == Kind::lease_request || of == Kind::lease_reply;
+  }
   /// Returns nullopt if `message` is not a notice. The payload points into `message`.
   static std::optional<Notice> from(BytesView message) {
     constexpr size_t kKindAt = 1 + list::ListId::kSize;
     if (message.size() <= kKindAt || message[0] != 'P') return std::nullopt;
     const auto found = static_cast<Kind>(message[kKindAt]);
     if (found != Kind::time && found != Kind::query && found != Kind::confirm &&
-        found != Kind::probe && found != Kind::report)
+        found != Kind::probe && found != Kind::report && !is_about_lease(found))
       return std::nullopt;
     return Notice{found, list::ListId::from(message.substr(1)), message.substr(kKindAt + 1)};
   }

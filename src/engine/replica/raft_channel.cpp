@@ -213,9 +213,19 @@ void RaftChannel::on_direct(const list::PublicKey& from, BytesView bytes) {
 void RaftChannel::on_notice(const list::PublicKey& from, const Notice& notice) {
   if (notice.kind == Notice::Kind::probe) return probe_.on_probe(from, notice.payload);
   if (notice.kind == Notice::Kind::report) return probe_.on_report(from, notice.payload);
+  if (Notice::is_about_lease(notice.kind)) return on_lease_notice(from, notice);
   if (notice.kind != Notice::Kind::time) return confirmations_.on_notice(from, notice);
   if (notice.log == home_.order) return group_.on_time(from, notice.payload);
   partitions_.on_time(notice.log, from, notice.payload);
+}
+
+void RaftChannel::on_lease_notice(const list::PublicKey& from, const Notice& notice) {
+  if (!core_.is_member(from)) return core_.world.refuse("stranger");
+  if (notice.log == home_.order) return group_.leases().on_notice(from, notice);
+  const std::string* const name = partitions_.name_of(notice.log);
+  if (!name) return;
+  if (const auto group = partitions_.find(*name); group && *group)
+    (*group)->leases().on_notice(from, notice);
 }
 
 std::vector<uint32_t> RaftChannel::numbers() const {

@@ -61,6 +61,7 @@ class RaftChannel final : public MemberChannel {
  private:
   void on_direct(const list::PublicKey& from, BytesView bytes) override;
   void on_notice(const list::PublicKey& from, const Notice& notice);
+  void on_lease_notice(const list::PublicKey& from, const Notice& notice);
 
   GroupLocation home_{core_.number, core_.number, Group::order_of(core_.record.cid), {}};
   Group group_{core_, home_};

@@ -73,11 +73,13 @@ Result<std::string> statements_of(const json::Value& statements,
 }
 
 /// Creates a task whose result becomes the response to `request`.
-SqlTask task_of(Request& request, uint64_t timeout_ms) {
+SqlTask task_of(Request& request, uint64_t timeout_ms, std::optional<int64_t> busy_ms = {}) {
   Backend& backend = request.backend;
   const Later later = request.later(AnswerSize::large);
   SqlTask task;
   task.until_ms = backend.clock->mono_ms() + timeout_ms;
+  if (busy_ms) task.busy_ms = static_cast<uint64_t>(std::max<int64_t>(*busy_ms, 1));
+  task.start_waiting(backend.clock->mono_ms());
   // A write completes even if its client closed the socket after sending it.
   const bool writes = request.method() != "sql.query" && request.method() != "sql.begin";
   task.abandoned = [&backend, later, writes] {
@@ -218,7 +220,8 @@ Result<void> sql_exec(Request& request, const SqlExecParams& params) {
                 "\"cursor\" requires \"tx\". Outside a transaction, use sql.query. The statements "
                 "were not run.");
   PTWOP_TRY(auto functions, functions_of(params.functions));
-  SqlTask task = task_of(request, static_cast<uint64_t>(params.timeout_ms));
+  SqlTask task = task_of(request, static_cast<uint64_t>(params.timeout_ms), params.busy_timeout_ms);
+  if (params.tx && request.on_socket()) task.client_closed = request.ended();
   if (cursor) task.cursor = cursor_owner(request);
   task.tx = params.tx.value_or("");
   task.channel = channel;
@@ -245,6 +248,8 @@ Result<void> sql_begin(Request& request, const SqlBeginParams& params) {
   const auto wait_ms = static_cast<uint64_t>(params.wait_ms);
   SqlTask task = task_of(request, wait_ms);
   task.kind = SqlTask::Kind::begin;
+  task.is_immediate = params.immediate;
+  if (request.on_socket()) task.client_closed = request.ended();
   task.channel = channel;
   task.partition = partition;
   backend.submit([&backend, wait_ms, task = std::move(task)](engine::Engine& engine) {
@@ -257,9 +262,28 @@ Result<void> sql_begin(Request& request, const SqlBeginParams& params) {
 }
 
 Result<void> sql_commit(Request& request, const SqlCommitParams& params) {
-  SqlTask task = task_of(request, static_cast<uint64_t>(params.timeout_ms));
+  SqlTask task = task_of(request, static_cast<uint64_t>(params.timeout_ms), params.busy_timeout_ms);
   task.kind = SqlTask::Kind::commit;
   task.tx = params.tx;
+  request.backend.databases->run(std::move(task));
+  return {};
+}
+
+Result<void> sql_outcome(Request& request, const SqlOutcomeParams& params) {
+  PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, types::sql_type()));
+  PTWOP_TRY(const std::string partition, partition_of(params.partition));
+  if (params.tx.size() != 2 * sqldb::kTxBytes)
+    return fail(Code::invalid_params, "\"tx\" must be an ID that sql.begin returned.");
+  SqlTask task = task_of(request, static_cast<uint64_t>(params.timeout_ms));
+  task.kind = SqlTask::Kind::recall;
+  task.channel = channel;
+  task.partition = partition;
+  task.tx = params.tx;
+  task.done = [done = std::move(task.done)](const Result<std::string>& commit) {
+    if (commit) return done(R"({"committed":true,)" + commit->substr(1));
+    sqldb::is_not_committed(commit.error()) ? done(std::string(R"({"committed":false})"))
+                                            : done(commit);
+  };
   request.backend.databases->run(std::move(task));
   return {};
 }
@@ -328,7 +352,7 @@ Result<void> sql_query(Request& request, const SqlQueryParams& params) {
   if (rows < 1 || rows > kSqlRowsMax)
     return fail(Code::invalid_params, fmt::format("\"limit\" must be from 1 to {}.", kSqlRowsMax));
   Backend& backend = request.backend;
-  SqlTask task = task_of(request, static_cast<uint64_t>(params.timeout_ms));
+  SqlTask task = task_of(request, static_cast<uint64_t>(params.timeout_ms), params.busy_timeout_ms);
   task.kind = SqlTask::Kind::query;
   task.channel = channel;
   task.partition = partition;
@@ -348,7 +372,7 @@ Result<void> sql_query(Request& request, const SqlQueryParams& params) {
   w.end_object().end_array();
   attach_functions(request, std::move(functions), task);
   if (partition == kAllPartitions)
-    query_all(backend, task, static_cast<uint64_t>(params.timeout_ms));
+    query_all(backend, task, task.wait_left_ms(backend.clock->mono_ms()));
   else
     backend.databases->run(std::move(task));
   return {};

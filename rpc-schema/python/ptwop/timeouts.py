@@ -1,0 +1,60 @@
+"""How long a connection of `ptwop.dbapi` waits, and how long its statements may run."""
+
+import time
+from collections.abc import Callable
+from typing import Any, TypeVar
+
+from ptwop import errors
+from ptwop.pragmas import Settings
+
+# Minimum timeouts, which leave time for the network: to begin a transaction, for other waits, and to run a statement.
+WAIT_MS, BUSY_MS, STATEMENT_MS = 200, 1000, 5000
+TIMEOUT_MS_MAX = 600_000
+
+T = TypeVar("T")
+
+
+class Default(float):
+    """A timeout that the program did not choose."""
+
+
+DEFAULT_TIMEOUT: float = Default(5.0)
+
+
+def within(least_ms: int, ms: float) -> int:
+    return int(min(max(least_ms, ms), TIMEOUT_MS_MAX))
+
+
+def lacks(error: errors.InvalidParams, parameter: str) -> bool:
+    """Whether the daemon is too old to have `parameter`."""
+    return str(error).startswith("sql.") and str(error).endswith(f' has no parameter "{parameter}".')
+
+
+class Timeouts:
+    def __init__(self, timeout: float, settings: Settings) -> None:
+        self._settings = settings
+        # A `timeout` that the program chose also limits its statements, because released programs rely on that.
+        self.statement_ms = None if isinstance(timeout, Default) else within(STATEMENT_MS, timeout * 1000)
+        self._has_busy_timeout = True
+
+    def wait_ms(self, least_ms: int) -> int:
+        return within(least_ms, self._settings.busy_timeout_ms)
+
+    @property
+    def run_ms(self) -> int:
+        """An older daemon has one timeout for waiting and running, so its default stays short."""
+        return self.statement_ms or (TIMEOUT_MS_MAX if self._has_busy_timeout else STATEMENT_MS)
+
+    def retry_deadline(self) -> float:
+        return time.monotonic() + self.wait_ms(STATEMENT_MS) / 1000
+
+    def call(self, method: Callable[..., T], *arguments: Any, **params: Any) -> T:
+        """Calls sql.exec, sql.query or sql.commit with these timeouts."""
+        if self._has_busy_timeout:
+            try:
+                return method(*arguments, **params, timeout_ms=self.run_ms, busy_timeout_ms=self.wait_ms(BUSY_MS))
+            except errors.InvalidParams as error:
+                if not lacks(error, "busy_timeout_ms"):
+                    raise
+                self._has_busy_timeout = False
+        return method(*arguments, **params, timeout_ms=self.run_ms)

@@ -1,0 +1,78 @@
+"""Begins, keeps alive and ends the daemon's transactions for one connection of `ptwop.dbapi`."""
+
+import contextlib
+import threading
+import time
+
+from ptwop import errors
+from ptwop.client import Client
+from ptwop.http_wire import Http
+from ptwop.timeouts import BUSY_MS, STATEMENT_MS, WAIT_MS, Timeouts, lacks
+from ptwop.wire import Disconnected
+
+HEARTBEAT_S, RETRY_PAUSE_S = 1, 0.1
+
+
+class UnknownOutcome(Exception):
+    """A commit may or may not have happened."""
+
+
+class Transactions:
+    def __init__(self, client: Client, channel: str, partition: str | None, timeouts: Timeouts) -> None:
+        self._client, self._channel, self._partition, self._timeouts = client, channel, partition, timeouts
+        self._ended = threading.Event()
+
+    def begin(self, immediate: bool) -> str:
+        wait_ms = self._timeouts.wait_ms(BUSY_MS if immediate else WAIT_MS)
+        try:
+            tx = self._client.sql.begin(self._channel, partition=self._partition, wait_ms=wait_ms, immediate=immediate or None)["tx"]
+        except errors.InvalidParams as error:
+            if not lacks(error, "immediate"):
+                raise
+            return self.begin(False)
+        if immediate and isinstance(self._client._session.wire, Http):
+            self._ended = threading.Event()
+            threading.Thread(target=self._send_heartbeats, args=(tx, self._ended), daemon=True).start()
+        return tx
+
+    def _send_heartbeats(self, tx: str, ended: threading.Event) -> None:
+        """Over HTTP, only requests tell the daemon that the client is alive."""
+        while not ended.wait(HEARTBEAT_S):
+            with contextlib.suppress(errors.Error, Disconnected):  # The next statement reports it.
+                self._client.sql.exec(self._channel, [{"sql": "SELECT 1"}], tx=tx)
+
+    def stop_heartbeats(self) -> None:
+        self._ended.set()
+
+    def rollback(self, tx: str) -> None:
+        self.stop_heartbeats()
+        with contextlib.suppress(errors.Error, Disconnected):  # The daemon expires it anyway.
+            self._client.sql.rollback(tx)
+
+    def commit(self, tx: str) -> errors.Error | Disconnected | None:
+        """Returns None after a commit, or else the reason why the transaction must run again."""
+        self.stop_heartbeats()
+        try:
+            self._timeouts.call(self._client.sql.commit, tx)
+        except (errors.NotFound, errors.OtherVersion) as error:
+            return error
+        except (errors.OutcomeUnknown, errors.TimedOut, errors.ShuttingDown, Disconnected) as error:
+            if isinstance(error, Disconnected) and not error.sent:
+                raise
+            if not self._has_committed(tx):
+                if isinstance(error, errors.TimedOut):
+                    raise
+                return error
+        return None
+
+    def _has_committed(self, tx: str) -> bool:
+        self.rollback(tx)  # Ends the transaction if the commit never arrived. Like any call, it waits for a daemon that restarts.
+        until = self._timeouts.retry_deadline()
+        while True:
+            try:
+                wait_ms = self._timeouts.wait_ms(STATEMENT_MS)
+                return self._client.sql.outcome(self._channel, tx, partition=self._partition, timeout_ms=wait_ms)["committed"]
+            except (errors.Error, Disconnected) as error:
+                if time.monotonic() > until or not isinstance(error, (errors.OutcomeUnknown, errors.ShuttingDown, Disconnected)):
+                    raise UnknownOutcome from error
+            time.sleep(RETRY_PAUSE_S)

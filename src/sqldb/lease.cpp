@@ -1,0 +1,64 @@
+#include "sqldb/lease.h"
+
+#include "engine/engine.h"
+#include "sqldb/pages.h"
+
+namespace ptwop::sqldb {
+namespace {
+
+/// A marked ID starts with kMark, the number of further transactions that need the lease, and the
+/// lease's generation. A random ID that looks like one only costs a request for the lease.
+constexpr std::string_view kMark = "WL";
+constexpr size_t kRemainingAt = 2, kGenerationAt = 3;
+constexpr uint8_t kMarkedTransactions = 100;
+
+uint8_t remaining_in(BytesView id) {
+  return id.starts_with(kMark) ? static_cast<uint8_t>(id[kRemainingAt]) : uint8_t{0};
+}
+
+}  // namespace
+
+bool Lease::is_required(BytesView base) { return remaining_in(base) > 0; }
+
+bool Lease::needs_fence(BytesView base) const {
+  return is_held() &&
+         (!is_required(base) || static_cast<uint8_t>(base[kGenerationAt]) != status_.generation);
+}
+
+void Lease::mark(Bytes& id, BytesView base, bool is_immediate) const {
+  if (!is_held() || (!is_immediate && !is_required(base))) return;
+  kMark.copy(id.data(), kMark.size());
+  id[kRemainingAt] = static_cast<char>(is_immediate ? kMarkedTransactions : remaining_in(base) - 1);
+  id[kGenerationAt] = static_cast<char>(status_.generation);
+}
+
+void Lease::request(const SqlTask& task,
+                    std::function<void(uint64_t, engine::LeaseStatus)> on_change) {
+  group_ = group_of(task.channel, task.partition);
+  released_ = std::make_shared<std::atomic<bool>>(false);
+  // After an error the task runs without the lease, and its proposal reports the cause.
+  auto report = [number = ++number_,
+                 on_change = std::move(on_change)](const Result<engine::LeaseStatus>& status) {
+    on_change(number, status ? *status : engine::LeaseStatus{.state = State::unavailable});
+  };
+  engine::LeaseRequest wanted{.released = released_,
+                              .on_change = std::move(report),
+                              .creates_partition = task.is_immediate,
+                              .timeout_ms = task.wait_left_ms(ports_.clock.mono_ms())};
+  ports_.submit([group = group_, wanted = std::move(wanted)](engine::Engine& engine) {
+    engine.request_lease(group, wanted);
+  });
+}
+
+void Lease::update(uint64_t number, engine::LeaseStatus status) {
+  if (is_requested() && number == number_) status_ = std::move(status);
+}
+
+void Lease::release() {
+  if (!is_requested()) return;
+  *std::exchange(released_, nullptr) = true;
+  status_ = {};
+  ports_.submit([group = group_](engine::Engine& engine) { engine.on_lease_released(group); });
+}
+
+}  // namespace ptwop::sqldb
