@@ -14,6 +14,7 @@
 #include <utility>
 
 #include "base/files.h"
+#include "base/log.h"
 #include "base/spare_file.h"
 
 namespace ptwop::store {
@@ -119,6 +120,12 @@ Result<void> DataFolder::check_format() const {
   if (*version == kFormatVersion) return {};
   // A full disk must not keep the data from being read. The next start tries again.
   const auto raised = write("FORMAT", format_text());
+  if (raised)
+    log::info(
+        "store",
+        fmt::format(
+            "upgraded the data folder from format {} to {}; earlier releases can no longer open it",
+            *version, kFormatVersion));
   return raised || raised.error().code == Code::disk_full ? Result<void>() : raised;
 }
 

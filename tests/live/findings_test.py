@@ -5,7 +5,8 @@ import unittest
 
 import fixtures
 import health
-from daemon import Daemon
+import voters
+from daemon import Daemon, wait_until
 from kubo_nodes import free_port
 
 
@@ -41,6 +42,26 @@ class Findings(fixtures.FolderCase):
         member.call("channel.import", name="notes", **{"from": str(self.folder / "notes.car")})
         member.call("channel.join", address=fixtures.ELSEWHERE, name="elsewhere")
         self.assert_problems(member, ["kubo_unreachable", "no_manifest", "revoked"])
+
+    def test_the_voters_are_not_blamed_for_a_missing_role_or_kubo(self):
+        nodes = voters.start_nodes(self.stack, self.folder, count=2)
+        admin, member = self.daemon("admin", nodes[0]), self.daemon("member", nodes[1])
+        member.call("channel.join", address=admin.call("channel.create", name="seats", type="raft")["address"], name="another name")
+
+        def only_problem(kind):
+            problems = [one for one in member.call("system.health")["problems"] if one["kind"] != "no_peers"]
+            return [one["kind"] for one in problems] == [kind] and problems[0]
+
+        def follow_advice(kind):
+            advice = wait_until(lambda: only_problem(kind))["advice"]
+            self.assertEqual(admin.ctl(*advice.split("ptwopctl ")[1].split()[:5]).returncode, 0)
+            wait_until(lambda: not member.call("system.health")["problems"])
+
+        follow_advice("no_role")
+        admin.call("channel.revoke", channel="seats", id=fixtures.identity(member), now=True)
+        follow_advice("revoked")
+        nodes[1].kill()
+        wait_until(lambda: "not connected to Kubo" in member.call("raft.status", channel="another name").get("why_not", ""))
 
 
 if __name__ == "__main__":

@@ -62,6 +62,8 @@ class Assessment {
       add_own_lag();
     if (able >= quorum_ && out_.failures_tolerated == 0 && group_.members.voters.size() > 1)
       add_no_tolerance();
+    if (out_.blocker() && !channel_.view->readable && !channel_.view->writable)
+      blame_missing_role();
     std::ranges::stable_partition(out_.problems, &HealthProblem::blocks_writes);
 
     if (const HealthProblem* blocker = out_.blocker())
@@ -144,9 +146,13 @@ class Assessment {
     }
   }
 
-  static std::string advice_for(ProblemKind kind) {
+  static constexpr const char* kNoKubo =
+      "This daemon is not connected to Kubo. Start Kubo, and check ptwopd's --kubo.";
+
+  std::string advice_for(ProblemKind kind) const {
     switch (kind) {
       case ProblemKind::voter_away:
+        if (!world_.kubo.connected) return kNoKubo;
         return "Start it, or check its Kubo and network. If it is gone for good, replace it.";
       case ProblemKind::disk_full:
         return kFreeSpaceThere;
@@ -180,8 +186,9 @@ class Assessment {
   void add_no_quorum(size_t able) {
     const auto& voters = group_.members.voters;
     if (voters.empty())
-      return block(ProblemKind::no_leader, "no quorum is reachable: no voter has responded yet",
-                   "Check that the voters are running and connected.");
+      return block(
+          ProblemKind::no_leader, "no quorum is reachable: no voter has responded yet",
+          world_.kubo.connected ? "Check that the voters are running and connected." : kNoKubo);
     if (voters == std::vector{me_} && !storage_) {
       out_.problems.clear();  // there is no other voter to catch up from
       return block(ProblemKind::restored,
@@ -201,7 +208,8 @@ class Assessment {
                                fmt::join(causes, ", ")),
                    "Free some space there; writes then resume automatically.");
     const char* const advice =
-        count(ProblemKind::voter_away) > 0
+        count(ProblemKind::voter_away) > 0 && !world_.kubo.connected ? kNoKubo
+        : count(ProblemKind::voter_away) > 0
             ? "Start the unreachable voters, or check their Kubo and network. Use raft.restore "
               "only if they are gone for good, because it can discard writes."
         : voters.size() - count(ProblemKind::voter_catching_up) >= quorum_
@@ -211,6 +219,15 @@ class Assessment {
               "raft.restore there.";
     block(ProblemKind::no_leader,
           fmt::format("no quorum is reachable ({}): {}", needed, fmt::join(causes, ", ")), advice);
+  }
+
+  /// The voters ignore a daemon without a role, so their silence says nothing about them.
+  void blame_missing_role() {
+    const bool revoked = channel_.view->revoked;
+    out_.problems.clear();
+    block(revoked ? ProblemKind::revoked : ProblemKind::no_role,
+          revoked ? "this daemon's role was revoked" : "this daemon has not received a grant",
+          "Ask an admin of the channel for a role.");
   }
 
   void add_own_lag() {
@@ -225,7 +242,7 @@ class Assessment {
     out_.problems.push_back(
         {.kind = ProblemKind::no_fault_tolerance,
          .cause = "no failure can be tolerated: writes stop if one more voter fails",
-         .advice = !two ? "Repair the affected voters before you stop or restart another one."
+         .advice = !two ? "Bring the affected voters back before you stop or restart another one."
                    : group_.partition.empty()
                        ? "Two voters need each other. Add a third with raft.add."
                        : "Two voters need each other. Add a third with sql.place."});

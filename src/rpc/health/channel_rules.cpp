@@ -19,13 +19,14 @@ constexpr uint64_t kResponseMs = 4'000, kStuckMs = 120'000;
 constexpr uint64_t kMemberSilentMs = uint64_t{3} * 86'400'000;
 constexpr size_t kSilentNamedMax = 3;
 
-std::string grant_advice(const Facts& facts, const Report& report, std::string_view role) {
+/// Uses the address, because the channel may have another name on the admin's daemon.
+std::string grant_advice(const Facts& facts, const ChannelInfo& info, std::string_view role) {
   return fmt::format("Ask an admin of the channel to run: ptwopctl channel grant {} {} {}",
-                     shell_quoted(report.channel), facts.identity, role);
+                     info.channel->address, facts.identity, role);
 }
 
 void explain_no_role(const Facts& facts, const ChannelInfo& info, const Report& report) {
-  std::string advice = grant_advice(facts, report, "read") + ".";
+  std::string advice = grant_advice(facts, info, "read") + " (or write, or send for a hub).";
   const auto cut = std::ranges::find_if(info.lists, [&](const engine::ListInfo& list) {
     return list.writer == facts.identity && list.cut == "revoked";
   });
@@ -35,7 +36,9 @@ void explain_no_role(const Facts& facts, const ChannelInfo& info, const Report& 
         "ptwopctl channel export {} FILE list={}",
         shell_quoted(report.channel), cut->list);
   if (cut != info.lists.end() || info.channel->revoked)
-    return report.problem(Kind::revoked, "this daemon's role was revoked", advice);
+    return report.problem(Kind::revoked, "this daemon's role was revoked",
+                          advice + " If the revocation is intended: ptwopctl channel leave " +
+                              shell_quoted(report.channel));
   if (info.ticket_expires_ms != 0)
     return report.problem(
         Kind::no_role,
@@ -45,10 +48,9 @@ void explain_no_role(const Facts& facts, const ChannelInfo& info, const Report& 
         "An admin's daemon must be online. If one is, the ticket is revoked, expired or "
         "already used: ask for a new ticket and join again. A revoked member needs a new grant "
         "(channel grant).");
-  report.problem(
-      Kind::no_role,
-      "the channel cannot be read yet, because this replica has not received a grant",
-      advice + " No grant is needed if this replica only stores the channel for others.");
+  report.problem(Kind::no_role,
+                 "the channel cannot be read yet, because this replica has not received a grant",
+                 advice);
 }
 
 void check_access(const Facts& facts, const ChannelFacts& channel, const Report& report) {
@@ -59,7 +61,7 @@ void check_access(const Facts& facts, const ChannelFacts& channel, const Report&
         "Any replica of the channel can supply it. Check the address, and that such a "
         "replica and both Kubo nodes are running.");
   if (view.readable && view.writable) return;
-  const std::string advice = grant_advice(facts, report, "write");
+  const std::string advice = grant_advice(facts, channel.info, "write");
   if (view.writable) return report.note("the channel can be written here but not read", advice);
   if (!view.readable) return explain_no_role(facts, channel.info, report);
   const bool is_reader = std::ranges::any_of(channel.members, [&](const engine::Member& member) {

@@ -112,9 +112,12 @@ Findings examine(const Facts& facts) {
   if (facts.is_closed) return out;
   check_kubo(facts, out);
   check_clock(facts, {out, "clock"});
-  for (const engine::HealthProblem& problem : facts.engine.problems)
+  for (const engine::HealthProblem& problem : facts.engine.problems) {
+    if (problem.kind == Kind::revoked || problem.kind == Kind::no_role)
+      continue;  // see check_channel()
     if (!problem.channel.empty() || problem.kind == Kind::duplicate_identity)
       out.push_back({problem.channel.empty() ? "identity" : "channel", Verdict::problem, problem});
+  }
   for (const engine::ChannelFacts& channel : facts.channels) check_channel(facts, channel, out);
   if (facts.channels.empty())
     Report{out, "channel"}.note("there are no channels yet", "ptwopctl channel create NAME TYPE");

@@ -27,9 +27,9 @@ void check_connection(const Facts& facts, const Report& report) {
   if (!facts.kubo.connected)
     return report.problem(
         Kind::kubo_unreachable,
-        fmt::format("Kubo is unreachable{}{}: replication is paused. Local writes are kept ({} "
+        fmt::format("Kubo is unreachable{}: replication is paused. Local writes are kept ({} "
                     "queued) and are sent when Kubo is back",
-                    facts.kubo_trouble.empty() ? "" : ", ", facts.kubo_trouble,
+                    facts.kubo_trouble.empty() ? "" : " (" + facts.kubo_trouble + ")",
                     counted(facts.stats.outbox, "node")),
         "Start Kubo (ipfs daemon). If it is running, give ptwopd its address with --kubo or "
         "PTWOP_KUBO (see ipfs config Addresses.API). If API.Authorizations is set, pass the "
@@ -77,7 +77,7 @@ void check_streams(const Facts& facts, const Report& report) {
 }
 
 void check_outbox(const Facts& facts, const Report& report) {
-  if (facts.stats.outbox == 0) return report.ok("all writes are stored in Kubo");
+  if (facts.stats.outbox == 0) return report.ok("no writes are queued for Kubo");
   const std::string queued = counted(facts.stats.outbox, "node") + " queued for Kubo";
   const uint64_t stalled_ms = facts.stats.outbox_stalled_ms;
   if (!facts.kubo.connected) return report.note(queued);
@@ -93,8 +93,10 @@ void check_outbox(const Facts& facts, const Report& report) {
 
 void check_kubo(const Facts& facts, Findings& out) {
   check_connection(facts, {out, "kubo"});
-  check_pubsub(facts.kubo, {out, "pubsub"});
-  check_streams(facts, {out, "streams"});
+  if (facts.uses_kubo) {
+    check_pubsub(facts.kubo, {out, "pubsub"});
+    check_streams(facts, {out, "streams"});
+  }
   check_outbox(facts, {out, "outbox"});
   if (facts.relayed_channels > 0)
     Report{out, "network"}.problem(
