@@ -55,6 +55,7 @@ if not boost_dep.found()
 endif
 sqlite_dep = dependency('sqlite3', version: '>=3.38')
 re2_dep = dependency('re2')
+cctz_dep = cpp.find_library('cctz', has_headers: 'cctz/time_zone.h')
 edit_dep = dependency('libedit', required: get_option('libedit'))
 threads_dep = dependency('threads')
 systemd_dep = dependency('libsystemd', required: get_option('systemd'))

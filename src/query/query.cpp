@@ -8,6 +8,7 @@
 #include "query/channel_table.h"
 #include "query/partitions.h"
 #include "query/path_columns.h"
+#include "sql/django_functions.h"
 #include "sql/regexp.h"
 #include "sql/statement.h"
 #include "sql/watchdog.h"
@@ -82,6 +83,7 @@ Result<void> Query::open() {
   if (code != SQLITE_OK) return sql::sqlite_error(made, code);
   PTWOP_CHECK(sql::apply_limits(made));
   PTWOP_CHECK(sql::add_regexp(made));
+  PTWOP_CHECK(sql::add_django_functions(made));
   sqlite3_exec(made, "PRAGMA temp_store=MEMORY", nullptr, nullptr, nullptr);
   sqlite3_progress_handler(
       made, sql::kProgressInterval,

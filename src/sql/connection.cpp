@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/json_value.h"
+#include "sql/django_functions.h"
 #include "sql/free_pages.h"
 #include "sql/regexp.h"
 #include "sql/statement.h"
@@ -80,6 +81,7 @@ Result<void> Connection::open() {
   if (!made) return sqlite_error(nullptr, SQLITE_NOMEM);
   PTWOP_CHECK(apply_limits(made));
   PTWOP_CHECK(add_regexp(made));
+  PTWOP_CHECK(add_django_functions(made));
   sqlite3_db_config(made, SQLITE_DBCONFIG_DEFENSIVE, 1, nullptr);
   distrust_schema(made);
   for (const char* const settings :
@@ -283,6 +285,7 @@ Result<void> Connection::run(std::string_view sql, const json::Value* args, cons
   return guarded(bounds, out, [&](std::string& its) -> Result<void> {
     sqlite3* const made = handle_.get();
     PTWOP_CHECK(functions_.begin_statement(made, bounds.functions, sql));
+    PTWOP_CHECK(check_no_stored_django_function(sql));
     PTWOP_TRY(const Statement statement, prepare(made, sql));
     const bool changes = rights_.changes_rows(), inserts = rights_.inserts_rows();
     const std::optional<std::string> dropped = rights_.dropped();

@@ -32,6 +32,7 @@ import clusters  # noqa: E402
 import daemon as ptwop  # noqa: E402
 import damage  # noqa: E402
 import databases  # noqa: E402
+import django_queries  # noqa: E402
 import generator  # noqa: E402
 import growth  # noqa: E402
 import kubo_nodes  # noqa: E402
@@ -54,7 +55,7 @@ LIVE_LAG_S = 1.0
 STREAMS = 1_000
 LIST_BYTES = 16 << 20  # after which a writer begins a new one
 SECTIONS = ("reads", "writes", "encryption", "growth", "memory", "visible", "replicated", "cold", "live", "gap", "million", "http", "order", "databases",
-            "owned", "space", "mirror", "bulk", "repair", "worst_cases")
+            "owned", "space", "mirror", "bulk", "repair", "worst_cases", "django")
 ON_REQUEST = ("networks", "traffic")  # they need root
 
 
@@ -335,6 +336,12 @@ class Bench:
                            f"a tenth: {small.seconds:.3f} s; {small.mebibytes:.0f} MiB", f"{time_ratio:.1f}×; {memory_ratio:.1f}×",
                            f"≤ {growth.TIME_GOAL}×; ≤ {growth.MEMORY_GOAL}×; ≤ {growth.WAIT_GOAL_MS} ms",
                            time_ratio <= growth.TIME_GOAL and memory_ratio <= growth.MEMORY_GOAL and wait_ms <= growth.WAIT_GOAL_MS)
+
+    def django(self):
+        rows = django_queries.ROWS // self.scale
+        with self.offline("django", kind="sql") as one:
+            for what, times in django_queries.measure(one, self.fresh("django"), rows).items():
+                self.table.compare(f"Django, {rows:,} rows, {what}", times, "on `sqlite3`", lambda seconds: f"{seconds:.2f} s", at_most=1)
 
     def worst_cases(self):
         for scenario in worst_cases.SCENARIOS:

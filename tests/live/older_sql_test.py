@@ -7,6 +7,7 @@ import sys
 
 import fixtures
 import older
+import web_sites
 from daemon import PTWOPCTL, REPO, wait_until
 from fixtures import TrioCase, share
 
@@ -80,6 +81,27 @@ class Functions(TrioCase):
         new.isolation_level = None
         new.execute("update twice set regexp = upper(regexp)")
         self.assertEqual(self.b.call("sql.query", channel="functions", partition="p", sql="select regexp from twice")["rows"], [[2]])
+
+    def test_django_calls_back_if_the_holder_lacks_a_function(self):
+        web_sites.make_importable()
+        from ptwop.django.functions import register
+
+        share("django", "sql", self.b, self.a)
+        wait_until(lambda: [peer["lane"] for peer in self.a.call("channel.info", channel="django")["peers"]] == ["stream"])
+        day = "django_date_extract('day', '2024-01-02')"
+        for partition, sql in (("read", f"select n + {day} from t"), ("write", f"update t set n = n + {day} returning n")):
+            self.b.call(
+                "sql.exec",
+                channel="django",
+                partition=partition,
+                timeout_ms=30_000,
+                statements=[{"sql": "create table t as select 1 as n"}],
+            )
+            db = dbapi.connect("django", partition=partition, socket=str(self.a.socket_path), timeout=30, isolation_level=None)
+            self.addCleanup(db.close)
+            self.assertRaisesRegex(dbapi.OperationalError, "no such function", db.execute, sql)
+            register(db)
+            self.assertEqual(db.execute(sql).fetchall(), [(3,)])
 
 
 class Snapshots(TrioCase):

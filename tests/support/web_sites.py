@@ -4,12 +4,20 @@ import os
 import shutil
 import socket
 import subprocess
+import sys
 
 import fixtures
 from daemon import PTWOPCTL, REPO
 
 PACKAGES = ("django==5.2.20", "flask==3.1.3", "flask-caching==2.5.1", "gunicorn==27.0.1")
 LIMIT_S = 300
+
+
+def make_importable():
+    """Lets this process import the frameworks."""
+    folder = str(next(fixtures.python_with(*PACKAGES).parents[1].glob("lib/*/site-packages")))
+    if folder not in sys.path:
+        sys.path.append(folder)
 
 
 class Sites:

@@ -9,6 +9,7 @@ import dataclasses
 import functools
 import math
 import operator
+import re
 import sqlite3
 from collections.abc import Callable, Iterator
 from typing import Any, Literal, TypeVar, cast
@@ -16,9 +17,9 @@ from typing import Any, Literal, TypeVar, cast
 from ptwop import errors
 from ptwop.client import Client
 from ptwop.methods import Callback, CallbackCalls, Functions
-from ptwop.request import Request
-from ptwop.timeouts import Timeouts
+from ptwop.request import Request, warn_once
 from ptwop.statements import TOKEN
+from ptwop.timeouts import Timeouts
 
 T = TypeVar("T")
 Kind = Literal["scalar", "aggregate", "window", "collation"]
@@ -32,6 +33,7 @@ TOO_BIG = "string or blob too big"
 # These call the function of the same name, without parentheses.
 KEYWORD_FUNCTIONS = ("like", "glob", "regexp", "match", "current_date", "current_time", "current_timestamp")
 BEFORE_OTHER_NAME = ("table", "view", "exists", "into", "references", "with", "recursive", "as", ".")
+DAEMON_LACKS = re.compile(r": no such function: (\w+)|: (\w+)\(\): no such time zone")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -42,6 +44,8 @@ class Function:
     deterministic: bool
     target: Callable[..., Any]
     """The function, or the class of an aggregate."""
+    fallback: bool = False
+    """Whether the daemon's built-in function of this name is tried first."""
 
 
 Used = tuple[Function, ...]
@@ -67,6 +71,23 @@ def names_used(sql: str) -> frozenset[Name]:
             name = token[1:-1].replace(2 * token[-1], token[-1]) if token[0] in "\"'`[" else token
             found.add((name, before == "collate"))
     return frozenset(found)
+
+
+def defines_schema(sql: str) -> bool:
+    """Whether a statement stores its expressions in the schema. CREATE TABLE … AS SELECT stores only their results."""
+    tokens = (folded(token[0]) for token in TOKEN.finditer(sql) if token.lastgroup != "nothing")
+    verb = next(tokens, "")
+    if verb == "create" and next(tokens, "") == "table":
+        return next((token for token in tokens if token in ("(", "as")), "") == "("
+    return verb in ("create", "alter")
+
+
+def needs_fallback(error: errors.Error, functions: Used) -> bool:
+    """Whether a request failed without effect because a daemon lacks a function that has a fallback, or its time zone."""
+    found = DAEMON_LACKS.search(str(error))
+    if not found or error.data.get("statement", 1) != 1 or error.data.get("rolled_back"):
+        return False
+    return any(one.fallback and folded(one.name) == folded(found[1] or found[2]) for one in functions)
 
 
 def as_result(value: Any) -> Any:
@@ -127,6 +148,7 @@ class Registry:
     def __init__(self, client: Client, timeouts: Timeouts) -> None:
         self._client, self._timeouts = client, timeouts
         self._functions: dict[Name, dict[int, Function]] = {}  # By name and arity.
+        self._uses_fallbacks = False  # Never reset: a transaction that has declared a function must keep declaring it.
         self.holds_writer = False
         """True while a statement that holds the partition's writer waits for a function."""
 
@@ -148,15 +170,38 @@ class Registry:
         else:
             by_arity[arity] = Function(name, kind, arity, bool(deterministic), target)
 
+    def make_fallback(self, name: str, arity: int) -> None:
+        """Leaves a defined function to the daemon, until a statement runs on a daemon that lacks it."""
+        by_arity = self._functions.get((folded(name), False), {})
+        if arity in by_arity:
+            by_arity[arity] = dataclasses.replace(by_arity[arity], fallback=True)
+
     def used_by(self, sql: str) -> Used:
         """Returns the functions that a statement may call, as they are defined now."""
         if not self._functions:
             return ()
-        return tuple(function for name in names_used(sql) if name in self._functions for function in self._functions[name].values())
+        used = tuple(function for name in names_used(sql) if name in self._functions for function in self._functions[name].values())
+        if used and defines_schema(sql):  # The daemon refuses a view, trigger or default value only for a declared function.
+            return tuple(dataclasses.replace(one, fallback=False) for one in used)
+        return used
 
     def run(self, functions: Used, send: Callable[[list[Functions] | None], T], *, writes: bool) -> T:
         """Calls `send` with the value of the parameter `functions`, and answers the daemon's
         callbacks. Returns the result of the request that `send` made."""
+        if not self._uses_fallbacks:
+            try:
+                return self._run(tuple(one for one in functions if not one.fallback), send, writes)
+            except errors.InvalidParams as error:
+                if not needs_fallback(error, functions):
+                    raise
+                self._uses_fallbacks = True
+                warn_once(
+                    "A daemon lacks a built-in SQL function or a time zone, so this connection evaluates such functions in Python, "
+                    "which is slow. Upgrade the channel's daemons and their tzdata."
+                )
+        return self._run(functions, send, writes)
+
+    def _run(self, functions: Used, send: Callable[[list[Functions] | None], T], writes: bool) -> T:
         if not functions:
             return send(None)
         response: Any = send(

@@ -13,11 +13,11 @@ from typing import Any, Self
 from django.core.management import CommandError
 from django.db.backends.base.client import BaseDatabaseClient
 from django.db.backends.sqlite3 import base, features, operations
-from django.db.backends.sqlite3._functions import register as register_functions
 from django.utils.asyncio import async_unsafe
 
 from ptwop import dbapi
 from ptwop.django.creation import DatabaseCreation
+from ptwop.django.functions import register as register_functions
 
 
 class Cursor(dbapi.Cursor):
