@@ -19,10 +19,30 @@ using json::Value;
 
 constexpr std::string_view kReserved = "/";
 
-Error refuse(std::string message) { return fail(Code::invalid_params, std::move(message)); }
+// While an error travels up to cbor_from_json, its `data` is the JSON Pointer of the refused part.
+Error refuse(std::string reason) { return fail(Code::invalid_params, std::move(reason)); }
 
-Error reserved_name() { return refuse("The name \"/\" is reserved for links and bytes."); }
-Error too_deep() { return refuse("The value is nested too deeply."); }
+Error inside(std::string_view name, Error error) {
+  std::string step = "/";
+  for (const char c : name) step += c == '/' ? "~1" : c == '~' ? "~0" : std::string(1, c);
+  error.data.insert(0, step);
+  return error;
+}
+
+std::string quoted_start(const std::string& text) {
+  constexpr size_t kShownMax = 200;
+  std::string out;
+  json::append_string(out, text.size() > kShownMax ? text.substr(0, kShownMax) + "…" : text);
+  return out;
+}
+
+Error reserved_name(std::string_view detail = "") {
+  return refuse(
+      fmt::format("the key \"/\" is reserved for links and bytes{}. If this is ordinary data, "
+                  "rename the key, or put the object into a field as a string of JSON.",
+                  detail));
+}
+Error too_deep() { return refuse("it is nested too deeply. Flatten it."); }
 
 Result<void> write_value(CborWriter& out, const Value& value, size_t depth);
 
@@ -34,14 +54,16 @@ Result<void> write_reserved(CborWriter& out, const Value& object) {
   const Value unfolded = json::folded(given) ? json::outline(given.text) : Value();
   const Value& content = json::folded(given) ? unfolded : given;
   if (content.is(Kind::string)) {
-    PTWOP_TRY(const Bytes cid, cid_bytes_from_text(content.text));
-    out.link_bytes(cid);
+    const auto cid = cid_bytes_from_text(content.text);
+    if (!cid)
+      return reserved_name(fmt::format(", and {} is not a CID", quoted_start(content.text)));
+    out.link_bytes(*cid);
     return {};
   }
   if (content.is(Kind::object) && content.members.size() == 1 &&
       content.members[0].name == "bytes" && content.members[0].value.is(Kind::string)) {
     const auto bytes = from_base64(content.members[0].value.text);
-    if (!bytes) return refuse("Bytes must be base64 without padding.");
+    if (!bytes) return reserved_name(", and bytes must be base64 without padding");
     out.bytes(*bytes);
     return {};
   }
@@ -61,7 +83,8 @@ Result<void> write_object(CborWriter& out, const Value& object, size_t depth) {
   for (size_t i = 0; i < sorted.size(); ++i) {
     assert(i == 0 || sorted[i - 1]->name != sorted[i]->name);  // json::parse refuses it
     out.key(sorted[i]->name);
-    PTWOP_CHECK(write_value(out, sorted[i]->value, depth));
+    if (const auto done = write_value(out, sorted[i]->value, depth); !done)
+      return inside(sorted[i]->name, done.error());
   }
   return {};
 }
@@ -100,7 +123,9 @@ class TextEncoder {
   Result<void> encode_array(size_t depth) {
     const size_t start = out_.size();
     size_t items = 0;
-    for (; in_.more(); ++items) PTWOP_CHECK(encode(depth));
+    for (; in_.more(); ++items)
+      if (const auto done = encode(depth); !done)
+        return inside(std::to_string(items), done.error());
     insert_head(start, kArrayType, items);
     return {};
   }
@@ -113,7 +138,7 @@ class TextEncoder {
       if (name == kReserved) return reserved_name();
       const size_t at = out_.size();
       out_ += CborWriter().text(name).out();
-      PTWOP_CHECK(encode(depth));
+      if (const auto done = encode(depth); !done) return inside(name, done.error());
       members.push_back({at, out_.size() - at});
     }
     sort_members(start, members);
@@ -170,7 +195,7 @@ Result<void> write_value(CborWriter& out, const Value& value, size_t depth) {
       out.real(value.real);
       return {};
     case Kind::out_of_range:
-      return refuse("The number " + value.text.substr(0, 40) +
+      return refuse("the number " + value.text.substr(0, 40) +
                     " cannot be stored exactly as a 64-bit integer or float. Put it in quotes to "
                     "store it as text.");
     case Kind::string:
@@ -185,7 +210,9 @@ Result<void> write_value(CborWriter& out, const Value& value, size_t depth) {
   if (depth == limits::kIpldDepthMax) return too_deep();
   if (value.is(Kind::object)) return write_object(out, value, depth + 1);
   out.array(value.items.size());
-  for (const Value& item : value.items) PTWOP_CHECK(write_value(out, item, depth + 1));
+  for (size_t i = 0; i < value.items.size(); ++i)
+    if (const auto done = write_value(out, value.items[i], depth + 1); !done)
+      return inside(std::to_string(i), done.error());
   return {};
 }
 
@@ -281,8 +308,12 @@ void append_item(std::string& out, CborReader& in, size_t depth) {
 
 Result<Bytes> cbor_from_json(const Value& value) {
   CborWriter out;
-  PTWOP_CHECK(write_value(out, value, 0));
-  return out.take();
+  const auto done = write_value(out, value, 0);
+  if (done) return out.take();
+  const std::string& path = done.error().data;
+  return refuse(fmt::format("The value is refused at {}: {}",
+                            path.empty() ? "its top level" : quoted_start(path),
+                            done.error().message));
 }
 
 Result<void> append_json_from_cbor(std::string& out, BytesView cbor) {

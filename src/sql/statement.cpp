@@ -64,14 +64,17 @@ Result<void> bind(sqlite3_stmt* to, int index, const json::Value& value, bool ex
       break;
     }
     default: {  // an array or object, bound as the JSON text that a `value` column shows
-      PTWOP_TRY(const Bytes cbor, ipld::cbor_from_json(value));
-      if (ipld::CborReader in(cbor); exact && in.peek() == ipld::CborKind::bytes) {
+      const auto cbor = ipld::cbor_from_json(value);
+      if (!cbor)
+        return fail(Code::invalid_params,
+                    fmt::format("Argument {}: {}", index, cbor.error().message));
+      if (ipld::CborReader in(*cbor); exact && in.peek() == ipld::CborKind::bytes) {
         const BytesView blob = in.bytes();
         code = sqlite3_bind_blob64(to, index, blob.data(), blob.size(), SQLITE_TRANSIENT);
         break;
       }
       std::string json;
-      PTWOP_CHECK(ipld::append_json_from_cbor(json, cbor));
+      PTWOP_CHECK(ipld::append_json_from_cbor(json, *cbor));
       code = text(json);
     }
   }

@@ -90,6 +90,11 @@ class Authors(unittest.TestCase):
         steps = [(1000, "a"), (1000, "a"), (1000, "b"), (1001, "a"), (500, "a"), (2000, "a")]
         self.assertEqual([signed_at(*step) for step in steps], [1000, 1001, 1000, 1002, 1003, 2000])
 
+    def test_a_reserved_key_is_named_by_its_path(self):
+        for routes in ({"/": "home"}, {"/": "home", "/a": "a"}, {"/": {"bytes": "!"}}):
+            with self.assertRaisesRegex(ValueError, '"/sites/0/routes".*reserved.*rename the key'):
+                ALICE.sign(ADDRESS, ALICE.prefix + "a", {"sites": [{"routes": routes}]})
+
     def test_invalid_arguments(self):
         key, circular = ALICE.prefix + "a", []
         circular.append(circular)

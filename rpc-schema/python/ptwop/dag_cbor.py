@@ -14,6 +14,12 @@ UNSIGNED, NEGATIVE, BYTES, TEXT, ARRAY, MAP, TAG = range(7)
 LINK_TAG, FLOAT = 42, 0xFB
 CONSTANTS = {0xF4: False, 0xF5: True, 0xF6: None}
 DEPTH_MAX = 128  # The daemon's limit for nested arrays and maps.
+RESERVED = (
+    'The key "/" is reserved for links and bytes. '
+    "If this is ordinary data, rename the key, or put the object into a field as a string of JSON."
+)
+
+Path = tuple[str | int, ...]
 
 
 def head(major: int, number: int) -> bytes:
@@ -23,8 +29,17 @@ def head(major: int, number: int) -> bytes:
     return bytes([major << 5 | 24 + size_code]) + number.to_bytes(1 << size_code)
 
 
-def encode(value: Any, depth: int = 0) -> bytes:
-    """Raises ValueError for a value that cannot be stored exactly, and TypeError for an unsupported type."""
+def refusal(path: Path, reason: str) -> ValueError:
+    pointer = "".join("/" + str(step).replace("~", "~0").replace("/", "~1") for step in path)
+    where = f'"{pointer[:200]}"' if path else "its top level"
+    return ValueError(f"The value is refused at {where}. {reason}")
+
+
+def encode(value: Any, depth: int = 0, path: Path = ()) -> bytes:
+    """Raises ValueError for a value that cannot be stored exactly, and TypeError for an unsupported type.
+
+    `path` locates `value` in errors. A list at a negative `depth` is an envelope, and is not part of the path.
+    """
     match value:
         case None:
             return b"\xf6"
@@ -32,11 +47,11 @@ def encode(value: Any, depth: int = 0) -> bytes:
             return b"\xf5" if value else b"\xf4"
         case int():
             if not -(1 << 63) <= value < 1 << 63:
-                raise ValueError("An integer does not fit into 64 bits with a sign: pass it as a string.")
+                raise refusal(path, "An integer does not fit into 64 bits with a sign: pass it as a string.")
             return head(UNSIGNED, value) if value >= 0 else head(NEGATIVE, -1 - value)
         case float():
             if not math.isfinite(value):
-                raise ValueError(f"The float {value} cannot be stored: pass None or a string.")
+                raise refusal(path, f"The float {value} cannot be stored: pass None or a string.")
             return struct.pack(">Bd", FLOAT, value)
         case str():
             data = value.encode()
@@ -45,18 +60,27 @@ def encode(value: Any, depth: int = 0) -> bytes:
             data = bytes(value)
             return head(BYTES, len(data)) + data
         case Link(cid):
-            return head(TAG, LINK_TAG) + encode(b"\0" + cid_from_text(cid))
+            return encode({"/": cid}, depth, path)
         case {"/": str() | {"bytes": str()} as content} if len(value) == 1 and (isinstance(content, str) or len(content) == 1):
-            return encode(from_json(value))
+            try:
+                if isinstance(content, str):
+                    return head(TAG, LINK_TAG) + encode(b"\0" + cid_from_text(content))
+                return encode(from_json(value))
+            except ValueError as error:
+                raise refusal(path, f"{str(error).rstrip('.')}. {RESERVED}") from None
         case list() | tuple() | dict() if depth >= DEPTH_MAX:
             raise ValueError(f"The value is circular or more than {DEPTH_MAX} levels deep: flatten it.")
         case list() | tuple():
-            return head(ARRAY, len(value)) + b"".join(encode(item, depth + 1) for item in value)
+            items = (encode(item, depth + 1, (*path, index) if depth >= 0 else ()) for index, item in enumerate(value))
+            return head(ARRAY, len(value)) + b"".join(items)
         case dict():
-            if "/" in value or not all(isinstance(key, str) for key in value):
-                raise ValueError('The keys of a map must be strings, and "/" is reserved for links and bytes.')
+            if "/" in value:
+                raise refusal(path, RESERVED)
+            if not all(isinstance(key, str) for key in value):
+                raise refusal(path, "The keys of a map must be strings.")
             # An encoded key starts with its length, so this sorts by length and then by bytes.
-            return head(MAP, len(value)) + b"".join(sorted(encode(key) + encode(item, depth + 1) for key, item in value.items()))
+            members = sorted(encode(key) + encode(item, depth + 1, (*path, key)) for key, item in value.items())
+            return head(MAP, len(value)) + b"".join(members)
     raise TypeError(f"A value of type {type(value).__name__} cannot be stored.")
 
 

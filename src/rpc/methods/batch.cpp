@@ -114,8 +114,12 @@ Result<void> submit_if(Request& request, Write write, VersionAt version_at) {
 
 Result<void> read_ops(const Request& request, const json::Value& ops, Write& write,
                       AppendOp append) {
-  for (const json::Value& op : json::Items(ops))
-    PTWOP_CHECK(append(write, *request.backend.clock, op));
+  size_t number = 0;
+  for (const json::Value& op : json::Items(ops)) {
+    ++number;
+    if (const auto done = append(write, *request.backend.clock, op); !done)
+      return fail(done.error().code, fmt::format("Operation {}: {}", number, done.error().message));
+  }
   if (write.ops.empty())
     return fail(Code::invalid_params, "\"ops\" must have at least one operation.");
   size_t bytes = 0;

@@ -91,10 +91,14 @@ Result<RaftStep> step_from(const json::Value& step) {
   return out;
 }
 
-Result<std::vector<RaftStep>> steps_from(const json::Value& steps) {
+Result<std::vector<RaftStep>> steps_from(std::string_view branch, const json::Value& steps) {
   std::vector<RaftStep> out;
   for (const json::Value& step : json::Items(steps)) {
-    PTWOP_TRY(out.emplace_back(), step_from(step));
+    auto parsed = step_from(step);
+    if (!parsed)
+      return fail(parsed.error().code, fmt::format("Step {} of \"{}\": {}", out.size() + 1, branch,
+                                                   parsed.error().message));
+    out.push_back(std::move(*parsed));
   }
   return out;
 }
@@ -305,9 +309,9 @@ Result<void> raft_txn(Request& request, const RaftTxnParams& params) {
                   "A condition needs a \"version\" from an earlier read, or 0.");
     txn.conditions.emplace_back(key, static_cast<uint64_t>(its[1]->integer));
   }
-  PTWOP_TRY(txn.then, steps_from(params.then));
+  PTWOP_TRY(txn.then, steps_from("then", params.then));
   if (params.else_) {
-    PTWOP_TRY(txn.otherwise, steps_from(*params.else_));
+    PTWOP_TRY(txn.otherwise, steps_from("else", *params.else_));
   }
   auto op = txn_op(params.request.value_or(""), txn);
   return submit(
