@@ -2,10 +2,12 @@
 
 import contextlib
 import os
+import signal
 import subprocess
 import sys
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
 
 import fixtures
 from daemon import PATIENCE_S, REPO, wait_until
@@ -14,6 +16,7 @@ from web_sites import Sites
 sys.path.insert(0, str(REPO / "rpc-schema/python"))
 import ptwop  # noqa: E402
 from ptwop.cache import PART_BYTES, Store  # noqa: E402
+from ptwop.runtime import Blocking  # noqa: E402
 
 LARGE = 2 * PART_BYTES + 1
 HOUR = 3600
@@ -149,6 +152,66 @@ class Core(fixtures.OfflineCase):
         subprocess.run([sys.executable, "-BSc", "import ptwop.cache, ptwop.django"], cwd=REPO / "rpc-schema/python", check=True)
 
 
+class Outages(fixtures.FolderCase):
+    def setUp(self):
+        super().setUp()
+        self.d = self.daemon("d", None)
+        self.d.call("channel.create", name="cache", type="kv")
+        store_on(self.d, "cache").set("k", b"old", None)
+        self.logs = self.enterContext(self.assertLogs("ptwop", "WARNING"))
+
+    def store(self, channel="cache", **options):
+        return Store(channel, "", ["secret"], socket=str(self.d.socket_path), timeout_s=2, **options)
+
+    def test_only_the_first_call_waits_for_a_stopped_daemon(self):
+        self.d.stop()
+        self.assertRaises(ptwop.Disconnected, self.store().get, "k")
+        with (
+            mock.patch.object(Blocking, "sleep", side_effect=AssertionError("retried")),
+            mock.patch("ptwop.breaker.PROBE_WAIT_S", PATIENCE_S),
+        ):
+            self.assertRaisesRegex(ptwop.Disconnected, "(?s)rpc.sock.*nothing was sent", self.store().set, "k", b"new", None)
+            self.d.start()
+            self.assertEqual(self.store().get("k"), b"old")
+        self.assertEqual(len(self.logs.output), 1)
+
+    def test_queued_and_later_calls_are_not_sent_to_a_daemon_that_hangs(self):
+        self.d.process.send_signal(signal.SIGSTOP)
+        os.waitpid(self.d.process.pid, os.WUNTRACED)
+        with ThreadPoolExecutor(20) as pool:
+            calls = [pool.submit(self.store().get, "k") for _ in range(40)]
+        self.assertLessEqual(sum(call.exception().sent for call in calls), 8)  # The client's limit on concurrent calls.
+        self.d.process.send_signal(signal.SIGCONT)
+        wait_until(lambda: self.store(ignore_outages=True).get("k") == b"old")
+
+    def test_only_outages_are_ignored(self):
+        store = self.store(ignore_outages=True)
+        self.assertRaises(ptwop.errors.NoChannel, self.store("absent", ignore_outages=True).get, "k")
+        self.d.kill()
+        self.assertEqual(
+            (store.get("k"), store.set("k", bytes(LARGE), None), store.delete("k"), store.available), (None, None, False, False)
+        )
+        self.d.start()
+        wait_until(lambda: store.get("k") == b"old")
+
+
+IGNORED_OUTAGE = """
+import flask, flask_caching
+from ptwop.django.cache import Cache
+options = {"secret": "s", "timeout_s": 0.1, "ignore_outages": True}
+
+cache = Cache("api", {"OPTIONS": options})
+assert (cache.get("k", 1), cache.get_many(["k"]), cache.get_or_set("k", 2), cache.set_many({"k": 1})) == (1, {}, 2, ["k"])
+assert not any(["k" in cache, cache.add("k", 1), cache.touch("k"), cache.delete("k"), cache.clear()])
+try:
+    raise SystemExit(f"counted to {cache.incr('k')}")
+except ValueError:
+    pass
+
+cache = flask_caching.Cache(flask.Flask("x"), config={"CACHE_TYPE": "ptwop.flask_caching.Cache", "CACHE_OPTIONS": options}).cache
+assert (cache.get("k"), cache.get_many("k"), cache.inc("k"), cache.set_many({"k": 1})) == (None, [None], None, [])
+assert [cache.has("k"), cache.set("k", 1), cache.add("k", 1), cache.delete("k"), cache.clear()] == [False] * 5
+"""
 DJANGO_API = """
 import asyncio, django, ptwop
 django.setup()
@@ -247,6 +310,8 @@ class Frameworks(fixtures.FolderCase):
         read = "from django.core.cache import caches; print(caches['other'].get('number'))"
         self.assertRegex(self.sites.run(daemon, "-c", read, SITE_CACHE="api", SITE_SECRET="new"), "same secret.\nNone\n")
         self.assertEqual(self.sites.run(daemon, "-c", read, SITE_CACHE="api", SITE_SECRET="new", SITE_OLD_SECRETS="shared"), "7\n")
+        daemon.stop()
+        self.sites.run(daemon, "-c", IGNORED_OUTAGE)
 
 
 class TwoMachines(fixtures.TrioCase):

@@ -23,7 +23,8 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any
 
 from ptwop import errors
-from ptwop.client import Client
+from ptwop.breaker import OUTAGES, BreakerClient
+from ptwop.client import Client as Client  # For released programs.
 
 KEY_BYTES = 1024
 PART_BYTES = 899 * 1024  # The daemon's limit for a value, less room for an entry's other fields.
@@ -51,9 +52,9 @@ class Entry:
 
 
 @functools.cache
-def shared_client(where: str, token: str, timeout_s: float) -> Client:
-    """Django creates a backend for each thread or task. They share one pool of connections."""
-    return Client(where, token=token, timeout_s=timeout_s)
+def shared_client(where: str, token: str, timeout_s: float) -> BreakerClient:
+    """Django creates a backend for each thread or task. They share one pool of connections and one circuit breaker."""
+    return BreakerClient(where, token=token, timeout_s=timeout_s)
 
 
 def to_bytes(text: str | bytes) -> bytes:
@@ -74,6 +75,9 @@ class Store:
     A `ttl_s` of None never expires; zero or less expires at once. A value that is incomplete or
     was not signed with one of `secrets` counts as absent. The first secret signs new values.
     `add` and `update` are atomic among the clients of one daemon.
+
+    Once a call has waited `timeout_s` for the daemon, calls raise Disconnected at once until it is
+    back. With `ignore_outages` they do not raise: every key counts as absent, and writes are dropped.
     """
 
     def __init__(
@@ -86,72 +90,92 @@ class Store:
         url: str = "",
         token: str = "",
         timeout_s: float = 5.0,
+        ignore_outages: bool = False,
     ) -> None:
         if not secrets or not all(secrets):
             raise ValueError("The cache signs its values and needs a secret. Set SECRET_KEY or the cache option `secret`.")
-        self._kv = shared_client(url or socket, token, timeout_s).kv
+        self._client = shared_client(url or socket, token, timeout_s)
+        self._kv = self._client.kv
+        self._outages = contextlib.suppress(*(OUTAGES if ignore_outages else ()))
         self._channel = channel
         self._root = f"cache:{urllib.parse.quote(prefix, safe='')}/"
         # Derived keys, so that a MAC from the channel is useless wherever else the secret is used.
         self._mac_keys = [hmac.digest(to_bytes(secret), b"ptwop.cache", "sha256") for secret in secrets]
 
+    @property
+    def available(self) -> bool:
+        """False if the latest call found the daemon down."""
+        return not self._client.outage
+
     def get(self, key: str) -> bytes | None:
-        return self._data(key, self._entry(key))
+        with self._outages:
+            return self._data(key, self._entry(key))
+        return None
 
     def get_many(self, keys: Iterable[str]) -> dict[str, bytes]:
-        by_name = {self._name(key): key for key in keys}
-        found = ((by_name[name], Entry(value)) for name, value in self._read(list(by_name)))
-        return {key: data for key, entry in found if (data := self._data(key, entry)) is not None}
+        with self._outages:
+            by_name = {self._name(key): key for key in keys}
+            found = ((by_name[name], Entry(value)) for name, value in self._read(list(by_name)))
+            return {key: data for key, entry in found if (data := self._data(key, entry)) is not None}
+        return {}
 
     def set(self, key: str, data: bytes, ttl_s: float | None) -> None:
-        if expired(ttl_s):
-            self.delete(key)
-        else:
-            self._put(key, data, ttl_s, overwrite=True)
+        with self._outages:
+            if expired(ttl_s):
+                self.delete(key)
+            else:
+                self._put(key, data, ttl_s, overwrite=True)
 
     def add(self, key: str, data: bytes, ttl_s: float | None) -> bool:
-        """Stores the value if the key is absent. Returns whether it was."""
-        return self.get(key) is None and (expired(ttl_s) or self._put(key, data, ttl_s, overwrite=False))
+        """Stores the value if the key is absent. Returns whether it did."""
+        with self._outages:
+            return self.get(key) is None and (expired(ttl_s) or self._put(key, data, ttl_s, overwrite=False))
+        return False
 
     def update(self, key: str, change: Callable[[bytes | None], bytes], ttl_s: float | None = None) -> bytes:
         """Replaces the value with `change(value)`, which must be small, and returns the result.
         `change` may run several times. An existing key keeps its expiry; a new one gets `ttl_s`."""
-        while True:
-            old = self._entry(key)
-            current = self._data(key, old)
-            data = change(current)
-            value = {"mac": self._mac(key, data), "data": data}
-            if current is not None:
-                done = self._replace(key, old, value, keep_ttl=True)
-            else:
-                done = expired(ttl_s) or self._replace(key, old, value, ttl_ms=milliseconds(ttl_s))
-            if done:
-                return data
+        with self._outages:
+            while True:
+                old = self._entry(key)
+                current = self._data(key, old)
+                data = change(current)
+                value = {"mac": self._mac(key, data), "data": data}
+                if current is not None:
+                    done = self._replace(key, old, value, keep_ttl=True)
+                else:
+                    done = expired(ttl_s) or self._replace(key, old, value, ttl_ms=milliseconds(ttl_s))
+                if done:
+                    return data
+        return change(None)
 
     def touch(self, key: str, ttl_s: float | None) -> bool:
         """Gives the key a new expiry. Returns whether it exists."""
-        if expired(ttl_s):
-            return self.delete(key)
-        while self._data(key, entry := self._entry(key)) is not None:
-            with contextlib.suppress(errors.NotFound, errors.OtherVersion):
-                for name in self._part_names(key, entry):
-                    self._kv.expire(self._channel, name, ttl_ms=milliseconds(ttl_s))
-                self._kv.expire(self._channel, self._name(key), ttl_ms=milliseconds(ttl_s), if_version=entry.version)
-                return True
+        with self._outages:
+            if expired(ttl_s):
+                return self.delete(key)
+            while self._data(key, entry := self._entry(key)) is not None:
+                with contextlib.suppress(errors.NotFound, errors.OtherVersion):
+                    for name in self._part_names(key, entry):
+                        self._kv.expire(self._channel, name, ttl_ms=milliseconds(ttl_s))
+                    self._kv.expire(self._channel, self._name(key), ttl_ms=milliseconds(ttl_s), if_version=entry.version)
+                    return True
         return False
 
     def delete(self, key: str) -> bool:
         """Deletes the key and all its parts, including those of interrupted writes. Returns whether it existed."""
         existed = False
-        with contextlib.suppress(errors.NotFound):
-            self._kv.del_(self._channel, self._name(key))
-            existed = True
-        self._delete_prefix(self._parts_prefix(key))
+        with self._outages:
+            with contextlib.suppress(errors.NotFound):
+                self._kv.del_(self._channel, self._name(key))
+                existed = True
+            self._delete_prefix(self._parts_prefix(key))
         return existed
 
     def clear(self) -> None:
         """Deletes the keys of this store's prefix that the local replica has."""
-        self._delete_prefix(self._root)
+        with self._outages:
+            self._delete_prefix(self._root)
 
     # --- names
 

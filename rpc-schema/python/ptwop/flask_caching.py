@@ -24,7 +24,7 @@ class Cache(BaseCache):
         options = dict(kwargs)
         secret = options.pop("secret", None)
         secrets = [secret] if secret else [config.get("SECRET_KEY") or "", *(config.get("SECRET_KEY_FALLBACKS") or ())]
-        connection = {name: options.pop(name) for name in ("socket", "url", "token", "timeout_s") if name in options}
+        connection = {name: options.pop(name) for name in ("socket", "url", "token", "timeout_s", "ignore_outages") if name in options}
         return cls(Store(options.pop("channel", "cache"), config["CACHE_KEY_PREFIX"] or "", secrets, **connection), **options)
 
     def get(self, key: str) -> Any:
@@ -41,14 +41,15 @@ class Cache(BaseCache):
         data = self.serializer.dumps(value)  # None if the serializer has logged an error.
         if data is not None:
             self._store.set(key, data, self._ttl_s(timeout))
-        return data is not None
+        return data is not None and self._store.available
 
     def add(self, key: str, value: Any, timeout: Any = None) -> bool:
         data = self.serializer.dumps(value)
         return data is not None and self._store.add(key, data, self._ttl_s(timeout))
 
     def inc(self, key: str, delta: int = 1) -> Any:
-        return self._loads(self._store.update(key, lambda data: self.serializer.dumps((self._loads(data) or 0) + delta), self._ttl_s(None)))
+        data = self._store.update(key, lambda old: self.serializer.dumps((self._loads(old) or 0) + delta), self._ttl_s(None))
+        return self._loads(data) if self._store.available else None
 
     def dec(self, key: str, delta: int = 1) -> Any:
         return self.inc(key, -delta)
@@ -58,7 +59,7 @@ class Cache(BaseCache):
 
     def clear(self) -> bool:
         self._store.clear()
-        return True
+        return self._store.available
 
     def _loads(self, data: bytes | None) -> Any:
         return None if data is None else self.serializer.loads(data)

@@ -37,6 +37,15 @@ class Cache(BaseCache):
     def set(self, key: Any, value: Any, timeout: Any = DEFAULT_TIMEOUT, version: int | None = None) -> None:
         self._store.set(self.make_and_validate_key(key, version), pickle.dumps(value), self._ttl_s(timeout))
 
+    def set_many(self, data: dict[Any, Any], timeout: Any = DEFAULT_TIMEOUT, version: int | None = None) -> list[Any]:
+        """Returns the keys that were dropped in an outage."""
+        dropped = []
+        for key, value in data.items():
+            self.set(key, value, timeout, version)
+            if not self._store.available:
+                dropped.append(key)
+        return dropped
+
     def add(self, key: Any, value: Any, timeout: Any = DEFAULT_TIMEOUT, version: int | None = None) -> bool:
         return self._store.add(self.make_and_validate_key(key, version), pickle.dumps(value), self._ttl_s(timeout))
 
