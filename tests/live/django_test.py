@@ -37,6 +37,13 @@ except OperationalError:
     print(Order.objects.get().paid, *Customer.objects.order_by("id").values_list("name", flat=True))
 """
 ORDERS = "print(list(Order.objects.filter(placed__month=2).values_list('customer__name', flat=True)))"
+CONTENTLESS = """
+from django.db import migrations
+
+class Migration(migrations.Migration):
+    dependencies = [("library", "0001_search")]
+    operations = [migrations.RunSQL("INSERT INTO contentless(rowid, body) VALUES (3, 'tea')")]
+"""
 
 
 class Commands(fixtures.FolderCase):
@@ -61,6 +68,27 @@ class Commands(fixtures.FolderCase):
         self.assertIn("Ran 8 tests", self.sites.manage(daemon, "test", "shop", "--noinput", "--parallel=2"))
         self.assertEqual(channels(), ["shop"])
         self.assertEqual(daemon.call("sql.query", channel="shop", sql="SELECT name FROM sqlite_master")["rows"], [])
+
+    def library(self, *arguments, **environment):
+        """Runs tests of the app `library`."""
+        daemon = self.daemon("d", None)
+        daemon.call("channel.create", name="shop", type="sql")
+        self.sites.manage(daemon, "makemigrations", "library", "--settings=library.settings")
+        self.assertRegex(self.sites.manage(daemon, "test", "--settings=library.settings", *arguments, **environment), "Ran [1-9]")
+        self.assertEqual([channel["name"] for channel in daemon.call("channel.list")["channels"]], ["shop"])
+
+    def test_large_batches(self):
+        self.library("library.test_sizes")
+
+    def test_foreign_keys_stay_on(self):
+        self.library("library.test_foreign_keys")
+
+    def test_parallel_tests_with_virtual_tables(self):
+        self.library("library.test_clones", "--parallel=2", CONTENTLESS_ROWS="0")
+
+    def test_parallel_tests_with_an_index_that_cannot_be_copied(self):
+        (self.sites.folder / "library/migrations/0002_contentless.py").write_text(CONTENTLESS)
+        self.library("library.test_clones", "--parallel=2", CONTENTLESS_ROWS="1")
 
     def test_two_machines(self):
         a, b = (self.daemon(f"d{number}", node) for number, node in enumerate(voters.start_nodes(self.stack, self.folder, count=2)))

@@ -7,15 +7,16 @@ NAME is the channel. OPTIONS are keyword arguments of `dbapi.connect`.
 import contextlib
 import itertools
 import sqlite3
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, Self
 
 from django.core.management import CommandError
 from django.db.backends.base.client import BaseDatabaseClient
-from django.db.backends.sqlite3 import base, features, operations
+from django.db.backends.sqlite3 import base, features, operations, schema
 from django.utils.asyncio import async_unsafe
 
 from ptwop import dbapi
+from ptwop.django.batches import batch_size
 from ptwop.django.creation import DatabaseCreation
 from ptwop.django.functions import register as register_functions
 
@@ -60,19 +61,44 @@ class DatabaseFeatures(features.DatabaseFeatures):
 
 
 class DatabaseOperations(operations.DatabaseOperations):
+    def bulk_batch_size(self, fields: Sequence[Any], objs: Sequence[Any]) -> int:
+        return batch_size(self.connection, fields, objs, super().bulk_batch_size(fields, objs))
+
     def _quote_params_for_last_executed_query(self, params: Sequence[Any]) -> tuple[str, ...]:
         """Quotes locally. The inherited method would send a second query for each one that DEBUG logs."""
         with contextlib.closing(sqlite3.connect(":memory:")) as local:
             return tuple(local.execute("SELECT quote(?)", [value]).fetchone()[0] for value in params)
 
 
+class DatabaseSchemaEditor(schema.DatabaseSchemaEditor):
+    """Turns foreign keys on again even if the transaction cannot begin or commit."""
+
+    def __enter__(self) -> Any:
+        with self._restoring_foreign_keys():
+            return super().__enter__()
+
+    def __exit__(self, *failure: object) -> None:
+        with self._restoring_foreign_keys():
+            super().__exit__(*failure)
+
+    @contextlib.contextmanager
+    def _restoring_foreign_keys(self) -> Iterator[None]:
+        try:
+            yield
+        except BaseException:
+            self.connection.enable_constraint_checking()
+            raise
+
+
 class DatabaseWrapper(base.DatabaseWrapper):
     display_name = "PtwopDB"  # `vendor` stays "sqlite", which selects SQLite's SQL throughout Django.
     Database = dbapi
+    SchemaEditorClass = DatabaseSchemaEditor
     client_class = DatabaseClient
     creation_class = DatabaseCreation
     features_class = DatabaseFeatures
     ops_class = DatabaseOperations
+    _checks_held_off = False  # Within a constraint_checks_disabled() that began outside a transaction.
 
     @async_unsafe
     def get_new_connection(self, conn_params: dict[str, Any]) -> dbapi.Connection:
@@ -84,6 +110,34 @@ class DatabaseWrapper(base.DatabaseWrapper):
 
     def create_cursor(self, name: str | None = None) -> Any:
         return self.connection.cursor(factory=Cursor)
+
+    @contextlib.contextmanager
+    def constraint_checks_disabled(self) -> Iterator[None]:
+        """In a transaction, only defers the checks. SQLite cannot turn them off there, so `loaddata`
+        leaves some tables, such as those of many-to-many fields, to the check at commit."""
+        if self.in_atomic_block:
+            with self.cursor() as cursor:
+                cursor.execute("PRAGMA defer_foreign_keys = ON")  # Ends with the transaction.
+            yield
+            return
+        with super().constraint_checks_disabled():
+            self._checks_held_off = True
+            try:
+                yield
+            finally:
+                self._checks_held_off = False
+
+    def enable_constraint_checking(self) -> None:
+        """Also works in an atomic block that has failed, where Django's cursors refuse all statements."""
+        if self._checks_held_off and self.in_atomic_block:
+            return
+        self.ensure_connection()
+        with self.wrap_database_errors:
+            try:
+                self.connection.execute("PRAGMA foreign_keys = ON")
+            except dbapi.Error:
+                self.close()  # The next connection has them on.
+                raise
 
     def is_usable(self) -> bool:
         """An open connection is always usable, because it reconnects to the daemon by itself."""

@@ -5,12 +5,15 @@ import contextlib
 import sys
 from typing import Any
 
+import django
+from django.conf import settings
 from django.db.backends.base.creation import BaseDatabaseCreation
 
 from ptwop import dbapi, errors
 from ptwop.client import Client
+from ptwop.django import clone
 
-CONNECTION_OPTIONS = ("socket", "url", "token", "partition", "timeout")
+CONNECTION_OPTIONS = ("socket", "url", "token", "partition", "timeout", "statement_timeout")
 
 
 class DatabaseCreation(BaseDatabaseCreation):
@@ -18,8 +21,8 @@ class DatabaseCreation(BaseDatabaseCreation):
         return (*super().test_db_signature(), *(self._options.get(name) for name in ("socket", "url", "partition")))
 
     def get_test_db_clone_settings(self, suffix: str) -> dict[str, Any]:
-        settings: dict[str, Any] = self.connection.settings_dict
-        return {**settings, "NAME": f"{settings['NAME']}_{suffix}"}
+        database: dict[str, Any] = self.connection.settings_dict
+        return {**database, "NAME": f"{database['NAME']}_{suffix}"}
 
     def _get_test_db_name(self) -> str:
         """Aliases for different partitions of one channel get a channel each."""
@@ -45,10 +48,23 @@ class DatabaseCreation(BaseDatabaseCreation):
             if keepdb:
                 return
             self._recreate(name, verbosity)
-        with self._connect(self.connection.settings_dict["NAME"]) as source, self._connect(name) as clone:
-            clone.execute("PRAGMA foreign_keys = OFF")
-            for statement in source.iterdump():
-                clone.execute(statement)
+        with self._connect(self.connection.settings_dict["NAME"]) as source, self._connect(name) as target:
+            if clone.can_copy(source):
+                clone.copy(source, target)
+            else:
+                self._migrate(name)
+
+    def _migrate(self, name: str) -> None:
+        """Fills the channel in the same way as the first test database."""
+        database = self.connection.settings_dict
+        first, test = database["NAME"], database["TEST"]
+        database["TEST"] = {**test, "NAME": name}
+        try:
+            self.create_test_db(verbosity=0, keepdb=True, **({"serialize": False} if django.VERSION < (6,) else {}))
+        finally:
+            self.connection.close()
+            database.update(NAME=first, TEST=test)
+            settings.DATABASES[self.connection.alias]["NAME"] = first
 
     def _destroy_test_db(self, test_database_name: str, verbosity: int) -> None:
         with self._client() as client:
