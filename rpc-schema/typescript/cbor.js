@@ -37,8 +37,18 @@ function isCid(bytes) {
 function cidBytes(text) {
   const base = text[0]?.toLowerCase(), digits = text.slice(1);
   const bytes = base === "b" ? fromBase32(digits.toLowerCase()) : base === "k" ? fromRadix(digits.toLowerCase(), BASE36) : fromRadix(text.replace(/^z/, ""), BASE58);
-  if (!isCid(bytes)) throw new TypeError(`The link "${text}" is not a CID: nothing was sent.`);
+  if (!isCid(bytes)) throw new TypeError(`"${text}" is not a CID.`);
   return bytes;
+}
+
+/** Returns `decode(text)` for the link or bytes at `path`. `form` names what the text must be. */
+function reservedBytes(decode, text, form, path) {
+  try {
+    return decode(text);
+  } catch (cause) {
+    throw new TypeError(`${path.join(".") || "The value"} has the key "/", which is reserved for links and bytes, and "${text.slice(0, 200)}" is not ${form}: `
+      + "nothing was sent. If this is ordinary data, rename the key, or put the object into a field as a string of JSON.", { cause });
+  }
 }
 
 function head(major, count) {
@@ -48,10 +58,10 @@ function head(major, count) {
   return bytes;
 }
 
-/** Encodes the result of `toJsonAt` or `parse`. */
-export function encode(json) {
+/** Encodes the result of `toJsonAt` or `parse`. Paths in errors leave out the `envelope` outermost levels. */
+export function encode(json, envelope = 0) {
   const parts = [], string = (major, bytes) => parts.push(head(major, bytes.length), bytes);
-  const write = (item) => {
+  const write = (item, path = []) => {
     const reserved = item?.["/"];
     if (item === null || typeof item === "boolean") parts.push([item === null ? NULL : item ? TRUE : FALSE]);
     else if (typeof item === "string") string(TEXT, utf8(item));
@@ -63,18 +73,18 @@ export function encode(json) {
       parts.push([FLOAT], new Uint8Array(view.buffer));
     } else if (Array.isArray(item)) {
       parts.push(head(ARRAY, item.length));
-      item.forEach(write);
+      item.forEach((one, index) => write(one, [...path, index]));
     } else if (typeof reserved === "string") {
       parts.push(head(TAG, LINK_TAG));
-      string(BYTES, concat([[0], cidBytes(reserved)]));
-    } else if (typeof reserved?.bytes === "string") string(BYTES, fromBase64(reserved.bytes));
+      string(BYTES, concat([[0], reservedBytes(cidBytes, reserved, "a CID", path.slice(envelope))]));
+    } else if (typeof reserved?.bytes === "string") string(BYTES, reservedBytes(fromBase64, reserved.bytes, "base64", path.slice(envelope)));
     else if (typeof reserved?.integer === "string") write(BigInt(reserved.integer));
     else {
-      const members = Object.entries(item).map(([name, member]) => [utf8(name), member]).sort(([a], [b]) => compare(a, b));
+      const members = Object.entries(item).map(([name, member]) => [utf8(name), member, name]).sort(([a], [b]) => compare(a, b));
       parts.push(head(MAP, members.length));
-      for (const [name, member] of members) {
-        string(TEXT, name);
-        write(member);
+      for (const [bytes, member, name] of members) {
+        string(TEXT, bytes);
+        write(member, [...path, name]);
       }
     }
   };

@@ -27,7 +27,7 @@ function isWeak(publicKey) {
 
 /** Signs `fields`, which are a record's items up to the signature. */
 export async function signFields(privateKey, address, fields) {
-  const message = encode([...fields, address]), signature = await subtle().sign("Ed25519", privateKey, concat([CONTEXT, message]));
+  const message = encode([...fields, address], 1), signature = await subtle().sign("Ed25519", privateKey, concat([CONTEXT, message]));
   return toBase64Url(concat([message.subarray(0, -encode(address).length), SIGNATURE_HEAD, new Uint8Array(signature)]));
 }
 

@@ -64,8 +64,13 @@ export class Transactions {
   async #attempt({ channel, partition }, work, tx) {
     const { sql } = this.#client;
     const rollback = () => sql.rollback(tx).catch(() => {});  // The daemon expires it anyway.
+    let expiry;  // A plain transaction that has expired runs again, with the lock.
+    const noteExpiry = (error) => {
+      if (!this.#callers.has(tx) && (error.kind === "not_found" || error.data?.expired)) expiry = error;
+      throw error;
+    };
     const exec = async (text, args) => {
-      const [its] = (await sql.exec(channel, [{ sql: text, args }], { tx })).results;
+      const [its] = (await sql.exec(channel, [{ sql: text, args }], { tx }).catch(noteExpiry)).results;
       if (its.more) throw new RangeError("The result exceeds the response limit (100,000 rows, 4 MiB). Select fewer rows.");
       return its;
     };
@@ -74,13 +79,14 @@ export class Transactions {
       result = await work({ exec });
     } catch (error) {
       await rollback();
+      if (expiry && error === expiry) return { failure: error };
       throw error;
     }
     try {
-      await sql.commit(tx);
+      await sql.commit(tx).catch(noteExpiry);
       return { result };
     } catch (error) {
-      if (error.code === OTHER_VERSION) return { failure: error };
+      if (error.code === OTHER_VERSION || error === expiry) return { failure: error };
       if (!mayHaveRun(error) && error.code !== OUTCOME_UNKNOWN) throw error;
       await rollback();  // Ends the transaction if the commit never arrived.
       const { committed } = await sql.outcome(channel, tx, { partition, timeout_ms: OUTCOME_MS }).catch(() => Promise.reject(error));

@@ -78,13 +78,21 @@ void Databases::run(SqlTask task) {
       task.tx = hex(ports_.entropy.bytes(kTxBytes));
       begun_[task.tx] = {task.channel, task.partition};
       last_begun_.push_back(task.tx);
-      if (last_begun_.size() > kBegunKept) {
-        begun_.erase(last_begun_.front());
-        last_begun_.pop_front();
-      }
+      if (last_begun_.size() > kBegunKept) forget_oldest_tx();
     }
   }
   writer ? writer->add(std::move(task)) : task.done(no_tx());
+}
+
+/// Skips the transactions that are still open or waiting. The caller must hold `mutex_`.
+void Databases::forget_oldest_tx() {
+  const auto oldest = std::ranges::find_if(last_begun_, [this](const std::string& tx) {
+    const auto& [channel, partition] = begun_.at(tx);
+    const auto writer = writers_.find({channel->number, partition});
+    return writer == writers_.end() || !writer->second->is_using(tx);
+  });
+  begun_.erase(*oldest);  // At least the newest is not in use yet.
+  last_begun_.erase(oldest);
 }
 
 void Databases::release_snapshots() {

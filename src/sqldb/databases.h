@@ -42,6 +42,7 @@ class Databases {
  private:
   void query(SqlTask task);
   void query_via_engine(SqlTask task);
+  void forget_oldest_tx();
 
   const Ports ports_;
   Cursors cursors_{ports_};

@@ -32,15 +32,11 @@ void Lease::mark(Bytes& id, BytesView base, bool is_immediate) const {
   id[kGenerationAt] = static_cast<char>(status_.generation);
 }
 
-void Lease::request(const SqlTask& task,
-                    std::function<void(uint64_t, engine::LeaseStatus)> on_change) {
+void Lease::request(const SqlTask& task, OnChange on_change) {
   group_ = group_of(task.channel, task.partition);
+  changed_ms_ = ports_.clock.mono_ms();
   released_ = std::make_shared<std::atomic<bool>>(false);
-  // After an error the task runs without the lease, and its proposal reports the cause.
-  auto report = [number = ++number_,
-                 on_change = std::move(on_change)](const Result<engine::LeaseStatus>& status) {
-    on_change(number, status ? *status : engine::LeaseStatus{.state = State::unavailable});
-  };
+  auto report = std::bind_front(std::move(on_change), ++number_);
   engine::LeaseRequest wanted{.released = released_,
                               .on_change = std::move(report),
                               .creates_partition = task.is_immediate,
@@ -50,8 +46,17 @@ void Lease::request(const SqlTask& task,
   });
 }
 
-void Lease::update(uint64_t number, engine::LeaseStatus status) {
-  if (is_requested() && number == number_) status_ = std::move(status);
+void Lease::update(uint64_t number, const Result<engine::LeaseStatus>& status) {
+  if (!is_requested() || number != number_) return;
+  if (!status && status.error().code == Code::starting) return release();  // to request it again
+  // After any other error the task runs without the lease, and its proposal reports the cause.
+  status_ = status ? *status : engine::LeaseStatus{.state = State::unavailable};
+  changed_ms_ = ports_.clock.mono_ms();
+}
+
+bool Lease::has_no_leader() const {
+  constexpr uint64_t kReplyMs = 500;
+  return is_waiting() && status_.holder.empty() && ports_.clock.mono_ms() >= changed_ms_ + kReplyMs;
 }
 
 void Lease::release() {

@@ -12,14 +12,17 @@ class Lease {
   /// Whether a transaction that is based on the transaction `base` must hold the lease.
   static bool is_required(BytesView base);
 
+  using OnChange = std::function<void(uint64_t, const Result<engine::LeaseStatus>&)>;
   /// Requests the lease of the task's partition. `on_change` runs on the engine thread, and must
   /// pass its arguments to update().
-  void request(const SqlTask& task, std::function<void(uint64_t, engine::LeaseStatus)> on_change);
-  void update(uint64_t number, engine::LeaseStatus status);
+  void request(const SqlTask& task, OnChange on_change);
+  void update(uint64_t number, const Result<engine::LeaseStatus>& status);
   void release();
 
   bool is_requested() const { return released_ != nullptr; }
   bool is_waiting() const { return is_requested() && status_.state == State::waiting; }
+  /// Whether the request has had no reply for a while.
+  bool has_no_leader() const;
   bool is_held() const { return status_.state == State::held; }
   const engine::LeaseStatus& status() const { return status_; }
 
@@ -40,7 +43,7 @@ class Lease {
 
   const SqlPorts& ports_;
   engine::GroupRef group_{""};
-  uint64_t number_ = 0;
+  uint64_t number_ = 0, changed_ms_ = 0;
   std::shared_ptr<std::atomic<bool>> released_;
   engine::LeaseStatus status_;
 };

@@ -32,7 +32,8 @@ class OpenTransaction {
 
   const SqlTask begun_by;
   std::deque<SqlTask> queued;
-  bool is_bulk = false;                                       ///< See sql::Connection::is_bulk().
+  bool is_bulk = false;      ///< See sql::Connection::is_bulk().
+  bool has_yielded = false;  ///< It gave up the lease, so it must not commit.
   engine::ClosedFlag client_closed = begun_by.client_closed;  ///< Of the latest request.
 
  private:

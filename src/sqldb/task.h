@@ -26,11 +26,6 @@ inline bool is_timeout(const Error& error) {
   return error.code == Code::no_majority || error.code == Code::outcome_unknown;
 }
 
-/// Whether the error of a `recall` proves that the transaction has not committed, and never will.
-inline bool is_not_committed(const Error& error) {
-  return error.code == Code::not_found || error.code == Code::other_version;
-}
-
 /// In the `data` of a timed_out error: the task was still waiting for other transactions.
 inline constexpr std::string_view kLockedData = R"("locked":true)";
 
@@ -48,7 +43,8 @@ struct SqlTask {
   /// - `exec`: runs statements, in the transaction `tx` or else in one of their own.
   /// - `migrate`: brings the partition to the channel's latest schema version.
   /// - `begin`, `commit`, `rollback`: control an interactive transaction, which spans calls.
-  /// - `recall`: looks up the outcome of an earlier commit of `tx`.
+  /// - `recall`: looks up the outcome of an earlier commit of `tx`. not_found means that it never
+  /// commits.
   enum class Kind : uint8_t { query, exec, migrate, begin, commit, rollback, recall };
   Kind kind = Kind::exec;
   std::string tx;  ///< The interactive transaction's ID, or empty. `begin` generates it.

@@ -64,6 +64,12 @@ Error no_tx() {
               "daemon's transaction-limit.");
 }
 
+Error lost_conflict() {
+  return fail(Code::other_version,
+              "Another transaction committed first, so nothing was written. Begin the transaction "
+              "again. With BEGIN IMMEDIATE (immediate=true), it waits for other writers instead.");
+}
+
 Writer::Writer(const SqlPorts& ports, Forwarding& forwarding, Cursors& cursors)
     : ports_(ports),
       forwarding_(forwarding),
@@ -85,8 +91,8 @@ void Writer::release_snapshots() {
 /// longer open becomes a lookup of its outcome. The caller must hold `mutex_`.
 void Writer::enqueue(SqlTask task) {
   if (task.kind == SqlTask::Kind::commit) task.kind = SqlTask::Kind::recall;
-  if (!task.tx.empty() && task.kind != SqlTask::Kind::begin && task.kind != SqlTask::Kind::recall)
-    return task.done(no_tx());
+  if (task.kind == SqlTask::Kind::recall) return recalls_.push_back(std::move(task));
+  if (!task.tx.empty() && task.kind != SqlTask::Kind::begin) return task.done(no_tx());
   waiting_.push_back(std::move(task));
 }
 
@@ -113,11 +119,11 @@ void Writer::update_lease() {
   if (!next || !lease_.is_waiting()) {
     lease_.release();
     if (!next || !next->needs_lease()) return;
-    lease_.request(*next, [writer = weak_from_this()](uint64_t number, engine::LeaseStatus status) {
+    lease_.request(*next, [writer = weak_from_this()](uint64_t number, const auto& status) {
       const auto self = writer.lock();
       if (!self) return;
       const std::scoped_lock lock(self->mutex_);
-      self->lease_.update(number, std::move(status));
+      self->lease_.update(number, status);
       self->start();
     });
   }
@@ -133,13 +139,13 @@ bool Writer::must_drain() const {
   if (paused_ || contention_.awaits_forwarded(waiting_.empty() ? nullptr : &waiting_.front()))
     return true;
   if (in_flight_ == 0 || conflicted_ || in_flight_bytes_ > kInFlightBytesMax) return in_flight_ > 0;
-  return !waiting_.empty() && (waiting_.front().kind == SqlTask::Kind::begin ||
-                               waiting_.front().kind == SqlTask::Kind::recall);
+  return !recalls_.empty() || (!waiting_.empty() && waiting_.front().kind == SqlTask::Kind::begin);
 }
 
 /// Schedules run() if a task can start and run() is not active. The caller must hold `mutex_`.
 void Writer::start() {
   arm_timer();
+  start_recalls();
   update_lease();
   const bool idle = tx_ ? tx_->queued.empty() : must_drain() || (!conflicted_ && waiting_.empty());
   if (running_ || idle) return;
@@ -239,8 +245,7 @@ bool Writer::wait_for_lease(SqlTask& task) {
 /// Whether the WriteLock allows `task` to start on the current snapshot.
 Result<bool> Writer::may_start(const SqlTask& task) const {
   if (task.claim) return write_lock_->held();
-  if (task.kind == SqlTask::Kind::recall || task.partition.starts_with(types::kSqlReserved))
-    return true;
+  if (task.partition.starts_with(types::kSqlReserved)) return true;
   PTWOP_TRY(const bool locked, write_lock_->held_by_other(pages_->stored()));
   return !locked;
 }
@@ -331,7 +336,8 @@ Result<bool> Writer::migrate(SqlTask& task) {
 
 void Writer::open(SqlTask task) {
   std::unique_lock lock(mutex_);
-  const bool needs_fence = task.is_immediate && lease_.needs_fence(pages_->stored().head().id);
+  const bool needs_fence = task.is_immediate && (lease_.needs_fence(pages_->stored().head().id) ||
+                                                 lease_.needs_fence(pages_->last()));
   lock.unlock();
   if (needs_fence) {
     propose_empty(std::move(task));
@@ -343,6 +349,7 @@ void Writer::open(SqlTask task) {
     return task.done(begun.error());
   }
   lock.lock();
+  last_tx_ = task.tx;
   tx_.emplace(task, ports_.clock.mono_ms(), ports_.transaction_limit_ms);
   arm_timer();
   lock.unlock();
@@ -351,7 +358,8 @@ void Writer::open(SqlTask task) {
 
 /// Starts the timer for check_timeouts() if anything can expire. The caller must hold `mutex_`.
 void Writer::arm_timer() {
-  if (timer_set_ || (!tx_ && waiting_.empty() && retries_.empty() && !contention_.reserved()))
+  if (timer_set_ ||
+      (!tx_ && waiting_.empty() && recalls_.empty() && retries_.empty() && !contention_.reserved()))
     return;
   timer_set_ = true;
   ports_.after(kPollMs, [self = shared_from_this()] { self->check_timeouts(); });
@@ -370,6 +378,8 @@ void Writer::check_timeouts() {
   };
   std::erase_if(waiting_, late);
   std::erase_if(retries_, late);
+  std::erase_if(recalls_, late);
+  yield_lease_if_due();
   contention_.expire_reservation();
   if (!running_ && tx_expired()) {
     SqlTask end = tx_->begun_by;
@@ -378,6 +388,16 @@ void Writer::check_timeouts() {
     tx_->queued.push_front(std::move(end));
   }
   start();
+}
+
+/// Writers on other daemons do not end a plain transaction. When its time is up they go first, and
+/// its commit is a conflict. The caller must hold `mutex_`.
+void Writer::yield_lease_if_due() {
+  if (!tx_ || tx_->begun_by.is_immediate || !lease_.status().others_wait ||
+      !tx_->is_expired(ports_.clock.mono_ms(), running_, true))
+    return;
+  tx_->has_yielded = true;
+  lease_.release();
 }
 
 /// The caller must hold `mutex_`.
@@ -389,13 +409,14 @@ Error Writer::timeout_error(const SqlTask& task) const {
               std::string(kLockedData)};
   if (tx_) {
     error.message = fmt::format(
-        "The write lock is held by another client of this daemon, whose transaction has been open "
-        "for {} ms.",
+        "The write lock is held by another client of {}, whose transaction has been open for {} "
+        "ms.",
+        task.local ? "the daemon that ran this request" : "this daemon",
         tx_->age_ms(ports_.clock.mono_ms()));
   } else if (!holder.empty()) {
     error.message = fmt::format("The write lock is held by a client of the daemon {}.", holder);
     error.data += fmt::format(R"(,"holder":"{}")", holder);
-  } else if (lease_.is_waiting()) {
+  } else if (lease_.has_no_leader()) {
     error = fail(Code::no_majority,
                  "No leader granted the write lock in time. ptwopctl doctor shows whether the "
                  "quorum is lost.");
@@ -452,6 +473,10 @@ void Writer::run_in_tx(SqlTask task) {
     task.partition = tx_->begun_by.partition;
     task.claim = tx_->begun_by.claim;
     task.is_immediate = tx_->begun_by.is_immediate;
+    if (tx_->has_yielded && task.kind == SqlTask::Kind::commit) {
+      changes = lost_conflict();
+      cache_valid_ = false;
+    }
     close();
   }
   if (!changes || task.kind == SqlTask::Kind::rollback)
@@ -466,7 +491,7 @@ void Writer::run_in_tx(SqlTask task) {
 /// The caller must hold `mutex_`.
 bool Writer::tx_expired() const {
   return tx_ && tx_->is_expired(ports_.clock.mono_ms(), running_,
-                                lease_.status().others_wait ||
+                                (tx_->begun_by.is_immediate && lease_.status().others_wait) ||
                                     !std::ranges::all_of(waiting_, &SqlTask::background));
 }
 
@@ -488,7 +513,7 @@ void Writer::propose_empty(SqlTask task) {
 }
 
 void Writer::execute(SqlTask task) {
-  // `migrate` and `recall` have no statements to run. They propose an empty transaction, whose
+  // `migrate` has no statements to run. It proposes an empty transaction, whose
   // outcome shows whether the earlier work has committed.
   if (task.kind != SqlTask::Kind::exec) return propose_empty(std::move(task));
   Proposal proposal{std::move(task), last_number_ + 1, ports_.entropy.bytes(types::kSqlIdBytes),

@@ -23,6 +23,7 @@ namespace ptwop::sqldb {
 
 /// The not_found error for a `tx` that is unknown, has ended or has expired.
 Error no_tx();
+Error lost_conflict();
 
 /// Whether two transaction IDs of a partition are equal, or only background vacuum steps lie
 /// between them. Such a step keeps the first half of its base's ID.
@@ -37,6 +38,10 @@ class Writer : public std::enable_shared_from_this<Writer> {
   bool idle() {
     const std::scoped_lock lock(mutex_);
     return unknown_.expire(ports_.clock.mono_ms());
+  }
+  bool is_using(const std::string& tx) {
+    const std::scoped_lock lock(mutex_);
+    return is_open(tx) || std::ranges::count(waiting_, tx, &SqlTask::tx) > 0;
   }
   std::string migration_error() {
     const std::scoped_lock lock(mutex_);
@@ -86,6 +91,7 @@ class Writer : public std::enable_shared_from_this<Writer> {
   Result<bool> migrate(SqlTask& task);
   void execute(SqlTask task);
   void propose_empty(SqlTask task);
+  void start_recalls();
   void open(SqlTask task);
   void run_in_tx(SqlTask task);
   void exec_in_tx(SqlTask task);
@@ -95,6 +101,7 @@ class Writer : public std::enable_shared_from_this<Writer> {
   void close();
   void arm_timer();
   void check_timeouts();
+  void yield_lease_if_due();
   Error timeout_error(const SqlTask& task) const;
   Result<std::string> run_statements(const SqlTask& task, sql::Changes& changes);
   Result<void> run_all(const SqlTask& task, std::string& out, sql::Spool* spool = nullptr);
@@ -123,6 +130,8 @@ class Writer : public std::enable_shared_from_this<Writer> {
   std::mutex mutex_;
   std::deque<SqlTask> waiting_;
   std::optional<OpenTransaction> tx_;
+  std::string last_tx_;  ///< The only interactive transaction that may be open or in flight.
+  std::vector<SqlTask> recalls_;
   UnknownOutcomes unknown_;
   Contention contention_{ports_.clock, *write_lock_};
   Lease lease_{ports_};

@@ -12,6 +12,8 @@ namespace {
 
 constexpr size_t kRangeBytes = 16;  ///< Encoding overhead of one changed range.
 constexpr size_t kBulkBytes = 1 << 20;
+/// The time for sending a proposal at this rate does not count as waiting for a quorum.
+constexpr size_t kSlowLineBytesPerMs = 50;
 /// A schema change that leaves this many free pages starts a vacuum, in steps of the same size.
 constexpr uint32_t kVacuumPages = 1000;
 /// The timeout of a vacuum step, and the pause after one that had to stop other writers.
@@ -117,8 +119,7 @@ void Writer::propose(Proposal proposal, const sql::Changes& changes, uint64_t sc
   std::vector<Bytes> ops = encode_parts(std::move(write), changes.ranges, is_fence);
   for (const Bytes& op : ops) proposal.bytes += op.size();
   proposal.bulk |= proposal.bytes >= kBulkBytes;
-  if (proposal.bytes >= kBulkBytes)
-    proposal.task.busy_ms = 0;  // Replicating it is work, not a wait.
+  if (proposal.task.busy_ms) proposal.task.busy_ms += proposal.bytes / kSlowLineBytesPerMs;
   if (changed) {
     ++last_number_;
     if (const auto added = pages_->add(proposal.number, proposal.id, schema, changes); !added) {
@@ -153,7 +154,6 @@ void Writer::propose_staged(Proposal proposal, types::SqlWrite write,
 
   pages_ = std::make_shared<PendingPages>();  // `database` still reads the old ones
   proposal.number = 0;
-  proposal.task.busy_ms = 0;
   std::shared_ptr<const WriteLock> awaited;
   {
     const std::scoped_lock lock(mutex_);
@@ -185,6 +185,7 @@ void Writer::propose_staged(Proposal proposal, types::SqlWrite write,
   };
   check(its->task, empty, if_missing(its->task), finisher(), [self, its, staging, install] {
     its->task.claim = self->write_lock_->claim(its->task);
+    its->task.busy_ms = 0;
     staging->start(install);
   });
 }
@@ -204,6 +205,27 @@ void Writer::check(const SqlTask& task, const types::SqlWrite& empty, IfMissing 
            }
            proceed();
          });
+}
+
+/// Looks up the outcome of transactions that have ended. The proposal has no valid base, so it
+/// needs no lock, and succeeds only if its idempotency key is known. Replicas skip an earlier
+/// proposal of this daemon that arrives after it. The caller must hold `mutex_`.
+void Writer::start_recalls() {
+  std::erase_if(recalls_, [this](const SqlTask& task) {
+    if (task.tx == last_tx_ && (tx_ || running_ || in_flight_ > 0)) return false;
+    types::SqlWrite write;
+    write.request = task.tx;
+    write.partition = task.partition;
+    write.id = write.base = ports_.entropy.bytes(types::kSqlIdBytes);
+    write.rows.emplace();
+    submit(task, {types::sql_pages_op(write)}, IfMissing::create,
+           [task](const Result<engine::ProposalResult>& result) {
+             if (!result) return task.done(UnknownOutcomes().error_for(task, result.error()));
+             if (!result->outcome.held) return task.done(no_tx());
+             task.done(fmt::format(R"({{"at":"{}"}})", result->at));
+           });
+    return true;
+  });
 }
 
 /// Records the failure of a staged migration, so that not every write has to wait for it again.
@@ -275,15 +297,10 @@ void Writer::on_outcome(Proposal proposal, const Result<engine::ProposalResult>&
     error = fail(
         Code::no_majority,
         "No quorum confirmed the write lock in time. Nothing was written. Run ptwopctl doctor.");
-  if (conflict)
-    return proposal.task.done(fail(Code::other_version,
-                                   "Another transaction committed first, so nothing was written. "
-                                   "Begin the transaction again. With BEGIN IMMEDIATE "
-                                   "(immediate=true), it waits for other writers instead."));
+  if (conflict) return proposal.task.done(lost_conflict());
   const auto& done = proposal.task.done;
   if (!result) return done(error);
   if (!repeated && proposal.vacuum_next) vacuum_after(proposal.task);
-  if (!repeated && proposal.task.kind == SqlTask::Kind::recall) return done(no_tx());
   if (!repeated && !proposal.answer) return done(proposal.answer.error());
   if (repeated && (!its || its->answer.size() < 2))
     return done(

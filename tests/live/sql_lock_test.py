@@ -101,7 +101,15 @@ class ThreeMachines(Case):
         self.assertIn("this daemon", self.assert_locked(self.a, 1).__notes__[0])
         self.assertEqual(self.connect(self.b).execute(READ).fetchall(), [(0,)])
         self.run_sql(self.a, ADD, tx=tx)
+        self.assertFalse(self.leader.call("sql.outcome", channel="shop", tx=earlier, timeout_ms=LONG_MS)["committed"])
         self.a.call("sql.commit", tx=tx, timeout_ms=LONG_MS)
+
+        plain = self.begin(self.b, immediate=False)
+        later = self.begin(self.a)
+        self.assertTrue(self.a.call("sql.outcome", channel="shop", tx=tx, timeout_ms=LONG_MS)["committed"])
+        self.run_sql(self.b, ADD, tx=plain)
+        self.assertEqual(self.b.refusal("sql.commit", tx=plain).data["kind"], "other_version")
+        self.a.call("sql.commit", tx=later, timeout_ms=LONG_MS)
 
     def test_a_holder_that_hangs_or_dies_loses_the_lock(self):
         stale = self.begin(self.a)
@@ -150,6 +158,15 @@ class OneMachine(Case):
         tx = self.begin(self.one)
         db.execute(ADD)
         self.assertIn("transaction-limit", str(self.one.refusal("sql.commit", tx=tx)))
+
+    def test_many_other_transactions_do_not_displace_the_holder(self):
+        self.start()
+        tx = self.begin(self.one)
+        with self.one.connect(validate=False) as client:
+            client.call("channel.create", name="other", type="sql")
+            for _ in range(10_001):
+                client.call("sql.rollback", tx=self.begin(client, channel="other", immediate=False))
+        self.assertIn("at", self.one.call("sql.commit", tx=tx, timeout_ms=LONG_MS))
 
     def test_a_replay_takes_the_lock(self):
         db = self.start()

@@ -180,7 +180,7 @@ void SqlClients::recall(size_t at, size_t number, const std::string& tx, const s
       [=, this](const Result<std::string>& answer) {
         if (answer) return end(number, Fate::done, seen);
         check(answer.error());
-        if (!sqldb::is_not_committed(answer.error())) return recall(at, number, tx, seen);
+        if (answer.error().code != Code::not_found) return recall(at, number, tx, seen);
         end(number, Fate::not_done, answer.error().message);
       });
 }

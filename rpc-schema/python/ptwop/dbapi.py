@@ -178,6 +178,7 @@ class Connection(BaseConnection):
         self._client, self._channel, self._partition = client, channel, partition
         self._settings = Settings(int(timeout * 1000))
         self._timeouts = Timeouts(timeout, self._settings)
+        client._session.outage_s = client._timeout_s + max(timeout, DEFAULT_TIMEOUT)
         self._transactions = Transactions(client, channel, partition, self._timeouts)
         self._detect_types = 0
         self._trace: Callable[[str], object] | None = None

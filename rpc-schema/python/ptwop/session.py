@@ -1,6 +1,7 @@
 """Sends requests over pooled connections, and retries them when that is safe."""
 
 import contextlib
+import math
 import time
 import weakref
 from typing import Any
@@ -54,12 +55,15 @@ class Session:
     def __init__(self, wire: Wire, runtime: Runtime) -> None:
         self.wire, self.runtime = wire, runtime
         self._shared, self._held = Pool(), Pool()
+        self.outage_s = math.inf
+        """Ends the retries this long after a call's first failure, however long the call itself may run."""
         self._answered: weakref.WeakSet[Stream] = weakref.WeakSet()
 
     async def call(self, request: Request, timeout_s: float, started: float) -> Any:
         """Returns the result. Retries until `timeout_s`, plus the time that the request itself asks
         the daemon to wait, have passed since `started`."""
         limit_s = timeout_s + request.wait_s
+        retry_until = started + limit_s
         in_doubt = False  # An attempt may have taken effect.
         while True:
             failure: errors.Error | Disconnected
@@ -84,7 +88,8 @@ class Session:
                     cause, failure = failure, Disconnected(f"The first attempt got no result, and a retry failed ({failure})", sent=True)
                     failure.__cause__ = cause
                 in_doubt = in_doubt or isinstance(failure, errors.ShuttingDown)
-            if not transient or (in_doubt and not request.repeatable) or time.monotonic() > started + limit_s:
+            retry_until = min(retry_until, time.monotonic() + self.outage_s)
+            if not transient or (in_doubt and not request.repeatable) or time.monotonic() > retry_until:
                 failure.request = request.key
                 raise failure
             await self.runtime.sleep(PAUSE_S)

@@ -39,7 +39,7 @@ def with_code(error: Error, name: str) -> Error:
 
 def locked(error: errors.Error) -> Error:
     """Programs compare the text with SQLite's, so it stays exact where SQLite could raise it: if the holder is on this machine."""
-    details = f"{error} To wait longer, connect with a longer `timeout`."
+    details = f"{error} To wait longer, connect with a longer `timeout`, which is also the default of `statement_timeout`."
     if "holder" in error.data:
         return with_code(OperationalError(f"database is locked. {details}"), "SQLITE_BUSY")
     exact = OperationalError("database is locked")

@@ -21,6 +21,15 @@ volatile std::sig_atomic_t interrupted = 0;
 
 }  // namespace
 
+Answer error_answer(Code code, std::string message) {
+  Answer answer;
+  answer.ok = false;
+  answer.body = object_value();
+  set(answer.body, "code", integer_value(static_cast<int>(code)));
+  set(answer.body, "message", text_value(std::move(message)));
+  return answer;
+}
+
 Interruptible::Interruptible() {
   struct sigaction action {};
   action.sa_handler = [](int) { interrupted = 1; };  // no SA_RESTART, so it interrupts read()
@@ -170,18 +179,18 @@ Result<Answer> SqlSession::commit(const std::string& tx) {
   const bool is_unknown =
       !answer || says(answer, Code::outcome_unknown) || says(answer, Code::shutting_down);
   if (!is_unknown || interrupted) return answer;
-  connection_.reset();
   options_.wait_ms = std::max(options_.wait_ms.value_or(0), kReconnectWaitMs);
   params = database();
   set(params, "tx", text_value(tx));
   add_timeout(params);
-  auto outcome = call("sql.outcome", params);
-  if (!outcome || !outcome->ok) return answer;
-  if (member_true(outcome->body, "committed")) return outcome;
-  outcome->ok = false;
-  set(outcome->body, "code", integer_value(static_cast<int>(Code::not_found)));
-  set(outcome->body, "message", text_value("The commit was interrupted. Nothing was written."));
-  return outcome;
+  for (int i = 0; i < kTriesMax && !interrupted; ++i) {
+    connection_.reset();
+    answer = call("sql.outcome", params);
+    if (!answer || !answer->ok) continue;
+    if (member_true(answer->body, "committed")) return answer;
+    return error_answer(Code::not_found, "The commit was interrupted. Nothing was written.");
+  }
+  return error_answer(Code::outcome_unknown, "The transaction may have committed.");
 }
 
 Result<Answer> SqlSession::partitions(const std::string& after) {

@@ -15,6 +15,8 @@ struct SqlStatement {
   size_t line = 0;  ///< The line on which the statement begins.
 };
 
+Answer error_answer(Code code, std::string message);
+
 /// Connects on first use, and reconnects after the connection is lost. An error from the daemon is
 /// an Answer that is not `ok`. A failed Result means that no response arrived; its message says
 /// whether the request may have taken effect.

@@ -26,15 +26,10 @@ json::Value tx_params(const std::string& tx) {
 }
 
 Answer conflict_answer() {
-  Answer answer;
-  answer.ok = false;
-  answer.body = object_value();
-  set(answer.body, "code", integer_value(static_cast<int>(Code::other_version)));
-  set(answer.body, "message",
-      text_value("The transaction had to run again because of another writer or a long pause, and "
-                 "no longer returns the rows that were printed. Nothing was written: run it again. "
-                 "BEGIN IMMEDIATE makes other writers wait."));
-  return answer;
+  return error_answer(Code::other_version,
+                      "The transaction had to run again because of another writer or a long pause, "
+                      "and no longer returns the rows that were printed. Nothing was written: run "
+                      "it again. BEGIN IMMEDIATE makes other writers wait.");
 }
 
 }  // namespace
@@ -103,9 +98,21 @@ json::Value SqlTransaction::request_from(size_t first) const {
   return list;
 }
 
+/// Runs a statement in `tx_` that a replay omits. Returns false if it fails.
+bool SqlTransaction::run_unrecorded(std::string sql) {
+  json::Value params = session_.database(), list{.kind = json::Kind::array};
+  list.items.push_back(statement_value({std::move(sql), {}, 0}));
+  set(params, "statements", std::move(list));
+  set(params, "tx", text_value(tx_));
+  const auto answer = session_.call("sql.exec", params);
+  return answer && answer->ok;
+}
+
 Result<Answer> SqlTransaction::advance(bool commit) {
   for (int attempts = 1;; ++attempts) {
-    const bool only_last = !commit && !tx_.empty() && sent_ + 1 == statements_.size();
+    const bool can_undo = is_immediate_ && !commit && !tx_.empty() &&
+                          sent_ + 1 == statements_.size() &&
+                          run_unrecorded("SAVEPOINT ptwop_shell");
     auto answer = attempt(commit, attempts > 1);
     if (answer && answer->ok) {
       reported_ = statements_.size();
@@ -113,7 +120,8 @@ Result<Answer> SqlTransaction::advance(bool commit) {
       return answer;
     }
     // A mistake at the prompt does not cost the lock. A statement that is not removed runs again.
-    if (is_immediate_ && only_last && says(answer, Code::invalid_params)) {
+    if (can_undo && says(answer, Code::invalid_params) &&
+        run_unrecorded("ROLLBACK TO ptwop_shell")) {
       --sent_;
       return answer;
     }

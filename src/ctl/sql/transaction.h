@@ -43,6 +43,7 @@ class SqlTransaction {
 
  private:
   void roll_back();
+  bool run_unrecorded(std::string sql);
   Result<Answer> advance(bool commit);
   Result<Answer> attempt(bool commit, bool is_replay);
   Result<Answer> send_next(json::Value& results);

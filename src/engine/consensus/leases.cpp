@@ -18,7 +18,7 @@ constexpr uint64_t kNoQueueMs = 4'000;
 Leases::~Leases() {
   if (own_)
     turn_.reply<LeaseStatus>(own_->request.on_change,
-                             LeaseStatus{.state = LeaseStatus::State::unavailable});
+                             fail(Code::starting, "the Raft group was unloaded"));
 }
 
 void Leases::request(LeaseRequest wanted) {

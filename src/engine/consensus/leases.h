@@ -13,7 +13,7 @@ namespace ptwop::engine {
 class Leases : GroupPart {
  public:
   Leases(ChannelCore& core, GroupLocation& home) : GroupPart(core, home) {}
-  /// Reports a pending request as unavailable.
+  /// Fails a pending request with `starting`.
   ~Leases();
 
   /// Replaces this daemon's previous request.

@@ -281,8 +281,8 @@ Result<void> sql_outcome(Request& request, const SqlOutcomeParams& params) {
   task.tx = params.tx;
   task.done = [done = std::move(task.done)](const Result<std::string>& commit) {
     if (commit) return done(R"({"committed":true,)" + commit->substr(1));
-    sqldb::is_not_committed(commit.error()) ? done(std::string(R"({"committed":false})"))
-                                            : done(commit);
+    commit.error().code == Code::not_found ? done(std::string(R"({"committed":false})"))
+                                           : done(commit);
   };
   request.backend.databases->run(std::move(task));
   return {};
