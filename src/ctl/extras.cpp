@@ -292,9 +292,9 @@ constexpr std::array kExtras = {
         "See manual/sql-shell.md, manual/sql.md and manual/sql-import.md."},
     Extra{
         "load", run_load, Operands::channel_and_file, "load CHANNEL FILE [--key COLUMN]",
-        "Load CSV or JSON Lines into a kv, doc, log or count channel",
+        "Load CSV or JSON into a kv, doc, log or count channel",
         "FILE may be - for standard input. It is CSV with --csv or --spreadsheet, or if its name\n"
-        "ends in .csv or .tsv. Otherwise it is JSON Lines.\n\n"
+        "ends in .csv or .tsv. Otherwise it is JSON Lines, or one JSON array of rows.\n\n"
         "One field of each row is the key, and the others form the value. A log stores the whole\n"
         "row, and a counter grows by the field `value`. The output of `dump` is recognized.\n\n"
         "A CSV column holds numbers, booleans or JSON if all its cells convert without loss, and\n"

@@ -3,18 +3,21 @@ ctl_lib = static_library('ctl',
   'connection.cpp', 'decode.cpp', 'doctor.cpp', 'extras.cpp', 'help.cpp', 'input.cpp', 'keep.cpp', 'leaving.cpp',
   'lock.cpp', 'man.cpp', 'name_book.cpp', 'nearest.cpp', 'opening.cpp', 'options.cpp', 'output.cpp', 'progress.cpp',
   'remarks.cpp', 'render.cpp', 'repair.cpp', 'requests.cpp', 'reverting.cpp', 'run.cpp', 'schemas.cpp',
-  'socket_path.cpp', 'status.cpp', 'sync.cpp', 'text.cpp', 'times.cpp', 'typed_value.cpp', 'watch.cpp',
+  'scratch_file.cpp', 'socket_path.cpp', 'status.cpp', 'sync.cpp', 'text.cpp', 'times.cpp', 'typed_value.cpp',
+  'watch.cpp',
   'bulk/batches.cpp', 'bulk/cells.cpp', 'bulk/channel_kind.cpp', 'bulk/csv_table.cpp', 'bulk/dump.cpp',
-  'bulk/dump_columns.cpp', 'bulk/json_lines.cpp', 'bulk/load.cpp', 'bulk/load_options.cpp', 'bulk/loader.cpp',
-  'bulk/operations.cpp', 'bulk/row_form.cpp', 'bulk/spool.cpp',
+  'bulk/dump_columns.cpp', 'bulk/duplicates.cpp', 'bulk/field_path.cpp', 'bulk/json_rows.cpp', 'bulk/load.cpp',
+  'bulk/load_options.cpp', 'bulk/loader.cpp', 'bulk/operations.cpp', 'bulk/row_form.cpp', 'bulk/spool.cpp',
+  'bulk/text_cursor.cpp',
   'csv/file.cpp', 'csv/import_layout.cpp', 'csv/import_options.cpp', 'csv/import_rows.cpp', 'csv/import_table.cpp',
-  'csv/import_values.cpp', 'csv/number_text.cpp', 'csv/reader.cpp', 'csv/separator.cpp', 'csv/writer.cpp',
+  'csv/import_values.cpp', 'csv/number_text.cpp', 'csv/reader.cpp', 'csv/separator.cpp', 'csv/source.cpp',
+  'csv/writer.cpp',
   'process/child.cpp', 'process/descendants.cpp', 'process/shell.cpp', 'process/supervisor.cpp',
   'sql/characters.cpp', 'sql/commands.cpp', 'sql/dump.cpp', 'sql/entry.cpp', 'sql/import.cpp', 'sql/line_editor.cpp',
   'sql/literal.cpp', 'sql/quorum_notice.cpp', 'sql/rows.cpp', 'sql/session.cpp', 'sql/shell.cpp',
   'sql/shell_transaction.cpp', 'sql/text.cpp', 'sql/transaction.cpp', 'sql/virtual_tables.cpp',
   cpp_args: edit_dep.found() ? ['-DPTWOP_LIBEDIT'] : [],
-  dependencies: [rpc_wire_dep, ipld_dep, base_dep, boost_dep, edit_dep, sql_text_dep])
+  dependencies: [rpc_wire_dep, ipld_dep, base_dep, boost_dep, edit_dep, sodium_dep, sql_text_dep])
 ctl_dep = declare_dependency(link_with: ctl_lib, dependencies: [rpc_wire_dep, base_dep])
 ptwopctl = executable('ptwopctl', 'main.cpp', dependencies: [ctl_dep], install: true)
 

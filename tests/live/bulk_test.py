@@ -169,7 +169,7 @@ class Forms(Bulk):
             self.loads(kind, people, {"ann": {"age": 31, "city": "Oslo"}, "007": {"city": "Rome"}}, "--key", "name")
         self.loads("kv", people, {"Oslo": 31, "Rome": None}, "--key=city", "--value=age")
         self.loads("log", people, [{"name": "ann", "age": 31, "city": "Oslo"}, {"name": "007", "city": "Rome"}])
-        self.loads("kv", "key,value\na,x\nb,y\na,\n", {"a": "", "b": "y"})
+        self.loads("kv", "key,value\na,x\nb,y\na,\n", {"a": "", "b": "y"}, warning="2 of 3 rows")
         self.loads("doc", "ID,value\n1,2\n", {"1": {"value": 2}})
         self.loads("count", "page,hits,note\na,2,x\nb,-1,y\na,+03,z\n", {"a": 5, "b": -1}, "--key", "page", "--value", "hits")
         self.loads("kv", "a,1\n", {"a": 1}, "--no-header", "--key", "c1", "--value", "c2")
@@ -232,6 +232,134 @@ class Forms(Bulk):
         self.assertIn("TMPDIR", self.attempt("load", name, "-", environment={"TMPDIR": str(temporary / "none")}, code=USAGE)[1])
         self.assertIn("standard input, line 2", self.attempt("load", name, "-", "--csv", stdin=b"key,value\na\n", code=USAGE)[1])
 
+    def test_the_copy_of_a_pipe_is_encrypted(self):
+        name, rows = self.channel("log"), ["confidential!"] * 30_000  # lines of 16 bytes, so all chunks are equal
+        command = [PTWOPCTL, "--socket", self.daemon.socket_path, "load", name, "-"]
+        with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.DEVNULL) as process:
+            process.stdin.write(lines_of(rows))
+            process.stdin.flush()
+            (copy,) = (one for one in pathlib.Path(f"/proc/{process.pid}/fd").iterdir() if "/ptwopctl-" in os.readlink(one))
+            stored = copy.read_bytes()
+        self.assertGreater(len(stored), 200_000)
+        self.assertEqual((stored.count(b"confidential"), stored.count(stored[:16])), (0, 1))
+        self.assertEqual(self.contents("log", name), rows)
+
+    def test_stray_quotes_in_tsv(self):
+        text = 'key\tvalue\na\t"Heroes\nb\tLow\nc\tsingle 12"\n'
+        merged = {"a": "Heroes\nb\tLow\nc\tsingle 12"}
+        self.loads("kv", text, merged, suffix=".tsv", warning="line 2: a quote merged.*--no-quotes")
+        self.loads("kv", text, merged, "--quotes", suffix=".tsv")
+        self.loads("kv", text, {"a": '"Heroes', "b": "Low", "c": 'single 12"'}, "--no-quotes", suffix=".tsv")
+        self.loads("log", 'title\n"a\nb"\n', [{"title": "a\nb"}], suffix=".tsv", warning="line 2: a quote merged")
+
+
+class Keys(Bulk):
+    def test_rows_that_replace_each_other_are_reported(self):
+        text, warning = "id,n\na,1\nb,2\nb,3\na,4\n", 'line 4: the key "b" already occurred on line 3.* 2 of 4 rows.*--key'
+        for kind in ("kv", "doc"):
+            self.loads(kind, text, {"a": {"n": 4}, "b": {"n": 3}}, warning=warning)
+        self.loads("kv", text, {"a": {"n": 4}, "b": {"n": 3}}, "--skip", "2")
+        self.loads("kv", lines_of([{"id": 1}, {"id": "1"}]), {"1": {}}, suffix="", warning="1 of 2 rows")
+
+    def test_distant_duplicates_are_found_with_and_without_a_temporary_file(self):
+        path = self.file(lines_of({"key": str(number % 4000).ljust(1000, "x")} for number in range(4700)), "")
+        for folder in (self.folder, self.folder / "none"):
+            output, messages = self.attempt("load", self.channel("kv"), path, environment={"TMPDIR": str(folder)})
+            self.assertRegex(messages, r"line 4001: .* on line 1\.")
+            self.assertEqual((json.loads(output)["written"], json.loads(output)["replaced"]), (4700, 700))
+
+    def test_a_choice_between_key_fields_is_reported(self):
+        text = "id,key\n1,C\n"
+        self.loads("kv", text, {"C": {"id": 1}}, warning='from "key", but "id".*--key')
+        self.loads("doc", text, {"1": {"key": "C"}}, warning='from "id", but "key"')
+        self.loads("kv", text, {"1": {"key": "C"}}, "--key", "id")
+        self.loads("doc", '{"ID": 1, "_id": 2}', {"2": {"ID": 1}}, suffix="", warning='from "_id", but "ID"')
+
+    def test_nested_fields(self):
+        row = '{"_id": {"$oid": "65a1"}, "value": {"name": "ann", "age": 31}}\n'
+        for flags in ([], ["--key", "_id.$oid"]):
+            self.loads("doc", row, {"65a1": {"value": {"name": "ann", "age": 31}}}, *flags, suffix="")
+        self.loads("doc", row, {"ann": {"_id": {"$oid": "65a1"}, "value": {"age": 31}}}, "--key", "value.name", suffix="")
+        self.loads("count", row, {"ann": 31}, "--key", "value.name", "--value", "value.age", suffix="")
+        self.loads("kv", '{"a": {"b": 1}, "a.b": 2}', {"2": {"a": {"b": 1}}}, "--key", "a.b", suffix="")
+        self.refuses("doc", row, r"--key '_id\.\$oid'", "--key", "_id", suffix="")
+        self.refuses("doc", row, "single quotes", "--key", "_id.", suffix="")
+        self.refuses("doc", row + '{"_id": {}}', "line 2: the key .* missing", suffix="")
+
+
+class Arrays(Bulk):
+    def test_each_element_is_a_row(self):
+        values = [*VALUES[:-1], "],[{", "\\", '\\"}', "é" * 70_000]
+        rows = [{"id": number, "v": value} for number, value in enumerate(values)]
+        for indent, encoding in ((None, "utf-8"), (2, "utf-8-sig"), ("\t", "utf-16")):
+            text = json.dumps(rows, indent=indent, ensure_ascii=False).replace("\n", "\r\n").encode(encoding)
+            self.loads("doc", text, {str(row["id"]): {"v": row["v"]} for row in rows}, suffix=".json")
+        self.loads("log", json.dumps(values, indent=1), values[2:], "--skip", "2", suffix="")
+        self.loads("kv", " [ ] ", {}, suffix="")
+
+    def test_arrays_as_entries_of_a_log(self):
+        self.loads("log", "[1,2]\n[3]\n", [[1, 2], [3]], suffix="")
+        self.loads("log", "[[1,2]\n,[3]]", [[1, 2], [3]], suffix="")
+        self.loads("log", "[1,2]\n", [1, 2], suffix="", warning="--whole-row")
+        for flag in ("--whole-row", "--jsonl"):
+            self.loads("log", "[1,2]\n", [[1, 2]], flag, suffix="")
+
+    def test_a_bad_array_writes_nothing(self):
+        good = '[{"id":"é"}, {"id":2}]'
+        for size in range(1, len(good)):
+            self.refuses("kv", good[:size], "line 1", suffix="")
+        for text, message in (
+            (good + good, "text after the array"),
+            (good.replace("2", "x"), "line 1, column 20:"),
+            (good.replace("2", "null"), "line 1, row 2: the key"),
+            (good.replace(",", "\n"), "line 2"),
+            (good.replace("]", ",\n]"), "line 2.*extra comma"),
+            ('[\n{"id":[' + "1,\n" * (2 << 20), "line 2: .*4 MiB"),
+        ):
+            self.refuses("kv", text, message, suffix="")
+
+    def test_an_array_may_be_larger_than_a_request(self):
+        text = json.dumps([{"id": number, "n": 1, "unused": "x" * 10_000} for number in range(1000)])
+        self.assertEqual(self.json("load", self.channel("kv"), "-", "--value", "n", stdin=text.encode())["written"], 1000)
+
+
+class ReservedKey(Bulk):
+    VALUE = {"routes": {"/": "home"}}
+    MESSAGE = '"/routes": the key "/" is reserved.*"home" is not a CID.*rename the key.*string of JSON'
+
+    def test_load(self):
+        self.refuses("doc", lines_of([{"id": "a"} | self.VALUE]), "line 1: .*" + self.MESSAGE, suffix="")
+        self.refuses("doc", lines_of([{"id": "a", "/": "home"}]), "top level.*rename the key", suffix="")
+        text = 'id,routes\na,{"/":"home"}\n'
+        self.refuses("doc", text, f"line 2: .*{self.MESSAGE}.*--type COLUMN=text")
+        self.loads("doc", text, {"a": {"routes": '{"/":"home"}'}}, "--type", "routes=text")
+
+    def test_every_method_names_the_path_and_accepts_the_remedies(self):
+        for method, params, prefix in (
+            ("kv.put", lambda v: {"key": "a", "value": v}, ""),
+            ("doc.put", lambda v: {"id": "a", "value": v}, ""),
+            ("doc.patch", lambda v: {"id": "a", "patch": v}, ""),
+            ("log.add", lambda v: {"value": v}, ""),
+            ("raft.put", lambda v: {"key": "a", "value": v}, ""),
+            ("kv.batch", lambda v: {"ops": [{"del": {"key": "b"}}, {"put": {"key": "a", "value": v}}]}, "Operation 2"),
+            ("doc.batch", lambda v: {"ops": [{"put": {"id": "a", "value": v}}]}, "Operation 1"),
+            ("log.batch", lambda v: {"ops": [{"add": {"value": v}}]}, "Operation 1"),
+            ("raft.txn", lambda v: {"if": [], "then": [{"put": {"key": "a", "value": v}}]}, 'Step 1 of "then"'),
+            ("sql.query", lambda v: {"sql": "select ?, ?", "args": [1, v]}, "Argument 2"),
+        ):
+            with self.subTest(method):
+                name = self.channel(method.split(".")[0])
+                self.assertRegex(str(self.daemon.refusal(method, channel=name, **params(self.VALUE))), f"{prefix}.*{self.MESSAGE}")
+                for routes in ({"index": "home"}, '{"/": "home"}'):
+                    self.daemon.call(method, channel=name, **params({"routes": routes}))
+
+    def test_every_refused_part_has_a_path(self):
+        name = self.channel("kv")
+        for part, reason in (({"/": 1}, "reserved"), ({"/a": 1, "/": 2}, "reserved"), ({"/": {"bytes": "!"}}, "base64"), (2**64, "64-bit")):
+            value, message = {"a": [0, {"b/~": part}]}, f'"/a/1/b~1~0": .*{reason}'
+            self.assertRegex(str(self.daemon.refusal("kv.put", channel=name, key="a", value=value)), message)
+            self.refuses("log", lines_of([value]), message, suffix="")
+
 
 class Refusals(Bulk):
     def test_a_bad_row_is_named_and_nothing_is_written(self):
@@ -264,8 +392,8 @@ class Refusals(Bulk):
     def test_another_format_is_named(self):
         self.refuses("kv", "key,value\n", "add --csv", suffix=".txt")
         self.refuses("kv", "a,b\n1,2\n", '--key.*"a", "b"')
-        for kind, text in itertools.product(("kv", "log"), ('[{"key": "a"}]', '[\n{"key": "a"}\n]')):
-            self.refuses(kind, text, "jq -c", suffix=".json")
+        for text in ('[{"key": "a"}]\n[{"key": "b"}]', '{\n"key": "a"\n}'):
+            self.refuses("kv", text, "jq -c", suffix=".json")
         self.refuses("log", "a\n1\n", "--key cannot", "--key", "a")
         self.refuses("log", "1\n", "--separator applies only to CSV", "--separator", ";", suffix="")
 
@@ -398,7 +526,7 @@ class Repeats(Bulk):
         socket = self.relay("kv", lambda _, send: time.sleep(0.11) or send())
         code, shown = on_terminal(socket, "load", self.channel("kv"), self.file(lines_of(self.ROWS), ".jsonl"))
         self.assertEqual(code, DONE)
-        self.assertRegex(shown.decode(), r"\[#+-+\] +48 %, 2000 of 4100 rows.*\r\x1b\[KLoaded 4100 rows into")
+        self.assertRegex(shown.decode(), r"\[#+-+\] +48 %, 2000 of 4100 rows.*\r\x1b\[KLoaded 4100 rows into \w+: 3 kept, 4097 replaced")
 
 
 class CsvDump(Bulk):
@@ -420,7 +548,7 @@ class CsvDump(Bulk):
         rows = self.rows(name)
         self.assertEqual(rows[:2], [["_id", "id", "n", "photo", "s", "tags"], ["0000", "", "0", "", "", ""]])
         self.assertEqual(rows[-1], ["z", "own", "", '{"/":{"bytes":"AP8Q"}}', 'x,"\n', '["a"]'])
-        self.loads("doc", self.ctl("dump", name, "--csv"), documents)
+        self.loads("doc", self.ctl("dump", name, "--csv"), documents, warning='taken from "_id"')
 
     def test_other_values_have_one_column(self):
         self.assertEqual(

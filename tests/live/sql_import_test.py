@@ -98,6 +98,16 @@ class Files(unittest.TestCase):
             self.reads_people(PEOPLE.replace("\n", end))
         self.reads('name,city\r"a\r\nb","c\rd"', TEXTS, [["a\r\nb", "c\rd"]])
 
+    def test_stray_quotes(self):
+        for s in "\t|":
+            text = f'name{s}city\na{s}"b\nc{s}d"\n'
+            self.reads(text, TEXTS, [["a", f"b\nc{s}d"]], warning="line 2: a quote merged.*--no-quotes")
+            self.reads(text, TEXTS, [["a", '"b'], ["c", 'd"']], "--no-quotes")
+        self.reads('name\t"city\na\tb"\nc\td\n', None, [["c", "d"]], warning="line 1: a quote merged")
+        self.reads('name\tcity\n"a\tb"\t"c\nd"\n', TEXTS, [["a\tb", "c\nd"]])
+        for rows in ('a\t"b\n', 'a\t"b" c\n', '"a\tb\nc\td"\n'):
+            self.refuses("name\tcity\n" + rows, TEXTS, "line 2: .*--no-quotes")
+
     def test_encodings(self):
         for encoding in ("utf-8-sig", "utf-16", "utf-16-le", "utf-16-be"):
             self.reads_people(PEOPLE.encode(encoding))

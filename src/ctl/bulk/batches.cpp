@@ -30,6 +30,11 @@ Result<LoadInput> LoadInput::check(const LoadOptions& options, ChannelKind kind)
   if (options.csv) {
     PTWOP_TRY(CsvTable table, CsvTable::survey(options, kind, status));
     input.table_.emplace(std::move(table));
+  } else if (!options.jsonl) {
+    input.shape_ = detect_json_shape(options.file.source);
+    // Only in a log can an array be a row.
+    if (input.shape_ == JsonShape::either && kind == ChannelKind::log && options.whole_row)
+      input.shape_ = JsonShape::lines;
   }
   uint64_t rows = 0;
   const auto count = [&](const LoadBatch& batch) {
@@ -47,8 +52,19 @@ Result<void> LoadInput::read(const BatchVisitor& visit) const {
   return {};
 }
 
+Result<void> LoadInput::read_rows(const RowVisitor& visit) const {
+  if (table_) return table_->read(visit);
+  return shape_ == JsonShape::lines ? read_json_lines(options_.file.source, visit)
+                                    : read_json_array(options_.file.source, visit);
+}
+
+Error LoadInput::row_error(size_t line, uint64_t number, std::string_view what) const {
+  const std::string& path = options_.file.source.path;
+  if (shape_ == JsonShape::lines) return csv_error(path, line, what);
+  return wrong(fmt::format("{}, line {}, row {}: {}", path, line, number, what));
+}
+
 Result<LoadTotals> LoadInput::pass(bool checking, const BatchVisitor& visit) const {
-  const CsvSource& source = options_.file.source;
   LoadTotals totals;
   LoadBatch batch;
   const auto end_batch = [&] {
@@ -57,28 +73,32 @@ Result<LoadTotals> LoadInput::pass(bool checking, const BatchVisitor& visit) con
     return visit(std::exchange(batch, {}));
   };
 
-  std::optional<RowForm> form = table_ ? std::optional(table_->form()) : std::nullopt;
-  uint64_t seen = 0, arrays = 0;
+  std::optional<RowForm>& form = totals.form;
+  if (table_) form = table_->form();
+  std::optional<DuplicateFinder> keys;
+  if (checking && (kind_ == ChannelKind::kv || kind_ == ChannelKind::doc)) keys.emplace();
+  uint64_t seen = 0;
   // Returns "" for a row that is left out.
-  const auto operation_of = [&](json::Value row) -> Result<std::string> {
+  const auto operation_of = [&](size_t line, json::Value row) -> Result<std::string> {
     if (!form) {
       PTWOP_TRY(form, choose_row_form(row, options_, kind_));
     }
-    arrays += row.is(json::Kind::array) ? 1 : 0;
-    if (++seen <= options_.skip) return std::string();
+    if (seen <= options_.skip) return std::string();
     PTWOP_TRY(const RowEntry entry, entry_of_row(std::move(row), *form));
     if (entry.expires_ms != 0 && entry.expires_ms <= now_ms_) {
       ++totals.expired;
       return std::string();
     }
-    if (checking) PTWOP_CHECK(check_entry(entry, kind_));
+    if (checking) PTWOP_CHECK(check_entry(entry, kind_, options_.csv));
+    if (keys) keys->add(entry.key, line);
     std::string op = operation_text(entry, kind_);
     if (op.size() > kOperationBytesMax) return wrong("the row is larger than 4 MiB as JSON.");
     return op;
   };
   const RowVisitor add_row = [&](size_t line, json::Value row) -> Result<void> {
-    const auto op = operation_of(std::move(row));
-    if (!op) return csv_error(source.path, line, op.error().message);
+    ++seen;
+    const auto op = operation_of(line, std::move(row));
+    if (!op) return row_error(line, seen, op.error().message);
     if (op->empty()) return {};
     if (!batch.lines.empty() &&
         (batch.lines.size() == kLoadBatchRows || batch.ops.size() + op->size() > kLoadBatchBytes))
@@ -89,21 +109,33 @@ Result<LoadTotals> LoadInput::pass(bool checking, const BatchVisitor& visit) con
     return {};
   };
 
-  PTWOP_CHECK(table_ ? table_->read(add_row) : read_json_lines(source, add_row));
-  if (seen == 1 && arrays == 1 && !options_.whole_row)
-    return wrong(fmt::format(
-        "{} holds a single JSON array. Convert it to one row per line with `jq -c '.[]'`, or add "
-        "--whole-row to store it as one entry.",
-        source.path));
+  PTWOP_CHECK(read_rows(add_row));
+  if (keys) {
+    PTWOP_TRY(totals.duplicates, keys->find());
+  }
   if (!batch.lines.empty()) PTWOP_CHECK(end_batch());
   return totals;
 }
 
 std::vector<std::string> LoadInput::notes() const {
   std::vector<std::string> out = table_ ? table_->notes() : std::vector<std::string>();
+  const std::string& path = options_.file.source.path;
+  if (totals_.form && !totals_.form->warning.empty())
+    out.push_back(fmt::format("{}: {}", path, totals_.form->warning));
+  if (const Duplicates& found = totals_.duplicates; found.rows > 0)
+    out.push_back(fmt::format(
+        "{}, line {}: the key {} already occurred on line {}. A row replaces an earlier row "
+        "with the same key, which leaves {} of {} rows. To keep all, choose a unique "
+        "field with --key, or use a log channel.",
+        path, found.line, shown_cell(found.key), found.earlier_line, totals_.rows - found.rows,
+        totals_.rows));
+  if (shape_ == JsonShape::either && kind_ == ChannelKind::log && !options_.value)
+    out.push_back(
+        fmt::format("{}: its only line is an array, so each element is an entry. --whole-row "
+                    "stores the array as one entry.",
+                    path));
   if (totals_.expired > 0)
-    out.push_back(fmt::format("{}: expired rows are left out ({} in all).",
-                              options_.file.source.path, totals_.expired));
+    out.push_back(fmt::format("{}: expired rows are left out ({} in all).", path, totals_.expired));
   return out;
 }
 

@@ -9,6 +9,7 @@
 
 #include "base/bytes.h"
 #include "ctl/bulk/csv_table.h"
+#include "ctl/bulk/duplicates.h"
 
 namespace ptwop::ctl {
 
@@ -18,9 +19,11 @@ struct LoadBatch {
 };
 
 struct LoadTotals {
-  uint64_t rows = 0;     ///< Rows that are in a batch.
-  uint64_t expired = 0;  ///< Rows that were left out because they have expired.
-  Bytes digest;          ///< A hash of all batches.
+  uint64_t rows = 0;            ///< Rows that are in a batch.
+  uint64_t expired = 0;         ///< Rows that were left out because they have expired.
+  Bytes digest;                 ///< A hash of all batches.
+  Duplicates duplicates;        ///< Rows that replace an earlier row.
+  std::optional<RowForm> form;  ///< Unset for JSON without rows.
 };
 
 class LoadInput {
@@ -36,15 +39,19 @@ class LoadInput {
   const LoadTotals& totals() const { return totals_; }
   /// Warnings about how the input was understood.
   std::vector<std::string> notes() const;
+  /// An error about a row. In an array, where rows can share a line, it also has `number`, from 1.
+  Error row_error(size_t line, uint64_t number, std::string_view what) const;
 
  private:
   LoadInput(const LoadOptions& options, ChannelKind kind);
+  Result<void> read_rows(const RowVisitor& visit) const;
   Result<LoadTotals> pass(bool checking, const BatchVisitor& visit) const;
 
   const LoadOptions& options_;
   ChannelKind kind_;
   int64_t now_ms_;  ///< Decides in all passes which rows have expired.
   std::optional<CsvTable> table_;
+  JsonShape shape_ = JsonShape::lines;  ///< `either` is read as an array.
   LoadTotals totals_;
 };
 

@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "ctl/bulk/cells.h"
-#include "ctl/bulk/json_lines.h"
+#include "ctl/bulk/json_rows.h"
 #include "ctl/bulk/load_options.h"
 #include "ctl/bulk/row_form.h"
 #include "ctl/csv/import_layout.h"

@@ -32,12 +32,17 @@ void print_load_result(const Options& options, const LoadTotals& totals, const L
         "{} of {} rows were not added again, because a load of the same rows wrote them within the "
         "last day. To add all rows once more, give the load a new --label.",
         loader.repeated(), totals.rows));
+  const uint64_t replaced = totals.duplicates.rows;
   if (out.terminal() && !options.json)
-    return out.line(fmt::format("Loaded {} row{} into {}.", written, written == 1 ? "" : "s",
-                                clean(options.words[1].text)));
+    return out.line(fmt::format("Loaded {} row{} into {}{}.", written, written == 1 ? "" : "s",
+                                clean(options.words[1].text),
+                                replaced == 0 ? ""
+                                              : fmt::format(": {} kept, {} replaced by later rows",
+                                                            written - replaced, replaced)));
   std::string result;
   json::Writer writer(result);
   writer.object().key("written").number(written).key("repeated").number(loader.repeated());
+  if (replaced > 0) writer.key("replaced").number(replaced);
   writer.key("expired").number(totals.expired).key("at").string_or_null(loader.position());
   writer.end_object();
   out.line(result);

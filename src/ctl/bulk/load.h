@@ -1,4 +1,4 @@
-// `ptwopctl load`: checks a CSV or JSON Lines file, then writes its rows to a channel.
+// `ptwopctl load`: checks a CSV or JSON file, then writes its rows to a channel.
 #pragma once
 #include "ctl/options.h"
 #include "ctl/output.h"

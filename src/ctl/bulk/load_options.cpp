@@ -14,7 +14,7 @@ namespace {
 
 constexpr std::array kLoadFlags = {
     Flag{"--key", Takes::required, "COLUMN",
-         "The column or field that holds the key (default: key or id)"},
+         "The column, field or nested.field with the key (default: key or id)"},
     Flag{"--value", Takes::required, "COLUMN", "Store only this column or field"},
     Flag{"--whole-row", Takes::nothing, "",
          "Store each row as an object, even if it looks like a row of a dump"},
@@ -35,6 +35,10 @@ constexpr std::array kLoadFlags = {
     Flag{"--header-line", Takes::required, "N", "CSV: the headings are on line N"},
     Flag{"--no-header", Takes::nothing, "",
          "CSV: the first row is data, and the columns are c1, c2 and so on"},
+    Flag{"--no-quotes", Takes::nothing, "",
+         "CSV: double quotes are ordinary text, as in many TSV files"},
+    Flag{"--quotes", Takes::nothing, "",
+         "CSV: double quotes enclose cells, even cells that look like rows"},
     Flag{"--ignore-extra", Takes::nothing, "", "CSV: leave out cells under an empty heading"},
     Flag{"--as-is", Takes::nothing, "", "CSV: keep empty rows, repeated headings and padding"},
 };
@@ -58,7 +62,6 @@ Result<LoadOptions> parse_load_options(const Options& options) {
   load.all_text = options.value_as == ValueAs::text;
   std::string csv_only = load.all_text ? "--text" : "";
   std::vector<std::string> shared = {"FILE", ""};  // for the parser of `.import`'s options
-  bool jsonl = false;
   for (const auto& [name, value] : options.command_flags) {
     if (name == "--key") {
       load.key = value;
@@ -69,7 +72,7 @@ Result<LoadOptions> parse_load_options(const Options& options) {
     } else if (name == "--whole-row") {
       load.whole_row = true;
     } else if (name == "--jsonl") {
-      jsonl = true;
+      load.jsonl = true;
     } else if (name == "--missing") {
       load.missing = value;
       csv_only = name;
@@ -86,9 +89,9 @@ Result<LoadOptions> parse_load_options(const Options& options) {
   load.file.source.path = options.words[2].text;
 
   const std::string path = lower(load.file.source.path);
-  if (jsonl && options.csv)
+  if (load.jsonl && options.csv)
     return wrong(fmt::format("--jsonl and {} cannot be combined.", csv_flag(options)));
-  load.csv = options.csv || (!jsonl && (path.ends_with(".csv") || path.ends_with(".tsv")));
+  load.csv = options.csv || (!load.jsonl && (path.ends_with(".csv") || path.ends_with(".tsv")));
   if (!load.csv && !csv_only.empty())
     return wrong(fmt::format("{} applies only to CSV. If the input is CSV, add --csv.", csv_only));
   if (load.value && load.whole_row) return wrong("--value and --whole-row cannot be combined.");

@@ -92,8 +92,9 @@ int Loader::report_batch(const Result<Answer>& answer) const {
   if (says(answer, Code::overflow)) {
     const std::vector<size_t>& lines = in_flight_.front().lines;
     const auto op = static_cast<size_t>(member_integer(member(answer->body, "data"), "op"));
-    complain(csv_error(options_.file.source.path, lines[op < lines.size() ? op : 0],
-                       "the counter would leave the range of 64-bit integers.")
+    complain(input_
+                 .row_error(lines[op < lines.size() ? op : 0], options_.skip + done_ + op + 1,
+                            "the counter would leave the range of 64-bit integers.")
                  .message);
     note(fmt::format("{} Correct the row, and continue with --skip {}.", rows_so_far(),
                      options_.skip + done_));

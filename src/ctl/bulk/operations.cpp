@@ -5,6 +5,8 @@
 #include <algorithm>
 
 #include "base/limits.h"
+#include "ctl/bulk/field_path.h"
+#include "ctl/text.h"
 #include "ctl/values.h"
 #include "ipld/dag_json.h"
 
@@ -23,12 +25,16 @@ size_t nesting_depth(const json::Value& value) {
 }
 
 Result<std::string> key_of_row(const json::Value& row, const std::string& field) {
-  const json::Value& key = member(row, field);
-  if ((key.is(json::Kind::string) || key.is(json::Kind::integer)) && !key.text.empty())
-    return key.text;
-  const bool missing = key.is(json::Kind::null) || key.is(json::Kind::string);
-  return wrong(fmt::format("the key in {} is {}.", shown_cell(field),
-                           missing ? "missing or empty" : "not a string or a 64-bit integer"));
+  const json::Value* const key = find_field(row, field);
+  if (!key || key->is(json::Kind::null) || (key->is(json::Kind::string) && key->text.empty()))
+    return wrong(fmt::format("the key in {} is missing or empty.", shown_cell(field)));
+  if (key->is(json::Kind::string) || key->is(json::Kind::integer)) return key->text;
+  if (!key->members.empty())
+    return wrong(fmt::format("the key in {} is an object. Choose a field of it, as in --key {}.",
+                             shown_cell(field),
+                             shell_quoted(clean(field + '.' + key->members[0].name))));
+  return wrong(
+      fmt::format("the key in {} is not a string or a 64-bit integer.", shown_cell(field)));
 }
 
 }  // namespace
@@ -53,28 +59,30 @@ Result<RowEntry> entry_of_row(json::Value row, const RowForm& form) {
     entry.expires_ms = expiry.integer;
   }
   if (!form.value) {
-    std::erase_if(row.members, [&](const json::Member& field) { return field.name == form.key; });
+    if (form.key) take_field(row, *form.key);
     entry.value = std::move(row);
     return entry;
   }
-  const auto value = std::ranges::find(row.members, *form.value, &json::Member::name);
-  if (value == row.members.end())
-    return wrong(fmt::format("it has no field {}.", shown_cell(*form.value)));
-  entry.value = std::move(value->value);
+  auto value = take_field(row, *form.value);
+  if (!value) return wrong(fmt::format("it has no field {}.", shown_cell(*form.value)));
+  entry.value = std::move(*value);
   return entry;
 }
 
-Result<void> check_entry(const RowEntry& entry, ChannelKind kind) {
+Result<void> check_entry(const RowEntry& entry, ChannelKind kind, bool from_csv) {
   if (entry.key.size() > limits::kKeyBytesMax)
     return wrong("the key is longer than the limit of 1 KiB.");
   if (kind == ChannelKind::count && !entry.value.is(json::Kind::integer))
     return wrong("the amount to add must be a 64-bit integer.");
-  if (kind == ChannelKind::doc && (!entry.value.is(json::Kind::object) || entry.value.find("/")))
-    return wrong("a document must be an object, and cannot have the field \"/\".");
   if (nesting_depth(entry.value) > kBatchValueDepthMax)
     return wrong(fmt::format("the value has more than {} levels.", kBatchValueDepthMax));
-  PTWOP_TRY(const Bytes encoded, ipld::cbor_from_json(entry.value));
-  if (encoded.size() > limits::kValueBytesMax)
+  const auto encoded = ipld::cbor_from_json(entry.value);
+  if (!encoded)
+    return wrong(encoded.error().message +
+                 (from_csv ? " --type COLUMN=text stores a column's JSON as text." : ""));
+  if (kind == ChannelKind::doc && (!entry.value.is(json::Kind::object) || entry.value.find("/")))
+    return wrong("a document must be an object, and cannot be bytes or a link.");
+  if (encoded->size() > limits::kValueBytesMax)
     return wrong("the value is larger than the limit of 900 KiB.");
   return {};
 }

@@ -6,6 +6,7 @@
 #include <array>
 
 #include "base/bytes.h"
+#include "ctl/bulk/field_path.h"
 #include "ctl/values.h"
 
 namespace ptwop::ctl {
@@ -36,10 +37,10 @@ bool has_dumped_fields(const FieldNames& names, const std::optional<std::string>
   if (!has_field(names, "value")) return false;
   if (!key) return listed && has_field(names, "id") && names.size() == 4;
   constexpr std::array<std::string_view, 4> kListed = {"writer", "time_ms", "version", "conflict"};
-  return std::ranges::all_of(names, [&](std::string_view name) {
-    return name == *key || name == "value" || name == "expires_ms" ||
-           (listed && std::ranges::find(kListed, name) != kListed.end());
-  });
+  return has_field(names, *key) && std::ranges::all_of(names, [&](std::string_view name) {
+           return name == *key || name == "value" || name == "expires_ms" ||
+                  (listed && std::ranges::find(kListed, name) != kListed.end());
+         });
 }
 
 Result<std::string> default_key(const FieldNames& names, ChannelKind kind) {
@@ -53,15 +54,26 @@ Result<std::string> default_key(const FieldNames& names, ChannelKind kind) {
                   listed_fields(names)));
 }
 
-}  // namespace
+std::string key_choice_warning(FieldNames names, std::string_view chosen) {
+  std::erase_if(names, [&](std::string_view name) {
+    return name == chosen || !(underscores_before("key", name) || underscores_before("id", name));
+  });
+  if (names.empty()) return "";
+  return fmt::format("the key is taken from {}, but {} could also be the key. Choose with --key.",
+                     shown_cell(chosen), listed_fields(names));
+}
 
-Result<RowForm> choose_row_form(const FieldNames& names, const LoadOptions& options,
-                                ChannelKind kind, bool may_be_dump) {
+/// `row` is the first row of a JSON file, and null for CSV.
+Result<RowForm> form_of_fields(const FieldNames& names, const json::Value& row,
+                               const LoadOptions& options, ChannelKind kind, bool may_be_dump) {
   RowForm form{options.key, options.value};
   for (const auto& name : {form.key, form.value})
-    if (name && !has_field(names, *name)) return no_such_field(*name, names);
+    if (name && !has_field(names, *name) && !find_field(row, *name))
+      return no_such_field(*name, names);
   if (!form.key && kind != ChannelKind::log) {
     PTWOP_TRY(form.key, default_key(names, kind));
+    form.warning = key_choice_warning(names, *form.key);
+    if (member(row, *form.key).find("$oid")) *form.key += ".$oid";  // as mongoexport writes IDs
   }
   if (form.value) return form;
   if (kind == ChannelKind::count && !has_field(names, "value"))
@@ -74,12 +86,19 @@ Result<RowForm> choose_row_form(const FieldNames& names, const LoadOptions& opti
   return form;
 }
 
+}  // namespace
+
+Result<RowForm> choose_row_form(const FieldNames& names, const LoadOptions& options,
+                                ChannelKind kind, bool may_be_dump) {
+  return form_of_fields(names, {}, options, kind, may_be_dump);
+}
+
 Result<RowForm> choose_row_form(const json::Value& row, const LoadOptions& options,
                                 ChannelKind kind) {
   if (kind != ChannelKind::log && !row.is(json::Kind::object))
-    return wrong("each line must hold one JSON object. Convert a JSON array with `jq -c '.[]'`.");
-  return choose_row_form(field_names(row), options, kind,
-                         kind != ChannelKind::doc || member(row, "value").is(json::Kind::object));
+    return wrong("each row must be a JSON object. Convert lines of arrays with `jq -c '.[]'`.");
+  return form_of_fields(field_names(row), row, options, kind,
+                        kind != ChannelKind::doc || member(row, "value").is(json::Kind::object));
 }
 
 bool is_dumped_row(const json::Value& row, const RowForm& form) {
@@ -92,8 +111,9 @@ std::optional<size_t> underscores_before(std::string_view name, std::string_view
 }
 
 Error no_such_field(std::string_view name, const FieldNames& names) {
-  return wrong(fmt::format("no field is called {}. The fields are: {}.", shown_cell(name),
-                           listed_fields(names)));
+  return wrong(fmt::format(
+      "no field is called {}. The fields are: {}.{}", shown_cell(name), listed_fields(names),
+      name.ends_with('.') ? " In a shell, put a name with $ in single quotes." : ""));
 }
 
 }  // namespace ptwop::ctl

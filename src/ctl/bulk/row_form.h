@@ -18,13 +18,15 @@ struct RowForm {
   std::optional<std::string> key;    ///< The field with the key; none for a log.
   std::optional<std::string> value;  ///< The field with the value; none: all fields but the key.
   bool dumped = false;               ///< Rows are entries as `dump` and the listings print them.
+  std::string warning;               ///< Set if the key was chosen among several fields.
 };
 
 /// Chooses by the options and the headings of a CSV file. Without `may_be_dump`, a field named
 /// `value` is like any other. Errors name the remedy.
 Result<RowForm> choose_row_form(const FieldNames& names, const LoadOptions& options,
                                 ChannelKind kind, bool may_be_dump);
-/// Chooses by the options and the first row of a JSON Lines file.
+/// Chooses by the options and the first row of a JSON file. The fields may be nested
+/// (field_path.h).
 Result<RowForm> choose_row_form(const json::Value& row, const LoadOptions& options,
                                 ChannelKind kind);
 /// Whether the row has the fields of a dumped entry, and no others.

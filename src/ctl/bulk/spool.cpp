@@ -6,7 +6,6 @@
 #include <unistd.h>
 
 #include <cerrno>
-#include <cstdlib>
 #include <cstring>
 
 #include "ctl/progress.h"
@@ -15,33 +14,25 @@
 namespace ptwop::ctl {
 namespace {
 
-Result<files::Fd> copy_to_temporary_file(int from, const std::string& name) {
-  const char* const chosen = std::getenv("TMPDIR");
-  const std::string folder = chosen && *chosen ? chosen : "/var/tmp";  // /tmp may be in memory
-  const auto cannot_copy = [&] {
-    return wrong(fmt::format("{} cannot be copied to {}: {}. Set TMPDIR to another folder.", name,
-                             folder, std::strerror(errno)));
-  };
-  std::string path = folder + "/ptwopctl-XXXXXX";
-  files::Fd copy(::mkostemp(path.data(), O_CLOEXEC));
-  if (!copy || ::unlink(path.c_str()) != 0) return cannot_copy();
+Result<ScratchFile> copy_to_temporary_file(int from, const std::string& name) {
+  PTWOP_TRY(ScratchFile copy, ScratchFile::create());
   StatusLine status(::isatty(from) != 1);
-  std::string chunk(size_t{64} << 10, '\0');
-  for (uint64_t total = 0;;) {
-    const ssize_t size = ::read(from, chunk.data(), chunk.size());
-    if (size == 0) return copy;
+  Bytes chunk(SourceReader::kChunkBytes, '\0');
+  for (size_t filled = 0;;) {
+    const ssize_t size = ::read(from, chunk.data() + filled, chunk.size() - filled);
     if (size < 0 && errno == EINTR) continue;
     if (size < 0) return wrong(fmt::format("{} cannot be read: {}.", name, std::strerror(errno)));
-    if (!files::write_all(copy.get(), {chunk.data(), static_cast<size_t>(size)}))
-      return cannot_copy();
-    total += static_cast<uint64_t>(size);
-    status.show(fmt::format("reading: {} MiB", total >> 20));
+    filled += static_cast<size_t>(size);
+    if (size == 0 || filled == chunk.size())
+      PTWOP_CHECK(copy.append(chunk.substr(0, std::exchange(filled, 0))));
+    if (size == 0) return copy;
+    status.show(fmt::format("reading: {} MiB", (copy.chunks() * chunk.size()) >> 20));
   }
 }
 
 }  // namespace
 
-Result<files::Fd> spool_if_needed(CsvSource& source, bool standard_input) {
+Result<void> spool_if_needed(CsvSource& source, bool standard_input) {
   files::Fd opened;
   if (standard_input) {
     source.path = "standard input";
@@ -50,12 +41,12 @@ Result<files::Fd> spool_if_needed(CsvSource& source, bool standard_input) {
     opened = files::Fd(::open(source.path.c_str(), O_RDONLY | O_CLOEXEC));
     if (!opened || ::fstat(opened.get(), &info) != 0)
       return wrong(fmt::format("{} cannot be opened: {}.", source.path, std::strerror(errno)));
-    if (S_ISREG(info.st_mode)) return files::Fd();
+    if (S_ISREG(info.st_mode)) return {};
   }
-  PTWOP_TRY(files::Fd copy,
+  PTWOP_TRY(ScratchFile copy,
             copy_to_temporary_file(standard_input ? STDIN_FILENO : opened.get(), source.path));
-  source.copy = fmt::format("/proc/self/fd/{}", copy.get());
-  return copy;
+  source.copy = std::make_shared<ScratchFile>(std::move(copy));
+  return {};
 }
 
 }  // namespace ptwop::ctl

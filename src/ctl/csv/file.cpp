@@ -29,10 +29,9 @@ constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
 }  // namespace
 
 Result<CsvFile> CsvFile::open(const CsvSource& source, CsvFormat format) {
-  auto input = files::Input::open(source.readable_path());
-  if (!input) return wrong(input.error().message + '.');
-  CsvFile file(std::move(*input), source.path, format);
-  PTWOP_TRY(const std::string chunk, file.read_chunk());
+  PTWOP_TRY(SourceReader input, SourceReader::open(source));
+  CsvFile file(std::move(input), source.path, format);
+  PTWOP_TRY(const std::string chunk, file.file_.next());
   for (const BinaryFormat& binary : kBinaryFormats)
     if (chunk.starts_with(binary.signature))
       return wrong(fmt::format("{} is {}.", source.path, binary.message));
@@ -64,17 +63,9 @@ Result<std::optional<CsvRow>> CsvFile::next() {
     }
     if (undecodable_) return csv_error(path_, reader_.line(), undecodable_->message);
     if (ended_) return row;
-    PTWOP_TRY(const std::string chunk, read_chunk());
+    PTWOP_TRY(const std::string chunk, file_.next());
     decode(chunk);
   }
-}
-
-Result<std::string> CsvFile::read_chunk() {
-  std::string chunk(64 << 10, '\0');
-  const auto size = file_.read(chunk.data(), chunk.size());
-  if (!size) return wrong(size.error().message + '.');
-  chunk.resize(*size);
-  return chunk;
 }
 
 /// Passes a chunk to the parser. An empty chunk is the end of the file.

@@ -3,19 +3,11 @@
 #include <optional>
 #include <string>
 
-#include "base/files.h"
 #include "ctl/csv/reader.h"
+#include "ctl/csv/source.h"
 #include "ctl/decode.h"
 
 namespace ptwop::ctl {
-
-struct CsvSource {
-  std::string path;
-  std::optional<std::string> encoding;  ///< A name for iconv. Default: UTF-8 or UTF-16, detected.
-  std::string copy;  ///< If set, this file is read, and `path` only names the source in messages.
-
-  const std::string& readable_path() const { return copy.empty() ? path : copy; }
-};
 
 class CsvFile {
  public:
@@ -25,12 +17,11 @@ class CsvFile {
   Result<std::optional<CsvRow>> next();
 
  private:
-  CsvFile(files::Input file, std::string path, CsvFormat format)
+  CsvFile(SourceReader file, std::string path, CsvFormat format)
       : file_(std::move(file)), path_(std::move(path)), reader_(format) {}
-  Result<std::string> read_chunk();
   void decode(std::string_view chunk);
 
-  files::Input file_;
+  SourceReader file_;
   std::string path_;
   std::optional<Transcoder> transcoder_;
   Decoder decoder_{Decoder::Mode::verbatim};

@@ -18,7 +18,7 @@ constexpr std::string_view kImportHelp =
 Adds the rows of a CSV file to a table. A new table gets one TEXT column per heading. For an
 existing table, headings are matched to columns by name; without headings, cells go by position.
 Empty rows are left out. In a numeric column, an empty cell becomes NULL and 1.234,5 or 1,234.5
-becomes a number; other text is refused if it contains a digit. All other cells stay unchanged.
+becomes a number; other text stays text, with a warning. All other cells stay unchanged.
 
 The whole file is checked before anything is written, and an ambiguous file is refused. Rows are
 then written in several transactions. If one fails, the error shows the command that continues.
@@ -28,6 +28,8 @@ then written in several transactions. If one fails, the error shows the command 
   --header          the file has headings, even if they differ from the column names
   --header-line N   the headings are on line N; the lines above are skipped
   --no-header       the first row is data; a new table gets the columns c1, c2, ...
+  --no-quotes       double quotes are ordinary text, as in many TSV files
+  --quotes          double quotes enclose cells (default), even cells that look like rows
   --ignore-extra    leave out cells whose heading is not a column of the table
   --decimal MARK    point or comma: the decimal mark in numeric columns (default: detected)
   --skip N          leave out the first N rows; with --header, N rows below the headings
@@ -95,6 +97,8 @@ Result<ImportOptions> parse_import_options(std::span<const std::string> words) {
       header = true;
     else if (word == "--no-header")
       no_header = true;
+    else if (word == "--quotes" || word == "--no-quotes")
+      options.quotes = word == "--quotes";
     else if (word == "--ignore-extra")
       options.ignore_extra = true;
     else if (word == "--as-is")
@@ -128,6 +132,7 @@ std::string import_command(const ImportOptions& options) {
     out += fmt::format(" --header-line {}", options.header_line);
   else if (options.header)
     out += *options.header ? " --header" : " --no-header";
+  if (options.quotes) out += *options.quotes ? " --quotes" : " --no-quotes";
   if (options.ignore_extra) out += " --ignore-extra";
   if (options.decimal) out += *options.decimal == '.' ? " --decimal point" : " --decimal comma";
   if (options.as_is) out += " --as-is";

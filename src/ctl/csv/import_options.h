@@ -15,7 +15,7 @@ struct ImportOptions {
   CsvSource source;
   std::string table;  ///< Empty if the rows are for `ptwopctl load`.
   std::optional<char> separator, decimal;
-  std::optional<bool> header;
+  std::optional<bool> header, quotes;
   size_t header_line = 0;  ///< From 1; 0 if unset.
   uint64_t skip = 0;
   bool ignore_extra = false, as_is = false;

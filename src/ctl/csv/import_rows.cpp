@@ -20,13 +20,16 @@ bool is_totals_label(std::string_view cell) {
 Result<ImportRows> ImportRows::open(const ImportOptions& options, const ImportLayout& layout) {
   PTWOP_TRY(CsvFile file, CsvFile::open(options.source, layout.format));
   if (layout.header) PTWOP_CHECK(file.next());
-  return ImportRows(std::move(file), options, layout);
+  ImportRows rows(std::move(file), options, layout);
+  if (layout.header) rows.count_if_merged(*layout.header);
+  return rows;
 }
 
 Result<std::optional<CsvRow>> ImportRows::next() {
   for (;;) {
     PTWOP_TRY(auto row, file_.next());
     if (!row) return row;
+    count_if_merged(*row);
     if (++position_ <= layout_.skip) continue;
     if (!options_.as_is && is_empty_row(*row)) {
       if (empty_rows_++ == 0) first_empty_line_ = row->line;
@@ -72,6 +75,10 @@ Result<void> ImportRows::check_width(const CsvRow& row) {
     width_line_ = row.line;
   }
   if (cells == width_) return {};
+  if (row.line == first_merged_line_)
+    return refuse(row,
+                  "a quote joins several lines into a row of the wrong width. If quotes are "
+                  "ordinary text in this file, add --no-quotes.");
   const std::string expected =
       width_ != fields ? fmt::format("line {} has {}", width_line_, width_)
       : layout_.header ? fmt::format("the header on line {} has {}", layout_.header->line, fields)
@@ -81,6 +88,20 @@ Result<void> ImportRows::check_width(const CsvRow& row) {
                                  "contains it in double quotes, or set another with --separator.",
                                  cells, cells == 1 ? "" : "s", expected,
                                  separator_name(layout_.format.separator)));
+}
+
+/// Files with tabs or pipes are often written without quoting. Two stray quotes in one column then
+/// join their lines into a row of the right width, with a whole row's separators in one cell.
+void ImportRows::count_if_merged(const CsvRow& row) {
+  if (!row.quoted || options_.quotes.has_value()) return;
+  const char separator = layout_.format.separator;
+  if ((separator == ',' || separator == ';') && !lower(options_.source.path).ends_with(".tsv"))
+    return;
+  const bool merged = std::ranges::any_of(row.cells, [&](const std::string& cell) {
+    return cell.find_first_of("\r\n") != cell.npos &&
+           std::ranges::count(cell, separator) + 1 >= std::ssize(row.cells);
+  });
+  if (merged && merged_rows_++ == 0) first_merged_line_ = row.line;
 }
 
 bool ImportRows::repeats_header(const CsvRow& row) const {
@@ -105,6 +126,11 @@ std::vector<std::string> ImportRows::notes() const {
     warn(first_empty_line_,
          fmt::format("this empty row was left out ({} in all). --as-is keeps empty rows.",
                      empty_rows_));
+  if (merged_rows_ > 0)
+    warn(first_merged_line_,
+         fmt::format("a quote merged several lines into this row ({} in all). If they are separate "
+                     "rows, {} with --no-quotes. --quotes confirms that they are one.",
+                     merged_rows_, options_.redo()));
   if (totals_line_ != 0)
     warn(totals_line_, "the last row looks like a row of totals, and was imported as data.");
   return out;

@@ -25,15 +25,16 @@ class ImportRows {
   ImportRows(CsvFile file, const ImportOptions& options, const ImportLayout& layout)
       : file_(std::move(file)), options_(options), layout_(layout) {}
   Result<void> check_width(const CsvRow& row);
+  void count_if_merged(const CsvRow& row);
   bool repeats_header(const CsvRow& row) const;
   Error refuse(const CsvRow& row, const std::string& what) const;
 
   CsvFile file_;
   const ImportOptions& options_;
   const ImportLayout& layout_;
-  uint64_t position_ = 0, empty_rows_ = 0;
+  uint64_t position_ = 0, empty_rows_ = 0, merged_rows_ = 0;
   size_t width_ = 0, width_line_ = 0;  ///< The first data row's number of cells, and its line.
-  size_t first_empty_line_ = 0;
+  size_t first_empty_line_ = 0, first_merged_line_ = 0;
   /// The line of the last row returned if it looks like a row of totals, else 0.
   size_t totals_line_ = 0;
 };

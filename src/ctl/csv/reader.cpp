@@ -7,6 +7,13 @@
 #include "ctl/values.h"
 
 namespace ptwop::ctl {
+namespace {
+
+Error quote_error(const std::string& what) {
+  return wrong(what + " If quotes are ordinary text in this file, add --no-quotes.");
+}
+
+}  // namespace
 
 std::string separator_name(char separator) {
   switch (separator) {
@@ -42,7 +49,7 @@ Result<std::optional<CsvRow>> CsvReader::next() {
   }
   if (!finished_ || !in_row_) return std::optional<CsvRow>();
   if (state_ == State::quoted)
-    return wrong(
+    return quote_error(
         fmt::format("line {}: a quote is opened on this line and never closed.", quote_line_));
   return std::optional(end_row());
 }
@@ -59,7 +66,7 @@ Result<void> CsvReader::take(char c) {
     end_cell();
   } else if (state_ == State::cell_start && padding) {
     indented_ = true;
-  } else if (state_ == State::cell_start && c == '"') {
+  } else if (state_ == State::cell_start && c == '"' && format_.quotes) {
     state_ = State::quoted;
     row_.quoted = true;
     quote_line_ = line_;
@@ -76,7 +83,7 @@ Result<void> CsvReader::take(char c) {
   } else if (padding) {
     state_ = State::after_padding;
   } else {
-    return wrong(
+    return quote_error(
         fmt::format("line {}: there is text between a closing quote{} and the next {}. Inside "
                     "quotes, write a quote as \"\".",
                     quote_line_, line_ == quote_line_ ? "" : fmt::format(" (on line {})", line_),
@@ -84,7 +91,7 @@ Result<void> CsvReader::take(char c) {
   }
   if (row_bytes_ + cell_.size() <= kRowBytesMax) return {};
   if (state_ == State::quoted)
-    return wrong(
+    return quote_error(
         fmt::format("line {}: a quote is opened on this line and not closed within 1 MiB, the size "
                     "limit of a row.",
                     quote_line_));

@@ -14,6 +14,7 @@ struct CsvFormat {
   char separator = ',';
   bool trim = false;      ///< Drops the spaces around cells. Spaces inside quotes always stay.
   size_t first_line = 1;  ///< Earlier lines are skipped without being parsed.
+  bool quotes = true;     ///< If false, a double quote is an ordinary character.
 };
 
 struct CsvRow {

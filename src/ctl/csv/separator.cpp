@@ -31,12 +31,13 @@ bool has_separator(const CsvRow& row) { return row.cells.size() > 1; }
 
 /// Reads with `trim` if the first row that has separators is written as `a, b, c`.
 Result<CsvSample> sample_with(char separator, size_t first_line, const ImportOptions& options) {
+  const bool quotes = options.quotes.value_or(true);
   if (!options.as_is) {
-    PTWOP_TRY(CsvSample sample, read_sample(options.source, {separator, true, first_line}));
+    PTWOP_TRY(CsvSample sample, read_sample(options.source, {separator, true, first_line, quotes}));
     const auto first = std::ranges::find_if(sample.rows, has_separator);
     if (first != sample.rows.end() && is_padded(*first)) return sample;
   }
-  return read_sample(options.source, {separator, false, first_line});
+  return read_sample(options.source, {separator, false, first_line, quotes});
 }
 
 /// The separator that a first line such as `sep=;` declares for Excel.

@@ -1,0 +1,109 @@
+#include "ctl/bulk/json_rows.h"
+
+#include <fmt/format.h>
+
+#include <utility>
+
+#include "base/limits.h"
+#include "ctl/bulk/text_cursor.h"
+#include "ctl/values.h"
+
+namespace ptwop::ctl {
+namespace {
+
+/// The text of a row, and where it begins. The text is cut off once it is too long.
+struct RowText {
+  size_t line, indent;
+  std::string text;
+
+  bool too_long() const { return text.size() > limits::kRequestBytesMax; }
+};
+
+RowText take_line(TextCursor& in) {
+  RowText row{in.line(), in.indent()};
+  while (!row.too_long() && in.more() && in.peek() != '\n') row.text += in.take();
+  return row;
+}
+
+/// Takes the text before the comma or bracket that ends an element, without validating it.
+RowText take_element(TextCursor& in) {
+  in.skip_blanks();
+  RowText row{in.line(), in.indent()};
+  int depth = 0;
+  for (bool quoted = false, escaped = false; !row.too_long() && in.more(); row.text += in.take()) {
+    const char c = in.peek();
+    if (quoted ? c == '\n' : depth <= 0 && (c == ',' || c == ']')) break;
+    if (c == '"' && !escaped) quoted = !quoted;
+    escaped = quoted && !escaped && c == '\\';
+    if (!quoted && (c == '[' || c == '{')) ++depth;
+    if (!quoted && (c == ']' || c == '}')) --depth;
+  }
+  return row;
+}
+
+Result<json::Value> parse_row(const TextCursor& in, const RowText& row, std::string_view advice) {
+  PTWOP_CHECK(in.status());
+  if (row.too_long())
+    return csv_error(in.path(), row.line,
+                     fmt::format("the row does not end within 4 MiB.{}", advice));
+  auto value = json::parse(row.text, kDepthMax, row.line);
+  if (value) return value;
+  // On the row's first line, the parser counts columns from the start of the row.
+  std::string message = value.error().message;
+  const std::string label = fmt::format("JSON: line {}, column ", row.line);
+  if (const size_t at = message.find(label); at != std::string::npos) {
+    size_t digits = 0;
+    const size_t column = std::stoul(message.substr(at + label.size()), &digits);
+    message.replace(at + label.size(), digits, std::to_string(row.indent + column));
+  }
+  return wrong(fmt::format("{}: {}{}", in.path(), message, advice));
+}
+
+/// If the very first line is bad, the file is probably in another format.
+std::string_view format_advice(std::string_view line) {
+  if (line.starts_with("\x1f\x8b")) return " Decompress the file first.";
+  if (line.starts_with('[')) return " If the input is one JSON array, leave out --jsonl.";
+  if (!line.starts_with('{')) return " If the input is CSV, add --csv.";
+  return line.ends_with('}') ? "" : " Each line must hold one row, as `jq -c` prints them.";
+}
+
+}  // namespace
+
+JsonShape detect_json_shape(const CsvSource& source) {
+  TextCursor in(source);
+  if (!in.skip_blanks() || in.peek() != '[') return JsonShape::lines;
+  const RowText first = take_line(in);
+  if (first.too_long()) return JsonShape::array;
+  if (!in.skip_blanks()) return JsonShape::either;
+  return json::valid(first.text) ? JsonShape::lines : JsonShape::array;
+}
+
+Result<void> read_json_lines(const CsvSource& source, const RowVisitor& visit) {
+  TextCursor in(source);
+  for (bool first = true; in.skip_blanks(); first = false) {
+    const RowText row = take_line(in);
+    PTWOP_TRY(json::Value value, parse_row(in, row, first ? format_advice(row.text) : ""));
+    PTWOP_CHECK(visit(row.line, std::move(value)));
+  }
+  return in.status();
+}
+
+Result<void> read_json_array(const CsvSource& source, const RowVisitor& visit) {
+  TextCursor in(source);
+  in.skip('[');
+  for (bool first = true; !in.skip(']'); first = false) {
+    PTWOP_CHECK(in.status());
+    if (!first && !in.skip(','))
+      return csv_error(source.path, in.line(),
+                       "the array has no closing bracket. Check whether the input is complete.");
+    const RowText row = take_element(in);
+    const bool extra_comma = row.text.empty() && in.more();
+    PTWOP_TRY(json::Value value, parse_row(in, row, extra_comma ? " Remove the extra comma." : ""));
+    PTWOP_CHECK(visit(row.line, std::move(value)));
+  }
+  if (!in.skip_blanks()) return in.status();
+  return csv_error(source.path, in.line(),
+                   "there is text after the array. Convert several arrays with `jq -c '.[]'`.");
+}
+
+}  // namespace ptwop::ctl
