@@ -6,6 +6,7 @@ import dataclasses
 import json
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 import sys
@@ -38,6 +39,15 @@ PEEWEE_CORE = (
     "sql",
     "transactions",
 )  # As listed in its tests/__init__.py.
+DJANGO = "django==5.2.20"
+# The folders of Django's tests that cover the ORM, transactions, fixtures, migrations and the backend.
+DJANGO_MODULES = """
+    aggregation* annotations backends basic bulk_create composite_pk constraints custom_columns custom_lookups custom_pk datatypes dates
+    datetimes db_functions db_utils defer* delete* expressions* extra_regress field_defaults filtered_relation fixtures* force_insert_update
+    foreign_object generic_relations* get_or_create indexes inspectdb introspection lookup m2m_* many_to_* migration_test_data_persistence
+    migrations model_fields model_inheritance* model_regress multiple_database null_* one_to_one or_lookups ordering prefetch_related queries
+    raw_query schema select_for_update select_related* serializers timezones transaction* update*
+""".split()
 
 
 def from_pypi(package):
@@ -78,7 +88,8 @@ def from_debian(python, folder):
 class Suite:
     title: str
     download: object  # None if the installed package contains its tests.
-    arguments: tuple
+    arguments: tuple = ()
+    packages: tuple = PACKAGES
 
 
 SUITES = {
@@ -98,6 +109,7 @@ SUITES = {
         from_pypi(SQLITE_UTILS),
         ("tests", "--ignore-glob=tests/test_cli*", "--ignore=tests/test_docs.py"),
     ),
+    "django": Suite("Django 5.2.20, database tests", from_pypi(DJANGO), packages=(DJANGO,)),
 }
 
 
@@ -118,8 +130,29 @@ def unpack(name, python, folder):
     return folder / top
 
 
-def run(name, python, on_daemon, extra=()):
-    """Returns the outcome of each test, by name. pytest's progress goes to standard error."""
+def commands(name, source, folder, on_daemon, modules):
+    """Yields Python's arguments for each process of the suite."""
+    if name == "django":  # One process per module, because every test checks the foreign keys of all installed tables.
+        for module in modules or sorted(path.name for pattern in DJANGO_MODULES for path in (source / "tests").glob(pattern)):
+            yield ["tests/runtests.py", "--settings=django_settings", "--noinput", "--parallel=1", module]
+    else:
+        arguments = [argument.format(driver="ptwop" if on_daemon else "pysqlite") for argument in SUITES[name].arguments]
+        yield [
+            "-m",
+            "pytest",
+            "-p",
+            "ptwop_plugin",
+            "-q",
+            "--tb=line",
+            "--no-summary",
+            "--maxfail=0",
+            f"--basetemp={folder}/tests",
+            *arguments,
+        ]
+
+
+def run(name, python, on_daemon, modules):
+    """Returns the outcome of each test, by name. Progress goes to standard error."""
     with contextlib.ExitStack() as stack:
         folder = fixtures.temporary_folder(stack)
         environment = {key: value for key, value in os.environ.items() if not key.startswith("PTWOP_")}
@@ -128,50 +161,38 @@ def run(name, python, on_daemon, extra=()):
             daemon = stack.enter_context(Daemon(folder / "daemon"))
             daemon.call("channel.create", name="suites", type="sql")
             environment["PTWOP_SOCKET"] = str(daemon.socket_path)
-        arguments = [argument.format(driver="ptwop" if on_daemon else "pysqlite") for argument in SUITES[name].arguments]
         print(f"{name} with {'ptwop.dbapi' if on_daemon else 'sqlite3'}:", file=sys.stderr)
-        done = subprocess.run(
-            [
-                python,
-                "-m",
-                "pytest",
-                "-p",
-                "ptwop_plugin",
-                "-q",
-                "--tb=line",
-                "--no-summary",
-                "--maxfail=0",
-                f"--basetemp={folder}/tests",
-                *arguments,
-                *extra,
-            ],
-            cwd=unpack(name, python, folder),
-            env=environment,
-            stdout=sys.stderr,
-        )
-        if done.returncode > 1:  # 1 means that some tests failed.
-            sys.exit(f"compat: pytest could not run the tests of {name} (exit code {done.returncode}).")
-        return json.loads((folder / "outcomes").read_text())
+        source, report, outcomes = unpack(name, python, folder), folder / "outcomes", {}
+        for command in commands(name, source, folder, on_daemon, modules):
+            done = subprocess.run([python, *command], cwd=source, env=environment, stdout=sys.stderr)
+            if done.returncode > 1 or not (report.exists() or on_daemon):  # 1 means that some tests failed.
+                sys.exit(f"compat: could not run the tests of {name} (exit code {done.returncode}).")
+            if report.exists():  # Otherwise the daemon refused a module's schema, and its tests are listed as not run.
+                outcomes |= json.loads(report.read_text())
+                report.unlink()
+        return outcomes
 
 
 def main():
     parser = argparse.ArgumentParser(prog="scripts/compat")
     parser.add_argument("names", nargs="*", metavar="NAME")
     names = parser.parse_args().names or list(SUITES)
-    if unknown := set(names) - set(SUITES):
+    if unknown := {name for name in names if name not in SUITES and not name.startswith("django:")}:
         parser.error(f"unknown suite {min(unknown)}; choose from {', '.join(SUITES)}")
-    try:
-        python = fixtures.python_with(*PACKAGES)
-    except unittest.SkipTest as error:
-        sys.exit(f"compat: {error}")
     table = ["| Suite | `sqlite3` | `ptwop.dbapi` | of these, reach the daemon |", "|---|--:|--:|--:|"]
-    for name in names:
-        plain, ours = (run(name, python, on_daemon) for on_daemon in (False, True))
+    for given in names:
+        name, *modules = re.split("[:,]", given)
+        try:
+            python = fixtures.python_with(*SUITES[name].packages)
+        except unittest.SkipTest as error:
+            sys.exit(f"compat: {error}")
+        plain, ours = (run(name, python, on_daemon, modules) for on_daemon in (False, True))
         expected = [test for test, outcome in plain.items() if outcome["passed"]]
         passed = [test for test in expected if ours.get(test, {}).get("passed")]
         for test in sorted(set(expected) - set(passed)):
             print(f"{name}: {test}: {ours[test]['reason'] if test in ours else 'not run'}")
-        table.append(f"| {SUITES[name].title} | {len(expected):,} | {len(passed):,} | {sum(ours[test]['daemon'] for test in passed):,} |")
+        title = given if modules else SUITES[name].title
+        table.append(f"| {title} | {len(expected):,} | {len(passed):,} | {sum(ours[test]['daemon'] for test in passed):,} |")
     print("", *table, sep="\n")
 
 
