@@ -17,6 +17,7 @@ from daemon import wait_until
 from web_sites import LIMIT_S, Sites
 
 REQUESTS = int(os.environ.get("PTWOP_REQUESTS", "600"))
+TIMEOUT_S = 5 if "PTWOP_REQUESTS" in os.environ else 60  # A measurement has the machine to itself, and uses the default.
 CLIENTS = 12
 VIEWS = ("read", "order", "read", "insert", "order")
 FIRST_ORDER = "Order.objects.create(customer=Customer.objects.create(name='first'), placed='2025-02-03 04:05Z')"
@@ -35,7 +36,7 @@ class ThreeSites(voters.ThreeCase):
     def setUp(self):
         super().setUp()
         sites = Sites(self.folder)
-        options = {"SITE_OPTIONS": json.dumps({"transaction_mode": "IMMEDIATE"})}
+        options = {"SITE_OPTIONS": json.dumps({"transaction_mode": "IMMEDIATE", "timeout": TIMEOUT_S})}
         for command in (["makemigrations", "shop"], ["migrate"], ["shell", "-c", FIRST_ORDER]):
             sites.manage(self.daemons[1], *command, **options)
         self.urls = [sites.serve(self.stack, daemon, "order_site", **options) for daemon in self.daemons]

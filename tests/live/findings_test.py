@@ -61,7 +61,7 @@ class Findings(fixtures.FolderCase):
         admin.call("channel.revoke", channel="seats", id=fixtures.identity(member), now=True)
         follow_advice("revoked")
         nodes[1].kill()
-        wait_until(lambda: "not connected to Kubo" in member.call("raft.status", channel="another name").get("why_not", ""))
+        wait_until(lambda: "not connected to Kubo" in member.call("raft.status", channel="another name").get("why", ""))
 
 
 if __name__ == "__main__":

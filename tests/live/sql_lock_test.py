@@ -21,7 +21,7 @@ from ptwop import dbapi  # noqa: E402
 TABLE = "create table t(id integer primary key, n); insert into t values (1, 0)"
 ADD, READ = "update t set n = n + 1 where id = 1", "select n from t where id = 1"
 ENDLESS = "with recursive c(n) as (select 1 union all select n + 1 from c) select count(*) from c"
-LONG_MS = PATIENCE_S * 1000
+LONG_MS = 60_000
 NODE = """
 const { Client } = await import(process.argv[1]);
 const db = new Client(process.argv[2], { token: process.argv[3] });

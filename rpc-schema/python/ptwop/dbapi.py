@@ -447,7 +447,7 @@ class Connection(BaseConnection):
         reason = (
             "Another client wrote first"
             if isinstance(why, errors.OtherVersion)
-            else "The daemon ended the transaction, because of a time limit or a restart"
+            else "The transaction was open for too long, or the daemon restarted"
             if isinstance(why, (errors.NotFound, errors.TimedOut))
             else "The connection to the daemon was lost"
         )
