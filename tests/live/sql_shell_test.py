@@ -84,6 +84,20 @@ class Shell(fixtures.FolderCase):
 
     # --- scripts ---
 
+    def test_an_immediate_transaction_survives_a_mistake_but_ends_with_its_lock(self):
+        typed = Typed(self.environment, "sql", "shop")
+        typed.until(b"shop> ")
+        typed.type("create table t(a unique);\n")
+        for line in ("begin immediate", "insert into t values (1)", "insert or fail into t values (2), (1)"):
+            typed.type(f"{line};\n", "shop*> ")
+        self.assertIn("locked", self.daemon.refusal("sql.begin", channel="shop", wait_ms=1500).data)
+        typed.type("commit;\n")
+        typed.type("begin immediate; insert into t values (3);\n", "shop*> ")
+        self.assertIn("rolled back", typed.type("insert or rollback into t values (1);\n"))
+        typed.type(".quit\n", "\n")
+        self.assertEqual(typed.end()[0], DONE)
+        self.assertEqual(self.daemon.call("sql.query", channel="shop", sql="select a from t")["rows"], [[1]])
+
     def test_answers_in_scripts(self):
         self.assertEqual(self.sql("create table t(a integer primary key, b); insert into t(b) values ('x,y'), (null)"), "")
         self.assertIn('"rows":[[1,"x,y"],[2,null]]', self.sql("select * from t"))

@@ -51,19 +51,19 @@ class Configuration(Case):
         from_file = self.applies("--config", file)
         self.assertEqual(from_file, {"data": "/file/data", "socket": "/file/socket", "kubo": "/ip4/127.0.0.1/tcp/1",
                                      "kubo-auth-file": "/file/auth", "topics": "20", "log-level": "error",
-                                     "trust-clock-after": "2d", "scrub-every": "3d"})
+                                     "trust-clock-after": "2d", "scrub-every": "3d", "transaction-limit": "30m"})
         self.assertEqual(self.applies(PTWOP_CONFIG=str(file)), from_file)
         environment = {"PTWOP_CONFIG": str(file), "PTWOP_DATA": "/env/data", "PTWOP_SOCKET": "/env/socket",
                        "PTWOP_KUBO": "http://127.0.0.1:2", "PTWOP_KUBO_AUTH_FILE": "/env/auth",
                        "PTWOP_TOPICS": "30", "PTWOP_LOG_LEVEL": "warn", "PTWOP_TRUST_CLOCK_AFTER": "0", "PTWOP_SCRUB_EVERY": "48h"}
         self.assertEqual(self.applies(**environment), {"data": "/env/data", "socket": "/env/socket",
                                                        "kubo": "http://127.0.0.1:2", "kubo-auth-file": "/env/auth",
-                                                       "topics": "30", "log-level": "warn", "trust-clock-after": "0", "scrub-every": "2d"})
+                                                       "topics": "30", "log-level": "warn", "trust-clock-after": "0", "scrub-every": "2d", "transaction-limit": "30m"})
         self.assertEqual(self.applies("--data", "/flag/data", "--socket", "/flag/socket", "--kubo", "none",
                                       "--kubo-auth-file", "/flag/auth", "--topics", "40", "--log-level", "debug",
                                       "--trust-clock-after", "90s", "--scrub-every", "24h", **environment),
                          {"data": "/flag/data", "socket": "/flag/socket", "kubo": "none",
-                          "kubo-auth-file": "/flag/auth", "topics": "40", "log-level": "debug", "trust-clock-after": "90s", "scrub-every": "1d"})
+                          "kubo-auth-file": "/flag/auth", "topics": "40", "log-level": "debug", "trust-clock-after": "90s", "scrub-every": "1d", "transaction-limit": "30m"})
 
     def test_file_is_toml(self):
         file = self.folder / "own.toml"

@@ -88,8 +88,9 @@ class Session:
                     cause, failure = failure, Disconnected(f"The first attempt got no result, and a retry failed ({failure})", sent=True)
                     failure.__cause__ = cause
                 in_doubt = in_doubt or isinstance(failure, errors.ShuttingDown)
-            retry_until = min(retry_until, time.monotonic() + self.outage_s)
-            if not transient or (in_doubt and not request.repeatable) or time.monotonic() > retry_until:
+            now = time.monotonic()
+            retry_until = min(retry_until, now + self.outage_s)
+            if not transient or (in_doubt and not request.repeatable) or now > retry_until:
                 failure.request = request.key
                 raise failure
             await self.runtime.sleep(PAUSE_S)

@@ -70,6 +70,12 @@ int SqlShell::add(const SqlPiece& piece) {
   // A person who is typing must not block other writers without asking for it.
   const auto answer = transaction.run();
   transaction.pause();
+  if (transaction.is_immediate() && !transaction.is_open()) {  // It has lost the lock.
+    const int code = failed(answer, transaction.statements(), "");
+    note("The transaction was rolled back. Nothing in it was written.");
+    open_.reset();
+    return code;
+  }
   if (!answer || !answer->ok) {
     const int code = failed(answer, transaction.statements(),
                             "The statement was discarded. The transaction is still open.");

@@ -21,6 +21,7 @@ class SqlTransaction {
   /// Makes it an immediate transaction, and waits for the write lock. Call before add().
   Result<Answer> lock();
   bool is_immediate() const { return is_immediate_; }
+  bool is_open() const { return !tx_.empty(); }  ///< In the daemon.
   void add(SqlStatement statement);
   /// Forgets the last statement, which must be a query or have failed. Calls pause().
   void remove_last();

@@ -62,7 +62,7 @@ class Assessment {
       add_own_lag();
     if (able >= quorum_ && out_.failures_tolerated == 0 && group_.members.voters.size() > 1)
       add_no_tolerance();
-    if (out_.blocker() && !channel_.view->readable && !channel_.view->writable)
+    if (!out_.problems.empty() && !channel_.view->readable && !channel_.view->writable)
       blame_missing_role();
     std::ranges::stable_partition(out_.problems, &HealthProblem::blocks_writes);
 

@@ -93,10 +93,8 @@ void check_outbox(const Facts& facts, const Report& report) {
 
 void check_kubo(const Facts& facts, Findings& out) {
   check_connection(facts, {out, "kubo"});
-  if (facts.uses_kubo) {
-    check_pubsub(facts.kubo, {out, "pubsub"});
-    check_streams(facts, {out, "streams"});
-  }
+  check_pubsub(facts.kubo, {out, "pubsub"});
+  check_streams(facts, {out, "streams"});
   check_outbox(facts, {out, "outbox"});
   if (facts.relayed_channels > 0)
     Report{out, "network"}.problem(

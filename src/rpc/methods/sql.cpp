@@ -72,13 +72,20 @@ Result<std::string> statements_of(const json::Value& statements,
   return text;
 }
 
+Result<void> check_busy_timeout(std::optional<int64_t> ms) {
+  constexpr int64_t kBusyMsMax = 600'000;
+  if (!ms || (*ms >= 1 && *ms <= kBusyMsMax)) return {};
+  return fail(Code::invalid_params,
+              fmt::format("\"busy_timeout_ms\" must be from 1 to {}.", kBusyMsMax));
+}
+
 /// Creates a task whose result becomes the response to `request`.
 SqlTask task_of(Request& request, uint64_t timeout_ms, std::optional<int64_t> busy_ms = {}) {
   Backend& backend = request.backend;
   const Later later = request.later(AnswerSize::large);
   SqlTask task;
   task.until_ms = backend.clock->mono_ms() + timeout_ms;
-  if (busy_ms) task.busy_ms = static_cast<uint64_t>(std::max<int64_t>(*busy_ms, 1));
+  if (busy_ms) task.busy_ms = static_cast<uint64_t>(*busy_ms);
   task.start_waiting(backend.clock->mono_ms());
   // A write completes even if its client closed the socket after sending it.
   const bool writes = request.method() != "sql.query" && request.method() != "sql.begin";
@@ -209,6 +216,7 @@ Result<std::string> partition_of(std::optional<std::string_view> given) {
 }
 
 Result<void> sql_exec(Request& request, const SqlExecParams& params) {
+  PTWOP_CHECK(check_busy_timeout(params.busy_timeout_ms));
   PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, types::sql_type()));
   PTWOP_TRY(const std::string partition, partition_of(params.partition));
   PTWOP_CHECK(check_request_id(params.request));
@@ -262,6 +270,7 @@ Result<void> sql_begin(Request& request, const SqlBeginParams& params) {
 }
 
 Result<void> sql_commit(Request& request, const SqlCommitParams& params) {
+  PTWOP_CHECK(check_busy_timeout(params.busy_timeout_ms));
   SqlTask task = task_of(request, static_cast<uint64_t>(params.timeout_ms), params.busy_timeout_ms);
   task.kind = SqlTask::Kind::commit;
   task.tx = params.tx;
@@ -334,6 +343,7 @@ Result<void> sql_migrate(Request& request, const SqlMigrateParams& params) {
 }
 
 Result<void> sql_query(Request& request, const SqlQueryParams& params) {
+  PTWOP_CHECK(check_busy_timeout(params.busy_timeout_ms));
   PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, types::sql_type()));
   const json::Value* const given = params.args;
   PTWOP_CHECK(check_args(given));
