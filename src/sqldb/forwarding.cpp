@@ -120,6 +120,7 @@ void Forwarding::run(SqlTask task) const {
                          if (!*answer) {
                            SqlTask its = task;
                            its.local = true;
+                           its.start_waiting(ports_.clock.mono_ms());
                            return run_locally_(std::move(its));
                          }
                          ports_.run([this, task, response = **answer] {

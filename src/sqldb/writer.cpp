@@ -12,7 +12,6 @@
 #include "sql/regexp.h"
 #include "sql/tokens.h"
 #include "sqldb/callbacks.h"
-#include "sqldb/spooled_cursor.h"
 
 namespace ptwop::sqldb {
 namespace {
@@ -29,10 +28,6 @@ constexpr uint64_t kLockBarrierMs = 1'000;
 constexpr size_t kInFlightBytesMax = 32 << 20;
 /// A writer yields its thread to other partitions after this many tasks.
 constexpr int kTasksPerRun = 16;
-
-sql::Bounds bounds_of(const SqlTask& task) {
-  return {kRowsMax, kAnswerBytesMax, task.until_ms, task.abandoned};
-}
 
 /// SQLite cannot run VACUUM in a transaction. An incremental vacuum also returns all free pages.
 std::string_view without_vacuum(std::string_view sql) {
@@ -55,21 +50,6 @@ Result<void> check_portable(const SqlTask& task, std::string_view text) {
 
 }  // namespace
 
-Error no_tx() {
-  return fail(Code::not_found,
-              "This transaction is not open. Its uncommitted changes are discarded. A transaction "
-              "expires after 60 s or, if other writers are waiting, after 5 s in total or 1 s "
-              "without a statement. One that changes the schema or more than 1 MiB may take 10 "
-              "minutes in total. An IMMEDIATE one lasts until its client is gone, or for the "
-              "daemon's transaction-limit.");
-}
-
-Error lost_conflict() {
-  return fail(Code::other_version,
-              "Another transaction committed first, so nothing was written. Begin the transaction "
-              "again. With BEGIN IMMEDIATE (immediate=true), it waits for other writers instead.");
-}
-
 Writer::Writer(const SqlPorts& ports, Forwarding& forwarding, Cursors& cursors)
     : ports_(ports),
       forwarding_(forwarding),
@@ -79,6 +59,10 @@ Writer::Writer(const SqlPorts& ports, Forwarding& forwarding, Cursors& cursors)
                             .temp_pages = kTempBytesMax / sql::kPageBytes,
                             .range_pages = ports.staged_above_bytes / sql::kPageBytes,
                             .folder = ports.temp_folder});
+}
+
+sql::Bounds Writer::bounds_of(const SqlTask& task) {
+  return {kRowsMax, kAnswerBytesMax, task.until_ms, task.abandoned};
 }
 
 void Writer::release_snapshots() {
@@ -332,30 +316,6 @@ Result<bool> Writer::migrate(SqlTask& task) {
   return true;
 }
 
-// --- interactive transactions --------------------------------------------------------------------
-
-void Writer::open(SqlTask task) {
-  std::unique_lock lock(mutex_);
-  const bool needs_fence = task.is_immediate && (lease_.needs_fence(pages_->stored().head().id) ||
-                                                 lease_.needs_fence(pages_->last()));
-  lock.unlock();
-  if (needs_fence) {
-    propose_empty(std::move(task));
-    return pages_->end();
-  }
-  const auto begun = connection_.begin(pages_, std::exchange(cache_valid_, true));
-  if (!begun) {
-    pages_->end();
-    return task.done(begun.error());
-  }
-  lock.lock();
-  last_tx_ = task.tx;
-  tx_.emplace(task, ports_.clock.mono_ms(), ports_.transaction_limit_ms);
-  arm_timer();
-  lock.unlock();
-  task.done(fmt::format(R"({{"tx":"{}"}})", task.tx));
-}
-
 /// Starts the timer for check_timeouts() if anything can expire. The caller must hold `mutex_`.
 void Writer::arm_timer() {
   if (timer_set_ ||
@@ -390,16 +350,6 @@ void Writer::check_timeouts() {
   start();
 }
 
-/// Writers on other daemons do not end a plain transaction. When its time is up they go first, and
-/// its commit is a conflict. The caller must hold `mutex_`.
-void Writer::yield_lease_if_due() {
-  if (!tx_ || tx_->begun_by.is_immediate || !lease_.status().others_wait ||
-      !tx_->is_expired(ports_.clock.mono_ms(), running_, true))
-    return;
-  tx_->has_yielded = true;
-  lease_.release();
-}
-
 /// The caller must hold `mutex_`.
 Error Writer::timeout_error(const SqlTask& task) const {
   const std::string& holder = lease_.status().holder;
@@ -423,84 +373,6 @@ Error Writer::timeout_error(const SqlTask& task) const {
   }
   error.message += " Nothing was written.";
   return unknown_.error_for(task, error);
-}
-
-void Writer::exec_in_tx(SqlTask task) {
-  std::string out;
-  task.abandoned = [this, left = std::move(task.abandoned)] {
-    const std::scoped_lock lock(mutex_);
-    if (tx_) tx_->is_bulk |= connection_.is_bulk();
-    return tx_expired() || left();
-  };
-  auto rest = std::make_unique<SpooledCursor>(ports_.temp_folder,
-                                              [writer = weak_from_this(), tx = task.tx] {
-                                                if (const auto self = writer.lock())
-                                                  self->keep_alive(tx);
-                                              });
-  auto done = run_all(task, out, task.cursor ? &rest->spool : nullptr);
-  if (!done && done.error().code == Code::invalid_params && !connection_.in_transaction()) {
-    Error error = done.error();
-    error.data += error.data.empty() ? R"("rolled_back":true)" : R"(,"rolled_back":true)";
-    done = error;
-  }
-  out += '}';
-  if (done && task.cursor && rest->spool.used()) cursors_.add(*task.cursor, std::move(rest), out);
-  const std::scoped_lock lock(mutex_);
-  tx_->is_bulk |= connection_.is_bulk();
-  if (!done && done.error().code == Code::timed_out && tx_expired())
-    done = Error{Code::timed_out, no_tx().message, done.error().data + R"(,"expired":true)"};
-  tx_->keep_alive(ports_.clock.mono_ms());
-  if (!connection_.in_transaction()) close();
-  task.done(done ? Result<std::string>(std::move(out)) : done.error());
-}
-
-/// A transaction is not idle while its client reads the rows of a statement.
-void Writer::keep_alive(const std::string& tx) {
-  const std::scoped_lock lock(mutex_);
-  if (is_open(tx)) tx_->keep_alive(ports_.clock.mono_ms());
-}
-
-void Writer::run_in_tx(SqlTask task) {
-  if (task.kind == SqlTask::Kind::exec) return exec_in_tx(std::move(task));
-  Result<sql::Changes> changes = sql::Changes{};
-  if (task.kind == SqlTask::Kind::commit)
-    changes = connection_.commit(bounds_of(task));
-  else
-    connection_.rollback();
-  {
-    const std::scoped_lock lock(mutex_);
-    task.channel = tx_->begun_by.channel;
-    task.partition = tx_->begun_by.partition;
-    task.claim = tx_->begun_by.claim;
-    task.is_immediate = tx_->begun_by.is_immediate;
-    if (tx_->has_yielded && task.kind == SqlTask::Kind::commit) {
-      changes = lost_conflict();
-      cache_valid_ = false;
-    }
-    close();
-  }
-  if (!changes || task.kind == SqlTask::Kind::rollback)
-    task.done(changes ? Result<std::string>(R"({"ended":true})") : changes.error());
-  else
-    propose({std::move(task), last_number_ + 1, ports_.entropy.bytes(types::kSqlIdBytes),
-             std::string("{ ")},
-            *changes);
-  pages_->end();
-}
-
-/// The caller must hold `mutex_`.
-bool Writer::tx_expired() const {
-  return tx_ && tx_->is_expired(ports_.clock.mono_ms(), running_,
-                                (tx_->begun_by.is_immediate && lease_.status().others_wait) ||
-                                    !std::ranges::all_of(waiting_, &SqlTask::background));
-}
-
-/// Ends the interactive transaction, and passes its remaining tasks to enqueue(). The caller must
-/// hold `mutex_`.
-void Writer::close() {
-  std::deque<SqlTask> late = std::move(tx_->queued);
-  tx_.reset();
-  for (SqlTask& task : late) enqueue(std::move(task));
 }
 
 // --- single-call transactions --------------------------------------------------------------------

@@ -89,6 +89,7 @@ class Writer : public std::enable_shared_from_this<Writer> {
   void pause(SqlTask task);
   void resume(const Result<std::string>& caught_up);
   Result<bool> migrate(SqlTask& task);
+  static sql::Bounds bounds_of(const SqlTask& task);
   void execute(SqlTask task);
   void propose_empty(SqlTask task);
   void start_recalls();
