@@ -53,7 +53,8 @@ void Arrivals::take_message(std::string_view from, sync::Message message, bool b
   } else if (auto* clock = std::get_if<sync::ClockMessage>(&message.body)) {
     const bool member = core_.is_member(message.sender);
     if (member) writer_.note_own(*clock);
-    if (member && message.sender != world_.me.key())
+    if ((member || invitations_.is_new_key_of_member(message.sender)) &&
+        message.sender != world_.me.key())
       world_.trusted_clock.on_member_clock(clock->wall_ms);
     // Non-members of a private channel use aliases on the topic, and an alias cannot be dialled.
     if (member || by_stream || !membership_ || membership_->manifest().is_public)
@@ -71,7 +72,7 @@ void Arrivals::take_message(std::string_view from, sync::Message message, bool b
       serve(*want, message.sender);
     }
   } else if (auto* redeem = std::get_if<sync::Redeem>(&message.body)) {
-    invitations_.take(*redeem);
+    invitations_.take(*redeem, message.sender);
   } else if (auto* direct = std::get_if<sync::Direct>(&message.body)) {
     if (direct->to != world_.me.key()) return;
     if (Contacts::is_for(direct->bytes)) return contacts_.on_message(message.sender, direct->bytes);

@@ -129,12 +129,21 @@ void Invitations::redeem() {
   if (!ticket) return;
   redeem_after_ms_ = std::clamp(2 * redeem_after_ms_, kRedeemMs, kRedeemMsMax);
   redeem_at_ms_ = PTWOP_MUTANT(ticket_shown_once) ? UINT64_MAX : now + redeem_after_ms_;
-  Bytes claim = access::make_claim(
-      *ticket, world_.me,
-      ticket->role == access::Role::none ? roles_.written_by(ticket->key()) : Bytes());
-  if (membership_->manifest().is_public) return talk_.redeem({{}, std::move(claim)});
-  const Bytes& key = membership_->current_epoch()->key;
-  if (auto sealed = access::seal_claim(claim, key)) talk_.redeem({key, std::move(*sealed)});
+  std::vector<sync::Redeem> claims;
+  const auto add_claim = [&](BytesView written) {
+    Bytes claim = access::make_claim(*ticket, world_.me, written);
+    if (membership_->manifest().is_public) return claims.push_back({{}, std::move(claim)});
+    const Bytes& key = membership_->current_epoch()->key;
+    if (auto sealed = access::seal_claim(claim, key)) claims.push_back({key, std::move(*sealed)});
+  };
+  const bool is_old_key = ticket->role == access::Role::none;
+  add_claim(is_old_key ? roles_.written_by(ticket->key()) : Bytes());
+  // An admin that holds other lists cannot verify that claim. These prove only the sender.
+  if (is_old_key && redeem_after_ms_ > kPeerHeardMs) {
+    add_claim(world_.me.key().view());
+    if (const access::Alias* alias = talk_.aliases().own()) add_claim(alias->key.view());
+  }
+  talk_.redeem(std::move(claims));
 }
 
 // They listen now; with many channels they may not when we ask next.
@@ -158,7 +167,7 @@ std::optional<Invitations::Offer> Invitations::offered(const list::PublicKey& ne
   return offer;
 }
 
-void Invitations::take(const sync::Redeem& redeem) {
+void Invitations::take(const sync::Redeem& redeem, const list::PublicKey& sender) {
   if (!membership_ || !membership_->is_admin(world_.me.key()) || redeemers_.size() >= kRedeemersMax)
     return;
   std::optional<Bytes> text = redeem.body;
@@ -176,12 +185,19 @@ void Invitations::take(const sync::Redeem& redeem) {
   if (!offer) return;
   const Bytes written = offer->moved ? roles_.written_by(claim->ticket) : Bytes();
   if (!access::proves(*claim, record_.cid, written)) {
-    if (!offer->moved) world_.refuse("forged_ticket");  // else not all of that may be here yet
+    if (!offer->moved) return world_.refuse("forged_ticket");
+    if (access::proves(*claim, record_.cid, sender.view())) new_keys_[claim->ticket] = sender;
     return;
   }
   redeemers_.try_emplace(
       claim->newcomer,
       Redeemer{claim->ticket, world_.now_ms() + kRankMs * membership_->rank(world_.me.key())});
+}
+
+bool Invitations::is_new_key_of_member(const list::PublicKey& key) const {
+  return std::ranges::any_of(new_keys_, [&](const auto& move) {
+    return move.second == key && core_.is_member(move.first);
+  });
 }
 
 /// The role that their ticket offers, or who moves to another key the one that they had.

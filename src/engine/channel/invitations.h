@@ -25,9 +25,12 @@ class Invitations : ChannelPart {
   Result<void> hand_over(const list::PublicKey& next);
 
   // Granting roles to others.
-  void take(const sync::Redeem& redeem);
+  void take(const sync::Redeem& redeem, const list::PublicKey& sender);
   /// Grants the requests that are due, if this daemon is an admin.
   void grant();
+  /// True if a member has proven that `key` is its new key or alias. Its role moves only once this
+  /// replica has carried out the same compactions, which may need that member to confirm the clock.
+  bool is_new_key_of_member(const list::PublicKey& key) const;
 
   uint64_t due_ms() const;
 
@@ -53,6 +56,7 @@ class Invitations : ChannelPart {
   Writer& writer_;
   /// Pending requests, by the requester's key.
   std::map<list::PublicKey, Redeemer> redeemers_;
+  std::map<list::PublicKey, list::PublicKey> new_keys_;  ///< By the old key.
   /// Monotonic time at which to present this daemon's ticket again.
   uint64_t redeem_at_ms_ = 0;
   uint64_t redeem_after_ms_ = 0;  ///< The current backoff between those attempts.

@@ -304,7 +304,7 @@ void Talk::flush(bool has_manifest, const sync::Replicator::RootOf& root_of) {
     answers_.clear();
     answer_bytes_ = 0;
     wants_.clear();
-    redeem_.reset();
+    claims_.clear();
     return;
   }
   const auto full = [this] {
@@ -313,7 +313,8 @@ void Talk::flush(bool has_manifest, const sync::Replicator::RootOf& root_of) {
   while ((may_say() || full()) && (!fresh_.empty() || !fresh_large_.empty()))
     tell_all(take_fresh());
   flush_wants();
-  if (redeem_ && may_say()) tell_all(*std::exchange(redeem_, std::nullopt));
+  if (may_say())
+    for (sync::Redeem& claim : std::exchange(claims_, {})) tell_all(std::move(claim));
   if (clock_due_ && may_say()) {
     clock_due_ = false;
     tell_all(clock(has_manifest, root_of));

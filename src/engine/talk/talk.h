@@ -68,7 +68,7 @@ class Talk {
   void say_alive(uint64_t within_ms);
 
   /// To whoever hears it.
-  void redeem(sync::Redeem redeem) { redeem_ = std::move(redeem); }
+  void redeem(std::vector<sync::Redeem> claims) { claims_ = std::move(claims); }
 
   /// Sends what may be sent now.
   void flush(bool has_manifest, const sync::Replicator::RootOf& root_of);
@@ -133,7 +133,7 @@ class Talk {
   std::deque<Answer> answers_;
   size_t answer_bytes_ = 0;
   std::deque<sync::Want> wants_;
-  std::optional<sync::Redeem> redeem_;
+  std::vector<sync::Redeem> claims_;
   bool clock_due_ = false, ask_due_ = false, alive_due_ = false;
   uint64_t told_all_ms_ = 0;
   unsigned in_flight_ = 0;

@@ -625,3 +625,21 @@ TEST_CASE(
   const Bytes first = next_boot();
   CHECK(next_boot() != first);
 }
+
+// From the seed 31130577429282.
+TEST_CASE("cut off: a member that moves to a new key confirms the clock of an admin that was off") {
+  Firm net("kv", 2);
+  net[kOwner].trust_clock_after_ms = kOneDayMs;
+  net[kOwner].restart();
+  net[kOwner].set_online(false);
+  for (const size_t i : {kOwner, kDeputy}) net[i].clock_offset_ms += 3 * kOneDayMs;
+  net.set(kDeputy, 1, 10);
+  net.set(kDeputy, 1, 11);
+  net.purge_by(kDeputy, 15 * kOneMinuteMs);
+  REQUIRE(net.erased(kDeputy) > 0);
+  net[kDeputy].rotate();
+  net[kOwner].set_online(true);
+  net.run_ms(5 * kOneMinuteMs);
+  net.set(kDeputy, 2, 20);
+  CHECK(net.numbers(kOwner) == Firm::Numbers{{1, 11}, {2, 20}});
+}
