@@ -119,13 +119,21 @@ bool Membership::lacks(const Grant& grant, const Epoch& epoch) const {
 bool Membership::wants_epoch() const {
   const Epoch* epoch = current_epoch();
   if (!epoch) return false;
-  const auto is_invalid = [this](const auto& share) {
-    return !counted_.contains(share.first) && was_revoked(share.second) &&
-           reads(role(share.second));
+  // A concurrent epoch or an invalid node may have passed the key to a revoked member.
+  const auto may_leak = [&](const auto& share) {
+    const auto& [node, writer] = share;
+    return counted_.contains(node) ? node != epoch->cid && epochs_.contains(node)
+                                   : was_revoked(writer) && reads(role(writer));
+  };
+  // A node that is not here may be on a branch without the revocation.
+  const auto may_have_missed = [&, past = pasts_.find(epoch->place.at)](const Revocation& one) {
+    const list::ListId& list = one.place.at.list;
+    return one.of_reader && !one.place.again && list != epoch->place.at.list &&
+           past != pasts_.end() && !before_.contains({list, known(*past->second, list).last});
   };
   const auto shares = shared_once_.find(epoch->key);
-  return !covers(*epoch) ||
-         (shares != shared_once_.end() && std::ranges::any_of(shares->second, is_invalid));
+  return !covers(*epoch) || std::ranges::any_of(revocations_, may_have_missed) ||
+         (shares != shared_once_.end() && std::ranges::any_of(shares->second, may_leak));
 }
 
 std::vector<PublicKey> Membership::half_revoked() const {

@@ -219,8 +219,8 @@ class Membership {
   }
 
   // What an admin's replica has to mend after concurrent changes.
-  /// A reader was revoked whom the current epoch's author did not know to be so.
-  /// Or a reader has shared that epoch in a node that is not valid, perhaps with a revoked one.
+  /// True if a revoked reader may have the current key: its author may not have known of the
+  /// revocation, or an invalid node or a concurrent epoch has passed the key on.
   bool wants_epoch() const;
   /// Members of whom a sealed revocation says that they are none.
   std::vector<PublicKey> half_revoked() const;

@@ -1578,3 +1578,39 @@ TEST_CASE("a list of excerpts that a compaction names is admitted although its g
   w.say('c', {access::encode(op)});
   CHECK(w.of('c').admits(first, {}).ok());
 }
+
+// From the seed 9514006 of `sim`.
+TEST_CASE("a key is renewed if a concurrent epoch passes it to a revoked member") {
+  World w;
+  w.grant('c', 'a', Role::admin);
+  w.grant('c', 'r', Role::write);
+  w.hear_all();
+  const list::Node revoked = w.revoke('c', 'r');
+  w.of('a').remember(revoked, *access::unframe_ops(revoked.body), w.people.at('a').me);
+  w.of('a').evaluate();
+  w.say('a', {*access::make_epoch(w.of('a'), w.chance)});
+  w.hear_all();
+  REQUIRE(w.of('r').readable());
+  CHECK(w.of('c').wants_epoch());
+  w.say('c', {*access::make_epoch(w.of('c'), w.chance)});
+  w.hear_all();
+  CHECK_FALSE(w.of('c').wants_epoch());
+  CHECK_FALSE(w.of('r').readable());
+}
+
+// From the seed 9517211 of `sim`.
+TEST_CASE("a key is renewed if its author may have held a branch without a revocation") {
+  World w;
+  w.grant('c', 'a', Role::admin);
+  w.grant('c', 'r', Role::write);
+  w.hear_all();
+  const list::Node revoked = w.revoke('c', 'r');
+  w.say('a', {*access::make_epoch(w.of('a'), w.chance)}, {{revoked.id, {revoked.number + 3, 7}}});
+  w.hear_all();
+  REQUIRE(w.of('r').readable());
+  CHECK(w.of('c').wants_epoch());
+  w.say('c', {*access::make_epoch(w.of('c'), w.chance)});
+  w.hear_all();
+  CHECK_FALSE(w.of('c').wants_epoch());
+  CHECK_FALSE(w.of('r').readable());
+}
