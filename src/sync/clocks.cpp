@@ -112,6 +112,11 @@ void Replicator::on_clock(const Message& message, bool member, uint64_t now_ms, 
       return is_ahead && !named.contains(list) &&
              !(clock.digest && lacking.contains(part_of(list)));
     });
+  // A digest that keeps differing hides that, and a large group sends too few requests to find out.
+  for (auto& [list, wanted] : wanted_)
+    if (wanted.asked_any && !named.contains(list) &&
+        peer_has(message.sender, {list, {held(list) + 1, 0}}))
+      ++wanted.unanswered;
   if (overtaken && !clock.ask) return;
   if (lacking.empty() || took || clock.ask) {
     peer.stuck_ms = 0;

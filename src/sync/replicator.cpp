@@ -365,7 +365,10 @@ bool Replicator::fetch_by_root(const list::ListId& list, Wanted& wanted, uint64_
 Replicator::Output Replicator::tick(uint64_t now_ms, bool need_manifest, const Fetch& fetch,
                                     const Reaches& reaches) {
   Output out;
-  if (now_ms >= reminder_ms_) clock_at_ms_ = std::exchange(reminder_ms_, UINT64_MAX);
+  if (now_ms >= reminder_ms_) {
+    clock_at_ms_ = std::exchange(reminder_ms_, UINT64_MAX);
+    ask_ = true;
+  }
   if (clock_at_ms_ == 0 || now_ms >= clock_at_ms_) {
     out.send_clock = true;
     out.ask = std::exchange(ask_, false) || (clock_sent_ms_ == 0 && holdings_.empty());

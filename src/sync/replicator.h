@@ -29,7 +29,7 @@ struct Window {
 struct Peer {
   bool member = false;
   Release release = since::kFirst;  ///< According to its last message.
-  uint64_t boot = 0;  ///< Of its last message.
+  uint64_t boot = 0;                ///< Of its last message.
   /// The two latest boots: a copied folder makes two daemons of one identity, and both must be
   /// heard.
   Window windows[2];
@@ -40,10 +40,10 @@ struct Peer {
   int64_t wall_lead_ms = 0;  ///< The peer's wall clock minus ours, when its last clock came.
   bool has_manifest = false;
   std::map<list::ListId, ClockEntry> clock;
-  uint64_t told_version = 0;  ///< What we held when its clock was last answered with ours…
-  uint64_t told_ms = 0;       ///< …and when that was.
-  uint64_t same_version = 0;  ///< What we held at its last digest, if that equalled ours.
-  uint64_t stuck_ms = 0;      ///< Since when it takes nothing of what it lacks; 0: it does…
+  uint64_t told_version = 0;   ///< What we held when its clock was last answered with ours…
+  uint64_t told_ms = 0;        ///< …and when that was.
+  uint64_t same_version = 0;   ///< What we held at its last digest, if that equalled ours.
+  uint64_t stuck_ms = 0;       ///< Since when it takes nothing of what it lacks; 0: it does…
   uint64_t deaf_until_ms = 0;  ///< …and so long it does not seem to hear our topic.
 };
 
@@ -163,7 +163,7 @@ class Replicator {
       16;  ///< So many say their clocks as often as they like.
 
   struct Wanted {
-    uint64_t to = 0;  ///< Highest number known to exist.
+    uint64_t to = 0;          ///< Highest number known to exist.
     uint64_t beyond_cut = 0;  ///< Highest number claimed since the list is known to be forked.
     /// Forks that we have no proof of, and branches to compare. Some may be lies: none may keep
     /// another from being asked for.
@@ -171,7 +171,7 @@ class Replicator {
     uint64_t since_ms = 0;  ///< When it was first wanted, or last grew.
     uint64_t ask_at_ms = 0;
     unsigned tries = 0;
-    unsigned unanswered = 0;  ///< Requests since a peer last announced or sent more of it.
+    unsigned unanswered = 0;  ///< Requests and holders' clocks since it was last named or sent.
     list::PublicKey asked;
     uint64_t asked_ms = 0;
     uint64_t held_when_asked = 0;
@@ -228,9 +228,9 @@ class Replicator {
     bool by_member = false;
   };
   std::map<list::ListId, GivenUp> given_up_;  ///< Lists that nobody could supply.
-  uint64_t version_ = 1;  ///< Rises when what we hold changes.
-  std::set<list::ListId> changed_;  ///< Since the last clock.
-  std::set<size_t> tell_;           ///< Parts whose entries the next clock has.
+  uint64_t version_ = 1;                      ///< Rises when what we hold changes.
+  std::set<list::ListId> changed_;            ///< Since the last clock.
+  std::set<size_t> tell_;                     ///< Parts whose entries the next clock has.
   uint64_t channels_ = 1;
   /// A clock is also due when a non-member may be asked again, because its own may be far off.
   uint64_t reminder_ms_ = UINT64_MAX;
@@ -242,8 +242,8 @@ class Replicator {
   Duties duties_;
   unsigned suppressed_ = 0;
   unsigned confirmations_due_ =
-      0;                ///< Equal clocks to hear after a change, before ours is omitted.
-  unsigned quiet_ = 0;  ///< Clocks since something changed here.
+      0;                           ///< Equal clocks to hear after a change, before ours is omitted.
+  unsigned quiet_ = 0;             ///< Clocks since something changed here.
   bool change_scheduled_ = false;  ///< A clock is scheduled because of another writer's change.
   uint64_t received_ms_ = 0;       ///< When another writer's list last changed here.
   std::optional<list::ListId> written_;  ///< The list of our last write.

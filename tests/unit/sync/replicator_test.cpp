@@ -790,3 +790,23 @@ TEST_CASE_FIXTURE(Stage, "reconnecting does not extend the wait for a list that 
   clock(3, {{{id(1), {5, 50}}, 0}});
   CHECK(r.is_fetching(id(1)));
 }
+
+// From the seed 9503784.
+TEST_CASE_FIXTURE(Stage, "the clock that reminds a stranger asks for a response") {
+  holdings[id(1)] = {{3, 30}, 0};
+  clock(2, {{{id(1), {4, 40}}, 0}}, false);
+  while (r.wanted() && now < 1'000'000) run(1);
+  run(59'990);
+  CHECK(r.tick(now + 20, false, no_root, no_stream).ask);
+}
+
+// From the seed 9507150.
+TEST_CASE_FIXTURE(Stage, "the wait for a list ends if its only holder keeps omitting it") {
+  clock(2, {{{id(1), {5, 50}}, 0}});
+  run(100);
+  REQUIRE(r.is_fetching(id(1)));
+  sync::ClockMessage body;
+  body.digest = sync::digest_of({{id(1), {{1, 10}, 0}}});
+  for (int round = 0; round < 30; ++round) r.on_clock(message(2, body), true, now, now);
+  CHECK_FALSE(r.is_fetching(id(1)));
+}
