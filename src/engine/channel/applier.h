@@ -93,7 +93,7 @@ class Applier : ChannelPart {
   uint64_t traceless_ms() const { return traceless_ms_; }
   void note_traceless(uint64_t until_ms);
   /// Resets every follower.
-  void reset_followers() { note_traceless(world_.wall_ms() + 1); }
+  void reset_followers();
   /// Reports a write that is older than a deletion which was dropped without a tombstone.
   void note_late(const list::Node& node);
 

@@ -20,6 +20,13 @@ void Applier::note_traceless(uint64_t until_ms) {
   turn_.txn.put(Table::meta, meta_key('e', core_.number), row);
 }
 
+// After the clock was set back, cursors carry a later time than the present.
+void Applier::reset_followers() {
+  constexpr uint64_t kReadMs = 1'000;  // A follower reads the clock shortly after it gets its view.
+  const uint64_t wall_ms = world_.wall_ms();
+  note_traceless(wall_ms < core_.followed_ms ? core_.followed_ms + kReadMs : wall_ms + 1);
+}
+
 Result<void> Applier::apply_observed(const list::Node& node, const std::vector<Bytes>& ops,
                                      const std::function<void()>& apply) {
   ChannelState rows = state();

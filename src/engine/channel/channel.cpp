@@ -89,6 +89,7 @@ bool Channel::differs(const list::ClockMap& since) const {
 }
 
 WatchView Channel::follow() const {
+  core_.followed_ms = std::max(core_.followed_ms, core_.world.wall_ms());
   WatchView out{{}, core_.gone, make_history()};
   for (const list::At& at : clock()) {
     const auto list = core_.lists.all().find(at.list);

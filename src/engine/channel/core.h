@@ -70,6 +70,7 @@ struct ChannelCore {
   /// Wall-clock time of the last Raft message from each member.
   std::map<list::PublicKey, uint64_t> heard;
   bool places_watched = false;
+  mutable uint64_t followed_ms = 0;  ///< The highest wall-clock time at which a follower read.
   /// Keys changed while `places_watched` is set, named as clients see them.
   std::set<std::string> changed_places;
   /// The whole state was replaced while `places_watched` was set.

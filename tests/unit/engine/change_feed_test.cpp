@@ -367,3 +367,20 @@ TEST_CASE("feed: a follower learns of an expiry that a tombstone has replaced") 
   net.import(0, {list::encode(admin.sign(tombstone))});
   CHECK(follower.is_correct());
 }
+
+// From the seed 9522305 of `sim`.
+TEST_CASE("feed: a reset reaches a follower that last read before the clock was set back") {
+  FeedNetwork net(2, "kv");
+  net[1].set_online(false);
+  net.apply(0, {put_op(77, "copied")});
+  net.end_list(0);
+  net.await_drop(0);
+  net[1].clock_offset_ms += 2 * kOneMinuteMs;
+  FeedClient client(net[1]);
+  net[1].clock_offset_ms -= 2 * kOneMinuteMs;
+  net[1].set_online(true);
+  REQUIRE(becomes(net, kOneMinuteMs, [&] { return net[1]->stats().lists_compacted > 0; }));
+  CHECK(client.view().history->traceless_ms() > client.at.wall_ms);
+  net.run_ms(2 * kOneMinuteMs);
+  CHECK(client.is_correct());
+}
