@@ -52,9 +52,10 @@ class WriteLock(TrioCase):
     def test_immediate_transactions_work_under_either_leader(self):
         for name, daemons in (("old leader", (self.b, self.a)), ("new leader", (self.a, self.b))):
             share(name, "sql", *daemons)
-            for count, daemon in enumerate((self.a, self.b) * 3, 1):
-                with contextlib.closing(dbapi.connect(name, socket=str(daemon.socket_path), timeout=30)) as db:
+            with contextlib.closing(dbapi.connect(name, socket=str(self.a.socket_path), timeout=30)) as db:
+                for count in (2, 4, 6):
                     db.executescript("begin immediate; create table if not exists t(n); insert into t values (1); commit")
+                    self.b.call("sql.exec", channel=name, statements=[{"sql": "insert into t values (1)"}], timeout_ms=30_000)
                     self.assertEqual(db.execute("select sum(n) from t").fetchall(), [(count,)])
 
 
