@@ -13,7 +13,7 @@ constexpr size_t kSeedBytes = 32;
 constexpr size_t kRedeemersMax = 64;
 constexpr size_t kFormerMax = 8;     // keys that were ours
 constexpr uint64_t kRankMs = 2'000;  // an admin lets each one who is senior go first
-constexpr uint64_t kRedeemMs = 2'000, kRedeemMsMax = 5 * 60'000;
+constexpr uint64_t kRedeemMs = 2'000, kRedeemMsMax = 300'000;
 constexpr uint64_t kPeerHeardMs = 30'000;
 
 bool has(const access::Membership& membership, const list::PublicKey& id, access::Role role) {
