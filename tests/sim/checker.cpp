@@ -1155,6 +1155,9 @@ void Checker::take_compacted(size_t replica, Mirror& mirror, const list::ListId&
   const bool adds = sums(mirror);
   if (here.compacted.number == last && (!adds || here.applied.number >= last)) return;
   compacted_ += last - here.compacted.number;
+  // An earlier fork may have replaced the known one in this commit, and is erased with its nodes.
+  for (uint64_t n = here.compacted.number + 1; n <= last && here.cut > last && !record.cut; ++n)
+    if (at_[{id, n}].size() > 1) here.cut = n;
   auto& chain = mirror.chains[id];
   for (uint64_t n = std::min<uint64_t>(chain.size(), last); n > here.compacted.number; --n) {
     const Made& erased = made_.at(chain[n - 1]);
@@ -2276,7 +2279,9 @@ void Checker::check_secrets(const std::vector<size_t>& connected) {
       if (!mirror || !mirror->members || !mirror->members->readable()) continue;
       const access::Membership& members = *mirror->members;
       const access::Epoch& current = *members.current_epoch();
-      if (facts.hostile_epochs.contains(current.cid) || members.wants_epoch()) continue;
+      if (facts.hostile_epochs.contains(current.cid) || members.wants_epoch() ||
+          !knows_shares(facts, mirror->fed, current.key))
+        continue;
       for (size_t i = 0; i < facts.opened.size(); ++i) {
         const access::Epoch* epoch = facts.given[i].epoch(current.cid);
         if (!epoch || epoch->secret.empty() || !lost_the_key(cid, members, mirror->fed, i))

@@ -299,7 +299,12 @@ void Checker::check_erasures(size_t replica, Mirror& mirror, const std::vector<S
   const bool skipped = has_skipped(replica, mirror);
   Rows checked, trusted, undone;
   for (const auto& [made, from_list] : erased) {
-    if (is_revoked(mirror, made->node)) {
+    const auto list = mirror.lists.find(made->node.id);
+    const bool waits_in_list =
+        !from_list && holds(mirror, made->node.at()) &&
+        made->node.number > list->second.applied.number &&
+        !opens(mirror, made_.at(mirror.chains.at(made->node.id)[list->second.applied.number]));
+    if (waits_in_list || is_revoked(mirror, made->node)) {
       if (!from_list) add_writes(*made, undone);
       continue;
     }

@@ -94,7 +94,8 @@ Result<void> Rescue::run_round() {
   for (access::Repeated& orphan : batch) {
     const bool valid = !cut_off_.is_beyond_revocation(orphan.node);
     if (!valid) PTWOP_CHECK(cut_off_.put(orphan.node));
-    PTWOP_TRY(const bool stays, check.remove_orphan(orphan, valid));
+    PTWOP_TRY(const bool waits, waits_in_list(orphan.node));
+    PTWOP_TRY(const bool stays, check.remove_orphan(orphan, valid && !waits));
     if (stays) needed.push_back(std::move(orphan));
   }
   const size_t rank = membership_->rank(world_.me.key());
@@ -106,6 +107,17 @@ Result<void> Rescue::run_round() {
   if (!receivers(nullptr).empty()) PTWOP_CHECK(add_other_orphans(needed));
   offer(std::move(needed));
   return {};
+}
+
+Result<bool> Rescue::waits_in_list(const list::Node& orphan) const {
+  const ListState* state = lists_.find(orphan.id);
+  if (!state || membership_->is_compacted(orphan.at())) return false;
+  const ListRecord& list = state->record;
+  const uint64_t next = std::max(list.applied.number, list.compacted.number) + 1;
+  if (orphan.number <= next || orphan.number > list.countable()) return false;
+  PTWOP_TRY(const list::Node held, lists_.node(orphan.id, orphan.number));
+  PTWOP_TRY(const list::Node blocking, lists_.node(orphan.id, next));
+  return held.cid == orphan.cid && !applier_.open_ops(blocking);
 }
 
 // An orphan may matter only together with another one. It is all or none, because an unchecked

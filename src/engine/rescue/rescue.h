@@ -60,6 +60,8 @@ class Rescue : ChannelPart {
   void offer(Nodes nodes);
   /// Adds the orphans of all other lists, if they fit into one offer.
   Result<void> add_other_orphans(Nodes& nodes) const;
+  /// True if its list holds the node again, after one that cannot be read.
+  Result<bool> waits_in_list(const list::Node& orphan) const;
   /// Offers orphans of a list whose `compact` has become invalid, as cut-off nodes.
   Result<void> offer_as_cut_off(const Nodes& orphans);
   /// Returns the ID of the offer.

@@ -422,11 +422,12 @@ void Lane::update(const std::vector<ipld::Cid>& channels) {
       stale_ = false;
     }
     drop_strangers();
-    // Where pubsub works members hear of each other on the topic.
+    // With pubsub, members hear of each other on the topic. A sought member may have no pubsub.
     std::vector<ipld::Cid> alone;
-    if (!pubsub && !own_id_.empty())
+    if (!own_id_.empty())
       for (const ipld::Cid& channel : channels_)
-        if (sought_.contains(channel) || !has_listeners(channel)) alone.push_back(channel);
+        if (sought_.contains(channel) || (!pubsub && !has_listeners(channel)))
+          alone.push_back(channel);
     world_.ports.streams->meet(channels_, std::move(alone));
   }
   if (std::exchange(unwanted_, false)) want();

@@ -61,7 +61,7 @@ class Lane {
              bool member);
   /// Keeps a stream to `peer` from now on, however many others there are.
   void require(const list::PublicKey& peer) { unwanted_ |= required_.insert(peer).second; }
-  /// While `on` and without pubsub, looks for more members of the channel by routing.
+  /// While `on`, looks for more members of the channel by routing.
   void seek(const ipld::Cid& channel, bool on) {
     stale_ |= on ? sought_.insert(channel).second : sought_.erase(channel) > 0;
   }

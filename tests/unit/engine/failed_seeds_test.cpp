@@ -273,14 +273,15 @@ TEST_CASE("cut off: an erasure is taken back although the list's tail was waitin
   CHECK(net.values(kShop).size() == 2);
 }
 
-// From the seed 9057472.
-TEST_CASE("cut off: without pubsub, a member with nodes for an admin looks for one by routing") {
+// From the seeds 9057472 and 9504197.
+TEST_CASE("cut off: a member with nodes for an admin looks for one by routing") {
   Firm net("kv", 4, 30 * kOneDayMs, true);
   net[kOwner].set_online(false);
   net.set(kDeputy, 1, 11);
   net.revoke(net[kDeputy].did());
   net[kShop].restart();
-  net[kShop]->on_kubo({.connected = true, .pubsub = false});
+  SUBCASE("it has no pubsub") { net[kShop]->on_kubo({.connected = true, .pubsub = false}); }
+  SUBCASE("the admin may have no pubsub") {}
   carry_control_nodes(net, kOwner, kShop);
   net.run_ms(kOneMinuteMs);
   CHECK(net[kShop].sought.size() == 1);
@@ -642,4 +643,28 @@ TEST_CASE("cut off: a member that moves to a new key confirms the clock of an ad
   net.run_ms(5 * kOneMinuteMs);
   net.set(kDeputy, 2, 20);
   CHECK(net.numbers(kOwner) == Firm::Numbers{{1, 11}, {2, 20}});
+}
+
+// From the seed 9500356.
+TEST_CASE("cut off: a node that follows an unreadable one does not stay in effect as an orphan") {
+  Erasing net(3, 3, "kv", true);
+  net.make_admin(kDeputy);
+  Puppet writer(net, 'w', "write");
+  const list::Node first = writer.node({put_op(1, "old"), put_op(1, "new")});
+  const list::Node second = writer.node({put_op(1, "newer")}, &first);
+  const list::Node too_new =
+      writer.node({ipld::CborWriter().array(1).text("!new").take()}, &second);
+  const list::Node last = writer.node({put_op(2, "tail")}, &too_new);
+  net.import(kOwner, {list::encode(first), list::encode(second)});
+  net.run_ms(10'000);
+  net[kOwner].set_online(false);
+  REQUIRE(net.purge(kDeputy).ok());
+  REQUIRE(becomes(net, kOneMinuteMs, [&] { return net.erased(kShop) > 0; }));
+  net[kDeputy].set_online(false);
+  for (const size_t i : {kOwner, kShop}) net.import(i, {list::encode(too_new), list::encode(last)});
+  net.revoke(net[kDeputy].did());
+  net[kOwner].set_online(true);
+  net.run_ms(5 * kOneMinuteMs);
+  CHECK(erased_ends(net[kShop]).empty());
+  CHECK(net.values(kShop) == net.values(kOwner));
 }
