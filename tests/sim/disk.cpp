@@ -1,6 +1,10 @@
 #include "disk.h"
 
+#ifdef PTWOP_RELEASED
+#include "engine/records.h"
+#else
 #include "engine/common/records.h"
+#endif
 
 namespace ptwop::sim {
 
