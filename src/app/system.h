@@ -2,6 +2,8 @@
 #pragma once
 #include <sodium.h>
 
+#include <algorithm>
+#include <atomic>
 #include <chrono>
 #include <fstream>
 #include <string>
@@ -14,10 +16,13 @@ namespace ptwop::app {
 
 class SystemClock final : public Clock {
  public:
-  uint64_t wall_ms() const override {
-    using namespace std::chrono;
-    return static_cast<uint64_t>(
-        duration_cast<milliseconds>(system_clock::now().time_since_epoch()).count());
+  uint64_t wall_ms() const override { return corrected(machine_ms()); }
+  void note_passed(uint64_t wall_ms) const override {
+    mono_start_ms_ = std::max(mono_start_ms_.load(), wall_ms - std::min(wall_ms, mono_ms()));
+  }
+  uint64_t estimated_lead_ms() const override {
+    const uint64_t now_ms = machine_ms();
+    return corrected(now_ms) - now_ms;
   }
   uint64_t mono_ms() const override { return app::mono_ms(); }
 
@@ -29,6 +34,23 @@ class SystemClock final : public Clock {
     std::getline(std::ifstream("/proc/self/timens_offsets"), offset);  // "monotonic SEC NSEC"
     return boot.empty() ? boot : boot + offset;
   }
+
+ private:
+  static constexpr uint64_t kYear2025Ms = 1'735'689'600'000;  ///< Before the first release.
+
+  static uint64_t machine_ms() {
+    using namespace std::chrono;
+    return static_cast<uint64_t>(
+        duration_cast<milliseconds>(system_clock::now().time_since_epoch()).count());
+  }
+  uint64_t corrected(uint64_t now_ms) const {
+    if (now_ms >= kYear2025Ms) return now_ms;
+    const uint64_t estimate_ms = mono_start_ms_ + mono_ms();
+    return estimate_ms >= kYear2025Ms ? estimate_ms : now_ms;
+  }
+
+  /// The estimated Unix time at which `mono_ms` was 0. Only the engine's thread writes it.
+  mutable std::atomic<uint64_t> mono_start_ms_{0};
 };
 
 class SystemEntropy final : public Entropy {

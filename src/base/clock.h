@@ -11,6 +11,10 @@ class Clock {
   virtual ~Clock() = default;
   virtual uint64_t wall_ms() const = 0;  ///< Unix time; may jump.
   virtual uint64_t mono_ms() const = 0;  ///< Never goes back; for time-outs.
+  /// Reports a time that has passed. A clock that was never set counts on from the latest one.
+  virtual void note_passed(uint64_t /*wall_ms*/) const {}
+  /// How far that estimate is ahead of the machine's clock. 0 if the machine's clock is used.
+  virtual uint64_t estimated_lead_ms() const { return 0; }
 };
 
 class Entropy {

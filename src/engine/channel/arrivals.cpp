@@ -54,12 +54,13 @@ void Arrivals::take_message(std::string_view from, sync::Message message, bool b
     const bool member = core_.is_member(message.sender);
     if (member) writer_.note_own(*clock);
     if ((member || invitations_.is_new_key_of_member(message.sender)) &&
-        message.sender != world_.me.key())
+        message.sender != world_.me.key() && world_.ports.clock.estimated_lead_ms() == 0)
       world_.trusted_clock.on_member_clock(clock->wall_ms);
     // Non-members of a private channel use aliases on the topic, and an alias cannot be dialled.
     if (member || by_stream || !membership_ || membership_->manifest().is_public)
       core_.reach.lane.learn(message.sender, record_.cid, clock->peer, member);
     const bool from_admin = membership_ && membership_->is_admin(message.sender);
+    if (from_admin) world_.ports.clock.note_passed(clock->wall_ms);
     replicator.on_clock(message, member, now, world_.wall_ms(), {by_stream, from_admin});
     if (from_admin) invitations_.on_admin_heard();
     if (member && replicator.wanted() > 0) {
