@@ -29,7 +29,7 @@ engine_lib = static_library('engine',
   'rescue/rescue.cpp',
   'services/block_manager.cpp', 'services/channels.cpp', 'services/health_monitor.cpp', 'services/maintenance.cpp',
   'services/messaging.cpp', 'services/waiters.cpp', 'services/watchers.cpp',
-  'talk/aliases.cpp', 'talk/block_exchange.cpp', 'talk/dial_plan.cpp', 'talk/lane.cpp', 'talk/talk.cpp',
+  'talk/aliases.cpp', 'talk/block_exchange.cpp', 'talk/dial_plan.cpp', 'talk/direct_queue.cpp', 'talk/lane.cpp', 'talk/talk.cpp',
   'talk/topics.cpp',
   'turn/transaction.cpp', 'turn/trusted_clock.cpp', 'turn/twin_detector.cpp',
   dependencies: [sync_dep, types_dep, access_dep, raft_dep])

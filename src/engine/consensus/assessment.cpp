@@ -94,8 +94,22 @@ class Assessment {
     return static_cast<size_t>(std::ranges::count(conditions_, kind));
   }
 
+  /// A voter without the key does not know who may read, so it does not respond to readers.
+  bool ignores_us(const list::PublicKey& id) const {
+    const auto& members = channel_.membership;
+    return members && !members->manifest().is_public && members->role(me_) == access::Role::read &&
+           members->role(id) == access::Role::send;
+  }
+
   bool is_away(const list::PublicKey& id) const {
     if (id == me_) return false;
+    if (const auto lead = leader();
+        ignores_us(id) && (channel_.reaches(id) || (lead && !is_silent(*lead))))
+      return false;
+    return is_silent(id);
+  }
+
+  bool is_silent(const list::PublicKey& id) const {
     if (const VoterReport* its = report(id); its && is_recent(its->probed_ms)) {
       if (its->silent_since_ms && world_.now_ms() >= *its->silent_since_ms + kHealthWaitMs &&
           last_seen(id).value_or(its->heard_before) == its->heard_before)

@@ -20,6 +20,14 @@ constexpr uint64_t kAsleepMs = 60'000;
 constexpr uint64_t kAnnounceMs = 30'000, kRolesMs = 5'000;
 constexpr size_t kContactsMax = 16;
 
+/// True for a heartbeat or an acknowledgement: the next one makes it obsolete.
+bool is_raft_status(BytesView bytes) {
+  const auto message = raft::decode(bytes);
+  return message && !message->refused && !message->commit_only && message->entries.empty() &&
+         (message->kind == raft::Message::Kind::append ||
+          message->kind == raft::Message::Kind::append_response);
+}
+
 }  // namespace
 
 list::ListId Group::order_of(const ipld::Cid& channel) { return raft_log_id(channel); }
@@ -146,6 +154,7 @@ void Group::on_message(const list::PublicKey& from, BytesView message) {
   decoded->from = from;
   decoded->to = world_.me.key();
   voters_.heard(*decoded);
+  if (decoded->kind == Kind::append) leader_by_topic_ = !core_.reaches(from);
   const bool quiesces = decoded->quiesce,
              answer = decoded->kind == Kind::append_response && !decoded->refused;
   // Acknowledgements that arrive after the leader has quiesced must not wake the group.
@@ -212,15 +221,20 @@ bool Group::has_streams() const {
 
 /// Returns the tick interval, based on round-trip times to the voters. A leader uses the shortest,
 /// so that its heartbeats are frequent enough; a follower uses the longest, so that it does not
-/// time out early. Without streams every message is broadcast to all members, so ticks are slower.
+/// time out early. Ticks are slower if the path to the leader or to a quorum is the topic.
 uint64_t Group::tick_ms() const {
   uint64_t nearest = UINT64_MAX, farthest = 0;
+  size_t reached = raft_->votes(world_.me.key()) ? 1 : 0;
   for (const raft::Id& id : raft_->members().voters)
     if (const auto ms = core_.reach.lane.round_trip_ms(id, record_.cid)) {
+      ++reached;
       nearest = std::min(nearest, *ms);
       farthest = std::max(farthest, *ms);
     }
-  if (nearest == UINT64_MAX) return kSlowTickMs;
+  const bool by_topic = raft_->leader() && !is_leader()
+                            ? leader_by_topic_
+                            : 2 * reached <= raft_->members().voters.size();
+  if (nearest == UINT64_MAX || by_topic) return kSlowTickMs;
   return std::clamp(is_leader() ? nearest : farthest, kGroupTickMs, kTickMsMax);
 }
 
@@ -385,9 +399,11 @@ void Group::publish() {
 }
 
 void Group::send(const list::PublicKey& to, char kind, BytesView message) {
-  if (!core_.reach.lane.reaches(to, record_.cid))
-    core_.reach.topics.use(record_.cid, world_.now_ms());
-  (void)talk_.direct(to, home_.address + kind + Bytes(message));  // lost messages are resent
+  const bool by_topic = !core_.reaches(to);
+  if (by_topic) core_.reach.topics.use(record_.cid, world_.now_ms());
+  const Bytes head = home_.address + kind;
+  talk_.direct(
+      {to, head + Bytes(message), head, by_topic && kind == 'r' && is_raft_status(message)});
 }
 
 void Group::apply() {

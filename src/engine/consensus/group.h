@@ -176,8 +176,9 @@ class Group : GroupPart {
   uint64_t next_tick_ms_ = 0, follow_at_ms_ = 0, announce_at_ms_ = 0;
   /// Deadline for a deferred commit notification or apply, unless an earlier turn does that work.
   uint64_t flush_at_ms_ = UINT64_MAX;
-  bool quiesced_ = false;   ///< Ticking is suspended (raft::Core::quiesce).
-  uint64_t active_ms_ = 0;  ///< Monotonic time of the last activity.
+  bool leader_by_topic_ = false;  ///< The last append came without a stream.
+  bool quiesced_ = false;         ///< Ticking is suspended (raft::Core::quiesce).
+  uint64_t active_ms_ = 0;        ///< Monotonic time of the last activity.
   StateMachine state_machine_;
   Proposals proposals_;
   SnapshotTransfer transfer_;

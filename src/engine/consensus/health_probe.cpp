@@ -46,7 +46,7 @@ void HealthProbe::send(const list::PublicKey& voter) {
   Notice{Notice::Kind::probe, {}, probe.take()}.send(core_, voter);
   // An older version shows that it is running by responding to a Raft message.
   if (!report.answered_ms)
-    (void)talk_.direct(voter, 'r' + raft::encode(main_.facts().core->follow(voter)));
+    talk_.direct({voter, 'r' + raft::encode(main_.facts().core->follow(voter))});
 }
 
 void HealthProbe::on_probe(const list::PublicKey& from, BytesView message) {

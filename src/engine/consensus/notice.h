@@ -37,10 +37,12 @@ struct Notice {
     return Notice{found, list::ListId::from(message.substr(1)), message.substr(kKindAt + 1)};
   }
 
-  /// Sends the notice at once. It may be lost.
+  /// Sends the notice. It may be lost.
   void send(ChannelCore& core, const list::PublicKey& to) const {
     if (!core.reaches(to)) core.reach.topics.use(core.record.cid, core.world.now_ms());
-    (void)core.talk.direct(to, 'P' + Bytes(log.view()) + static_cast<char>(kind) + Bytes(payload));
+    const Bytes head = 'P' + Bytes(log.view()) + static_cast<char>(kind);
+    core.talk.direct(
+        {to, head + Bytes(payload), head, kind == Kind::probe || kind == Kind::report});
   }
 };
 

@@ -15,6 +15,12 @@ constexpr size_t kServedPerPeerMax = 2 * kBlockRequestsMax;
 /// Counted from the source's last progress. It may first have to fetch the block itself.
 constexpr uint64_t kSourceSilentMs = 60'000;
 
+/// Snapshot chunks have the form of nodes too. Nothing else in a member's Kubo is served.
+bool is_node_of(const ipld::Cid& channel, BytesView block) {
+  const auto node = list::decode(block);
+  return node && node->channel == channel;
+}
+
 }  // namespace
 
 void BlockExchange::get(const ipld::Cid& channel, const ipld::Cid& cid,
@@ -74,12 +80,12 @@ void BlockExchange::send_requests(const list::PublicKey& source) {
 }
 
 void BlockExchange::on_message(const list::PublicKey& from, const ipld::Cid& channel,
-                               BytesView message, bool is_member) {
+                               BytesView message, bool may_fetch) {
   if (!world_.ports.local_blocks) return;
   const BytesView rest = message.substr(1);
   ++world_.stats.stream_messages_received;
   world_.stats.stream_bytes_received += message.size();
-  if (message[0] == 'G') return on_request(from, channel, rest, is_member);
+  if (message[0] == 'G') return on_request(from, channel, rest, may_fetch);
   const bool found = message[0] == 'B';
   const auto cid = found ? Result<ipld::Cid>(ipld::Cid::of(rest)) : ipld::Cid::from_bytes(rest);
   const auto job = cid ? jobs_.find(*cid) : jobs_.end();
@@ -98,7 +104,7 @@ void BlockExchange::on_message(const list::PublicKey& from, const ipld::Cid& cha
 }
 
 void BlockExchange::on_request(const list::PublicKey& from, const ipld::Cid& channel,
-                               BytesView request, bool is_member) {
+                               BytesView request, bool may_fetch) {
   ipld::CborReader in(request);
   in.array(2);
   const ipld::Cid cid = list::read_cid(in);
@@ -109,7 +115,7 @@ void BlockExchange::on_request(const list::PublicKey& from, const ipld::Cid& cha
   // Joining a job that waits for another daemon's search could make two daemons wait for each
   // other.
   const auto running = jobs_.find(cid);
-  if (!is_member ||
+  if (!may_fetch ||
       static_cast<size_t>(std::ranges::count_if(jobs_, is_served)) >= kServedPerPeerMax ||
       (running != jobs_.end() && (running->second.holder || running->second.source == from)))
     return lane_.send(from, channel, 'M' + Bytes(cid.bytes()), true);
@@ -123,8 +129,8 @@ void BlockExchange::finish(Jobs::iterator job, const Bytes* block) {
   const auto done = jobs_.extract(job);
   const ipld::Cid& cid = done.key();
   for (const auto& [peer, channel] : done.mapped().requesters) {
-    const bool sends =
-        block && block->size() <= Lane::kMessageBytesMax - 1 && lane_.room(peer, channel);
+    const bool sends = block && block->size() <= Lane::kMessageBytesMax - 1 &&
+                       lane_.room(peer, channel) && is_node_of(channel, *block);
     lane_.send(peer, channel, sends ? 'B' + *block : 'M' + Bytes(cid.bytes()), !sends);
   }
   if (!done.mapped().is_wanted_here) return;

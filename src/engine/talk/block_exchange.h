@@ -30,7 +30,7 @@ class BlockExchange {
   }
   /// Only the members of `channel` are served.
   void on_message(const list::PublicKey& from, const ipld::Cid& channel, BytesView message,
-                  bool is_member);
+                  bool may_fetch);
   /// The outcome of LocalBlocks::read.
   void on_local_block(const ipld::Cid& cid, const Result<Bytes>& block);
   /// Call when the stream to `peer` opens or closes.
@@ -56,7 +56,7 @@ class BlockExchange {
   using Jobs = std::map<ipld::Cid, Job>;
   Job& start(const ipld::Cid& cid, Job job);
   void on_request(const list::PublicKey& from, const ipld::Cid& channel, BytesView request,
-                  bool is_member);
+                  bool may_fetch);
   void send_requests(const list::PublicKey& source);
   /// Ends the job. `block` is null if it is unavailable.
   void finish(Jobs::iterator job, const Bytes* block);

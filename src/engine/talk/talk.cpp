@@ -29,6 +29,9 @@ constexpr double kRefusalCost = 64 << 10;
 constexpr size_t kAnswersMax = 64;
 constexpr size_t kFetchingForStrangersMax = 8;
 constexpr size_t kFreshLargeMax = 512;
+/// While streams reach everybody, the topic still gets a message this often, for unknown readers.
+constexpr uint64_t kTopicEveryMs = 30'000;
+constexpr uint64_t kStrangerListensMs = 3'600'000;
 
 }  // namespace
 
@@ -171,7 +174,8 @@ sync::Nodes Talk::take_fresh() {
 
 sync::ClockMessage Talk::clock(bool has_manifest, const sync::Replicator::RootOf& root_of) {
   sync::ClockMessage clock;
-  clock.wall_ms = world_.wall_ms();
+  // An estimate must not confirm the clock that it came from.
+  clock.wall_ms = world_.wall_ms() - world_.ports.clock.estimated_lead_ms();
   clock.has_manifest = has_manifest;
   clock.peer = reach_.lane.own_id();
   clock.ask = std::exchange(ask_due_, false);
@@ -209,19 +213,25 @@ void Talk::tell(const list::PublicKey& peer, Body body, bool urgent) {
   reach_.lane.send(peer, channel_, bytes, urgent);
 }
 
-bool Talk::direct(const list::PublicKey& to, Bytes bytes) {
-  if (reach_.lane.reaches(to, channel_)) {
-    reach_.lane.send(to, channel_, bytes, true);
-    return true;
+void Talk::direct(DirectQueue::Message message) {
+  if (reach_.lane.reaches(message.to, channel_))
+    return reach_.lane.send(message.to, channel_, message.bytes, true);
+  const bool is_first = directs_.size() == 0;
+  directs_.push(std::move(message));
+  if (is_first) flush_directs();  // A backlog waits for `flush`, so that clocks are not starved.
+}
+
+void Talk::flush_directs() {
+  while (directs_.size() > 0 && may_say()) {
+    DirectQueue::Message next = directs_.pop();
+    if (const auto name = topic() ? aliases_.name(next.to) : std::nullopt)
+      say(sealed(sync::Direct{*name, std::move(next.bytes)}, aliases_.own()));
   }
-  const auto name = topic() ? aliases_.name(to) : std::nullopt;
-  if (name) say(sealed(sync::Direct{*name, std::move(bytes)}, aliases_.own()));
-  return name.has_value();
 }
 
 void Talk::send_signed(const list::PublicKey& to, Bytes bytes) {
   if (!reach_.lane.reaches(to, channel_))
-    direct(to, std::move(bytes));
+    direct({to, std::move(bytes)});
   else if (reach_.lane.room(to, channel_))
     tell(to, sync::Direct{to, std::move(bytes)}, false);
 }
@@ -232,13 +242,36 @@ void Talk::tell_twin(Bytes note) {
   say(sealed(sync::Direct{alias ? alias->key : world_.me.key(), std::move(note)}, alias));
 }
 
+// Kubo syncs its datastore for every pubsub message, which wears out flash storage.
+std::vector<list::PublicKey> Talk::all_by_stream() {
+  const uint64_t now = world_.now_ms();
+  if (!membership_ || !topic() || now >= topic_due_ms_) return {};
+  std::vector<list::PublicKey> reached;
+  std::set<uint64_t> boots;
+  for (const auto& [key, peer] : replicator_.peers()) {
+    if (!reach_.lane.reaches(key, channel_)) continue;
+    if (reached.size() == DialPlan::kPerChannel || !reach_.lane.room(key, channel_)) return {};
+    reached.push_back(key);
+    boots.insert(peer.boot);
+  }
+  // An alias has the boot number of its daemon.
+  for (const auto& [key, peer] : replicator_.peers())
+    if (!boots.contains(peer.boot) && now < peer.last_seen_ms + kStrangerListensMs) return {};
+  if (reached.empty()) return {};
+  for (const access::Member& member : membership_->members())
+    if (member.id != world_.me.key() && !std::ranges::count(reached, member.id)) return {};
+  return reached;
+}
+
 // On the topic, and over streams to whom the topic does not reach. Who has no room for it learns of
 // it by a later clock.
-void Talk::tell_all(Body body) {
+void Talk::tell_all(Body body, bool needs_topic) {
   told_all_ms_ = world_.now_ms();
   Bytes bytes;
   std::vector<list::PublicKey> by_stream = reach_.lane.listeners(channel_);
-  for (const list::PublicKey& peer : replicator_.deaf(world_.now_ms()))
+  const auto everybody = needs_topic ? std::vector<list::PublicKey>() : all_by_stream();
+  for (const list::PublicKey& peer :
+       everybody.empty() ? replicator_.deaf(world_.now_ms()) : everybody)
     if (reach_.lane.reaches(peer, channel_) &&
         std::ranges::find(by_stream, peer) == by_stream.end())
       by_stream.push_back(peer);
@@ -247,7 +280,8 @@ void Talk::tell_all(Body body) {
     if (bytes.empty()) bytes = sealed(body);
     reach_.lane.send(peer, channel_, bytes, true);
   }
-  if (!topic()) return;
+  if (!topic() || !everybody.empty()) return;
+  topic_due_ms_ = world_.now_ms() + kTopicEveryMs;
   const access::Alias* alias = aliases_.own();
   if (alias || bytes.empty()) bytes = sealed(std::move(body), alias);
   say(std::move(bytes));
@@ -305,25 +339,28 @@ void Talk::flush(bool has_manifest, const sync::Replicator::RootOf& root_of) {
     answer_bytes_ = 0;
     wants_.clear();
     claims_.clear();
+    directs_ = {};
     return;
   }
   const auto full = [this] {
     return fresh_bytes_ >= kNodesBytesMax && in_flight_ < kFullInFlightMax;
   };
   while ((may_say() || full()) && (!fresh_.empty() || !fresh_large_.empty()))
-    tell_all(take_fresh());
+    tell_all(take_fresh(), false);
   flush_wants();
   if (may_say())
-    for (sync::Redeem& claim : std::exchange(claims_, {})) tell_all(std::move(claim));
+    for (sync::Redeem& claim : std::exchange(claims_, {})) tell_all(std::move(claim), true);
   if (clock_due_ && may_say()) {
     clock_due_ = false;
-    tell_all(clock(has_manifest, root_of));
+    const bool asks = ask_due_;
+    tell_all(clock(has_manifest, root_of), asks);
   }
   if (alive_due_ && may_say()) {
     alive_due_ = false;
-    tell_all(sync::Nodes{});
+    tell_all(sync::Nodes{}, true);
   }
   flush_answers();
+  flush_directs();
 }
 
 void Talk::say_alive(uint64_t within_ms) {
@@ -345,7 +382,9 @@ void Talk::tick(bool has_manifest, bool is_admin, const sync::Replicator::Fetch&
 
 void Talk::on_published(bool ok) {
   if (in_flight_ > 0) --in_flight_;
-  if (!ok) replicator_.on_lost(world_.now_ms());
+  if (ok) return;
+  topic_due_ms_ = 0;
+  replicator_.on_lost(world_.now_ms());
 }
 
 void Talk::on_connected() {

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "engine/talk/aliases.h"
+#include "engine/talk/direct_queue.h"
 #include "engine/talk/transports.h"
 #include "engine/turn/world.h"
 #include "sync/message.h"
@@ -25,6 +26,7 @@ class Talk {
       : world_(world),
         reach_(reach),
         channel_(channel),
+        membership_(membership),
         aliases_(world.me, channel_, membership),
         replicator_(holdings, jitter_seed) {}
 
@@ -55,8 +57,8 @@ class Talk {
     if (wants_.size() < kWantsMax) wants_.push_back(std::move(want));
   }
 
-  /// To this member alone: over its stream as it is, else on the topic. False: neither is there.
-  bool direct(const list::PublicKey& to, Bytes bytes);
+  /// To this member alone: over its stream as it is, else on the topic. It may be lost.
+  void direct(DirectQueue::Message message);
 
   /// Like `direct`, but as a signed message on a stream too. A stream without room drops it.
   void send_signed(const list::PublicKey& to, Bytes bytes);
@@ -93,7 +95,9 @@ class Talk {
   size_t answers() const { return answers_.size(); }
   size_t fetching() const { return fetching_.size(); }
   size_t accounts() const { return budgets_.size(); }
-  size_t queued() const { return fresh_.size() + answers_.size() + wants_.size(); }
+  size_t queued() const {
+    return fresh_.size() + answers_.size() + wants_.size() + directs_.size();
+  }
 
  private:
   static constexpr size_t kWantsMax = 64;
@@ -112,11 +116,14 @@ class Talk {
   bool streams() const;
   /// `alias`: under which we say it; null: under our own key.
   Bytes sealed(Body body, const access::Alias* alias = nullptr);
-  void tell_all(Body body);
+  /// The other replicas, if streams can stand in for the topic at the moment. Otherwise empty.
+  std::vector<list::PublicKey> all_by_stream();
+  void tell_all(Body body, bool needs_topic);
   void tell(const list::PublicKey& peer, Body body, bool urgent);
   void say(Bytes message);
   void flush_wants();
   void flush_answers();
+  void flush_directs();
   bool may_say() const;
   Bytes take_first();
   sync::Nodes take_fresh();
@@ -125,6 +132,7 @@ class Talk {
   World& world_;
   Transports& reach_;
   ipld::Cid channel_;
+  const std::optional<access::Membership>& membership_;
   Aliases aliases_;
   sync::Replicator replicator_;
   std::deque<Bytes> fresh_;
@@ -133,9 +141,10 @@ class Talk {
   std::deque<Answer> answers_;
   size_t answer_bytes_ = 0;
   std::deque<sync::Want> wants_;
+  DirectQueue directs_;
   std::vector<sync::Redeem> claims_;
   bool clock_due_ = false, ask_due_ = false, alive_due_ = false;
-  uint64_t told_all_ms_ = 0;
+  uint64_t told_all_ms_ = 0, topic_due_ms_ = 0;
   unsigned in_flight_ = 0;
   std::unordered_set<ipld::Cid> fetching_;
   std::map<std::string, Budget, std::less<>> budgets_;
