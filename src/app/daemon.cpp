@@ -158,6 +158,7 @@ Daemon::Daemon(Config& config, const store::DataFolder& folder, DiskMonitor& dis
   backend_.kubo_refused = [this] { return kubo_.snapshot().bad_answers; };
   backend_.kubo_trouble = [this] { return kubo_.snapshot().last_error; };
   backend_.relayed_channels = [this] { return kubo_.snapshot().relayed_channels; };
+  backend_.connectivity = [this] { return kubo_.snapshot().connectivity; };
   backend_.streams_open = [this] { return kubo_.snapshot().streams_open; };
   backend_.streams_refused = [this] { return kubo_.snapshot().streams_refused; };
   backend_.messages_dropped = [this] { return inbox_.dropped(); };
@@ -281,6 +282,9 @@ kubo::Events Daemon::kubo_events() {
   };
   events.on_contact = [this](const engine::Contact& own) {
     to_engine([own](engine::Engine& engine) { engine.on_contact(own); });
+  };
+  events.on_dialled = [this](const ipld::Cid& channel, const std::string& address) {
+    to_engine([=](engine::Engine& engine) { engine.on_dialled(channel, address); });
   };
   events.on_blocks_progress = [this] {
     to_engine([](engine::Engine& engine) { engine.on_blocks_progress(); });

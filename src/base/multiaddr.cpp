@@ -54,6 +54,14 @@ std::string_view peer_of(std::string_view address) {
   return dialable && is_address_of(address, peer) ? peer : std::string_view();
 }
 
+std::string_view location_of(std::string_view address) {
+  return address.substr(0, address.rfind(kPeerPart));
+}
+
+bool is_plain_tcp(std::string_view address) {
+  return part_at(address, 2) == "tcp" && part_at(address, 4) == "p2p";
+}
+
 AddressScope scope_of(std::string_view address) {
   if (has_part(address, "p2p-circuit")) return AddressScope::relayed;
   const std::string host(part_at(address, 1));
@@ -78,9 +86,10 @@ std::vector<std::string> best_addresses(std::vector<std::string> addresses) {
     return peer_of(address).empty() || has_part(address, "certhash");
   });
   // Plain TCP comes first, so that each network interface gets a place before any gets two.
+  // A machine usually has the first address of its container bridges, and a later one on its LAN.
   std::ranges::sort(addresses, {}, [](const std::string& address) {
     return std::tuple(scope_of(address), part_at(address, 2) != "tcp", part_at(address, 4) != "p2p",
-                      std::string_view(address));
+                      part_at(address, 1).ends_with(".1"), std::string_view(address));
   });
   std::vector<std::string> best;
   std::map<AddressScope, size_t> taken;
@@ -90,7 +99,9 @@ std::vector<std::string> best_addresses(std::vector<std::string> addresses) {
     const bool useless = (scope == AddressScope::loopback && taken.size() > taken.count(scope)) ||
                          (scope == AddressScope::relayed &&
                           (taken.contains(AddressScope::global) || taken.contains(scope)));
-    if (!useless && (best.empty() || best.back() != address) && ++taken[scope] <= kPerScopeMax)
+    if (useless || (!best.empty() && best.back() == address)) continue;
+    const bool is_interface = scope == AddressScope::private_network && is_plain_tcp(address);
+    if (++taken[scope] <= kPerScopeMax || (is_interface && best.size() + 1 < kPeerAddressesMax))
       best.push_back(std::move(address));
   }
   return best;

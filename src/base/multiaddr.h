@@ -16,6 +16,11 @@ bool is_address_of(std::string_view address, std::string_view peer);
 /// Returns the peer that an IP or DNS address leads to. Empty if `address` is anything else.
 std::string_view peer_of(std::string_view address);
 
+/// Returns the address without its final "/p2p/<peer>".
+std::string_view location_of(std::string_view address);
+/// True for TCP without a further transport on top.
+bool is_plain_tcp(std::string_view address);
+
 /// From where an address can be reached, widest first.
 enum class AddressScope : uint8_t { global, private_network, relayed, loopback };
 AddressScope scope_of(std::string_view address);

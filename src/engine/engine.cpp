@@ -113,17 +113,18 @@ void Engine::create(std::string name, std::string type, bool is_public, Done<Cha
 void Engine::join(std::string address, std::string name, Done<ChannelRef> done,
                   JoinOptions options) {
   Impl& e = *impl_;
-  std::vector<std::string>& via = options.via;
+  const std::vector<std::string>& via = options.via;
   if (!via.empty() && !e.world.ports.connections)
     return e.refuse(done, fail(Code::invalid_params,
                                "\"via\" has no effect while ptwopd runs with --no-connect, so "
                                "nothing was changed; use ipfs swarm connect instead"));
   std::optional<access::Ticket> ticket;
+  std::vector<std::string> invited;
   if (address.starts_with(access::kTicketPrefix)) {
     auto read = access::invitation_from(address);
     if (!read) return e.refuse(done, read.error());
     ticket = std::move(read->ticket);
-    via.insert(via.end(), read->addresses.begin(), read->addresses.end());
+    invited = std::move(read->addresses);
     address = std::string(kAddressPrefix) + ticket->channel.text();
     if (name.empty()) name = ticket->name;
     if (!options.carry && access::reads(ticket->role))
@@ -136,7 +137,7 @@ void Engine::join(std::string address, std::string name, Done<ChannelRef> done,
                                "this replica already carries the channel, and nothing was changed; "
                                "leave it first to join with carry=false"));
   if (Channel* here = e.channels.find(address); here && (ticket || !via.empty())) {
-    e.touch(*here).contacts().add(via);
+    e.touch(*here).contacts().add(invited, via);
     if (ticket) here->set_ticket(std::move(ticket));
     return e.world.turn.reply<ChannelRef>(std::move(done), here->view());
   }
@@ -157,7 +158,7 @@ void Engine::join(std::string address, std::string name, Done<ChannelRef> done,
   Channel& channel = e.add_channel({.name = std::move(name), .cid = *cid});
   if (ticket) channel.set_ticket(std::move(ticket));
   if (!options.carry) channel.keep_own_lists_only();
-  channel.contacts().add(via);
+  channel.contacts().add(invited, via);
   e.fetch_manifest(channel);
   e.world.turn.reply<ChannelRef>(std::move(done), channel.view());
 }

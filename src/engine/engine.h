@@ -209,6 +209,8 @@ class Engine {
   void on_peer_progress(const list::PublicKey& peer);
   /// Reports our Kubo's peer ID and addresses, whenever they change.
   void on_contact(Contact own);
+  /// Our Kubo has opened a connection to a member of the channel at this address.
+  void on_dialled(const ipld::Cid& cid, const std::string& address);
   void on_pinned(const ipld::Cid& cid, bool ok);
   void on_removed(const std::vector<ipld::Cid>& gone);
   void on_kubo(KuboState state);

@@ -37,6 +37,11 @@ void Engine::on_peer_address(const list::PublicKey& peer, const std::string& id,
   impl_->talks.lane().on_address(peer, id, address);
 }
 
+void Engine::on_dialled(const ipld::Cid& cid, const std::string& address) {
+  if (Channel* channel = impl_->channels.find(cid))
+    impl_->touch(*channel).contacts().on_dialled(address);
+}
+
 void Engine::on_peer_message(const list::PublicKey& peer, BytesView message) {
   Impl& e = *impl_;
   const Lane::Heard heard = e.talks.lane().receive(peer, message);
@@ -48,8 +53,10 @@ void Engine::on_peer_message(const list::PublicKey& peer, BytesView message) {
       continue;
     }
     const access::Membership* membership = channel->membership();
-    const bool is_member = membership && membership->role(peer) != access::Role::none;
-    e.talks.blocks().on_message(peer, in.channel, in.message, is_member);
+    // Without the key, a hub cannot tell a reader from a stranger.
+    const bool may_fetch =
+        membership && (membership->role(peer) != access::Role::none || !membership->readable());
+    e.talks.blocks().on_message(peer, in.channel, in.message, may_fetch);
   }
   for (Block& block : e.talks.blocks().take_arrived()) on_block(block.cid, std::move(block.bytes));
   for (const ipld::Cid& cid : heard.met) {

@@ -8,7 +8,7 @@ namespace {
 
 bool is_refusal(int status) { return status == 401 || status == 403; }
 
-Result<Bytes> meaning_of(Result<net::HttpResponse> response) {
+Result<Bytes> meaning_of(Result<net::HttpResponse> response, size_t error_bytes_max) {
   if (!response) return response.error();
   if (is_refusal(response->status)) {
     return fail(Code::not_permitted, "Kubo refuses this daemon (HTTP " +
@@ -17,8 +17,9 @@ Result<Bytes> meaning_of(Result<net::HttpResponse> response) {
                                          "API.Authorizations whose AllowedPaths include /api/v0");
   }
   if (response->status == 200 && response->stream_error.empty()) return std::move(response->body);
-  std::string text = response->status == 200 ? printable(response->stream_error)
-                                             : error_text(response->status, response->body);
+  std::string text = response->status == 200
+                         ? printable(response->stream_error)
+                         : error_text(response->status, response->body, error_bytes_max);
   const bool late = text.find("context deadline exceeded") != std::string::npos;
   return fail(late ? Code::timed_out : Code::kubo_refused, std::move(text));
 }
@@ -46,13 +47,17 @@ net::HttpClient::Id Api::start(Call call) {
   request.body_bytes_max = call.body_bytes_max;
   request.on_open = std::move(call.on_open);
   request.on_data = std::move(call.on_data);
-  request.on_done = [this, optional = call.optional,
+  request.on_done = [this, optional = call.optional, error_bytes_max = call.error_bytes_max,
                      name = call.path.substr(0, call.path.find('?')),
                      done = std::move(call.done)](Result<net::HttpResponse> response) {
     const bool gone = !response && response.error().code != Code::too_large;
     const bool refused = response && is_refusal(response->status) && !optional;
     if ((gone || refused) && on_trouble_) on_trouble_();
-    auto meaning = meaning_of(std::move(response));
+    auto meaning = meaning_of(std::move(response), error_bytes_max);
+    if (!meaning && meaning.error().code == Code::not_permitted)
+      forbidden_[name] = !optional;
+    else if (!gone)
+      forbidden_.erase(name);
     if (!meaning && !optional) tell_refusal(name, meaning.error());
     done(std::move(meaning));
   };

@@ -1,11 +1,13 @@
 // One call of Kubo's RPC API: address, authorisation, and what an answer means.
 #pragma once
 #include <functional>
+#include <map>
 #include <string>
 #include <vector>
 
 #include "base/result.h"
 #include "kubo/address.h"
+#include "kubo/wire.h"
 #include "net/http_client.h"
 #include "net/once_a_minute.h"
 
@@ -16,6 +18,7 @@ struct Call {
   std::vector<net::HttpPart> parts;
   uint64_t timeout_ms = 10'000;  ///< 0: none, for streams.
   size_t body_bytes_max = 64 << 10;
+  size_t error_bytes_max = kErrorBytesMax;
   bool optional = false;          ///< Nothing is amiss where Kubo does not allow it.
   std::function<void()> on_open;  ///< As net::HttpRequest's.
   std::function<void(BytesView data)> on_data;
@@ -37,12 +40,16 @@ class Api {
   void set_on_trouble(std::function<void()> on_trouble) { on_trouble_ = std::move(on_trouble); }
   net::HttpClient::Id start(Call call);
   void cancel(net::HttpClient::Id id) { http_.cancel(id); }
+  /// The calls that Kubo last answered with 401 or 403, and whether each is required.
+  const std::map<std::string, bool>& forbidden() const { return forbidden_; }
+  void clear_forbidden() { forbidden_.clear(); }
 
  private:
   void tell_refusal(std::string_view call, const Error& why);
 
   net::HttpClient http_;
   net::OnceAMinute refusals_;
+  std::map<std::string, bool> forbidden_;
   ApiAddress address_;
   std::string authorization_;
   std::function<void()> on_trouble_;

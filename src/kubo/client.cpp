@@ -190,6 +190,8 @@ struct Client::Impl : std::enable_shared_from_this<Client::Impl> {
       shown.version = found.version;
       shown.peer_id = found.peer_id;
       shown.last_error = trouble;
+      shown.connectivity.forbidden_calls = api.forbidden();
+      shown.connectivity.other_loopback = peers.has_other_loopback();
     });
     tell_once(trouble);
   }
@@ -210,9 +212,11 @@ struct Client::Impl : std::enable_shared_from_this<Client::Impl> {
       shown.version.clear();
       shown.peer_id.clear();
       shown.relayed_channels = 0;
+      shown.connectivity = {};
       shown.last_error = error.message;
     });
     tell_once("offline, trying again: " + error.message);
+    api.clear_forbidden();
     pins.set_ready(false);
     subscriptions.set_ready(false);
     presence.set_ready(false, "");
@@ -351,6 +355,15 @@ struct Client::Impl : std::enable_shared_from_this<Client::Impl> {
                },
                [this](size_t channels) {
                  status->change([&](Snapshot& shown) { shown.relayed_channels = channels; });
+               },
+               [this](const ipld::Cid& channel, const std::string& address) {
+                 if (events.on_dialled) events.on_dialled(channel, address);
+               },
+               [this](engine::Connectivity seen) {
+                 status->change([&](Snapshot& shown) {
+                   shown.connectivity.connected = std::move(seen.connected);
+                   shown.connectivity.failures = std::move(seen.failures);
+                 });
                }}};
   Peers peers{
       loop,
@@ -512,7 +525,7 @@ void Client::list_pins(std::function<void(Result<std::vector<ipld::Cid>>)> done)
 
 void Client::open_streams(access::Identity me, Entropy& entropy) {
   if (!impl_) return;
-  if (impl_->options.connects) impl_->swarm.open(me.key());
+  impl_->swarm.open(me.key());  // With --no-connect, it only removes our earlier peerings.
   impl_->peers.set_connects(impl_->options.connects);
   impl_->peers.open(std::move(me), entropy);
 }

@@ -13,6 +13,7 @@
 #include "base/bytes.h"
 #include "base/clock.h"
 #include "base/result.h"
+#include "engine/common/connectivity.h"
 #include "engine/common/ports.h"
 #include "ipld/cid.h"
 
@@ -32,7 +33,7 @@ struct Options {
   uint64_t retry_ms_min = 100;    ///< Backoff of reconnecting, with jitter: doubles from here …
   uint64_t retry_ms_max = 2'000;  ///< … up to here.
   uint64_t stream_retry_ms_max =
-      30'000;  ///< The same for pubsub streams that break while Kubo is there.
+      30'000;                 ///< The same for pubsub streams that break while Kubo is there.
   uint64_t seek_ms = 20'000;  ///< The interval of looking for members where there is no pubsub.
   bool connects = true;       ///< Connect Kubo to other members, and use the DHT to find them.
 };
@@ -55,6 +56,7 @@ struct Snapshot {
                              ///< nothing does.
   uint64_t bad_answers = 0;  ///< Answers and messages of Kubo that were refused since start.
   uint64_t relayed_channels = 0;  ///< Channels whose members are connected only through relays.
+  engine::Connectivity connectivity;
 };
 
 /// What comes out; on the loop's thread, never from inside a call. The same outcomes as Engine's
@@ -76,6 +78,8 @@ struct Events {
   std::function<void(bool streams, const std::string& peer_id)> on_streams;
   /// Kubo's peer ID and best addresses, at every change while it is available.
   std::function<void(const engine::Contact& own)> on_contact;
+  /// Kubo has opened a connection to a member of the channel at this address.
+  std::function<void(const ipld::Cid& channel, const std::string& address)> on_dialled;
   /// A block, or a message from `peer`, is arriving over a slow link.
   std::function<void()> on_blocks_progress;
   std::function<void(const list::PublicKey& peer)> on_peer_progress;

@@ -17,6 +17,8 @@ constexpr size_t kLinksMax = 256;
 constexpr size_t kUnprovenMax = 64;  // of them
 constexpr size_t kCallingMax = 8;
 constexpr uint64_t kPaceMsMin = 500, kPaceMsMax = 60'000;
+/// While Swarm dials, it reports a peer that returns, so our own attempts can be rare.
+constexpr uint64_t kAbsentPaceMsMax = 1'800'000;
 // Of two who know of each other the one with the smaller key calls at once, the other only if that
 // leads to nothing.
 constexpr uint64_t kLetThemMs = 1'000;
@@ -238,9 +240,11 @@ void Peers::call_wanted(uint64_t now) {
     attempt->address = peer.address;
     attempt->done = [this, key = peer.identity](bool ok) {
       const auto tried = paces_.find(key);
-      // However many peers are unreachable, they cost about two attempts a minute in all.
+      // However many peers are unreachable, they cost at most two attempts a minute in all.
       const size_t absent = wanted_.size() - std::min(wanted_.size(), open_.size());
-      if (tried != paces_.end()) rest(tried->second, ok, kPaceMsMin, kPaceMsMax * (1 + absent / 2));
+      const uint64_t pause_ms_max =
+          std::max(kPaceMsMax * (1 + absent / 2), connects_ ? kAbsentPaceMsMax : 0);
+      if (tried != paces_.end()) rest(tried->second, ok, kPaceMsMin, pause_ms_max);
     };
     call(std::move(attempt));
   }
@@ -301,6 +305,7 @@ void Peers::forward(std::shared_ptr<Attempt> attempt) {
 
 void Peers::connect(std::shared_ptr<Attempt> attempt, uint16_t port) {
   reach(port, [this, attempt](Result<int> fd) {
+    if (!attempt->forward.empty()) unreachable_ports_ = fd ? 0 : unreachable_ports_ + 1;
     if (!fd) return finish(*attempt, false);
     add_link(
         *fd,

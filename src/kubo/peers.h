@@ -67,6 +67,8 @@ class Peers {
   void found(const ipld::Cid& channel, const std::string& id);
   /// With false, no stored address is dialled and the DHT is not used.
   void set_connects(bool connects) { connects_ = connects; }
+  /// True if the ports that Kubo opens for us keep refusing connections.
+  bool has_other_loopback() const { return unreachable_ports_ >= 2 && open_.empty(); }
   void send(const PublicKey& to, uint64_t ticket, Bytes message, bool urgent);
   void drop(const PublicKey& peer);
   /// A message that came over `link` was dealt with.
@@ -150,6 +152,7 @@ class Peers {
   std::unique_ptr<net::TcpListener> listener_;
   Retry clock_;
   bool ready_ = false, ticking_ = false, checking_ = false, check_again_ = false;
+  size_t unreachable_ports_ = 0;  ///< In a row.
   bool connects_ = true;
   std::string own_id_;
   std::map<std::string, Name> names_;  ///< By protocol.

@@ -66,6 +66,7 @@ void Swarm::ask(std::string path, std::function<void(const Result<Bytes>&)> done
   call.path = std::move(path);
   call.timeout_ms = timeout_ms;
   call.body_bytes_max = 4 << 20;
+  call.error_bytes_max = 8 << 10;
   call.optional = true;
   call.done = [done = std::move(done)](const Result<Bytes>& body) {
     if (done) done(body);
@@ -92,8 +93,11 @@ void Swarm::look() {
     looking_ = peers && !own_.peer.empty();
     if (!looking_) return;
     Connected connected;
-    for (const SwarmPeer& peer : *peers)
+    for (const SwarmPeer& peer : *peers) {
       (peer.is_relayed ? connected.relayed : connected.direct).insert(peer.peer);
+      if (peer.is_outbound && !peer.is_relayed) connected.outbound[peer.peer] = peer.address;
+    }
+    hooks_.on_looked(connectivity(connected));
     const auto on_peerings = [this, chosen = maintain(connected)](const Result<Bytes>& list) {
       looking_ = false;
       const auto peerings = list ? parse_peerings(*list) : list.error();
@@ -101,7 +105,7 @@ void Swarm::look() {
     };
     ask("swarm/peering/ls", on_peerings, kSwarmCallMs);
   };
-  ask("swarm/peers", on_peers, kSwarmCallMs);
+  ask("swarm/peers?direction=true", on_peers, kSwarmCallMs);
 }
 
 /// Dials and searches where that is due. Returns the contacts to peer with.
@@ -146,6 +150,21 @@ Swarm::Chosen Swarm::maintain(const Connected& connected) {
   return chosen;
 }
 
+engine::Connectivity Swarm::connectivity(const Connected& connected) const {
+  engine::Connectivity out;
+  for (const auto& [channel, group] : groups_)
+    for (const engine::Contact& contact : group.contacts) {
+      const auto dial = dials_.find(contact.peer);
+      const auto failure = dial == dials_.end() ? std::nullopt : dial->second.failure;
+      if (connected.direct.contains(contact.peer))
+        out.connected.insert(channel);
+      else if (failure && failure->other_peer != own_.peer &&
+               !connected.direct.contains(failure->other_peer))
+        out.failures[channel].push_back(*failure);
+    }
+  return out;
+}
+
 void Swarm::greet(const ipld::Cid& channel, Group& group, const Connected& connected) {
   std::set<std::string> reached;
   for (const auto* contacts : {&group.contacts, &group.providers})
@@ -157,6 +176,8 @@ void Swarm::greet(const ipld::Cid& channel, Group& group, const Connected& conne
   for (const std::string& peer : reached) {
     const bool is_new = !group.reached.contains(peer);
     if (is_new) group.greet_at_ms = now + kGreetAgainMs;
+    if (is_new && connected.outbound.contains(peer))
+      hooks_.on_dialled(channel, connected.outbound.at(peer));
     if (is_new || again) hooks_.on_reached(channel, peer);
   }
   group.reached = std::move(reached);
@@ -176,13 +197,24 @@ void Swarm::dial(const engine::Contact& contact, bool is_urgent) {
   }
   if (dialling_ >= kDialsAtOnce) return;
   ++dialling_;
-  dials_.try_emplace(contact.peer, Dial{now}).first->second.busy = true;
+  Dial& attempt = dials_.try_emplace(contact.peer, Dial{now}).first->second;
+  attempt.busy = true;
+  // An unanswered QUIC dial sends many full packets, and a TCP dial only a few small ones.
+  engine::Contact target = contact;
+  if (now < attempt.first_ms + kRedialUrgentMsMax ||
+      now >= attempt.all_transports_ms + kRedialMsMax)
+    attempt.all_transports_ms = now;
+  else if (std::ranges::any_of(contact.addresses, is_plain_tcp))
+    std::erase_if(target.addresses, std::not_fn(is_plain_tcp));
   // Without an address, Kubo looks the peer up.
   const std::string addresses =
-      contact.addresses.empty() ? "&arg=/p2p/" + contact.peer : address_arguments(contact);
-  const auto done = [this, peer = contact.peer](const Result<Bytes>&) {
+      target.addresses.empty() ? "&arg=/p2p/" + target.peer : address_arguments(target);
+  const auto done = [this, target](const Result<Bytes>& body) {
     --dialling_;
-    Dial& tried = dials_.at(peer);
+    Dial& tried = dials_.at(target.peer);
+    tried.failure.reset();
+    if (!body && !target.addresses.empty())
+      tried.failure = read_dial_failure(body.error().message, target.addresses);
     tried.busy = false;
     tried.last_ms = steady_ms();
     look_soon();

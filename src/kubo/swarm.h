@@ -7,11 +7,13 @@
 #pragma once
 #include <functional>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
 
 #include "engine/common/ports.h"
+#include "kubo/dial_failure.h"
 #include "kubo/retry.h"
 #include "kubo/routing.h"
 
@@ -24,6 +26,9 @@ class Swarm {
     std::function<void(const ipld::Cid& channel, const std::string& peer)> on_reached;
     /// The number of channels whose members are connected only through relays.
     std::function<void(size_t channels)> on_relayed;
+    /// Our Kubo has opened a connection to a member at this address.
+    std::function<void(const ipld::Cid& channel, const std::string& address)> on_dialled;
+    std::function<void(engine::Connectivity found)> on_looked;
   };
   Swarm(boost::asio::io_context& loop, Api& api, Routing& routing, Hooks hooks)
       : api_(api), routing_(routing), hooks_(std::move(hooks)), timer_(loop, 0, 0) {}
@@ -49,9 +54,12 @@ class Swarm {
   struct Dial {
     uint64_t first_ms = 0, last_ms = 0;  ///< Of the attempts since the peer was last connected.
     bool busy = false;
+    uint64_t all_transports_ms = 0;  ///< The last attempt that used all addresses.
+    std::optional<engine::DialFailure> failure;
   };
   struct Connected {
     std::set<std::string> direct, relayed;
+    std::map<std::string, std::string> outbound;  ///< The address, by peer.
   };
   using Chosen = std::map<std::string, engine::Contact>;
 
@@ -59,6 +67,7 @@ class Swarm {
   void look_within(uint64_t ms);
   void look();
   Chosen maintain(const Connected& connected);
+  engine::Connectivity connectivity(const Connected& connected) const;
   void greet(const ipld::Cid& channel, Group& group, const Connected& connected);
   void dial(const engine::Contact& contact, bool is_urgent);
   void search(const ipld::Cid& channel, Group& group);

@@ -10,7 +10,6 @@ namespace {
 
 constexpr size_t kDepthMax = 8;
 constexpr size_t kWordBytesMax = 128;
-constexpr size_t kErrorBytesMax = 300;
 
 Error odd(std::string_view what) {
   return fail(Code::kubo_refused, "Kubo's response to " + std::string(what) + " is malformed");
@@ -57,20 +56,20 @@ bool version_at_least(std::string_view version, unsigned major, unsigned minor) 
   return numbers[0] != major ? numbers[0] > major : numbers[1] >= minor;
 }
 
-std::string printable(std::string_view text) {
-  std::string out(text.substr(0, kErrorBytesMax));
+std::string printable(std::string_view text, size_t bytes_max) {
+  std::string out(text.substr(0, bytes_max));
   for (char& c : out) {
     if (c < ' ' || c > '~') c = '?';
   }
   return out;
 }
 
-std::string error_text(int status, std::string_view body) {
+std::string error_text(int status, std::string_view body, size_t bytes_max) {
   auto parsed = json::parse(body, kDepthMax);
   const json::Value* message = parsed ? parsed->find("Message") : nullptr;
   if (!message || !message->is(json::Kind::string))
     return "Kubo answered HTTP " + std::to_string(status);
-  return printable(message->text);
+  return printable(message->text, bytes_max);
 }
 
 Result<void> check_stored(std::string_view body, const std::vector<engine::Block>& blocks) {
@@ -185,6 +184,8 @@ Result<std::vector<SwarmPeer>> parse_swarm_peers(std::string_view body) {
     if (!is_peer_id(peer.peer)) continue;
     peer.is_relayed = scope_of(peer.address) == AddressScope::relayed;
     if (!is_address_of(peer.address, peer.peer)) peer.address.clear();
+    const json::Value* direction = one.find("Direction");
+    peer.is_outbound = direction && direction->is(json::Kind::integer) && direction->integer == 2;
     const json::Value* identify = one.find("Identify");
     const json::Value* protocols = identify ? array_of(*identify, "Protocols") : nullptr;
     if (protocols)

@@ -17,6 +17,7 @@ namespace ptwop::kubo {
 
 inline constexpr size_t kBlockBytesMax = 2 << 20;  ///< Kubo exchanges none that is larger.
 inline constexpr size_t kLineBytesMax = 2 << 20;   ///< Pubsub's 1 MiB in base64, with room.
+inline constexpr size_t kErrorBytesMax = 300;
 
 /// Multibase `u`: base64url without padding.
 std::string multibase(BytesView bytes);
@@ -32,9 +33,9 @@ std::vector<std::string> parse_own_addresses(std::string_view body, std::string_
 bool version_at_least(std::string_view version, unsigned major, unsigned minor);
 
 /// Foreign text made fit for a log line: bounded, printable ASCII.
-std::string printable(std::string_view text);
+std::string printable(std::string_view text, size_t bytes_max = kErrorBytesMax);
 /// The sentence in an error answer, made fit for a log line; the HTTP status where there is none.
-std::string error_text(int status, std::string_view body);
+std::string error_text(int status, std::string_view body, size_t bytes_max = kErrorBytesMax);
 
 /// block/put's answer names exactly these CIDs, in order.
 Result<void> check_stored(std::string_view body, const std::vector<engine::Block>& blocks);
@@ -55,10 +56,11 @@ struct Listener {
 Result<std::vector<Listener>> parse_listeners(std::string_view body);
 
 struct SwarmPeer {
-  std::string peer;      ///< Id as text.
-  std::string address;   ///< With "/p2p/<id>".
-  bool streams = false;  ///< It takes p2p streams (known with identify=true only).
-  bool is_relayed = false;  ///< This connection goes through a relay.
+  std::string peer;          ///< Id as text.
+  std::string address;       ///< With "/p2p/<id>".
+  bool streams = false;      ///< It takes p2p streams (known with identify=true only).
+  bool is_relayed = false;   ///< This connection goes through a relay.
+  bool is_outbound = false;  ///< Our Kubo opened it (known with direction=true only).
 };
 /// swarm/peers. Those that make no sense are left out.
 Result<std::vector<SwarmPeer>> parse_swarm_peers(std::string_view body);

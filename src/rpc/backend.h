@@ -9,6 +9,7 @@
 #include <string>
 
 #include "base/clock.h"
+#include "engine/common/connectivity.h"
 #include "engine/common/directory.h"
 #include "engine/common/ports.h"
 #include "rpc/access_tokens.h"
@@ -91,6 +92,7 @@ struct Backend {
   std::function<uint64_t()> kubo_refused;
   /// Channels whose members are connected only through relays.
   std::function<uint64_t()> relayed_channels = [] { return 0; };
+  std::function<engine::Connectivity()> connectivity = [] { return engine::Connectivity(); };
   /// Streams that are open, and connections that led to nothing, by kind (may be unset).
   std::function<uint64_t()> streams_open = [] { return 0; };
   std::function<std::map<std::string, uint64_t>()> streams_refused;

@@ -73,6 +73,34 @@ class ClockJump(FolderCase):
         self.assertEqual(len(admin.call("log.list", channel="audit")["entries"]), ENTRIES)
         self.assertNotIn("held back", self.clock_notes(admin))
 
+    def test_a_board_without_a_clock_counts_on_from_its_data_folder(self):
+        office, sensor = self.machine("office"), self.machine("sensor")
+        office.call("channel.create", name="audit", type="log", keep_ms=DAY_S * 1000, history_ms=0)
+        office.call("channel.grant", channel="audit", id=identity(sensor), role="send")
+        self.carry(office, sensor, name="audit")
+        for boot in range(2):
+            self.restart_at(sensor, -20_000)
+            sensor.call("log.add", channel="audit", value=boot)
+            self.assertIn("not set", self.clock_notes(sensor))
+        self.carry(sensor, office)
+        self.assertEqual({one["value"] for one in office.call("log.list", channel="audit")["entries"]}, {0, 1})
+        self.set_days(sensor, 0)
+        wait_until(lambda: "not set" not in self.clock_notes(sensor))
+
+    def test_a_board_without_a_clock_takes_an_admins_time_and_does_not_confirm_it(self):
+        kubo = kubo_nodes.KuboNode(needs_kubo(), self.folder / "kubo")
+        self.stack.callback(kubo.kill)
+        kubo.start()
+        office, sensor = self.machine("office", kubo=kubo), self.machine("sensor", kubo=kubo)
+        share("audit", "log", office, sensor)
+        sensor.stop()
+        self.restart_at(office, 5)
+        later = office.call("log.add", channel="audit", value="five days later")["at"]
+        self.set_days(sensor, -20_000)
+        sensor.start().call("channel.wait", channel="audit", at=later, timeout_ms=60_000)
+        wait_until(lambda: "behind" in self.clock_notes(office))
+        self.assertTrue(self.jump(office) and self.jump(sensor))
+
     def test_uptime_confirms_the_time_over_restarts(self):
         admin = self.admin_with_log("--trust-clock-after", "1h")
         self.restart_at(admin, 400)

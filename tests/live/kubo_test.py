@@ -144,6 +144,7 @@ class Secrets(Case):
         wait_until(lambda: connected(daemon))
         daemon.call("channel.create", name="c", type="kv")
         self.log_says(daemon, r"Kubo rejected a request.*block/put.*AllowedPaths")
+        wait_until(lambda: "/api/v0/block/put" in daemon.ctl("doctor").stdout, interval_s=0.2)
         self.assertGreater(daemon.call("system.info")["outbox"], 0)
         node.stop()
         node.config("API.Authorizations", {"ptwop": {"AuthSecret": "basic:me:right", "AllowedPaths": ["/api/v0"]}})

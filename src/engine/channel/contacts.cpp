@@ -9,28 +9,55 @@ namespace ptwop::engine {
 namespace {
 
 constexpr size_t kContactsPerChannelMax = 16, kRequestersMax = 16;
-constexpr size_t kInvitedHubsMax = 2, kHubAddressesMax = 2;
+constexpr size_t kInvitedHubsMax = 2, kHubAddressesMax = 3, kConfirmedMax = 3;
 /// `seen_ms` is stored with this precision, and a contact that is this old makes room for any.
 constexpr uint64_t kContactDayMs = 86'400'000;
 constexpr uint64_t kAskGapMs = 1'000, kAskPauseMsMin = 2'000;
 
+bool is_global(const std::string& address) { return scope_of(address) == AddressScope::global; }
 bool has_global_address(const Contact& contact) {
-  return !contact.addresses.empty() && scope_of(contact.addresses.front()) == AddressScope::global;
+  return std::ranges::any_of(contact.addresses, is_global);
+}
+
+/// Returns `first` and then `second`, without repetitions, and at most `most` in all.
+std::vector<std::string> joined_addresses(std::vector<std::string> first,
+                                          const std::vector<std::string>& second, size_t most) {
+  for (const std::string& address : second)
+    if (first.size() < most && !std::ranges::count(first, address)) first.push_back(address);
+  return first;
 }
 
 }  // namespace
+
+Contact Contacts::Entry::merged() const {
+  return {contact.peer, joined_addresses(confirmed, contact.addresses, kPeerAddressesMax)};
+}
 
 void Contacts::write(ipld::CborWriter& out, const Contact& contact, uint64_t seen_ms) {
   out.array(3).text(contact.peer).unsigned_integer(seen_ms).array(contact.addresses.size());
   for (const std::string& address : contact.addresses) out.text(address);
 }
 
+// Older daemons accept 17 records, so a message repeats only the hubs that invitations name.
+void Contacts::write_entries(ipld::CborWriter& out, bool with_own) const {
+  std::vector<std::pair<Contact, uint64_t>> all;
+  if (with_own) all.emplace_back(world_.own_contact, world_.wall_ms());
+  for (size_t rank = 0; const Entry& entry : entries_) {
+    all.emplace_back(entry.merged(), entry.seen_ms);
+    if (!entry.confirmed.empty() && (!with_own || rank++ < kInvitedHubsMax))
+      all.emplace_back(Contact{entry.contact.peer, entry.confirmed}, 0);
+  }
+  if (with_own) all.resize(std::min(all.size(), kContactsPerChannelMax + 1));
+  out.array(all.size());
+  for (const auto& [contact, seen_ms] : all) write(out, contact, seen_ms);
+}
+
 std::vector<Contacts::Entry> Contacts::read(ipld::CborReader& in) const {
   std::vector<Entry> entries;
   const size_t count = in.array();
-  if (count > kContactsPerChannelMax + 1) in.fail();
-  while (in.ok() && entries.size() < count) {
-    Entry& entry = entries.emplace_back();
+  if (count > 2 * kContactsPerChannelMax) in.fail();
+  for (size_t left = count; in.ok() && left > 0; --left) {
+    Entry entry;
     in.array(3);
     entry.contact.peer = in.text();
     entry.seen_ms = std::min(in.unsigned_integer(), world_.wall_ms());
@@ -38,6 +65,10 @@ std::vector<Contacts::Entry> Contacts::read(ipld::CborReader& in) const {
     if (addresses > kPeerAddressesMax || !is_peer_id(entry.contact.peer)) in.fail();
     while (in.ok() && entry.contact.addresses.size() < addresses)
       if (peer_of(entry.contact.addresses.emplace_back(in.text())) != entry.contact.peer) in.fail();
+    if (!entries.empty() && entries.back().contact.peer == entry.contact.peer)
+      entries.back().confirmed = joined_addresses({}, entry.contact.addresses, kConfirmedMax);
+    else
+      entries.push_back(std::move(entry));
   }
   return entries;
 }
@@ -55,11 +86,11 @@ Result<void> Contacts::load() {
 
 void Contacts::save() {
   std::ranges::stable_sort(entries_, std::greater(), [](const Entry& entry) {
-    return std::pair(has_global_address(entry.contact), entry.seen_ms / kContactDayMs);
+    return std::tuple(!entry.confirmed.empty(), has_global_address(entry.merged()),
+                      entry.seen_ms / kContactDayMs);
   });
   ipld::CborWriter out;
-  out.array(entries_.size());
-  for (const Entry& entry : entries_) write(out, entry.contact, entry.seen_ms);
+  write_entries(out, false);
   turn_.txn.put(Table::meta, meta_key('h', core_.number), out.take());
   changed_ = true;
 }
@@ -74,34 +105,61 @@ Contacts::Entry* Contacts::admit(Entry entry) {
   if (entry.contact.peer == world_.own_contact.peer) return nullptr;
   if (Entry* known = find(entry.contact.peer)) return known;
   if (entries_.size() < kContactsPerChannelMax) return &entries_.emplace_back(std::move(entry));
-  Entry& oldest = *std::ranges::min_element(entries_, {}, &Entry::seen_ms);
+  Entry& oldest = *std::ranges::min_element(entries_, {}, [](const Entry& one) {
+    return std::pair(!one.confirmed.empty(), one.seen_ms);
+  });
   if (oldest.seen_ms + 2 * kContactDayMs < entry.seen_ms) return &(oldest = std::move(entry));
-  if (has_global_address(entry.contact) && !has_global_address(entries_.back().contact))
+  if (entries_.back().confirmed.empty() &&
+      (!entry.confirmed.empty() ||
+       (has_global_address(entry.contact) && !has_global_address(entries_.back().contact))))
     return &(entries_.back() = std::move(entry));
   return nullptr;
 }
 
-void Contacts::add(const std::vector<std::string>& addresses) {
-  std::map<std::string, std::vector<std::string>> by_peer;
-  for (const std::string& address : addresses)
-    by_peer[std::string(peer_of(address))].push_back(address);
-  for (auto& [peer, given] : by_peer) {
-    std::ranges::stable_sort(given, {}, scope_of);
-    given.resize(std::min(given.size(), kPeerAddressesMax));
-    std::erase_if(entries_, [&id = peer](const Entry& entry) { return entry.contact.peer == id; });
-    if (entries_.size() == kContactsPerChannelMax) entries_.pop_back();
-    entries_.insert(entries_.begin(), {{peer, std::move(given)}, world_.wall_ms()});
+Contacts::Entry& Contacts::move_to_front(std::string_view peer) {
+  const Entry* known = find(peer);
+  Entry entry = known ? *known : Entry{{std::string(peer), {}}};
+  entry.seen_ms = world_.wall_ms();
+  std::erase_if(entries_, [&](const Entry& one) { return one.contact.peer == peer; });
+  if (entries_.size() >= kContactsPerChannelMax) entries_.pop_back();
+  return *entries_.insert(entries_.begin(), std::move(entry));
+}
+
+void Contacts::add(const std::vector<std::string>& invited, const std::vector<std::string>& given) {
+  for (auto address = invited.rbegin(); address != invited.rend(); ++address) {
+    std::vector<std::string>& known = move_to_front(peer_of(*address)).contact.addresses;
+    known = joined_addresses({*address}, known, kPeerAddressesMax);
   }
-  if (!by_peer.empty()) save();
+  for (auto address = given.rbegin(); address != given.rend(); ++address) {
+    // The Kubo that was there before has been replaced.
+    std::erase_if(entries_, [&](const Entry& one) {
+      return one.contact.peer != peer_of(*address) && scope_of(*address) != AddressScope::relayed &&
+             std::ranges::count(one.merged().addresses, location_of(*address), location_of) > 0;
+    });
+    std::vector<std::string>& known = move_to_front(peer_of(*address)).confirmed;
+    known = joined_addresses({*address}, known, kConfirmedMax);
+  }
+  for (const Entry& entry : entries_)
+    if (entry.member && !given.empty()) requesters_.insert(*entry.member);
+  if (!invited.empty() || !given.empty()) save();
+}
+
+// A private address that works here says nothing about other networks.
+void Contacts::on_dialled(const std::string& address) {
+  Entry* const entry = find(peer_of(address));
+  if (!entry || !is_global(address) || std::ranges::count(entry->confirmed, address)) return;
+  if (entry->confirmed.size() == kConfirmedMax) entry->confirmed.pop_back();
+  entry->confirmed.push_back(address);
+  save();
 }
 
 std::vector<std::string> Contacts::for_invitation() const {
   if (!world_.ports.connections) return {};
   std::vector<std::string> addresses = world_.own_contact.addresses;
   for (size_t i = 0; i < std::min(entries_.size(), kInvitedHubsMax); ++i) {
-    const std::vector<std::string>& its = entries_[i].contact.addresses;
+    const std::vector<std::string> its = entries_[i].merged().addresses;
     for (size_t j = 0; j < std::min(its.size(), kHubAddressesMax); ++j)
-      if (scope_of(its[j]) == AddressScope::global) addresses.push_back(its[j]);
+      if (j < entries_[i].confirmed.size() || is_global(its[j])) addresses.push_back(its[j]);
   }
   return addresses;
 }
@@ -139,6 +197,7 @@ void Contacts::on_message(const list::PublicKey& from, BytesView message) {
   for (const Entry& told : theirs) {
     Entry* const entry = admit(told);
     if (!entry) continue;
+    entry->confirmed = joined_addresses(entry->confirmed, told.confirmed, kConfirmedMax);
     // A member's word on its own Kubo counts for more than what others remember of it.
     const bool is_senders = &told == &theirs.front();
     if (is_senders || (!entry->has_spoken && !told.contact.addresses.empty() &&
@@ -167,7 +226,7 @@ void Contacts::publish() {
   if (!std::exchange(changed_, false)) return;
   std::vector<Contact> contacts;
   contacts.reserve(entries_.size());
-  for (const Entry& entry : entries_) contacts.push_back(entry.contact);
+  for (const Entry& entry : entries_) contacts.push_back(entry.merged());
   const bool has_others = !membership_ || membership_->manifest().is_public ||
                           membership_->members().size() > 1 || !membership_->invites().empty();
   world_.ports.connections->keep(record_.cid, std::move(contacts), has_others);
@@ -192,9 +251,8 @@ void Contacts::ask() {
 
 void Contacts::send(const list::PublicKey& to, bool is_request) {
   ipld::CborWriter out;
-  out.array(2).boolean(is_request).array(1 + entries_.size());
-  write(out, world_.own_contact, world_.wall_ms());
-  for (const Entry& entry : entries_) write(out, entry.contact, entry.seen_ms);
+  out.array(2).boolean(is_request);
+  write_entries(out, true);
   if (const auto sealed = access::seal(to, out.out())) talk_.send_signed(to, 'A' + *sealed);
 }
 

@@ -4,6 +4,8 @@
 // A message is 'A' and a box that is sealed to its recipient. The box holds strict DAG-CBOR:
 //   [is_request, [[peer id, last seen (wall-clock ms), [address…]]…]]
 // The first contact is the sender's own. A request is answered with such a message.
+// A contact that is repeated with the time 0 lists its confirmed addresses. Older daemons ignore
+// it.
 #pragma once
 #include <string>
 #include <vector>
@@ -18,8 +20,10 @@ class Contacts : ChannelPart {
   /// Call once the membership is loaded.
   Result<void> load();
 
-  /// Adds addresses that the user has supplied.
-  void add(const std::vector<std::string>& addresses);
+  /// Adds the addresses of an invitation, and those that the operator has given.
+  void add(const std::vector<std::string>& invited, const std::vector<std::string>& given);
+  /// Call when our Kubo has opened a connection to `address`.
+  void on_dialled(const std::string& address);
   /// Returns this Kubo's addresses, and those of a few members that anybody can reach.
   std::vector<std::string> for_invitation() const;
 
@@ -35,21 +39,28 @@ class Contacts : ChannelPart {
   struct Entry {
     Contact contact;
     uint64_t seen_ms = 0;  ///< Wall-clock time.
+    /// Addresses that an operator gave or that have worked. The peer itself may not know them.
+    std::vector<std::string> confirmed;
     // The rest is not stored.
     std::optional<list::PublicKey> member;  ///< Who was last heard from this Kubo.
     bool has_spoken = false;                ///< It has sent its own addresses.
     uint64_t ask_at_ms = 0, ask_pause_ms = 0;
+
+    /// Returns the contact, with the confirmed addresses first.
+    Contact merged() const;
   };
   static void write(ipld::CborWriter& out, const Contact& contact, uint64_t seen_ms);
+  void write_entries(ipld::CborWriter& out, bool with_own) const;
   std::vector<Entry> read(ipld::CborReader& in) const;
   Entry* find(std::string_view peer);
   /// Adds `entry` if it is new and there is room. Returns the entry of its peer, or null.
   Entry* admit(Entry entry);
+  Entry& move_to_front(std::string_view peer);
   void save();
   void ask();
   void send(const list::PublicKey& to, bool is_request);
 
-  std::vector<Entry> entries_;  ///< Those with a global address first, then the latest.
+  std::vector<Entry> entries_;  ///< The most widely reachable first, then the latest.
   Contact shared_;              ///< This Kubo's contact when a member last responded to it.
   std::set<list::PublicKey> requesters_;
   uint64_t ask_at_ms_ = 0;

@@ -62,7 +62,9 @@ void check_access(const Facts& facts, const ChannelFacts& channel, const Report&
         "replica and both Kubo nodes are running.");
   if (view.readable && view.writable) return;
   const std::string advice = grant_advice(facts, channel.info, "write");
-  if (view.writable) return report.note("the channel can be written here but not read", advice);
+  if (view.writable)
+    return report.note(
+        "the channel can be written here but not read, as is usual for a hub or a sensor");
   if (!view.readable) return explain_no_role(facts, channel.info, report);
   const bool is_reader = std::ranges::any_of(channel.members, [&](const engine::Member& member) {
     return member.id == facts.identity && member.role == "read";
@@ -93,11 +95,7 @@ void check_silent_members(const Facts& facts, const ChannelFacts& channel, const
 }
 
 void check_peers(const Facts& facts, const ChannelFacts& channel, const Report& report) {
-  const std::string advice = fmt::format(
-      "Check that another replica is running, and that both Kubo nodes have pubsub or "
-      "Libp2pStreamMounting enabled. To connect them, run ipfs id there, and here: ptwopctl "
-      "channel join {} via=ADDRESS. If neither machine can reach the other, set up a hub.",
-      channel.info.channel->address);
+  const std::string advice = connection_advice(facts, *channel.info.channel);
   if (!channel.info.peers.empty() && !channel.silence)
     check_silent_members(facts, channel, report);
   else if (channel.members.size() == 1 && channel.members[0].id == facts.identity)
@@ -154,6 +152,7 @@ void check_channel(const Facts& facts, const ChannelFacts& channel, Findings& ou
   const size_t before = out.size();
   check_access(facts, channel, report);
   check_peers(facts, channel, {out, "peers", report.channel});
+  check_dials(facts, *info.channel, {out, "network", report.channel});
   check_missing(info, report);
   check_lists(info, report);
   check_retention(info, facts.now_ms, report);

@@ -44,7 +44,14 @@ std::optional<Skew> largest_skew(const Facts& facts) {
 
 void check_clock(const Facts& facts, const Report& report) {
   const auto skew = largest_skew(facts);
-  if (!skew)
+  if (facts.estimated_lead_ms > 0)
+    report.problem(
+        Kind::clock_skew,
+        fmt::format(
+            "this machine's clock is not set: it shows {}. Writes get the estimated time {}",
+            utc_time(facts.now_ms - facts.estimated_lead_ms), utc_time(facts.now_ms)),
+        "Set the clock: timedatectl set-ntp true. Then restart Kubo.");
+  else if (!skew)
     report.note("no other replica's clock to compare with");
   else if (skew->ms < kSkewMs)
     report.ok(fmt::format("within {} of the other replicas", rough_duration(skew->ms + 1000)));

@@ -1,5 +1,6 @@
 // The rules for Kubo and its transports.
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <charconv>
 
@@ -45,6 +46,19 @@ void check_connection(const Facts& facts, const Report& report) {
         "Update Kubo to 0.43.0 or later.");
 }
 
+void check_forbidden(const engine::Connectivity& seen, const Report& report) {
+  std::vector<std::string> paths;
+  std::optional<Kind> kind;
+  for (const auto& [call, is_required] : seen.forbidden_calls) {
+    paths.push_back("/api/v0/" + call);
+    if (is_required) kind = Kind::kubo_unreachable;
+  }
+  if (!paths.empty())
+    report.problem(
+        kind, fmt::format("Kubo forbids this daemon to call {}", fmt::join(paths, ", ")),
+        "Add these paths to AllowedPaths in Kubo's API.Authorizations, then restart Kubo.");
+}
+
 void check_pubsub(const KuboSnapshot& kubo, const Report& report) {
   if (!kubo.connected || !kubo.pubsub) return report.note("unknown until Kubo reports it");
   if (*kubo.pubsub) return report.ok("Kubo's pubsub is on");
@@ -66,6 +80,12 @@ void check_pubsub(const KuboSnapshot& kubo, const Report& report) {
 void check_streams(const Facts& facts, const Report& report) {
   const KuboSnapshot& kubo = facts.kubo;
   if (!kubo.connected || !kubo.streams) return report.note("unknown until Kubo reports it");
+  if (*kubo.streams && facts.connectivity.other_loopback)
+    return report.problem(kubo.pubsub == true ? std::nullopt : std::optional(Kind::no_pubsub),
+                          "p2p streams cannot open: Kubo and ptwopd do not share a loopback "
+                          "interface, as when one of them runs in a container",
+                          "Run both in one network namespace, for example with Docker's --network "
+                          "host or --network container:NAME.");
   if (*kubo.streams)
     return report.ok(
         fmt::format("Kubo's p2p streams are on (open to other replicas: {})", facts.streams_open));
@@ -93,6 +113,7 @@ void check_outbox(const Facts& facts, const Report& report) {
 
 void check_kubo(const Facts& facts, Findings& out) {
   check_connection(facts, {out, "kubo"});
+  check_forbidden(facts.connectivity, {out, "kubo"});
   check_pubsub(facts.kubo, {out, "pubsub"});
   check_streams(facts, {out, "streams"});
   check_outbox(facts, {out, "outbox"});

@@ -9,12 +9,13 @@ namespace ptwop::rpc::health {
 
 struct Facts {
   std::string identity, data_folder;
-  uint64_t now_ms = 0, uptime_ms = 0;
+  uint64_t now_ms = 0, uptime_ms = 0, estimated_lead_ms = 0;
   bool is_closed = false;  ///< The database is closed for a repair, so only the disk is known.
   bool uses_kubo = true;
   KuboSnapshot kubo;
   std::string kubo_trouble;
   uint64_t relayed_channels = 0, streams_open = 0;
+  engine::Connectivity connectivity;
   DiskStatus disk;
   std::optional<uint64_t> free_bytes;
   std::vector<std::string> set_aside;
@@ -30,6 +31,9 @@ Findings examine(const Facts& facts);
 // The parts of `examine`.
 void check_kubo(const Facts& facts, Findings& out);
 void check_channel(const Facts& facts, const engine::ChannelFacts& channel, Findings& out);
+void check_dials(const Facts& facts, const engine::ChannelView& channel, const Report& report);
+/// What to do if no other replica of the channel responds.
+std::string connection_advice(const Facts& facts, const engine::ChannelView& channel);
 void check_retention(const engine::ChannelInfo& info, uint64_t now_ms, const Report& report);
 
 }  // namespace ptwop::rpc::health

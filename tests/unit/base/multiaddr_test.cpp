@@ -24,3 +24,11 @@ TEST_CASE("only IP and DNS addresses that name their peer are accepted") {
     CHECK_FALSE(split_addresses(text).ok());
   }
 }
+
+TEST_CASE("container bridges do not push out the LAN address") {
+  std::vector<std::string> all{"/ip4/192.168.1.10/tcp/4001/p2p/A"};
+  for (int bridge = 17; bridge < 30; ++bridge)
+    all.push_back("/ip4/172." + std::to_string(bridge) + ".0.1/tcp/4001/p2p/A");
+  CHECK(best_addresses(all).front() == all.front());
+  CHECK(best_addresses(all).size() <= kPeerAddressesMax);
+}

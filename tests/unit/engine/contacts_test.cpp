@@ -70,3 +70,23 @@ TEST_CASE_FIXTURE(Addressed, "contacts: malformed addresses, and those of strang
   member.send(0, message("new", "/ip4/203.0.113.7/tcp/1/p2p/new"));
   CHECK(known(0) == "127");
 }
+
+TEST_CASE_FIXTURE(Addressed,
+                  "contacts: a confirmed address ranks first, and is kept and passed on") {
+  const std::string peer = (*this)[2].contacts.back().peer;
+  const size_t other =
+      (*this)[2].contacts.back().addresses.front().find(".0/") == std::string::npos ? 0 : 1;
+  const std::string address = "/dns4/hub.example.org/tcp/4001/p2p/" + peer;
+  SUBCASE("it was given") {
+    (*this)[2].join(channel->address, "c", {.via = {address}});
+    run_ms(1'000);
+    CHECK((*this)[other].contacts.front().addresses.front() == address);
+  }
+  SUBCASE("it has worked") { (*this)[2]->on_dialled(channel->cid, address); }
+  (*this)[2]->turn();
+  for (const size_t i : {size_t{2}, 1 - other, other}) {
+    (*this)[i].restart();
+    run_ms(kOneMinuteMs);
+  }
+  CHECK((*this)[2].contacts.front().addresses.front() == address);
+}

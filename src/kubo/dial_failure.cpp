@@ -1,0 +1,50 @@
+#include "kubo/dial_failure.h"
+
+#include <array>
+#include <optional>
+
+#include "base/multiaddr.h"
+
+namespace ptwop::kubo {
+namespace {
+
+using DialCause = engine::DialFailure::Cause;
+
+/// In the words of go-libp2p, the most specific first.
+constexpr auto kDialCauses = std::to_array<std::pair<std::string_view, DialCause>>(
+    {{"but remote key matches ", DialCause::other_peer},
+     {"gater disallows connection", DialCause::filtered},
+     {"failed to negotiate security protocol", DialCause::handshake},
+     {"no transport for protocol", DialCause::no_transport}});
+
+engine::DialFailure failure_at(const std::string& address, std::string_view result) {
+  for (const auto& [words, cause] : kDialCauses) {
+    const size_t at = result.find(words);
+    if (at == std::string_view::npos) continue;
+    if (cause != DialCause::other_peer) return {cause, address};
+    const std::string_view rest = result.substr(at + words.size());
+    const std::string_view peer = rest.substr(0, rest.find_first_of(" ?"));
+    if (is_peer_id(peer)) return {cause, address, std::string(peer)};
+  }
+  return {DialCause::unreachable, address};
+}
+
+}  // namespace
+
+// The best address that Kubo could try decides. A hub that is switched off also has private
+// addresses, which may be filtered here or belong to another machine.
+engine::DialFailure read_dial_failure(std::string_view error,
+                                      const std::vector<std::string>& addresses) {
+  std::optional<engine::DialFailure> failure;
+  for (const std::string& address : addresses) {
+    const size_t at = error.find("[" + std::string(location_of(address)) + "]");
+    if (at != std::string_view::npos)
+      failure = failure_at(address, error.substr(at, error.find("* [", at) - at));
+    else if (address.starts_with("/dns"))  // Kubo names only the resolved addresses.
+      failure = failure_at(address, error);
+    if (failure && failure->cause != DialCause::no_transport) break;
+  }
+  return failure.value_or(failure_at(addresses.front(), {}));
+}
+
+}  // namespace ptwop::kubo

@@ -1,0 +1,69 @@
+// The rules for connections to the other members' Kubo nodes.
+#include <fmt/format.h>
+
+#include "base/multiaddr.h"
+#include "rpc/health/rules.h"
+
+namespace ptwop::rpc::health {
+
+void check_dials(const Facts& facts, const engine::ChannelView& channel, const Report& report) {
+  const auto failures = facts.connectivity.failures.find(channel.cid);
+  if (failures == facts.connectivity.failures.end()) return;
+  const bool is_alone = !facts.connectivity.connected.contains(channel.cid);
+  const auto kind = is_alone ? std::optional(Kind::no_peers) : std::nullopt;
+  using Cause = engine::DialFailure::Cause;
+  for (const auto& [cause, address, other_peer] : failures->second) {
+    // Members on other networks have private addresses that are not expected to work here.
+    if (!is_alone && scope_of(address) != AddressScope::global) continue;
+    const std::string_view location = location_of(address);
+    switch (cause) {
+      case Cause::other_peer:
+        report.problem(kind,
+                       fmt::format("the Kubo at {} has the peer ID {} instead of {}", location,
+                                   other_peer, peer_of(address)),
+                       fmt::format("If ipfs id on that member's machine shows the new ID, accept "
+                                   "it: ptwopctl channel join {} via={}/p2p/{}",
+                                   channel.address, location, other_peer));
+        break;
+      case Cause::filtered:
+        report.problem(kind,
+                       fmt::format("this Kubo's address filters forbid connecting to {}", location),
+                       "Kubo's server profile filters private networks. Remove that network from "
+                       "Swarm.AddrFilters (ipfs config edit), then restart Kubo.");
+        break;
+      case Cause::handshake:
+        report.problem(
+            kind, fmt::format("{} accepts connections, but the handshake fails", location),
+            "The two Kubo nodes probably have different swarm keys: compare the file swarm.key in "
+            "their repositories. Otherwise check Swarm.AddrFilters on that machine.");
+        break;
+      case Cause::no_transport:
+        report.problem(kind, fmt::format("this Kubo has no transport for {}", location),
+                       "Enable TCP on both Kubo nodes (Swarm.Transports.Network and "
+                       "Addresses.Swarm), then restart them.");
+        break;
+      case Cause::unreachable:
+        if (is_alone && address == failures->second.front().address)
+          report.note(fmt::format("no member's Kubo is reachable; {} does not respond", location));
+    }
+  }
+}
+
+std::string connection_advice(const Facts& facts, const engine::ChannelView& channel) {
+  if (!facts.connectivity.connected.contains(channel.cid))
+    return fmt::format(
+        "Check that another replica is running, and that both Kubo nodes have pubsub or "
+        "Libp2pStreamMounting enabled. To connect them, run ipfs id there, and here: ptwopctl "
+        "channel join {} via=ADDRESS. If neither machine can reach the other, set up a hub.",
+        channel.address);
+  const std::string_view start =
+      "Kubo is connected to a member's Kubo. Check that ptwopd is running there";
+  const bool streams = facts.kubo.streams == true && !facts.connectivity.other_loopback;
+  if (facts.kubo.pubsub == streams) return fmt::format("{}, and run ptwopctl doctor there.", start);
+  return fmt::format(
+      "{}. If it is, the two have no transport in common: this Kubo has only {}. Enable "
+      "Pubsub.Enabled and Experimental.Libp2pStreamMounting on both.",
+      start, streams ? "p2p streams" : "pubsub");
+}
+
+}  // namespace ptwop::rpc::health
