@@ -32,6 +32,7 @@ import clusters  # noqa: E402
 import daemon as ptwop  # noqa: E402
 import damage  # noqa: E402
 import databases  # noqa: E402
+import devices  # noqa: E402
 import django_queries  # noqa: E402
 import generator  # noqa: E402
 import growth  # noqa: E402
@@ -56,7 +57,7 @@ STREAMS = 1_000
 LIST_BYTES = 16 << 20  # after which a writer begins a new one
 SECTIONS = ("reads", "writes", "encryption", "growth", "memory", "visible", "replicated", "cold", "live", "gap", "million", "http", "order", "databases",
             "owned", "space", "mirror", "bulk", "repair", "worst_cases", "django")
-ON_REQUEST = ("networks", "traffic")  # they need root
+ON_REQUEST = ("networks", "traffic", "device_wear", "device_traffic")  # they need root
 
 
 def say(text):
@@ -376,6 +377,12 @@ class Bench:
 
     def networks(self):
         wide_area.measure(self.fresh, self.table, self.scale)
+
+    def device_wear(self):
+        devices.measure_wear(self.fresh, self.table, self.scale)
+
+    def device_traffic(self):
+        devices.measure_idle(self.fresh, self.table, self.scale)
 
     def traffic(self):
         wide_area.measure_idle(self.fresh, self.table, self.scale, say)
