@@ -44,10 +44,10 @@ def steps_of(text):
 
 
 class Machine:
-    def __init__(self, case, name, node):
+    def __init__(self, case, name, node, daemon=None):
         self.case = case
         self.assignments = []
-        self.daemon = daemon = case.daemon(name, node)
+        self.daemon = daemon = daemon or case.daemon(name, node)
         self.daemon_process = daemon.process
         self.environment = {key: value for key, value in os.environ.items() if not key.startswith("PTWOP_")} | {
             "PATH": f"{PTWOPCTL.parent.resolve()}:{PTWOPD.parent.resolve()}:{case.folder / 'bin'}:{os.environ['PATH']}",
@@ -61,7 +61,7 @@ class Machine:
 
     def spawn(self, command, **streams):
         return subprocess.Popen(
-            ["bash", "-c", "\n".join([*self.assignments, command])],
+            [*getattr(self.daemon, "prefix", ()), "bash", "-c", "\n".join([*self.assignments, command])],
             env=self.environment,
             cwd=self.case.folder,
             stdin=subprocess.DEVNULL,
@@ -90,20 +90,12 @@ class Machine:
         return process.returncode, output.decode().replace("\r", "").rstrip("\n"), errors
 
 
-class ConsoleCase(fixtures.FolderCase):
-    """Its tests share three connected Kubo nodes."""
-
-    @classmethod
-    def setUpClass(cls):
-        stack = contextlib.ExitStack()
-        cls.addClassCleanup(stack.close)
-        cls.nodes = voters.start_nodes(stack, fixtures.temporary_folder(stack))
-
+class StepsCase(fixtures.FolderCase):
     def setUp(self):
         super().setUp()
         self.values = {}
         (self.folder / "bin").mkdir()
-        (self.folder / "bin/ipfs").symlink_to(self.nodes[0].binary)
+        (self.folder / "bin/ipfs").symlink_to(fixtures.needs_kubo())
 
     def filled(self, text):
         return PLACEHOLDER.sub(lambda found: self.values.get(found[1], found[0]), text)
@@ -129,3 +121,13 @@ class ConsoleCase(fixtures.FolderCase):
             if time.monotonic() > deadline:
                 self.fail(f"{step.machine}$ {command}\nexpected {step.output}, got exit code {code}:\n{output}\n{errors}")
             time.sleep(0.1)
+
+
+class ConsoleCase(StepsCase):
+    """Its tests share three connected Kubo nodes."""
+
+    @classmethod
+    def setUpClass(cls):
+        stack = contextlib.ExitStack()
+        cls.addClassCleanup(stack.close)
+        cls.nodes = voters.start_nodes(stack, fixtures.temporary_folder(stack))
