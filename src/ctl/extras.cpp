@@ -302,6 +302,8 @@ constexpr std::array kExtras = {
         "The whole file is checked first. A bad row is named by its line, nothing is written, and\n"
         "the exit code is 3. If the writing is interrupted, repeat the command. A log or count\n"
         "channel does not add the same file's rows twice within a day, unless --label differs.\n\n"
+        "With --follow, JSON Lines from an endless pipe are stored in batches as they arrive,\n"
+        "each line once, even if the daemon restarts. A bad line is reported and left out.\n\n"
         "See manual/load.md."},
     Extra{"dump", run_dump, Operands::channel, "dump CHANNEL [--csv|--spreadsheet]",
           "Print a kv, owned, doc, log or count channel as JSON Lines or CSV",

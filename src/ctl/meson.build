@@ -16,6 +16,7 @@ ctl_lib = static_library('ctl',
   'sql/characters.cpp', 'sql/commands.cpp', 'sql/dump.cpp', 'sql/entry.cpp', 'sql/import.cpp', 'sql/line_editor.cpp',
   'sql/literal.cpp', 'sql/quorum_notice.cpp', 'sql/rows.cpp', 'sql/session.cpp', 'sql/shell.cpp',
   'sql/shell_transaction.cpp', 'sql/text.cpp', 'sql/transaction.cpp', 'sql/virtual_tables.cpp',
+  'bulk/follow.cpp', 'bulk/line_splitter.cpp', 'bulk/retrying_sender.cpp',
   cpp_args: edit_dep.found() ? ['-DPTWOP_LIBEDIT'] : [],
   dependencies: [rpc_wire_dep, ipld_dep, base_dep, boost_dep, edit_dep, sodium_dep, sql_text_dep])
 ctl_dep = declare_dependency(link_with: ctl_lib, dependencies: [rpc_wire_dep, base_dep])

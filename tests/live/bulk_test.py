@@ -3,11 +3,13 @@
 
 import codecs
 import csv
+import fcntl
 import io
 import itertools
 import json
 import os
 import pathlib
+import re
 import signal
 import subprocess
 import sys
@@ -28,7 +30,7 @@ from ctl_test import (  # noqa: E402
     refusal,
     run,
 )
-from daemon import wait_until  # noqa: E402
+from daemon import Daemon, wait_until  # noqa: E402
 
 LINK = {"/": "bafyreidykglsfhoixmivffc5uwhcgshx4j465xwqntbmu43nb2dzqwfvae"}
 BYTES = {"/": {"bytes": "AP8Q"}}
@@ -527,6 +529,165 @@ class Repeats(Bulk):
         code, shown = on_terminal(socket, "load", self.channel("kv"), self.file(lines_of(self.ROWS), ".jsonl"))
         self.assertEqual(code, DONE)
         self.assertRegex(shown.decode(), r"\[#+-+\] +48 %, 2000 of 4100 rows.*\r\x1b\[KLoaded 4100 rows into \w+: 3 kept, 4097 replaced")
+
+
+class Follow(Bulk):
+    def start(self, name, *flags, delay="1ms", path=None):
+        """Returns the process once it is reading. Line 1 of its input is blank."""
+        self.messages = self.folder / next(NAMES)
+        command = [PTWOPCTL, "--socket", path or self.daemon.socket_path, "load", name, "-", "--follow", "--max-delay", delay, *flags]
+        with self.messages.open("wb") as messages:
+            process = self.enterContext(
+                subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=messages, bufsize=0)
+            )
+        self.addCleanup(process.kill)
+        process.stdin.write(b" " * fcntl.fcntl(process.stdin, fcntl.F_GETPIPE_SZ) + b"\n")
+        return process
+
+    def wait_for_message(self, text):
+        wait_until(lambda: text in self.messages.read_text())
+
+    def ends(self, process, code=DONE):
+        self.assertEqual(process.wait(LIMIT_S), code, self.messages.read_text())
+
+    def follows(self, kind, content, expected, rejected, *flags):
+        name = self.channel(kind)
+        output, messages = self.attempt("load", name, "-", "--follow", *flags, stdin=content)
+        self.assertEqual(self.contents(kind, name), expected)
+        self.assertEqual([int(line) for line in re.findall(r"line (\d+) is not stored", messages)], rejected)
+        self.assertEqual(json.loads(output)["rejected"], len(rejected))
+
+    def test_bad_lines_are_reported_and_left_out(self):
+        large = lines_of(["x" * (1 << 20), "x" * (5 << 20)])
+        self.follows("log", b'\xff\xfe\0\n1\r\n\n{"a":\n[2]\r{"/":1}\n' + large + b"3", [1, [2], 3], [1, 4, 6, 7, 8])
+        self.follows("log", codecs.BOM_UTF8 + b"1\n", [1], [])
+        self.follows("log", b"", [], [])
+        self.follows("doc", lines_of([5, {"n": 1}, {"id": "a", "n": 1}, {"id": "a", "n": 2}]), {"a": {"n": 2}}, [1, 2])
+        rows = [{"k": "a", "n": n} for n in (2**63 - 2, 2, 1, 1, -5)]
+        self.follows("count", lines_of(rows), {"a": 2**63 - 6}, [2, 4], "--key", "k", "--value", "n")
+
+    def test_the_first_line_does_not_decide_for_the_others(self):
+        rows = [{"id": "a", "value": 1}, {"key": "b", "n": 2}, {"key": "a", "value": 3, "expires_ms": 1}]
+        self.follows("kv", lines_of(rows), {"a": 1, "b": {"n": 2}}, [])
+
+    def test_batches_stay_within_the_limits(self):
+        rows = [*range(2 * BATCH + 1), *["x" * (400 << 10)] * 12]
+        self.follows("log", lines_of(rows), rows, [], "--max-delay", "1d")
+
+    def test_a_steady_trickle_does_not_postpone_a_batch(self):
+        name = self.channel("log")
+        process = self.start(name, delay="500ms")
+        wait_until(lambda: process.stdin.write(b"1\n") and self.entries("log", name), interval_s=0.1)
+
+    def test_equal_lines_across_restarts(self):
+        name = self.channel("log")
+        process = self.start(name)
+        for count, stop in enumerate((self.daemon.stop, self.daemon.kill), 1):
+            stop()
+            process.stdin.write(b"7\n")
+            self.wait_for_message("Cannot reach")
+            self.daemon.start()
+            wait_until(lambda: self.contents("log", name) == [7] * count)
+        self.wait_for_message("resumed")
+        self.assertEqual(json.loads(process.communicate(b"7", LIMIT_S)[0])["written"], 3)
+        self.assertEqual(self.contents("log", name), [7] * 3)
+
+    def test_a_sender_writes_once_although_the_daemon_dies_before_it_responds(self):
+        sensor = self.enterContext(Daemon(self.folder / next(NAMES), binary=self.daemon.binary))
+
+        def carry(source, target):
+            car = str(self.folder / next(NAMES))
+            source.call("channel.export", channel=name, to=car)
+            target.call("channel.import", name=name, **{"from": car})
+
+        def batch(params):
+            result = sensor.call(f"{kind}.batch", **params)
+            if next(attempts) > 0:
+                return result
+            sensor.kill()
+            sensor.start()
+            return b""
+
+        row = {"key": "a", "value": 1}
+        for kind, expected in (("log", [row, row]), ("count", {"a": 2}), ("kv", {"a": 1}), ("doc", {"a": {"value": 1}})):
+            name, attempts = self.channel(kind), itertools.count()
+            self.daemon.call("channel.grant", channel=name, id=sensor.call("identity.show")["id"], role="send")
+            carry(self.daemon, sensor)
+            answers = {"channel.info": lambda params: sensor.call("channel.info", **params), f"{kind}.batch": batch}
+            with FakeDaemon(self.folder / next(NAMES), answers) as relay:
+                self.attempt("load", name, "-", "--follow", path=relay.path, stdin=lines_of([row, row]))
+            carry(sensor, self.daemon)
+            self.assertEqual(wait_until(lambda: self.contents(kind, name)), expected)
+
+    def test_a_signal_stores_the_complete_lines(self):
+        for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+            name = self.channel("log")
+            self.addCleanup(signal.signal, number, signal.signal(number, signal.SIG_DFL))
+            process = self.start(name, delay="1d")
+            process.stdin.write(b"1\n2\nbad\n3")
+            self.wait_for_message("line 4")
+            self.assertEqual(self.contents("log", name), [])
+            process.send_signal(number)
+            self.ends(process)
+            self.assertEqual(self.contents("log", name), [1, 2])
+            self.wait_for_message("line 5 is not stored: it was incomplete")
+
+    def test_a_full_disk_pauses_the_input_and_a_signal_empties_the_pipe(self):
+        name, full = self.channel("log"), True
+        answers = {
+            "channel.info": lambda params: self.daemon.call("channel.info", **params),
+            "log.batch": lambda params: refusal(501, "disk_full") if full else self.daemon.call("log.batch", **params),
+        }
+        process = self.start(name, path=self.enterContext(FakeDaemon(self.folder / next(NAMES), answers)).path)
+        process.stdin.write(b"0\n")
+        self.wait_for_message("paused")
+        os.set_blocking(process.stdin.fileno(), False)
+        rows = list(itertools.takewhile(lambda n: process.stdin.write(b"%99d\n" % n), range(1, 100_000)))
+        self.assertLessEqual(100 * len(rows), fcntl.fcntl(process.stdin, fcntl.F_GETPIPE_SZ))
+        process.terminate()
+        self.wait_for_message("second signal")
+        full = False
+        self.ends(process)
+        self.assertEqual(self.contents("log", name), [0, *rows])
+
+    def test_giving_up_names_the_lines(self):
+        timed, signaled = self.start("journal", "--timeout", "3"), self.start("journal", "--timeout", "1d", delay="1d")
+        self.daemon.kill()
+        self.addCleanup(self.daemon.start)
+        for process in (timed, signaled):
+            process.stdin.write(b"1\n2\n")
+            process.terminate()
+        self.wait_for_message("second signal")
+        signaled.terminate()
+        for process in (timed, signaled):
+            self.ends(process, UNREACHABLE)
+        self.wait_for_message("Lines 2 to 3 are unconfirmed")
+
+    def test_a_channel_that_is_gone_ends_it(self):
+        name = self.channel("log")
+        process = self.start(name)
+        self.daemon.call("channel.leave", channel=name)
+        process.stdin.write(b"1\n")
+        self.ends(process, FAILED)
+
+    def test_a_line_without_an_end_takes_bounded_memory(self):
+        process = self.start("journal")
+        sizes = []
+        for mebibytes in (8, 64):
+            process.stdin.write(b"x" * (mebibytes << 20))
+            sizes.append(int(re.search(r"VmHWM:\s*(\d+)", pathlib.Path(f"/proc/{process.pid}/status").read_text())[1]))
+        self.assertLess(sizes[1] - sizes[0], 8 << 10)
+
+    def test_usage(self):
+        for words, message in (
+            ("- --max-delay 1s", "needs --follow"),
+            ("- --follow --max-delay 5", "takes a time"),
+            ("- --follow --csv", "only JSON Lines"),
+            ("- --follow --skip 1", "cannot be combined"),
+            ("- --follow --label a", "cannot be combined"),
+            ("file --follow", "only standard input"),
+        ):
+            self.assertIn(message, self.attempt("load", "journal", *words.split(), code=USAGE)[1])
 
 
 class CsvDump(Bulk):

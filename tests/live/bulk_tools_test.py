@@ -1,8 +1,10 @@
 #!/usr/bin/python3
-"""DuckDB and pandas, from PyPI, read the output of ptwopctl dump without options, and load reads theirs."""
+"""ptwopctl load and dump with other tools: DuckDB and pandas, from PyPI, and the MQTT broker Mosquitto."""
 
 import json
 import pathlib
+import re
+import shlex
 import subprocess
 import sys
 import unittest
@@ -10,6 +12,9 @@ import unittest
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 import bulk_test  # noqa: E402
 import fixtures  # noqa: E402
+from ctl_test import DONE, LIMIT_S, PTWOPCTL, clean_environment  # noqa: E402
+from daemon import REPO, wait_until  # noqa: E402
+from kubo_nodes import free_port  # noqa: E402
 
 PEOPLE = {
     "ann": {"age": 31, "score": 0.5, "vip": True, "note": 'Zoë said "hi",\r\nand left'},
@@ -85,6 +90,56 @@ class Tools(bulk_test.Bulk):
         self.assertEqual([row["value"] for row in found["pandas"][8:]], [without_nulls(row["value"]) for row in rows[8:]])
         # DuckDB gives such a column its JSON type.
         self.assertEqual([json.loads(row.get("value", "null")) for row in found["duckdb"]], bulk_test.VALUES)
+
+
+class Mqtt(bulk_test.Bulk):
+    def spawn(self, *command, **options):
+        process = self.enterContext(subprocess.Popen(command, env=clean_environment(), **options))
+        self.addCleanup(process.kill)
+        return process
+
+    def setUp(self):
+        port = free_port()
+        self.address = f"-h 127.0.0.1 -p {port}"
+        self.log = self.folder / "mosquitto.log"
+        config = self.file(f"listener {port} 127.0.0.1\nallow_anonymous true\nlog_type all\n", ".conf")
+        self.spawn("/usr/sbin/mosquitto", "-c", config, stderr=self.enterContext(self.log.open("wb")))
+        wait_until(lambda: " running" in self.log.read_text())
+
+    def start_recipe(self):
+        """Runs the manual's pipe with this test's broker and daemon. Returns both processes."""
+        manual = (REPO / "src/manual/load.md").read_text()
+        subscribe, load = re.search(r"^mosquitto_sub -h localhost -p 1883 (.*) \|\n +ptwopctl (.*)", manual, re.MULTILINE).groups()
+        source = self.spawn("mosquitto_sub", *shlex.split(f"{self.address} {subscribe}"), stdout=subprocess.PIPE)
+        return source, self.spawn(
+            PTWOPCTL, "--socket", self.daemon.socket_path, *shlex.split(load), stdin=source.stdout, stdout=subprocess.PIPE
+        )
+
+    def publish(self, *messages):
+        for message in messages:
+            subprocess.run(["mosquitto_pub", *self.address.split(), "-t", "sensors/a", "-q", "1", "-r", "-m", message], check=True)
+
+    def expect(self, *payloads):
+        wait_until(lambda: len(self.entries("log", "readings")) >= len(payloads), interval_s=0.2)
+        rows = self.contents("log", "readings")
+        self.assertEqual([(row["topic"], row["payload"]) for row in rows], [("sensors/a", one) for one in payloads])
+        self.assertIn("tst", rows[0])
+
+    def test_the_recipe_across_restarts_of_the_daemon_and_the_pipe(self):
+        self.daemon.call("channel.create", name="readings", type="log")
+        source, load = self.start_recipe()
+        wait_until(lambda: "SUBACK" in self.log.read_text())
+        self.publish("21.5", "not JSON", '{\n"c": 20\n}')
+        self.expect(21.5, {"c": 20})
+        self.daemon.kill()
+        self.publish("3", "3")
+        self.daemon.start()
+        self.expect(21.5, {"c": 20}, 3, 3)
+        source.terminate()
+        self.assertEqual(load.wait(LIMIT_S), DONE)
+        self.publish("4")
+        self.start_recipe()
+        self.expect(21.5, {"c": 20}, 3, 3, 4)
 
 
 if __name__ == "__main__":

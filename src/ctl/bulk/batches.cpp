@@ -4,22 +4,12 @@
 
 #include <utility>
 
-#include "base/limits.h"
 #include "ctl/bulk/operations.h"
 #include "ctl/status.h"
 #include "ctl/values.h"
 #include "ipld/cid.h"
 
 namespace ptwop::ctl {
-namespace {
-
-/// A batch delays the daemon's other writes while it is applied. As DAG-CBOR, it is at most 2.25
-/// times as large, and so within the daemon's limit. A larger row is a batch of its own.
-constexpr size_t kLoadBatchRows = 2000, kLoadBatchBytes = 256 << 10;
-/// Leaves room for the rest of the request.
-constexpr size_t kOperationBytesMax = limits::kRequestBytesMax - 1024;
-
-}  // namespace
 
 LoadInput::LoadInput(const LoadOptions& options, ChannelKind kind)
     : options_(options), kind_(kind), now_ms_(unix_now_ms()) {}
@@ -85,24 +75,20 @@ Result<LoadTotals> LoadInput::pass(bool checking, const BatchVisitor& visit) con
     }
     if (seen <= options_.skip) return std::string();
     PTWOP_TRY(const RowEntry entry, entry_of_row(std::move(row), *form));
-    if (entry.expires_ms != 0 && entry.expires_ms <= now_ms_) {
+    if (entry.expired(now_ms_)) {
       ++totals.expired;
       return std::string();
     }
     if (checking) PTWOP_CHECK(check_entry(entry, kind_, options_.csv));
     if (keys) keys->add(entry.key, line);
-    std::string op = operation_text(entry, kind_);
-    if (op.size() > kOperationBytesMax) return wrong("the row is larger than 4 MiB as JSON.");
-    return op;
+    return operation_text(entry, kind_);
   };
   const RowVisitor add_row = [&](size_t line, json::Value row) -> Result<void> {
     ++seen;
     const auto op = operation_of(line, std::move(row));
     if (!op) return row_error(line, seen, op.error().message);
     if (op->empty()) return {};
-    if (!batch.lines.empty() &&
-        (batch.lines.size() == kLoadBatchRows || batch.ops.size() + op->size() > kLoadBatchBytes))
-      PTWOP_CHECK(end_batch());
+    if (!fits_in_batch(batch.lines.size(), batch.ops.size(), *op)) PTWOP_CHECK(end_batch());
     if (!batch.lines.empty()) batch.ops += ',';
     batch.ops += *op;
     batch.lines.push_back(line);

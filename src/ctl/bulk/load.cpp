@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "ctl/bulk/follow.h"
 #include "ctl/bulk/loader.h"
 #include "ctl/bulk/spool.h"
 #include "ctl/sync.h"
@@ -48,6 +49,25 @@ void print_load_result(const Options& options, const LoadTotals& totals, const L
   out.line(result);
 }
 
+void print_follow_result(const Options& options, const FollowResult& done, Output& out) {
+  if (out.terminal() && !options.json)
+    return out.line(fmt::format("Loaded {} row{} into {}; {} rejected, {} expired.", done.written,
+                                done.written == 1 ? "" : "s", clean(options.words[1].text),
+                                done.rejected, done.expired));
+  std::string result;
+  json::Writer writer(result);
+  writer.object().key("written").number(done.written).key("rejected").number(done.rejected);
+  writer.key("expired").number(done.expired).key("at").string_or_null(done.position).end_object();
+  out.line(result);
+}
+
+int finish_load(const Options& options, BulkChannel& channel, std::string_view position,
+                Output& out) {
+  out.flush();
+  if (!options.sync || position.empty()) return kDone;
+  return wait_for_peer(options, channel.connection, text_value(channel.name), position);
+}
+
 }  // namespace
 
 int run_load(const Options& options, Output& out) {
@@ -62,6 +82,12 @@ int run_load(const Options& options, Output& out) {
   if (!channel) return code;
   if (const auto fit = check_flags_fit(*load, channel->kind); !fit)
     return refuse_input(fit.error());
+  if (load->follow) {
+    const FollowResult done = follow_input(*channel, *load);
+    if (done.exit_code != kDone) return done.exit_code;
+    print_follow_result(options, done, out);
+    return finish_load(options, *channel, done.position, out);
+  }
   const Word& file = options.words[2];
   const auto copy = spool_if_needed(load->file.source, file.text == "-" && !file.literal);
   if (!copy) return refuse_input(copy.error());
@@ -72,9 +98,7 @@ int run_load(const Options& options, Output& out) {
   Loader loader(*channel, *load, *input);
   if (code = loader.run(); code != kDone) return code;
   print_load_result(options, input->totals(), loader, out);
-  out.flush();
-  if (!options.sync || loader.position().empty()) return kDone;
-  return wait_for_peer(options, channel->connection, text_value(channel->name), loader.position());
+  return finish_load(options, *channel, loader.position(), out);
 }
 
 }  // namespace ptwop::ctl

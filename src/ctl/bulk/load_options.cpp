@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "base/bytes.h"
+#include "ctl/times.h"
 #include "ctl/values.h"
 
 namespace ptwop::ctl {
@@ -19,6 +20,9 @@ constexpr std::array kLoadFlags = {
     Flag{"--whole-row", Takes::nothing, "",
          "Store each row as an object, even if it looks like a row of a dump"},
     Flag{"--jsonl", Takes::nothing, "", "Read JSON Lines, whatever the file's name"},
+    Flag{"--follow", Takes::nothing, "", "Store JSON Lines from standard input as they arrive"},
+    Flag{"--max-delay", Takes::required, "TIME",
+         "With --follow: collect lines for at most TIME (500ms, 10s, 5m; default 1s)"},
     Flag{"--skip", Takes::required, "N", "Leave out the first N rows of data"},
     Flag{"--label", Takes::required, "TEXT",
          "log and count: add the rows again, unless they were loaded with this label"},
@@ -52,6 +56,18 @@ Result<void> declare_type(LoadOptions& load, const std::string& text) {
   return {};
 }
 
+Result<void> check_follow_flags(const Options& options, const LoadOptions& load) {
+  for (const Flag* flag : options.given) {
+    if (!load.follow && flag->name == "--max-delay") return wrong("--max-delay needs --follow.");
+    if (load.follow && (flag->name == "--skip" || flag->name == "--label"))
+      return wrong(fmt::format("--follow and {} cannot be combined.", flag->name));
+  }
+  if (load.follow && (options.words[2].text != "-" || options.words[2].literal))
+    return wrong(
+        "--follow reads only standard input. Write - for the file, and pipe the lines in.");
+  return {};
+}
+
 }  // namespace
 
 std::span<const Flag> load_flags() { return kLoadFlags; }
@@ -73,6 +89,10 @@ Result<LoadOptions> parse_load_options(const Options& options) {
       load.whole_row = true;
     } else if (name == "--jsonl") {
       load.jsonl = true;
+    } else if (name == "--follow") {
+      load.follow = true;
+    } else if (name == "--max-delay") {
+      PTWOP_TRY(load.max_delay_ms, time_span(name, value.value_or(""), 1));
     } else if (name == "--missing") {
       load.missing = value;
       csv_only = name;
@@ -88,6 +108,9 @@ Result<LoadOptions> parse_load_options(const Options& options) {
   load.skip = std::exchange(load.file.skip, 0);
   load.file.source.path = options.words[2].text;
 
+  PTWOP_CHECK(check_follow_flags(options, load));
+  if (load.follow && (options.csv || !csv_only.empty()))
+    return wrong("--follow reads only JSON Lines. Convert other lines with `jq -cR --unbuffered`.");
   const std::string path = lower(load.file.source.path);
   if (load.jsonl && options.csv)
     return wrong(fmt::format("--jsonl and {} cannot be combined.", csv_flag(options)));

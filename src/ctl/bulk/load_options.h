@@ -31,6 +31,8 @@ struct LoadOptions {
   bool whole_row = false;
   uint64_t skip = 0;
   std::optional<std::string> label;
+  bool follow = false;
+  uint64_t max_delay_ms = 1000;
 };
 
 /// `options.words` must be `load CHANNEL FILE`. An error is a usage error.

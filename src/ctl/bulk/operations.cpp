@@ -15,6 +15,11 @@ namespace {
 
 /// The request, its parameters, the list, the operation and its arguments enclose each value.
 constexpr size_t kBatchValueDepthMax = limits::kRequestDepthMax - 5;
+/// A batch delays the daemon's other writes while it is applied. As DAG-CBOR, it is at most 2.25
+/// times as large, and so within the daemon's limit. A larger row is a batch of its own.
+constexpr size_t kLoadBatchRows = 2000, kLoadBatchBytes = 256 << 10;
+/// Leaves room for the rest of the request.
+constexpr size_t kOperationBytesMax = limits::kRequestBytesMax - 1024;
 
 size_t nesting_depth(const json::Value& value) {
   size_t below = 0;
@@ -87,7 +92,7 @@ Result<void> check_entry(const RowEntry& entry, ChannelKind kind, bool from_csv)
   return {};
 }
 
-std::string operation_text(const RowEntry& entry, ChannelKind kind) {
+Result<std::string> operation_text(const RowEntry& entry, ChannelKind kind) {
   const bool adds = kind == ChannelKind::log || kind == ChannelKind::count;
   std::string out;
   out.reserve(256);
@@ -98,7 +103,12 @@ std::string operation_text(const RowEntry& entry, ChannelKind kind) {
   writer.key(kind == ChannelKind::count ? "by" : "value");
   json::append(out, entry.value);
   writer.end_object().end_object();
+  if (out.size() > kOperationBytesMax) return wrong("the row is larger than 4 MiB as JSON.");
   return out;
+}
+
+bool fits_in_batch(size_t rows, size_t bytes, std::string_view op) {
+  return rows == 0 || (rows < kLoadBatchRows && bytes + op.size() <= kLoadBatchBytes);
 }
 
 }  // namespace ptwop::ctl

@@ -11,13 +11,17 @@ struct RowEntry {
   std::string key;  ///< Empty for a log.
   json::Value value;
   int64_t expires_ms = 0;  ///< 0: never.
+
+  bool expired(int64_t now_ms) const { return expires_ms != 0 && expires_ms <= now_ms; }
 };
 
 /// Takes the row apart. The error says what is wrong with it, without its line.
 Result<RowEntry> entry_of_row(json::Value row, const RowForm& form);
 /// Fails if the daemon would refuse the entry whatever the channel holds.
 Result<void> check_entry(const RowEntry& entry, ChannelKind kind, bool from_csv);
-/// The operation as JSON text.
-std::string operation_text(const RowEntry& entry, ChannelKind kind);
+/// The operation as JSON text. Fails if it is too large for a request.
+Result<std::string> operation_text(const RowEntry& entry, ChannelKind kind);
+/// Whether `op` may join a batch that has `rows` operations in `bytes` of JSON.
+bool fits_in_batch(size_t rows, size_t bytes, std::string_view op);
 
 }  // namespace ptwop::ctl
