@@ -15,7 +15,7 @@ namespace {
 
 constexpr size_t kIndexedMax = 16, kIndexedBytesMax = 255;
 constexpr size_t kTextBytes = 256;  ///< Index keys truncate text to this length.
-constexpr BytesView kRows("\0\x04", 2), kRowsOf("\0\x05", 2);
+constexpr BytesView kRows("\0\x04", 2), kRowsOf("\0\x05", 2), kHasNulls("\0\x07", 2);
 constexpr BytesView kPaths = kDocIndexSettings[0], kBuilding = kDocIndexSettings[1];
 
 double rounded(const Cell& number) {
@@ -29,8 +29,9 @@ int64_t whole(const Cell& number) {
   return real >= 0x1p63 ? INT64_MAX : real < -0x1p63 ? INT64_MIN : static_cast<int64_t>(real);
 }
 
-/// Encodes a value so that byte order matches SQLite's order: numbers first, then text.
+/// Encodes a value so that byte order matches SQLite's order: NULL, numbers, then text.
 Bytes value_key(const Cell& value) {
+  if (value == Cell()) return {};
   if (const auto* text = std::get_if<std::string>(&value))
     return '\x02' + text->substr(0, kTextBytes);
   const auto bits = std::bit_cast<uint64_t>(rounded(value) + 0.0);  // + 0.0 turns −0 into 0
@@ -114,6 +115,13 @@ Result<std::vector<std::string>> doc_indexed(const StateReader& state) {
   return read_list(stored, true);
 }
 
+Result<bool> doc_indexes_have_nulls(const StateReader& state) {
+  PTWOP_TRY(const auto mark, state.get(Space::index, kHasNulls));
+  return mark.has_value();
+}
+
+Result<void> doc_mark_nulls_indexed(State& state) { return state.put(Space::index, kHasNulls, {}); }
+
 std::vector<std::string> DocIndexes::all() const {
   std::vector<std::string> paths = ready;
   paths.insert(paths.end(), building.begin(), building.end());
@@ -147,7 +155,7 @@ Result<void> doc_reindex(State& state, const std::vector<std::string>& paths, st
   for (const std::string& path : paths) {
     if (document.empty()) break;
     PTWOP_TRY(const Cell value, doc_cell(document, path));
-    if (value != Cell()) now.push_back(doc_index_rows(path, value) + Bytes("\0\x01", 2).append(id));
+    now.push_back(doc_index_key(path, value, id));
   }
   if (now == before) return {};
   for (const Bytes& row : before)
@@ -161,18 +169,20 @@ Result<void> doc_reindex(State& state, const std::vector<std::string>& paths, st
   return state.put(Space::index, place, out.take());
 }
 
-Bytes doc_index_rows(std::string_view path, const Cell& value) {
+Bytes doc_index_rows(std::string_view path) {
   Bytes out(kRows);
   out += static_cast<char>(path.size());
   out += path;
-  if (value == Cell()) return out;
-  Bytes key = escaped(value_key(value));
-  key.resize(key.size() - 2);  // drop the terminator, so that longer texts match this prefix too
-  return out + key;
+  return out;
+}
+
+Bytes doc_index_key(std::string_view path, const Cell& value, std::string_view id) {
+  return doc_index_rows(path).append(escaped(value_key(value))).append(id);
 }
 
 bool doc_index_rounds(BytesView row) {
   const size_t at = value_at(row);
+  if (row[at] == '\0') return false;  // NULL
   // Text: escaping never shortens it, so this test cannot miss a truncated value.
   if (row[at] == '\x02') return row.size() - doc_index_id(row).size() - at > kTextBytes;
   // Numbers: a double is inexact from 2^53 on, where its biased exponent is at least 1076. (A
@@ -188,7 +198,10 @@ bool cell_less(const Cell& a, const Cell& b) {
   if (a == Cell() || b == Cell()) return a == Cell() && b != Cell();
   if (is_text(a) || is_text(b)) return is_text(a) == is_text(b) ? a < b : is_text(b);
   const double x = rounded(a), y = rounded(b);
-  return x != y ? x < y : whole(a) < whole(b);
+  if (x != y) return x < y;
+  // The real number 2^63 exceeds every integer, but whole() clamps it.
+  return x == 0x1p63 && a.index() != b.index() ? std::holds_alternative<int64_t>(a)
+                                               : whole(a) < whole(b);
 }
 
 std::string_view doc_index_id(BytesView row) {

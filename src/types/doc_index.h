@@ -3,9 +3,10 @@
 //
 // Rows of Space::index, each prefixed with `\0`:
 //   3 → the paths whose index is complete (a DAG-CBOR list of strings)
-//   4, path length (1), path, escaped value, id → empty
+//   4, path length (1), path, escaped value, id → empty. The value of NULL has no bytes.
 //   5, id → the document's keys of kind 4 (a DAG-CBOR list of byte strings)
 //   6 → the paths whose index is being built. Exists only while DocIndexes::pending is set.
+//   7 → empty. Exists once the complete indexes have entries for NULL, which 0.3.0 did not write.
 #pragma once
 #include <array>
 #include <string>
@@ -26,6 +27,9 @@ Result<Cell> doc_cell(BytesView document, std::string_view path);
 
 /// Returns the paths whose index is complete. Queries may use only these.
 Result<std::vector<std::string>> doc_indexed(const StateReader& state);
+/// Whether these indexes also list the documents that have no value at their path.
+Result<bool> doc_indexes_have_nulls(const StateReader& state);
+Result<void> doc_mark_nulls_indexed(State& state);
 
 struct DocIndexes {
   std::vector<std::string> ready, building;
@@ -44,9 +48,11 @@ Result<void> doc_check_new_index(const std::vector<std::string>& paths, std::str
 Result<void> doc_reindex(State& state, const std::vector<std::string>& paths, std::string_view id,
                          BytesView document);
 
-/// Returns the key prefix of the index entries for `path`, which sort in SQLite's value order. With
-/// `value`, the prefix covers that value's entries, and possibly those of similar values.
-Bytes doc_index_rows(std::string_view path, const Cell& value = {});
+/// Returns the key prefix of the index entries for `path`, which sort in SQLite's value order.
+Bytes doc_index_rows(std::string_view path);
+/// Returns the key of an index entry. Without `id`, it is the prefix of that value's entries, and
+/// of those whose values round to it.
+Bytes doc_index_key(std::string_view path, const Cell& value, std::string_view id = {});
 /// Returns the document id at the end of an index key.
 std::string_view doc_index_id(BytesView row);
 /// True if the key's value may be truncated (long text) or rounded (large number), so that

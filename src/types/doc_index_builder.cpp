@@ -15,6 +15,10 @@ constexpr uint64_t kCountedPerIndexed = 16;
 
 Result<void> DocIndexBuilder::load(const StateReader& state) {
   PTWOP_TRY(indexes_, doc_indexes(state));
+  if (!indexes_.ready.empty()) {
+    PTWOP_TRY(const bool have_nulls, doc_indexes_have_nulls(state));
+    indexes_.pending |= !have_nulls;
+  }
   begin_pass();
   return {};
 }
@@ -86,6 +90,7 @@ Result<void> DocIndexBuilder::end_pass(State& state) {
     std::erase(indexes_.building, path);
     indexes_.ready.push_back(path);
   }
+  PTWOP_CHECK(doc_mark_nulls_indexed(state));
   indexes_.pending = pass_.outdated;
   begin_pass();
   return doc_save_indexes(state, indexes_);

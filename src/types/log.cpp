@@ -214,6 +214,15 @@ std::optional<OpId> log_id_from(std::string_view text) {
   return bytes ? op_id_from(*bytes) : std::nullopt;
 }
 
+Bytes log_key_at(uint64_t time_ms) {
+  Bytes key;
+  if (time_ms > UINT64_MAX >> 16)
+    key.assign(kOpIdBytes + 1, '\xff');
+  else
+    append_be64(key, time_ms << 16);
+  return key;
+}
+
 Result<LogEntry> log_get(const StateReader& state, const OpId& id) {
   PTWOP_TRY(const auto stored, state.get(Space::state, op_id_bytes(id)));
   if (!stored) return fail(Code::not_found, "There is no such entry.");

@@ -15,6 +15,9 @@ Result<Bytes> log_del_op(std::string_view id);
 std::string log_id(const OpId& id);
 std::optional<OpId> log_id_from(std::string_view text);
 
+/// Returns a key of the state that follows all entries before `time_ms`, and precedes the others.
+Bytes log_key_at(uint64_t time_ms);
+
 struct LogEntry {
   OpId id;
   list::PublicKey writer;

@@ -26,6 +26,7 @@ class RandomQueries(OfflineCase):
                 world.add_database(f"one{seed}", PARTITIONS[:1])
                 partitioned = world.add_database(f"many{seed}", PARTITIONS)
                 world.compare(self, world.channels, 700, query_run(connection))
+                world.compare_pages(self, 700, query_run(connection))
                 world.compare(self, world.channels * 2 + world.tables, 250, query_run(connection))
                 world.compare(self, partitioned, 50, all_partitions(connection, f"many{seed}"))
                 for channel in connection.call("channel.list")["channels"]:

@@ -143,6 +143,27 @@ class Questions(OfflineCase):
         self.assertIn("id: all", self.plan('SELECT id FROM services WHERE "/port" = 1'))
         self.assertEqual(self.connection.call("doc.index", channel="services")["paths"], ["/tags/Zone"])
 
+    def test_a_log_is_read_in_its_order(self):
+        self.create("log", "ordered")
+        self.connection.call("log.batch", channel="ordered", ops=[{"add": {"value": n}} for n in range(700)])
+        self.assertEqual(self.connection.call("query.run", sql="SELECT * FROM ordered")["columns"], ["id", "value", "writer", "time_ms"])
+        for order, step in (("log_order", 1), ("time_ms DESC", -1), ("time_ms DESC, log_order DESC", -1)):
+            sql = f"SELECT value + 0 FROM ordered WHERE time_ms > 0 ORDER BY {order}"
+            self.assertEqual(self.ask(sql, limit=1000), [[n] for n in range(700)][::step])
+            self.assertRegex(self.plan(sql), "time_ms in a range$")
+
+    def test_nearly_equal_values_are_sorted_in_several_passes(self):
+        self.create("doc", "nearly")
+        self.connection.call("doc.index", channel="nearly", path="/n")
+        rows = [[2**62 + n % 7, str(n)] for n in range(280)]
+        for number, key in rows:
+            self.connection.call("doc.put", channel="nearly", id=key, value={"n": number, "pad": "x" * 250_000})
+        for direction in ("ASC", "DESC"):
+            sql = f'SELECT "/n", id FROM nearly ORDER BY "/n" {direction}, id {direction}'
+            self.assertEqual(self.ask(sql, limit=1000, timeout_ms=60_000), sorted(rows, reverse=direction == "DESC"))
+            self.assertRegex(self.plan(sql), "/n: all$")
+        self.connection.call("channel.leave", channel="nearly")
+
     def documents(self, name, documents):
         self.create("doc", name)
         self.connection.call("doc.batch", channel=name, ops=[{"put": {"id": key, "value": value}} for key, value in documents.items()])

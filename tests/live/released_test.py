@@ -55,6 +55,16 @@ class Released(fixtures.FolderCase):
         for folder, expected in self.unpacked():
             self.shows_and_writes_on(self.started(folder), expected)
 
+    def test_an_index_gains_the_documents_without_a_value(self):
+        sql = 'SELECT id FROM config ORDER BY {}"/port", id'
+        for folder, expected in self.unpacked():
+            if "config" in expected["channels"]:
+                call = self.started(folder).call
+                scanned = call("query.run", sql=sql.format("+"))["rows"]
+                self.assertEqual(call("query.run", sql=sql.format(""))["rows"], scanned)
+                wait_until(lambda call=call: "/port" in call("query.run", sql="EXPLAIN QUERY PLAN " + sql.format(""))["rows"][0][3])
+                self.assertEqual(call("query.run", sql=sql.format(""))["rows"], scanned)
+
     def test_a_purge_changes_no_current_value(self):
         # They start together, because each first waits a few seconds for the other members.
         daemons = [(self.daemon(folder.name, None, extra=["--trust-clock-after", "0"]), expected) for folder, expected in self.unpacked()]

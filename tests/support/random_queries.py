@@ -9,7 +9,7 @@ import sqlite3
 
 from daemon import RpcError
 
-NUMBERS = [0, 1, 1, 2, 5, -1, 10, 1.0, 1.5, -0.5, 2**53, 2**53 + 1, float(2**53), 2**63 - 1, 1e300]
+NUMBERS = [0, 1, 1, 2, 5, -1, 10, 1.0, 1.5, -0.5, 2**53, 2**53 + 1, float(2**53), 2**63 - 1, float(2**63), 1e300]
 TEXTS = [
     "1",
     "1",
@@ -89,6 +89,7 @@ class World:
         self.reference = sqlite3.connect(":memory:")
         self.reference.execute("PRAGMA automatic_index = OFF")
         self.channels, self.tables, self.args = [], [], None
+        self.paged = []  # The sources for page_query. Their first column is unique.
 
     def close(self):
         self.reference.close()
@@ -101,7 +102,7 @@ class World:
     def add_channels(self):
         call, choice = self.connection.call, self.random.choice
         keys = self.random.sample(sorted(set(TEXTS)), 14)
-        names = {kind: f"{kind}{self.seed}" for kind in ("kv", "log", "count", "doc", "doc_indexed")}
+        names = {kind: f"{kind}{self.seed}" for kind in ("kv", "count", "doc", "doc_indexed")}
         for kind, name in names.items():
             call("channel.create", name=name, type=kind.split("_")[0])
         values = {key: choice([1, 2, 10, 1.5, "a", None, [1]]) for key in keys}
@@ -122,6 +123,26 @@ class World:
         for name in (names["doc"], names["doc_indexed"]):
             call("doc.batch", channel=name, ops=[{"put": {"id": key, "value": value}} for key, value in documents.items()])
             self.copy(name, ["id TEXT", *(f'"{path}"' for path in PATHS)], rows)
+            self.paged.append(self.channels[-1])
+        self.add_log(f"log{self.seed}")
+
+    def add_log(self, name):
+        call, choice = self.connection.call, self.random.choice
+        call("channel.create", name=name, type="log")
+        # Values repeat. Only /b mixes numbers with texts that look like numbers.
+        pools = {"a": [1, 1.0, 2**53, 2**53 + 1, "a", "ab", "A", None], "b": [1, "1", "01", {"x": 1}, *TEXTS[-2:], choice(JSON_VALUES)]}
+        for size in (1, 6, 2, 9, 1, 3):
+            values = [{key: choice(pool) for key, pool in pools.items() if self.random.random() < 0.85} for _ in range(size)]
+            call("log.batch", channel=name, ops=[{"add": {"value": value}} for value in values])
+        for value in (1, "a", {"a": 1, "b": {"x": "1"}}):
+            call("log.add", channel=name, value=value)
+        for entry in self.random.sample(call("log.list", channel=name)["entries"][:-1], 3):
+            call("log.del", channel=name, id=entry["id"])
+        orders = sorted(order for (order,) in call("query.run", sql=f"SELECT log_order FROM {name}")["rows"])
+        entries = zip(orders, call("log.list", channel=name)["entries"], strict=True)
+        rows = [(order, entry["id"], entry["time_ms"]) for order, entry in entries]
+        self.copy(name, ["log_order TEXT", "id TEXT", "time_ms INT"], rows)
+        self.paged.append(self.channels[-1])
 
     def add_database(self, channel, partitions):
         """Fills an empty `sql` channel, and returns its tables and views."""
@@ -231,6 +252,44 @@ class World:
             order = choice(["", " DESC", " DESC", " NULLS LAST", " COLLATE NOCASE"])
             return f"SELECT {column} FROM {tables} ORDER BY {column}{order}{choice(['', ' LIMIT 3', ' LIMIT 4 OFFSET 2'])}", True
         return f"SELECT {column}, {choice(columns)}, {self.operand(columns)} FROM {tables}", False
+
+    def near(self, source, column):
+        """An operand at or near one of the column's values."""
+        choice = self.random.choice
+        (value,) = choice(self.reference.execute(f"SELECT {column} FROM {source.name}").fetchall())
+        values = [value] * 6 + [choice(VALUES)]
+        if column == "time_ms":
+            values += [value - 1, value + 1, value - 0.5, value + 0.5, str(value), 2**48]
+        elif isinstance(value, str):
+            values += [value[:-1], value[:-2], value.upper(), value + "00"]
+        text = self.constant(values)
+        return choice([text] * 8 + [f"CAST({text} AS NUMERIC)", f"{text} COLLATE {choice(COLLATIONS)}"])
+
+    def page_query(self):
+        """A query with ranges whose rows have exactly one correct order."""
+        choice = self.random.choice
+        self.args = {}
+        source = choice(self.paged)
+        unique, conditions = source.columns[0], ["1"]
+        time = ["time_ms"] if "time_ms" in source.columns else []
+        for column in self.random.choices(source.columns + time, k=choice([0, 1, 1, 2, 2, 3])):
+            one, other = self.near(source, column), self.near(source, column)
+            forms = [f"{column} {comparison} {one}" for comparison in COMPARISONS]
+            forms += [f"{column} IN ({one}, {other})", f"{column} IS NOT NULL", f"({column} < {one} OR {column} = {other})"]
+            conditions.append(choice([*forms, f"({column}, {unique}) {choice('<>')} ({one}, {self.near(source, unique)})"]))
+        where = " AND ".join(conditions)
+        terms = [*choice([[], [choice(source.columns)]]), *choice([[], time]), unique]
+        direction = choice(["", " DESC"])
+        endings = [direction] * 16 + [" DESC", " NULLS LAST"]
+        order = ", ".join("+" * bool(may_equal_a_number(term, where)) + term + choice(endings) for term in terms)
+        return f"SELECT id FROM {source.name} WHERE {where} ORDER BY {order}{choice(['', ' LIMIT 1', ' LIMIT 9 OFFSET 2'])}"
+
+    def compare_pages(self, test, count, run):
+        for number in range(count):
+            sql = self.page_query()
+            args = {name: self.args[name] for name in re.findall(r":(p\d+)", sql)}
+            expected = [list(row) for row in self.reference.execute(sql, args)]
+            test.assertEqual(run(sql, args), expected, f"seed {self.seed}, page {number}: {sql} {args}")
 
     def compare(self, test, sources, count, run):
         """`run(sql, args)` returns the daemon's rows."""

@@ -22,7 +22,6 @@ ROWS = {
     "engine/engine.cpp": ["waiting calls"],
     "engine/governing.cpp": ["forward clock jump"],
     "http/conditional_write.cpp": ["attempts of a conditional write"],
-    "query/channel_table.cpp": ["nearly equal values"],
     "query/query.cpp": ["words, literals and symbols"],
     "rpc/allowances.cpp": ["record written without a token"],
     "rpc/member_names.cpp": ["names of members"],

@@ -28,10 +28,8 @@ std::set<Bytes> expected_entries(const types::StateReader& state, const std::str
   for (uint64_t number = 0; number < kIndexedDocuments; ++number) {
     const std::string id = std::to_string(number);
     const auto document = types::doc_get(state, id, 1);
-    const types::Cell value =
-        *document ? *types::doc_cell((*document)->value, path) : types::Cell();
-    if (value != types::Cell())
-      rows.insert(types::doc_index_rows(path, value) + Bytes("\0\x01", 2) + id);
+    if (*document)
+      rows.insert(types::doc_index_key(path, *types::doc_cell((*document)->value, path), id));
   }
   return rows;
 }

@@ -33,9 +33,9 @@ void change_index(types::State& state, const std::string& path, bool drop) {
 void check_index(const types::StateReader& state, const std::string& path) {
   const auto document = types::doc_get(state, "d", kNow);
   const auto value = *document ? types::doc_cell((*document)->value, path) : types::Cell();
-  const bool there = *value != types::Cell();
+  const bool there = document->has_value();
   size_t rows = 0;
-  const Bytes all = types::doc_index_rows(path), its = types::doc_index_rows(path, *value);
+  const Bytes all = types::doc_index_rows(path), its = types::doc_index_key(path, *value);
   REQUIRE(state
               .scan(types::Space::index, all, types::after_prefix(all), false,
                     [&](BytesView row, BytesView) {
