@@ -1271,7 +1271,7 @@ export interface Methods<Long = bigint> {
     /** Read an entry. */
     get(channel: string, id: string): Promise<LogEntry<ResultValue<Long>>>;
     /** List log entries in order. */
-    list(channel: string, more?: { after?: string; limit?: number; reverse?: boolean }): Promise<LogListResult<ResultValue<Long>>>;
+    list(channel: string, more?: { after?: string; limit?: number; reverse?: boolean; since?: number; until?: number }): Promise<LogListResult<ResultValue<Long>>>;
   };
   member: {
     /** Give a member a local name. */

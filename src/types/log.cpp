@@ -4,6 +4,8 @@
 //        node when the last `del` is undone.
 #include "types/log.h"
 
+#include <algorithm>
+
 #include "base/mutant.h"
 #include "ipld/dag_cbor.h"
 #include "types/keys.h"
@@ -230,12 +232,16 @@ Result<LogEntry> log_get(const StateReader& state, const OpId& id) {
 }
 
 Result<LogPage> log_list(const StateReader& state, const std::optional<OpId>& after, size_t limit,
-                         bool reverse) {
+                         bool reverse, uint64_t since_ms, uint64_t until_ms) {
   LogPage page;
   size_t bytes = 0;
   bool damaged = false;
   const auto position = after ? std::optional<std::string>(op_id_bytes(*after)) : std::nullopt;
-  const KeyRange range = page_range({}, position, reverse);
+  KeyRange range = page_range({}, position, reverse);
+  range.from = std::max(range.from, log_key_at(since_ms));
+  if (const Bytes end = log_key_at(until_ms); range.until.empty() || end < range.until)
+    range.until = end;
+  if (range.until <= range.from) return page;
   PTWOP_CHECK(state.scan(Space::state, range.from, range.until, reverse,
                          [&](BytesView key, BytesView value) {
                            page.more = page_full(page.entries.size(), limit, bytes += value.size());

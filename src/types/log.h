@@ -35,7 +35,8 @@ struct LogPage {
   std::vector<LogEntry> entries;
   bool more = false;
 };
+/// Only entries from `since_ms` on and before `until_ms` are listed.
 Result<LogPage> log_list(const StateReader& state, const std::optional<OpId>& after, size_t limit,
-                         bool reverse);
+                         bool reverse, uint64_t since_ms = 0, uint64_t until_ms = UINT64_MAX);
 
 }  // namespace ptwop::types

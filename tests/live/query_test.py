@@ -1,5 +1,6 @@
 """`query.run`: SQL over the channels of one moment, and nothing but that."""
 
+import itertools
 import json
 import select
 import time
@@ -151,6 +152,25 @@ class Questions(OfflineCase):
             sql = f"SELECT value + 0 FROM ordered WHERE time_ms > 0 ORDER BY {order}"
             self.assertEqual(self.ask(sql, limit=1000), [[n] for n in range(700)][::step])
             self.assertRegex(self.plan(sql), "time_ms in a range$")
+
+    def test_log_list_takes_a_time_range(self):
+        self.create("log", "timed")
+        for _ in range(3):
+            self.connection.call("log.batch", channel="timed", ops=[{"add": {"value": n}} for n in range(3)])
+            time.sleep(0.002)
+        entries = self.connection.call("log.list", channel="timed")["entries"]
+        times = [None, 10**12, *{entry["time_ms"] + more for entry in entries for more in (0, 1)}, 2**48, 2**63 - 1]
+        for since, until, reverse in itertools.product(times, times, (False, True)):
+            params = {name: value for name, value in (("since", since), ("until", until), ("reverse", reverse)) if value}
+            found = []
+            while params.get("after", True):
+                page = self.connection.call("log.list", channel="timed", limit=2, **params)
+                found += page["entries"]
+                params["after"] = page["next"]
+            expected = [entry for entry in entries if (since or 0) <= entry["time_ms"] < (until or 2**63)]
+            self.assertEqual(found, expected[::-1] if reverse else expected, params)
+        for bound in ({"since": 1_800_000_000}, {"until": -1}):
+            self.assertIn("milliseconds", self.refused("invalid_params", "log.list", {"channel": "timed", **bound})["message"])
 
     def test_nearly_equal_values_are_sorted_in_several_passes(self):
         self.create("doc", "nearly")

@@ -1404,9 +1404,9 @@ class Log:
         """Read an entry."""
         return cast("LogEntry", self._call("log.get", {"channel": channel, "id": id}))
 
-    def list(self, channel: str, *, after: str | None = None, limit: int | None = None, reverse: bool | None = None) -> LogListResult:
+    def list(self, channel: str, *, after: str | None = None, limit: int | None = None, reverse: bool | None = None, since: int | None = None, until: int | None = None) -> LogListResult:
         """List log entries in order."""
-        return cast("LogListResult", self._call("log.list", {"channel": channel, "after": after, "limit": limit, "reverse": reverse}))
+        return cast("LogListResult", self._call("log.list", {"channel": channel, "after": after, "limit": limit, "reverse": reverse, "since": since, "until": until}))
 
 
 class Members:
@@ -1910,9 +1910,9 @@ class AsyncLog:
         """Read an entry."""
         return cast("LogEntry", await self._call("log.get", {"channel": channel, "id": id}))
 
-    async def list(self, channel: str, *, after: str | None = None, limit: int | None = None, reverse: bool | None = None) -> LogListResult:
+    async def list(self, channel: str, *, after: str | None = None, limit: int | None = None, reverse: bool | None = None, since: int | None = None, until: int | None = None) -> LogListResult:
         """List log entries in order."""
-        return cast("LogListResult", await self._call("log.list", {"channel": channel, "after": after, "limit": limit, "reverse": reverse}))
+        return cast("LogListResult", await self._call("log.list", {"channel": channel, "after": after, "limit": limit, "reverse": reverse, "since": since, "until": until}))
 
 
 class AsyncMembers:

@@ -4,6 +4,7 @@
 
 #include "ipld/dag_json.h"
 #include "rpc/methods/batch.h"
+#include "rpc/methods/past.h"
 #include "rpc/reply.h"
 
 namespace ptwop::rpc {
@@ -80,6 +81,8 @@ Result<void> log_get(Request& request, const LogGetParams& params) {
 }
 
 Result<void> log_list(Request& request, const LogListParams& params) {
+  PTWOP_TRY(const auto since, time_bound(request, params.since));
+  PTWOP_TRY(const auto until, time_bound(request, params.until));
   PTWOP_TRY(const Page page, page_to_read(request, types::log_type(), params));
   std::optional<types::OpId> after;
   if (page.after) {
@@ -89,8 +92,10 @@ Result<void> log_list(Request& request, const LogListParams& params) {
   }
   read_scan(
       request, page.channel,
-      [page, after](const types::StateReader& state, std::string& out) -> Result<void> {
-        PTWOP_TRY(const auto found, types::log_list(state, after, page.limit, page.reverse));
+      [page, after, since, until](const types::StateReader& state,
+                                  std::string& out) -> Result<void> {
+        PTWOP_TRY(const auto found, types::log_list(state, after, page.limit, page.reverse,
+                                                    since.value_or(0), until.value_or(UINT64_MAX)));
         out += R"({"entries":[)";
         for (const types::LogEntry& entry : found.entries) {
           if (out.back() == '}') out += ',';

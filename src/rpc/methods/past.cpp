@@ -15,20 +15,24 @@ constexpr uint64_t kBudgetMs = 50;
 
 }  // namespace
 
-Result<std::optional<uint64_t>> moment(const Request& request, std::optional<int64_t> given) {
+Result<std::optional<uint64_t>> time_bound(const Request& request, std::optional<int64_t> given) {
   if (!given) return std::optional<uint64_t>();
   const int64_t ms = *given;
   if (ms < kEarliestMs)
     return fail(Code::invalid_params,
                 fmt::format("{} is not a valid time: give milliseconds since 1970, such as {}.", ms,
                             request.backend.clock->wall_ms()));
-  const auto time_ms = static_cast<uint64_t>(ms);
+  return std::optional(static_cast<uint64_t>(ms));
+}
+
+Result<std::optional<uint64_t>> moment(const Request& request, std::optional<int64_t> given) {
+  PTWOP_TRY(const auto time_ms, time_bound(request, given));
   // Allow for clock skew: a writer whose clock is ahead gives its writes future timestamps.
   if (time_ms > request.backend.clock->wall_ms() + limits::kFutureMs)
     return fail(Code::invalid_params,
                 fmt::format("That time is in the future. The daemon's clock shows {}.",
                             utc_time(request.backend.clock->wall_ms())));
-  return std::optional(time_ms);
+  return time_ms;
 }
 
 Result<void> check_retained(const engine::ChannelView& channel, uint64_t time_ms) {

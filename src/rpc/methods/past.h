@@ -13,6 +13,9 @@ namespace ptwop::rpc {
 /// is in the future or too small to be Unix milliseconds.
 Result<std::optional<uint64_t>> moment(const Request& request, std::optional<int64_t> given);
 
+/// The same for the bound of a time range, which may be in the future.
+Result<std::optional<uint64_t>> time_bound(const Request& request, std::optional<int64_t> given);
+
 /// Fails with `forgotten` if `time_ms` is earlier than the channel's retained history.
 Result<void> check_retained(const engine::ChannelView& channel, uint64_t time_ms);
 
