@@ -629,6 +629,17 @@ export interface LogEntry<V = Value> {
   time_ms: number;
 }
 
+export interface LogIndexResult {
+  paths: Array<string>;
+  building?: LogIndexResultBuilding;
+}
+
+export interface LogIndexResultBuilding {
+  paths: Array<string>;
+  done: number;
+  total: number;
+}
+
 export interface LogListResult<V = Value> {
   entries: Array<LogEntry<V>>;
   next: string | null;
@@ -1270,6 +1281,8 @@ export interface Methods<Long = bigint> {
     del(channel: string, id: string): Promise<LogDelResult>;
     /** Read an entry. */
     get(channel: string, id: string): Promise<LogEntry<ResultValue<Long>>>;
+    /** Create or drop a secondary index on a field of log entries. */
+    index(channel: string, more?: { path?: string; drop?: boolean; wait_ms?: number }): Promise<LogIndexResult>;
     /** List log entries in order. */
     list(channel: string, more?: { after?: string; limit?: number; reverse?: boolean; since?: number; until?: number }): Promise<LogListResult<ResultValue<Long>>>;
   };

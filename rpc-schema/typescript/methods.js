@@ -54,6 +54,7 @@ export const METHODS = {
   "log.batch": {"given": ["channel", "ops"], "reads": false, "once": true},
   "log.del": {"given": ["channel", "id"], "reads": false, "once": false},
   "log.get": {"given": ["channel", "id"], "reads": true, "once": false},
+  "log.index": {"given": ["channel"], "reads": false, "once": false},
   "log.list": {"given": ["channel"], "reads": true, "once": false},
   "member.name": {"given": ["did"], "reads": false, "once": false},
   "member.names": {"given": [], "reads": true, "once": false},

@@ -122,7 +122,7 @@ bool takes_long(const Call& call) {
 }
 
 uint64_t answer_ms(const Call& call) {
-  if (takes_long(call) || call.method == "doc.index") return kAnswerMsMax;
+  if (takes_long(call) || call.method.ends_with(".index")) return kAnswerMsMax;
   return static_cast<uint64_t>(std::clamp<int64_t>(
       std::max(member_integer(call.params, "timeout_ms"), member_integer(call.params, "wait_ms")),
       0, kAnswerMsMax));

@@ -53,12 +53,12 @@ class Request {
     if (call_.method == "channel.leave" && !may_leave(connection_, call_.params)) return kFailed;
     std::optional<Progress> progress;
     if (const json::Value* channel = call_.params.find("channel");
-        (call_.method == "channel.wait" || call_.method == "doc.index") && channel &&
+        (call_.method == "channel.wait" || call_.method.ends_with(".index")) && channel &&
         channel->is(json::Kind::string)) {
       json::Value params = object_value();
       set(params, "channel", *channel);
-      if (call_.method == "doc.index")
-        progress.emplace(connection_.client().path(), "doc.index", to_json(params), index_line);
+      if (call_.method.ends_with(".index"))
+        progress.emplace(connection_.client().path(), call_.method, to_json(params), index_line);
       else
         progress.emplace(connection_.client().path(), "channel.info", to_json(params), nodes_line);
     } else if (takes_long(call_)) {

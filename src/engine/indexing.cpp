@@ -1,4 +1,4 @@
-// The engine's part of `doc.index`.
+// The engine's part of `doc.index` and `log.index`.
 #include <fmt/format.h>
 
 #include <algorithm>

@@ -41,7 +41,7 @@ struct QueryContext {
   bool trusted = false;
 };
 
-/// A column of a `doc` channel that is computed from each document.
+/// A column that is computed from each document or log entry.
 struct UnindexedPath {
   std::string path;
   bool hidden = false;  ///< Left out of `*`.

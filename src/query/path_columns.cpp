@@ -10,6 +10,9 @@
 namespace ptwop::query {
 namespace {
 
+/// How many of a log's newest entries are searched to tell whether a name is one of its paths.
+constexpr int kEntriesProbed = 1000;
+
 /// SQLite's names ignore case.
 bool has_column_name(const std::vector<std::string>& names, const std::string& name) {
   return std::ranges::any_of(names, [&](const auto& one) { return lower(one) == lower(name); });
@@ -34,24 +37,28 @@ bool PathColumns::is_indexed(const std::string& path) const {
 }
 
 void PathColumns::declare(sqlite3* connection, const std::vector<std::string>& paths,
-                          bool all_visible) {
+                          bool all_visible, bool in_logs) {
   for (auto& [name, table] : tables_) {
     std::vector<UnindexedPath> columns;
     for (const std::string& path : paths)
-      if (!has_column_name(table.indexed, path))
+      if ((in_logs || !table.is_log()) && !has_column_name(table.indexed, path))
         columns.push_back({path, !all_visible && !table.read.contains(path)});
     add_table(connection, name, table.channel, context_, std::move(columns));
     table.read.clear();
   }
 }
 
-/// Whether any document has a value at the path.
-Result<bool> PathColumns::has_values(sqlite3* connection, const std::string& path) {
-  declare(connection, {path}, true);
+/// Whether any document or recent log entry has a value at the path.
+Result<bool> PathColumns::has_values(sqlite3* connection, const std::string& path, bool only_logs) {
+  declare(connection, {path}, true, true);
   for (const auto& [name, table] : tables_) {
     if (context_.late()) return sql::sqlite_error(nullptr, SQLITE_INTERRUPT);
-    const std::string search = fmt::format("SELECT 1 FROM {} AS t WHERE t.{} IS NOT NULL",
-                                           sql::quoted(name), sql::quoted(path));
+    if (only_logs && !table.is_log()) continue;
+    if (table.is_log() && has_column_name(table.indexed, path)) return true;
+    const std::string search = fmt::format(
+        "SELECT 1 FROM (SELECT t.{} AS v FROM {} AS t {}) WHERE v IS NOT NULL", sql::quoted(path),
+        sql::quoted(name),
+        table.is_log() ? fmt::format("ORDER BY log_order DESC LIMIT {}", kEntriesProbed) : "");
     PTWOP_TRY(const sql::Statement statement, sql::prepare(connection, search));
     const int code = sqlite3_step(statement.get());
     if (code == SQLITE_ROW) return true;
@@ -68,7 +75,7 @@ Result<std::vector<std::string>> PathColumns::named_paths(sqlite3* connection) {
     for (const std::string& path : table.indexed) spellings.emplace(lower(path), path);
   for (const auto& [path, may_be_string] : context_.text.paths) {
     if (may_be_string && !is_indexed(path)) {
-      PTWOP_TRY(const bool exists, has_values(connection, path));
+      PTWOP_TRY(const bool exists, has_values(connection, path, false));
       if (!exists) continue;
     }
     for (auto [other, end] = spellings.equal_range(lower(path)); other != end; ++other)
@@ -84,25 +91,43 @@ Result<std::vector<std::string>> PathColumns::named_paths(sqlite3* connection) {
 }
 
 Result<sql::Statement> PathColumns::prepare(sqlite3* connection, std::string_view sql) {
-  PTWOP_TRY(auto paths, named_paths(connection));
+  PTWOP_TRY(const auto paths, named_paths(connection));
+  // Logs had no paths up to 0.3.0. A query that is valid without them keeps that meaning, unless a
+  // log has one of its paths and the query is valid with them too.
+  bool valid_without =
+      std::ranges::any_of(tables_, [](const auto& table) { return table.second.is_log(); });
+  valid_without = valid_without && prepare_with(connection, sql, paths, false).ok();
+  valid_without = valid_without && sql::prepare(connection, context_.text.strict).ok();
+  if (!valid_without) return prepare_with(connection, sql, paths, true);
+  for (const std::string& path : paths) {
+    PTWOP_TRY(const bool in_a_log, has_values(connection, path, true));
+    if (!in_a_log) continue;
+    if (auto statement = prepare_with(connection, sql, paths, true)) return statement;
+    break;
+  }
+  return prepare_with(connection, sql, paths, false);
+}
+
+Result<sql::Statement> PathColumns::prepare_with(sqlite3* connection, std::string_view sql,
+                                                 std::vector<std::string> paths, bool in_logs) {
   context_.has_read_paths = false;
   for (const std::string& path : paths)
     if (!is_indexed(path)) context_.unseen_paths.insert(path);
   const SqlText& text = context_.text;
   for (auto& [name, table] : tables_) table.read.clear();
-  declare(connection, paths, text.has_nested_star);
+  declare(connection, paths, text.has_nested_star, in_logs);
   auto statement = sql::prepare(connection, sql);
   if (!statement && !context_.failed) {
     // In a join, an unqualified path is not ambiguous if only one of the tables has it indexed.
     std::erase_if(paths, [this](const std::string& path) { return is_indexed(path); });
     for (auto& [name, table] : tables_) table.read.clear();
-    declare(connection, paths, text.has_nested_star);
+    declare(connection, paths, text.has_nested_star, in_logs);
     if (!sql::prepare(connection, text.strict)) return statement;
     statement = sql::prepare(connection, sql);
   }
   if (!statement || !text.has_star || text.has_nested_star) return statement;
   statement->reset();
-  declare(connection, paths, false);
+  declare(connection, paths, false, in_logs);
   return sql::prepare(connection, sql);
 }
 

@@ -1,4 +1,4 @@
-// Makes each path that a query names, such as "/port", a column of the query's `doc` channels,
+// Makes each path that a query names, such as "/port", a column of its `doc` and `log` channels,
 // whether or not this replica has an index for it. `SELECT *` includes the indexed paths of a table
 // and those that the query names for it.
 #pragma once
@@ -16,7 +16,7 @@ class PathColumns {
  public:
   explicit PathColumns(QueryContext& context) : context_(context) {}
 
-  /// Records a `doc` channel that the connection has as the table `name`.
+  /// Records a channel with paths that the connection has as the table `name`.
   Result<void> note_table(const std::string& name, const engine::ChannelRef& channel);
   /// The authorizer calls this for every column that a statement reads.
   void note_read(const std::string& table, const std::string& column);
@@ -32,12 +32,16 @@ class PathColumns {
     engine::ChannelRef channel;
     std::vector<std::string> indexed;
     std::set<std::string> read;
+    bool is_log() const { return channel->has(types::Feature::sequence); }
   };
   bool is_indexed(const std::string& path) const;
-  Result<bool> has_values(sqlite3* connection, const std::string& path);
+  Result<bool> has_values(sqlite3* connection, const std::string& path, bool only_logs);
   Result<std::vector<std::string>> named_paths(sqlite3* connection);
+  Result<sql::Statement> prepare_with(sqlite3* connection, std::string_view sql,
+                                      std::vector<std::string> paths, bool in_logs);
   /// A path is left out of `*` unless `all_visible`, or the last statement read it in that table.
-  void declare(sqlite3* connection, const std::vector<std::string>& paths, bool all_visible);
+  void declare(sqlite3* connection, const std::vector<std::string>& paths, bool all_visible,
+               bool in_logs);
 
   QueryContext& context_;
   std::map<std::string, DocTable> tables_;

@@ -155,7 +155,7 @@ Result<bool> Query::add_named(const std::string& table) {
   if (const auto channel = tables_.find(lower(table)); channel != tables_.end()) {
     add_table(connection_.get(), table, channel->second, context_);
     reads_channels_ = true;
-    if (channel->second->has(types::Feature::documents))
+    if (types::has_paths(*channel->second->type.load()))
       PTWOP_CHECK(paths_.note_table(table, channel->second));
     return true;
   }
@@ -205,7 +205,7 @@ Result<sql::Statement> Query::prepare(std::string_view sql, const Find& find) {
   const auto strict = sql::prepare(connection_.get(), context_.text.strict);
   if (strict) return statement;
   Error error = strict.error();
-  if (failed_with("no such column: /")) error.message += " Only doc channels have paths.";
+  if (failed_with("no such column: /")) error.message += " Only doc and log channels have paths.";
   if (failed_with("no such column: ")) error.message += " Write a string in single quotes.";
   return error;
 }

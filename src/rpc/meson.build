@@ -1,6 +1,6 @@
 # rpc-schema/ says what methods there are. What is made from it: the OpenRPC document, the method table, and the table of functions.
 methods = files('methods/channel.cpp', 'methods/channel_adopt.cpp', 'methods/channel_changes.cpp', 'methods/channel_files.cpp', 'methods/channel_revert.cpp', 'methods/channel_verify.cpp', 'methods/channels.cpp',
-  'methods/gateway.cpp', 'methods/health.cpp', 'methods/identity.cpp', 'methods/member.cpp', 'methods/query.cpp', 'methods/raft_leases.cpp', 'methods/raft_restore.cpp', 'methods/repair.cpp', 'methods/rpc.cpp', 'methods/sql_files.cpp', 'methods/sql_functions.cpp', 'methods/sql_partitions.cpp', 'methods/system.cpp', 'methods/token.cpp')
+  'methods/gateway.cpp', 'methods/health.cpp', 'methods/identity.cpp', 'methods/indexes.cpp', 'methods/member.cpp', 'methods/query.cpp', 'methods/raft_leases.cpp', 'methods/raft_restore.cpp', 'methods/repair.cpp', 'methods/rpc.cpp', 'methods/sql_files.cpp', 'methods/sql_functions.cpp', 'methods/sql_partitions.cpp', 'methods/system.cpp', 'methods/token.cpp')
 foreach type : types
   methods += files('methods' / type + '.cpp')
 endforeach

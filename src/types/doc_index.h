@@ -1,5 +1,5 @@
-// Secondary indexes on document fields. They are local to this replica, are created by `doc.index`,
-// and speed up SQL queries (query/).
+// Secondary indexes on the fields of documents and log entries, which both count as documents here.
+// They are local to this replica, and speed up SQL queries (query/).
 //
 // Rows of Space::index, each prefixed with `\0`:
 //   3 → the paths whose index is complete (a DAG-CBOR list of strings)
@@ -19,6 +19,11 @@ namespace ptwop::types {
 
 /// The rows 3 and 6. All others follow from them and from the documents.
 inline constexpr std::array kDocIndexSettings{BytesView("\0\x03", 2), BytesView("\0\x06", 2)};
+
+/// Whether the type's values have paths that queries can name and index.
+inline bool has_paths(const Type& type) {
+  return type.has(Feature::documents) || type.has(Feature::sequence);
+}
 
 /// A document field as a SQLite value. Missing and null fields are monostate, booleans are 0 or 1,
 /// and anything other than a number or text is JSON text.

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "types/document.h"
 #include "types/past.h"
 
 namespace ptwop::types {
@@ -45,9 +44,9 @@ void DocIndexBuilder::begin_pass() {
   pass_ = {.builds = indexes_.building, .counting = !indexes_.building.empty()};
 }
 
-Result<void> DocIndexBuilder::advance(State& state, const Spend& spend) {
+Result<void> DocIndexBuilder::advance(const Type& type, State& state, const Spend& spend) {
   while (indexes_.pending) {
-    PTWOP_TRY(const bool at_end, pass_.counting ? count(state, spend) : update(state, spend));
+    PTWOP_TRY(const bool at_end, pass_.counting ? count(state, spend) : update(type, state, spend));
     if (!at_end) break;
     pass_.next.clear();
     if (!std::exchange(pass_.counting, false)) PTWOP_CHECK(end_pass(state));
@@ -66,14 +65,16 @@ Result<bool> DocIndexBuilder::count(const State& state, const Spend& spend) {
   return more;
 }
 
-Result<bool> DocIndexBuilder::update(State& state, const Spend& spend) {
+Result<bool> DocIndexBuilder::update(const Type& type, State& state, const Spend& spend) {
   const std::vector<std::string> paths = indexes_.all();
   bool more = true;
   const auto update_one = [&](const Bytes& id) -> Result<bool> {
-    PTWOP_TRY(const auto row, Document::row(state, id));
+    PTWOP_TRY(const auto row, state.get(Space::state, id));
     Bytes value;
-    if (row && row->there() && !paths.empty()) {
-      PTWOP_TRY(value, Document::value(state, id, *row));
+    if (row && !paths.empty()) {
+      // At time 0 nothing has expired. Writes index expired documents too.
+      PTWOP_TRY(auto shown, type.show(state, id, *row, 0));
+      if (shown) value = std::move(shown->value);
     }
     PTWOP_CHECK(doc_reindex(state, paths, id, value));
     pass_.next = id + '\0';

@@ -1,4 +1,4 @@
-// Creates and drops the secondary indexes of a `doc` channel (doc_index.h) in small steps.
+// Creates and drops the secondary indexes of a channel (doc_index.h) in small steps.
 //
 // A change takes effect for writes at once. A pass over all documents then adds or removes their
 // entries. The position of that pass is not stored: after a restart it begins again, and only reads
@@ -20,7 +20,7 @@ class DocIndexBuilder {
   /// Accounts for one document of this size, and returns false to end the step.
   using Spend = std::function<bool(size_t bytes)>;
   /// Continues until `spend` returns false or nothing is pending.
-  Result<void> advance(State& state, const Spend& spend);
+  Result<void> advance(const Type& type, State& state, const Spend& spend);
 
   const DocIndexes& indexes() const { return indexes_; }
   /// The documents that the current pass has visited, deleted ones included.
@@ -39,7 +39,7 @@ class DocIndexBuilder {
   void begin_pass();
   /// These return true once they have reached the last document.
   Result<bool> count(const State& state, const Spend& spend);
-  Result<bool> update(State& state, const Spend& spend);
+  Result<bool> update(const Type& type, State& state, const Spend& spend);
   Result<void> end_pass(State& state);
 
   DocIndexes indexes_;

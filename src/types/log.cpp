@@ -2,12 +2,14 @@
 // ones. Index: `d` id-of-entry id-of-del → nothing: every `del`, whether or not its entry is here;
 //        `h` id-of-entry → nothing: an entry that is here and hidden. Its value is read from its
 //        node when the last `del` is undone.
+// The rows of path indexes (doc_index.h) precede these.
 #include "types/log.h"
 
 #include <algorithm>
 
 #include "base/mutant.h"
 #include "ipld/dag_cbor.h"
+#include "types/doc_index.h"
 #include "types/keys.h"
 
 namespace ptwop::types {
@@ -18,8 +20,21 @@ constexpr std::string_view kAdd = "add";
 Bytes del_key(BytesView entry, BytesView del = {}) { return Bytes("d").append(entry).append(del); }
 Bytes hidden_key(BytesView entry) { return Bytes("h").append(entry); }
 
-Bytes entry_bytes(const list::PublicKey& writer, BytesView value) {
-  return Bytes(writer.view()).append(value);
+Result<void> reindex_entry(State& state, BytesView entry, BytesView value) {
+  PTWOP_TRY(const DocIndexes indexes, doc_indexes(state));
+  if (indexes.ready.empty() && !indexes.pending) return {};
+  return doc_reindex(state, indexes.all(), entry, value);
+}
+
+Result<void> put_entry(State& state, BytesView entry, const list::PublicKey& writer,
+                       BytesView value) {
+  PTWOP_CHECK(reindex_entry(state, entry, value));
+  return state.put(Space::state, entry, Bytes(writer.view()).append(value));
+}
+
+Result<void> erase_entry(State& state, BytesView entry) {
+  PTWOP_CHECK(reindex_entry(state, entry, {}));
+  return state.erase(Space::state, entry);
 }
 
 Result<LogEntry> entry_from(const OpId& id, BytesView stored) {
@@ -45,7 +60,7 @@ Result<void> show_again(State& state, const OpId& id, const NodeSource& source) 
   if (add.word != kAdd) return corrupt_state("log");
   const Bytes entry = op_id_bytes(id);
   PTWOP_CHECK(state.erase(Space::index, hidden_key(entry)));
-  return state.put(Space::state, entry, entry_bytes(node.writer, add.value));
+  return put_entry(state, entry, node.writer, add.value);
 }
 
 class LogJudge final : public Judge {
@@ -109,13 +124,13 @@ class Log final : public CrdtType {
       PTWOP_TRY(const bool hidden, has_del(state, entry));
       if (hidden && !PTWOP_MUTANT(del_comes_first))
         return state.put(Space::index, hidden_key(entry), {});
-      return state.put(Space::state, entry, entry_bytes(at.writer, op.value));
+      return put_entry(state, entry, at.writer, op.value);
     }
     const Bytes entry = op_id_bytes(op.entry);
     PTWOP_CHECK(state.put(Space::index, del_key(entry, op_id_bytes(at.id)), {}));
     PTWOP_TRY(const auto visible, state.get(Space::state, entry));
     if (!visible) return {};
-    PTWOP_CHECK(state.erase(Space::state, entry));
+    PTWOP_CHECK(erase_entry(state, entry));
     return state.put(Space::index, hidden_key(entry), {});
   }
 
@@ -125,7 +140,7 @@ class Log final : public CrdtType {
     if (op.word == kAdd) {
       const Bytes entry = op_id_bytes(at.id);
       PTWOP_CHECK(state.erase(Space::index, hidden_key(entry)));
-      return state.erase(Space::state, entry);
+      return erase_entry(state, entry);
     }
     const Bytes entry = op_id_bytes(op.entry);
     PTWOP_CHECK(state.erase(Space::index, del_key(entry, op_id_bytes(at.id))));
@@ -164,7 +179,7 @@ class Log final : public CrdtType {
     return Fingerprint{{}, deleted ? read_be64(row) : 0};
   }
 
-  std::optional<BytesView> past_prefix() const override { return ""; }
+  std::optional<BytesView> past_prefix() const override { return "d"; }
 
   Bytes row_of(const OpId& id, const Operation& op) const override {
     return op_id_bytes(op.word == kAdd ? id : op.entry);

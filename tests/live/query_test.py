@@ -172,6 +172,34 @@ class Questions(OfflineCase):
         for bound in ({"since": 1_800_000_000}, {"until": -1}):
             self.assertIn("milliseconds", self.refused("invalid_params", "log.list", {"channel": "timed", **bound})["message"])
 
+    def test_logs_have_paths_and_indexes(self):
+        self.create("log", "readings")
+        self.documents("sensors", {"s1": {"n": -1, "room": "hall"}})
+        self.connection.call("log.batch", channel="readings", ops=[{"add": {"value": {"sensor": f"s{n % 12}", "n": n}}} for n in range(48)])
+        latest = """SELECT "/n" FROM readings WHERE "/sensor" = 's1' AND time_ms > 0 ORDER BY time_ms DESC LIMIT 2"""
+        cases = {
+            latest: [[37], [25]],
+            'SELECT id FROM sensors WHERE id IN (SELECT "/sensor" FROM readings)': [["s1"]],
+            'SELECT "/sensor" || 1 FROM readings LIMIT 1': [["s01"]],
+            # These were valid before logs had paths.
+            'SELECT DISTINCT "/n", "/room" FROM sensors, readings': [[-1, "hall"]],
+            'SELECT (SELECT "/room" FROM readings) FROM sensors': [["hall"]],
+            'SELECT DISTINCT 1 || "/s" FROM readings': [["1/s"]],
+        }
+        for indexed in (False, True):
+            for sql, expected in cases.items():
+                self.assertEqual(self.ask(sql), expected, (sql, indexed))
+            self.assertEqual(self.connection.call("log.index", channel="readings", path="/sensor"), {"paths": ["/sensor"]})
+        self.assertRegex(self.plan(latest), "/sensor=$")
+        self.assertEqual(self.connection.call("log.index", channel="readings", path="/sensor", drop=True), {"paths": []})
+        self.assertEqual(self.ask(latest), cases[latest])
+
+    def test_an_index_omits_entries_beyond_keep_ms(self):
+        self.connection.call("channel.create", name="brief", type="log", keep_ms=1000)
+        self.connection.call("log.index", channel="brief", path="/n")
+        self.connection.call("log.add", channel="brief", value={"n": 1})
+        wait_until(lambda: self.ask('SELECT id FROM brief WHERE "/n" = 1') == [])
+
     def test_nearly_equal_values_are_sorted_in_several_passes(self):
         self.create("doc", "nearly")
         self.connection.call("doc.index", channel="nearly", path="/n")

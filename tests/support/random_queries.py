@@ -124,9 +124,10 @@ class World:
             call("doc.batch", channel=name, ops=[{"put": {"id": key, "value": value}} for key, value in documents.items()])
             self.copy(name, ["id TEXT", *(f'"{path}"' for path in PATHS)], rows)
             self.paged.append(self.channels[-1])
-        self.add_log(f"log{self.seed}")
+        self.add_log(f"log{self.seed}", ())
+        self.add_log(f"log_indexed{self.seed}", PATHS)
 
-    def add_log(self, name):
+    def add_log(self, name, indexed):
         call, choice = self.connection.call, self.random.choice
         call("channel.create", name=name, type="log")
         # Values repeat. Only /b mixes numbers with texts that look like numbers.
@@ -134,14 +135,16 @@ class World:
         for size in (1, 6, 2, 9, 1, 3):
             values = [{key: choice(pool) for key, pool in pools.items() if self.random.random() < 0.85} for _ in range(size)]
             call("log.batch", channel=name, ops=[{"add": {"value": value}} for value in values])
+        for path in indexed:
+            call("log.index", channel=name, path=path)
         for value in (1, "a", {"a": 1, "b": {"x": "1"}}):
             call("log.add", channel=name, value=value)
         for entry in self.random.sample(call("log.list", channel=name)["entries"][:-1], 3):
             call("log.del", channel=name, id=entry["id"])
         orders = sorted(order for (order,) in call("query.run", sql=f"SELECT log_order FROM {name}")["rows"])
         entries = zip(orders, call("log.list", channel=name)["entries"], strict=True)
-        rows = [(order, entry["id"], entry["time_ms"]) for order, entry in entries]
-        self.copy(name, ["log_order TEXT", "id TEXT", "time_ms INT"], rows)
+        rows = [(order, entry["id"], entry["time_ms"], *(at_path(entry["value"], path) for path in PATHS)) for order, entry in entries]
+        self.copy(name, ["log_order TEXT", "id TEXT", "time_ms INT", *(f'"{path}"' for path in PATHS)], rows)
         self.paged.append(self.channels[-1])
 
     def add_database(self, channel, partitions):

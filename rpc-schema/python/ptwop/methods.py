@@ -636,6 +636,17 @@ class LogEntry(TypedDict):
     time_ms: int
 
 
+class LogIndexResult(TypedDict):
+    paths: List[str]
+    building: NotRequired[LogIndexResultBuilding]
+
+
+class LogIndexResultBuilding(TypedDict):
+    paths: List[str]
+    done: int
+    total: int
+
+
 class LogListResult(TypedDict):
     entries: List[LogEntry]
     next: str | None
@@ -1404,6 +1415,10 @@ class Log:
         """Read an entry."""
         return cast("LogEntry", self._call("log.get", {"channel": channel, "id": id}))
 
+    def index(self, channel: str, *, path: str | None = None, drop: bool | None = None, wait_ms: int | None = None) -> LogIndexResult:
+        """Create or drop a secondary index on a field of log entries."""
+        return cast("LogIndexResult", self._call("log.index", {"channel": channel, "path": path, "drop": drop, "wait_ms": wait_ms}))
+
     def list(self, channel: str, *, after: str | None = None, limit: int | None = None, reverse: bool | None = None, since: int | None = None, until: int | None = None) -> LogListResult:
         """List log entries in order."""
         return cast("LogListResult", self._call("log.list", {"channel": channel, "after": after, "limit": limit, "reverse": reverse, "since": since, "until": until}))
@@ -1909,6 +1924,10 @@ class AsyncLog:
     async def get(self, channel: str, id: str) -> LogEntry:
         """Read an entry."""
         return cast("LogEntry", await self._call("log.get", {"channel": channel, "id": id}))
+
+    async def index(self, channel: str, *, path: str | None = None, drop: bool | None = None, wait_ms: int | None = None) -> LogIndexResult:
+        """Create or drop a secondary index on a field of log entries."""
+        return cast("LogIndexResult", await self._call("log.index", {"channel": channel, "path": path, "drop": drop, "wait_ms": wait_ms}))
 
     async def list(self, channel: str, *, after: str | None = None, limit: int | None = None, reverse: bool | None = None, since: int | None = None, until: int | None = None) -> LogListResult:
         """List log entries in order."""

@@ -244,10 +244,15 @@ Result<void> Applier::restore_partly_undone() {
 // Every overwritten, deleted or expiring value has an index row.
 bool Applier::may_have_dead_data() const {
   bool any = membership_->kept().keep_ms > 0;
-  const auto scanned = state().scan(types::Space::index, {}, {}, false, [&](BytesView, BytesView) {
-    any = true;
-    return false;
-  });
+  // A log's path indexes precede those rows.
+  const types::CrdtType* type = core_.type();
+  const BytesView from =
+      type && type->has(types::Feature::sequence) ? type->past_prefix().value_or("") : "";
+  const auto scanned =
+      state().scan(types::Space::index, from, {}, false, [&](BytesView, BytesView) {
+        any = true;
+        return false;
+      });
   return any || !scanned;
 }
 

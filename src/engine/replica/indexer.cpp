@@ -9,7 +9,7 @@ constexpr uint64_t kIndexRetryMs = 5'000;
 }  // namespace
 
 Result<void> Indexer::load() {
-  if (!core_.type() || !core_.type()->has(types::Feature::documents)) return {};
+  if (!core_.type() || !types::has_paths(*core_.type())) return {};
   if (world_.failed_commit) throttle_.rest(kIndexRetryMs);
   return builder_.load(applier_.state());
 }
@@ -26,7 +26,7 @@ Result<void> Indexer::change(const std::string& path, bool drop) {
 void Indexer::advance() {
   if (!builder_.indexes().pending || turn_.broken || !throttle_.begin()) return;
   ChannelState state = applier_.state();
-  const auto advanced = builder_.advance(state, [this](size_t bytes) {
+  const auto advanced = builder_.advance(*core_.type(), state, [this](size_t bytes) {
     throttle_.spend(1, bytes);
     return throttle_.has_budget();
   });

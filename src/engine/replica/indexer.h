@@ -1,4 +1,4 @@
-// Builds and drops the secondary indexes of a `doc` channel, a bounded part in each turn.
+// Builds and drops the secondary indexes of a channel, a bounded part in each turn.
 #pragma once
 #include "engine/channel/applier.h"
 #include "engine/compaction/throttle.h"

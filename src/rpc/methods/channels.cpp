@@ -55,6 +55,12 @@ Error no_channel(std::string_view channel) {
                           channel.substr(0, 2 * limits::kNameBytesMax)));
 }
 
+Error no_pointer() {
+  return fail(Code::invalid_params,
+              "\"path\" must be a JSON Pointer (RFC 6901), such as /a/b. In a name, write ~ as ~0 "
+              "and / as ~1.");
+}
+
 Error no_key(std::string_view key) {
   return fail(Code::not_found, fmt::format("There is no key \"{}\".", shown(key)));
 }

@@ -33,6 +33,7 @@ Result<void> check_path(std::string_view path);
 Result<std::vector<list::At>> tokens_from(const json::Value& value);
 Error no_channel(std::string_view channel);
 Error no_key(std::string_view key);
+Error no_pointer();
 Result<void> check_request_id(std::optional<std::string_view> id);
 
 /// Appends name, address and type.

@@ -5,6 +5,7 @@
 #include "types/doc.h"
 #include "types/doc_index_builder.h"
 #include "types/keys.h"
+#include "types/log.h"
 
 using namespace ptwop;
 using namespace ptwop::test;
@@ -61,7 +62,10 @@ TEST_CASE("an index that is built beside writes, undos and restarts is exact onc
         builder = {};
         REQUIRE(builder.load(channel.state).ok());
       } else if (action < 15) {
-        REQUIRE(builder.advance(channel.state, [&](size_t) { return random() % 8 > 0; }).ok());
+        REQUIRE(
+            builder
+                .advance(types::doc_type(), channel.state, [&](size_t) { return random() % 8 > 0; })
+                .ok());
       } else if (action < 25 && !applied.empty()) {
         std::swap(applied[random() % applied.size()], applied.back());
         channel.undo(applied.back());
@@ -82,11 +86,32 @@ TEST_CASE("an index that is built beside writes, undos and restarts is exact onc
     }
     for (const char* path : kIndexablePaths)
       REQUIRE(builder.change(channel.state, path, true).ok());
-    REQUIRE(builder.advance(channel.state, [](size_t) { return true; }).ok());
+    REQUIRE(builder.advance(types::doc_type(), channel.state, [](size_t) { return true; }).ok());
     for (const char kind : {'\x04', '\x05', '\x06'})
       CHECK(stored_entries(channel.state, Bytes{'\0', kind}).empty());
   }
   CHECK(checked > 1'000);
+}
+
+TEST_CASE("a log's index follows deletions and undos") {
+  Channel channel(types::log_type());
+  const Placed add = channel.write(1, 1, 1, types::log_add_op(cbor(R"({"a":1})")));
+  types::DocIndexBuilder builder;
+  REQUIRE(builder.change(channel.state, "/a", false).ok());
+  REQUIRE(builder.advance(types::log_type(), channel.state, [](size_t) { return true; }).ok());
+  const types::OpId id = types::log_list(channel.state, {}, 1, false)->entries.at(0).id;
+  const std::set<Bytes> indexed{types::doc_index_key("/a", int64_t{1}, types::op_id_bytes(id))};
+  const auto stored = [&] { return stored_entries(channel.state, types::doc_index_rows("/a")); };
+  CHECK(stored() == indexed);
+  const Placed del = channel.write(2, 1, 2, *types::log_del_op(types::log_id(id)));
+  CHECK(stored().empty());
+  channel.undo(del);
+  CHECK(stored() == indexed);
+  channel.undo(add);
+  CHECK(stored().empty());
+  channel.apply(del);
+  channel.apply(add);
+  CHECK(stored().empty());
 }
 
 TEST_CASE("changes to other indexes do not delay a build") {
@@ -98,7 +123,7 @@ TEST_CASE("changes to other indexes do not delay a build") {
   for (uint64_t step = 1; step <= 11; ++step) {
     CHECK(builder.indexes().ready.empty());
     REQUIRE(builder.change(channel.state, "/b", step % 2 == 0).ok());
-    REQUIRE(builder.advance(channel.state, [](size_t) { return false; }).ok());
+    REQUIRE(builder.advance(types::doc_type(), channel.state, [](size_t) { return false; }).ok());
   }
   CHECK(builder.indexes().ready == std::vector<std::string>{"/a"});
 }

@@ -26,7 +26,7 @@ void change_index(types::State& state, const std::string& path, bool drop) {
   types::DocIndexBuilder builder;
   REQUIRE(builder.load(state).ok());
   REQUIRE(builder.change(state, path, drop).ok());
-  REQUIRE(builder.advance(state, [](size_t) { return true; }).ok());
+  REQUIRE(builder.advance(types::doc_type(), state, [](size_t) { return true; }).ok());
 }
 
 /// An indexed place is found by what the document has there, and by nothing else.
