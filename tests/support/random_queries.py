@@ -108,9 +108,6 @@ class World:
         values = {key: choice([1, 2, 10, 1.5, "a", None, [1]]) for key in keys}
         call("kv.batch", channel=names["kv"], ops=[{"put": {"key": key, "value": value}} for key, value in values.items()])
         self.copy(names["kv"], ["key TEXT", "value TEXT"], [(key, json.dumps(value)) for key, value in values.items()])
-        self.copy(
-            names["log"], ["id TEXT", "value TEXT"], [(call("log.add", channel=names["log"], value=n)["id"], str(n)) for n in (1, 5, 1)]
-        )
         sums = {key: choice([1, 2, 5, -1, 10]) for key in keys[:5]}
         for key, by in sums.items():
             call("count.add", channel=names["count"], key=key, by=by)
