@@ -100,4 +100,11 @@ def measure_idle(fresh, table, scale):
         (kubo,) = megabytes_per_hour([devices], BASELINE_S / scale)
     table.add("idle traffic while the other member is switched off", f"{without_peer:.2f} MB/h", "", "", "≤ 0.1 MB/h", without_peer <= 0.1)
     ours = with_hub - kubo
-    table.add("idle traffic above Kubo's, one of three members behind NAT with a hub", f"{ours:.2f} MB/h", f"Kubo alone {kubo:.2f} MB/h", "", "≤ 0.1 MB/h", ours <= 0.1)
+    table.add(
+        "idle traffic above Kubo's, one of three members behind NAT with a hub",
+        f"{ours:.2f} MB/h",
+        f"Kubo alone {kubo:.2f} MB/h",
+        "",
+        "≤ 0.1 MB/h",
+        ours <= 0.1,
+    )

@@ -39,6 +39,7 @@ import growth  # noqa: E402
 import kubo_nodes  # noqa: E402
 import mirror  # noqa: E402
 import order  # noqa: E402
+import readings  # noqa: E402
 import signed  # noqa: E402
 import space  # noqa: E402
 import wide_area  # noqa: E402
@@ -56,7 +57,7 @@ LIVE_LAG_S = 1.0
 STREAMS = 1_000
 LIST_BYTES = 16 << 20  # after which a writer begins a new one
 SECTIONS = ("reads", "writes", "encryption", "growth", "memory", "visible", "replicated", "cold", "live", "gap", "million", "http", "order", "databases",
-            "owned", "space", "mirror", "bulk", "repair", "worst_cases", "django")
+            "owned", "space", "mirror", "bulk", "repair", "worst_cases", "django", "readings")
 ON_REQUEST = ("networks", "traffic", "device_wear", "device_traffic")  # they need root
 
 
@@ -337,6 +338,12 @@ class Bench:
                            f"a tenth: {small.seconds:.3f} s; {small.mebibytes:.0f} MiB", f"{time_ratio:.1f}×; {memory_ratio:.1f}×",
                            f"≤ {growth.TIME_GOAL}×; ≤ {growth.MEMORY_GOAL}×; ≤ {growth.WAIT_GOAL_MS} ms",
                            time_ratio <= growth.TIME_GOAL and memory_ratio <= growth.MEMORY_GOAL and wait_ms <= growth.WAIT_GOAL_MS)
+
+    def readings(self):
+        small, large = (size // self.scale for size in readings.SIZES)
+        with self.offline("readings") as one:
+            for what, times in readings.measure(one, (large, small)).items():
+                self.table.compare(f"{what} among {large:,}", times, f"among {small:,}", lambda seconds: f"{seconds * 1000:.2f} ms", at_most=2)
 
     def django(self):
         rows = django_queries.ROWS // self.scale
