@@ -2,7 +2,6 @@
 #pragma once
 #include <sodium.h>
 
-#include <algorithm>
 #include <atomic>
 #include <chrono>
 #include <fstream>
@@ -18,7 +17,9 @@ class SystemClock final : public Clock {
  public:
   uint64_t wall_ms() const override { return corrected(machine_ms()); }
   void note_passed(uint64_t wall_ms) const override {
-    mono_start_ms_ = std::max(mono_start_ms_.load(), wall_ms - std::min(wall_ms, mono_ms()));
+    const uint64_t estimate_ms = mono_start_ms_ + mono_ms();
+    if (wall_ms >= kYear2025Ms && (wall_ms > estimate_ms || wall_ms + kDelayMs < estimate_ms))
+      mono_start_ms_ = wall_ms - mono_ms();
   }
   uint64_t estimated_lead_ms() const override {
     const uint64_t now_ms = machine_ms();
@@ -37,6 +38,7 @@ class SystemClock final : public Clock {
 
  private:
   static constexpr uint64_t kYear2025Ms = 1'735'689'600'000;  ///< Before the first release.
+  static constexpr uint64_t kDelayMs = 60'000;  ///< A report may be this old when it arrives.
 
   static uint64_t machine_ms() {
     using namespace std::chrono;

@@ -54,8 +54,9 @@ void Engine::on_peer_message(const list::PublicKey& peer, BytesView message) {
     }
     const access::Membership* membership = channel->membership();
     // Without the key, a hub cannot tell a reader from a stranger.
-    const bool may_fetch =
-        membership && (membership->role(peer) != access::Role::none || !membership->readable());
+    const bool is_hub = membership && !membership->readable() && channel->carries() &&
+                        membership->role(e.world.me.key()) == access::Role::send;
+    const bool may_fetch = is_hub || (membership && membership->role(peer) != access::Role::none);
     e.talks.blocks().on_message(peer, in.channel, in.message, may_fetch);
   }
   for (Block& block : e.talks.blocks().take_arrived()) on_block(block.cid, std::move(block.bytes));

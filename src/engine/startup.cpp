@@ -25,7 +25,6 @@ Result<bool> Engine::open(bool restored) {
   // Older versions saved no trusted clock, but their boot number is the time of their last start.
   PTWOP_TRY(const auto clock, world.ports.store.get(Table::meta, "j"));
   world.trusted_clock.load(clock.value_or(Bytes()), last_boot ? last_boot : world.wall_ms());
-  world.ports.clock.note_passed(world.trusted_clock.latest_ms());
   if (PTWOP_MUTANT(same_boot)) world.boot = 1;
   // On a full disk the daemon still serves reads. Until the number can be saved, only the clock
   // makes it increase.

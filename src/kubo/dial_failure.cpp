@@ -29,6 +29,21 @@ engine::DialFailure failure_at(const std::string& address, std::string_view resu
   return {DialCause::unreachable, address};
 }
 
+std::string_view result_at(std::string_view error, size_t at) {
+  return at == std::string_view::npos ? "" : error.substr(at, error.find("* [", at) - at);
+}
+
+std::string_view result_for(const std::string& address, std::string_view error) {
+  return result_at(error, error.find("[" + std::string(location_of(address)) + "]"));
+}
+
+std::string public_results(std::string_view error) {
+  std::string results;
+  for (size_t at = error.find("[/"); at != std::string_view::npos; at = error.find("[/", at + 1))
+    if (scope_of(result_at(error, at)) == AddressScope::global) results += result_at(error, at);
+  return results;
+}
+
 }  // namespace
 
 // The best address that Kubo could try decides. A hub that is switched off also has private
@@ -37,11 +52,10 @@ engine::DialFailure read_dial_failure(std::string_view error,
                                       const std::vector<std::string>& addresses) {
   std::optional<engine::DialFailure> failure;
   for (const std::string& address : addresses) {
-    const size_t at = error.find("[" + std::string(location_of(address)) + "]");
-    if (at != std::string_view::npos)
-      failure = failure_at(address, error.substr(at, error.find("* [", at) - at));
+    if (const std::string_view result = result_for(address, error); !result.empty())
+      failure = failure_at(address, result);
     else if (address.starts_with("/dns"))  // Kubo names only the resolved addresses.
-      failure = failure_at(address, error);
+      failure = failure_at(address, public_results(error));
     if (failure && failure->cause != DialCause::no_transport) break;
   }
   return failure.value_or(failure_at(addresses.front(), {}));

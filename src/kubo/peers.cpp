@@ -242,9 +242,10 @@ void Peers::call_wanted(uint64_t now) {
       const auto tried = paces_.find(key);
       // However many peers are unreachable, they cost at most two attempts a minute in all.
       const size_t absent = wanted_.size() - std::min(wanted_.size(), open_.size());
+      if (tried == paces_.end()) return;
       const uint64_t pause_ms_max =
-          std::max(kPaceMsMax * (1 + absent / 2), connects_ ? kAbsentPaceMsMax : 0);
-      if (tried != paces_.end()) rest(tried->second, ok, kPaceMsMin, pause_ms_max);
+          std::max(kPaceMsMax * (1 + absent / 2), tried->second.is_absent ? kAbsentPaceMsMax : 0);
+      rest(tried->second, ok, kPaceMsMin, pause_ms_max);
     };
     call(std::move(attempt));
   }
@@ -287,7 +288,12 @@ void Peers::call(std::shared_ptr<Attempt> attempt) {
     if (beside) return finish(*attempt, false);
     if (!connects_ || !is_address_of(attempt->address, attempt->id)) return forward(attempt);
     ask("swarm/connect?timeout=5s&arg=" + attempt->address,
-        [this, attempt](const Result<Bytes>&) { forward(attempt); });
+        [this, attempt](const Result<Bytes>& body) {
+          if (const auto pace = paces_.find(attempt->expected.value_or(PublicKey{}));
+              pace != paces_.end())
+            pace->second.is_absent = !body;
+          forward(attempt);
+        });
   });
 }
 

@@ -85,6 +85,7 @@ class Peers {
     std::function<void(bool ok)> done;
   };
   struct Pace {
+    bool is_absent = false;  ///< The last dial of its Kubo failed.
     uint64_t next_ms = 0, pause_ms = 0;
     bool busy = false;
   };

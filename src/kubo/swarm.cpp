@@ -27,6 +27,15 @@ std::string address_arguments(const engine::Contact& contact) {
   return arguments;
 }
 
+/// True for a UDP address whose host also listens on TCP.
+bool has_tcp_instead(const engine::Contact& contact, const std::string& address) {
+  const size_t udp = address.find("/udp/");
+  return udp != std::string::npos &&
+         std::ranges::any_of(contact.addresses, [&](const std::string& other) {
+           return other.starts_with(address.substr(0, udp) + "/tcp/");
+         });
+}
+
 }  // namespace
 
 // libp2p never dials an unspecified IP address.
@@ -204,8 +213,8 @@ void Swarm::dial(const engine::Contact& contact, bool is_urgent) {
   if (now < attempt.first_ms + kRedialUrgentMsMax ||
       now >= attempt.all_transports_ms + kRedialMsMax)
     attempt.all_transports_ms = now;
-  else if (std::ranges::any_of(contact.addresses, is_plain_tcp))
-    std::erase_if(target.addresses, std::not_fn(is_plain_tcp));
+  else
+    std::erase_if(target.addresses, std::bind_front(has_tcp_instead, contact));
   // Without an address, Kubo looks the peer up.
   const std::string addresses =
       target.addresses.empty() ? "&arg=/p2p/" + target.peer : address_arguments(target);

@@ -100,6 +100,9 @@ class ClockJump(FolderCase):
         sensor.start().call("channel.wait", channel="audit", at=later, timeout_ms=60_000)
         wait_until(lambda: "behind" in self.clock_notes(office))
         self.assertTrue(self.jump(office) and self.jump(sensor))
+        office.stop()
+        sensor.restart().call("log.add", channel="audit", value="after a reboot")
+        self.assertTrue(self.jump(sensor))
 
     def test_uptime_confirms_the_time_over_restarts(self):
         admin = self.admin_with_log("--trust-clock-after", "1h")

@@ -14,6 +14,15 @@ constexpr size_t kInKuboMax = 4096;
 constexpr size_t kRunMax = 512;
 constexpr uint64_t kLargeAheadMax = 4096;
 
+/// A clock that is not set follows the admins, or the writers and hubs until an admin is heard.
+bool tells_time(const ChannelCore& core, const list::PublicKey& sender) {
+  if (!core.membership || !core.is_member(core.world.me.key())) return false;
+  const auto is_admin = [&](const auto& peer) { return core.membership->is_admin(peer.first); };
+  return core.membership->is_admin(sender) ||
+         (core.membership->role(sender) > access::Role::read &&
+          std::ranges::none_of(core.talk.replicator().peers(), is_admin));
+}
+
 }  // namespace
 
 void Arrivals::on_message(std::string_view from, const list::PublicKey* peer, BytesView bytes) {
@@ -60,7 +69,7 @@ void Arrivals::take_message(std::string_view from, sync::Message message, bool b
     if (member || by_stream || !membership_ || membership_->manifest().is_public)
       core_.reach.lane.learn(message.sender, record_.cid, clock->peer, member);
     const bool from_admin = membership_ && membership_->is_admin(message.sender);
-    if (from_admin) world_.ports.clock.note_passed(clock->wall_ms);
+    if (tells_time(core_, message.sender)) world_.ports.clock.note_passed(clock->wall_ms);
     replicator.on_clock(message, member, now, world_.wall_ms(), {by_stream, from_admin});
     if (from_admin) invitations_.on_admin_heard();
     if (member && replicator.wanted() > 0) {

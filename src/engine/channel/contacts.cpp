@@ -27,6 +27,19 @@ std::vector<std::string> joined_addresses(std::vector<std::string> first,
   return first;
 }
 
+/// The first address stays first: it is the one that the operator gave last.
+void confirm_address(std::vector<std::string>& confirmed, const std::string& address) {
+  if (std::ranges::count(confirmed, address)) return;
+  confirmed.insert(confirmed.begin() + (confirmed.empty() ? 0 : 1), address);
+  confirmed.resize(std::min(confirmed.size(), kConfirmedMax));
+}
+
+/// True if `address` leads to another Kubo at one of the contact's addresses.
+bool replaces(const std::string& address, const Contact& contact) {
+  return contact.peer != peer_of(address) && scope_of(address) != AddressScope::relayed &&
+         std::ranges::count(contact.addresses, location_of(address), location_of) > 0;
+}
+
 }  // namespace
 
 Contact Contacts::Entry::merged() const {
@@ -86,7 +99,8 @@ Result<void> Contacts::load() {
 
 void Contacts::save() {
   std::ranges::stable_sort(entries_, std::greater(), [](const Entry& entry) {
-    return std::tuple(!entry.confirmed.empty(), has_global_address(entry.merged()),
+    return std::tuple(std::ranges::any_of(entry.confirmed, is_global),
+                      !entry.confirmed.empty() || has_global_address(entry.merged()),
                       entry.seen_ms / kContactDayMs);
   });
   ipld::CborWriter out;
@@ -131,11 +145,7 @@ void Contacts::add(const std::vector<std::string>& invited, const std::vector<st
     known = joined_addresses({*address}, known, kPeerAddressesMax);
   }
   for (auto address = given.rbegin(); address != given.rend(); ++address) {
-    // The Kubo that was there before has been replaced.
-    std::erase_if(entries_, [&](const Entry& one) {
-      return one.contact.peer != peer_of(*address) && scope_of(*address) != AddressScope::relayed &&
-             std::ranges::count(one.merged().addresses, location_of(*address), location_of) > 0;
-    });
+    std::erase_if(entries_, [&](const Entry& one) { return replaces(*address, one.merged()); });
     std::vector<std::string>& known = move_to_front(peer_of(*address)).confirmed;
     known = joined_addresses({*address}, known, kConfirmedMax);
   }
@@ -148,8 +158,7 @@ void Contacts::add(const std::vector<std::string>& invited, const std::vector<st
 void Contacts::on_dialled(const std::string& address) {
   Entry* const entry = find(peer_of(address));
   if (!entry || !is_global(address) || std::ranges::count(entry->confirmed, address)) return;
-  if (entry->confirmed.size() == kConfirmedMax) entry->confirmed.pop_back();
-  entry->confirmed.push_back(address);
+  confirm_address(entry->confirmed, address);
   save();
 }
 
@@ -159,7 +168,9 @@ std::vector<std::string> Contacts::for_invitation() const {
   for (size_t i = 0; i < std::min(entries_.size(), kInvitedHubsMax); ++i) {
     const std::vector<std::string> its = entries_[i].merged().addresses;
     for (size_t j = 0; j < std::min(its.size(), kHubAddressesMax); ++j)
-      if (j < entries_[i].confirmed.size() || is_global(its[j])) addresses.push_back(its[j]);
+      if ((j < entries_[i].confirmed.size() && scope_of(its[j]) != AddressScope::loopback) ||
+          is_global(its[j]))
+        addresses.push_back(its[j]);
   }
   return addresses;
 }
@@ -195,8 +206,14 @@ void Contacts::on_message(const list::PublicKey& from, BytesView message) {
   const std::vector<Entry> theirs = read(in);
   if (!in.finish("contacts") || theirs.empty()) return world_.refuse("malformed_message");
   for (const Entry& told : theirs) {
+    const auto is_successor = [&](const Entry& one) {
+      return one.seen_ms > told.seen_ms && !one.confirmed.empty() &&
+             replaces(one.confirmed.front(), told.contact);
+    };
+    if (&told != &theirs.front() && std::ranges::any_of(entries_, is_successor)) continue;
     Entry* const entry = admit(told);
     if (!entry) continue;
+    if (!told.confirmed.empty()) confirm_address(entry->confirmed, told.confirmed.front());
     entry->confirmed = joined_addresses(entry->confirmed, told.confirmed, kConfirmedMax);
     // A member's word on its own Kubo counts for more than what others remember of it.
     const bool is_senders = &told == &theirs.front();

@@ -234,7 +234,9 @@ uint64_t Group::tick_ms() const {
   const bool by_topic = raft_->leader() && !is_leader()
                             ? leader_by_topic_
                             : 2 * reached <= raft_->members().voters.size();
-  if (nearest == UINT64_MAX || by_topic) return kSlowTickMs;
+  if (nearest == UINT64_MAX) return kSlowTickMs;
+  // Followers with a stream tick fast, and need several heartbeats per election timeout.
+  if (by_topic) return is_leader() ? kSlowTickMs / 2 : kSlowTickMs;
   return std::clamp(is_leader() ? nearest : farthest, kGroupTickMs, kTickMsMax);
 }
 

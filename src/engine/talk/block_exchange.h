@@ -28,7 +28,7 @@ class BlockExchange {
   static bool is_for(BytesView message) {
     return !message.empty() && BytesView("GBM").find(message[0]) != BytesView::npos;
   }
-  /// Only the members of `channel` are served.
+  /// A request is served only if `may_fetch` is set.
   void on_message(const list::PublicKey& from, const ipld::Cid& channel, BytesView message,
                   bool may_fetch);
   /// The outcome of LocalBlocks::read.

@@ -218,11 +218,12 @@ void Talk::direct(DirectQueue::Message message) {
     return reach_.lane.send(message.to, channel_, message.bytes, true);
   const bool is_first = directs_.size() == 0;
   directs_.push(std::move(message));
-  if (is_first) flush_directs();  // A backlog waits for `flush`, so that clocks are not starved.
+  if (is_first && may_say()) flush_directs();  // A backlog takes turns with the rest in `flush`.
 }
 
+// Sends at least one, so that responses to a catch-up cannot starve Raft.
 void Talk::flush_directs() {
-  while (directs_.size() > 0 && may_say()) {
+  for (bool has_room = true; has_room && directs_.size() > 0; has_room = may_say()) {
     DirectQueue::Message next = directs_.pop();
     if (const auto name = topic() ? aliases_.name(next.to) : std::nullopt)
       say(sealed(sync::Direct{*name, std::move(next.bytes)}, aliases_.own()));
@@ -342,6 +343,7 @@ void Talk::flush(bool has_manifest, const sync::Replicator::RootOf& root_of) {
     directs_ = {};
     return;
   }
+  const bool had_room = may_say();
   const auto full = [this] {
     return fresh_bytes_ >= kNodesBytesMax && in_flight_ < kFullInFlightMax;
   };
@@ -360,7 +362,7 @@ void Talk::flush(bool has_manifest, const sync::Replicator::RootOf& root_of) {
     tell_all(sync::Nodes{}, true);
   }
   flush_answers();
-  flush_directs();
+  if (had_room) flush_directs();
 }
 
 void Talk::say_alive(uint64_t within_ms) {

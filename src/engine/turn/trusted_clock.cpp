@@ -11,7 +11,7 @@ constexpr uint64_t kJumpMs = 86'400'000;
 /// A crash loses the uptime since the last save. During a jump, that is at most a tenth of the run,
 /// so that a daemon that crashes often still gets its clock confirmed.
 constexpr uint64_t kJumpSaveMsMin = 1'000, kUptimeSaveMs = 600'000, kSavesPerRun = 10;
-/// Four numbers of 8 bytes and a flag. A later version may append more.
+/// Four numbers of 8 bytes and a flag. The wall clock follows, except in older data.
 constexpr size_t kSavedClockBytes = 33;
 
 bool is_far_ahead(uint64_t time_ms, uint64_t of_ms) {
@@ -34,6 +34,7 @@ void TrustedClock::load(BytesView saved, uint64_t fallback_ms) {
       saved.remove_prefix(8);
     }
     partly_confirmed_ = saved.front() != 0;
+    clock_.note_passed(saved.size() > 8 ? read_be64(saved.substr(1)) : confirmed_ms_);
   }
   update();
 }
@@ -45,6 +46,7 @@ Bytes TrustedClock::save() {
   for (const uint64_t field : {confirmed_ms_, candidate_ms_, waited_ms_, behind_ms_})
     append_be64(out, field);
   out += partly_confirmed_ ? '\1' : '\0';
+  append_be64(out, clock_.wall_ms());
   return out;
 }
 

@@ -1,0 +1,21 @@
+#include "kubo/dial_failure.h"
+
+#include <doctest/doctest.h>
+
+TEST_CASE("a hub's private address does not explain why its public one fails") {
+  using Cause = ptwop::engine::DialFailure::Cause;
+  const std::string inside = "/ip4/10.0.0.5/tcp/4001/p2p/A";
+  const std::string error =
+      "all dials failed?  * [/ip4/10.0.0.5/tcp/4001] gater disallows connection to peer?  * "
+      "[/ip4/203.0.113.7/tcp/4001] ";
+  CHECK(ptwop::kubo::read_dial_failure(error, {inside}).cause == Cause::filtered);
+  for (const char* outside :
+       {"/ip4/203.0.113.7/tcp/4001/p2p/A", "/dns4/hub.example.org/tcp/4001/p2p/A"}) {
+    const auto read = [&](const char* result) {
+      return ptwop::kubo::read_dial_failure(error + result, {outside, inside});
+    };
+    CHECK(read("i/o timeout").cause == Cause::unreachable);
+    CHECK(read("expected A, but remote key matches B").other_peer == "B");
+    CHECK(read("expected A, but remote key matches B;reboot").other_peer.empty());
+  }
+}
