@@ -30,7 +30,7 @@ constexpr size_t kAnswersMax = 64;
 constexpr size_t kFetchingForStrangersMax = 8;
 constexpr size_t kFreshLargeMax = 512;
 /// While streams reach everybody, the topic still gets a message this often, for unknown readers.
-constexpr uint64_t kTopicEveryMs = 30'000;
+constexpr uint64_t kTopicEveryMs = 60'000;
 constexpr uint64_t kStrangerListensMs = 3'600'000;
 
 }  // namespace
