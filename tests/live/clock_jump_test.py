@@ -87,6 +87,17 @@ class ClockJump(FolderCase):
         self.set_days(sensor, 0)
         wait_until(lambda: "not set" not in self.clock_notes(sensor))
 
+    def test_a_board_without_a_clock_counts_on_from_its_last_write_after_a_power_cut(self):
+        sensor = self.machine("sensor")
+        sensor.call("channel.create", name="audit", type="log")
+        (self.folder / "sensor.clock").write_text("7200")
+        sensor.call("log.add", channel="audit", value=1)
+        sensor.kill()
+        self.set_days(sensor, -20_000)
+        sensor.start().call("channel.create", name="later", type="log")
+        sensor.call("log.add", channel="later", value=2)
+        self.assertEqual(sensor.call("query.run", sql="SELECT later.time_ms >= audit.time_ms FROM later, audit")["rows"], [[1]])
+
     def test_a_board_without_a_clock_takes_an_admins_time_and_does_not_confirm_it(self):
         kubo = kubo_nodes.KuboNode(needs_kubo(), self.folder / "kubo")
         self.stack.callback(kubo.kill)

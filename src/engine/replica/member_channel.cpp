@@ -34,6 +34,9 @@ Result<void> MemberChannel::load() {
     fork_recovery_.note_cut(id, state);
     cut_off_.note_cut(id);
   }
+  // After a power cut, the newest node is later than the time that was last saved.
+  if (const uint64_t newest_ms = stamps_.time_max() >> 16; newest_ms > core_.world.wall_ms())
+    core_.world.ports.clock.note_passed(newest_ms);
   PTWOP_CHECK(roles_.evaluate());
   if (core_.membership) PTWOP_CHECK(roles_.set_limits());
   PTWOP_TRY(const bool known, stamps_.load());

@@ -44,7 +44,10 @@ void check_dials(const Facts& facts, const engine::ChannelView& channel, const R
         break;
       case Cause::unreachable:
         if (is_alone && address == failures->second.front().address)
-          report.note(fmt::format("no member's Kubo is reachable; {} does not respond", location));
+          report.note(
+              "no member's Kubo is reachable, so new writes may stay on this machine",
+              fmt::format("Check this machine's network, and that {} is running.",
+                          scope_of(address) == AddressScope::global ? location : "another member"));
     }
   }
 }
