@@ -43,7 +43,7 @@ MAY_GO_EITHER_WAY = (
     r'^doc\.batch ops of \d+ times {"(put|patch)',  # the daemon adds a few bytes: see limits_combined_test.py
     # The generated input is of a legal size, but invalid for another reason.
     r"^channel\.join address",
-    r"^doc\.index path of 255 ",
+    r"^(doc|log)\.index path of 255 ",
     r"^raft\.restore partition of 1024 ",
     r"^sql\.place voters of 64 ",
     r"^sql\.query partition of 1024 ",
