@@ -113,7 +113,7 @@ void Engine::create(std::string name, std::string type, bool is_public, Done<Cha
 void Engine::join(std::string address, std::string name, Done<ChannelRef> done,
                   JoinOptions options) {
   Impl& e = *impl_;
-  const std::vector<std::string>& via = options.via;
+  const std::vector<std::string> via = std::move(options.via);
   if (!via.empty() && !e.world.ports.connections)
     return e.refuse(done, fail(Code::invalid_params,
                                "\"via\" has no effect while ptwopd runs with --no-connect, so "

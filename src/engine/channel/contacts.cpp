@@ -9,7 +9,7 @@ namespace ptwop::engine {
 namespace {
 
 constexpr size_t kContactsPerChannelMax = 16, kRequestersMax = 16;
-constexpr size_t kInvitedHubsMax = 2, kHubAddressesMax = 3, kConfirmedMax = 3;
+constexpr size_t kInvitedHubsMax = 2, kHubAddressesMax = 3, kConfirmedAddressesMax = 3;
 /// `seen_ms` is stored with this precision, and a contact that is this old makes room for any.
 constexpr uint64_t kContactDayMs = 86'400'000;
 constexpr uint64_t kAskGapMs = 1'000, kAskPauseMsMin = 2'000;
@@ -31,7 +31,7 @@ std::vector<std::string> joined_addresses(std::vector<std::string> first,
 void confirm_address(std::vector<std::string>& confirmed, const std::string& address) {
   if (std::ranges::count(confirmed, address)) return;
   confirmed.insert(confirmed.begin() + (confirmed.empty() ? 0 : 1), address);
-  confirmed.resize(std::min(confirmed.size(), kConfirmedMax));
+  confirmed.resize(std::min(confirmed.size(), kConfirmedAddressesMax));
 }
 
 /// True if `address` leads to another Kubo at one of the contact's addresses.
@@ -79,7 +79,8 @@ std::vector<Contacts::Entry> Contacts::read(ipld::CborReader& in) const {
     while (in.ok() && entry.contact.addresses.size() < addresses)
       if (peer_of(entry.contact.addresses.emplace_back(in.text())) != entry.contact.peer) in.fail();
     if (!entries.empty() && entries.back().contact.peer == entry.contact.peer)
-      entries.back().confirmed = joined_addresses({}, entry.contact.addresses, kConfirmedMax);
+      entries.back().confirmed =
+          joined_addresses({}, entry.contact.addresses, kConfirmedAddressesMax);
     else
       entries.push_back(std::move(entry));
   }
@@ -147,7 +148,7 @@ void Contacts::add(const std::vector<std::string>& invited, const std::vector<st
   for (auto address = given.rbegin(); address != given.rend(); ++address) {
     std::erase_if(entries_, [&](const Entry& one) { return replaces(*address, one.merged()); });
     std::vector<std::string>& known = move_to_front(peer_of(*address)).confirmed;
-    known = joined_addresses({*address}, known, kConfirmedMax);
+    known = joined_addresses({*address}, known, kConfirmedAddressesMax);
   }
   for (const Entry& entry : entries_)
     if (entry.member && !given.empty()) requesters_.insert(*entry.member);
@@ -214,7 +215,7 @@ void Contacts::on_message(const list::PublicKey& from, BytesView message) {
     Entry* const entry = admit(told);
     if (!entry) continue;
     if (!told.confirmed.empty()) confirm_address(entry->confirmed, told.confirmed.front());
-    entry->confirmed = joined_addresses(entry->confirmed, told.confirmed, kConfirmedMax);
+    entry->confirmed = joined_addresses(entry->confirmed, told.confirmed, kConfirmedAddressesMax);
     // A member's word on its own Kubo counts for more than what others remember of it.
     const bool is_senders = &told == &theirs.front();
     if (is_senders || (!entry->has_spoken && !told.contact.addresses.empty() &&
