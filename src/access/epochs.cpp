@@ -125,14 +125,12 @@ bool Membership::wants_epoch() const {
     return counted_.contains(node) ? node != epoch->cid && epochs_.contains(node)
                                    : was_revoked(writer) && reads(role(writer));
   };
-  // A node that is not here may be on a branch without the revocation.
-  const auto may_have_missed = [&, past = pasts_.find(epoch->place.at)](const Revocation& one) {
-    const list::ListId& list = one.place.at.list;
-    return one.of_reader && !one.place.again && list != epoch->place.at.list &&
-           past != pasts_.end() && !before_.contains({list, known(*past->second, list).last});
+  // A re-appended revocation can also change which grants the earlier ones close.
+  const auto is_news = [&](const Revocation& one) {
+    return one.place.again && !seen(epoch->place, one.place);
   };
   const auto shares = shared_once_.find(epoch->key);
-  return !covers(*epoch) || std::ranges::any_of(revocations_, may_have_missed) ||
+  return !covers(*epoch) || std::ranges::any_of(revocations_, is_news) ||
          (shares != shared_once_.end() && std::ranges::any_of(shares->second, may_leak));
 }
 

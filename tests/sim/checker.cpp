@@ -525,7 +525,13 @@ void Checker::check_key(size_t replica, const Mirror& mirror, const Made& made) 
         made.again.empty() && !(first && (*members)->epoch(made.node.epoch)))
       wrong = "another key than the current one";
     // Who only sends does not see who was granted to read again.
-    const bool knows = (*members)->readable() && !(*members)->wants_epoch();
+    const auto is_missing = [&](const list::At& at) {
+      const auto list = mirror.lists.find(at.list);
+      return forked(at.list, at.position.number) && list != mirror.lists.end() &&
+             !list->second.cut && list->second.held.number < at.position.number;
+    };
+    const bool knows = (*members)->readable() && !(*members)->wants_epoch() &&
+                       std::ranges::none_of(made_.at(made.node.epoch).node.seen, is_missing);
     for (size_t i = 0; wrong.empty() && i < facts.opened.size() && knows; ++i)
       if (lost_the_key(mirror.channel, **members, *fed, i) &&
           !facts.hostile_epochs.contains(made.node.epoch))

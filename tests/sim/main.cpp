@@ -99,7 +99,8 @@ std::string explain(const Options& options, const Plan& plan, const Outcome& out
   if (!again.failure) return out;
   out +=
       trace_of(again, kTraceShown) + "  " + again.failure->kind + ": " + again.failure->text + "\n";
-  if (small.kept.size() > kActionsShown) return out;  // too many to name
+  if (small.kept.size() > kActionsShown)
+    return out + failure_of(options, plan, outcome);  // too many to name
   return out + fmt::format("replay: {} --only {}\n", replay_command(options, plan.seed), numbers);
 }
 
@@ -149,8 +150,8 @@ SeedResult run_seed(const Options& options, uint64_t seed, bool explained) {
   return out;
 }
 
-/// Where fresh seeds begin. One commit (PTWOP_COMMIT, its id in hexadecimal) always has the same, so
-/// that whoever tests it again sees the same; without it they are random.
+/// Where fresh seeds begin. One commit (PTWOP_COMMIT, its id in hexadecimal) always has the same,
+/// so that whoever tests it again sees the same; without it they are random.
 uint64_t fresh_base() {
   constexpr size_t kDigits = 12;
   const char* commit = std::getenv("PTWOP_COMMIT");  // NOLINT(concurrency-mt-unsafe)

@@ -14,6 +14,18 @@ namespace {
 constexpr uint64_t kRepairMs = 1'000;
 constexpr uint32_t kRepairDoublings = 12;
 
+/// Also true if the current key was made after control nodes that are not here. They may be on a
+/// branch without a revocation that this replica holds.
+bool needs_epoch(const access::Membership& members, Lists& lists) {
+  if (members.wants_epoch()) return true;
+  const access::Epoch* epoch = members.current_epoch();
+  if (!epoch || epoch->place.again) return false;
+  const auto node = lists.node(epoch->place.at.list, epoch->place.at.position.number);
+  const auto is_missing = [&](const list::At& at) { return lists.find(at.list) && !lists.met(at); };
+  return node && std::ranges::any_of(node->seen, is_missing) &&
+         std::ranges::count(members.history(), access::Role::none, &access::MemberEvent::role) > 0;
+}
+
 }  // namespace
 
 void Roles::take_manifest(BytesView block) {
@@ -103,10 +115,11 @@ Result<void> Roles::set_limits() {
   membership_->evaluate();
   talk_.aliases().on_members();
   const access::PublicKey& me = world_.me.key();
-  const bool needs_repair = membership_->is_admin(me) &&
-                            (!half_revoked().empty() ||
-                             (membership_->wants_epoch() && !membership_->open_heads().empty()) ||
-                             (membership_->readable() && !membership_->lacking().empty()));
+  const bool needs_repair =
+      membership_->is_admin(me) &&
+      (!half_revoked().empty() ||
+       (needs_epoch(*membership_, lists_) && !membership_->open_heads().empty()) ||
+       (membership_->readable() && !membership_->lacking().empty()));
   if (!needs_repair) {
     repair_at_ms_ = UINT64_MAX;
     repairs_ = 0;
@@ -161,7 +174,7 @@ std::vector<Bytes> Roles::repair_keys() {
   Result<std::vector<Bytes>> ops = std::vector<Bytes>{};
   if (const auto half = half_revoked(); !half.empty()) {
     ops = revocation_of(half[0]);  // One at a time: later calls handle the rest.
-  } else if (membership_->wants_epoch()) {
+  } else if (needs_epoch(*membership_, lists_)) {
     auto epoch = access::make_epoch(*membership_, world_.ports.entropy);
     ops = epoch ? Result<std::vector<Bytes>>({std::move(*epoch)}) : epoch.error();
   } else {

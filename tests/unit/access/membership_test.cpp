@@ -1598,19 +1598,20 @@ TEST_CASE("a key is renewed if a concurrent epoch passes it to a revoked member"
   CHECK_FALSE(w.of('r').readable());
 }
 
-// From the seed 9517211 of `sim`.
-TEST_CASE("a key is renewed if its author may have held a branch without a revocation") {
+// From the seed 120 of `sim`.
+TEST_CASE("a key is renewed after any re-appended revocation that its author had not seen") {
   World w;
-  w.grant('c', 'a', Role::admin);
-  w.grant('c', 'r', Role::write);
+  const list::Node seat = w.grant('c', 'a', Role::admin);
   w.hear_all();
-  const list::Node revoked = w.revoke('c', 'r');
-  w.say('a', {*access::make_epoch(w.of('a'), w.chance)}, {{revoked.id, {revoked.number + 3, 7}}});
-  w.hear_all();
-  REQUIRE(w.of('r').readable());
+  const list::Node revoked = w.say('a', {access::encode(access::RevokeOp{w.key('x'), {}})});
+  w.renew('a');
+  const list::Node carrier = w.say('a', {access::encode(access::PurgeOp{1})});
+  REQUIRE(w.of('c')
+              .apply_again(revoked, *access::unframe_ops(revoked.body), carrier.at(), seat.at(),
+                           w.people.at('c').me)
+              .ok());
+  w.hear('c', carrier);
   CHECK(w.of('c').wants_epoch());
   w.say('c', {*access::make_epoch(w.of('c'), w.chance)});
-  w.hear_all();
   CHECK_FALSE(w.of('c').wants_epoch());
-  CHECK_FALSE(w.of('r').readable());
 }

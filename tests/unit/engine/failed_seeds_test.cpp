@@ -668,3 +668,23 @@ TEST_CASE("cut off: a node that follows an unreadable one does not stay in effec
   CHECK(erased_ends(net[kShop]).empty());
   CHECK(net.values(kShop) == net.values(kOwner));
 }
+
+// From the seeds 9517211 and 51.
+TEST_CASE("cut off: a key from a branch without the revocation is renewed, and only once") {
+  Firm net;
+  test::MemoryStore image;
+  image.copy_from(net[kOwner].store());
+  for (const uint64_t days : {31, 32, 33}) net.keep(days * kOneDayMs);
+  net.run_ms(10'000);
+  net[kOwner].set_online(false);
+  net[kOwner].restart_from(image);
+  net.revoke(net[kShop].did());
+  net.run_ms(10'000);
+  engine::Written rekeyed;
+  net[kDeputy]->rekey("c", [&](const auto& at) { rekeyed.at = *at; });
+  net.run_ms(1'000);
+  const uint64_t before = net[kOwner].info("c").epoch;
+  net.import(kOwner, {list::encode(net.node_of(kDeputy, rekeyed))});
+  net.run_ms(10 * kOneMinuteMs);
+  CHECK(net[kOwner].info("c").epoch == before + 2);
+}

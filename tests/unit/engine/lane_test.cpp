@@ -26,6 +26,12 @@ struct Streaming : Alone {
     engine->on_peer_message(peer(), hello(pubsub, their_tag()));
     engine->turn();
   }
+  /// Another replica has no stream, so the topic is needed.
+  void hear_stranger() {
+    const auto stranger = access::Identity::from_seed(Bytes(32, 'x'));
+    engine->on_message(manifest.cid, "other",
+                       signed_message(*stranger, manifest.cid, 6, 1, sync::Nodes{}));
+  }
   void off_pubsub() {
     engine->on_kubo({true, false});
     run_ms(1'000);
@@ -84,11 +90,12 @@ TEST_CASE_FIXTURE(Streaming, "who says where it is is called, and after a restar
 }
 
 TEST_CASE_FIXTURE(Streaming, "beside pubsub only what is for one goes over its stream") {
+  hear_stranger();
   open(true);
   REQUIRE(streamed.size() == 2);  // our hello, and a note for a twin
   CHECK(streamed[0].message == hello(true, our_tag()));
   clock("12D3Koo1", true);
-  CHECK(info().peers.at(0).stream);
+  CHECK(std::ranges::count(info().peers, true, &engine::PeerInfo::stream) == 1);
   deliver(std::vector<list::Node>{node({put_one("k")})});
   run_ms(2'000);
   CHECK(said<sync::ClockMessage>().empty());
@@ -141,6 +148,7 @@ TEST_CASE_FIXTURE(Streaming, "who does not hear the topic is told over the strea
 }
 
 TEST_CASE_FIXTURE(Streaming, "whose topic is closed is told over the stream until it opens") {
+  hear_stranger();
   open(true);
   const auto hear = [&](const Bytes& open, const Bytes& closed) {
     engine->on_peer_message(peer(), topics(open, closed));
