@@ -18,7 +18,7 @@ constexpr size_t kUnprovenMax = 64;  // of them
 constexpr size_t kCallingMax = 8;
 constexpr uint64_t kPaceMsMin = 500, kPaceMsMax = 60'000;
 /// While Swarm dials, it reports a peer that returns, so our own attempts can be rare.
-constexpr uint64_t kAbsentPaceMsMax = 1'800'000;
+constexpr uint64_t kAbsentPaceMsMax = 14'400'000;
 // Of two who know of each other the one with the smaller key calls at once, the other only if that
 // leads to nothing.
 constexpr uint64_t kLetThemMs = 1'000;

@@ -15,7 +15,10 @@ constexpr size_t kDialsAtOnce = 8, kSearchesAtOnce = 2;
 constexpr uint64_t kLookSoonMs = 50, kLookAgainMs = 15'000, kSwarmCallMs = 10'000;
 constexpr uint64_t kDialMs = 15'000;
 /// A peer is dialled again after a quarter of the time that it has been away, within these bounds.
-constexpr uint64_t kRedialMsMin = 1'000, kRedialUrgentMsMax = 60'000, kRedialMsMax = 900'000;
+/// Each dial makes Kubo keep all of the peer's addresses for two more minutes. Only a longer pause
+/// lets it forget those that we leave out.
+constexpr uint64_t kRedialMsMin = 1'000, kRedialUrgentMsMax = 150'000, kRedialMsMax = 900'000;
+constexpr uint64_t kAllTransportsMs = 3'600'000;
 constexpr uint64_t kSearchMsMin = 5'000, kSearchMsMax = 1'800'000;
 /// Pubsub takes up to a second to use a new connection, so the first message may be lost.
 constexpr uint64_t kGreetAgainMs = 1'200;
@@ -211,7 +214,7 @@ void Swarm::dial(const engine::Contact& contact, bool is_urgent) {
   // An unanswered QUIC dial sends many full packets, and a TCP dial only a few small ones.
   engine::Contact target = contact;
   if (now < attempt.first_ms + kRedialUrgentMsMax ||
-      now >= attempt.all_transports_ms + kRedialMsMax)
+      now >= attempt.all_transports_ms + kAllTransportsMs)
     attempt.all_transports_ms = now;
   else
     std::erase_if(target.addresses, std::bind_front(has_tcp_instead, contact));
