@@ -16,6 +16,7 @@ from fixtures import Eavesdropper, TrioCase, identity, publish, topic_of, wait_f
 
 GROWTH_BYTES_MAX = 24 << 20
 LOG_BYTES_MAX = 16 << 10
+ABSENT = "did:key:z6MkhaXgBZDvotDkL5257faiztiGiC2QtKLGpbnnEGta2doK"  # A member without a stream keeps the writes on the topic.
 
 setUpModule = fixtures.set_up_trio
 
@@ -32,6 +33,7 @@ class Case(TrioCase):
         self.topic = topic_of(address)
         self.ear = Eavesdropper(self.trio.k2, self.topic)
         self.b.call("channel.join", address=address, name=self.name)
+        self.a.call("channel.grant", channel=self.name, id=ABSENT, role="write")
         granted = self.a.call("channel.grant", channel=self.name, id=identity(self.b), role="write")["at"]
         wait_for(self.b, self.name, granted)
         for writer, reader in ((self.a, self.b), (self.b, self.a)) * 3:

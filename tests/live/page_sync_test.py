@@ -20,7 +20,8 @@ def setUpModule():
 class Sync(BrowserCase):
     def setUp(self):
         super().setUp()
-        self.one = self.daemon("one", self.trio.k1, extra=["--http", f"127.0.0.1:{free_port()}"])
+        # A daemon that dials would report the address filters with which `apart` separates the Kubos.
+        self.one = self.daemon("one", self.trio.k1, extra=["--no-connect", "--http", f"127.0.0.1:{free_port()}"])
         self.two = self.daemon("two", self.trio.k2)
         self.open_console(self.one)
 
