@@ -141,18 +141,24 @@ Contacts::Entry& Contacts::move_to_front(std::string_view peer) {
 }
 
 void Contacts::add(const std::vector<std::string>& invited, const std::vector<std::string>& given) {
-  for (auto address = invited.rbegin(); address != invited.rend(); ++address) {
+  // Kubo does not know its own DNS name, so an operator gave the one in an invitation.
+  std::vector<std::string> confirmed = given;
+  std::ranges::stable_sort(confirmed, {}, scope_of);
+  for (const std::string& address : invited)
+    if (address.starts_with("/dns") && is_plain_tcp(address)) confirmed.push_back(address);
+  const auto all = joined_addresses(confirmed, invited, SIZE_MAX);
+  for (auto address = all.rbegin(); address != all.rend(); ++address) {
     std::vector<std::string>& known = move_to_front(peer_of(*address)).contact.addresses;
     known = joined_addresses({*address}, known, kPeerAddressesMax);
   }
-  for (auto address = given.rbegin(); address != given.rend(); ++address) {
+  for (auto address = confirmed.rbegin(); address != confirmed.rend(); ++address) {
     std::erase_if(entries_, [&](const Entry& one) { return replaces(*address, one.merged()); });
     std::vector<std::string>& known = move_to_front(peer_of(*address)).confirmed;
     known = joined_addresses({*address}, known, kConfirmedAddressesMax);
   }
   for (const Entry& entry : entries_)
     if (entry.member && !given.empty()) requesters_.insert(*entry.member);
-  if (!invited.empty() || !given.empty()) save();
+  if (!all.empty()) save();
 }
 
 // A private address that works here says nothing about other networks.

@@ -90,3 +90,12 @@ TEST_CASE_FIXTURE(Addressed,
   }
   CHECK((*this)[2].contacts.front().addresses.front() == address);
 }
+
+TEST_CASE_FIXTURE(Addressed, "contacts: all given addresses are dialled, the widest first") {
+  std::vector<std::string> via;
+  for (const char* host : {"127.0.0.1", "10.0.0.1", "10.0.0.2", "10.0.0.3", "203.0.113.8"})
+    via.push_back(std::string("/ip4/") + host + "/tcp/4001/p2p/hub");
+  (*this)[0].join(channel->address, "c", {.via = via});
+  CHECK((*this)[0].contacts.front().addresses.size() == via.size());
+  CHECK((*this)[0].contacts.front().addresses.front() == via.back());
+}
