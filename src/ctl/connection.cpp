@@ -33,6 +33,10 @@ bool says(const Result<Answer>& answer, Code code) {
   return answer && !answer->ok && member_integer(answer->body, "code") == static_cast<int>(code);
 }
 
+bool is_retryable(const Result<Answer>& answer) {
+  return !answer || (!answer->ok && member_true(member(answer->body, "data"), "retryable"));
+}
+
 bool lacks_parameter(const Result<Answer>& answer, std::string_view method, std::string_view name) {
   return says(answer, Code::invalid_params) &&
          member_text(answer->body, "message") ==

@@ -36,6 +36,8 @@ int report_open_failure(const Error& error);
 
 /// The daemon answered with that error.
 bool says(const Result<Answer>& answer, Code code);
+/// Whether the same request may succeed later.
+bool is_retryable(const Result<Answer>& answer);
 /// Whether the daemon refused `method` because it is too old to have the parameter `name`.
 bool lacks_parameter(const Result<Answer>& answer, std::string_view method, std::string_view name);
 /// For a `request` that nobody else gives.

@@ -33,10 +33,6 @@ constexpr int kCannotRun = 126, kNotFound = 127;  // the exit codes that shells 
 std::string message_of(const Result<Answer>& answer) {
   return answer ? std::string(member_text(answer->body, "message")) : answer.error().message;
 }
-/// Whether the same request may succeed later.
-bool is_retryable(const Result<Answer>& answer) {
-  return !answer || member_true(member(answer->body, "data"), "retryable");
-}
 
 /// Acquires a lock, and renews its lease while a command runs. All times come from boot_time(). A
 /// lease is measured from when its request was sent, so a late response cannot extend it. The

@@ -17,10 +17,6 @@ namespace {
 
 constexpr uint64_t kResendDelayMs = 500;
 
-bool is_worth_retrying(const Result<Answer>& answer) {
-  return !answer || (!answer->ok && member_true(member(answer->body, "data"), "retryable"));
-}
-
 }  // namespace
 
 Result<Answer> RetryingSender::send(std::string_view ops) {
@@ -41,7 +37,7 @@ Result<Answer> RetryingSender::send(std::string_view ops) {
   // A restart since the last batch has closed the connection, but is not an outage.
   if (!answer && answer.error().code != Code::timed_out) answer = retry();
   std::string reported;
-  for (; is_worth_retrying(answer); answer = retry()) {
+  for (; is_retryable(answer); answer = retry()) {
     const std::string problem = fmt::format(
         "{}\n{}",
         answer ? member_text(answer->body, "message") : std::string_view(answer.error().message),
