@@ -244,7 +244,8 @@ void Peers::call_wanted(uint64_t now) {
       const size_t absent = wanted_.size() - std::min(wanted_.size(), open_.size());
       if (tried == paces_.end()) return;
       const uint64_t pause_ms_max =
-          std::max(kPaceMsMax * (1 + absent / 2), tried->second.is_absent ? kAbsentPaceMsMax : 0);
+          std::max(kPaceMsMax * (1 + absent / 2),
+                   connects_ && !tried->second.is_present ? kAbsentPaceMsMax : 0);
       rest(tried->second, ok, kPaceMsMin, pause_ms_max);
     };
     call(std::move(attempt));
@@ -291,7 +292,7 @@ void Peers::call(std::shared_ptr<Attempt> attempt) {
         [this, attempt](const Result<Bytes>& body) {
           if (const auto pace = paces_.find(attempt->expected.value_or(PublicKey{}));
               pace != paces_.end())
-            pace->second.is_absent = !body;
+            pace->second.is_present = body.ok();
           forward(attempt);
         });
   });

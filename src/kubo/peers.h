@@ -85,7 +85,7 @@ class Peers {
     std::function<void(bool ok)> done;
   };
   struct Pace {
-    bool is_absent = false;  ///< The last dial of its Kubo failed.
+    bool is_present = false;  ///< The last dial of its Kubo succeeded.
     uint64_t next_ms = 0, pause_ms = 0;
     bool busy = false;
   };
