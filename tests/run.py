@@ -26,7 +26,7 @@ PYTHON_KINDS = ("live", "kubo", "crash", "sim", "fuzz")
 SUITE_LIMIT_S = 900  # ends what hangs
 LINT_LIMIT_S = 1800
 QUICK_LIVE = (
-    "live bulk", "live client_api", "live findings", "live backup_quick", "live mirror_quick",
+    "live bulk", "live client_api", "live findings", "live backup_quick", "live mirror_quick", "live mirror_model_quick",
     "live changes", "live clients", "live clock_jump", "live clocks", "live ctl", "live ctl_csv", "live data", "live dbapi",
     "live disconnect", "live documents", "live long_work", "live http", "live http_headers", "live lock", "live manual", "live members",
     "live node", "live page_quick", "live past", "live query", "live query_random", "live raft", "live raft_snapshot", "live released",

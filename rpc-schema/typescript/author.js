@@ -1,9 +1,10 @@
 // An author of `owned` channels: an Ed25519 key that signs records.
 import { fromBase64Url, toBase64Url } from "./bases.js";
 import { concat } from "./cbor.js";
+import { decrypt, encrypt } from "./private.js";
 import { ADDRESS, didOf, isKey, isTime, signFields, subtle } from "./record.js";
 import { openDatabase, resultOf, transact } from "./storage.js";
-import { toJson, toJsonAt } from "./values.js";
+import { fromJson, toJson, toJsonAt } from "./values.js";
 
 const EXPORT_PREFIX = "ptwop-author:";
 const PKCS8_HEAD = fromBase64Url("MC4CAQAwBQYDK2VwBCIEIA");  // RFC 8410; the 32-byte seed follows.
@@ -57,6 +58,13 @@ export class Author {
   }
 
   async signDeletion(address, key, { time_ms } = {}) { return this.#sign(address, "del", key, time_ms, [], []); }
+
+  async encrypt(address, key, value) {
+    if (!ADDRESS.test(address) || !isKey(key)) throw new TypeError("Nothing was encrypted: give the channel's address (/ptwop/…) and a key.");
+    return encrypt(fromBase64Url(this.#seed), address, key, toJsonAt(value, ["value"], {}));
+  }
+
+  async decrypt(address, key, bytes) { return fromJson(await decrypt(fromBase64Url(this.#seed), address, key, bytes)); }
 
   #sign(address, operation, key, time_ms, value, expiry) {
     time_ms ??= this.#last = Math.max(Date.now(), this.#last + 1);

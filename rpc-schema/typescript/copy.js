@@ -1,87 +1,86 @@
-// A mirror's data in IndexedDB, which all tabs share, and this tab's view of it in memory.
+// One selection of a channel's rows: their log in IndexedDB, and this tab's view of it in memory.
 //
-// log      Batches of rows {key, json, author, writer, time_ms, expires_ms}; a deletion has no
-//          `json`. A batch with `reset` starts a snapshot. Batches load much faster than single rows.
-// meta     {address, type, gateway, at, loaded, offset_ms}
-// queue    Writes that are not settled yet.
-// own      The author's latest record for each key; `due: 1` if the gateway does not show it.
-// reports  Conflicts and refusals that no subscriber has received.
-import { openDatabase, resultOf, transact } from "./storage.js";
+// A row is {key, json, private, author, writer, time_ms, expires_ms}; a deletion has no `json`. The log holds batches,
+// which load much faster than single rows. A batch with `reset` starts a snapshot. The copy's `meta` has:
+//
+// prefix, path           The selection.
+// address, type          The channel.
+// revision, batches      A new value with each commit; the number of the last batch.
+// gateway, at, unlisted  The feed's position and who issued it; whether a window has further records.
+// listed                 The number of rows when a window was last extended.
+// time_ms, offset_ms     That gateway's time at the commit, and its lead over the browser's clock.
+// loaded                 The copy has been complete once.
+// synced                 The rows reflect the settled writes up to this id.
+// ahead                  See spare.js.
+// stale, audit           A reload is due; a check of the author's own records is due.
+import { Stopwatch } from "./clock.js";
+import { resultOf } from "./storage.js";
 import { stringify } from "./values.js";
 
-const NUMBERED = { keyPath: "id", autoIncrement: true };
-const STORES = { log: NUMBERED, meta: {}, queue: { ...NUMBERED, index: "key" }, own: { keyPath: "key", index: "due" }, reports: NUMBERED };
 const SNAPSHOT_BATCH_ROWS = 1000;
 const BATCH_COST = 10;  // Loading a batch costs about as much as loading this many rows.
 
-const after = (id) => IDBKeyRange.lowerBound(id, true);
-
-/** Whether `row` is the author's record `own`, or a later one. */
-export const shows = (row, own) => Boolean(row?.author) && row.time_ms >= own.time_ms;
+export const countLive = (rows) => [...rows].filter(({ json }) => json !== undefined).length;
 
 export class Copy {
   rows = new Map();
-  queue = [];
   meta = {};
-  #database;
-  #onChange;
-  #lastBatch = 0;
   #logCost = 0;
-  #refreshed = Promise.resolve();
+  #sinceCommit = new Stopwatch();
 
-  /** `onChange(keys)` is called after each refresh, with the keys whose rows changed. */
-  constructor(onChange) { this.#onChange = onChange; }
-
-  async open(name) {
-    this.#database = await openDatabase(name, STORES);
-    await this.refresh();
-    return this.#database;
-  }
-
-  read(work) { return transact(this.#database, "readonly", work); }
-
-  write(work, durability) { return transact(this.#database, "readwrite", work, durability); }
+  constructor(name) { this.name = name; }
 
   /** The gateway's time, as far as it is known. */
   now() { return Date.now() + (this.meta.offset_ms ?? 0); }
 
-  /** Reads what any tab has committed since the last refresh. */
-  refresh() {
-    const run = async () => {
-      const [batches, meta, ids, added] = await this.read(({ log, meta, queue }) => Promise.all(
-        [log.getAll(after(this.#lastBatch)), meta.get(0), queue.getAllKeys(), queue.getAll(after(this.queue.at(-1)?.id ?? 0))].map(resultOf)));
-      const queued = new Set(ids);
-      this.queue = [...this.queue.filter(({ id }) => queued.has(id)), ...added];
-      this.meta = meta ?? {};
-      this.#onChange(this.#replay(batches));
-    };
-    return this.#refreshed = this.#refreshed.then(run, run);
+  /** What `madeAt` needs to know about a write that is made now. */
+  stamp() {
+    const { offset_ms, time_ms = 0 } = this.meta;
+    return { made_ms: Date.now(), offset_ms, earliest_ms: time_ms + this.#sinceCommit.least() };
   }
 
-  /** Adds `rows` to the log, or with `reset` replaces all rows. Only the tab that syncs may call it. */
-  append(log, rows, reset) {
-    if (!reset && this.#logCost < 2 * this.rows.size + 2000) return rows.length && log.add({ rows });
-    const all = new Map(reset ? [] : this.rows);
-    for (const row of rows) all.set(row.key, row);
-    // Without a time, a deletion has nothing to remember.
-    const kept = [...all.values()].filter((row) => row.json !== undefined || row.time_ms);
-    log.clear();
-    for (let at = 0; at === 0 || at < kept.length; at += SNAPSHOT_BATCH_ROWS) log.add({ reset: !at, rows: kept.slice(at, at + SNAPSHOT_BATCH_ROWS) });
+  /** Reads what any tab has committed since the last `replay`. */
+  read({ log, copies }) {
+    return Promise.all([copies.get(this.name), log.getAll(this.#after(this.meta.batches))].map(resultOf));
   }
 
-  #replay(batches) {
+  /** Takes over the result of `read`. Returns the keys whose rows changed. */
+  replay([meta, batches]) {
     const before = this.rows, keys = new Set();
-    for (const { id, reset, rows } of batches) {
+    if (meta.time_ms !== this.meta.time_ms) this.#sinceCommit = new Stopwatch();
+    this.meta = meta;
+    for (const { reset, rows } of batches) {
       if (reset) [this.rows, this.#logCost] = [new Map(), 0];
       for (const row of rows) {
         this.rows.set(row.key, row);
         keys.add(row.key);
       }
       this.#logCost += rows.length + BATCH_COST;
-      this.#lastBatch = id;
     }
     if (this.rows !== before)
       for (const [key, row] of before) keys[stringify(row) === stringify(this.rows.get(key)) ? "delete" : "add"](key);
     return keys;
   }
+
+  /**
+   * Stores `meta` and adds `rows`, or with `reset` replaces all rows. Resolves with false, and stores nothing, if there
+   * was another commit since `meta` was read. So a tab that resumes cannot store an outdated response.
+   */
+  async commit({ log, copies }, meta, rows = [], reset = false) {
+    if ((await resultOf(copies.get(this.name))).revision !== meta.revision) return false;
+    let { batches = 0 } = meta;
+    if (reset || this.#logCost >= 2 * this.rows.size + 2000) {
+      const all = new Map(reset ? [] : this.rows);
+      for (const row of rows) all.set(row.key, row);
+      // Without a time, a deletion has nothing to remember.
+      const kept = [...all.values()].filter((row) => row.json !== undefined || row.time_ms);
+      log.delete(this.#after(0));
+      for (let at = 0; at === 0 || at < kept.length; at += SNAPSHOT_BATCH_ROWS)
+        log.add({ reset: !at, rows: kept.slice(at, at + SNAPSHOT_BATCH_ROWS) }, [this.name, ++batches]);
+    } else if (rows.length) log.add({ rows }, [this.name, ++batches]);
+    copies.put({ ...meta, batches, revision: crypto.randomUUID() }, this.name);
+    return true;
+  }
+
+  #after(batch = 0) { return IDBKeyRange.bound([this.name, batch], [this.name, Infinity], true); }
 }

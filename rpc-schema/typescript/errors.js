@@ -27,7 +27,13 @@ export class Disconnected extends Error {
 /** Builds the error for a request that was rejected before it reached the daemon's dispatcher. */
 export const invalidRequest = (message, data) => new PtwopError({ code: INVALID_REQUEST, message, data: { kind: "invalid_request", retryable: false, ...data } });
 
-const REFUSALS = ["invalid_params", "invalid_request", "too_large", "not_permitted", "not_author", "wrong_type"];
+/** Builds an error that a mirror has found by itself, and that has no `code`. */
+export const mirrorError = (kind, message) => new PtwopError({ message, data: { kind } });
 
-/** Whether repeating a write is useless. Of a proxy's own responses, only 413 is about the write. */
+/** The form in which an error is stored, or passed to other tabs. */
+export const plainError = ({ code, message, data }) => ({ code, message, data });
+
+const REFUSALS = ["invalid_params", "invalid_request", "too_large", "not_author", "wrong_type"];
+
+/** Whether the write itself is at fault. Of a proxy's own responses, only 413 is about the write. */
 export const isRefusal = (error) => REFUSALS.includes(error.kind) && (error.data.status ?? 413) === 413;

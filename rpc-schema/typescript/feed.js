@@ -1,97 +1,129 @@
-// Applies a gateway's change feed to a mirror's copy. Nothing in a response is trusted to be well formed.
-import { shows } from "./copy.js";
-import { isTime, openRecord } from "./record.js";
-import { OFFSET_MAX_MS, SKEW_MAX_MS } from "./relay.js";
-import { resultOf } from "./storage.js";
-import { fromJson } from "./values.js";
+// Applies one gateway's change feed to a mirror's copy. Nothing in a response is trusted to be well formed.
+import { countLive } from "./copy.js";
+import { plainError } from "./errors.js";
+import { isQueued, prune } from "./outbox.js";
+import { compareOwn, keepOwn } from "./own.js";
+import { readChange } from "./rows.js";
+import { covers } from "./selection.js";
+import { afterSwitch, isHeld, isProgress } from "./spare.js";
 
-const PAGE_CHANGES = 1000;
-
-/** Limits a time that nobody signed, since the author's next record must be later. */
-export const believedTime = (copy, time_ms) =>
-  (isTime(time_ms) ? Math.min(time_ms, Math.min(copy.now(), Date.now() + OFFSET_MAX_MS) + SKEW_MAX_MS - 1) : 0);
+const PAGE_MIN = 20, PAGE_MAX = 1000;
+// A window is listed again instead of reading a longer backlog, or growing by more rows.
+const BACKLOG_PAGES_MAX = 3, GROWTH_ROWS_MAX = 1000;
 
 export class Feed {
-  /** Whether the gateway has sent a record that its author did not sign. */
+  /** The gateway has sent a record that its author did not sign. */
   forged = false;
-  #copy;
+  /** The gateway hides a record that it accepted. */
+  withheld = false;
+  #store;
   #gateway;
   #options;
-  #at;
-  #staged;  // During a reload, the new content. Readers see the old content until it is complete.
+  #notify;
+  #reload;  // `{items, at, unlisted, switched}`. Readers see the old content until the new one is complete.
+  #backlog = 0;
 
-  constructor(copy, gateway, options) {
-    [this.#copy, this.#gateway, this.#options] = [copy, gateway, options];
-    // Another gateway's position would skip whatever that gateway withheld.
-    if (copy.meta.gateway === gateway.url) this.#at = copy.meta.at;
-    else if (copy.meta.gateway) this.#staged = [];
-  }
+  /** `notify(events)` is called for the changes that are dropped. */
+  constructor(store, gateway, options, notify) { [this.#store, this.#gateway, this.#options, this.#notify] = [store, gateway, options, notify]; }
 
-  request(wait_ms, signal) {
-    const { address, type } = this.#copy.meta;
-    return this.#gateway.caller.callOnce("channel.changes", {
-      channel: address, prefix: this.#options.prefix || undefined, since: this.#at, limit: PAGE_CHANGES, wait_ms, records: type === "owned" || undefined,
-    }, signal);
-  }
+  /** Resolves with the gateway's response to the position `since`, and stores nothing. */
+  probe(since) { return this.#gateway.poll(this.#params(since, 1, true), 0); }
 
-  /** Stores a response. Resolves with the events for the changes that were dropped. */
-  async apply({ changes, at, more, anew }) {
-    const copy = this.#copy, dropped = [];
-    if (typeof at !== "string") throw new TypeError("The gateway's change feed has no position.");
-    if (anew && this.#at) this.#staged = [];
-    let items = (await Promise.all(changes.map((change) => this.#read(change, dropped)))).filter(Boolean);
-    const reset = Boolean(this.#staged), idle = !reset && !items.length && at === this.#at && copy.meta.loaded;
-    this.#at = at;
-    if (reset) {
-      this.#staged.push(items);
-      if (more) return dropped;
-      [items, this.#staged] = [this.#staged.flat(), null];
-    }
-    if (idle) return dropped;
-    await copy.write(async ({ log, meta, own }) => {
-      copy.append(log, items.map(({ row }) => row), reset);
-      meta.put({ ...copy.meta, at, gateway: this.#gateway.url, loaded: copy.meta.loaded || !more }, 0);
-      if (this.#options.author) await this.#compareOwn(own, items, reset);
+  /**
+   * Reads and stores one page. `wanted` is the size of a window. Resolves with `{complete, raced, empty}`:
+   * the copy has caught up; another tab was faster; the page had no changes.
+   */
+  async pull(wanted, wait_ms, signal) {
+    const { copy, writes } = this.#store, { meta } = copy, gateway = this.#gateway, foreign = meta.at && meta.gateway !== gateway.url;
+    const overgrown = wanted && (this.#backlog >= BACKLOG_PAGES_MAX || copy.rows.size > meta.listed + GROWTH_ROWS_MAX);
+    if ((meta.stale || overgrown) && !foreign && !isHeld(meta)) this.#reload ??= { items: new Map() };
+    const lacking = this.#lacking(wanted), { at } = this.#reload ?? meta;
+    const settled = writes.filter((write) => !isQueued(write)), unsynced = settled.filter(({ id }) => !(id <= meta.synced));
+    const limit = Math.min(Math.max(lacking || wanted || PAGE_MAX, PAGE_MIN), PAGE_MAX);
+    const hurried = this.#reload || lacking || unsynced.some(({ key }) => covers(meta, key));
+    const page = await gateway.poll(this.#params(at, limit, !lacking), hurried ? 0 : wait_ms, signal).catch((error) => {
+      // One gateway must not lock the mirror out of the others by issuing an invalid position.
+      if (at && error.kind === "invalid_params" && !this.#reload) return gateway.poll(this.#params(undefined, limit, true), 0);
+      throw error;
     });
-    await copy.refresh();
-    return dropped;
+    if (typeof page.at !== "string") throw new TypeError("The gateway's change feed has no position.");
+
+    const switched = this.#reload ? this.#reload.switched : foreign && afterSwitch(meta, gateway, page);
+    if (page.behind && !page.anew && (this.#reload || !foreign)) {  // The gateway itself has gone back.
+      this.#reload = { items: new Map(), switched };
+      return { empty: true };
+    }
+    const items = await this.#read(page), position = { at: page.at, unlisted: page.unlisted };
+    const reset = Boolean(page.anew || this.#reload), empty = !items.length;
+    this.#backlog = page.more && !lacking && !reset ? this.#backlog + 1 : 0;
+    if (page.anew && (meta.loaded || this.#reload)) this.#reload = { items: new Map(), switched };
+    if (this.#reload) {
+      for (const item of items) this.#reload.items.set(item.key, item);
+      Object.assign(this.#reload, position);
+      if (page.more || this.#lacking(wanted)) return { empty };
+    }
+
+    const next = { ...meta, ...switched, ...position, ...(!page.more && { loaded: true, synced: unsynced.at(-1)?.id ?? meta.synced }) };
+    const all = this.#reload ? [...this.#reload.items.values()] : items;
+    if (reset || lacking) next.listed = all.length + (reset ? 0 : copy.rows.size);
+    const sent = page.more ? [] : settled.filter(({ state }) => state === "sent");
+    if (!await this.#commit(next, all, reset, sent, meta.synced ?? 0)) return { raced: !reset && !page.more, empty };
+    this.#reload = null;
+    return { complete: !page.more && !this.#lacking(wanted), empty };
   }
 
-  async #read(change, dropped) {
-    const { address, type } = this.#copy.meta, key = change.key ?? change.id, { writer, time_ms, value, record } = change;
-    if (typeof key !== "string" || !key.startsWith(this.#options.prefix)) return null;
-    let row = { key }, authentic = type !== "owned";
-    try {
-      if (authentic) {
-        fromJson(value);  // Throws now, so that no read can.
-        if (!change.deleted) row = { key, json: value, writer, time_ms };
-      } else if (change.deleted && !record) row.time_ms = believedTime(this.#copy, time_ms);
-      else {
-        const { content, ...head } = await openRecord(address, record, writer);
-        if (head.key !== key) throw new TypeError("The record was signed for another key.");
-        [row, authentic] = [head, true];
-        Object.assign(row, content(), change.deleted && { json: undefined });
-        return { row, record };
-      }
-    } catch (error) {
-      dropped.push({ type: "invalid", key, gateway: this.#gateway.url, error });
-      this.forged ||= !authentic;
-      if (!authentic) row = this.#copy.rows.get(key);
-    }
-    return row && { row };
+  #params(since, limit, paused) {
+    const { prefix, path, reverse, limit: windowed } = this.#options, records = this.#gateway.channel.type === "owned" || undefined;
+    if (path !== undefined) this.#gateway.requirePaths();
+    return { prefix: prefix || undefined, path, since, limit, records, ...(windowed && { reverse: Boolean(reverse), paused }) };
   }
 
-  /** Keeps the author's newer records, and marks those that the gateway no longer shows. */
-  async #compareOwn(own, items, reset) {
-    const mine = new Map(items.filter(({ row }) => row.key.startsWith(this.#options.author.prefix)).map((item) => [item.row.key, item]));
-    const stored = await (reset ? resultOf(own.getAll()) : Promise.all([...mine.keys()].map((key) => resultOf(own.get(key)))));
-    for (const kept of stored.filter(Boolean)) {
-      if (shows(mine.get(kept.key)?.row, kept)) own.put({ ...kept, due: undefined });
-      else {
-        own.put({ ...kept, due: 1 });
-        mine.delete(kept.key);
-      }
+  /** How many more records a window of size `wanted` must list. */
+  #lacking(wanted) {
+    const { copy } = this.#store, reload = this.#reload;
+    if (!wanted || !(reload ?? copy.meta).unlisted) return 0;
+    return Math.max(wanted - countLive(reload ? Array.from(reload.items.values(), ({ row }) => row) : copy.rows.values()), 0);
+  }
+
+  async #read({ changes }) {
+    const selected = changes.filter(({ id, key = id }) => typeof key === "string" && covers(this.#options, key)), events = [];
+    const items = await Promise.all(selected.map((change) => readChange(this.#gateway, this.#options.author, change)));
+    for (const item of items.filter(({ error }) => error)) {
+      events.push({ type: "invalid", key: item.key, gateway: this.#gateway.url, error: plainError(item.error) });
+      this.forged ||= !item.row;
+      item.row ??= this.#store.copy.rows.get(item.key);
     }
-    for (const [key, { row: { time_ms, expires_ms }, record }] of mine) if (record) own.put({ key, record, time_ms, expires_ms });
+    if (events.length) this.#notify(events);
+    return items.filter(({ row }) => row);
+  }
+
+  /** `sent` are the writes that were accepted before the request. Those up to the id `checked` were found earlier. */
+  #commit(meta, items, reset, sent, checked) {
+    const { copy } = this.#store, gateway = this.#gateway, { address, type } = gateway.channel, { author, limit } = this.#options;
+    const held = isHeld(meta), isOwn = ({ key }) => author && key.startsWith(author.prefix);
+    let rows = items.map(({ row }) => row);
+    if (held) {
+      const listed_ms = !limit && (reset || gateway.has("behind")) ? meta.ahead[0].time_ms : 0;
+      rows = rows.filter((row) => isProgress(row, copy.rows.get(row.key), isOwn(row) ? 0 : listed_ms));
+    }
+    Object.assign(meta, { address, type, gateway: gateway.url, time_ms: gateway.now(), audit: meta.audit || reset });
+    meta.stale = reset ? held : meta.stale || rows.length < items.length;
+    if (!gateway.jumped()) meta.offset_ms = gateway.now() - Date.now();
+    return this.#store.publish(async (stores) => {
+      if (!await copy.commit(stores, meta, rows, reset && !held)) return false;
+      const mine = new Map(items.filter(isOwn).map((item) => [item.key, item]));
+      await Promise.all(Array.from(mine.values(), async ({ key, row, record }) => {
+        if (record) await keepOwn(stores, { ...row, record });
+        await compareOwn(stores, gateway, key, row);
+      }));
+      for (const write of sent) {
+        const row = mine.get(write.key)?.row ?? copy.rows.get(write.key);
+        if (!author || reset || write.id <= checked || !covers(meta, write.key) || row?.time_ms >= write.time_ms) continue;
+        await compareOwn(stores, gateway, write.key, row);
+        this.withheld ||= copy.meta.loaded && write.gateway === gateway.url && write.json !== undefined && !write.expires_ms && !limit;
+      }
+      await prune(stores, sent, meta);
+      return true;
+    });
   }
 }

@@ -54,6 +54,10 @@ export class Author {
   /** Returns a record for `owned.relay`. Both times are Unix milliseconds; `time_ms` defaults to now. */
   sign(address: string, key: string, value: Value, options?: { time_ms?: number; expires_ms?: number }): Promise<string>;
   signDeletion(address: string, key: string, options?: { time_ms?: number }): Promise<string>;
+  /** Returns a value for `key` that only this author can decrypt. */
+  encrypt(address: string, key: string, value: Value): Promise<Uint8Array>;
+  /** Rejects unless this author encrypted `bytes` for this channel and key. */
+  decrypt(address: string, key: string, bytes: Uint8Array): Promise<Value>;
 }
 
 /** Verifies and decodes a record, or rejects. A key without `~` needs the `writer` that signed it. */
@@ -63,11 +67,16 @@ export function verifyRecord(address: string, record: string, options?: { writer
 export interface MirrorOptions {
   /** Copies only the keys that start with it. */
   prefix?: string;
+  /** In an `owned` channel, copies only the keys whose part after `~DID/` starts with it, and sorts by that part. */
+  path?: string;
+  reverse?: boolean;
+  /** With `path`: loads and lists only the first entries. `more` adds others. */
+  limit?: number;
   /** Signs the writes to an `owned` channel. */
   author?: Author;
   /** Other gateways of an `owned` channel. Give a Client for one that needs a token. */
   gateways?: Array<string | Client>;
-  /** The type that the channel must have. `author`, `gateways` and a prefix that starts with `~` imply "owned". */
+  /** The type that the channel must have. `author`, `gateways`, `path` and a prefix that starts with `~` imply "owned". */
   type?: "owned" | "kv" | "doc" | "log" | "count" | "raft";
 }
 
@@ -83,6 +92,25 @@ export interface MirrorEntry {
   expires_ms?: number;
   /** The value is a write that is still queued. */
   pending: boolean;
+  /** The value is encrypted in the channel. */
+  private?: true;
+}
+
+/** A write that no gateway is known to have accepted. */
+export interface MirrorWrite {
+  id: string;
+  state: "queued" | "rejected" | "conflict";
+  key: string;
+  value?: Value;
+  deleted?: true;
+  /** Why it was rejected. */
+  error?: PtwopError;
+}
+
+export interface MirrorSnapshot {
+  readonly entries: readonly MirrorEntry[];
+  readonly status: Mirror["status"];
+  readonly failed: readonly MirrorWrite[];
 }
 
 export interface MirrorStatus {
@@ -91,27 +119,48 @@ export interface MirrorStatus {
   /** The copy has been complete at least once. */
   loaded: boolean;
   queued: number;
-  /** Why the mirror is offline, or why writes are waiting. */
+  /** The number of rejected and conflicting writes that are kept. */
+  failed?: number;
+  /** The mirror is online and has caught up, nothing is queued, and there is no `error`. */
+  synced?: boolean;
+  /** With a `limit`: further entries may follow. */
+  more?: boolean;
+  /** Why the mirror is offline or not in sync, or why writes are waiting. */
   error?: PtwopError;
 }
 
-/** In "conflict" and "rejected", `value` or `deleted` is the write that was not applied. */
+/** `value` or `deleted` is this device's write. `replaced` is a record that it overwrites, and had not seen. */
 export type MirrorEvent =
   | { type: "change"; keys: string[] }
   | { type: "status"; status: MirrorStatus }
   | { type: "conflict"; key: string; value?: Value; deleted?: true }
   | { type: "rejected"; key: string; value?: Value; deleted?: true; error: PtwopError }
+  | { type: "replaced"; key: string; value?: Value; deleted?: true; replaced: MirrorEntry }
   | { type: "invalid"; key: string; gateway: string; error: PtwopError };
 
 export interface Mirror {
-  readonly status: MirrorStatus;
+  readonly status: MirrorStatus & { failed: number; synced: boolean };
+  /** The gateway's time in Unix milliseconds; the browser's before the first contact. */
+  now(): number;
   get(key: string): MirrorEntry | undefined;
-  /** Returns the entries, sorted by key. */
-  list(options?: { prefix?: string }): MirrorEntry[];
+  /** Returns the entries, sorted by key, by path if the mirror has a `path`, or in a log's order. */
+  list(options?: { prefix?: string; path?: string }): MirrorEntry[];
+  /** Returns the same object until something changes: `useSyncExternalStore(mirror.subscribe, mirror.snapshot)`. */
+  snapshot(): MirrorSnapshot;
+  /** Lists `count` more entries (default: `limit`). Resolves when they are loaded. */
+  more(count?: number): Promise<void>;
+  /** Requests the number of records under each path, or with `exact` at it. The gateway stops counting at `limit` (1,000). */
+  count(paths: string[], options?: { exact?: boolean; limit?: number }): Promise<Array<{ path: string; count: number; capped: boolean }>>;
   /** The write is visible at once. Resolves when it is stored in the queue. */
-  put(key: string, value: Value, options?: { ttl_ms?: number }): Promise<void>;
+  put(key: string, value: Value, options?: { ttl_ms?: number; private?: boolean }): Promise<void>;
   delete(key: string): Promise<void>;
-  /** Returns a function that ends the subscription. Conflicts and refusals are kept until there is a subscriber. */
+  /** Returns the queued and failed writes of all mirrors of this channel and author. */
+  writes(): MirrorWrite[];
+  /** Queues a failed write again, over the present value. Resolves with false if there is no such write. */
+  retry(id: string): Promise<boolean>;
+  /** Forgets a queued or failed write. Resolves with false if there is none. One that is on its way may still arrive. */
+  discard(id: string): Promise<boolean>;
+  /** Returns a function that ends the subscription. Events about writes are kept until there is a subscriber. */
   subscribe(subscriber: (event: MirrorEvent) => void): () => void;
   /** Resolves when the writes queued so far have been accepted, or reported as conflicts or refusals. */
   flush(): Promise<void>;

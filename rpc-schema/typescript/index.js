@@ -90,7 +90,8 @@ export class Client {
   async mirror(channel, { gateways = [], ...options } = {}) {
     const clients = [this, ...gateways.map((one) => (typeof one === "string" ? new Client(one, { timeoutMs: this.#options.timeoutMs }) : one))];
     if (!clients.every((client) => /^https?:/.test(client.#where))) throw new TypeError("A mirror needs http:// or https:// URLs.");
-    const mirror = await Mirror.open(channel, clients.map((client) => ({ url: client.#where, caller: client.#newCaller() })), options);
+    const endpoints = clients.map((client) => ({ url: client.#where, token: client.#options.token, caller: client.#newCaller() }));
+    const mirror = await Mirror.open(channel, endpoints, options);
     this.#followers.add(() => mirror.close());
     return mirror;
   }

@@ -1,221 +1,277 @@
-// A local copy of a channel with a queue of writes, shared by the tabs of one origin.
+// A local copy of a channel with a queue of writes, shared by the tabs of one origin. README.md maps its parts.
+import { toBase64 } from "./bases.js";
+import { utf8 } from "./cbor.js";
 import { fingerprint } from "./conditional.js";
-import { Copy } from "./copy.js";
-import { PtwopError } from "./errors.js";
+import { countLive } from "./copy.js";
+import { mirrorError, PtwopError } from "./errors.js";
+import { Gateway, WRITABLE } from "./gateway.js";
+import { importLegacy } from "./legacy.js";
+import { TabLink } from "./link.js";
+import { Listeners } from "./listeners.js";
+import { discard, enqueue, isFailed, isQueued } from "./outbox.js";
 import { ADDRESS, isKey, isTime, subtle } from "./record.js";
-import { resultOf } from "./storage.js";
-import { Sync, WRITABLE } from "./sync.js";
+import { toEntry } from "./rows.js";
+import { covers } from "./selection.js";
+import { storageError } from "./storage.js";
+import { Store } from "./store.js";
+import { Sync } from "./sync.js";
 import { fromJson, toJson, toJsonAt } from "./values.js";
+import { View } from "./view.js";
 
-const EXPIRY_CHECK_MAX_MS = 60_000;
+const COUNTS_PER_CALL = 100;
+
+const contentOf = ({ json, error }) =>
+  ({ ...(json === undefined ? { deleted: true } : { value: fromJson(json) }), ...(error && { error: new PtwopError(error) }) });
+const toWrite = (write) => ({ id: write.request, state: write.state, key: write.key, ...contentOf(write) });
+
+function checkOptions(endpoints, { prefix = "", path, reverse, limit, author, type }) {
+  // These options imply `owned`, so that a gateway cannot turn verification off by naming another type.
+  const signed = author || endpoints.length > 1 || path !== undefined;
+  type ??= signed || prefix.startsWith("~") ? "owned" : undefined;
+  if (signed && type !== "owned") throw new TypeError("`author`, `gateways` and `path` need a channel of type owned.");
+  if (path !== undefined && typeof path !== "string") throw new TypeError("`path` must be a string.");
+  if (limit !== undefined && (path === undefined || !isTime(limit))) throw new TypeError("`limit` must be a positive integer, and needs a `path`.");
+  subtle();
+  if (!globalThis.navigator?.locks) throw new TypeError("A mirror needs a browser with IndexedDB and Web Locks.");
+  return { prefix, path, reverse, limit, author, type };
+}
 
 export class Mirror {
-  #copy = new Copy((keys) => this.#update(keys));
   #options;
-  #tabs;
-  #sync;
+  #store;
+  #view;
+  #link;
+  #gateways;  // For this tab's own requests.
+  #wanted;
+  #listeners = new Listeners();
   #closed = new AbortController();
-  #subscribers = new Set();
-  #waiters = new Set();
-  #unsaved = new Set();  // Writes on their way into the queue.
-  #pending = new Map();  // Each key's latest write.
+  #unsaved = new Map();  // Writes on their way into the queue, and their transactions.
+  #importError;
   #reported = new Set();
-  #link = { online: false, gateway: null };
+  #known = new WeakSet();  // The stored writes for which the sync was woken.
   #lastStatus;
-  #expiry = { keys: new Set(), next_ms: Infinity };
+  #snapshot;
+  #entries;
+  #entryOf = new WeakMap();
 
-  /** `gateways` are `{url, caller}`. */
-  static async open(channel, gateways, { prefix = "", author, type }) {
-    // These options imply `owned`, so that a gateway cannot turn verification off by naming another type.
-    const signed = author || gateways.length > 1;
-    type ??= signed || prefix.startsWith("~") ? "owned" : undefined;
-    if (signed && type !== "owned") throw new TypeError("`author` and `gateways` need a channel of type owned.");
-    subtle();
-    if (!globalThis.navigator?.locks) throw new TypeError("A mirror needs a browser with IndexedDB and Web Locks.");
-    const mirror = new Mirror(), { signal } = mirror.#closed;
-    const name = `ptwop mirror ${JSON.stringify([ADDRESS.test(channel) ? "" : gateways[0].url, channel, prefix, author?.did, type])}`;
-    mirror.#options = { channel, prefix, author, type };
-    const database = await mirror.#copy.open(name), tabs = mirror.#tabs = new BroadcastChannel(name);
-    database.onclose = database.onversionchange = () => mirror.close();
-    signal.addEventListener("abort", () => [tabs, database].forEach((one) => one.close()));
-    tabs.onmessage = ({ data }) => mirror.#receive(data);
-    mirror.#broadcast({ hello: true });
-    addEventListener("online", () => mirror.#sync?.wake(), { signal });
-    navigator.locks.request(name, { signal }, () => {
-      mirror.#sync = new Sync(mirror.#copy, gateways, mirror.#options, signal, (message) => {
-        mirror.#broadcast(message);
-        mirror.#show(message);
-      });
-      return mirror.#sync.run();
-    }).catch((error) => signal.aborted || reportError(error));
+  /** `endpoints` are `{url, token, caller}`. */
+  static async open(channel, endpoints, options) {
+    const mirror = new Mirror();
+    await mirror.#open(channel, endpoints, checkOptions(endpoints, options)).catch((error) => {
+      mirror.close();
+      throw error;
+    });
     return mirror;
   }
 
   get status() {
-    const { error, ...link } = this.#link;
-    return { ...link, loaded: Boolean(this.#copy.meta.loaded), queued: this.#writes().length, error: error && new PtwopError(error) };
+    const { meta } = this.#store.copy, writes = this.#writes(), link = this.#link.state;
+    const broken = this.#closed.signal.reason ?? this.#store.error, error = broken ?? link.error ?? this.#importError;
+    const online = link.online && !broken, loaded = Boolean(meta.loaded), queued = writes.filter(isQueued).length;
+    return {
+      online, gateway: link.gateway ?? null, loaded, queued, failed: writes.filter(isFailed).length,
+      synced: Boolean(online && link.current && loaded && !queued && !error), error: error && new PtwopError(error),
+      ...(this.#wanted && { more: Boolean(meta.unlisted) || this.#view.rows().length > this.#wanted }),
+    };
   }
+
+  now() { return this.#store.copy.now(); }
 
   get(key) {
-    const write = this.#pending.get(key), row = this.#row(key);
-    if (!row) return undefined;
-    const { json, author, writer, time_ms, expires_ms } = row;
-    let value;
-    // A list of many entries decodes only the values that are used.
-    return { key, get value() { return value ??= fromJson(json); }, author, writer, time_ms, expires_ms, pending: Boolean(write) };
+    const row = this.#view.row(key);
+    return row && toEntry(row);
   }
 
-  list({ prefix = "" } = {}) {
-    const keys = [...this.#copy.rows.keys(), ...[...this.#pending.keys()].filter((key) => !this.#copy.rows.has(key))];
-    return keys.filter((key) => key.startsWith(prefix)).sort().map((key) => this.get(key)).filter(Boolean);
+  list(selection = {}) { return this.#rows().filter(({ key }) => covers(selection, key)).map(toEntry); }
+
+  // This and `subscribe` are bound, because React calls them as plain functions.
+  snapshot = () => this.#snapshot ??= Object.freeze({
+    entries: this.#entries ??= Object.freeze(this.#rows().map((row) => this.#entryOf.get(row) ?? this.#entryOf.set(row, toEntry(row)).get(row))),
+    status: this.status,
+    failed: this.#writes().filter(isFailed).map(toWrite),
+  });
+
+  subscribe = (subscriber) => {
+    this.#store.refresh();  // Delivers the stored reports.
+    return this.#listeners.subscribe(subscriber);
+  };
+
+  async more(count = this.#options.limit) {
+    if (!this.#wanted || !isTime(count)) throw new TypeError("more() needs a mirror with a `limit`, and a positive integer or no argument.");
+    const { copy } = this.#store, shown = this.#wanted, wanted = this.#wanted += count;
+    this.#link.ping();
+    this.#update(new Set(this.#rows().slice(shown).map(({ key }) => key)));
+    await this.#listeners.until(() => copy.meta.loaded && (!copy.meta.unlisted || countLive(copy.rows.values()) >= wanted));
   }
 
-  async put(key, value, { ttl_ms } = {}) {
+  async count(paths, { exact, limit } = {}) {
+    if (!Array.isArray(paths)) throw new TypeError("count() takes an array of paths.");
+    const isCurrent = ({ url }) => url === this.#link.state.gateway;
+    let failure;
+    for (const gateway of [...this.#gateways].sort((a, b) => isCurrent(b) - isCurrent(a))) {
+      try {
+        await gateway.describe();
+        gateway.requirePaths();
+        const counts = [];
+        for (let at = 0; at < paths.length; at += COUNTS_PER_CALL)
+          counts.push(...(await gateway.call("owned.count", { paths: paths.slice(at, at + COUNTS_PER_CALL), exact, limit })).counts);
+        return counts;
+      } catch (error) {
+        gateway.forget();
+        failure ??= error;
+      }
+    }
+    throw failure;
+  }
+
+  async put(key, value, { ttl_ms, private: encrypted } = {}) {
     if (ttl_ms !== undefined && !isTime(ttl_ms)) throw new TypeError("Nothing was queued: ttl_ms must be a positive integer.");
+    if (encrypted && !this.#options.author) throw new TypeError("Nothing was queued: a private value needs an `author`.");
     const json = toJsonAt(value, ["value"], {});
     fingerprint(json);  // Refuses invalid links.
-    return this.#enqueue({ key, json, ttl_ms });
+    await this.#enqueue({ key: this.#checkKey(key), json, ttl_ms, private: Boolean(encrypted) });
   }
 
-  async delete(key) { return this.#enqueue({ key }); }
+  async delete(key) { await this.#enqueue({ key: this.#checkKey(key) }); }
 
-  subscribe(subscriber) {
-    const own = (event) => subscriber(event);
-    this.#subscribers.add(own);
-    this.#copy.read(({ reports }) => resultOf(reports.getAll())).then((events) => this.#show({ events }), () => {});
-    return () => void this.#subscribers.delete(own);
+  writes() { return this.#writes().filter(({ state }) => state !== "sent").map(toWrite); }
+
+  async retry(id) {
+    const failed = this.#writes().find((write) => write.request === id && isFailed(write));
+    return Boolean(failed) && this.#enqueue({ key: failed.key, json: failed.json, ttl_ms: failed.ttl_ms, private: failed.private }, failed);
+  }
+
+  async discard(id) {
+    const write = this.#writes().find(({ request }) => request === id);
+    return Boolean(write) && this.#store.publish((stores) => discard(stores, write), "strict");
   }
 
   async flush() {
-    const requests = new Set(this.#writes().map(({ request }) => request));
-    return this.#until(() => !this.#writes().some(({ request }) => requests.has(request)));
+    const store = this.#store, untilNone = (test) => {
+      const last = store.writes.at(-1)?.id ?? Infinity;
+      return this.#listeners.until(() => !store.error && !store.writes.some((write) => covers(this.#options, write.key) && test(write, last)));
+    };
+    await Promise.allSettled(this.#unsaved.values());
+    await this.#listeners.until(() => !store.error);
+    await untilNone((write, last) => isQueued(write) && (write.first ?? write.id) <= last);
+    // The copy then shows the outcomes. Only a conflict has to wait for the first sync.
+    await untilNone(({ id, state }, last) => id <= last && !(id <= store.copy.meta.synced)
+      && (state === "conflict" || (state === "sent" && store.copy.meta.loaded)));
   }
 
-  loaded() { return this.#until(() => this.#copy.meta.loaded); }
+  loaded() { return this.#listeners.until(() => this.#store.copy.meta.loaded); }
 
-  close() {
-    if (this.#sync) this.#broadcast({ status: { ...this.#link, online: false } });
-    this.#closed.abort(new Error("The mirror is closed. Queued writes are sent when it is opened again."));
-    this.#subscribers.clear();
-    clearTimeout(this.#expiry.timer);
-    for (const check of this.#waiters) check();
+  close() { this.#stop(mirrorError("closed", "The mirror is closed. Queued writes are sent when it is opened again.")); }
+
+  async #open(channel, endpoints, options) {
+    const isAddress = ADDRESS.test(channel), identity = [isAddress ? "" : endpoints[0].url, channel, options.author?.did];
+    const name = `ptwop mirrors ${JSON.stringify(identity)}`, { signal } = this.#closed;
+    const store = this.#store = new Store(name, options, {
+      refresh: (keys) => this.#update(keys),
+      commit: () => this.#link?.post(),
+      deleted: () => this.#stop(mirrorError("closed", "A script has deleted the mirror's database. Open the mirror again."), true),
+    });
+    [this.#options, this.#wanted, this.#view] = [options, options.limit, new View(store.copy, options, () => this.#update())];
+    // Tabs with different tokens sync separately, so that none depends on another's permissions.
+    const access = subtle().digest("SHA-256", utf8(JSON.stringify(endpoints.map(({ url, token }) => [url, token]))));
+    await store.refresh();
+    if (store.error) throw store.error;
+    await importLegacy(store, identity, options, signal, (error) => { this.#importError = storageError(error); });
+    const { meta } = store.copy, described = { name: channel, address: isAddress ? channel : meta.address, type: options.type ?? meta.type };
+    const gateways = (until) => endpoints.map((endpoint) => new Gateway(endpoint, described, until));
+    this.#gateways = gateways(signal);
+    this.#link = new TabLink(name, store.copy.name + toBase64(new Uint8Array(await access)), {
+      sync: (term, notify) => new Sync(store, gateways(term), options, term, notify),
+      wanted: () => this.#wanted,
+      refresh: () => store.refresh(),
+      update: (events) => this.#update(new Set(), events),
+    });
+    signal.throwIfAborted();
+    this.#update();
   }
 
-  /** The row that readers see for `key`, if any. */
-  #row(key) {
-    const write = this.#pending.get(key), { author } = this.#options;
-    const time_ms = write && write.made_ms + (this.#copy.meta.offset_ms ?? 0);
-    const row = write ? { json: write.json, author: author?.did, time_ms, expires_ms: author && write.ttl_ms && time_ms + write.ttl_ms } : this.#copy.rows.get(key);
-    return row?.json === undefined || row.expires_ms <= this.#copy.now() ? undefined : row;
+  #stop(reason, notify) {
+    this.#closed.abort(reason);
+    for (const part of [this.#link, this.#store, this.#view]) part?.close();
+    this.#snapshot = null;
+    if (notify && this.#link) this.#listeners.emit({ type: "status", status: this.status });
+    this.#listeners.close(reason);
   }
+
+  #rows() { return this.#view.rows().slice(0, this.#wanted); }
 
   #writes() {
-    const saved = new Set(this.#unsaved.size ? this.#copy.queue.map(({ request }) => request) : []);
-    return [...this.#copy.queue, ...[...this.#unsaved].filter(({ request }) => !saved.has(request))];
+    const { writes } = this.#store, saved = new Set(this.#unsaved.size ? writes.map(({ request }) => request) : []);
+    return [...writes, ...[...this.#unsaved.keys()].filter(({ request }) => !saved.has(request))];
   }
 
-  async #enqueue(write) {
-    const copy = this.#copy, { prefix, author, type = copy.meta.type } = this.#options, { key } = write;
-    this.#closed.signal.throwIfAborted();
+  #checkKey(key) {
+    const { prefix, path = "", author, type = this.#store.copy.meta.type } = this.#options;
     if (type === "owned" ? !author : type && !WRITABLE.includes(type))
       throw new TypeError("Nothing was queued: a mirror writes to kv and doc channels, and with an `author` to owned channels.");
-    for (const start of [prefix, author?.prefix ?? ""])
-      if (!isKey(toJson(key)) || !key.startsWith(start)) throw new TypeError(`Nothing was queued: the key must start with "${start}" and have 1 to 1024 bytes.`);
-    Object.assign(write, { request: crypto.randomUUID(), made_ms: Date.now() },
-                  author ? { seen_ms: copy.rows.get(key)?.time_ms ?? 0 } : { base: fingerprint(this.#row(key)?.json) });
-    this.#unsaved.add(write);
-    const saved = copy.write(async ({ own, queue }) => {
-      if (author) write.seen_ms = Math.max(write.seen_ms, (await resultOf(own.get(key)))?.time_ms ?? 0);
-      queue.add(write);
+    for (const start of [prefix, author ? author.prefix + path : ""])
+      if (!isKey(toJson(key)) || !key.startsWith(start))
+        throw new TypeError(`Nothing was queued: the key must start with "${start}" and have 1 to 1024 bytes.`);
+    return key;
+  }
+
+  /** Queues `write` in place of the write `failed`, if one is given and still there. Resolves with whether it did. */
+  async #enqueue(write, failed) {
+    this.#closed.signal.throwIfAborted();
+    const { copy } = this.#store, { key } = write, shown = this.#view.latest(key);
+    Object.assign(write, copy.stamp(), { state: "queued", request: crypto.randomUUID(), after: shown?.write?.request });
+    if (this.#options.author) {
+      write.seen_ms = shown?.write?.seen_ms ?? shown?.time_ms ?? 0;
+      write.floor_ms = Math.max(copy.rows.get(key)?.time_ms ?? 0, failed?.floor_ms ?? 0);
+    } else write.base = covers(this.#options, key) ? fingerprint(this.#view.row(key)?.json) : failed.base;
+    const saved = this.#store.publish(async (stores) => {
+      if (failed && !await discard(stores, failed)) return false;
+      await enqueue(stores, write);
+      return true;
     }, "strict");
-    this.#update(new Set());
+    this.#unsaved.set(write, saved);
+    this.#update();
     try {
-      await saved;
-      this.#broadcast({ queued: true });
-      this.#sync?.wake();
-      if (!this.#closed.signal.aborted) await copy.refresh();
+      return await saved;
     } finally {
       this.#unsaved.delete(write);
-      this.#update(new Set());
+      this.#update();
     }
   }
 
-  #broadcast(message) {
-    if (!this.#closed.signal.aborted) this.#tabs.postMessage(message);
-  }
-
-  async #receive(message) {
-    if (message.hello && this.#sync) this.#broadcast({ status: this.#link });
-    if (message.queued) this.#sync?.wake();
-    await this.#copy.refresh().catch(() => {});  // The next message reads the same commits.
-    this.#show(message);
-  }
-
-  /** Takes over a status, and delivers events. A stored report is deleted once a subscriber has it. */
-  #show({ status = this.#link, events = [] }) {
-    this.#link = status;
-    for (const { id, json, error, ...event } of events) {
-      if (!this.#subscribers.size || this.#reported.has(id)) continue;
-      this.#emit({ ...event, ...(error && { error: new PtwopError(error) }), ...(id && (json === undefined ? { deleted: true } : { value: fromJson(json) })) });
-      if (!id) continue;
-      this.#reported.add(id);
-      this.#copy.write(({ reports }) => reports.delete(id)).catch(() => {});  // Then it is reported again.
-    }
-    this.#update(new Set());
-  }
-
-  /** Notifies subscribers of the changed rows `keys`, and of changes in the queue, the expiries and the status. */
-  #update(keys) {
+  /** Notifies the app of the changed rows `keys`, of `events`, and of whatever else has changed. */
+  #update(keys = new Set(), events = []) {
     if (this.#closed.signal.aborted) return;
-    const before = this.#pending;
-    this.#pending = new Map(this.#writes().map((write) => [write.key, write]));
-    for (const key of [...before.keys(), ...this.#pending.keys()]) if (before.get(key)?.request !== this.#pending.get(key)?.request) keys.add(key);
-    this.#watchExpiry(keys);
-    if (keys.size) this.#emit({ type: "change", keys: [...keys] });
-    const { status } = this, text = JSON.stringify({ ...status, error: status.error?.message });
-    if (text !== this.#lastStatus) {
-      this.#lastStatus = text;
-      this.#emit({ type: "status", status });
-    }
-    // One turn later, so that the outcomes of settled writes are delivered first.
-    if (this.#waiters.size) setTimeout(() => this.#waiters.forEach((check) => check()));
+    const { writes } = this.#store;
+    this.#view.update(this.#writes(), keys);
+    if (!this.#link) return;
+    const added = writes.filter((write) => !this.#known.has(write) && this.#known.add(write));
+    const settled = added.some((write) => !isQueued(write) && covers(this.#options, write.key));
+    const { status } = this, text = JSON.stringify([status, status.error?.message, writes.findLast(isFailed)?.id]);
+    const changed = text !== this.#lastStatus;
+    this.#lastStatus = text;
+    if (added.length || changed) this.#link.sync?.wake({ feed: settled });
+    if (keys.size) this.#entries = null;
+    if (keys.size || changed) this.#snapshot = null;
+    if (keys.size) this.#listeners.emit({ type: "change", keys: [...keys] });
+    if (changed) this.#listeners.emit({ type: "status", status: this.status });
+    this.#deliver(events);
+    this.#listeners.check();
   }
 
-  /** Adds the keys that have expired since the last check to `keys`, and sets a timer for the next expiry. */
-  #watchExpiry(keys) {
-    const expiry = this.#expiry, now = this.#copy.now(), due = expiry.next_ms <= now;
-    if (due) expiry.next_ms = Infinity;
-    for (const key of due ? [...expiry.keys, ...keys] : keys) {
-      const expires_ms = this.#row(key)?.expires_ms;
-      if (expires_ms) {
-        expiry.keys.add(key);
-        expiry.next_ms = Math.min(expiry.next_ms, expires_ms);
-      } else if (expiry.keys.delete(key)) keys.add(key);
-    }
-    clearTimeout(expiry.timer);
-    if (expiry.keys.size) expiry.timer = setTimeout(() => this.#update(new Set()), Math.min(expiry.next_ms - now, EXPIRY_CHECK_MAX_MS));
-  }
-
-  #emit(event) {
-    for (const subscriber of [...this.#subscribers]) {
-      try {
-        subscriber(event);
-      } catch (error) {
-        reportError(error);
+  /** Emits `events` and the stored reports. A report is passed to the other tabs and deleted once a subscriber has it. */
+  #deliver(events) {
+    const { copy, reports } = this.#store;
+    for (const event of [...reports.filter(({ synced = 0 }) => synced <= (copy.meta.synced ?? 0)), ...events]) {
+      const { id, request, type, key, row } = event;
+      if (!this.#listeners.any || this.#reported.has(request) || !covers(this.#options, key)) continue;
+      if (request) this.#reported.add(request);
+      if (reports.includes(event)) {
+        this.#link.post({ events: [event] });
+        this.#store.write((stores) => stores.reports.delete(id)).catch(() => {});  // Then it is reported again.
       }
+      this.#listeners.emit(request ? { type, key, ...contentOf(event), ...(row && { replaced: toEntry(row) }) }
+        : { ...event, error: new PtwopError(event.error) });
     }
-  }
-
-  #until(condition) {
-    return new Promise((resolve, reject) => {
-      const { signal } = this.#closed, check = () => {
-        if (condition()) resolve();
-        else if (signal.aborted) reject(signal.reason);
-        else return;
-        this.#waiters.delete(check);
-      };
-      this.#waiters.add(check);
-      check();
-    });
   }
 }

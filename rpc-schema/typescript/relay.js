@@ -1,66 +1,62 @@
-// Signs a mirror's queued writes to an `owned` channel, and finds a gateway that takes each record.
-import { isRefusal } from "./errors.js";
-import { isTime } from "./record.js";
+// Signs a queued write to an `owned` channel, and relays it to one gateway. Such a write has these fields:
+//
+// floor_ms  It must be signed later than this.
+// seen_ms   The time of the latest record that the app knows for the key.
+// signed    The times with which it, and the writes that it replaced, were signed.
+// record, time_ms, expires_ms   Stored before they are sent, so that a retry is a duplicate.
+import { believedTime, madeAt, OFFSET_MAX_MS, SKEW_MAX_MS } from "./clock.js";
+import { fingerprint } from "./conditional.js";
+import { amend, report } from "./outbox.js";
+import { readChange } from "./rows.js";
 
-export const SKEW_MAX_MS = 300_000;  // How far a signed time may be ahead of a daemon.
-// A gateway's clock is believed only this far ahead, so that it cannot collect postdated records.
-export const OFFSET_MAX_MS = 86_400_000;
-const RATE_PATIENCE_MS = 10_000;  // A shorter wait is not worth reloading from another gateway.
+const ATTEMPTS_MAX = 4;
 
-/** How long to wait after `error`, which was the last of `failures` in a row. */
-export const backoff = (error, failures) =>
-  Math.min(Math.max(Number(error.data?.retry_ms) || Math.min(125 * 2 ** failures, 15_000) * (1 + Math.random()), 100), 3_600_000);
-
-/** Signs `write` with the time at which it was made, by the gateway's clock, and stores the record with it. */
-export async function sign(copy, author, write) {
-  const { address, offset_ms } = copy.meta, made = Math.min(write.made_ms, Date.now());
-  const time_ms = Math.max(made + Math.min(offset_ms, OFFSET_MAX_MS), write.seen_ms + 1);
-  const expires_ms = write.ttl_ms && Math.min(made + offset_ms + write.ttl_ms, Number.MAX_SAFE_INTEGER);
-  const record = await (write.json === undefined ? author.signDeletion(address, write.key, { time_ms })
-    : author.sign(address, write.key, write.json, { time_ms, expires_ms }));
-  Object.assign(write, { record, time_ms, expires_ms });
-  await copy.write(({ queue }) => queue.put(write));
+async function sign(gateway, write, author) {
+  await gateway.describe();
+  const { address } = gateway.channel, { key, json, ttl_ms, signed = [] } = write, now_ms = gateway.now();
+  const made_ms = madeAt(write, now_ms), believed_ms = Math.min(made_ms, Date.now() + OFFSET_MAX_MS);
+  // No gateway has accepted a record from beyond the skew.
+  const earlier = [write.floor_ms, ...signed.filter((ms) => ms <= now_ms + SKEW_MAX_MS)];
+  const time_ms = Math.max(believed_ms, Math.max(...earlier) + 1);
+  const expires_ms = ttl_ms && Math.min(made_ms + ttl_ms, Number.MAX_SAFE_INTEGER);
+  const record = await (json === undefined ? author.signDeletion(address, key, { time_ms })
+    : author.sign(address, key, write.private ? await author.encrypt(address, key, json) : json, { time_ms, expires_ms }));
+  return { record, time_ms, expires_ms, signed: [...new Set([...signed, time_ms])], backdated: believed_ms < made_ms };
 }
 
-/**
- * Offers a record to `gateways` in turn, of which the first is the current one. Resolves with
- * `{gateway, status, time_ms}`, with `{error}` if the refusal is final, or with `{retry_at, cause}`.
- */
-export async function relay(copy, gateways, record, signal) {
-  let refusal, cause, retry_at = Infinity;
-  for (const gateway of gateways) {
-    if (!(gateway.wait?.until > performance.now())) {
-      try {
-        const { status, time_ms } = await gateway.caller.callOnce("owned.relay", { channel: copy.meta.address, record }, signal);
-        gateway.wait = null;
-        return { gateway, status, time_ms };
-      } catch (error) {
-        signal.throwIfAborted();
-        if (error.kind === "blocked") return { error };
-        if (isRefusal(error)) {
-          refusal ??= error;
-          continue;
-        }
-        const { since = performance.now(), failures = 0 } = gateway.wait ?? {};
-        gateway.wait = { error, since, failures: failures + 1, until: performance.now() + backoff(error, failures) };
-      }
-    }
-    const { error, since, until } = gateway.wait;
-    cause ??= error;
-    retry_at = Math.min(retry_at, until);
-    if (gateway === gateways[0] && error.kind === "rate_limited" && until - since < RATE_PATIENCE_MS) break;
-  }
-  return cause ? { retry_at, cause } : { error: refusal };
+/** Relays the record, unless it would replace a value whose time is not `seen_ms`. */
+async function relay(gateway, { key, record, time_ms }, seen_ms) {
+  if (gateway.has("seen_ms")) return gateway.call("owned.relay", { record, seen_ms });
+  const { changes: [shown] } = await gateway.call("channel.changes", { prefix: key, limit: 1, records: true });
+  const unseen = shown?.key === key && !shown.deleted && shown.time_ms !== seen_ms && shown.time_ms < time_ms;
+  return unseen ? { ...shown, status: "unseen" } : gateway.call("owned.relay", { record });
 }
 
-/** Signs `write` if necessary, and relays it. A record that is ahead of the gateway's clock is signed again. */
-export async function sendSigned(copy, author, gateways, write, signal) {
-  if (!write.record || write.time_ms > copy.now() + SKEW_MAX_MS) await sign(copy, author, write);
-  const outcome = await relay(copy, gateways, write.record, signal), error = gateways[0].wait?.error;
-  if (outcome.cause && error?.kind === "future_time" && isTime(error.data.now_ms) && !error.applied) {
-    error.applied = true;
-    await copy.write(({ meta }) => meta.put({ ...copy.meta, offset_ms: error.data.now_ms - Date.now() }, 0));
-    await copy.refresh();
+/** Resolves with the outcome for `settle`, or with nothing if the write has left the queue. Updates `write`. */
+export async function sendSigned(store, gateway, write, author) {
+  const { key, json } = write, corrected = write.backdated && gateway.now() <= Date.now() + OFFSET_MAX_MS;
+  if (!write.record || corrected || write.time_ms > gateway.now() + SKEW_MAX_MS) {
+    const fields = await sign(gateway, write, author);
+    const stored = await store.write((stores) => amend(stores, write, ({ record }) => record === write.record && fields));
+    if (!stored) return undefined;
+    Object.assign(write, stored);
   }
-  return outcome;
+  for (let attempt = 0, { seen_ms } = write; attempt < ATTEMPTS_MAX; attempt++) {
+    const { status, time_ms, record } = await relay(gateway, write, seen_ms);
+    if (status === "stored" || status === "duplicate") return { state: "sent", seen_ms: write.time_ms };
+    if (status === "superseded") return { state: "conflict", floor_ms: believedTime(time_ms, gateway.now()) };
+    const { row, error } = await readChange(gateway, author, { key, record });
+    if (!row) throw error;
+    seen_ms = row.time_ms;
+    if (write.signed.includes(seen_ms) || row.json === undefined || fingerprint(row.json) === fingerprint(json)) continue;
+    // The report is stored first, because the gateway shows the record no more once it is replaced.
+    const queued = await store.publish(async (stores) => {
+      let isNew;
+      const stored = await amend(stores, write, (one) => (isNew = seen_ms > one.seen_ms) && { seen_ms });
+      if (isNew) await report(stores, { type: "replaced", key, json, row });
+      return stored;
+    }, "strict");
+    if (!queued) return undefined;
+  }
+  throw new Error(`Another device keeps changing ${key}. The write stays queued.`);
 }

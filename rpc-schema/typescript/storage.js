@@ -1,15 +1,29 @@
 // IndexedDB with promises.
+import { mirrorError } from "./errors.js";
+
+/** Explains an error of IndexedDB, whose own message can be empty. Keeps its `name`. */
+export function storageError(cause) {
+  const { name, message, kind } = cause;
+  if (kind) return cause;
+  return Object.assign(name === "QuotaExceededError"
+    ? mirrorError("storage_full", "The browser's storage for this site is full: nothing was stored. Free some space.")
+    : mirrorError("storage_failed", `The browser's storage failed (${message || name}): nothing was stored.`), { name, cause });
+}
 
 export const resultOf = (request) => new Promise((resolve, reject) => {
   request.onsuccess = () => resolve(request.result);
   request.onerror = () => reject(request.error);
 });
 
-/** Opens or creates a database. `stores` maps each store's name to its options, and to a field to `index`. */
+/**
+ * Opens or creates a database. `stores` maps each store's name to its options, and to a field to `index`.
+ * Without `stores`, a missing database is an AbortError.
+ */
 export async function openDatabase(name, stores) {
   if (!globalThis.indexedDB) throw new TypeError("IndexedDB is missing: mirrors and stored authors need a browser.");
   const request = indexedDB.open(name, 1);
   request.onupgradeneeded = () => {
+    if (!stores) return request.transaction.abort();
     for (const [storeName, { index, ...options }] of Object.entries(stores)) {
       const store = request.result.createObjectStore(storeName, options);
       if (index) store.createIndex(index, index);
@@ -18,14 +32,38 @@ export async function openDatabase(name, stores) {
   return resultOf(request);
 }
 
-/** Runs `work(stores)` in one transaction, and resolves after the commit. `work` may only await `resultOf`. */
+// A transaction of a frozen tab would block all other tabs. It is aborted, and runs again when the tab resumes.
+const running = new Set();
+let thaw = null;
+globalThis.document?.addEventListener?.("freeze", () => {
+  thaw = new Promise((resolve) => document.addEventListener("resume", () => resolve(thaw = null), { once: true }));
+  running.forEach((postpone) => postpone());
+});
+
+export const isFrozen = () => Boolean(thaw);
+
+/** Returns false if the transaction is already committing or has ended. */
+function abort(transaction) {
+  try {
+    transaction.abort();
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/** Runs `work(stores)` in one transaction, and resolves after the commit. `work` may only await `resultOf`, and may run again. */
 export async function transact(database, mode, work, durability = "default") {
+  if (thaw) await thaw;
   const names = [...database.objectStoreNames], transaction = database.transaction(names, mode, { durability });
-  const committed = new Promise((resolve, reject) => {
-    transaction.oncomplete = resolve;
-    transaction.onabort = () => reject(transaction.error);
-  });
-  const worked = (async () => work(Object.fromEntries(names.map((name) => [name, transaction.objectStore(name)]))))();
-  worked.catch(() => transaction.abort()).catch(() => {});  // A failed request has aborted it already.
-  return (await Promise.all([worked, committed]))[0];
+  const stores = Object.fromEntries(names.map((name) => [name, transaction.objectStore(name)]));
+  let postpone;
+  return new Promise((resolve, reject) => {
+    running.add(postpone = () => abort(transaction) && resolve(transact(database, mode, work, durability)));
+    const worked = (async () => work(stores))();
+    transaction.oncomplete = () => resolve(worked);
+    transaction.onabort = () => reject(transaction.error ?? new DOMException("", "AbortError"));
+    // The requests of an aborted transaction do not name the cause.
+    worked.catch((error) => abort(transaction) && reject(error));
+  }).finally(() => running.delete(postpone));
 }

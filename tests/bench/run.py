@@ -307,6 +307,10 @@ class Bench:
         first, whole = mirror.start_ms(self.fresh("mirror"), count, self.rounds)
         self.table.add(f"a mirror's start with {count:,} records: first read; all values", f"{first:.0f} ms; {whole:.0f} ms", "", "",
                        f"≤ {mirror.GOAL_MS} ms", first <= mirror.GOAL_MS)
+        count = timeline.RECORDS // self.scale
+        visit, update = timeline.traffic(self.fresh("timeline"), count)
+        self.table.add(f"traffic for the 20 newest posts of {count:,} records, with like counts; for a new post",
+                       f"{visit / 1000:.1f} KB; {update / 1000:.1f} KB", "", "", f"≤ {timeline.GOAL_BYTES // 1000} KB", visit <= timeline.GOAL_BYTES)
 
     def bulk(self):
         sizes = (bulk.ROWS // self.scale // 10, bulk.ROWS // self.scale)

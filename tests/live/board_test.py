@@ -238,13 +238,16 @@ class Board(fixtures.FolderCase):
         self.both_show("hello")
         bob.type("#text", "spam 3")
         bob.click("Post")
-        bob.until("/blocked/i.test(document.querySelector('#error').textContent)")
-        self.assertEqual(bob.run("document.querySelector('#text').value"), "spam 3")
+        bob.until("/blocked/i.test(document.querySelector('#reason').textContent)")
         for visitor in (ada, bob):
             visitor.reload()
         self.both_show("hello")
         self.a.call("owned.unblock", channel="board", author=bob.did)
         ada.shows("spam 2", "hello")
+        bob.shows("spam 2", "hello")
+        bob.shows("spam 3", selector="#draft")
+        bob.click("Try again")
+        ada.shows("spam 3", "spam 2", "hello")
 
     def test_markup_stays_text(self):
         ada, bob = self.ada, self.bob
@@ -271,19 +274,18 @@ class Board(fixtures.FolderCase):
         bob.client("""
             const junk = [null, 7, 2n ** 62n, "text", [], new Uint8Array(3), new Link(channel.slice(7)), {}, { text: null }, { text: " " },
                           { text: { toString: 1, slice: 1 } }, { text: ["a"] }, JSON.parse('{"__proto__": {"text": "inherited"}}')];
-            for (const [i, value] of junk.entries()) await put(`${me.prefix}posts/${i}`, value);
+            for (const [i, value] of junk.entries()) await put(`${me.prefix}posts/${Date.now()}-${i}`, value);
             for (const rest of ["", "__proto__", "posts", "x/posts/1"]) await put(me.prefix + rest, { text: "not a post" });
-            await put(`${me.prefix}name`, { trim: 1, toString: 1 });
-            for (const [i, posted_ms] of [9e15, 2n ** 62n, -1e300, "9", { valueOf: 1 }].entries())
-              await put(`${me.prefix}posts/"><b>${i}`, { text: "odd time", posted_ms });
-            await put(`${me.prefix}posts/wide`, { text: "W".repeat(2000) });
-            await put(`${me.prefix}posts/tall`, { text: "a\\n".repeat(1000) });""")
+            for (const id of ['"><b>', "zzz", "9".repeat(30), ...Array(25).keys()]) await put(`${me.prefix}posts/9999999999999-${id}`, { text: "on top" });
+            await put(`${me.prefix}posts/${Date.now()}-0name`, { text: "odd name", name: { trim: 1, toString: 1 } });
+            await put(`${me.prefix}posts/${Date.now()}-1wide`, { text: "W".repeat(2000) });
+            await put(`${me.prefix}posts/${Date.now()}-2tall`, { text: "a\\n".repeat(1000) });""")
         ada.post("newest")
-        expected = ["newest", "a\n" * 500, "W" * 1000, *["odd time"] * 5]
-        self.both_show(*expected)
+        expected = ["newest", "a\n" * 500, "W" * 1000, "odd name"]
+        ada.shows(*expected)
         ada.reload()
         ada.shows(*expected)
-        self.assertEqual(ada.all("#posts .name"), ["Ada", *["Anonymous"] * 7])
+        self.assertEqual(ada.all("#posts .name"), ["Ada", *["Anonymous"] * 3])
         self.assertEqual(ada.all("#error, #notice") + ada.seen, ["", ""])
         ada.size(360, 740)
         self.assertLessEqual(ada.run("document.documentElement.scrollWidth"), 360)
@@ -292,12 +294,27 @@ class Board(fixtures.FolderCase):
     def test_older_posts_are_shown_on_request(self):
         prefix = f"~{fixtures.identity(self.a)}/posts/"
         self.a.pipeline(
-            [("kv.put", {"channel": "board", "key": f"{prefix}{n}", "value": {"text": str(n), "posted_ms": n}}) for n in range(1, 61)]
+            [("kv.put", {"channel": "board", "key": f"{prefix}{n:013}-x", "value": {"text": str(n)}}) for n in range(1, 51)]
         )
-        self.ada.shows(*map(str, range(60, 10, -1)))
-        self.ada.click("Show older posts")
-        self.ada.shows(*map(str, range(60, 0, -1)))
-        self.assertNotIn("Show older posts", self.ada.text())
+        # Ada has followed the posts as they came. A new visitor loads one page at a time.
+        for visitor in (self.ada, Visitor(self, "Cyd", self.ada.run("location.href"))):
+            for oldest in (30, 10):
+                visitor.shows(*map(str, range(50, oldest, -1)))
+                visitor.click("Show older posts")
+            visitor.shows(*map(str, range(50, 0, -1)))
+            self.assertNotIn("Show older posts", visitor.text())
+
+    def test_likes_are_counted(self):
+        self.ada.post("one")
+        self.ada.post("two")
+        self.both_show("two", "one")
+        for visitor in (self.ada, self.bob):
+            visitor.press("like", "one")
+        self.both_show("Like 0", "Like 2", selector="#posts .like")
+        self.bob.reload()
+        self.bob.shows("Like 2", selector="[aria-pressed=true]")
+        self.bob.press("like", "one")
+        self.bob.shows("Like 0", "Like 1", selector="#posts .like")
 
 
 class Demo(fixtures.FolderCase):

@@ -16,7 +16,7 @@ from daemon import REPO, Daemon
 from kubo_nodes import free_port
 
 TYPESCRIPT = "typescript@5.9.3"
-TOOLS = ("esbuild@0.28.2", TYPESCRIPT, "vite@5.4.21")  # They all run on Node 18.
+TOOLS = ("esbuild@0.28.2", TYPESCRIPT, "vite@5.4.21", "react@19.3.1", "react-dom@19.3.1")  # They all run on Node 18.
 APP = """
 import { Client } from "ptwop";
 
@@ -57,6 +57,32 @@ export const authors: Array<string | undefined> = board.list({ prefix: "~" }).ma
 export const stop: () => void = board.subscribe((event) => event.type === "rejected" && console.log(event.error.kind));
 // @ts-expect-error Only some events have a key.
 board.subscribe((event) => event.key);
+
+const timeline = await db.mirror("board", { path: "posts/", reverse: true, limit: 20, author: me });
+await timeline.put(me.prefix, await me.decrypt("", "", await me.encrypt("", "", 1)), { private: true });
+if (timeline.status.more) await timeline.more();
+export const total: number = (await timeline.count(["likes/1"], { exact: true }))[0].count + timeline.status.failed;
+for (const { id, state } of timeline.snapshot().failed) await (state === "conflict" ? timeline.retry(id) : timeline.discard(id));
+timeline.subscribe((event) => event.type === "replaced" && console.log(event.replaced.value));
+"""
+REACT = """
+import { Client } from "ptwop";
+import { createElement as h, memo, useSyncExternalStore } from "react";
+import { createRoot } from "react-dom/client";
+
+Object.assign(globalThis, { rendered: [], complaints: [] });
+console.error = (...words) => complaints.push(words.join());
+const Item = memo(({ entry }) => (rendered.push(entry.value), `${entry.value} `));
+
+function List({ mirror }) {
+  const { entries, status } = useSyncExternalStore(mirror.subscribe, mirror.snapshot);
+  return [entries.map((entry) => h(Item, { key: entry.key, entry })), status.synced ? "synced" : "waiting"];
+}
+
+globalThis.start = async (url, token) => {
+  globalThis.mirror = await new Client(url, { token }).mirror("notes", { prefix: "react/" });
+  createRoot(document.body.appendChild(document.createElement("p"))).render(h(List, { mirror }));
+};
 """
 
 
@@ -74,7 +100,7 @@ class Bundles(unittest.TestCase):
         cls.folder = fixtures.temporary_folder(stack)
         cls.app = cls.folder / "app"
         cls.app.mkdir()
-        for name, text in {"package.json": '{"type": "module"}', "app.js": APP, "typed.ts": TYPED}.items():
+        for name, text in {"package.json": '{"type": "module"}', "app.js": APP, "typed.ts": TYPED, "list.js": REACT}.items():
             (cls.app / name).write_text(text)
         packed = cls.command("npm", "pack", "--silent", REPO / "rpc-schema/typescript").strip()
         cls.command("npm", "install", "--no-audit", "--no-fund", "--ignore-scripts", f"./{packed}", *TOOLS)
@@ -122,14 +148,27 @@ class Bundles(unittest.TestCase):
         self.write_page("plain.html", "app.js", '<script type="importmap">{"imports": {"ptwop": "./node_modules/ptwop/index.js"}}</script>')
         self.check_in_browser("plain.html")
 
+    def test_react_renders_snapshots(self):
+        self.tool("esbuild", "list.js", "--bundle", "--outfile=react.js")
+        self.write_page("react.html", "react.js")
+        self.daemon.call("kv.put", channel="notes", key="react/1", value="one")
+        self.browser.open(f"{self.origin}/react.html")
+        self.browser.wait("!!globalThis.start")
+        self.browser.run(f"start({self.url!r}, {self.token!r})")
+        self.browser.wait("document.body.innerText === 'one synced'")
+        self.browser.run("mirror.put('react/2', 'two')")
+        self.daemon.call("kv.put", channel="notes", key="react/3", value="three")
+        self.browser.wait("document.body.innerText === 'one two three synced'")
+        self.assertEqual(self.browser.run("[rendered.filter((value) => value === 'one').length, complaints]"), [1, []])
+
     def test_a_bundle_for_node(self):
         self.tool("esbuild", "app.js", "--bundle", "--platform=node", "--outfile=server.cjs")
         script = "require('./server.cjs').use(process.argv[1]).then((seen) => console.log(JSON.stringify(seen)))"
         self.assertEqual(json.loads(self.command("node", "-e", script, self.daemon.socket_path)), EXPECTED)
 
-    def test_the_whole_client_is_under_20_kb(self):
+    def test_the_whole_client_is_under_25_kb(self):
         self.tool("esbuild", "node_modules/ptwop/index.js", "--bundle", "--format=esm", "--minify", "--outfile=whole.js")
-        self.assertLess(len(gzip.compress((self.app / "whole.js").read_bytes())), 20_000)
+        self.assertLess(len(gzip.compress((self.app / "whole.js").read_bytes())), 25_000)
 
     def test_types(self):
         self.tool("tsc", "--noEmit", "--strict", "--target", "es2022", "--module", "nodenext", "typed.ts")

@@ -30,6 +30,15 @@ EDITS = {
         r'with self.assertRaisesRegex\(dbapi.DataError, "pages"\):': "if True:",
     },
     ("77dcc7f", "dbapi_test.py"): NO_OUTCOME,
+    ("77dcc7f", "mirror_test.py"): {
+        # `status` has more fields.
+        '"queued": 0, "loaded": True': '"queued": 0, "loaded": True, "failed": 0, "synced": True',
+        # Only a key's last write is kept and sent.
+        r'len\(self.a.sent\("owned.relay"\)\)\), \(\{None\}, 4\)': "), ({None},)",
+        r'"a": 2\}, 2\]': '"a": 2}, 1]',
+        r'length === 4(.*?)\["changed", \{"n": 1\}\], ': r"length === 3\1",
+    },
+    ("77dcc7f", "bundle_test.py"): {"20_000": "25_000"},  # The mirror has grown.
     # This release refused input that 9542e76 accepted, and that is accepted again.
     ("77dcc7f", "typed_test.py"): {
         r'\(\{1: "a"\}.*?has the key None"\), ': "",
@@ -148,6 +157,8 @@ class Releases(fixtures.FolderCase):
         text = (old / "index.d.ts").read_text()
         # A deliberate difference: Value has grown since 9542e76.
         text = text.replace("type Value =", "type Value = bigint | ArrayBuffer |")
+        # Another one: mirrors have a new event.
+        text = text.replace("type MirrorEvent =", 'type MirrorEvent = { type: "replaced" }')
         # A client that a program passes as an argument is a current one.
         text = text.replace("| Client>", '| import("../new/index.js").Client>')
         (old / "index.d.ts").write_text(text)

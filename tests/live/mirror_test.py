@@ -162,10 +162,10 @@ class Owned(Case):
         self.do("m.put(p + 'a', 2); m.put(p + 'b', 3); m.delete(p + 'b'); await m.flush()")
         self.assertEqual(self.stored(), {"motd": "hello", "theirs": 1, "a": 2})
         self.assertEqual(self.do("return m.list({ prefix: p }).map(({ value, pending }) => [value, pending])"), [[2, False]])
-        self.assertEqual(self.do("return m.status"), {"online": True, "gateway": self.a.url, "queued": 0, "loaded": True})
+        self.assertEqual(self.do("return m.status"), {"online": True, "gateway": self.a.url, "queued": 0, "loaded": True, "failed": 0, "synced": True})
         self.assertTrue(self.do("return events.some((event) => event.type === 'change' && event.keys.includes('motd'))"))
         self.assertIn("must start with", self.do("return m.put('motd', 1).catch((error) => error.message)"))
-        self.assertEqual((self.a.tokens, len(self.a.sent("owned.relay"))), ({None}, 4))
+        self.assertEqual(self.a.tokens, {None})
 
     def test_offline_writes_survive_a_reload(self):
         self.post("theirs", 1)
@@ -174,7 +174,7 @@ class Owned(Case):
         self.a.down = True
         self.do("await m.put(p + 'a', 1); await m.put(p + 'a', 2)")
         self.open()
-        self.assertEqual(self.do("return [shown(), m.status.queued]"), [{"theirs": 1, "a": 2}, 2])
+        self.assertEqual(self.do("return [shown(), m.status.queued]"), [{"theirs": 1, "a": 2}, 1])
         self.wait("m.status.error && !m.status.online")
         self.come_back()
         self.assertEqual(self.stored(), {"theirs": 1, "a": 2})
@@ -208,7 +208,7 @@ class Owned(Case):
             "page 2": {"changes": [b], "at": "page 3", "more": False, "anew": False},
             "page 3": {"changes": [], "at": "page 3", "more": False, "anew": False},
         }
-        self.a.faults["channel.changes"] = lambda params, forward: {"result": pages.get(params["since"], pages[content["at"]])}
+        self.a.faults["channel.changes"] = lambda params, forward: {"result": pages.get(params.get("since"), pages[content["at"]])}
         self.wait("!m.list().some(({ key }) => key.endsWith('/c'))")
         self.assertEqual(self.do("return [shown(), Math.min(...sizes), m.status.queued]"), [{"a": 1, "b": 1, "mine": 1}, 3, 1])
         self.assertTrue(self.do("return events.findLast(({ type }) => type === 'change').keys.every((key) => key.endsWith('/c'))"))
@@ -245,6 +245,14 @@ class Owned(Case):
         self.open(self.both())
         self.shows({"a": 1})
         self.wait(f"m.status.gateway === '{self.b.url}'")
+
+    def test_an_invalid_position_does_not_lock_the_mirror_out(self):
+        self.a.faults["channel.changes"] = lambda params, forward: {"result": {"changes": [], "at": "?", "more": False, "anew": True}}
+        self.post("a", 1)
+        self.open(self.both())
+        self.do("await m.loaded()")
+        self.a.down = True
+        self.shows({"a": 1})
 
     def test_a_gateway_cannot_substitute_the_channel_or_its_type(self):
         for lie, message in (({"address": VECTORS["address"]}, "another channel"), ({"type": "kv"}, "expects owned")):
@@ -431,9 +439,9 @@ class Kv(Case):
         self.come_back()
         self.assertEqual(self.stored(), {"changed": 9, "deleted": 9, "created": 9})
         self.open()
-        self.wait("reports('conflict').length === 4")
+        self.wait("reports('conflict').length === 3")
         self.assertCountEqual(
-            self.reports("conflict"), [["changed", {"n": 1}], ["changed", {"n": 2}], ["deleted", None], ["created", {"n": 1}]]
+            self.reports("conflict"), [["changed", {"n": 2}], ["deleted", None], ["created", {"n": 1}]]
         )
         self.do("await m.put('changed', { n: 10 }); await m.flush()")
         self.open()
@@ -462,6 +470,12 @@ class Kv(Case):
             self.come_back()
             self.assertEqual((self.stored()["a"], self.reports("conflict")), (9, []))
         self.shows({"a": {"n": 9}})
+
+    def test_keys_expire_offline(self):
+        self.call(f"{self.TYPE}.put", **{"key" if self.TYPE == "kv" else "id": "a"}, value={"n": 1}, ttl_ms=3_600_000)
+        self.go_offline()
+        self.shows({"a": {"n": 1}})
+        self.assertEqual(self.do("const now = Date.now; Date.now = () => now() + 7_200_000; return shown()"), {})
 
     def test_the_stored_log_stays_small(self):
         self.open()
@@ -494,6 +508,11 @@ class Log(Case):
         self.open()
         self.assertEqual(self.do("await m.loaded(); return m.list().map(({ value }) => value)"), ["first"])
         self.assertIn("Nothing was queued", self.do("return m.put('a', 1).catch((error) => error.message)"))
+
+    def test_entries_have_the_order_of_the_log(self):
+        self.daemon.pipeline([("log.add", {"channel": self.address, "value": number}) for number in range(200)])
+        self.open()
+        self.assertEqual(self.do("await m.loaded(); return m.list().map(({ value }) => value)"), list(range(200)))
 
     def test_sql_is_refused(self):
         self.address = self.daemon.call("channel.create", name="sql", type="sql")["address"]

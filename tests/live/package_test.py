@@ -203,5 +203,6 @@ class Package(fixtures.FolderCase):
             subprocess.run([place / "bin/pip", "install", "--quiet", "--no-deps", what], check=True, capture_output=True)
             subprocess.run([place / "bin/python", "-c", "import ptwop.cache, ptwop.django; ptwop.Client"], check=True, cwd=self.folder)
         names = subprocess.run(["tar", "-tf", self.packages["tgz"]], check=True, capture_output=True, text=True).stdout.split()
-        wanted = json.loads((REPO / "rpc-schema/typescript/package.json").read_text())["files"]
+        client = REPO / "rpc-schema/typescript"
+        wanted = [path.name for pattern in json.loads((client / "package.json").read_text())["files"] for path in client.glob(pattern)]
         self.assertLessEqual({f"package/{name}" for name in wanted}, set(names))

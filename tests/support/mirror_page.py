@@ -37,10 +37,10 @@ class Files(http.server.SimpleHTTPRequestHandler):
         pass
 
 
-def serve_client(stack):
+def serve_client(stack, folder=REPO / "rpc-schema/typescript"):
     """Serves the page, and returns its origin."""
     return serve(
-        stack, http.server.ThreadingHTTPServer(("127.0.0.1", 0), functools.partial(Files, directory=REPO / "rpc-schema/typescript"))
+        stack, http.server.ThreadingHTTPServer(("127.0.0.1", 0), functools.partial(Files, directory=folder))
     )
 
 

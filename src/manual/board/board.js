@@ -1,7 +1,7 @@
 // A message board on an `owned` channel. ../start-dapp.md explains it.
 import { Author, Client } from "./ptwop/index.js";
 
-const PAGE_SIZE = 50;
+const PAGE_SIZE = 20, SKIPPED_MAX = 500, RECOUNT_MS = 10_000;
 const $ = (selector, within = document) => within.querySelector(selector);
 const showError = (error) => { $("#error").textContent = error.message; };
 addEventListener("error", showError);
@@ -11,23 +11,29 @@ if (!isSecureContext) throw new Error("Browsers sign only on HTTPS or localhost.
 const { channel, gateways } = document.documentElement.dataset;
 const [first, ...others] = gateways.split(" ");
 const me = await Author.load();
-const board = await new Client(first).mirror(channel, { author: me, gateways: others });
-let shown = PAGE_SIZE, editing = null;
+const open = (selection) => new Client(first).mirror(channel, { author: me, gateways: others, ...selection });
+const timeline = await open({ path: "posts/", reverse: true, limit: PAGE_SIZE });
+const mine = await open({ prefix: me.prefix });
+const notices = await open({ prefix: "notice" });
+const likes = new Map();
+let posts = [], shown = PAGE_SIZE, listed = PAGE_SIZE, editing = null;
 
 // A stranger can store any value under any key of their own, so check the type of all that is read.
 const textOf = (value, length) => (typeof value === "string" ? value.slice(0, length) : "");
-const nameOf = (author) => textOf(board.get(`~${author}/name`)?.value, 40).trim();
+const myName = () => textOf(mine.get(`${me.prefix}name`)?.value, 40);
+const newKey = () => `${me.prefix}posts/${String(timeline.now()).padStart(13, "0")}-${crypto.randomUUID().slice(0, 8)}`;
 
-function toPost({ key, value, author, time_ms, pending }) {
-  const text = key.startsWith(`~${author}/posts/`) ? textOf(value?.text, 1000) : "";
-  // An edit keeps the post's place. It cannot claim a future time to stay on top.
-  const edited = Number.isInteger(value?.posted_ms) && value.posted_ms > 0 && value.posted_ms < time_ms;
-  return { key, text, author, pending, edited, posted_ms: edited ? value.posted_ms : time_ms };
+function toPost({ key, value, author, pending }) {
+  const [, id, digits] = /^[^/]+\/posts\/((\d{13})-\w{1,8})$/.exec(key) ?? [], posted_ms = Number(digits);
+  // A post cannot claim a future time to stay on top.
+  const due = id && (author === me.did || posted_ms < timeline.now() + 60_000);
+  return { key, author, pending, posted_ms, text: due ? textOf(value?.text, 1000) : "", name: textOf(value?.name, 40).trim(),
+           edited: value?.edited === true, likePath: `likes/${id}/${author}` };
 }
 
 function toElement(post) {
   const item = $("template").content.firstElementChild.cloneNode(true);
-  const name = nameOf(post.author) || "Anonymous";
+  const name = post.name || "Anonymous", like = me.prefix + post.likePath;
   const time = new Date(post.posted_ms).toLocaleString([], { dateStyle: "medium", timeStyle: "short" });
   // textContent never parses markup.
   $(".avatar", item).textContent = [...name][0];
@@ -38,22 +44,59 @@ function toElement(post) {
   $(".author", item).title = post.key;
   item.style.setProperty("--hue", parseInt(post.author.slice(-6), 36) % 360);
   // Hiding the buttons is a courtesy: every replica rejects a write to another author's key.
-  $(".actions", item).hidden = post.author !== me.did;
+  $(".edit", item).hidden = $(".delete", item).hidden = post.author !== me.did;
   $(".edit", item).onclick = () => edit(post);
-  $(".delete", item).onclick = () => board.delete(post.key);
+  $(".delete", item).onclick = () => timeline.delete(post.key);
+  $(".like", item).onclick = () => (mine.get(like) ? mine.delete(like) : mine.put(like, true));
   return item;
 }
 
 function showPosts() {
-  const posts = board.list({ prefix: "~" }).map(toPost).filter((post) => post.text.trim());
-  posts.sort((a, b) => b.posted_ms - a.posted_ms);
-  $("#posts").replaceChildren(...posts.slice(0, shown).map(toElement));
-  $("#older").hidden = posts.length <= shown;
-  $("#notice").textContent = textOf(board.get("notice")?.value, 1000);  // Only admins can write this key.
+  const entries = timeline.list(), valid = entries.map(toPost).filter((post) => post.text.trim());
+  posts = valid.slice(0, shown);
+  $("#posts").replaceChildren(...posts.map(toElement));
+  $("#older").hidden = valid.length <= shown && !timeline.status.more;
+  showLikes();
+  countLikes(posts.filter((post) => !likes.has(post.likePath)));
+  // Records that are not posts take up places in the list.
+  if (valid.length < shown && entries.length === listed && listed < shown + SKIPPED_MAX) {
+    listed += PAGE_SIZE;
+    timeline.more();
+  }
+}
+
+function showLikes() {
+  document.querySelectorAll("#posts .like").forEach((button, i) => {
+    button.textContent = `Like ${likes.get(posts[i].likePath) ?? ""}`;
+    button.setAttribute("aria-pressed", Boolean(mine.get(me.prefix + posts[i].likePath)));
+  });
+}
+
+async function countLikes(some = posts) {
+  if (!some.length) return;
+  // While offline, the last counts stay.
+  const counts = await timeline.count(some.map((post) => post.likePath), { exact: true }).catch(() => []);
+  for (const { path, count, capped } of counts) likes.set(path, count + (capped ? "+" : ""));
+  showLikes();
+}
+
+function showNotice() {
+  $("#notice").textContent = textOf(notices.get("notice")?.value, 1000);  // Only admins can write this key.
+}
+
+/** The mirror keeps a write that failed, also across reloads, until the visitor decides. */
+function showFailure() {
+  const [write] = mine.snapshot().failed;
+  $("#failed").hidden = !write;
+  if (!write) return;
+  $("#reason").textContent = `Not saved: ${write.error?.message ?? "A later change or deletion replaced it."}`;
+  $("#draft").textContent = textOf(write.value?.text, 1000);
+  $("#retry").onclick = () => mine.retry(write.id);
+  $("#discard").onclick = () => mine.discard(write.id);
 }
 
 function showStatus() {
-  const { online, gateway, queued, error } = board.status;
+  const { online, gateway, queued, error } = timeline.status;
   $("#status").title = error?.message ?? "";
   $("#status").className = online ? "online" : "";
   $("#status").textContent = (online ? `Online via ${new URL(gateway).host}` : "Offline") + (queued ? ` · ${queued} to send` : "");
@@ -75,10 +118,10 @@ $("form").onsubmit = async (event) => {
   $("#error").textContent = "";
   $("#send").disabled = true;
   const post = editing;
-  edit(null);  // Before the write, because a refusal can arrive first and puts the text back.
+  edit(null);
   try {
-    if (name !== nameOf(me.did)) await board.put(`${me.prefix}name`, name);
-    await board.put(post?.key ?? `${me.prefix}posts/${crypto.randomUUID()}`, { text, posted_ms: post?.posted_ms });
+    if (name !== myName()) await mine.put(`${me.prefix}name`, name);
+    await timeline.put(post?.key ?? newKey(), { text, name, edited: Boolean(post) });
   } catch (error) {
     edit(post);
     $("#text").value = text;
@@ -90,17 +133,19 @@ $("form").onsubmit = async (event) => {
 $("#cancel").onclick = () => edit(null);
 $("#older").onclick = () => { shown += PAGE_SIZE; showPosts(); };
 
-board.subscribe((event) => {
+timeline.subscribe((event) => {
   if (event.type === "change") showPosts();
-  if (event.type === "rejected" || event.type === "conflict") {
-    showError(event.error ?? new Error("Your change was not saved: a later change or deletion replaced it."));
-    $("#text").value ||= event.value?.text ?? "";
-  }
   showStatus();
 });
-showPosts();
-showStatus();
-$("#name").value = nameOf(me.did);
+mine.subscribe((event) => {
+  showFailure();
+  showLikes();
+  if (event.type === "change") countLikes(posts.filter((post) => event.keys.includes(me.prefix + post.likePath)));
+});
+notices.subscribe(showNotice);
+setInterval(() => document.hidden || countLikes(), RECOUNT_MS);
+for (const show of [showPosts, showNotice, showFailure, showStatus]) show();
+$("#name").value = myName();
 $("#send").disabled = false;
 
 // The mirror keeps the data. To start offline, the browser also needs a copy of the page's files.

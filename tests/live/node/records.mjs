@@ -23,6 +23,20 @@ await run({
     await assert.rejects(Author.import("ptwop-author:short"), /not an exported author key/);
   },
 
+  async the_private_vector_is_reproduced_and_bound_to_its_place() {
+    const vector = JSON.parse(readFileSync(new URL("../../../rpc-schema/vectors/private.json", import.meta.url)));
+    const { key, value } = vector, me = await Author.import(vector.author), bytes = Uint8Array.from(Buffer.from(vector.bytes_hex, "hex"));
+    assert.deepEqual(await me.decrypt(address, key, bytes), value);
+    assert.notDeepEqual(await me.encrypt(address, key, value), await me.encrypt(address, key, value));
+    crypto.getRandomValues = () => Buffer.from(vector.nonce_hex, "hex");
+    assert.deepEqual(await me.encrypt(address, key, value).finally(() => delete crypto.getRandomValues), bytes);
+    const altered = [0, 20, 30].map((at) => bytes.map((byte, i) => byte ^ (i === at)));
+    for (const wrong of [...altered, bytes.subarray(0, 15), "text"]) await assert.rejects(me.decrypt(address, key, wrong), /did not encrypt/);
+    await assert.rejects(me.decrypt(`${address}a`, key, bytes), /did not encrypt/);
+    await assert.rejects(me.decrypt(address, `${key}a`, bytes), /did not encrypt/);
+    await assert.rejects((await Author.create()).decrypt(address, key, bytes), /did not encrypt/);
+  },
+
   async valid_vectors_are_reproduced_and_verified() {
     for (const { name, author, key, time_ms, expires_ms, deleted, value_json, integral_floats, record } of valid) {
       const signer = await Author.import(authors[author].export), value = deleted ? undefined : fromJson(parse(value_json));

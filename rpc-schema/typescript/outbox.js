@@ -1,0 +1,121 @@
+// The life of a write. Each function runs inside one transaction, so any number of tabs can call them at once.
+//
+// A write is {id, request, state, key, json, ttl_ms, private} and a `Copy.stamp`; a deletion has no `json`.
+// `request` names it for good. It gets a new `id` with each `state`:
+//
+// queued    To be sent. `first` is the id of the oldest queued write that it has replaced.
+// sent      Accepted by `gateway`, and shown until the copies have caught up.
+// rejected  Refused with `error`. Kept until the app discards it or writes the key again.
+// conflict  Lost to another write. Kept until the app discards it.
+//
+// `after` is the write that the tab showed for the key. relay.js and conditional.js describe their own fields.
+import { plainError } from "./errors.js";
+import { covers } from "./selection.js";
+import { resultOf } from "./storage.js";
+
+const SIGNED_TIMES_MAX = 20;
+const SENT_IDS_MAX = 200;  // How long a sent write waits for a copy that no tab has open.
+
+export const isQueued = ({ state }) => state === "queued";
+export const isFailed = ({ state }) => state === "rejected" || state === "conflict";
+
+const ofKey = ({ writes }, key) => resultOf(writes.index("key").getAll(key));
+const add = (store, { id: _id, ...item }) => resultOf(store.add(item));
+
+export const report = ({ reports }, event) => add(reports, { request: crypto.randomUUID(), ...event });
+
+/** The stored form of `write`, if it is still queued. */
+export const find = async (stores, { key, request }) =>
+  (await ofKey(stores, key)).find((one) => one.request === request && isQueued(one));
+
+/** Adds the fields `change(stored)` to a write. Resolves with the result, if the write is still queued. */
+export async function amend(stores, write, change) {
+  const stored = await find(stores, write);
+  if (stored) stores.writes.put(Object.assign(stored, change(stored)));
+  return stored;
+}
+
+/** Queues a write in place of the key's unsent ones. */
+export async function enqueue(stores, given) {
+  const write = { ...given }, signed = write.base === undefined;
+  if (signed) {
+    const own = await resultOf(stores.own.get(write.key));
+    write.floor_ms = Math.max(write.floor_ms, own?.time_ms ?? 0);
+    if (write.after && own?.request === write.after) write.seen_ms = own.time_ms;
+  }
+  for (const earlier of (await ofKey(stores, write.key)).reverse()) {
+    const follows = write.after === earlier.request;
+    // A conditional write that may have arrived must be resolved, because the next one depends on it.
+    const replaces = earlier.state === "rejected" || (isQueued(earlier) && (signed || (follows && earlier.version === undefined)));
+    if (signed) {
+      write.floor_ms = Math.max(write.floor_ms, earlier.floor_ms);
+      if (follows) write.seen_ms = Math.max(write.seen_ms, earlier.seen_ms);
+      if (follows || replaces) write.signed = [...earlier.signed ?? [], ...write.signed ?? []].slice(-SIGNED_TIMES_MAX);
+    }
+    if (!replaces) continue;
+    if (follows) Object.assign(write, { base: earlier.base, after: earlier.after });
+    if (isQueued(earlier)) write.first = earlier.first ?? earlier.id;
+    stores.writes.delete(earlier.id);
+  }
+  await add(stores.writes, write);
+}
+
+/** Bases the write that follows `gone` on the value that `gone` was based on. */
+async function bypass(stores, gone) {
+  for (const next of await ofKey(stores, gone.key))
+    if (next.after === gone.request) stores.writes.put({ ...next, base: gone.base, after: gone.after });
+}
+
+async function addSettled(stores, write) {
+  const { state, key, json, error } = write, id = await add(stores.writes, write);
+  // A conflict is reported once the copy shows the winner.
+  if (isFailed(write)) await report(stores, { type: state, key, json, error, synced: state === "conflict" ? id : 0 });
+}
+
+/** Gives a queued write the `state` and the other fields of `outcome`. */
+export async function settle(stores, write, outcome) {
+  const stored = await find(stores, write), sent = outcome.state === "sent";
+  for (const other of sent ? await ofKey(stores, write.key) : []) {
+    if (stored && other.state === "sent") stores.writes.delete(other.id);
+    // The write was replaced on its way. A `flush` that waits for it need not wait for its successor.
+    if (!stored && isQueued(other) && other.first <= write.id) {
+      stores.writes.delete(other.id);
+      await add(stores.writes, { ...other, first: write.id + 1 });
+    }
+  }
+  if (!stored) return;
+  stores.writes.delete(stored.id);
+  if (outcome.state === "rejected") await bypass(stores, stored);
+  await addSettled(stores, { ...stored, record: undefined, ...outcome });
+}
+
+/** Resolves with whether the write was still queued or failed. */
+export async function discard(stores, { key, request }) {
+  const stored = (await ofKey(stores, key)).find((one) => one.request === request && one.state !== "sent");
+  if (!stored) return false;
+  stores.writes.delete(stored.id);
+  await bypass(stores, stored);
+  return true;
+}
+
+/** Deletes those of the `sent` writes that no copy needs any more. `meta` is of the copy that has just caught up. */
+export async function prune({ copies, writes }, sent, meta) {
+  const all = sent.length ? await resultOf(copies.getAll()) : [];
+  for (const { id, key } of sent)
+    if (all.every((one) => one.synced >= id || !covers(one, key)) || (covers(meta, key) && id < meta.synced - SENT_IDS_MAX))
+      writes.delete(id);
+}
+
+/** Takes over the writes and reports of the database `source`, each only once. The error `doubt` rejects queued ones. */
+export async function adopt(stores, source, writes, reports, doubt) {
+  const taken = new Set(await resultOf(stores.marks.get(source))), isNew = ({ request }) => !taken.has(request) && taken.add(request);
+  const ours = new Set(writes.map(({ request }) => request));
+  for (const write of writes.filter(isNew)) {
+    if (!isQueued(write)) await add(stores.writes, write);
+    else if (doubt) await addSettled(stores, { ...write, state: "rejected", error: plainError(doubt) });
+    else if ((await ofKey(stores, write.key)).every(({ request }) => ours.has(request))) await enqueue(stores, { ...write, first: 0 });
+    else await addSettled(stores, { ...write, state: "conflict" });
+  }
+  for (const event of reports.filter(isNew)) await report(stores, { ...event, synced: 0 });
+  stores.marks.put([...taken], source);
+}

@@ -1,0 +1,37 @@
+// The author's latest record for each key, {key, record, request, time_ms, expires_ms, deleted, due}, kept in case a
+// gateway loses it. `due` is the URL of a gateway that lacks the record.
+import { covers } from "./selection.js";
+import { resultOf } from "./storage.js";
+
+/** Keeps a signed write or row, unless a later one is kept. */
+export async function keepOwn({ own }, { key, json, record, request, time_ms, expires_ms }) {
+  const kept = await resultOf(own.get(key));
+  if (!kept || kept.time_ms < time_ms) own.put({ key, record, request, time_ms, expires_ms, deleted: json === undefined });
+  else if (request && kept.record === record) own.put({ ...kept, request });
+}
+
+/** Notes whether `gateway`, which shows `row` for `key`, lacks the author's record. */
+export async function compareOwn({ own }, gateway, key, row) {
+  const kept = await resultOf(own.get(key));
+  if (!kept) return;
+  // A deletion or an expired record matters only while the gateway shows an older value.
+  const matters = row?.json !== undefined || !(kept.deleted || kept.expires_ms <= gateway.now());
+  const due = matters && !(row?.time_ms >= kept.time_ms) ? gateway.url : undefined;
+  if (due !== kept.due) own.put({ ...kept, due });
+}
+
+/** Compares all the author's records in the copy's selection. With `ask`, the copy cannot tell what `gateway` shows. */
+export async function auditOwn(store, gateway, author, ask) {
+  const { copy } = store, { meta } = copy, rows = ask ? new Map() : copy.rows;
+  const keys = (await store.read(({ own }) => resultOf(own.getAllKeys()))).filter((key) => covers(meta, key));
+  const mine = author.prefix + (meta.path ?? ""), prefix = meta.prefix.startsWith(mine) ? meta.prefix : mine;
+  for (let page = { more: ask && keys.length }; page.more;) {
+    page = await gateway.call("channel.changes", { prefix, since: page.at, limit: 1000 });
+    if (page.anew) rows.clear();
+    for (const { key, value, time_ms } of page.changes) rows.set(key, { json: value, time_ms });
+  }
+  await store.publish(async (stores) => {
+    if (await copy.commit(stores, { ...meta, audit: false }))
+      await Promise.all(keys.map((key) => compareOwn(stores, gateway, key, rows.get(key))));
+  });
+}

@@ -1,0 +1,126 @@
+// The database that all mirrors of one channel and author share, and this tab's view of it in memory.
+//
+// log, copies  One copy for each selection: see copy.js.
+// writes       See outbox.js.
+// own          See own.js.
+// reports      Events that no subscriber has received.
+// marks        The database's `epoch`, and the writes that were adopted from each other database.
+import { Stopwatch } from "./clock.js";
+import { Copy } from "./copy.js";
+import { mirrorError } from "./errors.js";
+import { adopt } from "./outbox.js";
+import { openDatabase, resultOf, storageError, transact } from "./storage.js";
+
+const NUMBERED = { keyPath: "id", autoIncrement: true };
+const STORES = {
+  log: {}, copies: {}, writes: { ...NUMBERED, index: "key" }, own: { keyPath: "key", index: "due" }, reports: NUMBERED, marks: {},
+};
+const FRESH_MS = 5000;
+
+/** Updates `known`, the items of a numbered store, and reads only the new ones. */
+async function readNumbered(store, known) {
+  const newer = IDBKeyRange.lowerBound(known.at(-1)?.id ?? 0, true);
+  const [ids, added] = await Promise.all([store.getAllKeys(), store.getAll(newer)].map(resultOf)), present = new Set(ids);
+  return [...known.filter(({ id }) => present.has(id)), ...added];
+}
+
+export class Store {
+  writes = [];
+  reports = [];
+  /** Why the last refresh failed. */
+  error;
+  #name;
+  #selection;
+  #on;
+  #connection;
+  #epoch;
+  #wiped = false;
+  #closed = false;
+  #running = Promise.resolve();
+  #next;
+  #sinceRefresh;
+
+  /** Calls `on.refresh(keys)` with the keys whose rows changed, `on.commit()`, and `on.deleted()`. */
+  constructor(name, { prefix, path, type, reverse, limit }, on) {
+    [this.#name, this.#selection, this.#on] = [name, { prefix, path }, on];
+    this.copy = new Copy(JSON.stringify([prefix, path, type, limit && Boolean(reverse)]));
+  }
+
+  read(work) { return this.#transact("readonly", work); }
+
+  /** For changes that no reader shows. */
+  write(work, durability) { return this.#transact("readwrite", work, durability); }
+
+  /** Like `write`, and then shows the change in all tabs. */
+  async publish(work, durability) {
+    const result = await this.write(work, durability);
+    this.#on.commit();
+    await this.refresh();
+    return result;
+  }
+
+  /** Reads what any tab has committed. Never rejects, but sets `error`. */
+  refresh() { return this.#next ??= this.#running = this.#running.then(() => this.#load()); }
+
+  close() {
+    this.#closed = true;
+    this.#connection?.then((database) => database.close(), () => {});
+  }
+
+  async #load() {
+    let keys = new Set();
+    this.#next = null;
+    try {
+      const started = new Stopwatch(), [rows, writes, reports] = await this.read((stores) => Promise.all([
+        this.copy.read(stores), ...["writes", "reports"].map((name) => readNumbered(stores[name], this.#wiped ? [] : this[name]))]));
+      keys = this.copy.replay(rows);
+      [this.writes, this.reports, this.error, this.#wiped, this.#sinceRefresh] = [writes, reports, undefined, false, started];
+    } catch (error) {
+      this.error = error;
+    }
+    this.#on.refresh(keys);
+  }
+
+  async #transact(mode, work, durability) {
+    if (this.#closed) throw mirrorError("closed", "The mirror is closed.");
+    const connection = this.#connection ??= this.#connect();
+    let database;
+    try {
+      database = await connection;
+      return await transact(database, mode, work, durability);
+    } catch (error) {
+      // A connection can end without a `close` event.
+      if ((!database || error.name === "InvalidStateError") && connection === this.#connection) this.#connection = null;
+      throw storageError(error);
+    }
+  }
+
+  async #connect() {
+    const database = await openDatabase(this.#name, STORES), { name } = this.copy;
+    database.onversionchange = this.#on.deleted;
+    database.onclose = () => {
+      this.#connection = null;
+      this.refresh();
+    };
+    const epoch = await transact(database, "readwrite", async (stores) => {
+      const { copies, marks } = stores, fresh = crypto.randomUUID();
+      const [meta, stored = fresh] = await Promise.all([copies.get(name), marks.get("epoch")].map(resultOf));
+      if (!meta) copies.add({ ...this.#selection, revision: fresh }, name);
+      if (stored === fresh) marks.add(fresh, "epoch");
+      if (this.#epoch && this.#epoch !== stored) await this.#restore(stores);
+      return stored;
+    }).catch((error) => {
+      database.close();
+      throw error;
+    });
+    if (epoch !== this.#epoch) [this.#epoch, this.#wiped, this.copy.meta] = [epoch, true, {}];
+    return database;
+  }
+
+  /** Stores this tab's writes again after the browser cleared the database. A suspended tab's may be outdated. */
+  #restore(stores) {
+    const doubt = this.#sinceRefresh?.most() > FRESH_MS && mirrorError("storage_cleared",
+      "The browser cleared its storage, and whether this write was sent is not known. Retry or discard it.");
+    return adopt(stores, this.#epoch, this.writes.filter(({ state }) => state !== "sent"), this.reports, doubt);
+  }
+}

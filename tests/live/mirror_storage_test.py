@@ -1,0 +1,134 @@
+"""What a real browser does to a mirror: full and cleared storage, frozen tabs, few connections, and data of version 0.3."""
+
+import shutil
+import unittest
+
+import mirror_test
+import older
+from daemon import REPO, wait_until
+
+OLD = "Object.assign(globalThis, await import('./rpc-schema/typescript/index.js'))"
+
+
+class Browsers(mirror_test.Case):
+    def test_cleared_storage_loses_no_write(self):
+        self.open()
+        self.do("await m.loaded()")
+        self.a.down = True
+        self.do("await m.put(p + 'a', 1)")
+        self.browser._call("Storage.clearDataForOrigin", origin=self.origin, storageTypes="indexeddb")
+        self.wait("!m.status.loaded")
+        self.do("for (const { id } of m.writes()) await m.retry(id)")  # On a busy machine the tab can look suspended.
+        self.call("kv.put", key="notice", value=2)
+        self.come_back()
+        self.shows({"notice": 2, "a": 1})
+        self.assertEqual(self.stored(), {"notice": 2, "a": 1})
+
+    def test_a_deleted_database_closes_the_mirror(self):
+        self.open()
+        self.do("await m.loaded(); for (const { name } of await indexedDB.databases()) indexedDB.deleteDatabase(name)")
+        self.wait("events.at(-1).status.error.kind === 'closed' && !m.status.online")
+
+    def test_a_full_quota_is_explained(self):
+        self.browser._call("Storage.overrideQuotaForOrigin", origin=self.origin, quotaSize=500_000)
+        self.open()
+        kind, message = self.do("""const noise = Array.from({ length: 30 }, () => crypto.getRandomValues(new Uint8Array(60_000)));
+                                   return m.put(p + 'a', noise).catch(({ kind, message }) => [kind, message])""")
+        self.assertEqual((kind, "is full" in message, self.do("return shown()")), ("storage_full", True, {}))
+
+    def test_a_tab_that_is_frozen_while_it_writes_blocks_nobody(self):
+        self.open()
+        self.wait("m.status.synced")
+        first = self.browser.session
+        self.do("globalThis.busy = (async () => { while (!globalThis.enough) await m.put(p + 'b', 0); })()")
+        self.browser._call("Page.setWebLifecycleState", state="frozen")
+        self.new_tab()
+        self.open()
+        self.do("await m.put(p + 'a', 1); await m.flush()")
+        self.browser.session = first
+        self.browser._call("Page.setWebLifecycleState", state="active")
+        self.do("globalThis.enough = true; await busy; await m.put(p + 'b', 2); await m.flush()")
+        self.shows({"a": 1, "b": 2})
+
+    def test_many_mirrors_leave_connections_free(self):
+        self.do(f"""const db = new Client("{self.a.url}"), send = fetch;
+            Object.assign(globalThis, {{ all: [], waiting: 0, most: 0 }});
+            globalThis.fetch = (url, request) => {{
+              const waits = JSON.parse(request.body).params.wait_ms > 0;
+              most = Math.max(most, waiting += waits);
+              return send(url, request).finally(() => waiting -= waits);
+            }};
+            for (const prefix of "0123456789") all.push(await db.mirror("{self.address}", {{ prefix }}))""")
+        self.wait("all.every((one) => one.status.synced)")
+        for key in "0123456789":
+            self.call("kv.put", key=key, value=1)
+        self.wait("all.every((one) => one.list().length)")
+        self.assertEqual(self.do("return most"), 4)
+
+
+class Upgrade(mirror_test.Case):
+    """The page's origin serves both versions of the client."""
+
+    def setUp(self):
+        super().setUp()
+        site = shutil.copytree(REPO / "rpc-schema/typescript", self.folder / self.name)
+        self.origin = mirror_test.serve_client(self.stack, older.extract("77dcc7f", site, "rpc-schema/typescript"))
+
+
+class UpgradeOwned(Upgrade):
+    def test_everything_is_taken_over(self):
+        self.call("kv.put", key="notice", value=0)
+        self.open(before=OLD, listen=False)
+        did = self.do("await m.put(p + 'a', 1); await m.put(p + 'large', 'x'.repeat(20_000)); await m.flush(); return me.did")
+        self.a.faults["owned.relay"] = mirror_test.lose_response(self.a)
+        self.do("await m.put(p + 'b', 1)")
+        wait_until(lambda: self.a.down)
+        self.do("await m.put(p + 'b', 2); await m.delete(p + 'a')")
+        self.open("prefix: p + 'c'", before=OLD)
+        self.do("await m.put(p + 'c', 3)")
+        expected = {"notice": 0, "b": 2, "c": 3}
+        for listen in (False, True):
+            self.open(listen=listen)
+            self.shows(expected)
+            self.assertEqual(self.do("return [me.did, m.status.loaded, m.status.queued]"), [did, True, 3])
+        self.come_back()
+        self.wait("m.status.synced")
+        self.assertEqual((self.stored(), self.do("return shown()")), (expected, expected))
+        self.assertEqual([self.reports(kind) for kind in ("rejected", "conflict", "replaced")], [[["large", "too_large"]], [], []])
+
+    def test_an_old_tab_works_until_it_closes(self):
+        self.open(before=OLD)
+        self.do("await m.put(p + 'a', 1); await m.flush()")
+        old, new = self.browser.session, self.new_tab()
+        self.open()
+        self.assertEqual(self.do("return shown()"), {"a": 1})
+        self.do("await m.put(p + 'b', 2); await m.flush()")
+        self.browser.session = old
+        self.do("await m.put(p + 'c', 3); await m.flush()")
+        self.shows({"a": 1, "b": 2, "c": 3})
+        self.a.down = True
+        self.do("await m.put(p + 'd', 4)")
+        self.close_tab(old)
+        self.browser.session = new
+        self.wait("m.status.queued === 1")
+        self.come_back()
+        self.assertEqual(self.stored(), {"a": 1, "b": 2, "c": 3, "d": 4})
+
+
+class UpgradeKv(Upgrade):
+    TYPE = "kv"
+
+    def test_writes_still_build_on_each_other(self):
+        self.open(before=OLD)
+        self.a.faults["kv.put"] = mirror_test.lose_response(self.a)
+        self.do("await m.put('a', 1)")
+        wait_until(lambda: self.a.down)
+        self.do("await m.put('a', 2); await m.put('a', 3)")
+        self.open()
+        self.shows({"a": 3})
+        self.come_back()
+        self.assertEqual((self.stored(), self.reports("conflict")), ({"a": 3}, []))
+
+
+if __name__ == "__main__":
+    unittest.main()
