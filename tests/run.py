@@ -33,7 +33,7 @@ QUICK_LIVE = (
     "live restore", "live rpc", "live sql", "live sql_cursors", "live sql_functions", "live sql_lock",
     "live sql_import", "live sql_scripts", "live sql_shell", "live sql_timeouts", "live start", "live streams", "live sync", "live typed",
     "live author", "live owned", "live changes_compaction", "live limits", "live networks", "live retention",
-    "live kv_cache", "live names", "live repair", "live cut_off", "crash damage",
+    "live paths", "live changes_replicas", "live kv_cache", "live names", "live repair", "live cut_off", "crash damage",
     "live gateway", "live gateway_writes", "live children", "live keep", "live raft_wait", "live voters", "crash kill", "crash order", "sim beside",
 )
 QUICK_KILLS = "8"

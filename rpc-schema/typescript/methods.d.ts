@@ -20,6 +20,8 @@ export interface ChannelChangesResult<V = Value> {
   at: string;
   more: boolean;
   anew: boolean;
+  behind?: boolean;
+  unlisted?: boolean;
 }
 
 export interface Change<V = Value> {
@@ -29,6 +31,7 @@ export interface Change<V = Value> {
   id?: string;
   value?: V;
   record?: string;
+  expires_ms?: number;
   deleted?: boolean;
   writer?: string;
   time_ms?: number;
@@ -432,6 +435,7 @@ export interface GatewayCloseResult {
 export interface GatewayDescribeResult {
   address: string;
   type: string | null;
+  features?: Array<string>;
   now_ms: number;
   open: GatewayDescribeResultOpen | null;
 }
@@ -445,6 +449,7 @@ export interface GatewayDescribeResultOpen {
   author_bytes: number;
   client_bytes: number;
   total_bytes: number;
+  read_rate?: number;
 }
 
 export interface GatewayListResult {
@@ -463,6 +468,7 @@ export interface GatewayListResultChannels {
   author_bytes: number;
   client_bytes: number;
   total_bytes: number;
+  read_rate?: number;
   used_bytes: number;
   exhausted: boolean;
 }
@@ -479,8 +485,10 @@ export interface GatewayOpenResult {
   author_bytes: number;
   client_bytes: number;
   total_bytes: number;
+  read_rate?: number;
   used_bytes: number;
   exhausted: boolean;
+  withdrawn?: Array<string>;
   warning?: string;
 }
 
@@ -673,8 +681,19 @@ export interface OwnedBlockedResultEntries {
   time_ms: number;
 }
 
+export interface OwnedCountResult {
+  counts: Array<OwnedCountResultCounts>;
+}
+
+export interface OwnedCountResultCounts {
+  path: string;
+  count: number;
+  capped: boolean;
+}
+
 export interface OwnedRelayResult<V = Value> {
   status: V;
+  record?: string;
   time_ms: number;
   at?: string;
 }
@@ -1164,7 +1183,7 @@ export interface Methods<Long = bigint> {
     /** Accept the writes that a revocation or key rotation has cut off. */
     adopt(channel: string, id: string, more?: { dry_run?: boolean; discard?: boolean }): Promise<ChannelAdoptResult>;
     /** Read a channel's change feed. */
-    changes(channel: string, more?: { since?: string | Array<string>; prefix?: string; limit?: number; wait_ms?: number; records?: boolean }): Promise<ChannelChangesResult<ResultValue<Long>>>;
+    changes(channel: string, more?: { since?: string | Array<string>; prefix?: string; limit?: number; wait_ms?: number; records?: boolean; path?: string; reverse?: boolean; paused?: boolean }): Promise<ChannelChangesResult<ResultValue<Long>>>;
     /** Get this replica's version vector as position tokens. */
     clock(channel: string): Promise<ChannelClockResult>;
     /** Create a channel. */
@@ -1240,7 +1259,7 @@ export interface Methods<Long = bigint> {
     /** List the open channels, their limits and today's usage. */
     list(): Promise<GatewayListResult>;
     /** Open a channel to HTTP clients without a token. */
-    open(channel: string, more?: { write?: boolean; prefixes?: Array<string>; allow_private?: boolean; record_bytes?: number; author_rate?: number; client_rate?: number; author_bytes?: number; client_bytes?: number; total_bytes?: number }): Promise<GatewayOpenResult>;
+    open(channel: string, more?: { write?: boolean; prefixes?: Array<string>; allow_private?: boolean; record_bytes?: number; author_rate?: number; client_rate?: number; author_bytes?: number; client_bytes?: number; total_bytes?: number; read_rate?: number }): Promise<GatewayOpenResult>;
   };
   identity: {
     /** Export the private key to a file. */
@@ -1268,7 +1287,7 @@ export interface Methods<Long = bigint> {
     /** List the writes to a key. */
     history(channel: string, key: string, more?: { after?: string; limit?: number }): Promise<KvHistoryResult<ResultValue<Long>>>;
     /** List keys and values. */
-    list(channel: string, more?: { prefix?: string; after?: string; limit?: number; reverse?: boolean; details?: boolean; as_of?: number }): Promise<KvListResult<ResultValue<Long>>>;
+    list(channel: string, more?: { prefix?: string; after?: string; limit?: number; reverse?: boolean; details?: boolean; as_of?: number; path?: string }): Promise<KvListResult<ResultValue<Long>>>;
     /** Set a key. */
     put(channel: string, key: string, value: Value, more?: { ttl_ms?: number; request?: string; if_version?: number; keep_ttl?: boolean }): Promise<KvPutResult>;
   };
@@ -1297,8 +1316,10 @@ export interface Methods<Long = bigint> {
     block(channel: string, author: string): Promise<OwnedBlockResult>;
     /** List the blocked authors. */
     blocked(channel: string, more?: { after?: string; limit?: number }): Promise<OwnedBlockedResult>;
+    /** Count the records of all authors by path. */
+    count(channel: string, paths: Array<string>, more?: { exact?: boolean; limit?: number; prefix?: string }): Promise<OwnedCountResult>;
     /** Write a record that its author has signed. */
-    relay(channel: string, record: string): Promise<OwnedRelayResult<ResultValue>>;
+    relay(channel: string, record: string, more?: { seen_ms?: number }): Promise<OwnedRelayResult<ResultValue>>;
     /** Show a blocked author's records again. */
     unblock(channel: string, author: string): Promise<OwnedUnblockResult>;
   };

@@ -60,6 +60,7 @@ export const METHODS = {
   "member.names": {"given": [], "reads": true, "once": false},
   "owned.block": {"given": ["channel", "author"], "reads": false, "once": false},
   "owned.blocked": {"given": ["channel"], "reads": true, "once": false},
+  "owned.count": {"given": ["channel", "paths"], "reads": true, "once": false},
   "owned.relay": {"given": ["channel", "record"], "reads": false, "once": false},
   "owned.unblock": {"given": ["channel", "author"], "reads": false, "once": false},
   "query.close": {"given": ["cursor"], "reads": true, "once": false},

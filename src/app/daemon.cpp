@@ -25,6 +25,7 @@
 #include "app/succession.h"
 #include "app/system.h"
 #include "app/worker.h"
+#include "app/worker_pool.h"
 #include "engine/engine.h"
 #include "kubo/adapter.h"
 #include "kubo/client.h"
@@ -123,6 +124,7 @@ class Daemon {
   Worker engine_worker_;
   Worker reader_worker_;
   FairWorker visitor_worker_{"ptwop-visitors"};  ///< Reads for clients without a token.
+  WorkerPool compute_pool_{"ptwop-compute"};
   std::atomic<bool> ending_ = false;
   kubo::Look look_{loop_, kubo_, [this] { return ending_.load(); }};
   Worker files_worker_;  ///< What takes long.
@@ -166,6 +168,7 @@ Daemon::Daemon(Config& config, const store::DataFolder& folder, DiskMonitor& dis
   backend_.read_for_visitor = [this](const std::string& client, std::function<void()> job) {
     visitor_worker_.run(client, std::move(job));
   };
+  backend_.compute = std::bind_front(&WorkerPool::run, &compute_pool_);
   backend_.work = [this](std::function<void()> job) {
     files_worker_.run([this, job = std::move(job)] {
       if (!ending_) job();
@@ -656,6 +659,7 @@ void Daemon::stop() {
   files_worker_.stop();
   reader_worker_.stop();
   visitor_worker_.stop();
+  compute_pool_.stop();
   engine_worker_.stop();
   // Who waits in the engine is answered by its end, and that goes out before the connections close.
   backend_.directory = nullptr;

@@ -233,7 +233,7 @@ constexpr std::array kExtras = {
         "Prints one JSON-RPC response per request, in order. Its \"id\" is the request's, or else\n"
         "the line number. Exits with 1 if any request failed."},
     Extra{"watch", run_watch, Operands::channel,
-          "watch CHANNEL [prefix=P] [since=now] [--state FILE] [--exec CMD]",
+          "watch CHANNEL [prefix=P] [path=P] [since=now] [--state FILE] [--exec CMD]",
           "Follow a channel and print each change on one line",
           "Prints the current contents first, unless since=now is given. The line {\"anew\":true}\n"
           "is a reset: discard your copy, because the full contents follow again.\n\n"

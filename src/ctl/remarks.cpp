@@ -122,6 +122,20 @@ std::string about_purge(const Call& call, const json::Value& result) {
          "and so does Kubo until its unpinned blocks are removed or collected (ipfs repo gc).";
 }
 
+std::string about_opening(const json::Value& result) {
+  std::string out;
+  for (const json::Value& name : member(result, "withdrawn").items)
+    if (name.text == "write")
+      out += "Visitors can no longer write, because --write was not given.\n";
+    else if (name.text == "prefixes")
+      out += "Visitors can no longer use the keys outside the new prefixes.\n";
+    else
+      out += fmt::format("The limit {} was lowered to {}.\n", clean(name.text),
+                         member_integer(result, name.text));
+  if (out.empty()) return out;
+  return out + "gateway open replaces all settings, so repeat those that you want to keep.";
+}
+
 }  // namespace
 
 std::string remark(const Call& call, const json::Value& result, Connection& connection) {
@@ -130,6 +144,7 @@ std::string remark(const Call& call, const json::Value& result, Connection& conn
                        clean_json(to_json(*omitted)));
   if (call.method.starts_with("query.")) return clean(member_text(result, "warning"));
   if (call.method == "channel.import") return about_import(result);
+  if (call.method == "gateway.open") return about_opening(result);
   if (call.method == "system.backup") return about_backup(result);
   if (call.method == "channel.purge") return about_purge(call, result);
   if (call.method == "sql.migrate") return about_migration(result);

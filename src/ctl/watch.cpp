@@ -125,8 +125,8 @@ class Watch {
 int run_watch(const Options& options, Output& out) {
   const auto usage = [](std::string_view what) {
     complain(
-        fmt::format("{}Usage: ptwopctl watch CHANNEL [prefix=P] [since=now] [--state FILE] "
-                    "[--exec CMD]",
+        fmt::format("{}Usage: ptwopctl watch CHANNEL [prefix=P] [path=P] [since=now] "
+                    "[--state FILE] [--exec CMD]",
                     what));
     return kUsage;
   };
@@ -135,7 +135,8 @@ int run_watch(const Options& options, Output& out) {
     const Word& word = options.words[i];
     const size_t equals = word.literal ? std::string::npos : word.text.find('=');
     const std::string name = equals == std::string::npos ? "channel" : word.text.substr(0, equals);
-    if ((name != "channel" && name != "prefix" && name != "since") || params.find(name))
+    if ((name != "channel" && name != "prefix" && name != "path" && name != "since") ||
+        params.find(name))
       return usage(fmt::format("watch does not take \"{}\".\n", clean(word.text)));
     set(params, name,
         text_value(equals == std::string::npos ? word.text : word.text.substr(equals + 1)));

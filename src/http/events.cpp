@@ -5,6 +5,7 @@
 #include "http/caller.h"
 #include "http/params.h"
 #include "http/unsupported.h"
+#include "rpc/visitors.h"
 
 namespace ptwop::http {
 namespace {
@@ -56,6 +57,7 @@ class Events final : public Caller {
     if (!outcome.error.empty())
       return begun_ ? peer_.end_stream() : peer_.respond(problem_from(outcome.error));
     if (!std::exchange(begun_, true)) peer_.begin_stream(kEvents, ":\n\n");
+    if (const auto& visitor = token()->visitor) visitor->streams = true;
     std::string_view at = json::member_text(outcome.result, "at");
     at = at.substr(1, at.size() - 2);
     const bool has_changes = json::member_text(outcome.result, "changes") != "[]" ||

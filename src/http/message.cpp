@@ -154,6 +154,7 @@ Response problem(const Error& error, int status) {
   const auto data = json::parse('{' + error.data + '}');
   for (const std::string_view name : {"retry_ms", "now_ms"})
     if (data && data->find(name)) w.key(name).number(json::member_integer(*data, name));
+  if (data && data->find("limit")) w.key("limit").string(json::member_text(*data, "limit"));
   w.end_object();
   if (response.status == 429 && data)
     response.headers +=

@@ -18,22 +18,22 @@ double after_one_more(double full_at_ms, uint64_t rate, uint64_t mono_ms) {
          kRateWindowMs / static_cast<double>(rate);
 }
 
-Result<void> check_rate(double full_at_ms, uint64_t rate, uint64_t mono_ms, std::string_view who) {
+Result<void> check_rate(double full_at_ms, uint64_t rate, uint64_t mono_ms, std::string_view name,
+                        std::string_view what) {
   const double early_ms = std::floor(after_one_more(full_at_ms, rate, mono_ms) - kRateWindowMs -
                                      static_cast<double>(mono_ms));
   if (early_ms < 1) return {};
-  return rate_limited(
-      fmt::format("This gateway accepts {} records per minute from one {}. Nothing was written.",
-                  rate, who),
-      static_cast<uint64_t>(early_ms));
+  return rate_limited(fmt::format("This gateway accepts {} {}.", rate, what),
+                      static_cast<uint64_t>(early_ms), name);
 }
 
 }  // namespace
 
-Error rate_limited(std::string_view why, uint64_t retry_ms) {
+Error rate_limited(std::string_view why, uint64_t retry_ms, std::string_view limit) {
   Error error =
       fail(Code::rate_limited, fmt::format("{} Try again in {} s.", why, (retry_ms + 999) / 1000));
   error.data = fmt::format(R"("retry_ms":{})", retry_ms);
+  if (!limit.empty()) error.data += fmt::format(R"(,"limit":"{}")", limit);
   return error;
 }
 
@@ -50,47 +50,64 @@ Allowances::Account& Allowances::Accounts::use(const std::string& name) {
   return recent_[name] = account;
 }
 
-Result<void> Allowances::attempt(const WriteLimits& limits, const std::string& client) {
+Result<void> Allowances::read(const VisitorLimits& limits, const std::string& client) {
+  const uint64_t mono_ms = clock_.mono_ms();
+  const std::lock_guard lock(mutex_);
+  Account& account = readers_.use(client);
+  PTWOP_CHECK(check_rate(account.full_at_ms, limits.read_rate, mono_ms, "read_rate",
+                         "reads per minute from one client address"));
+  account.full_at_ms = after_one_more(account.full_at_ms, limits.read_rate, mono_ms);
+  return {};
+}
+
+Result<void> Allowances::attempt(const VisitorLimits& limits, const std::string& client) {
   const uint64_t mono_ms = clock_.mono_ms();
   const std::lock_guard lock(mutex_);
   Account& account = clients_.use(client);
-  PTWOP_CHECK(check_rate(account.full_at_ms, limits.client_rate, mono_ms, "client address"));
+  PTWOP_CHECK(check_rate(account.full_at_ms, limits.client_rate, mono_ms, "client_rate",
+                         "records per minute from one client address. Nothing was written"));
   account.full_at_ms = after_one_more(account.full_at_ms, limits.client_rate, mono_ms);
   return {};
 }
 
-Result<void> Allowances::fits(const WriteLimits& limits, const Cost& cost) {
-  const uint64_t bytes_max =
-      std::min({limits.record_bytes, limits.author_bytes, limits.client_bytes, limits.total_bytes});
-  if (cost.bytes > bytes_max)
-    return fail(Code::too_large, fmt::format("The record has {} bytes, and this gateway accepts at "
-                                             "most {}. Nothing was written.",
-                                             cost.bytes, bytes_max));
+Result<void> Allowances::fits(const VisitorLimits& limits, const Cost& cost) {
+  for (const auto& [name, limit] : kVisitorLimits) {
+    const bool applies = cost.deletes ? name == "record_bytes" : name.ends_with("_bytes");
+    if (applies && cost.bytes > limits.*limit)
+      return Error{Code::too_large,
+                   fmt::format("The record has {} bytes, and this gateway accepts at most {}. "
+                               "Nothing was written.",
+                               cost.bytes, limits.*limit),
+                   fmt::format(R"("limit":"{}")", name)};
+  }
   const uint64_t wall_ms = clock_.wall_ms();
-  const auto check_daily = [&](Daily used, uint64_t limit, std::string_view whose) -> Result<void> {
-    if (used.on(wall_ms / kUtcDayMs) + cost.bytes <= limit) return {};
+  const auto check_daily = [&](Daily used, uint64_t limit, std::string_view name,
+                               std::string_view whose) -> Result<void> {
+    if (cost.deletes || used.on(wall_ms / kUtcDayMs) + cost.bytes <= limit) return {};
     return rate_limited(fmt::format("This gateway accepts {} bytes per day {}, and they are used "
                                     "up. Nothing was written.",
                                     limit, whose),
-                        kUtcDayMs - wall_ms % kUtcDayMs);
+                        kUtcDayMs - wall_ms % kUtcDayMs, name);
   };
-  if (auto total = check_daily(total_, limits.total_bytes, "for this channel"); !total) {
+  if (auto total = check_daily(total_, limits.total_bytes, "total_bytes", "for this channel");
+      !total) {
     refused_bytes_ = cost.bytes;
     return total;
   }
   const Account author = authors_.peek(cost.author);
-  PTWOP_CHECK(check_daily(author.stored, limits.author_bytes, "from one author"));
-  PTWOP_CHECK(check_daily(clients_.peek(cost.client).stored, limits.client_bytes,
+  PTWOP_CHECK(check_daily(author.stored, limits.author_bytes, "author_bytes", "from one author"));
+  PTWOP_CHECK(check_daily(clients_.peek(cost.client).stored, limits.client_bytes, "client_bytes",
                           "from one client address"));
-  return check_rate(author.full_at_ms, limits.author_rate, clock_.mono_ms(), "author");
+  return check_rate(author.full_at_ms, limits.author_rate, clock_.mono_ms(), "author_rate",
+                    "records per minute from one author. Nothing was written");
 }
 
-Result<void> Allowances::check(const WriteLimits& limits, const Cost& cost) {
+Result<void> Allowances::check(const VisitorLimits& limits, const Cost& cost) {
   const std::lock_guard lock(mutex_);
   return fits(limits, cost);
 }
 
-Result<bool> Allowances::spend(const WriteLimits& limits, const Cost& cost) {
+Result<bool> Allowances::spend(const VisitorLimits& limits, const Cost& cost) {
   const std::lock_guard lock(mutex_);
   PTWOP_CHECK(fits(limits, cost));
   const uint64_t today = clock_.wall_ms() / kUtcDayMs;
@@ -103,7 +120,7 @@ Result<bool> Allowances::spend(const WriteLimits& limits, const Cost& cost) {
   return true;
 }
 
-Allowances::Usage Allowances::usage(const WriteLimits& limits) const {
+Allowances::Usage Allowances::usage(const VisitorLimits& limits) const {
   const std::lock_guard lock(mutex_);
   const uint64_t bytes = total_.on(clock_.wall_ms() / kUtcDayMs);
   return {bytes, bytes > 0 && bytes + refused_bytes_ > limits.total_bytes};

@@ -1,4 +1,4 @@
-// The rate and byte limits on writes without an access token, and what has been used of them.
+// The rate and byte limits on calls without an access token, and what has been used of them.
 #pragma once
 #include <array>
 #include <cstdint>
@@ -13,24 +13,27 @@
 
 namespace ptwop::rpc {
 
-/// Rates are records per minute, and a minute's worth may come at once. The other limits are bytes,
+/// Rates are calls per minute, and a minute's worth may come at once. The other limits are bytes,
 /// per record or per UTC day. The defaults are in the schema of gateway.open.
-struct WriteLimits {
+struct VisitorLimits {
   uint64_t record_bytes = 0, author_rate = 0, client_rate = 0;
   uint64_t author_bytes = 0, client_bytes = 0, total_bytes = 0;
+  uint64_t read_rate = 30'000;  ///< This default is for the openings of earlier releases.
 };
 
 /// The limits by name.
-inline constexpr std::array<std::pair<std::string_view, uint64_t WriteLimits::*>, 6> kWriteLimits =
-    {{{"record_bytes", &WriteLimits::record_bytes},
-      {"author_rate", &WriteLimits::author_rate},
-      {"client_rate", &WriteLimits::client_rate},
-      {"author_bytes", &WriteLimits::author_bytes},
-      {"client_bytes", &WriteLimits::client_bytes},
-      {"total_bytes", &WriteLimits::total_bytes}}};
+inline constexpr std::array<std::pair<std::string_view, uint64_t VisitorLimits::*>, 7>
+    kVisitorLimits = {{{"record_bytes", &VisitorLimits::record_bytes},
+                       {"author_rate", &VisitorLimits::author_rate},
+                       {"client_rate", &VisitorLimits::client_rate},
+                       {"author_bytes", &VisitorLimits::author_bytes},
+                       {"client_bytes", &VisitorLimits::client_bytes},
+                       {"total_bytes", &VisitorLimits::total_bytes},
+                       {"read_rate", &VisitorLimits::read_rate}}};
 
-/// Returns a rate_limited error that tells the client to retry after `retry_ms`.
-Error rate_limited(std::string_view why, uint64_t retry_ms);
+/// Returns a rate_limited error that tells the client to retry after `retry_ms`. `limit` names the
+/// setting that was exceeded, if any.
+Error rate_limited(std::string_view why, uint64_t retry_ms, std::string_view limit = {});
 
 /// The usage of one open channel. Thread-safe.
 class Allowances {
@@ -44,6 +47,8 @@ class Allowances {
   struct Cost {
     std::string client, author;
     uint64_t bytes = 0;
+    /// It deletes a value, so it may exceed the daily limits. Each stored value allows that once.
+    bool deletes = false;
   };
   struct Usage {
     uint64_t bytes = 0;      ///< Stored today.
@@ -56,16 +61,18 @@ class Allowances {
   /// `saved` is the last value of to_save() before a restart.
   Allowances(const Clock& clock, Daily saved) : clock_(clock), total_(saved), to_save_(saved) {}
 
+  /// Counts one read against the client's rate. Error: rate_limited.
+  Result<void> read(const VisitorLimits& limits, const std::string& client);
   /// Counts one attempt against the client's rate, whatever becomes of it. Error: rate_limited.
-  Result<void> attempt(const WriteLimits& limits, const std::string& client);
+  Result<void> attempt(const VisitorLimits& limits, const std::string& client);
   /// Checks that the record would fit, and uses up nothing. So its author need not be verified yet.
   /// Errors: too_large, rate_limited.
-  Result<void> check(const WriteLimits& limits, const Cost& cost);
+  Result<void> check(const VisitorLimits& limits, const Cost& cost);
   /// Like check(), but uses up the allowances. Call it only for a verified record that is about to
   /// be stored. Returns true if to_save() has changed.
-  Result<bool> spend(const WriteLimits& limits, const Cost& cost);
+  Result<bool> spend(const VisitorLimits& limits, const Cost& cost);
 
-  Usage usage(const WriteLimits& limits) const;
+  Usage usage(const VisitorLimits& limits) const;
   /// The daily total, rounded up so that it rarely changes and a restart never lowers it.
   Daily to_save() const;
 
@@ -83,11 +90,11 @@ class Allowances {
     std::unordered_map<std::string, Account> recent_, older_;
   };
   /// The caller must hold `mutex_`.
-  Result<void> fits(const WriteLimits& limits, const Cost& cost);
+  Result<void> fits(const VisitorLimits& limits, const Cost& cost);
 
   const Clock& clock_;
   mutable std::mutex mutex_;
-  Accounts authors_, clients_;
+  Accounts authors_, clients_, readers_;
   Daily total_, to_save_;
   uint64_t refused_bytes_ = 1;  ///< The size of the last record that exceeded the total.
 };

@@ -115,6 +115,8 @@ struct Backend {
   /// Like `read`, for callers without a token. They have their own thread, so nobody else waits.
   /// Client addresses take turns on it.
   std::function<void(const std::string& client, std::function<void()>)> read_for_visitor;
+  /// Runs a pure computation on a pool of threads (app::WorkerPool), in order for each key.
+  std::function<void(const std::string& key, std::function<void()>)> compute;
   /// Runs it on the files' thread: backup, export, import, verify, one after the other; the same.
   std::function<void(std::function<void()>)> work;
   /// Runs it beside all else, on one of a few threads; the same. Of `guests`, who are no users of

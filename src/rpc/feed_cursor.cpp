@@ -78,6 +78,27 @@ Bytes encode(const FeedCursor& at, const ipld::Cid& channel, Lists form) {
   return out;
 }
 
+/// A cursor ends with `replica` and `tag_sum`, in the shape of a named list at position 0. Earlier
+/// releases never write such a list, and skip it. In the other forms it makes them reset the feed.
+constexpr size_t kOriginBytes = list::ListId::kSize;
+Bytes position_zero(bool has_ahead) { return {"\0\0", has_ahead ? 2U : 1U}; }
+
+Bytes encode_origin(const FeedCursor& at) {
+  Bytes out;
+  append_be64(out, at.replica);
+  append_be64(out, at.tag_sum);
+  return out + position_zero(!at.ahead.empty());
+}
+
+void take_origin(BytesView& in, bool has_ahead, FeedCursor& at) {
+  const Bytes zero = position_zero(has_ahead);
+  if (in.size() < kOriginBytes + zero.size() || !in.ends_with(zero)) return;
+  const BytesView origin = in.substr(in.size() - kOriginBytes - zero.size());
+  at.replica = read_be64(origin);
+  at.tag_sum = read_be64(origin.substr(8));
+  in.remove_suffix(origin.size());
+}
+
 /// Reads the rest of a cursor in the form `abbreviated`.
 bool take_abbreviated(BytesView in, bool has_ahead, const engine::WatchView& now, FeedCursor& at) {
   constexpr size_t kDigestBytes = 8;
@@ -115,10 +136,10 @@ bool is_feed_cursor_of(BytesView bytes, const ipld::Cid& channel) {
 
 Bytes encode_feed_cursor(const FeedCursor& at, const ipld::Cid& channel) {
   for (const Lists form : {Lists::named, Lists::abbreviated, Lists::in_order})
-    if (Bytes out = encode(at, channel, form);
+    if (Bytes out = encode(at, channel, form) + encode_origin(at);
         out.size() <= (form == Lists::named ? kNamedBytesMax : kAtBytesMax))
       return out;
-  return encode(at, channel, Lists::digest);
+  return encode(at, channel, Lists::digest) + encode_origin(at);
 }
 
 std::optional<FeedCursor> decode_feed_cursor(BytesView in, const engine::WatchView& view) {
@@ -169,6 +190,7 @@ std::optional<FeedCursor> decode_feed_cursor(BytesView in, const engine::WatchVi
     at.rows = *rows;
     at.back = flags & 16;
   }
+  take_origin(in, flags & 32, at);
   if (form == Lists::abbreviated)
     return take_abbreviated(in, flags & 32, view, at) ? std::optional(std::move(at)) : std::nullopt;
   if (form == Lists::digest) {

@@ -9,6 +9,7 @@
 #include "base/limits.h"
 #include "ipld/dag_cbor.h"
 #include "rpc/reply.h"
+#include "types/owned_paths.h"
 
 namespace ptwop::rpc {
 namespace {
@@ -32,6 +33,12 @@ Result<void> check_ops_within(const Prefixes& prefixes, const json::Value& ops) 
         if ((name == "key" || name == "id") && value.is(json::Kind::string))
           PTWOP_CHECK(check_within(prefixes, value.text, "key"));
   return {};
+}
+
+bool reads_by_path(const Method& method, const Bound& bound) {
+  return method.name == "owned.count" ||
+         ((method.name == "kv.list" || method.name == "channel.changes") &&
+          bound_param(method, bound, "path"));
 }
 
 }  // namespace
@@ -100,7 +107,10 @@ Result<void> check_prefixes(const Prefixes& prefixes, const Method& method, cons
     PTWOP_TRY(const std::string key, key_of_record(value->text));
     return check_within(prefixes, key, "key");
   }
-  return check_within(prefixes, value ? std::string_view(value->text) : "", param);
+  const std::string_view key = value ? std::string_view(value->text) : "";
+  if (reads_by_path(method, bound) && types::kAllAuthors.starts_with(key))
+    return check_within(prefixes, types::kAllAuthors, "prefix of all authors");
+  return check_within(prefixes, key, param);
 }
 
 std::optional<std::string> confined_idempotency_key(const Prefixes& prefixes,

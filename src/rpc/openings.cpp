@@ -25,8 +25,8 @@ OpeningRef stored_opening(const json::Value& stored, const Clock& clock) {
     if (!read) return nullptr;
     opening->prefixes = std::move(*read);
   }
-  for (const auto& [name, limit] : kWriteLimits) {
-    opening->limits.*limit = number(name);
+  for (const auto& [name, limit] : kVisitorLimits) {
+    if (stored.find(name)) opening->limits.*limit = number(name);
     if (opening->limits.*limit == 0) return nullptr;
   }
   opening->allowances =
@@ -39,7 +39,7 @@ OpeningRef stored_opening(const json::Value& stored, const Clock& clock) {
 void Opening::write_settings(json::Writer& w) const {
   w.key("write").boolean(write);
   write_prefixes(w, prefixes);
-  for (const auto& [name, limit] : kWriteLimits) w.key(name).number(limits.*limit);
+  for (const auto& [name, limit] : kVisitorLimits) w.key(name).number(limits.*limit);
 }
 
 Result<void> Openings::load(std::string path, const Clock& clock) {

@@ -24,7 +24,7 @@ struct Opening {
   uint32_t number = 0;
   bool write = false;
   std::vector<std::string> prefixes;  ///< Empty means all keys.
-  WriteLimits limits;
+  VisitorLimits limits;
   std::shared_ptr<Allowances> allowances;
   mutable std::atomic<State> state = State::open;
 

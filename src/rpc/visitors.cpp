@@ -39,6 +39,11 @@ Result<void> check_open_params(const Method& method, const Bound& bound) {
   return {};
 }
 
+/// Looks only at the start of a record in base64url: a CBOR array of four items, and its first one.
+bool is_deletion(std::string_view record) {
+  return from_base64url(record.substr(0, 8)).value_or("").starts_with("\204\143del");
+}
+
 }  // namespace
 
 Error token_required() {
@@ -93,6 +98,8 @@ Result<std::shared_ptr<Visit>> Visit::begin(Backend& backend, std::shared_ptr<Vi
     visit->kind_ = VisitorLoad::Kind::wait;
   }
   PTWOP_CHECK(check_prefixes(visit->opening_->prefixes, method, bound, nullptr));
+  if (visit->kind_ != VisitorLoad::Kind::write && !visit->visitor_->streams)
+    PTWOP_CHECK(visit->opening_->allowances->read(visit->opening_->limits, visit->client()));
   PTWOP_CHECK(load->enter(visit->kind_, visit->visitor_->client));
   visit->load_ = std::move(load);
   return visit;
@@ -105,7 +112,7 @@ Visit::~Visit() {
 Result<void> Visit::check_record(std::string_view text) {
   Allowances& allowances = *opening_->allowances;
   PTWOP_CHECK(allowances.attempt(opening_->limits, visitor_->client));
-  cost_ = {.client = visitor_->client, .bytes = text.size() * 3 / 4};
+  cost_ = {.client = visitor_->client, .bytes = text.size() * 3 / 4, .deletes = is_deletion(text)};
   if (cost_.bytes <= opening_->limits.record_bytes) {
     PTWOP_TRY(const std::string key, key_of_record(text));
     cost_.author = key.substr(0, key.find('/'));
@@ -113,9 +120,11 @@ Result<void> Visit::check_record(std::string_view text) {
   return allowances.check(opening_->limits, cost_);
 }
 
-Result<void> Visit::spend() const {
+Result<void> Visit::spend(bool has_value) const {
   if (ended()) return token_required();
-  PTWOP_TRY(const bool must_save, opening_->allowances->spend(opening_->limits, cost_));
+  Allowances::Cost cost = cost_;
+  cost.deletes &= has_value;
+  PTWOP_TRY(const bool must_save, opening_->allowances->spend(opening_->limits, cost));
   if (must_save)
     backend_.work([&openings = backend_.openings] {
       if (const auto saved = openings.save(); !saved)

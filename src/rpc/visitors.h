@@ -17,6 +17,8 @@ struct Visitor {
   std::string client;  ///< The client's network address, in an opaque form.
   /// The request names an open channel, so its response need not look as if nothing were open.
   bool reached = false;
+  /// The response is an event stream that has begun. It has counted as one read.
+  bool streams = false;
   size_t calls = 0;
   std::atomic<size_t> refused = 0;  ///< Calls that were refused for lack of a token.
   std::optional<Error> reason;      ///< The last error that was passed to refuse().
@@ -77,8 +79,9 @@ class Visit {
   Error public_error(Error error) const;
   /// Uses up the allowances for the call's record. Call it once the signature is verified and the
   /// record is about to be stored, so that forged and replayed records cost their author nothing.
+  /// `has_value` tells whether the record's key shows a value.
   /// Errors: rate_limited; not_permitted if the visit has ended.
-  Result<void> spend() const;
+  Result<void> spend(bool has_value) const;
 
  private:
   Result<void> check_record(std::string_view text);

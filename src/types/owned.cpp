@@ -1,6 +1,7 @@
 #include "types/owned.h"
 
 #include "ipld/dag_cbor.h"
+#include "types/owned_paths.h"
 #include "types/owned_row.h"
 #include "types/past.h"
 #include "types/record.h"
@@ -32,7 +33,9 @@ Result<void> set_hidden(State& state, const list::PublicKey& author, bool hidden
                   [&](const Bytes& key) -> Result<bool> {
                     PTWOP_TRY(const auto stored, state.get(Space::state, key));
                     PTWOP_TRY(OwnedRow row, OwnedRow::from(stored ? BytesView(*stored) : ""));
+                    const uint64_t gone_ms = row.gone_ms();
                     row.hidden = hidden;
+                    PTWOP_CHECK(move_path_entry(state, key, gone_ms, row.gone_ms()));
                     PTWOP_CHECK(state.put(Space::state, key, row.bytes()));
                     return true;
                   });
@@ -41,6 +44,7 @@ Result<void> set_hidden(State& state, const list::PublicKey& author, bool hidden
 /// Puts `next` into effect in place of `last`. Either may be null.
 Result<void> replace_row(State& state, BytesView key, const OwnedRow* last, const OwnedRow* next) {
   PTWOP_CHECK(move_expiry(state, key, last ? last->op.time_ms : 0, next ? next->op.time_ms : 0));
+  PTWOP_CHECK(move_path_entry(state, key, last ? last->gone_ms() : 0, next ? next->gone_ms() : 0));
   PTWOP_CHECK(next ? state.put(Space::state, key, next->bytes()) : state.erase(Space::state, key));
   const bool blocks = next && next->blocks();
   if (blocks == (last && last->blocks())) return {};

@@ -28,10 +28,13 @@ Result<void> check_not_blocked(const StateReader& state, const list::PublicKey& 
 
 /// What applying a record would do.
 struct Standing {
-  enum class Kind : uint8_t { wins, duplicate, superseded } kind = Kind::wins;
+  enum class Kind : uint8_t { wins, duplicate, superseded, unseen } kind = Kind::wins;
   uint64_t time_ms = 0;  ///< The signed time that would then be in effect for its key.
+  Bytes shown = {};      ///< The record whose value the key shows now, if any.
 };
-Result<Standing> standing_of(const StateReader& state, BytesView record);
+/// A record that would win is `unseen` if `seen_ms` is set and is not the signed time of `shown`.
+Result<Standing> standing_of(const StateReader& state, BytesView record, uint64_t now_ms = 0,
+                             std::optional<uint64_t> seen_ms = {});
 
 struct BlockedAuthor {
   list::PublicKey author, admin;

@@ -79,7 +79,8 @@ Result<void> check_not_blocked(const StateReader& state, const list::PublicKey& 
               "An admin of the channel has blocked this author. Nothing was written.");
 }
 
-Result<Standing> standing_of(const StateReader& state, BytesView record) {
+Result<Standing> standing_of(const StateReader& state, BytesView record, uint64_t now_ms,
+                             std::optional<uint64_t> seen_ms) {
   using enum Standing::Kind;
   PTWOP_TRY(const Operation op, owned_type().read(record));
   PTWOP_TRY(const auto stored, state.get(Space::state, op.key));
@@ -88,8 +89,11 @@ Result<Standing> standing_of(const StateReader& state, BytesView record) {
   const OwnedRank rank = OwnedRank::of({}, op, record);
   if (rank.is_same_write(row.rank))
     return Standing{row.rank.is_tombstone ? superseded : duplicate, op.signed_ms};
-  if (rank.bytes() < row.rank.bytes()) return Standing{superseded, row.rank.time_ms};
-  return Standing{wins, op.signed_ms};
+  const Bytes shown(row.gone_ms() > now_ms ? row.encoded : "");
+  if (rank.bytes() < row.rank.bytes()) return Standing{superseded, row.rank.time_ms, shown};
+  if (!shown.empty() && seen_ms && *seen_ms != row.rank.time_ms)
+    return Standing{unseen, row.rank.time_ms, shown};
+  return Standing{wins, op.signed_ms, shown};
 }
 
 Result<std::vector<BlockedAuthor>> blocked_authors(const StateReader& state,

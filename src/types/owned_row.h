@@ -1,7 +1,7 @@
 // How an `owned` channel is stored. A row is a key, or an author's block (`block_row`).
 //
 // Space::index has an empty entry for every operation: the escaped row, then the operation's rank.
-// It also holds the expiry queue (keys.h).
+// It also holds the expiry queue (keys.h) and the path index (owned_paths.h).
 // Space::state maps each row to its highest-ranked operation, so a get is one point read: rank,
 // hidden (1), writer (32), operation.
 #pragma once

@@ -29,6 +29,7 @@ REPO = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(REPO / "tests/support"))
 import bulk  # noqa: E402
 import clusters  # noqa: E402
+import crowd  # noqa: E402
 import daemon as ptwop  # noqa: E402
 import damage  # noqa: E402
 import databases  # noqa: E402
@@ -57,7 +58,7 @@ LIVE_LAG_S = 1.0
 STREAMS = 1_000
 LIST_BYTES = 16 << 20  # after which a writer begins a new one
 SECTIONS = ("reads", "writes", "encryption", "growth", "memory", "visible", "replicated", "cold", "live", "gap", "million", "http", "order", "databases",
-            "owned", "space", "mirror", "bulk", "repair", "worst_cases", "django", "readings")
+            "owned", "crowd", "space", "mirror", "bulk", "repair", "worst_cases", "django", "readings")
 ON_REQUEST = ("networks", "traffic", "device_wear", "device_traffic")  # they need root
 
 
@@ -494,6 +495,10 @@ class Bench:
             must_have(one, len(records), "~")
         self.table.compare(f"signed writes through a gateway, {CONNECTIONS} connections", map(statistics.median, (writes, verifications)),
                            "Ed25519 verifications on one core", per_s, at_least=0.5)
+
+    def crowd(self):
+        figures = crowd.measure(self.fresh("crowd"), signed.entries(20_000 // self.scale, value_of), self.rounds, CONNECTIONS)
+        self.table.compare("local get while visitors saturate the gateway, p99", figures, "beside unrelated processes", us, at_most=3)
 
     def first_sync_s(self, kind, entries):
         with self.beside_own_kubo("source") as (source, writer):

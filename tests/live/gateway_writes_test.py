@@ -128,6 +128,49 @@ class Writes(GatewayCase):
         self.daemon.call("gateway.open", **settings | {"total_bytes": 10 * size})
         self.assertEqual(self.relay(self.record()), "stored")
 
+    def test_a_value_can_be_deleted_once_beyond_the_daily_bytes(self):
+        for limit in ("author_bytes", "client_bytes", "total_bytes"):
+            self.board(**{limit: 200})
+            author = Author.create()
+            self.assertEqual(self.relay(self.record(author)), "stored")
+            deletions = [author.sign_deletion(self.target, author.prefix + key) for key in ("other", "k", "k")]
+            self.assertEqual([self.relay(record) for record in deletions], ["rate_limited", "stored", "rate_limited"])
+            for value, kind in (("x", "rate_limited"), ("x" * 200, "too_large")):
+                problem = self.ask("POST", f"/owned/{self.name}", {"record": self.record(author, value=value)})[2]
+                self.assertEqual((problem["kind"], problem["limit"]), (kind, limit))
+
+    def test_an_unseen_value_is_returned_instead_of_replaced(self):
+        self.board()
+        author = Author.create()
+        first, second, third = (self.record(author, time_ms=time_ms) for time_ms in (1, 2, 5))
+
+        def relay(record, seen_ms):
+            result = self.rpc("owned.relay", channel=self.name, record=record, seen_ms=seen_ms)["result"]
+            return result["status"], result.get("record")
+
+        self.assertEqual([relay(first, 0), relay(second, 0)], [("stored", None), ("unseen", first)])
+        self.assertEqual(self.usage()[0], size_of(first))
+        self.assertEqual([relay(second, 1), relay(second, 1)], [("stored", None), ("duplicate", None)])
+        self.assertEqual([relay(first, 0), relay(first, None)], [("superseded", second), ("superseded", None)])
+        self.relay(self.record(author, time_ms=3, expires_ms=4))
+        self.assertEqual([relay(first, 0), relay(third, 0)], [("superseded", None), ("stored", None)])
+
+    def test_opening_again_names_what_it_withdraws(self):
+        self.board(prefixes=["~"])
+        for settings, withdrawn in (({}, None), ({"prefixes": ["a"], "author_rate": 1}, ["prefixes", "author_rate"])):
+            self.assertEqual(self.daemon.call("gateway.open", channel=self.name, write=True, **settings).get("withdrawn"), withdrawn)
+        self.assertIn("no longer write", self.ctl("gateway", "open", self.name, "total_bytes=9000").stderr)
+        self.assertEqual(self.ctl("gateway", "open", self.name).stderr, "")
+
+    def test_the_read_rate_spares_writes_streams_and_other_clients(self):
+        self.board(read_rate=1)
+        stream = self.send("GET", f"/changes/{self.name}", Accept="text/event-stream").getresponse()
+        status, _, problem = self.ask("GET", f"/kv/{self.name}")
+        self.assertEqual((status, problem["limit"]), (429, "read_rate"))
+        self.assertEqual(self.ask("GET", f"/kv/{self.name}", X_Forwarded_For="192.0.2.1")[0], 200)
+        self.assertEqual(self.relay(self.record(expires_ms=2**52)), "stored")
+        self.assertTrue(any(b'"expires_ms":%d' % 2**52 in line for line in stream))
+
     def test_a_gateway_without_the_read_key_stores_nothing(self):
         admin, stick = self.stack.enter_context(Daemon(self.folder / "admin")), str(self.folder / "stick.car")
         self.name, member = "keyless", {"channel": "keyless", "id": identity(self.daemon)}

@@ -87,6 +87,17 @@ class Released(fixtures.FolderCase):
             )
         self.same(released.show_all(daemon), released.expected(state))
 
+    def test_old_records_get_the_path_index(self):
+        state = released.STATES / "owned"
+        released.unpack(state, self.folder / "owned")
+        daemon = self.started(self.folder / "owned")
+        for name in json.loads((state / "replays.json").read_text()):
+            by_path = [("kv.list", {"channel": name, "path": "", "limit": 1000})]
+            wait_until(lambda calls=by_path: not isinstance(daemon.pipeline(calls)[0], RpcError))
+            self.assertCountEqual(
+                daemon.pipeline(by_path)[0]["entries"], daemon.call("kv.list", channel=name, prefix="~", limit=1000)["entries"]
+            )
+
     def test_backup(self):
         for folder, expected in self.unpacked():
             (folder / "data").rename(folder / "not this one")

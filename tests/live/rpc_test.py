@@ -222,6 +222,7 @@ class Methods(OfflineCase):
             ("kv.get_many", "too_large"): {"channel": "kv", "keys": ["k" * 1025]},
             ("member.name", "exists"): {"did": SOMEBODY, "name": "errors"},
             ("member.name", "too_large"): None,  # names_test.py
+            ("owned.count", "too_large"): {"channel": "owned", "paths": [""], "prefix": "k" * 1025},
             ("owned.relay", "too_large"): {"channel": "owned", "record": "A" * (1300 << 10)},
             ("log.batch", "too_large"): {"channel": "log", "ops": [{"add": {"value": large}}]},
             ("count.batch", "too_large"): {"channel": "count", "ops": [{"add": {"key": "k" * 1025, "by": 1}}]},

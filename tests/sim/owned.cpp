@@ -1,6 +1,6 @@
 // Simulates an `owned` channel on four replicas and two hostile members, in virtual time. A run has
 // several rounds of random writes and faults. No replica may ever show a forged value. After each
-// round, all replicas and their change feeds must agree with the model.
+// round, all replicas, their path indexes and their change feeds must agree with the model.
 // seeds_main.h describes the command line.
 #include "types/owned.h"
 
@@ -31,6 +31,7 @@ T must(Result<T> result) {
 struct Mirror {
   std::optional<engine::FeedCursor> at;
   OwnedValues copy;
+  std::optional<types::PathRange> range = {};  ///< If set, it pages through this range.
 };
 
 class OwnedWorld {
@@ -123,7 +124,9 @@ class OwnedWorld {
       net_[i].set_side(side);
     } else if (dice < 91) {
       trace(fmt::format("{} restarts", i));
+      if (random_.percent(50)) drop_path_index(i);
       net_[i].restart();
+      net_.run_ms(50);
     } else if (dice < 93 && forgets_) {
       purge(i);
     } else {
@@ -133,6 +136,65 @@ class OwnedWorld {
     const size_t seen = any();
     if (const std::string forged = model_.forged_in(values(seen)); !forged.empty())
       throw std::runtime_error(fmt::format("at replica {}, {}", seen, forged));
+    check_path_index(seen);
+  }
+
+  /// Leaves the store as a release without the index would have.
+  void drop_path_index(size_t i) {
+    engine::Changes changes;
+    for (const char kind : {'\x08', '\x09'})
+      changes.push_back({engine::Change::Kind::erase_prefix,
+                         engine::Table::index,
+                         engine::channel_prefix(ref(i)->number) + '\0' + kind,
+                         {}});
+    if (!net_[i].store().commit(std::move(changes), true)) throw std::runtime_error("no commit");
+  }
+
+  types::PathRange any_range() {
+    const list::PublicKey author = authors_.anybody();
+    const std::string path = authors_.key_of(author).substr(prefix_of(author).size());
+    return {path.substr(0, random_.below(path.size() + 1)),
+            random_.percent(20) ? prefix_of(author) : "", random_.percent(50), random_.percent(20)};
+  }
+
+  /// Returns the keys of a range in its order, without using the index.
+  std::vector<std::string> keys_in(size_t i, const types::PathRange& range) {
+    std::set<std::pair<std::string, std::string>> by_path;
+    for (const auto& [key, value] : values(i))
+      if (const std::string path = key.substr(key.find('/') + 1);
+          key.starts_with('~') && key.starts_with(range.prefix) &&
+          (range.exact ? path == range.path : path.starts_with(range.path)))
+        by_path.emplace(path, key);
+    std::vector<std::string> keys;
+    for (const auto& [path, key] : by_path)
+      keys.insert(range.reverse ? keys.begin() : keys.end(), key);
+    return keys;
+  }
+
+  void check_path_index(size_t i) {
+    const types::PathRange range = any_range();
+    std::vector<std::string> keys;
+    types::PathPage page;
+    do {
+      page =
+          must(types::keys_by_path(state(i), range, page.next, random_.between(1, 5), wall_ms(i)));
+      keys.insert(keys.end(), page.keys.begin(), page.keys.end());
+    } while (page.next);
+    if (keys != keys_in(i, range))
+      throw std::runtime_error(fmt::format("the path index of replica {} is wrong", i));
+  }
+
+  void check_followers(size_t i) {
+    follow(i, true);
+    if (mirrors_[i].copy != values(i))
+      throw std::runtime_error(fmt::format("the mirror of replica {} missed a change: {}", i,
+                                           model_.wrong_in(mirrors_[i].copy, wall_ms(i))));
+    const auto& [at, copy, range] = windows_[i];
+    OwnedValues all = values(i), expected;
+    for (const std::string& key : keys_in(i, *range))
+      if (!at->listed || !range->is_after(key, *at->listed)) expected[key] = all[key];
+    if (copy != expected)
+      throw std::runtime_error(fmt::format("a path follower of replica {} missed a change", i));
   }
 
   /// Makes a random request, and returns the node that it wrote.
@@ -241,7 +303,8 @@ class OwnedWorld {
     trace(fmt::format("{} goes back to an old image", i));
     net_[i].set_side(2);
     net_[i].restart_from(image);
-    for (int left = 3; left > 0; --left) write(i);
+    for (uint64_t left = random_.below(5); left > 0; --left) write(i);
+    check_followers(i);
   }
 
   /// Revokes replica `i` while it writes out of the creator's reach, and then grants it a new role.
@@ -301,16 +364,22 @@ class OwnedWorld {
     return out;
   }
 
-  /// Gives the mirror of replica `i` one page of changes, or all.
+  /// Gives the mirrors of replica `i` one page of changes, or all.
   void follow(size_t i, bool to_the_end) {
+    if (!windows_[i].range || random_.percent(10)) windows_[i] = {{}, {}, any_range()};
+    for (Mirror* mirror : {&mirrors_[i], &windows_[i]}) follow(i, *mirror, to_the_end);
+  }
+
+  void follow(size_t i, Mirror& mirror, bool to_the_end) {
     std::optional<engine::WatchView> now;
     net_[i]->follow("c", {}, {}, 0, [&](auto view) { now = must(std::move(view)); });
     net_[i]->turn();
-    Mirror& mirror = mirrors_[i];
     if (!mirror.at || mirror.at->lost(now.value(), *ref(i), wall_ms(i)))
-      mirror = {engine::FeedCursor::nothing(now.value(), wall_ms(i)), {}};
+      mirror = {engine::FeedCursor::nothing(now.value(), wall_ms(i)), {}, mirror.range};
     for (bool more = true; more;) {
-      engine::ChangeFeed feed(*ref(i), *now, nullptr, "", random_.between(1, 20), wall_ms(i));
+      engine::ChangeFeed feed(*ref(i), *now, nullptr, "", random_.between(1, mirror.range ? 3 : 20),
+                              wall_ms(i));
+      if (mirror.range) feed.select(*mirror.range, random_.percent(70));
       more = !must(feed.tell(*mirror.at)) && to_the_end;
       for (const engine::PlaceChange& change : feed.told()) {
         mirror.copy.erase(change.place);
@@ -356,10 +425,8 @@ class OwnedWorld {
       pause_ms = wrong.empty() ? 1'000 : pause_ms * 3 / 2;
     }
     for (size_t i = 0; i < kOwnedReplicas; ++i) {
-      follow(i, true);
-      if (mirrors_[i].copy != values(i))
-        throw std::runtime_error(fmt::format("the mirror of replica {} missed a change: {}", i,
-                                             model_.wrong_in(mirrors_[i].copy, wall_ms(i))));
+      check_path_index(i);
+      check_followers(i);
     }
     model_.end_round();
     trace("-- all agree");
@@ -374,7 +441,7 @@ class OwnedWorld {
   std::map<ipld::Cid, list::At> positions_;
   Authors authors_;
   bool is_admin_[kOwnedReplicas] = {true};  ///< Replica 0 is the creator.
-  Mirror mirrors_[kOwnedReplicas];
+  Mirror mirrors_[kOwnedReplicas], windows_[kOwnedReplicas];
   uint64_t acknowledged_ = 0;
 };
 

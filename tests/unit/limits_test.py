@@ -58,6 +58,7 @@ NOT_REQUESTS = (
     "net/",
     "store/",
     "sync/",
+    "types/owned_paths.cpp",
 )
 UNITS = {"KiB": 1 << 10, "MiB": 1 << 20, "s": 1000, "minutes": 60_000, "days": 86_400_000, "years": 366 * 86_400_000}
 

@@ -127,9 +127,9 @@ class Position:
 class Follower:
     """Fetches pages of changes over a dedicated connection."""
 
-    def __init__(self, session: Session, timeout_s: float, channel: str, prefix: str | None, position: Position, wait: bool) -> None:
+    def __init__(self, session: Session, timeout_s: float, selection: dict[str, str | None], position: Position, wait: bool) -> None:
         self._session = Session(session.wire, session.runtime)
-        self._timeout_s, self._channel, self._prefix, self._position, self._wait = timeout_s, channel, prefix, position, wait
+        self._timeout_s, self._selection, self._position, self._wait = timeout_s, selection, position, wait
         self._page: dict[str, Any] | None = None
 
     async def next_page(self) -> Iterator[Change] | None:
@@ -149,7 +149,7 @@ class Follower:
         self._session.close()
 
     async def _fetch(self, wait_s: int) -> dict[str, Any]:
-        params = {"channel": self._channel, "prefix": self._prefix, "since": self._position.at, "wait_ms": wait_s * 1000}
+        params = {**self._selection, "since": self._position.at, "wait_ms": wait_s * 1000}
         # Backdating the start extends each attempt by the wait, without delaying the report of an
         # outage.
         page: dict[str, Any] = await self._session.call(Request("channel.changes", params), self._timeout_s, time.monotonic() - wait_s)

@@ -55,18 +55,21 @@ class Client(Methods):
         channel: str,
         *,
         prefix: str | None = None,
+        path: str | None = None,
         since: str | None = None,
         state: str | os.PathLike[str] | None = None,
         wait: bool = True,
     ) -> Iterator[Change]:
         """Yields the channel's content, then each change. With `since="now"` it yields only changes
         made after the iteration starts. With `wait=False` it ends once it has caught up.
+        In an `owned` channel, `path` selects the keys of all authors by the part after `~DID/`.
 
         After the first response, a waiting follower survives any outage of the daemon. The file
         `state` saves the position between runs: a change is marked as processed when you ask for
         the next one.
         """
-        with contextlib.closing(Follower(self._session, self._timeout_s, channel, prefix, Position(since, state), wait)) as follower:
+        selection = {"channel": channel, "prefix": prefix, "path": path}
+        with contextlib.closing(Follower(self._session, self._timeout_s, selection, Position(since, state), wait)) as follower:
             while page := finish(follower.next_page()):
                 yield from page
 
@@ -111,12 +114,14 @@ class AsyncClient(AsyncMethods):
         channel: str,
         *,
         prefix: str | None = None,
+        path: str | None = None,
         since: str | None = None,
         state: str | os.PathLike[str] | None = None,
         wait: bool = True,
     ) -> AsyncIterator[Change]:
         """See `Client.changes`."""
-        with contextlib.closing(Follower(self._session, self._timeout_s, channel, prefix, Position(since, state), wait)) as follower:
+        selection = {"channel": channel, "prefix": prefix, "path": path}
+        with contextlib.closing(Follower(self._session, self._timeout_s, selection, Position(since, state), wait)) as follower:
             while page := await follower.next_page():
                 for change in page:
                     yield change

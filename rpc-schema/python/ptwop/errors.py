@@ -61,7 +61,7 @@ class Overloaded(Error):
 
 
 class RateLimited(Error):
-    """A gateway's limit for requests without a token was reached. Nothing was written. Retry after `retry_ms` in the error's data."""
+    """A gateway's limit for requests without a token was reached. Nothing was written. Retry after `retry_ms` in the error's data, where `limit` names the setting."""
 
 
 class NoChannel(Error):

@@ -9,7 +9,7 @@ from ptwop.values import Value
 Call = Callable[[str, dict[str, Any]], Any]
 AsyncCall = Callable[[str, dict[str, Any]], Awaitable[Any]]
 
-READS = frozenset(["channel.changes", "channel.clock", "channel.info", "channel.list", "channel.members", "channel.wait", "count.get", "count.list", "doc.get", "doc.history", "doc.list", "gateway.describe", "identity.show", "kv.get", "kv.get_many", "kv.history", "kv.list", "log.get", "log.list", "member.names", "owned.blocked", "query.close", "query.next", "query.resume", "query.run", "raft.aside", "raft.get", "raft.list", "raft.locks", "raft.status", "raft.ttl", "rpc.discover", "sql.partitions", "sql.query", "system.health", "system.info", "system.ready", "system.stats"])
+READS = frozenset(["channel.changes", "channel.clock", "channel.info", "channel.list", "channel.members", "channel.wait", "count.get", "count.list", "doc.get", "doc.history", "doc.list", "gateway.describe", "identity.show", "kv.get", "kv.get_many", "kv.history", "kv.list", "log.get", "log.list", "member.names", "owned.blocked", "owned.count", "query.close", "query.next", "query.resume", "query.run", "raft.aside", "raft.get", "raft.list", "raft.locks", "raft.status", "raft.ttl", "rpc.discover", "sql.partitions", "sql.query", "system.health", "system.info", "system.ready", "system.stats"])
 ONCE = frozenset(["channel.revert", "count.add", "count.batch", "doc.batch", "doc.patch", "doc.put", "kv.batch", "kv.put", "log.add", "log.batch", "raft.del", "raft.lock", "raft.put", "raft.txn", "sql.exec"])  # These take an idempotency key (`request`).
 
 
@@ -32,6 +32,8 @@ class ChannelChangesResult(TypedDict):
     at: str
     more: bool
     anew: bool
+    behind: NotRequired[bool]
+    unlisted: NotRequired[bool]
 
 
 class Change(TypedDict):
@@ -41,6 +43,7 @@ class Change(TypedDict):
     id: NotRequired[str]
     value: NotRequired[Value]
     record: NotRequired[str]
+    expires_ms: NotRequired[int]
     deleted: NotRequired[bool]
     writer: NotRequired[str]
     time_ms: NotRequired[int]
@@ -440,6 +443,7 @@ class GatewayCloseResult(TypedDict):
 class GatewayDescribeResult(TypedDict):
     address: str
     type: str | None
+    features: NotRequired[List[str]]
     now_ms: int
     open: GatewayDescribeResultOpen | None
 
@@ -453,6 +457,7 @@ class GatewayDescribeResultOpen(TypedDict):
     author_bytes: int
     client_bytes: int
     total_bytes: int
+    read_rate: NotRequired[int]
 
 
 class GatewayListResult(TypedDict):
@@ -471,6 +476,7 @@ class GatewayListResultChannels(TypedDict):
     author_bytes: int
     client_bytes: int
     total_bytes: int
+    read_rate: NotRequired[int]
     used_bytes: int
     exhausted: bool
 
@@ -487,8 +493,10 @@ class GatewayOpenResult(TypedDict):
     author_bytes: int
     client_bytes: int
     total_bytes: int
+    read_rate: NotRequired[int]
     used_bytes: int
     exhausted: bool
+    withdrawn: NotRequired[List[str]]
     warning: NotRequired[str]
 
 
@@ -680,8 +688,19 @@ class OwnedBlockedResultEntries(TypedDict):
     time_ms: int
 
 
+class OwnedCountResult(TypedDict):
+    counts: List[OwnedCountResultCounts]
+
+
+class OwnedCountResultCounts(TypedDict):
+    path: str
+    count: int
+    capped: bool
+
+
 class OwnedRelayResult(TypedDict):
     status: Value
+    record: NotRequired[str]
     time_ms: int
     at: NotRequired[str]
 
@@ -1173,9 +1192,9 @@ class Channel:
         """Accept the writes that a revocation or key rotation has cut off."""
         return cast("ChannelAdoptResult", self._call("channel.adopt", {"channel": channel, "id": id, "dry_run": dry_run, "discard": discard}))
 
-    def changes(self, channel: str, *, since: str | List[str] | None = None, prefix: str | None = None, limit: int | None = None, wait_ms: int | None = None, records: bool | None = None) -> ChannelChangesResult:
+    def changes(self, channel: str, *, since: str | List[str] | None = None, prefix: str | None = None, limit: int | None = None, wait_ms: int | None = None, records: bool | None = None, path: str | None = None, reverse: bool | None = None, paused: bool | None = None) -> ChannelChangesResult:
         """Read a channel's change feed."""
-        return cast("ChannelChangesResult", self._call("channel.changes", {"channel": channel, "since": since, "prefix": prefix, "limit": limit, "wait_ms": wait_ms, "records": records}))
+        return cast("ChannelChangesResult", self._call("channel.changes", {"channel": channel, "since": since, "prefix": prefix, "limit": limit, "wait_ms": wait_ms, "records": records, "path": path, "reverse": reverse, "paused": paused}))
 
     def clock(self, channel: str) -> ChannelClockResult:
         """Get this replica's version vector as position tokens."""
@@ -1328,9 +1347,9 @@ class Gateway:
         """List the open channels, their limits and today's usage."""
         return cast("GatewayListResult", self._call("gateway.list", {}))
 
-    def open(self, channel: str, *, write: bool | None = None, prefixes: List[str] | None = None, allow_private: bool | None = None, record_bytes: int | None = None, author_rate: int | None = None, client_rate: int | None = None, author_bytes: int | None = None, client_bytes: int | None = None, total_bytes: int | None = None) -> GatewayOpenResult:
+    def open(self, channel: str, *, write: bool | None = None, prefixes: List[str] | None = None, allow_private: bool | None = None, record_bytes: int | None = None, author_rate: int | None = None, client_rate: int | None = None, author_bytes: int | None = None, client_bytes: int | None = None, total_bytes: int | None = None, read_rate: int | None = None) -> GatewayOpenResult:
         """Open a channel to HTTP clients without a token."""
-        return cast("GatewayOpenResult", self._call("gateway.open", {"channel": channel, "write": write, "prefixes": prefixes, "allow_private": allow_private, "record_bytes": record_bytes, "author_rate": author_rate, "client_rate": client_rate, "author_bytes": author_bytes, "client_bytes": client_bytes, "total_bytes": total_bytes}))
+        return cast("GatewayOpenResult", self._call("gateway.open", {"channel": channel, "write": write, "prefixes": prefixes, "allow_private": allow_private, "record_bytes": record_bytes, "author_rate": author_rate, "client_rate": client_rate, "author_bytes": author_bytes, "client_bytes": client_bytes, "total_bytes": total_bytes, "read_rate": read_rate}))
 
 
 class Identity:
@@ -1386,9 +1405,9 @@ class Kv:
         """List the writes to a key."""
         return cast("KvHistoryResult", self._call("kv.history", {"channel": channel, "key": key, "after": after, "limit": limit}))
 
-    def list(self, channel: str, *, prefix: str | None = None, after: str | None = None, limit: int | None = None, reverse: bool | None = None, details: bool | None = None, as_of: int | None = None) -> KvListResult:
+    def list(self, channel: str, *, prefix: str | None = None, after: str | None = None, limit: int | None = None, reverse: bool | None = None, details: bool | None = None, as_of: int | None = None, path: str | None = None) -> KvListResult:
         """List keys and values."""
-        return cast("KvListResult", self._call("kv.list", {"channel": channel, "prefix": prefix, "after": after, "limit": limit, "reverse": reverse, "details": details, "as_of": as_of}))
+        return cast("KvListResult", self._call("kv.list", {"channel": channel, "prefix": prefix, "after": after, "limit": limit, "reverse": reverse, "details": details, "as_of": as_of, "path": path}))
 
     def put(self, channel: str, key: str, value: Value, *, ttl_ms: int | None = None, request: str | None = None, if_version: int | None = None, keep_ttl: bool | None = None) -> KvPutResult:
         """Set a key."""
@@ -1449,9 +1468,13 @@ class Owned:
         """List the blocked authors."""
         return cast("OwnedBlockedResult", self._call("owned.blocked", {"channel": channel, "after": after, "limit": limit}))
 
-    def relay(self, channel: str, record: str) -> OwnedRelayResult:
+    def count(self, channel: str, paths: List[str], *, exact: bool | None = None, limit: int | None = None, prefix: str | None = None) -> OwnedCountResult:
+        """Count the records of all authors by path."""
+        return cast("OwnedCountResult", self._call("owned.count", {"channel": channel, "paths": paths, "exact": exact, "limit": limit, "prefix": prefix}))
+
+    def relay(self, channel: str, record: str, *, seen_ms: int | None = None) -> OwnedRelayResult:
         """Write a record that its author has signed."""
-        return cast("OwnedRelayResult", self._call("owned.relay", {"channel": channel, "record": record}))
+        return cast("OwnedRelayResult", self._call("owned.relay", {"channel": channel, "record": record, "seen_ms": seen_ms}))
 
     def unblock(self, channel: str, author: str) -> OwnedUnblockResult:
         """Show a blocked author's records again."""
@@ -1683,9 +1706,9 @@ class AsyncChannel:
         """Accept the writes that a revocation or key rotation has cut off."""
         return cast("ChannelAdoptResult", await self._call("channel.adopt", {"channel": channel, "id": id, "dry_run": dry_run, "discard": discard}))
 
-    async def changes(self, channel: str, *, since: str | List[str] | None = None, prefix: str | None = None, limit: int | None = None, wait_ms: int | None = None, records: bool | None = None) -> ChannelChangesResult:
+    async def changes(self, channel: str, *, since: str | List[str] | None = None, prefix: str | None = None, limit: int | None = None, wait_ms: int | None = None, records: bool | None = None, path: str | None = None, reverse: bool | None = None, paused: bool | None = None) -> ChannelChangesResult:
         """Read a channel's change feed."""
-        return cast("ChannelChangesResult", await self._call("channel.changes", {"channel": channel, "since": since, "prefix": prefix, "limit": limit, "wait_ms": wait_ms, "records": records}))
+        return cast("ChannelChangesResult", await self._call("channel.changes", {"channel": channel, "since": since, "prefix": prefix, "limit": limit, "wait_ms": wait_ms, "records": records, "path": path, "reverse": reverse, "paused": paused}))
 
     async def clock(self, channel: str) -> ChannelClockResult:
         """Get this replica's version vector as position tokens."""
@@ -1838,9 +1861,9 @@ class AsyncGateway:
         """List the open channels, their limits and today's usage."""
         return cast("GatewayListResult", await self._call("gateway.list", {}))
 
-    async def open(self, channel: str, *, write: bool | None = None, prefixes: List[str] | None = None, allow_private: bool | None = None, record_bytes: int | None = None, author_rate: int | None = None, client_rate: int | None = None, author_bytes: int | None = None, client_bytes: int | None = None, total_bytes: int | None = None) -> GatewayOpenResult:
+    async def open(self, channel: str, *, write: bool | None = None, prefixes: List[str] | None = None, allow_private: bool | None = None, record_bytes: int | None = None, author_rate: int | None = None, client_rate: int | None = None, author_bytes: int | None = None, client_bytes: int | None = None, total_bytes: int | None = None, read_rate: int | None = None) -> GatewayOpenResult:
         """Open a channel to HTTP clients without a token."""
-        return cast("GatewayOpenResult", await self._call("gateway.open", {"channel": channel, "write": write, "prefixes": prefixes, "allow_private": allow_private, "record_bytes": record_bytes, "author_rate": author_rate, "client_rate": client_rate, "author_bytes": author_bytes, "client_bytes": client_bytes, "total_bytes": total_bytes}))
+        return cast("GatewayOpenResult", await self._call("gateway.open", {"channel": channel, "write": write, "prefixes": prefixes, "allow_private": allow_private, "record_bytes": record_bytes, "author_rate": author_rate, "client_rate": client_rate, "author_bytes": author_bytes, "client_bytes": client_bytes, "total_bytes": total_bytes, "read_rate": read_rate}))
 
 
 class AsyncIdentity:
@@ -1896,9 +1919,9 @@ class AsyncKv:
         """List the writes to a key."""
         return cast("KvHistoryResult", await self._call("kv.history", {"channel": channel, "key": key, "after": after, "limit": limit}))
 
-    async def list(self, channel: str, *, prefix: str | None = None, after: str | None = None, limit: int | None = None, reverse: bool | None = None, details: bool | None = None, as_of: int | None = None) -> KvListResult:
+    async def list(self, channel: str, *, prefix: str | None = None, after: str | None = None, limit: int | None = None, reverse: bool | None = None, details: bool | None = None, as_of: int | None = None, path: str | None = None) -> KvListResult:
         """List keys and values."""
-        return cast("KvListResult", await self._call("kv.list", {"channel": channel, "prefix": prefix, "after": after, "limit": limit, "reverse": reverse, "details": details, "as_of": as_of}))
+        return cast("KvListResult", await self._call("kv.list", {"channel": channel, "prefix": prefix, "after": after, "limit": limit, "reverse": reverse, "details": details, "as_of": as_of, "path": path}))
 
     async def put(self, channel: str, key: str, value: Value, *, ttl_ms: int | None = None, request: str | None = None, if_version: int | None = None, keep_ttl: bool | None = None) -> KvPutResult:
         """Set a key."""
@@ -1959,9 +1982,13 @@ class AsyncOwned:
         """List the blocked authors."""
         return cast("OwnedBlockedResult", await self._call("owned.blocked", {"channel": channel, "after": after, "limit": limit}))
 
-    async def relay(self, channel: str, record: str) -> OwnedRelayResult:
+    async def count(self, channel: str, paths: List[str], *, exact: bool | None = None, limit: int | None = None, prefix: str | None = None) -> OwnedCountResult:
+        """Count the records of all authors by path."""
+        return cast("OwnedCountResult", await self._call("owned.count", {"channel": channel, "paths": paths, "exact": exact, "limit": limit, "prefix": prefix}))
+
+    async def relay(self, channel: str, record: str, *, seen_ms: int | None = None) -> OwnedRelayResult:
         """Write a record that its author has signed."""
-        return cast("OwnedRelayResult", await self._call("owned.relay", {"channel": channel, "record": record}))
+        return cast("OwnedRelayResult", await self._call("owned.relay", {"channel": channel, "record": record, "seen_ms": seen_ms}))
 
     async def unblock(self, channel: str, author: str) -> OwnedUnblockResult:
         """Show a blocked author's records again."""

@@ -108,6 +108,7 @@ class Applier : ChannelPart {
     uint64_t since_ms = 0;  ///< Monotonic time.
     uint64_t number = 0;
   };
+  void save_traceless();
   std::optional<std::vector<Bytes>> decrypt(const list::Node& node) const;
   bool apply_next(const list::ListId& id, ListState& state);
   bool apply_node(const list::Node& node, ListState& state);
@@ -142,6 +143,7 @@ class Applier : ChannelPart {
   /// Lists that other nodes depend on, up to positions that are not applied here yet.
   std::map<list::ListId, Awaited> awaited_;
   uint64_t traceless_ms_ = 0;
+  uint64_t reset_ms_ = 0;  ///< `traceless_ms_` after the last `reset_followers`.
   size_t applied_bytes_ = 0, applied_ops_ = 0;  ///< Applied in the current turn.
   std::optional<uint64_t> began_ms_;  ///< When the current turn began to apply data (monotonic).
   bool behind_ = false;

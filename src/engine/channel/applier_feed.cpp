@@ -15,8 +15,13 @@ void Applier::note_traceless(uint64_t until_ms) {
   if (traceless_ms_ == core_.view->traceless_ms) until_ms = std::max(until_ms, traceless_ms_ + 1);
   if (until_ms <= traceless_ms_) return;
   traceless_ms_ = until_ms;
+  save_traceless();
+}
+
+void Applier::save_traceless() {
   Bytes row;
-  append_be64(row, until_ms);
+  append_be64(row, traceless_ms_);
+  append_be64(row, reset_ms_);
   turn_.txn.put(Table::meta, meta_key('e', core_.number), row);
 }
 
@@ -25,6 +30,7 @@ void Applier::reset_followers() {
   constexpr uint64_t kReadMs = 1'000;  // A follower reads the clock shortly after it gets its view.
   const uint64_t wall_ms = world_.wall_ms();
   note_traceless(wall_ms < core_.followed_ms ? core_.followed_ms + kReadMs : wall_ms + 1);
+  if (std::exchange(reset_ms_, traceless_ms_) != traceless_ms_) save_traceless();
 }
 
 Result<void> Applier::apply_observed(const list::Node& node, const std::vector<Bytes>& ops,

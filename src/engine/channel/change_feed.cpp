@@ -21,6 +21,46 @@ uint64_t digest_of_gone(const DroppedLists& gone, const list::ClockMap& except =
   return digest;
 }
 
+uint64_t sum_of_tags(const list::ClockMap& clock) {
+  uint64_t sum = 0;
+  for (const auto& [id, position] : clock) sum += position.tag;
+  return sum;
+}
+
+/// How a replica's lists relate to those of the snapshot that a client last read.
+struct Lineage {
+  bool diverged = false;  ///< The client has seen nodes whose keys this replica cannot name.
+  bool behind = false;    ///< See FeedCursor::is_ahead_of.
+};
+
+// A node's hash covers its predecessors, so one tag per list is enough.
+Result<Lineage> lineage_of(const FeedCursor& at, const WatchView& now, const ChannelView& channel) {
+  const bool is_own = at.replica == now.history->replica();
+  Lineage out;
+  uint64_t sum = 0;
+  bool has_all_tags = true;
+  for (const auto& [id, seen] : at.ahead.empty() ? at.clock : at.ahead) {
+    const auto found = now.clock.find(id);
+    const list::Position here = found == now.clock.end() ? list::Position{} : found->second;
+    std::optional<uint64_t> tag = here.tag;
+    if (here.number != seen.number) {
+      PTWOP_TRY(tag, now.history->tag(id, seen.number));
+    }
+    sum += tag.value_or(0);
+    has_all_tags &= tag.has_value();
+    if (here.number >= seen.number || now.gone->contains(id)) continue;
+    // The feed leaves out the partitions that are stored elsewhere.
+    if (here.number == 0 && channel.has(types::Feature::tables)) continue;
+    PTWOP_TRY(const bool is_cut_off, now.history->is_cut_off(id, seen.number));
+    if (!is_own && !is_cut_off)
+      out.behind = true;
+    else if (!tag && at.replica)
+      out.diverged = true;
+  }
+  out.diverged |= at.tag_sum && has_all_tags && sum != at.tag_sum;
+  return out;
+}
+
 }  // namespace
 
 FeedCursor FeedCursor::nothing(const WatchView& now, uint64_t wall_ms) {
@@ -28,7 +68,19 @@ FeedCursor FeedCursor::nothing(const WatchView& now, uint64_t wall_ms) {
           .clock = now.clock,
           .listed = Bytes(),
           .gone_digest = digest_of_gone(*now.gone),
-          .traceless_ms = now.history->traceless_ms()};
+          .traceless_ms = now.history->traceless_ms(),
+          .replica = now.history->replica(),
+          .tag_sum = sum_of_tags(now.clock)};
+}
+
+FeedCursor FeedCursor::from_tokens(const list::ClockMap& clock) {
+  return {.clock = clock, .tag_sum = sum_of_tags(clock)};
+}
+
+bool FeedCursor::is_ahead_of(const WatchView& now, const ChannelView& channel) const {
+  if (replica == now.history->replica()) return false;
+  const auto lineage = lineage_of(*this, now, channel);
+  return lineage && lineage->behind;
 }
 
 bool FeedCursor::lost(const WatchView& now, const ChannelView& channel,
@@ -56,6 +108,8 @@ bool FeedCursor::lost(const WatchView& now, const ChannelView& channel,
   };
   // A client that never saw a dropped list may have missed deletions that the list contained.
   if (digest_of_gone(*now.gone, clock) != gone_digest) return true;
+  if (const auto lineage = lineage_of(*this, now, channel); !lineage || lineage->diverged)
+    return true;
   // A position that is missing here usually comes from a replica that is ahead, and will arrive. If
   // it was reported before this daemon was restored from a backup, it may be gone for good.
   const auto missing = [&](const auto& item) {
@@ -66,6 +120,10 @@ bool FeedCursor::lost(const WatchView& now, const ChannelView& channel,
         restored_ms && *restored_ms > 0 && wall_ms < *restored_ms + limits::kFutureMs)
       return true;
   const uint64_t latest_traceless_ms = now.history->traceless_ms();
+  // On one replica these values only rise, so this holds whatever its clock did.
+  if (replica == now.history->replica() && latest_traceless_ms != traceless_ms)
+    if (const auto reset_ms = now.history->reset_ms(); !reset_ms || *reset_ms > traceless_ms)
+      return true;
   return (latest_traceless_ms != traceless_ms && wall_ms < latest_traceless_ms) ||
          ((channel.keep_ms || latest_traceless_ms) &&
           std::max(wall_ms, latest_ms) > wall_now_ms + kClockSkewMs) ||
@@ -78,6 +136,12 @@ bool FeedCursor::lost(const WatchView& now, const ChannelView& channel,
 bool ChangeFeed::full() const {
   return changes_.size() >= page_size_ || bytes_ >= limits::kPageBytesMax ||
          (parts_ && !changes_.empty() && parts_->late());
+}
+
+bool ChangeFeed::is_followed(const FeedCursor& at, BytesView row) const {
+  if (!range_) return type_.place_name(row).starts_with(prefix_);
+  return range_->contains(row) &&
+         (!at.listed || (!at.listed->empty() && !range_->is_after(row, *at.listed)));
 }
 
 /// Adds the current value of `row` to the page. `by` is the write that changed the row, or null
@@ -125,11 +189,13 @@ Result<bool> ChangeFeed::tell(FeedCursor& at) {
   for (const auto& [id, dropped_ms] : *now_.gone) at.clock.erase(id);
   at.gone_digest = digest_of_gone(*now_.gone);
   at.traceless_ms = now_.history->traceless_ms();
+  at.replica = now_.history->replica();
+  at.tag_sum = sum_of_tags(now_.clock);
   at.wall_ms = std::min(at.wall_ms, now_ms_);
   at.latest_ms = std::max(at.latest_ms, now_ms_);
   PTWOP_TRY(bool all, emit_writes(at));
   if (all && at.listed) {
-    PTWOP_TRY(all, list_all(at));
+    PTWOP_TRY(all, range_ ? list_by_path(at) : list_all(at));
   }
   if (all) {
     PTWOP_TRY(all, emit_expired(at));
@@ -166,6 +232,20 @@ Result<bool> ChangeFeed::list_all(FeedCursor& at) {
   return !more;
 }
 
+Result<bool> ChangeFeed::list_by_path(FeedCursor& at) {
+  const auto after = at.listed->empty() ? std::nullopt : at.listed;
+  if (paused_ && after) return true;
+  PTWOP_TRY(auto page, types::keys_by_path(*state_, *range_, after, page_size_, now_ms_));
+  for (const std::string& key : page.keys) {
+    if (full()) return paused_;
+    PTWOP_TRY(const auto stored, state_->get(types::Space::state, key));
+    PTWOP_CHECK(emit_row(key, stored, nullptr));
+    at.listed = key;
+  }
+  at.listed = std::move(page.next);
+  return paused_ || !at.listed;
+}
+
 Result<bool> ChangeFeed::emit_writes(FeedCursor& at) {
   std::vector<list::ListId> lists;
   if (at.rows) lists.push_back(at.partly);  // Finish the partly emitted node first.
@@ -194,7 +274,6 @@ Result<bool> ChangeFeed::emit_list(FeedCursor& at, const list::ListId& list, uin
     all = !full() && read_ < kReadMax;
     if (!all) break;
     const bool back = target < number;
-    if (back && PTWOP_MUTANT(taken_back_untold)) break;
     PTWOP_TRY(const auto written, now_.history->node(list, back ? number : number + 1));
     read_ += kNodeBytes;
     if (!written) at.rows = 0;
@@ -204,7 +283,7 @@ Result<bool> ChangeFeed::emit_list(FeedCursor& at, const list::ListId& list, uin
       number = std::max(target, last);
       continue;
     }
-    if (written) {
+    if (written && !(back && PTWOP_MUTANT(taken_back_untold))) {
       read_ += written->bytes;
       PTWOP_TRY(all, emit_node(at, list, *written, back));
     }
@@ -226,7 +305,7 @@ Result<bool> ChangeFeed::emit_node(FeedCursor& at, const list::ListId& list, con
   for (; next < written.touched.size() && !full(); ++next) {
     if (!back && next < written.redundant.size() && written.redundant[next]) continue;
     const types::Touched& touched = written.touched[next];
-    if (touched.is_prefix || !type_.place_name(touched.row).starts_with(prefix_)) continue;
+    if (touched.is_prefix || !is_followed(at, touched.row)) continue;
     if (parts_ && !touched.part.empty()) {
       emit_part(touched);
       continue;
@@ -248,7 +327,7 @@ Result<bool> ChangeFeed::emit_expired(FeedCursor& at) {
     more = false;
     PTWOP_CHECK(types::each_expiry(*state_, at.wall_ms, at.expired, at.latest_ms,
                                    [&](BytesView row, uint64_t at_ms) {
-                                     if (!type_.place_name(row).starts_with(prefix_)) return true;
+                                     if (!is_followed(at, row)) return true;
                                      more = expired.size() == kRowsAhead;
                                      if (!more) expired.push_back({Bytes(row), at_ms});
                                      return !more;

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "engine/channel/history.h"
+#include "types/owned_paths.h"
 
 namespace ptwop::engine {
 
@@ -36,16 +37,23 @@ struct FeedCursor {
   uint64_t gone_digest = 0;
   /// History::traceless_ms of the last snapshot that the client read.
   uint64_t traceless_ms = 0;
+  /// History::replica of that snapshot, and the sum of the hash tags in its version vector. Each is
+  /// 0 if it is unknown, as in the cursors of earlier releases.
+  uint64_t replica = 0, tag_sum = 0;
 
   /// A cursor that starts with the initial listing. Here and in `lost` and ChangeFeed, the time
   /// must be that at which `now` was taken. A later time would hide changes made in between.
   static FeedCursor nothing(const WatchView& now, uint64_t wall_ms);
+  /// A cursor at these positions. It has no time, so every expiration is reported.
+  static FeedCursor from_tokens(const list::ClockMap& clock);
   /// True if the client cannot resume from this cursor and must reload everything. That happens if
   /// writes that it already saw (`ahead`) were rolled back or reapplied and the affected keys are
   /// unknown; if the wall clock was set back, so that expired entries reappeared; if retention has
   /// removed changes that it missed; if the state has changed without a node to report it from; or
-  /// if a restore has discarded changes that it saw.
+  /// if a restore or an old disk image has discarded or replaced changes that it saw.
   bool lost(const WatchView& now, const ChannelView& channel, uint64_t wall_now_ms) const;
+  /// True if another replica has reported writes that have not arrived at this one yet.
+  bool is_ahead_of(const WatchView& now, const ChannelView& channel) const;
 };
 
 struct PlaceChange {
@@ -83,6 +91,13 @@ class ChangeFeed {
         page_size_(most),
         now_ms_(now_ms) {}
 
+  /// Lists the keys of `range` in its order, and reports only changes to the part listed so far. If
+  /// `paused`, a listing that has begun does not continue.
+  void select(types::PathRange range, bool paused) {
+    range_ = std::move(range);
+    paused_ = paused;
+  }
+
   /// Collects one page of changes after `at`, for `told()` to return, and advances `at`. Returns
   /// false if more changes remain.
   Result<bool> tell(FeedCursor& at);
@@ -93,9 +108,11 @@ class ChangeFeed {
  private:
   using Written = History::Written;
   bool full() const;
+  bool is_followed(const FeedCursor& at, BytesView row) const;
   Result<void> emit_row(BytesView row, const std::optional<Bytes>& stored, const Written* by);
   void emit_part(const types::Touched& touched);
   Result<bool> list_all(FeedCursor& at);
+  Result<bool> list_by_path(FeedCursor& at);
   Result<bool> emit_writes(FeedCursor& at);
   Result<bool> emit_list(FeedCursor& at, const list::ListId& list, uint64_t target);
   Result<bool> emit_node(FeedCursor& at, const list::ListId& list, const Written& written,
@@ -109,6 +126,8 @@ class ChangeFeed {
   const std::string prefix_;
   const size_t page_size_;
   const uint64_t now_ms_;
+  std::optional<types::PathRange> range_;
+  bool paused_ = false;
   std::vector<PlaceChange> changes_;
   std::set<types::Touched> touched_;  ///< Rows and parts already in this page.
   size_t bytes_ = 0;

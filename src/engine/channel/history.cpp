@@ -8,6 +8,16 @@
 #include "types/keys.h"
 
 namespace ptwop::engine {
+namespace {
+
+/// Returns an empty record for a list that is unknown here.
+Result<ListRecord> stored_list(const StoreReader& store, uint32_t channel,
+                               const list::ListId& list) {
+  PTWOP_TRY(const auto bytes, store.get(Table::meta, meta_key('l', channel, list.view())));
+  return bytes ? decode_list(*bytes) : ListRecord{};
+}
+
+}  // namespace
 
 Result<std::optional<History::Written>> History::node(const list::ListId& list,
                                                       uint64_t number) const {
@@ -37,10 +47,20 @@ Result<void> History::expand_prefixes(Written& out) const {
   return {};
 }
 
+Result<std::optional<uint64_t>> History::tag(const list::ListId& list, uint64_t number) const {
+  PTWOP_TRY(const auto block, store_->get(Table::nodes, node_key(channel_, list, number)));
+  if (block) return std::optional(ipld::Cid::of(*block).tag());
+  PTWOP_TRY(const ListRecord record, stored_list(*store_, channel_, list));
+  return record.compacted.number == number ? std::optional(record.compacted.tag) : std::nullopt;
+}
+
+Result<bool> History::is_cut_off(const list::ListId& list, uint64_t number) const {
+  PTWOP_TRY(const ListRecord record, stored_list(*store_, channel_, list));
+  return record.ends_before(number);
+}
+
 Result<uint64_t> History::forgotten(const list::ListId& list) const {
-  PTWOP_TRY(const auto bytes, store_->get(Table::meta, meta_key('l', channel_, list.view())));
-  if (!bytes) return 0;
-  PTWOP_TRY(const ListRecord record, decode_list(*bytes));
+  PTWOP_TRY(const ListRecord record, stored_list(*store_, channel_, list));
   return record.compacted.number;
 }
 
@@ -58,6 +78,11 @@ Result<uint64_t> History::last(const list::ListId& list, uint64_t number) const 
 Result<uint64_t> History::restored_ms() const {
   PTWOP_TRY(const auto stored, store_->get(Table::meta, "v"));
   return stored && stored->size() == 8 ? read_be64(*stored) : 0;
+}
+
+Result<uint64_t> History::reset_ms() const {
+  PTWOP_TRY(const auto stored, store_->get(Table::meta, meta_key('e', channel_)));
+  return stored && stored->size() == 16 ? read_be64(stored->substr(8)) : 0;
 }
 
 // True if the feed need not report a re-appended node, because it reports the original. `held` is

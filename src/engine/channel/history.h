@@ -13,15 +13,16 @@ class History {
   virtual ~History() = default;
   History(const History&) = delete;
   History& operator=(const History&) = delete;
-  /// `first` is the first visible row of Space::state.
+  /// `me` is this daemon's identity. `first` is the first visible row of Space::state.
   History(std::shared_ptr<const StoreReader> store, const ChannelView& channel, Epochs epochs,
-          Bytes first = {})
+          const list::PublicKey& me, Bytes first = {})
       : store_(std::move(store)),
         first_(std::move(first)),
         channel_(channel.number),
         type_(*channel.type.load()),
         epochs_(std::move(epochs)),
-        traceless_ms_(channel.traceless_ms) {}
+        traceless_ms_(channel.traceless_ms),
+        replica_(read_be64(me.view())) {}
 
   /// A summary of the writes in one node.
   struct Written {
@@ -43,6 +44,10 @@ class History {
   const std::shared_ptr<const StoreReader>& store() const { return store_; }
   /// Summarizes one node. Returns nullopt if the node is not available on this replica.
   virtual Result<std::optional<Written>> node(const list::ListId& list, uint64_t number) const;
+  /// Returns the hash tag of a node, or nullopt if this replica does not know it.
+  virtual Result<std::optional<uint64_t>> tag(const list::ListId& list, uint64_t number) const;
+  /// True if a fork or a revocation ends the list before this node.
+  Result<bool> is_cut_off(const list::ListId& list, uint64_t number) const;
   /// Returns the number up to which retention has removed the list's nodes. A client whose cursor
   /// is below it must reload everything.
   virtual Result<uint64_t> forgotten(const list::ListId& list) const;
@@ -53,6 +58,10 @@ class History {
   Result<uint64_t> restored_ms() const;
   /// Applier::traceless_ms in this snapshot.
   uint64_t traceless_ms() const { return traceless_ms_; }
+  /// Returns the value that `traceless_ms` took when followers were last reset, or 0.
+  Result<uint64_t> reset_ms() const;
+  /// Identifies this daemon among the channel's replicas.
+  uint64_t replica() const { return replica_; }
 
  protected:
   Result<void> add_touched(const list::Node& node, Written& out) const;
@@ -72,7 +81,7 @@ class History {
   Result<void> expand_prefixes(Written& out) const;
   Result<bool> is_redundant(const list::Node& copy, const std::optional<list::Node>& held) const;
 
-  const uint64_t traceless_ms_;
+  const uint64_t traceless_ms_, replica_;
 };
 
 }  // namespace ptwop::engine

@@ -1,5 +1,7 @@
 #include "engine/replica/indexer.h"
 
+#include "types/owned_paths.h"
+
 namespace ptwop::engine {
 namespace {
 
@@ -9,9 +11,16 @@ constexpr uint64_t kIndexRetryMs = 5'000;
 }  // namespace
 
 Result<void> Indexer::load() {
-  if (!core_.type() || !types::has_paths(*core_.type())) return {};
+  if (!core_.type()) return {};
   if (world_.failed_commit) throttle_.rest(kIndexRetryMs);
-  return builder_.load(applier_.state());
+  if (core_.type()->is_signed()) {
+    PTWOP_TRY(has_path_index_, types::is_path_index_complete(applier_.state()));
+  }
+  return types::has_paths(*core_.type()) ? builder_.load(applier_.state()) : Result<void>();
+}
+
+bool Indexer::is_pending() const {
+  return core_.type() && core_.type()->is_signed() ? !has_path_index_ : builder_.indexes().pending;
 }
 
 Result<void> Indexer::change(const std::string& path, bool drop) {
@@ -24,13 +33,19 @@ Result<void> Indexer::change(const std::string& path, bool drop) {
 }
 
 void Indexer::advance() {
-  if (!builder_.indexes().pending || turn_.broken || !throttle_.begin()) return;
+  if (!is_pending() || turn_.broken || !throttle_.begin()) return;
   ChannelState state = applier_.state();
-  const auto advanced = builder_.advance(*core_.type(), state, [this](size_t bytes) {
+  const auto spend = [this](size_t bytes) {
     throttle_.spend(1, bytes);
     return throttle_.has_budget();
-  });
-  if (!advanced) core_.break_turn(advanced.error());
+  };
+  if (core_.type()->is_signed()) {
+    const auto complete = types::build_path_index(state, spend);
+    if (!complete) core_.break_turn(complete.error());
+    has_path_index_ = complete && *complete;
+  } else if (const auto advanced = builder_.advance(*core_.type(), state, spend); !advanced) {
+    core_.break_turn(advanced.error());
+  }
   // Otherwise another client's write would have to sync all earlier steps.
   turn_.sync_with_commit();
 }

@@ -17,12 +17,15 @@ class Indexer : ChannelPart {
   Result<void> change(const std::string& path, bool drop);
   /// Call once per turn.
   void advance();
-  uint64_t due_ms() const { return builder_.indexes().pending ? throttle_.due_ms() : UINT64_MAX; }
+  uint64_t due_ms() const { return is_pending() ? throttle_.due_ms() : UINT64_MAX; }
   IndexStatus status() const;
 
  private:
+  bool is_pending() const;
+
   const Applier& applier_;
   types::DocIndexBuilder builder_;
+  bool has_path_index_ = false;  ///< The index of an `owned` channel is complete.
   Throttle throttle_;
 };
 

@@ -281,6 +281,7 @@ Imported MemberChannel::import_blocks(std::vector<Bytes> blocks) {
 std::unique_ptr<History> MemberChannel::make_history() const {
   return std::make_unique<History>(core_.world.ports.store.as_now(), *core_.view,
                                    core_.membership ? core_.membership->epochs() : Epochs{},
+                                   core_.world.me.key(),
                                    first_shown(*core_.view, core_.world.wall_ms()));
 }
 

@@ -58,8 +58,8 @@ class RaftHistory final : public History {
  public:
   /// `numbers` maps each log id to the storage number of its entries.
   RaftHistory(std::shared_ptr<const StoreReader> store, const ChannelView& channel, Epochs epochs,
-              std::map<list::ListId, uint32_t> numbers)
-      : History(std::move(store), channel, std::move(epochs)), numbers_(std::move(numbers)) {}
+              const list::PublicKey& me, std::map<list::ListId, uint32_t> numbers)
+      : History(std::move(store), channel, std::move(epochs), me), numbers_(std::move(numbers)) {}
 
   Result<std::optional<Written>> node(const list::ListId& list, uint64_t number) const override {
     const auto its = numbers_.find(list);
@@ -74,6 +74,15 @@ class RaftHistory final : public History {
       PTWOP_CHECK(add_touched(*node, out));
     }
     return std::optional(std::move(out));
+  }
+
+  Result<std::optional<uint64_t>> tag(const list::ListId& list, uint64_t number) const override {
+    const auto its = numbers_.find(list);
+    if (its == numbers_.end()) return History::tag(list, number);
+    PTWOP_TRY(const auto stored, store_->get(Table::nodes, node_key(its->second, list, number)));
+    if (!stored) return std::optional<uint64_t>();
+    PTWOP_TRY(const raft::Entry entry, raft::entry_from(*stored, number));
+    return std::optional(entry.data.empty() ? 0 : ipld::Cid::of(entry.data).tag());
   }
 
   std::unique_ptr<types::StateReader> state(uint64_t) const override {
@@ -275,7 +284,8 @@ std::unique_ptr<History> RaftChannel::make_history() const {
   std::map<list::ListId, uint32_t> numbers = partitions_.numbers();
   numbers[group_.applied().list] = core_.number;
   return std::make_unique<RaftHistory>(core_.world.ports.store.as_now(), *core_.view,
-                                       core_.membership->epochs(), std::move(numbers));
+                                       core_.membership->epochs(), core_.world.me.key(),
+                                       std::move(numbers));
 }
 
 }  // namespace ptwop::engine

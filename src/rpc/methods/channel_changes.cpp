@@ -8,6 +8,7 @@
 #include "engine/channel/change_feed.h"
 #include "ipld/dag_json.h"
 #include "rpc/feed_cursor.h"
+#include "rpc/methods/batch.h"
 #include "rpc/methods/channels.h"
 #include "rpc/reply.h"
 #include "sqldb/rows_now.h"
@@ -47,7 +48,7 @@ Result<Since> since_from(const json::Value* value) {
   Since since{Since::Kind::tokens, {}, {}};
   for (const list::At& at : *tokens) {
     list::Position& known = since.clock[at.list];
-    known.number = std::max(known.number, at.position.number);
+    known = std::max(known, at.position);
   }
   return since;
 }
@@ -71,12 +72,14 @@ struct Call : std::enable_shared_from_this<Call> {
   engine::ChannelRef channel;
   Since since;
   std::string prefix;
+  std::optional<types::PathRange> range;
+  bool paused = false;
   size_t limit = 0;
   bool waits = false;
   bool records = false;          ///< Report signed records in place of their values.
   uint64_t until_ms = 0;         ///< Deadline, on the monotonic clock.
   std::optional<FeedCursor> at;  ///< Set by `init_cursor`.
-  bool anew = false;
+  bool anew = false, behind = false;
 
   void follow(list::ClockMap clock, uint64_t wake_ms) {
     backend.submit([self = shared_from_this(), clock = std::move(clock),
@@ -117,6 +120,7 @@ Result<void> append(std::string& out, std::string_view word, const engine::Place
   } else if (!has_record) {
     w.key("value");
     PTWOP_CHECK(ipld::append_json_from_cbor(out, change.shown->value));
+    append_expiry(out, change.shown->expires_ms);
   }
   if (change.writer) {
     out += R"(,"writer":)";
@@ -135,6 +139,7 @@ Result<void> Call::init_cursor(const TimedView& now) {
   } else if (since.kind == Since::Kind::at) {
     if (!is_feed_cursor_of(since.at, channel->cid)) return bad_since("belongs to another channel");
     auto known = decode_feed_cursor(since.at, now);
+    behind = known && known->is_ahead_of(now, *channel);
     anew = !known || known->lost(now, *channel, now.wall_ms);
     if (!anew) at = std::move(*known);
   } else if (since.kind == Since::Kind::tokens) {
@@ -142,8 +147,7 @@ Result<void> Call::init_cursor(const TimedView& now) {
           return now.clock.contains(item.first) || now.gone->contains(item.first);
         }))
       return bad_since("belongs to another channel");
-    // Tokens carry no time, so every expiration is reported.
-    FeedCursor known{.clock = since.clock};
+    FeedCursor known = FeedCursor::from_tokens(since.clock);
     anew = known.lost(now, *channel, now.wall_ms);
     if (!anew) at = std::move(known);
   } else {
@@ -164,11 +168,12 @@ void Call::respond_or_wait(const TimedView& now) {
   std::optional<sqldb::RowsNow> rows;
   if (has_rows()) rows.emplace(now.history->store(), channel->number, *backend.clock);
   engine::ChangeFeed changes(*channel, now, rows ? &*rows : nullptr, prefix, limit, wall_ms);
+  if (range) changes.select(*range, paused);
   // One change can wake many waiting calls. If the client is not reading its responses, send an
   // empty page with `more` set instead of buffering more data.
   const auto all = waits && later.behind() ? Result<bool>(false) : changes.tell(*at);
   if (!all) return later.fail(all.error());
-  if (changes.told().empty() && *all && !anew && mono_ms < until_ms && !later.left()) {
+  if (changes.told().empty() && *all && !anew && !behind && mono_ms < until_ms && !later.left()) {
     const auto wake_ms = changes.next_expiry_ms(wall_ms + (until_ms - mono_ms));
     if (!wake_ms) return later.fail(wake_ms.error());
     return follow(at->clock, mono_ms + (*wake_ms - wall_ms));
@@ -180,9 +185,11 @@ void Call::respond_or_wait(const TimedView& now) {
     if (const auto done = append(answer, word, change, records); !done)
       return later.fail(done.error());
   }
-  answer += fmt::format(R"(],"at":"{}","more":{},"anew":{}}})",
+  answer += fmt::format(R"(],"at":"{}","more":{},"anew":{})",
                         base64url(encode_feed_cursor(*at, channel->cid)), !*all, anew);
-  later.result(answer);
+  if (behind) answer += R"(,"behind":true)";
+  if (range && at->listed) answer += R"(,"unlisted":true)";
+  later.result(answer += '}');
 }
 
 }  // namespace
@@ -198,10 +205,19 @@ Result<void> channel_changes(Request& request, const ChannelChangesParams& param
   if (wait_ms < 0 || wait_ms > kWaitMsMax)
     return fail(Code::invalid_params, fmt::format("\"wait_ms\" must be from 0 to {}.", kWaitMsMax));
   PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request));
+  std::optional<types::PathRange> range;
+  if (params.path) {
+    PTWOP_TRY(range, types::PathRange::of(*channel->type.load(), *params.path,
+                                          params.prefix.value_or(""), params.reverse));
+  } else if (params.reverse || params.paused) {
+    return fail(Code::invalid_params, R"("reverse" and "paused" need a "path".)");
+  }
   const auto call = std::make_shared<Call>(
       request, request.later(wait_ms ? AnswerSize::waits : AnswerSize::large), channel);
   call->since = std::move(since);
   call->prefix = params.prefix.value_or("");
+  call->range = std::move(range);
+  call->paused = params.paused;
   call->limit = static_cast<size_t>(limit);
   call->until_ms = request.backend.clock->mono_ms() + static_cast<uint64_t>(wait_ms);
   call->waits = wait_ms > 0;

@@ -7,22 +7,24 @@
 #include "base/limits.h"
 #include "rpc/key_prefixes.h"
 #include "rpc/methods/channels.h"
+#include "rpc/reply.h"
 
 namespace ptwop::rpc {
 namespace {
 
-constexpr int64_t kWriteLimitMax = (int64_t{1} << 53) - 1;
+constexpr int64_t kVisitorLimitMax = (int64_t{1} << 53) - 1;
 
-Result<WriteLimits> write_limits_from(const GatewayOpenParams& params) {
-  const WriteLimits out{.record_bytes = static_cast<uint64_t>(params.record_bytes),
-                        .author_rate = static_cast<uint64_t>(params.author_rate),
-                        .client_rate = static_cast<uint64_t>(params.client_rate),
-                        .author_bytes = static_cast<uint64_t>(params.author_bytes),
-                        .client_bytes = static_cast<uint64_t>(params.client_bytes),
-                        .total_bytes = static_cast<uint64_t>(params.total_bytes)};
-  for (const auto& [name, limit] : kWriteLimits) {
+Result<VisitorLimits> visitor_limits_from(const GatewayOpenParams& params) {
+  const VisitorLimits out{.record_bytes = static_cast<uint64_t>(params.record_bytes),
+                          .author_rate = static_cast<uint64_t>(params.author_rate),
+                          .client_rate = static_cast<uint64_t>(params.client_rate),
+                          .author_bytes = static_cast<uint64_t>(params.author_bytes),
+                          .client_bytes = static_cast<uint64_t>(params.client_bytes),
+                          .total_bytes = static_cast<uint64_t>(params.total_bytes),
+                          .read_rate = static_cast<uint64_t>(params.read_rate)};
+  for (const auto& [name, limit] : kVisitorLimits) {
     const int64_t most =
-        limit == &WriteLimits::record_bytes ? int64_t{limits::kValueBytesMax} : kWriteLimitMax;
+        limit == &VisitorLimits::record_bytes ? int64_t{limits::kValueBytesMax} : kVisitorLimitMax;
     const auto value = static_cast<int64_t>(out.*limit);
     if (value < 1 || value > most)
       return fail(Code::invalid_params, fmt::format("\"{}\" must be from 1 to {}.", name, most));
@@ -52,6 +54,24 @@ void write_open_channel(json::Writer& w, const engine::ChannelView& channel,
   opening.write_settings(w);
   const Allowances::Usage usage = opening.allowances->usage(opening.limits);
   w.key("used_bytes").number(usage.bytes).key("exhausted").boolean(usage.exhausted);
+}
+
+/// Returns the names of the settings by which `next` refuses something that `last` allowed.
+std::vector<std::string> withdrawn_settings(const Opening& last, const Opening& next) {
+  std::vector<std::string> names;
+  if (last.write && !next.write) names.emplace_back("write");
+  const auto stays_open = [&](const std::string& prefix) {
+    return std::ranges::any_of(next.prefixes,
+                               [&](const auto& one) { return prefix.starts_with(one); });
+  };
+  if (!next.prefixes.empty() &&
+      (last.prefixes.empty() || !std::ranges::all_of(last.prefixes, stays_open)))
+    names.emplace_back("prefixes");
+  for (const auto& [name, limit] : kVisitorLimits)
+    if (next.limits.*limit < last.limits.*limit &&
+        ((last.write && next.write) || limit == &VisitorLimits::read_rate))
+      names.emplace_back(name);
+  return names;
 }
 
 std::string_view opening_warning(const Backend& backend, const engine::ChannelView& channel,
@@ -96,7 +116,7 @@ Result<void> gateway_open(Request& request, const GatewayOpenParams& params) {
   if (params.prefixes) {
     PTWOP_TRY(opening->prefixes, prefixes_from(*params.prefixes));
   }
-  PTWOP_TRY(opening->limits, write_limits_from(params));
+  PTWOP_TRY(opening->limits, visitor_limits_from(params));
   PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request));
   PTWOP_CHECK(check_can_open(*channel, *opening));
   if (!channel->is_public && !params.allow_private)
@@ -110,10 +130,13 @@ Result<void> gateway_open(Request& request, const GatewayOpenParams& params) {
   opening->address = channel->address;
   opening->number = channel->number;
   Backend& backend = request.backend;
+  const OpeningRef last = backend.openings.find(channel);
   backend.openings.open(opening, *backend.clock);
   std::string result;
   json::Writer w(result);
   write_open_channel(w.object(), *channel, *opening);
+  if (const auto names = withdrawn_settings(last ? *last : *opening, *opening); !names.empty())
+    write_strings(w, "withdrawn", names);
   if (const std::string_view warning = opening_warning(backend, *channel, *opening);
       !warning.empty())
     w.key("warning").string(warning);
@@ -149,6 +172,7 @@ Result<void> gateway_describe(Request& request, const GatewayDescribeParams&) {
   json::Writer w(request.result());
   w.object().key("address").string(channel->address);
   w.key("type").string_or_null(type ? type->name() : "");
+  write_strings(w, "features", {"behind", "path", "seen_ms"});
   w.key("now_ms").number(request.backend.clock->wall_ms()).key("open");
   if (const OpeningRef opening = request.backend.openings.find(channel)) {
     opening->write_settings(w.object());

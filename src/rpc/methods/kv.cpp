@@ -12,7 +12,9 @@
 #include "rpc/methods/batch.h"
 #include "rpc/methods/past.h"
 #include "rpc/reply.h"
+#include "types/keys.h"
 #include "types/owned.h"
+#include "types/owned_paths.h"
 
 namespace ptwop::rpc {
 namespace {
@@ -109,11 +111,8 @@ Result<void> render_siblings(const KvFormat& format, const ReadView& view, std::
   return error;
 }
 
-Result<void> render_page(const KvFormat& format, const ReadView& view, const Page& page,
-                         bool details, std::string& out) {
-  PTWOP_TRY(const auto found, types::kv_list(view.state, page.prefix, page.after, page.limit,
-                                             page.reverse, view.now_ms, format));
-  const auto next = found.more ? std::optional(found.entries.back().first) : view.stopped();
+Result<void> render_entries(const KvFormat& format, const ReadView& view,
+                            const types::KvPage& found, bool details, std::string& out) {
   out += R"({"entries":[)";
   for (const auto& [key, entry] : found.entries) {
     if (out.back() == '}') out += ',';
@@ -132,7 +131,56 @@ Result<void> render_page(const KvFormat& format, const ReadView& view, const Pag
     }
     out += '}';
   }
+  return {};
+}
+
+Result<void> render_page(const KvFormat& format, const ReadView& view, const Page& page,
+                         bool details, std::string& out) {
+  PTWOP_TRY(const auto found, types::kv_list(view.state, page.prefix, page.after, page.limit,
+                                             page.reverse, view.now_ms, format));
+  const auto next = found.more ? std::optional(found.entries.back().first) : view.stopped();
+  PTWOP_CHECK(render_entries(format, view, found, details, out));
   end_page(out, page, next);
+  return {};
+}
+
+Result<void> render_path_page(const types::PathRange& range, const ReadView& view, const Page& page,
+                              bool details, std::string& out) {
+  PTWOP_TRY(auto listed,
+            types::keys_by_path(view.state, range, page.after, page.limit, view.now_ms));
+  types::KvPage found;
+  size_t bytes = 0;
+  for (const std::string& key : listed.keys) {
+    PTWOP_TRY(auto entry, types::kv_get(view.state, key, types::owned_format()));
+    if (!entry) return types::corrupt_state("owned");
+    if (types::page_full(found.entries.size(), page.limit, bytes += entry->value.size())) {
+      listed.next = found.entries.back().first;
+      break;
+    }
+    found.entries.emplace_back(key, std::move(*entry));
+  }
+  PTWOP_CHECK(render_entries(types::owned_format(), view, found, details, out));
+  end_page(out, page, listed.next);
+  return {};
+}
+
+Result<void> list_by_path(Request& request, const KvListParams& params, std::string_view path) {
+  if (params.as_of)
+    return fail(Code::invalid_params,
+                R"(The path index has no history. Give "path" or "as_of", not both.)");
+  const types::Type& type = format_of(request).type;
+  const std::string_view prefix = params.prefix.value_or("");
+  // Ties the cursor to both. No key contains this byte.
+  const std::string scope = std::string(prefix).append("\xff").append(path);
+  PageParams paging(params);
+  paging.prefix = scope;
+  PTWOP_TRY(const Page page, page_to_read(request, type, paging));
+  PTWOP_TRY(const auto range, types::PathRange::of(type, path, prefix, params.reverse));
+  read_with_history(
+      request, page.channel, {},
+      [range, page, details = params.details](const ReadView& view, std::string& out) {
+        return render_path_page(range, view, page, details, out);
+      });
   return {};
 }
 
@@ -398,6 +446,7 @@ Result<void> kv_history(Request& request, const KvHistoryParams& params) {
 }
 
 Result<void> kv_list(Request& request, const KvListParams& params) {
+  if (params.path) return list_by_path(request, params, *params.path);
   PTWOP_TRY(const auto as_of, moment(request, params.as_of));
   const KvFormat& format = format_of(request);
   PTWOP_TRY(const Page page, page_to_read(request, format.type, params));

@@ -3,16 +3,20 @@
 
 #include <fmt/format.h>
 
+#include "base/json_lazy.h"
 #include "base/limits.h"
 #include "ipld/dag_cbor.h"
 #include "rpc/methods/channels.h"
 #include "rpc/visitors.h"
+#include "types/owned_paths.h"
 #include "types/record.h"
 
 namespace ptwop::rpc {
 namespace {
 
 using types::Standing;
+
+constexpr size_t kCountedPathsMax = 100;
 
 /// Reads one item. False if a request could not hold it in `levels` levels of JSON brackets.
 bool fits_json(ipld::CborReader& in, size_t levels) {
@@ -37,33 +41,85 @@ Result<void> check_expressible(BytesView value) {
 }
 
 std::string relay_result(const Standing& standing, std::string_view at) {
-  constexpr std::string_view kStatus[] = {"stored", "duplicate", "superseded"};
+  constexpr std::string_view kStatus[] = {"stored", "duplicate", "superseded", "unseen"};
   std::string out;
   json::Writer w(out);
   w.object().key("status").string(kStatus[static_cast<size_t>(standing.kind)]);
   w.key("time_ms").number(standing.time_ms);
+  if (!standing.shown.empty()) w.key("record").string(base64url(standing.shown));
   if (!at.empty()) w.key("at").string(at);
   w.end_object();
   return out;
 }
 
+/// One call of owned.relay.
+struct RelayedRecord {
+  const Backend& backend;
+  engine::ChannelRef channel;
+  Bytes bytes;
+  std::optional<uint64_t> seen_ms;
+  std::shared_ptr<Visit> visit;
+  Later later;
+};
+
+Result<types::Record> verified(const RelayedRecord& call) {
+  PTWOP_TRY(const types::Record record, types::read_record(call.bytes));
+  if (!types::is_signed_by(record.author, call.channel->address, call.bytes))
+    return fail(Code::not_author,
+                fmt::format("The record was not signed for {} by the author that its key names. "
+                            "Nothing was written.",
+                            call.channel->address));
+  PTWOP_CHECK(check_expressible(record.value));
+  PTWOP_CHECK(types::check_signed_time(record.time_ms, call.backend.clock->wall_ms()));
+  return record;
+}
+
 /// Writes a verified record, unless it would change nothing. Engine thread only.
-void relay(engine::Engine& engine, const std::string& address, Bytes record,
-           const list::PublicKey& author, uint64_t time_ms, const std::shared_ptr<Visit>& visit,
-           const Later& later) {
+void relay(engine::Engine& engine, RelayedRecord call, const list::PublicKey& author,
+           uint64_t time_ms) {
   const auto standing = std::make_shared<Standing>(Standing{Standing::Kind::wins, time_ms});
-  const auto admit = [standing, visit, &author](const types::StateReader& state,
-                                                std::vector<Bytes>& ops) -> Result<void> {
+  const auto admit = [&](const types::StateReader& state, std::vector<Bytes>& ops) -> Result<void> {
     PTWOP_CHECK(types::check_not_blocked(state, author));
-    PTWOP_TRY(*standing, types::standing_of(state, ops.front()));
-    if (standing->kind == Standing::Kind::wins) return visit ? visit->spend() : Result<void>();
-    return fail(Code::exists, "the record changes nothing");
+    PTWOP_TRY(*standing,
+              types::standing_of(state, ops.front(), call.backend.clock->wall_ms(), call.seen_ms));
+    if (standing->kind != Standing::Kind::wins)
+      return fail(Code::exists, "the record changes nothing");
+    return call.visit ? call.visit->spend(!standing->shown.empty()) : Result<void>();
   };
-  const auto done = [standing, later](const Result<engine::Written>& written) {
+  const auto done = [standing, later = call.later,
+                     seen_ms = call.seen_ms](const Result<engine::Written>& written) {
     if (!written && written.error().code != Code::exists) return later.fail(written.error());
+    if (written || !seen_ms) standing->shown.clear();
     later.result(relay_result(*standing, written ? std::string_view(written->at) : ""));
   };
-  engine.write(address, types::owned_type(), {std::move(record)}, {}, done, admit);
+  engine.write(call.channel->address, types::owned_type(), {std::move(call.bytes)}, {}, done,
+               admit);
+}
+
+/// Runs on any thread but the engine's, so that relayed records take little of its time.
+void verify_and_relay(RelayedRecord call) {
+  const auto record = verified(call);
+  if (!record) return call.later.fail(record.error());
+  const Backend& backend = call.backend;
+  backend.submit([author = record->author, time_ms = record->time_ms,
+                  call = std::move(call)](engine::Engine& engine) mutable {
+    relay(engine, std::move(call), author, time_ms);
+  });
+}
+
+Result<std::vector<types::PathRange>> ranges_to_count(const OwnedCountParams& params) {
+  const Error invalid =
+      fail(Code::invalid_params,
+           fmt::format("\"paths\" must be a list of 1 to {} strings.", kCountedPathsMax));
+  std::vector<types::PathRange> ranges;
+  for (const json::Value& path : json::Items(params.paths)) {
+    if (!path.is(json::Kind::string) || ranges.size() == kCountedPathsMax) return invalid;
+    PTWOP_TRY(ranges.emplace_back(), types::PathRange::of(types::owned_type(), path.text,
+                                                          params.prefix.value_or(""), false));
+    ranges.back().exact = params.exact;
+  }
+  if (ranges.empty()) return invalid;
+  return ranges;
 }
 
 Result<void> set_blocked(Request& request, std::string_view did, bool blocked) {
@@ -82,34 +138,59 @@ Result<void> set_blocked(Request& request, std::string_view did, bool blocked) {
 
 }  // namespace
 
-// The signature is verified here, so that relayed records take little of the engine's time.
 Result<void> owned_relay(Request& request, const OwnedRelayParams& params) {
   const std::string_view name = params.channel;
   PTWOP_CHECK(check_channel(name));
   auto bytes = from_base64url(params.record);
   if (!bytes) return fail(Code::invalid_params, "\"record\" must be base64url without padding.");
+  if (params.seen_ms.value_or(0) < 0)
+    return fail(Code::invalid_params, "\"seen_ms\" must not be negative.");
   const engine::ChannelRef channel = request.backend.directory->find(name);
   if (!channel) return no_channel(name);
   // A member with the role `send` may relay without a read key, but not for a visitor: the engine
-  // then skips `admit`, which applies the limits.
-  if (request.visit() || channel->type.load() != &types::owned_type())
+  // then skips `admit`, which applies the limits and `seen_ms`.
+  if (request.visit() || params.seen_ms || channel->type.load() != &types::owned_type())
     PTWOP_CHECK(channel_to_read(request, types::owned_type()));
   if (bytes->size() > limits::kBatchBytesMax)
     return fail(Code::too_large, fmt::format("The record has {} bytes, and at most {} are allowed.",
                                              bytes->size(), limits::kBatchBytesMax));
-  PTWOP_TRY(const types::Record record, types::read_record(*bytes));
-  if (!types::is_signed_by(record.author, channel->address, *bytes))
-    return fail(Code::not_author,
-                fmt::format("The record was not signed for {} by the author that its key names. "
-                            "Nothing was written.",
-                            channel->address));
-  PTWOP_CHECK(check_expressible(record.value));
-  PTWOP_CHECK(types::check_signed_time(record.time_ms, request.backend.clock->wall_ms()));
-  request.backend.submit([channel, author = record.author, time_ms = record.time_ms,
-                          bytes = std::move(*bytes), visit = request.visit(),
-                          later = request.later()](engine::Engine& engine) mutable {
-    relay(engine, channel->address, std::move(bytes), author, time_ms, visit, later);
-  });
+  RelayedRecord call{
+      request.backend,   channel,
+      std::move(*bytes), params.seen_ms,
+      request.visit(),   request.later(params.seen_ms ? AnswerSize::large : AnswerSize::small)};
+  // VisitorLoad bounds this queue. Other callers' records must stay in order with their other
+  // writes.
+  if (request.visit())
+    request.backend.compute(request.visit()->client(), [call = std::move(call)]() mutable {
+      verify_and_relay(std::move(call));
+    });
+  else
+    verify_and_relay(std::move(call));
+  return {};
+}
+
+Result<void> owned_count(Request& request, const OwnedCountParams& params) {
+  const auto limit = static_cast<size_t>(params.limit);
+  if (limit < 1 || limit > limits::kPageMax)
+    return fail(Code::invalid_params,
+                fmt::format("\"limit\" must be from 1 to {}.", limits::kPageMax));
+  if (params.prefix) PTWOP_CHECK(check_key_size(*params.prefix));
+  PTWOP_TRY(const auto ranges, ranges_to_count(params));
+  PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, types::owned_type()));
+  read_scan(
+      request, channel,
+      [ranges, limit, now_ms = request.backend.clock->wall_ms()](const types::StateReader& state,
+                                                                 std::string& out) -> Result<void> {
+        json::Writer w(out);
+        w.object().key("counts").array();
+        for (const types::PathRange& range : ranges) {
+          PTWOP_TRY(const auto page, types::keys_by_path(state, range, {}, limit, now_ms));
+          w.object().key("path").string(range.path).key("count").number(uint64_t{page.keys.size()});
+          w.key("capped").boolean(page.next.has_value()).end_object();
+        }
+        w.end_array().end_object();
+        return {};
+      });
   return {};
 }
 

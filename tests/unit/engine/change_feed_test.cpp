@@ -378,9 +378,17 @@ TEST_CASE("feed: a reset reaches a follower that last read before the clock was 
   net[1].clock_offset_ms += 2 * kOneMinuteMs;
   FeedClient client(net[1]);
   net[1].clock_offset_ms -= 2 * kOneMinuteMs;
+  bool restarts = false;
+  SUBCASE("while the daemon ran") {}
+  SUBCASE("across a restart") { restarts = true; }
+  if (restarts) net[1].restart();
   net[1].set_online(true);
   REQUIRE(becomes(net, kOneMinuteMs, [&] { return net[1]->stats().lists_compacted > 0; }));
-  CHECK(client.view().history->traceless_ms() > client.at.wall_ms);
+  if (restarts)
+    CHECK(*client.view().history->reset_ms() > client.at.traceless_ms);
+  else
+    CHECK(client.view().history->traceless_ms() > client.at.wall_ms);
   net.run_ms(2 * kOneMinuteMs);
   CHECK(client.is_correct());
+  CHECK(client.resets == 1);
 }

@@ -16,7 +16,7 @@ struct SteppedClock : Clock {
 
 struct Limited {
   SteppedClock clock;
-  WriteLimits limits{1000, 1'000'000, 1'000'000, 1 << 30, 1 << 30, 1 << 30};
+  VisitorLimits limits{1000, 1'000'000, 1'000'000, 1 << 30, 1 << 30, 1 << 30};
   Allowances allowances{clock, {}};
 
   /// Returns the error's data, or "stored".

@@ -21,7 +21,7 @@ struct ManyLists {
       now.clock[numbered_list(number)].number = 20'000;
     bytes = rpc::encode_feed_cursor(at, ipld::Cid::of("channel"));
   }
-  engine::FeedCursor at;
+  engine::FeedCursor at{.replica = 7, .tag_sum = 9};
   engine::WatchView now{.gone = std::make_shared<engine::DroppedLists>()};
   Bytes bytes;
 };
@@ -36,10 +36,14 @@ TEST_CASE_FIXTURE(ManyLists, "a feed cursor with 1,000 lists survives new and er
   REQUIRE(decoded.has_value());
   CHECK(decoded->clock == at.clock);
   CHECK(decoded->ahead == at.ahead);
+  CHECK((decoded->replica == 7 && decoded->tag_sum == 9));
+  const auto released = rpc::decode_feed_cursor(bytes.substr(0, bytes.size() - 18), now);
+  REQUIRE(released.has_value());
+  CHECK((released->clock == at.clock && released->replica == 0));
 }
 
 TEST_CASE_FIXTURE(ManyLists, "a feed cursor is not guessed if it is cut or its lists are unclear") {
-  for (size_t size = 16; size < bytes.size(); size += 97)
+  for (size_t size = 16; size < bytes.size() - 18; size += 97)
     CHECK_FALSE(rpc::decode_feed_cursor(bytes.substr(0, size), now).has_value());
   list::ListId similar = numbered_list(7);
   ++similar.raw.back();
