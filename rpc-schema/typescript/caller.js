@@ -21,6 +21,8 @@ export function pause(ms, signal) {
   });
 }
 
+export const randomId = (crypto = globalThis.crypto) => Array.from(crypto.getRandomValues(new Uint32Array(4)), (part) => part.toString(36)).join("-");
+
 /** The daemon is down, stopping or starting. */
 export const isUnavailable = (error) => error instanceof Disconnected || error.code === SHUTTING_DOWN || error.code === STARTING;
 
@@ -104,7 +106,7 @@ export class Caller {
     // A statement inside a transaction has no idempotency key, and an ephemeral (`held`) document
     // is deleted with its connection.
     const idempotent = once && (given.tx ?? null) === null && !given.held;
-    if (idempotent) given.request ??= Array.from(crypto.getRandomValues(new Uint32Array(4)), (part) => part.toString(36)).join("-");
+    if (idempotent) given.request ??= randomId(crypto);
     const harmless = reads || method === "sql.begin";  // An unused transaction expires.
     const limitMs = this.#timeoutMs + Math.max(Number(given.wait_ms) || 0, Number(given.timeout_ms) || 0);
     const until = performance.now() + limitMs;

@@ -13,6 +13,7 @@
 // synced                 The rows reflect the settled writes up to this id.
 // ahead                  See spare.js.
 // stale, audit           A reload is due; a check of the author's own records is due.
+import { randomId } from "./caller.js";
 import { Stopwatch } from "./clock.js";
 import { resultOf } from "./storage.js";
 import { stringify } from "./values.js";
@@ -78,7 +79,7 @@ export class Copy {
       for (let at = 0; at === 0 || at < kept.length; at += SNAPSHOT_BATCH_ROWS)
         log.add({ reset: !at, rows: kept.slice(at, at + SNAPSHOT_BATCH_ROWS) }, [this.name, ++batches]);
     } else if (rows.length) log.add({ rows }, [this.name, ++batches]);
-    copies.put({ ...meta, batches, revision: crypto.randomUUID() }, this.name);
+    copies.put({ ...meta, batches, revision: randomId() }, this.name);
     return true;
   }
 

@@ -1,5 +1,6 @@
 // A local copy of a channel with a queue of writes, shared by the tabs of one origin. README.md maps its parts.
 import { toBase64 } from "./bases.js";
+import { randomId } from "./caller.js";
 import { utf8 } from "./cbor.js";
 import { fingerprint } from "./conditional.js";
 import { countLive } from "./copy.js";
@@ -68,9 +69,11 @@ export class Mirror {
     const { meta } = this.#store.copy, writes = this.#writes(), link = this.#link.state;
     const broken = this.#closed.signal.reason ?? this.#store.error, error = broken ?? link.error ?? this.#importError;
     const online = link.online && !broken, loaded = Boolean(meta.loaded), queued = writes.filter(isQueued).length;
+    // A tab with another token may have filled the copy from another gateway.
+    const current = link.current && link.gateway === meta.gateway;
     return {
       online, gateway: link.gateway ?? null, loaded, queued, failed: writes.filter(isFailed).length,
-      synced: Boolean(online && link.current && loaded && !queued && !error), error: error && new PtwopError(error),
+      synced: Boolean(online && current && loaded && !queued && !error), error: error && new PtwopError(error),
       ...(this.#wanted && { more: Boolean(meta.unlisted) || this.#view.rows().length > this.#wanted }),
     };
   }
@@ -219,7 +222,7 @@ export class Mirror {
   async #enqueue(write, failed) {
     this.#closed.signal.throwIfAborted();
     const { copy } = this.#store, { key } = write, shown = this.#view.latest(key);
-    Object.assign(write, copy.stamp(), { state: "queued", request: crypto.randomUUID(), after: shown?.write?.request });
+    Object.assign(write, copy.stamp(), { state: "queued", request: randomId(), after: shown?.write?.request });
     if (this.#options.author) {
       write.seen_ms = shown?.write?.seen_ms ?? shown?.time_ms ?? 0;
       write.floor_ms = Math.max(copy.rows.get(key)?.time_ms ?? 0, failed?.floor_ms ?? 0);

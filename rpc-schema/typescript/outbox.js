@@ -9,6 +9,7 @@
 // conflict  Lost to another write. Kept until the app discards it.
 //
 // `after` is the write that the tab showed for the key. relay.js and conditional.js describe their own fields.
+import { randomId } from "./caller.js";
 import { plainError } from "./errors.js";
 import { covers } from "./selection.js";
 import { resultOf } from "./storage.js";
@@ -22,7 +23,7 @@ export const isFailed = ({ state }) => state === "rejected" || state === "confli
 const ofKey = ({ writes }, key) => resultOf(writes.index("key").getAll(key));
 const add = (store, { id: _id, ...item }) => resultOf(store.add(item));
 
-export const report = ({ reports }, event) => add(reports, { request: crypto.randomUUID(), ...event });
+export const report = ({ reports }, event) => add(reports, { request: randomId(), ...event });
 
 /** The stored form of `write`, if it is still queued. */
 export const find = async (stores, { key, request }) =>

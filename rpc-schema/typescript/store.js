@@ -5,6 +5,7 @@
 // own          See own.js.
 // reports      Events that no subscriber has received.
 // marks        The database's `epoch`, and the writes that were adopted from each other database.
+import { randomId } from "./caller.js";
 import { Stopwatch } from "./clock.js";
 import { Copy } from "./copy.js";
 import { mirrorError } from "./errors.js";
@@ -103,7 +104,7 @@ export class Store {
       this.refresh();
     };
     const epoch = await transact(database, "readwrite", async (stores) => {
-      const { copies, marks } = stores, fresh = crypto.randomUUID();
+      const { copies, marks } = stores, fresh = randomId();
       const [meta, stored = fresh] = await Promise.all([copies.get(name), marks.get("epoch")].map(resultOf));
       if (!meta) copies.add({ ...this.#selection, revision: fresh }, name);
       if (stored === fresh) marks.add(fresh, "epoch");

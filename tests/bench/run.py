@@ -43,6 +43,7 @@ import order  # noqa: E402
 import readings  # noqa: E402
 import signed  # noqa: E402
 import space  # noqa: E402
+import timeline  # noqa: E402
 import wide_area  # noqa: E402
 import worst_cases  # noqa: E402
 

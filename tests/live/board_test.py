@@ -293,9 +293,7 @@ class Board(fixtures.FolderCase):
 
     def test_older_posts_are_shown_on_request(self):
         prefix = f"~{fixtures.identity(self.a)}/posts/"
-        self.a.pipeline(
-            [("kv.put", {"channel": "board", "key": f"{prefix}{n:013}-x", "value": {"text": str(n)}}) for n in range(1, 51)]
-        )
+        self.a.pipeline([("kv.put", {"channel": "board", "key": f"{prefix}{n:013}-x", "value": {"text": str(n)}}) for n in range(1, 51)])
         # Ada has followed the posts as they came. A new visitor loads one page at a time.
         for visitor in (self.ada, Visitor(self, "Cyd", self.ada.run("location.href"))):
             for oldest in (30, 10):

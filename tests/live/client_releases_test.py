@@ -159,8 +159,9 @@ class Releases(fixtures.FolderCase):
         text = text.replace("type Value =", "type Value = bigint | ArrayBuffer |")
         # Another one: mirrors have a new event.
         text = text.replace("type MirrorEvent =", 'type MirrorEvent = { type: "replaced" }')
-        # A client that a program passes as an argument is a current one.
+        # A client or an author that a program passes as an argument is a current one.
         text = text.replace("| Client>", '| import("../new/index.js").Client>')
+        text = text.replace("author?: Author", 'author?: import("../new/index.js").Author')
         (old / "index.d.ts").write_text(text)
         (self.folder / "compare.mts").write_text("\n".join(comparison(old)))
         self.command(*tsc, "compare.mts")

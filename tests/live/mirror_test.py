@@ -162,7 +162,9 @@ class Owned(Case):
         self.do("m.put(p + 'a', 2); m.put(p + 'b', 3); m.delete(p + 'b'); await m.flush()")
         self.assertEqual(self.stored(), {"motd": "hello", "theirs": 1, "a": 2})
         self.assertEqual(self.do("return m.list({ prefix: p }).map(({ value, pending }) => [value, pending])"), [[2, False]])
-        self.assertEqual(self.do("return m.status"), {"online": True, "gateway": self.a.url, "queued": 0, "loaded": True, "failed": 0, "synced": True})
+        self.assertEqual(
+            self.do("return m.status"), {"online": True, "gateway": self.a.url, "queued": 0, "loaded": True, "failed": 0, "synced": True}
+        )
         self.assertTrue(self.do("return events.some((event) => event.type === 'change' && event.keys.includes('motd'))"))
         self.assertIn("must start with", self.do("return m.put('motd', 1).catch((error) => error.message)"))
         self.assertEqual(self.a.tokens, {None})
@@ -440,9 +442,7 @@ class Kv(Case):
         self.assertEqual(self.stored(), {"changed": 9, "deleted": 9, "created": 9})
         self.open()
         self.wait("reports('conflict').length === 3")
-        self.assertCountEqual(
-            self.reports("conflict"), [["changed", {"n": 2}], ["deleted", None], ["created", {"n": 1}]]
-        )
+        self.assertCountEqual(self.reports("conflict"), [["changed", {"n": 2}], ["deleted", None], ["created", {"n": 1}]])
         self.do("await m.put('changed', { n: 10 }); await m.flush()")
         self.open()
         self.do("await m.put('changed', { n: 11 }); await m.flush()")

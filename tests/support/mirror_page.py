@@ -39,9 +39,7 @@ class Files(http.server.SimpleHTTPRequestHandler):
 
 def serve_client(stack, folder=REPO / "rpc-schema/typescript"):
     """Serves the page, and returns its origin."""
-    return serve(
-        stack, http.server.ThreadingHTTPServer(("127.0.0.1", 0), functools.partial(Files, directory=folder))
-    )
+    return serve(stack, http.server.ThreadingHTTPServer(("127.0.0.1", 0), functools.partial(Files, directory=folder)))
 
 
 class Tabs(Browser):

@@ -84,15 +84,15 @@ function showNotice() {
   $("#notice").textContent = textOf(notices.get("notice")?.value, 1000);  // Only admins can write this key.
 }
 
-/** The mirror keeps a write that failed, also across reloads, until the visitor decides. */
+/** The mirror keeps the writes that failed, also across reloads, until the visitor decides. */
 function showFailure() {
-  const [write] = mine.snapshot().failed;
+  const { failed } = mine.snapshot(), write = failed.at(-1);
   $("#failed").hidden = !write;
   if (!write) return;
   $("#reason").textContent = `Not saved: ${write.error?.message ?? "A later change or deletion replaced it."}`;
-  $("#draft").textContent = textOf(write.value?.text, 1000);
-  $("#retry").onclick = () => mine.retry(write.id);
-  $("#discard").onclick = () => mine.discard(write.id);
+  $("#draft").textContent = failed.map(({ value }) => value?.text).filter(Boolean).join(" · ");
+  $("#retry").onclick = () => failed.forEach(({ id }) => mine.retry(id));
+  $("#discard").onclick = () => failed.forEach(({ id }) => mine.discard(id));
 }
 
 function showStatus() {

@@ -120,7 +120,7 @@ export class Tab {
       Date: { now: () => Math.floor(time.now + browser.skew_ms) },
       performance: { now: () => time.now - start },
       Math: Object.create(Math, { random: { value: time.random } }),
-      crypto: { subtle, randomUUID: () => time.random().toString(36).slice(2) },
+      crypto: { subtle, getRandomValues: (words) => words.fill(time.random() * 2 ** 32) },
       setTimeout: timer(false), setInterval: timer(true), clearTimeout: clear, clearInterval: clear,
       addEventListener: (...given) => tab.events.addEventListener(...given),
       reportError: (error) => browser.uncaught.push(error),
