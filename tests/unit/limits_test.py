@@ -7,7 +7,7 @@ import unittest
 
 REPO = pathlib.Path(__file__).resolve().parents[2]
 TABLE = "\n".join(line for line in (REPO / "src/manual/limits.md").read_text().splitlines() if line.startswith("|"))
-REFUSAL = re.compile(r"(?:fail|refuse)\(\s*Code::(?:too_large|overloaded|overflow)\b")
+REFUSAL = re.compile(r"(?:fail\(|refuse\(|Error\{)\s*Code::(?:too_large|overloaded|overflow)\b")
 
 # For each source file, words from the rows that describe its refusals.
 ROWS = {

@@ -164,5 +164,5 @@ class Follower:
             except OUTAGES as error:
                 failures += 1
                 if failures == 2:  # A single failure may be a proxy that cut the long poll short.
-                    logging.getLogger("ptwop").warning("Cannot follow channel %s, still trying: %s", self._channel, error)
+                    logging.getLogger("ptwop").warning("Cannot follow channel %s, still trying: %s", self._selection["channel"], error)
             await self._session.runtime.sleep(PAUSE_S)

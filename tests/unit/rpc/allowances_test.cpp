@@ -30,12 +30,12 @@ TEST_CASE_FIXTURE(Limited, "a rate allows a minute's records at once, and then o
   limits.author_rate = 3;
   for (int round = 0; round < 2; ++round) {
     for (int i = 0; i < 3; ++i) CHECK(store("a") == "stored");
-    CHECK(store("a") == R"("retry_ms":20000)");
+    CHECK(store("a") == R"("retry_ms":20000,"limit":"author_rate")");
     clock.now_ms += 19'999;
-    CHECK(store("a") == R"("retry_ms":1)");
+    CHECK(store("a") == R"("retry_ms":1,"limit":"author_rate")");
     clock.now_ms += 1;
     CHECK(store("a") == "stored");
-    CHECK(store("a") == R"("retry_ms":20000)");
+    CHECK(store("a") == R"("retry_ms":20000,"limit":"author_rate")");
     clock.now_ms += 3'600'000;
   }
 }
@@ -45,9 +45,9 @@ TEST_CASE_FIXTURE(Limited, "daily limits start afresh at midnight") {
   limits.total_bytes = 200;
   clock.now_ms += kOneDayMs - 5;
   CHECK(store("a") == "stored");
-  CHECK(store("a") == R"("retry_ms":5)");
+  CHECK(store("a") == R"("retry_ms":5,"limit":"author_bytes")");
   CHECK(store("b") == "stored");
-  CHECK(store("c") == R"("retry_ms":5)");
+  CHECK(store("c") == R"("retry_ms":5,"limit":"total_bytes")");
   CHECK(allowances.usage(limits).exhausted);
   clock.now_ms += 5;
   CHECK(!allowances.usage(limits).exhausted);
