@@ -31,7 +31,7 @@
 //           "d" channel                       → only from older versions: a partly erased node
 //                                               (Applier::restore_partly_undone)
 //           "e" channel                       → what others saw until then (wall, 8 bytes) may have
-//                                               gone without a trace
+//                                               gone without a trace; then History::reset_ms
 //           "g" channel                       → what is decided of one order (consensus/group.cpp)
 //           "h" channel                       → its members' addresses (channel/contacts.h)
 //           "i" number                        → the descriptor of a group's kept snapshot
