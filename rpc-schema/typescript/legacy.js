@@ -39,11 +39,14 @@ async function moveWrites(store, database) {
   await transact(database, "readwrite", (stores) => ["queue", "own", "reports"].forEach((name) => stores[name].clear()));
 }
 
+/** The databases of this origin, if the browser can list them. */
+export const listDatabases = () => globalThis.indexedDB?.databases?.().catch(() => undefined);
+
 /** Resolves once the databases that no old tab uses are taken over. Calls `failed(error)` if one stays as it is. */
-export async function importLegacy(store, [url, channel, did], { prefix, path, type }, signal, failed) {
+export async function importLegacy(store, databases, [url, channel, did], { prefix, path, type }, signal, failed) {
   const exact = path === undefined && HEAD + JSON.stringify([url, channel, prefix, did, type]);
   const start = `${HEAD}${JSON.stringify([url, channel]).slice(0, -1)},`;
-  for (const { name } of await indexedDB.databases?.() ?? [{ name: exact || "" }]) {
+  for (const { name } of databases ?? [{ name: exact || "" }]) {
     if (!name.startsWith(start) || (JSON.parse(name.slice(HEAD.length))[3] ?? undefined) !== did) continue;
     // Without room for the rows, they are loaded again after the old database is deleted.
     if (name === exact && !store.copy.meta.gateway) await withDatabase(name, (database) => copyRows(store, database)).catch(() => {});

@@ -6,7 +6,7 @@ import { fingerprint } from "./conditional.js";
 import { countLive } from "./copy.js";
 import { mirrorError, PtwopError } from "./errors.js";
 import { Gateway, WRITABLE } from "./gateway.js";
-import { importLegacy } from "./legacy.js";
+import { importLegacy, listDatabases } from "./legacy.js";
 import { TabLink } from "./link.js";
 import { Listeners } from "./listeners.js";
 import { discard, enqueue, isFailed, isQueued } from "./outbox.js";
@@ -177,9 +177,9 @@ export class Mirror {
     [this.#options, this.#wanted, this.#view] = [options, options.limit, new View(store.copy, options, () => this.#update())];
     // Tabs with different tokens sync separately, so that none depends on another's permissions.
     const access = subtle().digest("SHA-256", utf8(JSON.stringify(endpoints.map(({ url, token }) => [url, token]))));
-    await store.refresh();
+    const [, databases] = await Promise.all([store.refresh(), listDatabases()]);
     if (store.error) throw store.error;
-    await importLegacy(store, identity, options, signal, (error) => { this.#importError = storageError(error); });
+    await importLegacy(store, databases, identity, options, signal, (error) => { this.#importError = storageError(error); });
     const { meta } = store.copy, described = { name: channel, address: isAddress ? channel : meta.address, type: options.type ?? meta.type };
     const gateways = (until) => endpoints.map((endpoint) => new Gateway(endpoint, described, until));
     this.#gateways = gateways(signal);

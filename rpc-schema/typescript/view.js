@@ -63,6 +63,7 @@ export class View {
     if (due) this.#next_ms = Infinity;
     for (const key of due ? [...this.#expiring.keys(), ...keys] : keys) {
       const expires_ms = this.latest(key)?.expires_ms, visible = expires_ms > now;
+      if (!expires_ms && !this.#expiring.size) continue;
       if (this.#expiring.get(key) !== visible) keys.add(key);
       if (expires_ms) this.#expiring.set(key, visible);
       else this.#expiring.delete(key);
