@@ -315,6 +315,9 @@ const list::PublicKey* Replicator::choose(const list::ListId& list, const Wanted
     else if (has || wanted.claimed)
       others.push_back(&key);
   }
+  // The preferred peers may have erased the list, which their clocks do not show.
+  if (wanted.tries > kTriesMax / 2 && wanted.tries % 2 == 1 && !able.empty())
+    return able[jitter_.between(0, able.size() - 1)];
   if (!proving.empty()) return proving[jitter_.between(0, proving.size() - 1)];
   if (!near.empty()) return near[jitter_.between(0, near.size() - 1)];
   if (!able.empty()) return able[jitter_.between(0, able.size() - 1)];

@@ -810,3 +810,20 @@ TEST_CASE_FIXTURE(Stage, "the wait for a list ends if its only holder keeps omit
   for (int round = 0; round < 30; ++round) r.on_clock(message(2, body), true, now, now);
   CHECK_FALSE(r.is_fetching(id(1)));
 }
+
+// Seed 9700411: the peers with streams had erased the list.
+TEST_CASE_FIXTURE(Stage, "peers with streams that supply nothing do not starve one without") {
+  const auto by_stream = [](const list::ListId&, const list::PublicKey& peer) {
+    return peer != key(3);
+  };
+  sync::ClockEntry entry;
+  entry.at = {id(1), {3, 3}};
+  std::vector<list::PublicKey> asked;
+  for (; asked.size() < 12; now += 1'000) {
+    for (uint8_t peer = 1; peer <= 3; ++peer) clock(peer, {entry});
+    for (const sync::Want& want : r.tick(now, false, no_root, by_stream).wants)
+      asked.push_back(want.to);
+  }
+  CHECK(asked.front() != key(3));
+  CHECK(std::ranges::count(asked, key(3)) > 0);
+}
