@@ -298,6 +298,8 @@ void Group::tick() {
   // Look for the current leader. A leader also does this, less often, to discover a group that was
   // split off by `raft.restore`.
   if (!membership_ || (is_leader() ? now < announce_at_ms_ : raft_->has_leader())) return;
+  // Voters ignore a replica without a role, and its polls could displace its ticket on the topic.
+  if (membership_->role(world_.me.key()) == access::Role::none) return;
   announce_at_ms_ = now + kAnnounceMs;
   if (state_machine_.outdated()) resign();  // it could neither expire keys nor build snapshots
   // Contact the last known voters, and some other members that may know the current ones.

@@ -70,3 +70,13 @@ TEST_CASE_FIXTURE(WithHub, "hub: it erases its snapshot once it can read") {
   CHECK(put(2, "later", 1));
   CHECK(kept_rows() == 0);
 }
+
+TEST_CASE("a replica without a role does not poll the voters") {
+  Erasing group(3, 2, "raft");
+  group[2].join(group.channel->address, "c");
+  group.run_ms(60'000);
+  const uint64_t before = group[2]->stats().messages_sent;
+  REQUIRE(before > 0);
+  group.run_ms(60'000);
+  CHECK(group[2]->stats().messages_sent - before < 10);
+}
