@@ -30,13 +30,11 @@ uint64_t InvalidCompactions::due_ms() const {
 
 // A sum stays correct whoever wrote it. But a value that only an invalid write had overwritten is
 // nowhere else on this replica. A revoked member receives nothing more, so it keeps what it shows.
-// A writer may still have to re-append what a fork cut off.
 bool InvalidCompactions::must_take_back(const list::ListId& id, const ListRecord& list) const {
   const access::PublicKey& me = world_.me.key();
   if (!list.compacted.number || membership_->compaction_reaches({id, list.compacted}) ||
       (core_.is_sum() && Sums::summed(list).number &&
-       !membership_->sums_once({id, Sums::summed(list)})) ||
-      (list.cut && list.name.writer == me))
+       !membership_->sums_once({id, Sums::summed(list)})))
     return false;
   const bool receives = membership_->readable() || !membership_->revoked(me);
   if (list.limit < list.compacted.number) return list.limit == 0 || receives;

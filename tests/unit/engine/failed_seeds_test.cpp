@@ -688,3 +688,27 @@ TEST_CASE("cut off: a key from a branch without the revocation is renewed, and o
   net.run_ms(10 * kOneMinuteMs);
   CHECK(net[kOwner].info("c").epoch == before + 2);
 }
+
+// From the seed 9804673.
+TEST_CASE("cut off: a writer takes back the erasure of its own list although the tail has forked") {
+  Firm net;
+  Puppet admin(net, 'a', "admin");
+  const list::Node first = net.node_of(kShop, net.apply(kShop, {net.set_op(1, 10)}));
+  admin.govern({access::encode(access::PurgeOp{1})});
+  list::Node other = net.node_of(kShop, net.apply(kShop, {net.set_op(1, 11)}));
+  REQUIRE(other.id == first.id);
+  test::MemoryStore owner;
+  owner.copy_from(net[kOwner].store());
+  admin.govern({access::encode(admin.compaction(first, first))});
+  REQUIRE(becomes(net, kOneMinuteMs, [&] { return !erased_ends(net[kShop]).empty(); }));
+  net[kOwner].set_online(false);
+  ++other.time;
+  other.signature = net[kShop]->identity().sign("node", list::encode_unsigned(other));
+  net.import(kShop, {list::encode(other)});
+  net[kOwner].restart_from(owner, true);
+  net.revoke(admin.me.did());
+  net[kOwner].set_online(true);
+  net.run_ms(3 * kOneMinuteMs);
+  CHECK(erased_ends(net[kShop]).empty());
+  CHECK(net.values(kShop) == net.values(kOwner));
+}
