@@ -123,7 +123,7 @@ bool Membership::wants_epoch() const {
   const auto may_leak = [&](const auto& share) {
     const auto& [node, writer] = share;
     return counted_.contains(node) ? node != epoch->cid && epochs_.contains(node)
-                                   : was_revoked(writer) && reads(role(writer));
+                                   : !revocations_.empty() && reads(role(writer));
   };
   // A re-appended revocation can also change which grants the earlier ones close.
   const auto is_news = [&](const Revocation& one) {

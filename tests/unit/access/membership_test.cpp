@@ -1565,6 +1565,20 @@ TEST_CASE("a key that a reader shared in a cut-off node is renewed") {
   CHECK(w.of('c').wants_epoch());
 }
 
+// From the seed 9822146 of `sim`.
+TEST_CASE("a key that an admin shared beyond a fork is renewed if a member is revoked") {
+  World w;
+  w.grant('c', 'a', Role::admin);
+  w.grant('c', 'r', Role::write);
+  w.revoke('c', 'r');
+  w.hear_all();
+  REQUIRE_FALSE(w.of('c').wants_epoch());
+  const auto shares = *access::make_shares(w.of('a'), {w.key('r')}, w.chance);
+  w.of('c').remember(w.say('a', shares), shares, w.people.at('c').me);
+  w.of('c').evaluate();
+  CHECK(w.of('c').wants_epoch());
+}
+
 // From the seed 9114976 of `sim`.
 TEST_CASE("a list of excerpts that a compaction names is admitted although its grant is missing") {
   World w;
