@@ -23,6 +23,22 @@ bool tells_time(const ChannelCore& core, const list::PublicKey& sender) {
           std::ranges::none_of(core.talk.replicator().peers(), is_admin));
 }
 
+/// True if the two nodes that prove a fork have different predecessors, and the peer may hold the
+/// other one. The fork then begins earlier, and both sides still apply nodes of their own branch.
+bool may_fork_earlier(const Lists& lists, const sync::ClockEntry& theirs) {
+  const auto found = theirs.cut ? lists.holdings().find(theirs.at.list) : lists.holdings().end();
+  if (found == lists.holdings().end()) return false;
+  const sync::Held& ours = found->second;
+  if (ours.cut != theirs.cut || ours.position == theirs.at.position ||
+      (ours.root_number + 1 == ours.cut && ours.root == theirs.root))
+    return false;
+  // After a read error, the peer's next clock repeats this check.
+  const auto proof = lists.range({theirs.at.list, ours.cut, ours.cut}, kAnswerBytesMax);
+  if (!proof || proof->size() != 2) return false;
+  const auto one = list::decode(proof->front()), other = list::decode(proof->back());
+  return one && other && one->prev != other->prev;
+}
+
 }  // namespace
 
 void Arrivals::on_message(std::string_view from, const list::PublicKey* peer, BytesView bytes) {
@@ -71,6 +87,9 @@ void Arrivals::take_message(std::string_view from, sync::Message message, bool b
     const bool from_admin = membership_ && membership_->is_admin(message.sender);
     if (tells_time(core_, message.sender)) world_.ports.clock.note_passed(clock->wall_ms);
     replicator.on_clock(message, member, now, world_.wall_ms(), {by_stream, from_admin});
+    for (const sync::ClockEntry& entry : clock->entries)
+      if (member && may_fork_earlier(lists_, entry))
+        replicator.on_branch({entry.at.list, {entry.cut - 1, 0}}, now);
     if (from_admin) invitations_.on_admin_heard();
     if (member && replicator.wanted() > 0) {
       core_.reach.topics.use(record_.cid, now);

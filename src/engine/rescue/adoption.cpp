@@ -53,6 +53,9 @@ Result<void> Adoption::advance() {
     count.writes += std::max<size_t>(1, writes_in(part).size());
     count.needed += needed.size();
     count.lists.insert(part.node.id);
+    // A node from the future is re-appended when its time comes. `end_pass` doubles the interval.
+    if (const uint64_t wall_ms = world_.wall_ms(); !needed.empty() && part.node.time_ms() > wall_ms)
+      interval_ms_ = std::min(interval_ms_, (part.node.time_ms() - wall_ms) / 2);
   }
   std::erase_if(waiting,
                 [this](const Waiting& one) { return one.needed.empty() || !can_reappend(one); });

@@ -712,3 +712,47 @@ TEST_CASE("cut off: a writer takes back the erasure of its own list although the
   CHECK(erased_ends(net[kShop]).empty());
   CHECK(net.values(kShop) == net.values(kOwner));
 }
+
+// From the seed 9824386.
+TEST_CASE("the search for the start of a fork resumes after a restart") {
+  Erasing net(2, 2, "kv", true);
+  Puppet writer(net, 'w', "write");
+  const list::Node common = writer.node({put_op(1, "common")});
+  std::vector<Bytes> ends;
+  for (const size_t i : {0, 1}) net[i].set_online(false);
+  for (const size_t i : {0, 1}) {
+    const list::Node forked = writer.node({put_op(1, std::to_string(i))}, &common);
+    ends.push_back(list::encode(writer.node({put_op(2, "end")}, &forked)));
+    net.import(i, {list::encode(common), list::encode(forked), ends.back()});
+  }
+  for (const size_t i : {0, 1}) net.import(i, {ends[1 - i]});
+  net.run_ms(2'000);
+  REQUIRE(net.values(0) != net.values(1));
+  for (const size_t i : {0, 1}) net[i].restart();
+  for (const size_t i : {0, 1}) net[i].set_online(true);
+  CHECK(becomes(net, kOneMinuteMs, [&] { return net.values(0) == net.values(1); }));
+}
+
+// From the seed 9813770.
+TEST_CASE("cut off: an orphan from the future is re-appended when its time comes") {
+  Erasing net(3, 3, "kv", true);
+  net.make_admin(kDeputy);
+  Puppet writer(net, 'w', "write");
+  net[kOwner].set_online(false);
+  const list::Node first = writer.node({put_op(1, "old")}),
+                   second = writer.node({put_op(1, "new")}, &first);
+  net.import(kDeputy, {list::encode(first), list::encode(second)});
+  net.run_ms(10'000);
+  REQUIRE(net.purge(kDeputy).ok());
+  REQUIRE(becomes(net, kOneMinuteMs, [&] { return !erased_ends(net[kShop]).empty(); }));
+  net[kDeputy].set_online(false);
+  net.revoke(net[kDeputy].did());
+  net[kOwner].set_online(true);
+  carry_control_nodes(net, kOwner, kShop);
+  net.run_ms(25'000);
+  list::Node tail = writer.node({put_op(2, "tail")}, &second);
+  tail.time += limits::kFutureMs << 16;
+  net.import(kShop, {list::encode(writer.sign(tail))});
+  net.run_ms(limits::kFutureMs + kOneMinuteMs);
+  CHECK(net.values(kOwner).size() == 2);
+}
