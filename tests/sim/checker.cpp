@@ -1189,7 +1189,7 @@ void Checker::take_compacted(size_t replica, Mirror& mirror, const list::ListId&
   here.compacted = record.compacted;
   if (here.held.number < last) here.held = record.compacted;
   if (here.applied.number < applied) {
-    here.applied = record.compacted;
+    here.applied = {applied, chain[applied - 1].tag()};
     taken_now_.insert(id);
   }
 }
@@ -1311,6 +1311,7 @@ void Checker::check_seen(size_t replica, const Mirror& mirror, const Made& made)
           other != mirror.lists.end() && other->second.compacted != was->second.compacted;
       if (gone && (was->second.held.number >= number || compacted)) continue;
       if (was->second.cut && number >= was->second.cut) continue;
+      if (!gone && number > was->second.limit && number <= other->second.limit) continue;
     }
     if (other != mirror.lists.end() &&
         (other->second.applied.number >= at.position.number ||
@@ -1949,6 +1950,15 @@ uint64_t Checker::since_max_ms() const {
       if (mirror.members)
         for (const auto& [list, compacted] : mirror.members->compactions())
           latest = std::max(latest, compacted.op.since_ms);
+  return latest;
+}
+
+uint64_t Checker::orphan_max_ms() const {
+  uint64_t latest = 0;
+  for (const ReplicaFacts& replica : replicas_)
+    for (const auto& [number, mirror] : replica.mirrors)
+      for (const ipld::Cid& orphan : mirror.orphans)
+        latest = std::max(latest, made_.at(orphan).node.time_ms());
   return latest;
 }
 

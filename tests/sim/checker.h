@@ -52,11 +52,11 @@ enum class Reopened { after_a_crash, from_an_old_copy, from_a_backup };
 struct Made {
   list::Node node;  ///< Without its body, if that is of data and was read.
   bool hostile = false;
-  bool exposed = false;   ///< It left the process that made it.
-  bool readable = false;  ///< Its body opens, or is void for everybody.
-  bool good = false;      ///< …and it is not void.
-  bool fresh = false;     ///< Made in the present commit.
-  uint64_t holders = 0;   ///< Replicas that ever held it, by bit.
+  bool exposed = false;     ///< It left the process that made it.
+  bool readable = false;    ///< Its body opens, or is void for everybody.
+  bool good = false;        ///< …and it is not void.
+  bool fresh = false;       ///< Made in the present commit.
+  uint64_t holders = 0;     ///< Replicas that ever held it, by bit.
   uint64_t skipped_by = 0;  ///< Replicas that took its compaction in its place, by bit.
   std::vector<Operation> operations;
   std::vector<ipld::Cid> again;  ///< Nodes of forked lists that it writes again…
@@ -159,6 +159,8 @@ class Checker {
       const ipld::Cid& channel) const;  ///< The last honest node of each list.
   /// The latest time up to which an admin said that nobody looks back.
   uint64_t since_max_ms() const;
+  /// The latest time at which an orphan is stamped. No admin can re-append it earlier.
+  uint64_t orphan_max_ms() const;
   uint64_t time_max_ms() const {
     return time_max_ms_;
   }  ///< The furthest stamp of all nodes that somebody held.
@@ -204,7 +206,7 @@ class Checker {
     std::set<Bytes> sealed_under;  ///< Epochs' keys under which control operations are sealed.
     /// Whom honest admins let in by which one-use tickets, or (nothing) otherwise.
     std::map<list::PublicKey, std::set<std::optional<list::PublicKey>>> let_in;
-    std::map<list::ListId, ipld::Cid> last;  ///< Of honest lists.
+    std::map<list::ListId, ipld::Cid> last;                  ///< Of honest lists.
     uint64_t tombstone_ms = access::TombstonesOp().keep_ms;  ///< The shortest that was ever set.
     uint64_t horizon_ms = 0;                                 ///< The latest of any `compact`.
     ReadTime erased_by;  ///< The latest time by which any replica has erased a node.

@@ -702,6 +702,8 @@ void World::settle() {
     const uint64_t from = now_ms_;
     do {
       run_until(now_ms_ + kLookMs);
+      if (now_ms_ < from + 2 * kFutureMs && checker_->orphan_max_ms() > wall_ms())
+        bound_ms = std::max(bound_ms, now_ms_ - from + kSettleMs);
       difference = checker_->difference(connected);
       for (const size_t i : connected)
         if (const engine::EngineStats stats = replicas_[i]->engine()->stats();
