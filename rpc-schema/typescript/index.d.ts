@@ -103,6 +103,7 @@ export interface MirrorWrite {
   key: string;
   value?: Value;
   deleted?: true;
+  private?: true;
   /** Why it was rejected. */
   error?: PtwopError;
 }
@@ -133,9 +134,9 @@ export interface MirrorStatus {
 export type MirrorEvent =
   | { type: "change"; keys: string[] }
   | { type: "status"; status: MirrorStatus }
-  | { type: "conflict"; key: string; value?: Value; deleted?: true }
-  | { type: "rejected"; key: string; value?: Value; deleted?: true; error: PtwopError }
-  | { type: "replaced"; key: string; value?: Value; deleted?: true; replaced: MirrorEntry }
+  | { type: "conflict"; key: string; value?: Value; deleted?: true; private?: true }
+  | { type: "rejected"; key: string; value?: Value; deleted?: true; private?: true; error: PtwopError }
+  | { type: "replaced"; key: string; value?: Value; deleted?: true; private?: true; replaced: MirrorEntry }
   | { type: "invalid"; key: string; gateway: string; error: PtwopError };
 
 export interface Mirror {

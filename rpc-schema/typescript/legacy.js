@@ -1,10 +1,12 @@
 // Takes over the data of version 0.3, which kept one database and one lock for each `prefix`.
 // A tab that still runs that version keeps its database, and sends its own queue, until it closes.
+import { pause } from "./caller.js";
 import { fingerprint } from "./conditional.js";
 import { adopt } from "./outbox.js";
-import { openDatabase, resultOf, transact } from "./storage.js";
+import { openDatabase, resultOf, storageError, transact } from "./storage.js";
 
 const HEAD = "ptwop mirror ";
+const RETRY_MS = 5000;
 
 async function withDatabase(name, work) {
   const database = await openDatabase(name).catch((error) => (error.name === "AbortError" ? null : Promise.reject(error)));
@@ -42,8 +44,8 @@ async function moveWrites(store, database) {
 /** The databases of this origin, if the browser can list them. */
 export const listDatabases = () => globalThis.indexedDB?.databases?.().catch(() => undefined);
 
-/** Resolves once the databases that no old tab uses are taken over. Calls `failed(error)` if one stays as it is. */
-export async function importLegacy(store, databases, [url, channel, did], { prefix, path, type }, signal, failed) {
+/** Resolves once the databases that no old tab uses are taken over. One that fails is in the map `errors` until a retry succeeds. */
+export async function importLegacy(store, databases, [url, channel, did], { prefix, path, type }, signal, errors) {
   const exact = path === undefined && HEAD + JSON.stringify([url, channel, prefix, did, type]);
   const start = `${HEAD}${JSON.stringify([url, channel]).slice(0, -1)},`;
   for (const { name } of databases ?? [{ name: exact || "" }]) {
@@ -55,7 +57,11 @@ export async function importLegacy(store, databases, [url, channel, did], { pref
       if (!lock || pending.some((one) => one.name === name && one.mode === "exclusive")) return void take({ signal });
       await withDatabase(name, (database) => moveWrites(store, database));
       if (name === exact) indexedDB.deleteDatabase(name);
-    }).catch(failed);
+      errors.delete(name);
+    }).catch((error) => {
+      errors.set(name, storageError(error));
+      pause(RETRY_MS, signal).then(() => signal.aborted || take({ signal }));
+    });
     await take({ ifAvailable: true });
   }
 }

@@ -13,7 +13,6 @@ import { discard, enqueue, isFailed, isQueued } from "./outbox.js";
 import { ADDRESS, isKey, isTime, subtle } from "./record.js";
 import { toEntry } from "./rows.js";
 import { covers } from "./selection.js";
-import { storageError } from "./storage.js";
 import { Store } from "./store.js";
 import { Sync } from "./sync.js";
 import { fromJson, toJson, toJsonAt } from "./values.js";
@@ -21,8 +20,10 @@ import { View } from "./view.js";
 
 const COUNTS_PER_CALL = 100;
 
-const contentOf = ({ json, error }) =>
-  ({ ...(json === undefined ? { deleted: true } : { value: fromJson(json) }), ...(error && { error: new PtwopError(error) }) });
+const contentOf = ({ json, private: encrypted, error }) => ({
+  ...(json === undefined ? { deleted: true } : { value: fromJson(json) }),
+  ...(encrypted && { private: true }), ...(error && { error: new PtwopError(error) }),
+});
 const toWrite = (write) => ({ id: write.request, state: write.state, key: write.key, ...contentOf(write) });
 
 function checkOptions(endpoints, { prefix = "", path, reverse, limit, author, type }) {
@@ -47,7 +48,7 @@ export class Mirror {
   #listeners = new Listeners();
   #closed = new AbortController();
   #unsaved = new Map();  // Writes on their way into the queue, and their transactions.
-  #importError;
+  #importErrors = new Map();
   #reported = new Set();
   #known = new WeakSet();  // The stored writes for which the sync was woken.
   #lastStatus;
@@ -67,7 +68,7 @@ export class Mirror {
 
   get status() {
     const { meta } = this.#store.copy, writes = this.#writes(), link = this.#link.state;
-    const broken = this.#closed.signal.reason ?? this.#store.error, error = broken ?? link.error ?? this.#importError;
+    const broken = this.#closed.signal.reason ?? this.#store.error, error = broken ?? link.error ?? [...this.#importErrors.values()][0];
     const online = link.online && !broken, loaded = Boolean(meta.loaded), queued = writes.filter(isQueued).length;
     // A tab with another token may have filled the copy from another gateway.
     const current = link.current && link.gateway === meta.gateway;
@@ -179,7 +180,7 @@ export class Mirror {
     const access = subtle().digest("SHA-256", utf8(JSON.stringify(endpoints.map(({ url, token }) => [url, token]))));
     const [, databases] = await Promise.all([store.refresh(), listDatabases()]);
     if (store.error) throw store.error;
-    await importLegacy(store, databases, identity, options, signal, (error) => { this.#importError = storageError(error); });
+    await importLegacy(store, databases, identity, options, signal, this.#importErrors);
     const { meta } = store.copy, described = { name: channel, address: isAddress ? channel : meta.address, type: options.type ?? meta.type };
     const gateways = (until) => endpoints.map((endpoint) => new Gateway(endpoint, described, until));
     this.#gateways = gateways(signal);

@@ -36,12 +36,12 @@ export async function amend(stores, write, change) {
   return stored;
 }
 
-/** Queues a write in place of the key's unsent ones. */
-export async function enqueue(stores, given) {
+/** Queues a write in place of the key's unsent ones. An `adopted` write may be older than the author's latest record. */
+export async function enqueue(stores, given, { adopted } = {}) {
   const write = { ...given }, signed = write.base === undefined;
   if (signed) {
     const own = await resultOf(stores.own.get(write.key));
-    write.floor_ms = Math.max(write.floor_ms, own?.time_ms ?? 0);
+    if (!adopted) write.floor_ms = Math.max(write.floor_ms, own?.time_ms ?? 0);
     if (write.after && own?.request === write.after) write.seen_ms = own.time_ms;
   }
   for (const earlier of (await ofKey(stores, write.key)).reverse()) {
@@ -70,7 +70,7 @@ async function bypass(stores, gone) {
 async function addSettled(stores, write) {
   const { state, key, json, error } = write, id = await add(stores.writes, write);
   // A conflict is reported once the copy shows the winner.
-  if (isFailed(write)) await report(stores, { type: state, key, json, error, synced: state === "conflict" ? id : 0 });
+  if (isFailed(write)) await report(stores, { type: state, key, json, private: write.private, error, synced: state === "conflict" ? id : 0 });
 }
 
 /** Gives a queued write the `state` and the other fields of `outcome`. */
@@ -114,7 +114,8 @@ export async function adopt(stores, source, writes, reports, doubt) {
   for (const write of writes.filter(isNew)) {
     if (!isQueued(write)) await add(stores.writes, write);
     else if (doubt) await addSettled(stores, { ...write, state: "rejected", error: plainError(doubt) });
-    else if ((await ofKey(stores, write.key)).every(({ request }) => ours.has(request))) await enqueue(stores, { ...write, first: 0 });
+    else if ((await ofKey(stores, write.key)).every(({ request }) => ours.has(request)))
+      await enqueue(stores, { ...write, first: 0 }, { adopted: true });
     else await addSettled(stores, { ...write, state: "conflict" });
   }
   for (const event of reports.filter(isNew)) await report(stores, { ...event, synced: 0 });

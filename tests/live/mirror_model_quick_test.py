@@ -1,4 +1,4 @@
-"""A few seeds of the suite `live mirror_model`."""
+"""A few seeds of the suite `live mirror_model`, and its fixed situations."""
 
 import unittest
 
@@ -8,6 +8,9 @@ import mirror_model_test
 class Quick(mirror_model_test.Case):
     def test_seeds(self):
         self.model("1", "12")
+
+    def test_scenes(self):
+        self.model("scenes")
 
 
 if __name__ == "__main__":

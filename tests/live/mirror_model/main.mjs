@@ -3,12 +3,14 @@
 //   main.mjs FIRST LAST       these seeds
 //   main.mjs SEED             one seed, with a trace
 //   main.mjs mutants [NAME]   each planted fault, or one, until a seed finds it
+//   main.mjs scenes           the fixed situations
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { fileURLToPath } from "node:url";
 
 import { MUTANTS } from "./mutants.mjs";
+import { SCENES } from "./scenes.mjs";
 import { World } from "./world.mjs";
 
 const { build } = createRequire(import.meta.url)("esbuild");
@@ -40,6 +42,13 @@ if (first === "mutants") {
     console.log(`${name}: ${seed > SEEDS_PER_MUTANT ? "NOT FOUND" : `found by seed ${seed}`}`);
     if (seed > SEEDS_PER_MUTANT) process.exitCode = 1;
   }
+} else if (first === "scenes") {
+  const load = await compile();
+  for (const [name, scene] of Object.entries(SCENES))
+    await scene(new World(1, load)).catch((error) => {
+      console.log(`${name}: ${error.stack}`);
+      process.exitCode = 1;
+    });
 } else {
   const load = await compile(), trace = last ? undefined : (line) => console.log(line.replace(/did:key:\w{44}/g, ""));
   for (let seed = Number(first); seed <= Number(last ?? first); seed++) {

@@ -1,0 +1,71 @@
+// Fixed situations that the random steps do not reach. Each gets a world whose channel is `owned`.
+import assert from "node:assert/strict";
+
+import { Tab } from "./browser.mjs";
+import { ADDRESS, decode, TOO_LARGE } from "./gateway.mjs";
+
+/** Opens a tab. `store` puts a record on the gateway, and `open` resolves with a mirror and its events. */
+async function start({ browser, gateways: [gateway], time }) {
+  const tab = new Tab(browser), author = await tab.client.Author.create();
+  browser.tabs.push(tab);
+  gateway.released = false;
+  const store = async (name, value, times) => {
+    const op = decode(await author.sign(ADDRESS, author.prefix + name, value, times));
+    gateway.add(op);
+    return op;
+  };
+  const open = async () => {
+    const opening = new tab.client.Client(gateway.url).mirror(ADDRESS, { author }), events = [];
+    await time.advance(1000);
+    const mirror = await opening;
+    mirror.subscribe((event) => events.push(event));
+    return { mirror, events };
+  };
+  return { author, gateway, time, store, open };
+}
+
+export const SCENES = {
+  async private_writes_are_marked(world) {
+    const { author, gateway, time, store, open } = await start(world);
+    author.encrypt = async (_address, _key, value) => value;  // The model has no cipher.
+    gateway.mode = "down";
+    await store("1", "older", { time_ms: time.now - 1000 });
+    await store("2", "newer", { time_ms: time.now + 100_000 });
+    const { mirror, events } = await open();
+    for (const [name, value] of [[1, "secret"], [2, "secret"], [3, TOO_LARGE]]) mirror.put(author.prefix + name, value, { private: true });
+    await time.advance(100);
+    gateway.mode = "up";
+    await time.advance(20_000);
+    assert.deepEqual(Object.fromEntries(events.filter(({ key }) => key).map((event) => [event.type, event.private])),
+                     { replaced: true, conflict: true, rejected: true });
+    assert.deepEqual(mirror.writes().map((write) => write.private), [true, true]);
+  },
+
+  /** Version 0.3 stranded a draft under one prefix, and delivered a later value under another. */
+  async a_stranded_draft_loses_to_a_later_write(world, full_ms = 0) {
+    const { browser } = world, { load, storage } = browser, room_ms = world.time.now + full_ms;
+    browser.load = (globals) => {
+      Object.assign(globals.indexedDB, { databases: () => storage.databases(), deleteDatabase: (name) => storage.deleteDatabase(name) });
+      globals.navigator.locks.query = async () => {  // Runs just before a queue is taken over.
+        browser.full = world.time.now < room_ms;
+        return { pending: [] };
+      };
+      return load(globals);
+    };
+    const { author, gateway, time, store, open } = await start(world), later = await store("1", "later"), { key } = later;
+    const draft = { key, json: "draft", request: "old", made_ms: time.now - 60_000, seen_ms: 0 };
+    for (const [prefix, content] of [["", { own: later }], ["~", { queue: draft }]])
+      storage.open(`ptwop mirror ${JSON.stringify(["", ADDRESS, prefix, author.did, "owned"])}`).onupgradeneeded = ({ target }) => {
+        target.result.browser = browser;
+        for (const name of ["log", "meta", "queue", "own", "reports"]) target.result.createObjectStore(name);
+        for (const [name, item] of Object.entries({ meta: { offset_ms: 0 }, ...content })) target.transaction.objectStore(name).add(item, 0);
+      };
+    await time.advance(100);
+    const { mirror } = await open();
+    await time.advance(20_000);
+    assert.deepEqual([gateway.live(key).value, ...mirror.writes().map(({ state }) => state)], ["later", "conflict"]);
+    assert(mirror.status.synced);
+  },
+
+  an_upgrade_waits_for_room: (world) => SCENES.a_stranded_draft_loses_to_a_later_write(world, 2000),
+};
