@@ -153,7 +153,8 @@ Result<void> render_path_page(const types::PathRange& range, const ReadView& vie
   for (const std::string& key : listed.keys) {
     PTWOP_TRY(auto entry, types::kv_get(view.state, key, types::owned_format()));
     if (!entry) return types::corrupt_state("owned");
-    if (types::page_full(found.entries.size(), page.limit, bytes += entry->value.size())) {
+    bytes += entry->value.size();
+    if (types::page_full(found.entries.size(), page.limit, bytes)) {
       listed.next = found.entries.back().first;
       break;
     }
