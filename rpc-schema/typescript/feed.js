@@ -36,7 +36,8 @@ export class Feed {
   async pull(wanted, wait_ms, signal) {
     const { copy, writes } = this.#store, { meta } = copy, gateway = this.#gateway, foreign = meta.at && meta.gateway !== gateway.url;
     const overgrown = wanted && (this.#backlog >= BACKLOG_PAGES_MAX || copy.rows.size > meta.listed + GROWTH_ROWS_MAX);
-    if ((meta.stale || overgrown) && !foreign && !isHeld(meta)) this.#reload ??= { items: new Map() };
+    const skipped = meta.forged && !this.forged;  // An earlier feed has passed over a forged record.
+    if ((meta.stale || overgrown || skipped) && !foreign && !isHeld(meta)) this.#reload ??= { items: new Map() };
     const lacking = this.#lacking(wanted), { at } = this.#reload ?? meta;
     const settled = writes.filter((write) => !isQueued(write)), unsynced = settled.filter(({ id }) => !(id <= meta.synced));
     const limit = Math.min(Math.max(lacking || wanted || PAGE_MAX, PAGE_MIN), PAGE_MAX);
@@ -108,6 +109,7 @@ export class Feed {
     }
     Object.assign(meta, { address, type, gateway: gateway.url, time_ms: gateway.now(), audit: meta.audit || reset });
     meta.stale = reset ? held : meta.stale || rows.length < items.length;
+    meta.forged = this.forged || (meta.forged && !reset);
     if (!gateway.jumped()) meta.offset_ms = gateway.now() - Date.now();
     return this.#store.publish(async (stores) => {
       if (!await copy.commit(stores, meta, rows, reset && !held)) return false;

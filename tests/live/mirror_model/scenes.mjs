@@ -67,5 +67,19 @@ export const SCENES = {
     assert(mirror.status.synced);
   },
 
+  async a_forged_record_is_requested_again_after_a_reload(world) {
+    const { time, store, open } = await start(world), { key } = await store("1", "value");
+    const stored = world.gateways[0].live(key), { record } = stored;
+    stored.record = record.slice(0, -8) + "AAAAAAAA";
+    const first = (await open()).mirror;
+    await time.advance(5000);
+    assert.equal(first.status.error.kind, "gateway_forged");
+    first.close();
+    stored.record = record;
+    const { mirror } = await open();
+    await time.advance(10_000);
+    assert.deepEqual([mirror.status.synced, mirror.get(key)?.value], [true, "value"]);
+  },
+
   an_upgrade_waits_for_room: (world) => SCENES.a_stranded_draft_loses_to_a_later_write(world, 2000),
 };
