@@ -17,10 +17,15 @@ class SystemClock final : public Clock {
  public:
   uint64_t wall_ms() const override { return corrected(machine_ms()); }
   void note_passed(uint64_t wall_ms) const override {
-    const uint64_t estimate_ms = mono_start_ms_ + mono_ms();
-    if (wall_ms >= kYear2025Ms && (wall_ms > estimate_ms || wall_ms + kDelayMs < estimate_ms))
-      mono_start_ms_ = wall_ms - mono_ms();
+    if (wall_ms >= kYear2025Ms && wall_ms > estimate_ms()) mono_start_ms_ = wall_ms - mono_ms();
   }
+  void note_heard(uint64_t wall_ms) const override {
+    if (wall_ms < kYear2025Ms) return;
+    if (wall_ms > estimate_ms() || wall_ms + kDelayMs < estimate_ms())
+      mono_start_ms_ = wall_ms - mono_ms();
+    has_heard_ = true;
+  }
+  bool is_guess() const override { return !has_heard_ && machine_ms() < kYear2025Ms; }
   uint64_t estimated_lead_ms() const override {
     const uint64_t now_ms = machine_ms();
     return corrected(now_ms) - now_ms;
@@ -45,14 +50,14 @@ class SystemClock final : public Clock {
     return static_cast<uint64_t>(
         duration_cast<milliseconds>(system_clock::now().time_since_epoch()).count());
   }
+  uint64_t estimate_ms() const { return mono_start_ms_ + mono_ms(); }
   uint64_t corrected(uint64_t now_ms) const {
-    if (now_ms >= kYear2025Ms) return now_ms;
-    const uint64_t estimate_ms = mono_start_ms_ + mono_ms();
-    return estimate_ms >= kYear2025Ms ? estimate_ms : now_ms;
+    return now_ms < kYear2025Ms && estimate_ms() >= kYear2025Ms ? estimate_ms() : now_ms;
   }
 
   /// The estimated Unix time at which `mono_ms` was 0. Only the engine's thread writes it.
   mutable std::atomic<uint64_t> mono_start_ms_{0};
+  mutable std::atomic<bool> has_heard_{false};
 };
 
 class SystemEntropy final : public Entropy {

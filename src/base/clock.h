@@ -11,8 +11,12 @@ class Clock {
   virtual ~Clock() = default;
   virtual uint64_t wall_ms() const = 0;  ///< Unix time; may jump.
   virtual uint64_t mono_ms() const = 0;  ///< Never goes back; for time-outs.
-  /// Reports a time that has passed. A clock that was never set counts on from the latest one.
+  /// Reports a time from the data folder. A clock that is not set counts on from the latest one.
   virtual void note_passed(uint64_t /*wall_ms*/) const {}
+  /// Reports another member's current time, which a clock that is not set then follows.
+  virtual void note_heard(uint64_t /*wall_ms*/) const {}
+  /// True while the clock is not set and follows no member. It is then behind by an unknown time.
+  virtual bool is_guess() const { return false; }
   /// How far that estimate is ahead of the machine's clock. 0 if the machine's clock is used.
   virtual uint64_t estimated_lead_ms() const { return 0; }
 };

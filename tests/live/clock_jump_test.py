@@ -87,6 +87,23 @@ class ClockJump(FolderCase):
         self.set_days(sensor, 0)
         wait_until(lambda: "not set" not in self.clock_notes(sensor))
 
+    def test_a_board_that_was_off_for_longer_than_keep_ms_loses_no_reading(self):
+        office, sensor = self.machine("office"), self.machine("sensor")
+        office.call("channel.create", name="audit", type="log", keep_ms=DAY_S * 1000, history_ms=0)
+        office.call("channel.grant", channel="audit", id=identity(sensor), role="send")
+        self.carry(office, sensor, name="audit")
+        self.restart_at(office, 5)
+        self.restart_at(sensor, -20_000)
+        sensor.call("log.add", channel="audit", value="without a clock")
+        self.set_days(sensor, 5)
+        sensor.call("log.add", channel="audit", value="with one")
+
+        def readings():
+            self.carry(sensor, office)
+            return [one["value"] for one in office.call("log.list", channel="audit")["entries"]]
+
+        wait_until(lambda: readings() == ["without a clock", "with one"])
+
     def test_a_board_without_a_clock_counts_on_from_its_last_write_after_a_power_cut(self):
         sensor = self.machine("sensor")
         sensor.call("channel.create", name="audit", type="log")

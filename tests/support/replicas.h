@@ -79,6 +79,7 @@ class Replica : engine::Gossip,
   const Clock& clock() const { return *this; }
   Entropy& entropy() { return *this; }
   mutable int64_t clock_offset_ms = 0;
+  bool clock_is_guess = false;
   /// Unless 0, the wall clock gains a millisecond after this many reads, as it may within a turn.
   mutable uint64_t clock_ticks_after_reads = 0;
   /// Applies from the next start. With 0, moving the wall clock passes time.
@@ -110,6 +111,7 @@ class Replica : engine::Gossip,
   void report_reconnection();
   uint64_t wall_ms() const override;
   uint64_t mono_ms() const override;
+  bool is_guess() const override { return clock_is_guess; }
   void fill(unsigned char* out, size_t size) override;
   void subscribe(const ipld::Cid& channel) override { topics_.insert(channel); }
   void unsubscribe(const ipld::Cid& channel) override { topics_.erase(channel); }

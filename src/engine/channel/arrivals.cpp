@@ -85,7 +85,7 @@ void Arrivals::take_message(std::string_view from, sync::Message message, bool b
     if (member || by_stream || !membership_ || membership_->manifest().is_public)
       core_.reach.lane.learn(message.sender, record_.cid, clock->peer, member);
     const bool from_admin = membership_ && membership_->is_admin(message.sender);
-    if (tells_time(core_, message.sender)) world_.ports.clock.note_passed(clock->wall_ms);
+    if (tells_time(core_, message.sender)) world_.ports.clock.note_heard(clock->wall_ms);
     replicator.on_clock(message, member, now, world_.wall_ms(), {by_stream, from_admin});
     for (const sync::ClockEntry& entry : clock->entries)
       if (member && may_fork_earlier(lists_, entry))

@@ -4,6 +4,7 @@
 
 #include "base/mutant.h"
 #include "engine/channel/batch_state.h"
+#include "engine/lists/periods.h"
 #include "ipld/dag_cbor.h"
 #include "types/lww.h"
 
@@ -122,6 +123,7 @@ void Writer::open_node() {
 Writer::OpenNode Writer::next_data_node(const list::ListName& name, const list::ListId& id) const {
   OpenNode out;
   out.node = next_node(name, id);
+  out.guessed = world_.ports.clock.is_guess();
   if (out.node.number == 1)
     if (const access::Grant* grant = membership_->write_grant(world_.me.key()))
       out.node.grant = grant->place.at;
@@ -191,6 +193,7 @@ void Writer::close_node() {
       turn_.txn.put(Table::meta, pending.request,
                     encode(RequestRecord{world_.trusted_clock.latest_ms(), {at, pending.result}}));
   core_.note_added(open.ops);
+  redating_.note_written(open.node, open.ops, open.guessed);
   turn_.replies.push_back([at = std::move(at), all = std::move(open.pending)](const Error* failed) {
     for (const Pending& pending : all) {
       const Result<Written> outcome =
@@ -280,23 +283,32 @@ std::vector<list::At> Writer::reappend(const std::vector<access::Repeated>& node
 }
 
 list::At Writer::write_tombstones(const std::vector<Bytes>& ops) {
-  return append(ops, Side::tombstones);
+  return append(ops, Side::tombstones, 1);
 }
 
-list::At Writer::append(const std::vector<Bytes>& ops, std::optional<Side> side) {
+void Writer::write_backdated(const std::vector<Bytes>& ops, uint64_t time) {
+  const ListState* list = lists_.find(sides_[Side::backdated].id);
+  if (list && list->record.time >> 16 < period_start_ms(*membership_, time >> 16))
+    sides_.erase(Side::backdated);
+  append(ops, Side::backdated, time);
+}
+
+list::At Writer::append(const std::vector<Bytes>& ops, std::optional<Side> side,
+                        std::optional<uint64_t> time) {
   if (side) {
     close_node();
     SideList& list = side_list(*side);
     for (const Bytes& op : ops) list.bytes += op.size();
     open_ = next_data_node(list.name, list.id);
-    if (side == Side::tombstones) open_->node.time = open_->node.number;
+    const ListState* state = lists_.find(list.id);
+    if (time) open_->node.time = std::max(*time, state ? state->record.time + 1 : 0);
   }
   open_node();
   OpenNode open = *std::exchange(open_, std::nullopt);
   finish_node(open.node, ops, false, open.key);
   if (access::is_again(ops))
     applier_.apply_again(open.node, ops);
-  else
+  else if (membership_->readable())
     applier_.apply_ops(open.node, ops);
   return open.node.at();
 }

@@ -5,6 +5,7 @@
 #include <span>
 
 #include "engine/channel/applier.h"
+#include "engine/channel/redating.h"
 #include "engine/channel/write.h"
 
 namespace ptwop::engine {
@@ -32,6 +33,8 @@ class Writer : ChannelPart {
   }
   /// Appends and applies one node of tombstones, in a side list.
   list::At write_tombstones(const std::vector<Bytes>& ops);
+  /// Appends and applies one node with a `time` in the past, in a list of its own.
+  void write_backdated(const std::vector<Bytes>& ops, uint64_t time);
   /// Makes sure that this daemon appends nothing more to the list.
   void end_list(const list::ListId& id);
 
@@ -47,6 +50,8 @@ class Writer : ChannelPart {
   bool is_writing(const list::Node& node) const {
     return open_ && node.id == open_->node.id && node.number >= open_->node.number;
   }
+  Redating& redating() { return redating_; }
+  const Redating& redating() const { return redating_; }
   /// Returns and clears this turn's new inline nodes, which are announced after the commit.
   std::vector<Bytes> take_fresh() { return std::exchange(fresh_, {}); }
 
@@ -64,6 +69,7 @@ class Writer : ChannelPart {
     size_t bytes = 0;
     /// True if the node is reserved for writes with explicit timestamps (stamps.h).
     bool stamped = false;
+    bool guessed = false;  ///< Clock::is_guess when the node got its time.
     std::vector<Pending> pending;
     std::optional<access::Secret> key;
   };
@@ -76,7 +82,7 @@ class Writer : ChannelPart {
     std::optional<std::vector<list::At>> seen = {};
   };
 
-  enum class Side : uint8_t { copies, excerpts, tombstones };
+  enum class Side : uint8_t { copies, excerpts, tombstones, backdated };
   struct SideList {
     list::ListName name;
     list::ListId id;
@@ -98,8 +104,10 @@ class Writer : ChannelPart {
   void finish_node(list::Node& node, const std::vector<Bytes>& ops, bool one_client,
                    const std::optional<access::Secret>& key);
   std::vector<list::At> reappend(const std::vector<access::Repeated>& nodes, bool to_side);
-  /// Appends and applies one node, in a side list or else in the data list.
-  list::At append(const std::vector<Bytes>& ops, std::optional<Side> side);
+  /// Appends and applies one node, in a side list or else in the data list. A `time` replaces the
+  /// clock's, but follows that of the list's last node.
+  list::At append(const std::vector<Bytes>& ops, std::optional<Side> side,
+                  std::optional<uint64_t> time = {});
   /// Returns the side list of this kind. Starts a new one unless the current one, created since
   /// startup, can be continued.
   SideList& side_list(Side kind);
@@ -121,6 +129,7 @@ class Writer : ChannelPart {
   Stamps& stamps_;
   Applier& applier_;
   RecordSigner signer_{core_};
+  Redating redating_{core_, applier_, *this};
   std::optional<OpenNode> open_;
   Own own_[2];  ///< This daemon's current lists: [0] data, [1] control.
   std::map<Side, SideList> sides_;

@@ -22,6 +22,8 @@ constexpr uint64_t kFullBytes = 16 << 20, kFullNodes = 32'768;
 /// It must also hold at least 1/kListsInHistory of its writer's nodes in the retention window.
 constexpr uint64_t kListsInHistory = 8;
 constexpr size_t kIdsTried = 64;
+/// Prefix of the incarnation of a list of backdated nodes. It only rules out the other prefixes.
+constexpr BytesView kBackdatedList = "\xba\xcd";
 
 }  // namespace
 
@@ -70,6 +72,7 @@ Writer::SideList& Writer::side_list(Side kind) {
   Bytes prefix(kind == Side::copies ? kCopyList : access::kExcerptList);
   if (kind == Side::tombstones) prefix.assign(kStampedList.begin(), kStampedList.end());
   if (kind == Side::tombstones && core_.is_signed()) prefix = access::kAdminList;
+  if (kind == Side::backdated) prefix = kBackdatedList;
   side = {core_.own_list(false)};
   do {
     side.name.incarnation = list::Incarnation::from(

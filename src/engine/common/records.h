@@ -14,6 +14,8 @@
 //           "S" channel row                   → the row's hash, and a write that salvages its value
 //           "C" channel operation ID          → a claim (compaction/claims.h)
 //           "K" channel operation ID          → the erased copies of that operation's node
+//           "G" channel entry ID              → an operation that was dated by a guess. Without an
+//                                               ID, the correction in progress (channel/redating.h)
 //           "H" channel ~time(8) list         → the tags of its nodes (compaction/summed_nodes.h)
 //           "V" channel list                  → when it was erased without all of its copies
 //           "X" channel list number(8) tag(8) → a cut-off node (rescue/cut_off_item.h)
@@ -85,7 +87,7 @@ inline constexpr size_t kPieceBytes = 1 << 20;
 inline constexpr size_t kNumberBytes = 4;
 /// The kinds of rows in `meta` that go with their channel: one row each, or many.
 inline constexpr std::string_view kSingleRowKinds = "LOcdeghosyz",
-                                  kManyRowKinds = "ACDHKSVXYaiklfmqrtu";
+                                  kManyRowKinds = "ACDGHKSVXYaiklfmqrtu";
 
 /// Returns the id under which a Raft log is stored, in place of a list id. By default that is the
 /// channel's main log.

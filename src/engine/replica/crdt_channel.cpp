@@ -7,6 +7,7 @@ namespace ptwop::engine {
 Result<void> CrdtChannel::load() {
   PTWOP_CHECK(MemberChannel::load());
   compactor_.start();
+  PTWOP_CHECK(writer_.redating().load());
   return indexer_.load();
 }
 
@@ -18,10 +19,13 @@ void CrdtChannel::tick() {
 uint64_t CrdtChannel::due_ms() const {
   if (core_.aside) return UINT64_MAX;
   return std::min({MemberChannel::due_ms(), ephemerals_.due_ms(), indexer_.due_ms(),
-                   core_.carries ? compactor_.due_ms() : UINT64_MAX});
+                   writer_.redating().due_ms(), core_.carries ? compactor_.due_ms() : UINT64_MAX});
 }
 
 void CrdtChannel::apply() {
+  writer_.close_node();
+  if (!core_.aside)
+    if (const auto ok = writer_.redating().advance(); !ok) core_.break_turn(ok.error());
   MemberChannel::apply();
   if (!core_.aside) indexer_.advance();
 }

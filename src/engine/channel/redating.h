@@ -1,0 +1,48 @@
+// Keeps `keep_ms` from hiding the log entries of a machine whose clock is not set. Their times are
+// too early by however long the machine was off, so they are appended again once that is known. See
+// "A clock that is not set" in engine/README.md.
+#pragma once
+#include "engine/channel/applier.h"
+
+namespace ptwop::engine {
+
+class Writer;
+
+class Redating : ChannelPart {
+ public:
+  Redating(ChannelCore& core, const Applier& applier, Writer& writer)
+      : ChannelPart(core), applier_(applier), writer_(writer) {}
+
+  Result<void> load();
+  /// Call with each node of local writes. `guessed`: its time is that of a clock that is not set.
+  void note_written(const list::Node& node, const std::vector<Bytes>& ops, bool guessed);
+  /// Call once per turn.
+  Result<void> advance();
+  uint64_t due_ms() const { return newest_ || correction_ ? due_ms_ : UINT64_MAX; }
+
+ private:
+  /// The entries before `until_ms` are `shift_ms` too early.
+  struct Correction {
+    uint64_t until_ms = 0, shift_ms = 0;
+  };
+  /// The time of the newest stored entry, and the monotonic time at which it was written or loaded.
+  struct Newest {
+    uint64_t time_ms = 0, mono_ms = 0;
+  };
+  using Entries = std::vector<std::pair<types::OpId, Bytes>>;
+
+  Bytes key(BytesView entry = {}) const;
+  /// Removes and returns some of the stored entries from before `until_ms`, oldest first.
+  Result<Entries> take(uint64_t until_ms);
+  void begin_correction(uint64_t shift_ms);
+  Result<void> append_again(const Entries& entries, uint64_t shift_ms);
+
+  const Applier& applier_;
+  Writer& writer_;
+  std::optional<Newest> newest_;  ///< Unset if no entry waits for a correction to begin.
+  std::optional<Correction> correction_;
+  Bytes taken_;          ///< The ID of the last entry that `take` has returned.
+  uint64_t due_ms_ = 0;  ///< Monotonic time.
+};
+
+}  // namespace ptwop::engine
