@@ -78,25 +78,40 @@ Bytes encode(const FeedCursor& at, const ipld::Cid& channel, Lists form) {
   return out;
 }
 
-/// A cursor ends with `replica` and `tag_sum`, in the shape of a named list at position 0. Earlier
-/// releases never write such a list, and skip it. In the other forms it makes them reset the feed.
-constexpr size_t kOriginBytes = list::ListId::kSize;
+/// A cursor ends with pairs of numbers: the awaited positions and then their time and tag sum, if
+/// there are any, and last `replica` and `tag_sum`. Each has the shape of a named list at position
+/// 0. Earlier releases never write such a list, and skip it. In the other forms it makes them reset
+/// the feed.
+using Pair = std::pair<uint64_t, uint64_t>;
 Bytes position_zero(bool has_ahead) { return {"\0\0", has_ahead ? 2U : 1U}; }
 
 Bytes encode_origin(const FeedCursor& at) {
+  std::vector<Pair> pairs = at.awaited.positions;
+  if (!pairs.empty()) pairs.emplace_back(at.awaited.since_ms, at.awaited.tag_sum);
+  pairs.emplace_back(at.replica, at.tag_sum);
   Bytes out;
-  append_be64(out, at.replica);
-  append_be64(out, at.tag_sum);
-  return out + position_zero(!at.ahead.empty());
+  for (const auto& [first, second] : pairs) {
+    append_be64(out, first);
+    append_be64(out, second);
+    out += position_zero(!at.ahead.empty());
+  }
+  return out;
 }
 
 void take_origin(BytesView& in, bool has_ahead, FeedCursor& at) {
   const Bytes zero = position_zero(has_ahead);
-  if (in.size() < kOriginBytes + zero.size() || !in.ends_with(zero)) return;
-  const BytesView origin = in.substr(in.size() - kOriginBytes - zero.size());
-  at.replica = read_be64(origin);
-  at.tag_sum = read_be64(origin.substr(8));
-  in.remove_suffix(origin.size());
+  const size_t size = list::ListId::kSize + zero.size();
+  for (size_t taken = 0; in.size() >= size && in.ends_with(zero); ++taken) {
+    const BytesView last = in.substr(in.size() - size);
+    const Pair pair{read_be64(last), read_be64(last.substr(8))};
+    in.remove_suffix(size);
+    if (taken == 0)
+      std::tie(at.replica, at.tag_sum) = pair;
+    else if (taken == 1)
+      std::tie(at.awaited.since_ms, at.awaited.tag_sum) = pair;
+    else
+      at.awaited.positions.insert(at.awaited.positions.begin(), pair);
+  }
 }
 
 /// Reads the rest of a cursor in the form `abbreviated`.

@@ -4,7 +4,7 @@ import base64
 import shutil
 
 import fixtures
-from daemon import Daemon
+from daemon import BUILD, Daemon
 
 WRITES = {
     "kv": lambda name: ("kv.put", {"key": name, "value": 1}),
@@ -56,21 +56,65 @@ class Resume(fixtures.FolderCase):
                     self.assertEqual(flags(self.daemon, kind, as_released(before[kind])), [])
             self.write(name)
 
-    def test_a_spare_reports_that_it_is_behind(self):
-        spare = self.stack.enter_context(Daemon(self.folder / "spare"))
+    def test_a_disk_snapshot_is_noticed_at_the_empty_entry_of_a_new_leader(self):
+        self.daemon.stop()
+        shutil.copytree(self.daemon.data, self.folder / "image")
+        cursors = []
+        for name in ("lost", "other"):
+            shutil.rmtree(self.daemon.data)
+            shutil.copytree(self.folder / "image", self.daemon.data)
+            self.daemon.start()
+            self.write(name)
+            self.daemon.restart().call("raft.get", channel="raft", key=name)
+            cursors.append(self.daemon.call("channel.changes", channel="raft")["at"])
+            self.assertEqual([flags(self.daemon, "raft", at) for at in reversed(cursors)], [[], ["anew"]][: len(cursors)])
+            self.daemon.stop()
 
-        def copy(file):
-            self.daemon.call("channel.export", channel="kv", to=str(self.folder / file))
-            spare.call("channel.import", name="kv", **{"from": str(self.folder / file)})
-
+    def start_spare(self):
+        """Returns a replica that lacks the last write, and a cursor that covers that write."""
+        clock = {"LD_PRELOAD": str(BUILD / "tests/live/libwrong_clock.so"), "PTWOP_WRONG_CLOCK": str(self.folder / "clock")}
+        self.spare = self.stack.enter_context(Daemon(self.folder / "spare", environment=clock))
         self.write("old")
-        copy("old.car")
-        at = self.write("new")["kv"]
+        self.copy_to_spare()
+        self.daemon.stop()
+        shutil.copytree(self.daemon.data, self.folder / "image")
+        self.daemon.start()
+        return self.spare, self.write("new")["kv"]
+
+    def copy_to_spare(self):
+        self.daemon.call("channel.export", channel="kv", to=str(self.folder / "kv.car"))
+        self.spare.call("channel.import", name="kv", **{"from": str(self.folder / "kv.car")})
+
+    def test_a_spare_reports_that_it_is_behind(self):
+        spare, at = self.start_spare()
         self.assertEqual(flags(spare, "kv", at), ["behind"])
         self.assertEqual(flags(spare, "kv", as_released(at), wait_ms=60_000), ["behind"])
         self.assertEqual(flags(spare, "kv", self.daemon.call("channel.changes", channel="kv", limit=1)["at"]), ["anew", "behind"])
         accepted = spare.call("channel.changes", channel="kv", since=at)["at"]
         self.assertEqual(flags(spare, "kv", accepted), [])
-        copy("new.car")
+        self.copy_to_spare()
         self.assertEqual(flags(spare, "kv", at), [])
         self.assertEqual([one["key"] for one in spare.call("channel.changes", channel="kv", since=accepted)["changes"]], ["new"])
+        (self.folder / "clock").write_text("600")
+        self.assertEqual(flags(spare, "kv", accepted), [])
+
+    def test_a_follower_that_continues_on_a_spare_is_reset_if_the_writes_never_arrive(self):
+        spare, at = self.start_spare()
+        for _ in range(2):
+            at = spare.call("channel.changes", channel="kv", since=at)["at"]
+        self.assertEqual(flags(spare, "kv", at), [])
+        (self.folder / "clock").write_text("600")
+        page = spare.call("channel.changes", channel="kv", since=at)
+        self.assertEqual((page["anew"], [one["key"] for one in page["changes"]]), (True, ["old"]))
+        self.assertEqual(flags(spare, "kv", page["at"]), [])
+
+    def test_a_follower_that_continues_on_a_spare_is_reset_if_other_writes_arrive(self):
+        spare, at = self.start_spare()
+        at = spare.call("channel.changes", channel="kv", since=at)["at"]
+        self.daemon.stop()
+        shutil.rmtree(self.daemon.data)
+        (self.folder / "image").rename(self.daemon.data)
+        self.daemon.start()
+        self.write("other")
+        self.copy_to_spare()
+        self.assertEqual(flags(spare, "kv", at), ["anew"])

@@ -12,6 +12,8 @@ namespace {
 constexpr size_t kReadMax = 8 << 20;      ///< Maximum bytes of nodes scanned for one page.
 constexpr size_t kNodeBytes = 512;        ///< Fixed cost per node, charged against kReadMax.
 constexpr uint64_t kClockSkewMs = 1'000;  ///< Tolerated clock skew between two daemons.
+/// A client is reset if it awaits more positions than this, or awaits one for longer.
+constexpr uint64_t kAwaitedPositionsMax = 64, kAwaitedPositionMs = 300'000;
 
 /// An order-independent digest of the dropped lists, without side lists and those in `except`.
 uint64_t digest_of_gone(const DroppedLists& gone, const list::ClockMap& except = {}) {
@@ -21,44 +23,106 @@ uint64_t digest_of_gone(const DroppedLists& gone, const list::ClockMap& except =
   return digest;
 }
 
-uint64_t sum_of_tags(const list::ClockMap& clock) {
+/// The position of an empty Raft entry has no tag, but the history knows one.
+Result<std::optional<uint64_t>> tag_at(const WatchView& now, const list::ListId& id,
+                                       uint64_t number) {
+  const auto here = now.clock.find(id);
+  if (here != now.clock.end() && here->second.number == number && here->second.tag)
+    return std::optional(here->second.tag);
+  return now.history->tag(id, number);
+}
+
+/// Returns 0 if a tag is not known.
+uint64_t sum_of_tags(const WatchView& now) {
   uint64_t sum = 0;
-  for (const auto& [id, position] : clock) sum += position.tag;
+  for (const auto& [id, position] : now.clock) {
+    const auto tag = tag_at(now, id, position.number);
+    if (!tag || !*tag) return 0;
+    sum += **tag;
+  }
   return sum;
 }
 
 /// How a replica's lists relate to those of the snapshot that a client last read.
 struct Lineage {
-  bool diverged = false;  ///< The client has seen nodes whose keys this replica cannot name.
-  bool behind = false;    ///< See FeedCursor::is_ahead_of.
+  bool diverged = false;        ///< The client has seen nodes whose keys this replica cannot name.
+  FeedCursor::Awaited lacking;  ///< See FeedCursor::is_ahead_of.
 };
 
 // A node's hash covers its predecessors, so one tag per list is enough.
-Result<Lineage> lineage_of(const FeedCursor& at, const WatchView& now, const ChannelView& channel) {
+Result<Lineage> lineage_of(const FeedCursor& at, const WatchView& now, const types::Type& type) {
   const bool is_own = at.replica == now.history->replica();
   Lineage out;
   uint64_t sum = 0;
-  bool has_all_tags = true;
+  bool has_all_tags = at.tag_sum != 0;  // Of the positions that are not lacking.
   for (const auto& [id, seen] : at.ahead.empty() ? at.clock : at.ahead) {
     const auto found = now.clock.find(id);
-    const list::Position here = found == now.clock.end() ? list::Position{} : found->second;
-    std::optional<uint64_t> tag = here.tag;
-    if (here.number != seen.number) {
-      PTWOP_TRY(tag, now.history->tag(id, seen.number));
+    const uint64_t here = found == now.clock.end() ? 0 : found->second.number;
+    PTWOP_TRY(const auto tag, tag_at(now, id, seen.number));
+    // The feed leaves out the partitions that are stored elsewhere.
+    if (here < seen.number && !now.gone->contains(id) &&
+        (here > 0 || !type.has(types::Feature::tables))) {
+      PTWOP_TRY(const bool is_cut_off, now.history->is_cut_off(id, seen.number));
+      if (!is_own && !is_cut_off) {
+        out.lacking.positions.emplace_back(read_be64(id.view()), seen.number);
+        continue;
+      }
+      out.diverged |= !tag && at.replica;
     }
     sum += tag.value_or(0);
     has_all_tags &= tag.has_value();
-    if (here.number >= seen.number || now.gone->contains(id)) continue;
-    // The feed leaves out the partitions that are stored elsewhere.
-    if (here.number == 0 && channel.has(types::Feature::tables)) continue;
-    PTWOP_TRY(const bool is_cut_off, now.history->is_cut_off(id, seen.number));
-    if (!is_own && !is_cut_off)
-      out.behind = true;
-    else if (!tag && at.replica)
-      out.diverged = true;
   }
-  out.diverged |= at.tag_sum && has_all_tags && sum != at.tag_sum;
+  if (has_all_tags && out.lacking.positions.empty()) out.diverged |= sum != at.tag_sum;
+  if (has_all_tags) out.lacking.tag_sum = at.tag_sum - sum;
   return out;
+}
+
+enum class Arrival : uint8_t { pending, complete, replaced };
+
+Result<Arrival> arrival_of(const FeedCursor::Awaited& awaited, const WatchView& now) {
+  uint64_t sum = 0;
+  bool has_all_tags = awaited.tag_sum != 0;
+  for (const auto& [prefix, number] : awaited.positions) {
+    const auto list = std::ranges::find(
+        now.clock, prefix, [](const auto& one) { return read_be64(one.first.view()); });
+    if (list == now.clock.end() || list->second.number < number) return Arrival::pending;
+    PTWOP_TRY(const auto tag, tag_at(now, list->first, number));
+    sum += tag.value_or(0);
+    has_all_tags &= tag.has_value();
+  }
+  return has_all_tags && sum != awaited.tag_sum ? Arrival::replaced : Arrival::complete;
+}
+
+/// True if the client's copy may hold writes that this replica will never have.
+bool has_diverged(const FeedCursor& at, const WatchView& now, const types::Type& type,
+                  uint64_t wall_ms) {
+  const auto lineage = lineage_of(at, now, type);
+  const auto arrival = arrival_of(at.awaited, now);
+  if (!lineage || lineage->diverged || !arrival || *arrival == Arrival::replaced) return true;
+  const uint64_t since_ms = at.awaited.since_ms;
+  return lineage->lacking.positions.size() + at.awaited.positions.size() > kAwaitedPositionsMax ||
+         (*arrival == Arrival::pending &&
+          std::max(wall_ms, since_ms) - std::min(wall_ms, since_ms) > kAwaitedPositionMs);
+}
+
+/// Call before the cursor moves back to this replica's positions.
+Result<void> update_awaited(FeedCursor& at, const WatchView& now, const types::Type& type,
+                            uint64_t wall_ms) {
+  FeedCursor::Awaited& all = at.awaited;
+  PTWOP_TRY(const Arrival arrival, arrival_of(all, now));
+  if (arrival == Arrival::complete) all = {};
+  if (at.replica == now.history->replica()) return {};
+  PTWOP_TRY(const Lineage lineage, lineage_of(at, now, type));
+  const FeedCursor::Awaited& more = lineage.lacking;
+  if (more.positions.empty()) return {};
+  if (all.positions.empty()) {
+    all = more;
+    all.since_ms = wall_ms;
+  } else {
+    all.positions.insert(all.positions.end(), more.positions.begin(), more.positions.end());
+    all.tag_sum = all.tag_sum && more.tag_sum ? all.tag_sum + more.tag_sum : 0;
+  }
+  return {};
 }
 
 }  // namespace
@@ -70,17 +134,20 @@ FeedCursor FeedCursor::nothing(const WatchView& now, uint64_t wall_ms) {
           .gone_digest = digest_of_gone(*now.gone),
           .traceless_ms = now.history->traceless_ms(),
           .replica = now.history->replica(),
-          .tag_sum = sum_of_tags(now.clock)};
+          .tag_sum = sum_of_tags(now)};
 }
 
 FeedCursor FeedCursor::from_tokens(const list::ClockMap& clock) {
-  return {.clock = clock, .tag_sum = sum_of_tags(clock)};
+  FeedCursor at{.clock = clock};
+  if (std::ranges::all_of(clock, [](const auto& one) { return one.second.tag != 0; }))
+    for (const auto& [id, position] : clock) at.tag_sum += position.tag;
+  return at;
 }
 
 bool FeedCursor::is_ahead_of(const WatchView& now, const ChannelView& channel) const {
   if (replica == now.history->replica()) return false;
-  const auto lineage = lineage_of(*this, now, channel);
-  return lineage && lineage->behind;
+  const auto lineage = lineage_of(*this, now, *channel.type.load());
+  return lineage && !lineage->lacking.positions.empty();
 }
 
 bool FeedCursor::lost(const WatchView& now, const ChannelView& channel,
@@ -108,8 +175,7 @@ bool FeedCursor::lost(const WatchView& now, const ChannelView& channel,
   };
   // A client that never saw a dropped list may have missed deletions that the list contained.
   if (digest_of_gone(*now.gone, clock) != gone_digest) return true;
-  if (const auto lineage = lineage_of(*this, now, channel); !lineage || lineage->diverged)
-    return true;
+  if (has_diverged(*this, now, *channel.type.load(), wall_now_ms)) return true;
   // A position that is missing here usually comes from a replica that is ahead, and will arrive. If
   // it was reported before this daemon was restored from a backup, it may be gone for good.
   const auto missing = [&](const auto& item) {
@@ -186,11 +252,12 @@ void ChangeFeed::emit_part(const types::Touched& touched) {
 
 // New writes are emitted first, so that keys already sent by the initial listing stay up to date.
 Result<bool> ChangeFeed::tell(FeedCursor& at) {
+  PTWOP_CHECK(update_awaited(at, now_, type_, now_ms_));
   for (const auto& [id, dropped_ms] : *now_.gone) at.clock.erase(id);
   at.gone_digest = digest_of_gone(*now_.gone);
   at.traceless_ms = now_.history->traceless_ms();
   at.replica = now_.history->replica();
-  at.tag_sum = sum_of_tags(now_.clock);
+  at.tag_sum = sum_of_tags(now_);
   at.wall_ms = std::min(at.wall_ms, now_ms_);
   at.latest_ms = std::max(at.latest_ms, now_ms_);
   PTWOP_TRY(bool all, emit_writes(at));

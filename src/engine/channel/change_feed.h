@@ -40,6 +40,13 @@ struct FeedCursor {
   /// History::replica of that snapshot, and the sum of the hash tags in its version vector. Each is
   /// 0 if it is unknown, as in the cursors of earlier releases.
   uint64_t replica = 0, tag_sum = 0;
+  /// Positions that the client saw on one replica before it continued on another that lacked them.
+  struct Awaited {
+    /// The first 8 bytes of each list's ID, and the node number.
+    std::vector<std::pair<uint64_t, uint64_t>> positions;
+    uint64_t tag_sum = 0;   ///< Of those positions. 0 if it is unknown.
+    uint64_t since_ms = 0;  ///< The wall-clock time at which the first of them was missed.
+  } awaited = {};
 
   /// A cursor that starts with the initial listing. Here and in `lost` and ChangeFeed, the time
   /// must be that at which `now` was taken. A later time would hide changes made in between.
@@ -49,8 +56,9 @@ struct FeedCursor {
   /// True if the client cannot resume from this cursor and must reload everything. That happens if
   /// writes that it already saw (`ahead`) were rolled back or reapplied and the affected keys are
   /// unknown; if the wall clock was set back, so that expired entries reappeared; if retention has
-  /// removed changes that it missed; if the state has changed without a node to report it from; or
-  /// if a restore or an old disk image has discarded or replaced changes that it saw.
+  /// removed changes that it missed; if the state has changed without a node to report it from; if
+  /// a restore or an old disk image has discarded or replaced changes that it saw; or if changes
+  /// that it saw on another replica do not arrive.
   bool lost(const WatchView& now, const ChannelView& channel, uint64_t wall_now_ms) const;
   /// True if another replica has reported writes that have not arrived at this one yet.
   bool is_ahead_of(const WatchView& now, const ChannelView& channel) const;

@@ -9,6 +9,8 @@
 namespace ptwop::engine {
 namespace {
 
+constexpr uint64_t kEmptyEntriesMax = 1'000;  ///< RaftHistory::tag looks back this far.
+
 /// Read-only view that merges the main group's state with that of each locally stored partition.
 class State final : public types::StateReader {
  public:
@@ -79,10 +81,15 @@ class RaftHistory final : public History {
   Result<std::optional<uint64_t>> tag(const list::ListId& list, uint64_t number) const override {
     const auto its = numbers_.find(list);
     if (its == numbers_.end()) return History::tag(list, number);
-    PTWOP_TRY(const auto stored, store_->get(Table::nodes, node_key(its->second, list, number)));
-    if (!stored) return std::optional<uint64_t>();
-    PTWOP_TRY(const raft::Entry entry, raft::entry_from(*stored, number));
-    return std::optional(entry.data.empty() ? 0 : ipld::Cid::of(entry.data).tag());
+    // Empty entries are alike in every history, so they take the tag of the last write.
+    for (uint64_t index = number; number - index < kEmptyEntriesMax; --index) {
+      if (index == 0) return std::optional<uint64_t>(0);
+      PTWOP_TRY(const auto stored, store_->get(Table::nodes, node_key(its->second, list, index)));
+      if (!stored) break;
+      PTWOP_TRY(const raft::Entry entry, raft::entry_from(*stored, index));
+      if (!entry.data.empty()) return std::optional(ipld::Cid::of(entry.data).tag());
+    }
+    return std::optional<uint64_t>();
   }
 
   std::unique_ptr<types::StateReader> state(uint64_t) const override {
