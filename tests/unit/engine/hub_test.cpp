@@ -9,7 +9,7 @@ namespace {
 
 /// Replicas 0 and 1 can read. Replica 2 is the hub. Replica 1 is offline.
 struct WithHub : Erasing {
-  WithHub() : Erasing(3, 2, "raft", false, std::nullopt, true) {
+  explicit WithHub(size_t replicas = 3) : Erasing(replicas, 2, "raft", false, std::nullopt, true) {
     (*this)[2].join(channel->address, "c");
     REQUIRE((*this)[0].grant("c", (*this)[2].did(), "send").ok());
     for (size_t i = 0; i < size(); ++i) (*this)[i].has_bitswap = false;
@@ -69,6 +69,25 @@ TEST_CASE_FIXTURE(WithHub, "hub: it erases its snapshot once it can read") {
   run_ms(20'000);
   CHECK(put(2, "later", 1));
   CHECK(kept_rows() == 0);
+}
+
+TEST_CASE("hub: it gives up the leadership when a reader wants to follow") {
+  WithHub group(4);
+  const auto applied = [&](size_t i) {
+    const uint32_t number = group[i]->directory().find("c")->number;
+    return group[i].store().dump(engine::Table::state, number).size();
+  };
+  group[3].join(group.channel->address, "c");
+  group[0]->grant("c", group[3].did(), "read", false, [](const auto& at) { CHECK(at.ok()); });
+  group.run_ms(20'000);
+  group[3].set_online(false);
+  group[0]->resign();
+  group[0]->turn();
+  group.run_ms(20'000);
+  const size_t before = applied(3);
+  REQUIRE(group.put(0, "while the hub leads", 1));
+  group[3].set_online(true);
+  CHECK(becomes(group, 60'000, [&] { return applied(3) > before; }));
 }
 
 TEST_CASE("a replica without a role does not poll the voters") {
