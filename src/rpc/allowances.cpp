@@ -27,6 +27,14 @@ Result<void> check_rate(double full_at_ms, uint64_t rate, uint64_t mono_ms, std:
                       static_cast<uint64_t>(early_ms), name);
 }
 
+/// Charges one more request to the account, if the rate allows it.
+Result<void> charge_rate(double& full_at_ms, uint64_t rate, uint64_t mono_ms, std::string_view name,
+                         std::string_view what) {
+  PTWOP_CHECK(check_rate(full_at_ms, rate, mono_ms, name, what));
+  full_at_ms = after_one_more(full_at_ms, rate, mono_ms);
+  return {};
+}
+
 }  // namespace
 
 Error rate_limited(std::string_view why, uint64_t retry_ms, std::string_view limit) {
@@ -51,23 +59,16 @@ Allowances::Account& Allowances::Accounts::use(const std::string& name) {
 }
 
 Result<void> Allowances::read(const VisitorLimits& limits, const std::string& client) {
-  const uint64_t mono_ms = clock_.mono_ms();
   const std::lock_guard lock(mutex_);
-  Account& account = readers_.use(client);
-  PTWOP_CHECK(check_rate(account.full_at_ms, limits.read_rate, mono_ms, "read_rate",
-                         "reads per minute from one client address"));
-  account.full_at_ms = after_one_more(account.full_at_ms, limits.read_rate, mono_ms);
-  return {};
+  return charge_rate(readers_.use(client).full_at_ms, limits.read_rate, clock_.mono_ms(),
+                     "read_rate", "reads per minute from one client address");
 }
 
 Result<void> Allowances::attempt(const VisitorLimits& limits, const std::string& client) {
-  const uint64_t mono_ms = clock_.mono_ms();
   const std::lock_guard lock(mutex_);
-  Account& account = clients_.use(client);
-  PTWOP_CHECK(check_rate(account.full_at_ms, limits.client_rate, mono_ms, "client_rate",
-                         "records per minute from one client address. Nothing was written"));
-  account.full_at_ms = after_one_more(account.full_at_ms, limits.client_rate, mono_ms);
-  return {};
+  return charge_rate(clients_.use(client).full_at_ms, limits.client_rate, clock_.mono_ms(),
+                     "client_rate",
+                     "records per minute from one client address. Nothing was written");
 }
 
 Result<void> Allowances::fits(const VisitorLimits& limits, const Cost& cost) {

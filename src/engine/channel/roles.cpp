@@ -16,13 +16,13 @@ constexpr uint32_t kRepairDoublings = 12;
 
 /// Also true if the current key was made after control nodes that are not here. They may be on a
 /// branch without a revocation that this replica holds.
-bool needs_epoch(const access::Membership& members, Lists& lists) {
+Result<bool> needs_epoch(const access::Membership& members, Lists& lists) {
   if (members.wants_epoch()) return true;
   const access::Epoch* epoch = members.current_epoch();
-  if (!epoch || epoch->place.again) return false;
-  const auto node = lists.node(epoch->place.at.list, epoch->place.at.position.number);
+  if (!epoch || epoch->place.again || !lists.met(epoch->place.at)) return false;
+  PTWOP_TRY(const auto node, lists.node(epoch->place.at.list, epoch->place.at.position.number));
   const auto is_missing = [&](const list::At& at) { return lists.find(at.list) && !lists.met(at); };
-  return node && std::ranges::any_of(node->seen, is_missing) &&
+  return std::ranges::any_of(node.seen, is_missing) &&
          std::ranges::count(members.history(), access::Role::none, &access::MemberEvent::role) > 0;
 }
 
@@ -115,11 +115,12 @@ Result<void> Roles::set_limits() {
   membership_->evaluate();
   talk_.aliases().on_members();
   const access::PublicKey& me = world_.me.key();
-  const bool needs_repair =
-      membership_->is_admin(me) &&
-      (!half_revoked().empty() ||
-       (needs_epoch(*membership_, lists_) && !membership_->open_heads().empty()) ||
-       (membership_->readable() && !membership_->lacking().empty()));
+  bool needs_repair = false;
+  if (membership_->is_admin(me)) {
+    PTWOP_TRY(const bool renews, needs_epoch(*membership_, lists_));
+    needs_repair = !half_revoked().empty() || (renews && !membership_->open_heads().empty()) ||
+                   (membership_->readable() && !membership_->lacking().empty());
+  }
   if (!needs_repair) {
     repair_at_ms_ = UINT64_MAX;
     repairs_ = 0;
@@ -174,7 +175,9 @@ std::vector<Bytes> Roles::repair_keys() {
   Result<std::vector<Bytes>> ops = std::vector<Bytes>{};
   if (const auto half = half_revoked(); !half.empty()) {
     ops = revocation_of(half[0]);  // One at a time: later calls handle the rest.
-  } else if (needs_epoch(*membership_, lists_)) {
+  } else if (const auto renews = needs_epoch(*membership_, lists_); !renews) {
+    core_.break_turn(renews.error());
+  } else if (*renews) {
     auto epoch = access::make_epoch(*membership_, world_.ports.entropy);
     ops = epoch ? Result<std::vector<Bytes>>({std::move(*epoch)}) : epoch.error();
   } else {
