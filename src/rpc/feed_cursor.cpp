@@ -110,7 +110,7 @@ void take_origin(BytesView& in, bool has_ahead, FeedCursor& at) {
     else if (taken == 1)
       std::tie(at.awaited.since_ms, at.awaited.tag_sum) = pair;
     else
-      at.awaited.positions.insert(at.awaited.positions.begin(), pair);
+      at.awaited.positions.push_back(pair);
   }
 }
 

@@ -70,6 +70,11 @@ class Resume(fixtures.FolderCase):
             self.assertEqual([flags(self.daemon, "raft", at) for at in reversed(cursors)], [[], ["anew"]][: len(cursors)])
             self.daemon.stop()
 
+    def test_a_cursor_that_awaits_too_many_positions_is_reset(self):
+        at = base64.urlsafe_b64decode(self.write("one")["kv"] + "==")
+        forged = at[:-17] + (b"\1" * 16 + b"\0") * 150_000 + at[-17:]
+        self.assertEqual(flags(self.daemon, "kv", base64.urlsafe_b64encode(forged).decode().rstrip("=")), ["anew"])
+
     def start_spare(self):
         """Returns a replica that lacks the last write, and a cursor that covers that write."""
         clock = {"LD_PRELOAD": str(BUILD / "tests/live/libwrong_clock.so"), "PTWOP_WRONG_CLOCK": str(self.folder / "clock")}

@@ -46,7 +46,7 @@ uint64_t sum_of_tags(const WatchView& now) {
 /// How a replica's lists relate to those of the snapshot that a client last read.
 struct Lineage {
   bool diverged = false;        ///< The client has seen nodes whose keys this replica cannot name.
-  FeedCursor::Awaited lacking;  ///< See FeedCursor::is_ahead_of.
+  FeedCursor::Awaited lacking;  ///< Positions that the client saw and this replica lacks.
 };
 
 // A node's hash covers its predecessors, so one tag per list is enough.
@@ -96,13 +96,14 @@ Result<Arrival> arrival_of(const FeedCursor::Awaited& awaited, const WatchView& 
 /// True if the client's copy may hold writes that this replica will never have.
 bool has_diverged(const FeedCursor& at, const WatchView& now, const types::Type& type,
                   uint64_t wall_ms) {
+  if (at.awaited.positions.size() > kAwaitedPositionsMax) return true;  // The cursor is forged.
   const auto lineage = lineage_of(at, now, type);
   const auto arrival = arrival_of(at.awaited, now);
   if (!lineage || lineage->diverged || !arrival || *arrival == Arrival::replaced) return true;
-  const uint64_t since_ms = at.awaited.since_ms;
-  return lineage->lacking.positions.size() + at.awaited.positions.size() > kAwaitedPositionsMax ||
-         (*arrival == Arrival::pending &&
-          std::max(wall_ms, since_ms) - std::min(wall_ms, since_ms) > kAwaitedPositionMs);
+  const size_t pending = *arrival == Arrival::pending ? at.awaited.positions.size() : 0;
+  const auto [earlier_ms, later_ms] = std::minmax(wall_ms, at.awaited.since_ms);
+  return lineage->lacking.positions.size() + pending > kAwaitedPositionsMax ||
+         (pending > 0 && later_ms - earlier_ms > kAwaitedPositionMs);
 }
 
 /// Call before the cursor moves back to this replica's positions.

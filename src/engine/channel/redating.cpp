@@ -52,7 +52,10 @@ Result<void> Redating::advance() {
   if (now_ms < due_ms() || !membership_ || world_.rebuilding) return {};
   due_ms_ = now_ms + kClockPollMs;
   if (correction_) {
-    if (!core_.view->writable) return {};
+    if (core_.view->revoked) correction_->shift_ms = 0;
+    // The nodes that are on their way may delete some of the entries.
+    const bool is_behind = membership_->readable() && talk_.replicator().wanted() > 0;
+    if (correction_->shift_ms && (!core_.view->writable || is_behind)) return {};
     PTWOP_TRY(const Entries entries, take(correction_->until_ms));
     due_ms_ = now_ms;
     if (!entries.empty()) return append_again(entries, correction_->shift_ms);

@@ -22,7 +22,7 @@ constexpr uint64_t kFullBytes = 16 << 20, kFullNodes = 32'768;
 /// It must also hold at least 1/kListsInHistory of its writer's nodes in the retention window.
 constexpr uint64_t kListsInHistory = 8;
 constexpr size_t kIdsTried = 64;
-/// Prefix of the incarnation of a list of backdated nodes. It only rules out the other prefixes.
+/// Begins the incarnation of a list of backdated nodes, so that it matches no reserved prefix.
 constexpr BytesView kBackdatedList = "\xba\xcd";
 
 }  // namespace

@@ -133,14 +133,7 @@ void Group::send_to_leader() {
 void Group::on_message(const list::PublicKey& from, BytesView message) {
   if (!raft_ || !membership_ || !core_.carries) return;
   const access::Role role = membership_->role(from);
-  if (role == access::Role::none) {
-    // A hub cannot tell a reader from a stranger, so it lets a voter lead that can.
-    if (is_leader() && !membership_->readable()) {
-      wake();
-      resign();
-    }
-    return world_.refuse("stranger");
-  }
+  if (role == access::Role::none) return world_.refuse("stranger");
   const BytesView rest = message.substr(1);
   if (message[0] != 'r') wake();
   if (message[0] == 'p') return on_proposal(from, rest);
@@ -201,15 +194,11 @@ void Group::on_proposal(const list::PublicKey& from, BytesView block) {
 // --- per-turn processing -------------------------------------------------------------------------
 
 void Group::resign() {
-  if (!raft_ || !membership_ || !is_leader()) return;
+  if (!raft_ || !is_leader()) return;
   const raft::Id* next = nullptr;
   uint64_t furthest = 0;
-  const auto may_succeed = [this](const raft::Id& id) {  // Two hubs must not take turns.
-    return raft_->votes(id) &&
-           (membership_->readable() || membership_->role(id) != access::Role::send);
-  };
   for (const auto& [id, peer] : raft_->peers())
-    if (may_succeed(id) && !peer.lost_log && peer.silent_ticks < 2 && peer.match > furthest) {
+    if (raft_->votes(id) && !peer.lost_log && peer.silent_ticks < 2 && peer.match > furthest) {
       next = &id;
       furthest = peer.match;
     }

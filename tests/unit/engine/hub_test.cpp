@@ -71,7 +71,7 @@ TEST_CASE_FIXTURE(WithHub, "hub: it erases its snapshot once it can read") {
   CHECK(kept_rows() == 0);
 }
 
-TEST_CASE("hub: it gives up the leadership when a reader wants to follow") {
+TEST_CASE("hub: it gives up the leadership, so that a reader can follow") {
   WithHub group(4);
   const auto applied = [&](size_t i) {
     const uint32_t number = group[i]->directory().find("c")->number;

@@ -91,6 +91,18 @@ TEST_CASE("redating: a power cut during the correction loses and repeats nothing
   CHECK(net.ages(Board::kOffice) == expected);
 }
 
+TEST_CASE("redating: a board that is revoked drops its copies") {
+  Board net("write");
+  net.switch_off_for(3 * kOneDayMs);
+  net.measure("early");
+  net.board().clock_offset_ms = 0;
+  net.revoke(net.board().did());
+  net.carry(Board::kOffice, Board::kBoard);
+  net.learn_time();
+  net.run_ms(30'000);
+  CHECK(net.copies_kept() == 0);
+}
+
 TEST_CASE("redating: entries that are only a little early keep their IDs") {
   Board net("write");
   net.switch_off_for(kOneDayMs / 4);
