@@ -254,7 +254,8 @@ export class Mirror {
     const { status } = this, text = JSON.stringify([status, status.error?.message, writes.findLast(isFailed)?.id]);
     const changed = text !== this.#lastStatus;
     this.#lastStatus = text;
-    if (added.length || changed) this.#link.sync?.wake({ feed: settled });
+    // A copy that was cleared must not wait for the end of a long poll.
+    if (added.length || changed) this.#link.sync?.wake({ feed: settled || (status.online && !status.loaded) });
     if (keys.size) this.#entries = null;
     if (keys.size || changed) this.#snapshot = null;
     if (keys.size) this.#listeners.emit({ type: "change", keys: [...keys] });

@@ -57,13 +57,18 @@ export async function transact(database, mode, work, durability = "default") {
   if (thaw) await thaw;
   const names = [...database.objectStoreNames], transaction = database.transaction(names, mode, { durability });
   const stores = Object.fromEntries(names.map((name) => [name, transaction.objectStore(name)]));
-  let postpone;
+  let postpone, fail;
   return new Promise((resolve, reject) => {
     running.add(postpone = () => abort(transaction) && resolve(transact(database, mode, work, durability)));
     const worked = (async () => work(stores))();
     transaction.oncomplete = () => resolve(worked);
-    transaction.onabort = () => reject(transaction.error ?? new DOMException("", "AbortError"));
+    transaction.onabort = fail = () => reject(transaction.error ?? new DOMException("", "AbortError"));
+    // In Chromium, a transaction that begins while the storage is being cleared gets no event of its own.
+    database.addEventListener("close", fail);
     // The requests of an aborted transaction do not name the cause.
     worked.catch((error) => abort(transaction) && reject(error));
-  }).finally(() => running.delete(postpone));
+  }).finally(() => {
+    running.delete(postpone);
+    database.removeEventListener("close", fail);
+  });
 }

@@ -76,7 +76,11 @@ export class Tab {
   }
 
   closeDatabases() {
-    for (const transaction of this.#transactions) if (transaction._state !== "finished") transaction.abort();
+    for (const transaction of this.#transactions) {
+      if (["committing", "finished"].includes(transaction._state)) continue;
+      if (!transaction._started) transaction.onabort = null;  // Chromium sends such a transaction no event.
+      transaction.abort();
+    }
     this.#databases.splice(0).forEach(forceCloseDatabase);
   }
 
@@ -94,7 +98,8 @@ export class Tab {
   #openDatabase(name, version) {
     const browser = this.#browser, { storage } = browser, request = storage.open(name, version);
     request.addEventListener("success", () => {
-      const database = this.#gate(request.result, "onclose"), begin = database.transaction.bind(database);
+      const database = request.result, begin = database.transaction.bind(database), dispatch = database.dispatchEvent.bind(database);
+      database.dispatchEvent = (event) => this.#whenAwake(() => dispatch(event));
       database.browser = browser;
       database.transaction = (...given) => {
         const transaction = this.#gate(begin(...given), "oncomplete", "onabort");
@@ -123,6 +128,7 @@ export class Tab {
       crypto: { subtle, getRandomValues: (words) => words.fill(time.random() * 2 ** 32) },
       setTimeout: timer(false), setInterval: timer(true), clearTimeout: clear, clearInterval: clear,
       addEventListener: (...given) => tab.events.addEventListener(...given),
+      document: tab.events,
       reportError: (error) => browser.uncaught.push(error),
       fetch: (url, request) => browser.fetch(tab, url, request),
       navigator: { locks: { request: (...given) => browser.locks.request(tab, ...given) } },

@@ -3,7 +3,7 @@
 //   main.mjs FIRST LAST       these seeds
 //   main.mjs SEED             one seed, with a trace
 //   main.mjs mutants [NAME]   each planted fault, or one, until a seed finds it
-//   main.mjs scenes           the fixed situations
+//   main.mjs scenes [NAME]    the fixed situations, or one
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
@@ -44,7 +44,7 @@ if (first === "mutants") {
   }
 } else if (first === "scenes") {
   const load = await compile();
-  for (const [name, scene] of Object.entries(SCENES))
+  for (const [name, scene] of Object.entries(SCENES).filter(([one]) => one === (last ?? one)))
     await scene(new World(1, load)).catch((error) => {
       console.log(`${name}: ${error.stack}`);
       process.exitCode = 1;

@@ -4,22 +4,23 @@ import assert from "node:assert/strict";
 import { Tab } from "./browser.mjs";
 import { ADDRESS, decode, TOO_LARGE } from "./gateway.mjs";
 
-/** Opens a tab. `store` puts a record on the gateway, and `open` resolves with a mirror and its events. */
+/** `store` puts a record on the gateway, and `open` resolves with a mirror, its events and its tab. */
 async function start({ browser, gateways: [gateway], time }) {
-  const tab = new Tab(browser), author = await tab.client.Author.create();
-  browser.tabs.push(tab);
+  const author = await new Tab(browser).client.Author.create();
   gateway.released = false;
   const store = async (name, value, times) => {
     const op = decode(await author.sign(ADDRESS, author.prefix + name, value, times));
     gateway.add(op);
     return op;
   };
-  const open = async () => {
-    const opening = new tab.client.Client(gateway.url).mirror(ADDRESS, { author }), events = [];
+  const open = async (options) => {
+    const tab = new Tab(browser), events = [];
+    browser.tabs.push(tab);
+    const opening = new tab.client.Client(gateway.url).mirror(ADDRESS, { author, ...options });
     await time.advance(1000);
     const mirror = await opening;
     mirror.subscribe((event) => events.push(event));
-    return { mirror, events };
+    return { mirror, events, tab };
   };
   return { author, gateway, time, store, open };
 }
