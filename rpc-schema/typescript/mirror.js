@@ -228,8 +228,8 @@ export class Mirror {
       write.seen_ms = shown?.write?.seen_ms ?? shown?.time_ms ?? 0;
       write.floor_ms = Math.max(copy.rows.get(key)?.time_ms ?? 0, failed?.floor_ms ?? 0);
     } else write.base = covers(this.#options, key) ? fingerprint(this.#view.row(key)?.json) : failed.base;
-    const saved = this.#store.publish(async (stores) => {
-      if (failed && !await discard(stores, failed)) return false;
+    const saved = !failed ? this.#store.append(write) : this.#store.publish(async (stores) => {
+      if (!await discard(stores, failed)) return false;
       await enqueue(stores, write);
       return true;
     }, "strict");

@@ -3,7 +3,7 @@
 // A write is {id, request, state, key, json, ttl_ms, private} and a `Copy.stamp`; a deletion has no `json`.
 // `request` names it for good. It gets a new `id` with each `state`:
 //
-// queued    To be sent. `first` is the id of the oldest queued write that it has replaced.
+// queued    To be sent, unless it is still `unmerged`. `first` is the oldest id of it and the queued writes that it has replaced.
 // sent      Accepted by `gateway`, and shown until the copies have caught up.
 // rejected  Refused with `error`. Kept until the app discards it or writes the key again.
 // conflict  Lost to another write. Kept until the app discards it.
@@ -18,6 +18,7 @@ const SIGNED_TIMES_MAX = 20;
 const SENT_IDS_MAX = 200;  // How long a sent write waits for a copy that no tab has open.
 
 export const isQueued = ({ state }) => state === "queued";
+export const isUnmerged = (write) => isQueued(write) && write.unmerged;
 export const isFailed = ({ state }) => state === "rejected" || state === "conflict";
 
 const ofKey = ({ writes }, key) => resultOf(writes.index("key").getAll(key));
@@ -37,8 +38,8 @@ export async function amend(stores, write, change) {
 }
 
 /** Queues a write in place of the key's unsent ones. An `adopted` write may be older than the author's latest record. */
-export async function enqueue(stores, given, { adopted } = {}) {
-  const write = { ...given }, signed = write.base === undefined;
+export async function enqueue(stores, { unmerged, ...write }, { adopted } = {}) {
+  const signed = write.base === undefined;
   if (signed) {
     const own = await resultOf(stores.own.get(write.key));
     if (!adopted) write.floor_ms = Math.max(write.floor_ms, own?.time_ms ?? 0);
@@ -59,6 +60,15 @@ export async function enqueue(stores, given, { adopted } = {}) {
     stores.writes.delete(earlier.id);
   }
   await add(stores.writes, write);
+}
+
+/** Lets the `unmerged` writes to the keys of `writes` replace the earlier ones. */
+export async function merge(stores, writes) {
+  for (const key of new Set(writes.map((write) => write.key))) {
+    const added = (await ofKey(stores, key)).filter(isUnmerged);
+    for (const { id } of added) stores.writes.delete(id);
+    for (const write of added) await enqueue(stores, { ...write, first: write.id });
+  }
 }
 
 /** Bases the write that follows `gone` on the value that `gone` was based on. */

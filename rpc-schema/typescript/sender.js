@@ -3,7 +3,7 @@ import { pause } from "./caller.js";
 import { sendConditional } from "./conditional.js";
 import { Disconnected, isRefusal, plainError } from "./errors.js";
 import { backoff } from "./gateway.js";
-import { find, isQueued, settle } from "./outbox.js";
+import { find, isQueued, isUnmerged, merge, settle } from "./outbox.js";
 import { keepOwn } from "./own.js";
 import { sendSigned } from "./relay.js";
 import { resultOf } from "./storage.js";
@@ -70,7 +70,9 @@ export class Sender {
 
   async #sendQueued() {
     const store = this.#store, keys = new Set(), send = this.#author ? sendSigned : sendConditional;
-    const oldest = store.writes.filter((write) => isQueued(write) && !keys.has(write.key) && keys.add(write.key));
+    const unmerged = store.writes.filter(isUnmerged);
+    if (unmerged.length) await store.publish((stores) => merge(stores, unmerged));
+    const oldest = store.writes.filter((write) => isQueued(write) && !write.unmerged && !keys.has(write.key) && keys.add(write.key));
     for (const queued of this.#fairly(oldest, "request")) {
       const { refusal } = await this.#offer(queued.request, (gateway) => takeTurn(`ptwop send ${queued.request}`, async () => {
         const write = await store.read((stores) => find(stores, queued));

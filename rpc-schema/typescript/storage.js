@@ -52,15 +52,19 @@ function abort(transaction) {
   }
 }
 
-/** Runs `work(stores)` in one transaction, and resolves after the commit. `work` may only await `resultOf`, and may run again. */
-export async function transact(database, mode, work, durability = "default") {
-  if (thaw) await thaw;
+/**
+ * Runs `work(stores)` in one transaction, and resolves after the commit. `work` may only await `resultOf`, and may run again.
+ * A `blind` one awaits nothing. The browser commits it even if the page is frozen or closed at once.
+ */
+export async function transact(database, mode, work, durability = "default", blind = false) {
+  if (thaw && !blind) await thaw;
   const names = [...database.objectStoreNames], transaction = database.transaction(names, mode, { durability });
   const stores = Object.fromEntries(names.map((name) => [name, transaction.objectStore(name)]));
   let postpone, fail;
   return new Promise((resolve, reject) => {
     running.add(postpone = () => abort(transaction) && resolve(transact(database, mode, work, durability)));
     const worked = (async () => work(stores))();
+    if (blind) transaction.commit();
     transaction.oncomplete = () => resolve(worked);
     transaction.onabort = fail = () => reject(transaction.error ?? new DOMException("", "AbortError"));
     // In Chromium, a transaction that begins while the storage is being cleared gets no event of its own.

@@ -9,7 +9,7 @@ import { randomId } from "./caller.js";
 import { Stopwatch } from "./clock.js";
 import { Copy } from "./copy.js";
 import { mirrorError } from "./errors.js";
-import { adopt } from "./outbox.js";
+import { adopt, merge } from "./outbox.js";
 import { openDatabase, resultOf, storageError, transact } from "./storage.js";
 
 const NUMBERED = { keyPath: "id", autoIncrement: true };
@@ -36,6 +36,7 @@ export class Store {
   #connection;
   #epoch;
   #wiped = false;
+  #appended = [];  // Stored, but not yet read into `writes`.
   #closed = false;
   #running = Promise.resolve();
   #next;
@@ -60,6 +61,13 @@ export class Store {
     return result;
   }
 
+  /** Queues a write. Storing it takes a single step, so that a page can still do it while it is being frozen or closed. */
+  async append(write) {
+    await this.#transact("readwrite", ({ writes }) => writes.add({ ...write, unmerged: true }), "strict", true);
+    this.#appended.push(write);
+    await this.publish((stores) => merge(stores, [write])).catch(() => this.refresh());  // Then the sender merges it.
+  }
+
   /** Reads what any tab has committed. Never rejects, but sets `error`. */
   refresh() { return this.#next ??= this.#running = this.#running.then(() => this.#load()); }
 
@@ -70,11 +78,13 @@ export class Store {
 
   async #load() {
     let keys = new Set();
+    const appended = this.#appended.length;
     this.#next = null;
     try {
       const started = new Stopwatch(), [rows, writes, reports] = await this.read((stores) => Promise.all([
         this.copy.read(stores), ...["writes", "reports"].map((name) => readNumbered(stores[name], this.#wiped ? [] : this[name]))]));
       keys = this.copy.replay(rows);
+      this.#appended.splice(0, appended);
       [this.writes, this.reports, this.error, this.#wiped, this.#sinceRefresh] = [writes, reports, undefined, false, started];
     } catch (error) {
       this.error = error;
@@ -82,13 +92,13 @@ export class Store {
     this.#on.refresh(keys);
   }
 
-  async #transact(mode, work, durability) {
+  async #transact(...given) {
     if (this.#closed) throw mirrorError("closed", "The mirror is closed.");
     const connection = this.#connection ??= this.#connect();
     let database;
     try {
       database = await connection;
-      return await transact(database, mode, work, durability);
+      return await transact(database, ...given);
     } catch (error) {
       // A connection can end without a `close` event.
       if ((!database || error.name === "InvalidStateError") && connection === this.#connection) this.#connection = null;
@@ -122,6 +132,6 @@ export class Store {
   #restore(stores) {
     const doubt = this.#sinceRefresh?.most() > FRESH_MS && mirrorError("storage_cleared",
       "The browser cleared its storage, and whether this write was sent is not known. Retry or discard it.");
-    return adopt(stores, this.#epoch, this.writes.filter(({ state }) => state !== "sent"), this.reports, doubt);
+    return adopt(stores, this.#epoch, [...this.writes.filter(({ state }) => state !== "sent"), ...this.#appended], this.reports, doubt);
   }
 }

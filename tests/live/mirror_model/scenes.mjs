@@ -82,5 +82,40 @@ export const SCENES = {
     assert.deepEqual([mirror.status.synced, mirror.get(key)?.value], [true, "value"]);
   },
 
+  async storage_is_cleared_at_any_moment_of_a_put(world) {
+    const { author, gateway, time, open } = await start(world), { mirror } = await open();
+    for (let ms = 0; ms < 20; ms += 0.5) {
+      const key = author.prefix + ms;
+      let outcome;
+      mirror.put(key, "value").then(() => outcome = "queued", ({ kind }) => outcome = kind);
+      await time.advance(ms);
+      world.browser.clearStorage();
+      await time.advance(7000);
+      assert(outcome === "storage_failed" || (outcome && gateway.live(key)), `after ${ms} ms: ${outcome}, but not delivered`);
+      assert(mirror.status.synced, `after ${ms} ms: not in sync`);
+    }
+  },
+
+  async a_put_outlives_its_page(world) {
+    const { author, gateway, time, open } = await start(world);
+    for (const steps of [["put"], ["put", "freeze"], ["freeze", "put"]]) {
+      const { mirror, tab } = await open(), key = author.prefix + steps, sent = gateway.ops.size;
+      gateway.mode = "down";
+      mirror.put(key, "draft");
+      await time.advance(100);
+      for (const step of steps) {
+        if (step === "freeze") tab.events.dispatchEvent(new Event(step));
+        else for (const value of ["later draft", "last"]) mirror.put(key, value);
+        await time.advance(0);
+      }
+      tab.kill();
+      gateway.mode = "up";
+      const next = await open();
+      await time.advance(3000);
+      assert.deepEqual([steps, gateway.live(key)?.value, gateway.ops.size - sent, next.mirror.writes()], [steps, "last", 1, []]);
+      next.tab.kill();
+    }
+  },
+
   an_upgrade_waits_for_room: (world) => SCENES.a_stranded_draft_loses_to_a_later_write(world, 2000),
 };
