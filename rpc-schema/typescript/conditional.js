@@ -1,6 +1,6 @@
 // Sends a queued write to a `kv` or `doc` channel, only over the value that it was based on. Such a write has these fields:
 //
-// base     The fingerprint of that value.
+// base     The fingerprint of that value, or null for any value.
 // version  The key's version, stored before the write is sent. From then on it may have arrived.
 import { toBase64 } from "./bases.js";
 import { encode } from "./cbor.js";
@@ -21,7 +21,7 @@ export async function sendConditional(store, gateway, write) {
   if (!repeated) {
     const { value, version } = await read();
     if (!version && json === undefined) return SENT;
-    if (fingerprint(value) !== write.base) return CONFLICT;
+    if (write.base !== null && fingerprint(value) !== write.base) return CONFLICT;
     write = await store.write((stores) => amend(stores, write, (stored) => ({ version: stored.version ?? version })), "strict");
     if (!write) return undefined;
   }

@@ -157,7 +157,7 @@ export interface Mirror {
   delete(key: string): Promise<void>;
   /** Returns the queued and failed writes of all mirrors of this channel and author. */
   writes(): MirrorWrite[];
-  /** Queues a failed write again, over the present value. Resolves with false if there is no such write. */
+  /** Queues a failed write again, over the present value. Resolves with false if there is none, or its key has a queued write. */
   retry(id: string): Promise<boolean>;
   /** Forgets a queued or failed write. Resolves with false if there is none. One that is on its way may still arrive. */
   discard(id: string): Promise<boolean>;

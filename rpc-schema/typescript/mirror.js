@@ -9,7 +9,7 @@ import { Gateway, WRITABLE } from "./gateway.js";
 import { importLegacy, listDatabases } from "./legacy.js";
 import { TabLink } from "./link.js";
 import { Listeners } from "./listeners.js";
-import { discard, enqueue, isFailed, isQueued } from "./outbox.js";
+import { discard, isFailed, isQueued, requeue } from "./outbox.js";
 import { ADDRESS, isKey, isTime, subtle } from "./record.js";
 import { toEntry } from "./rows.js";
 import { covers } from "./selection.js";
@@ -142,7 +142,8 @@ export class Mirror {
 
   async retry(id) {
     const failed = this.#writes().find((write) => write.request === id && isFailed(write));
-    return Boolean(failed) && this.#enqueue({ key: failed.key, json: failed.json, ttl_ms: failed.ttl_ms, private: failed.private }, failed);
+    if (!failed || this.#view.latest(failed.key)?.pending) return false;
+    return this.#enqueue({ key: failed.key, json: failed.json, ttl_ms: failed.ttl_ms, private: failed.private }, failed);
   }
 
   async discard(id) {
@@ -219,7 +220,7 @@ export class Mirror {
     return key;
   }
 
-  /** Queues `write` in place of the write `failed`, if one is given and still there. Resolves with whether it did. */
+  /** Queues `write`. If it retries the write `failed`, resolves with the result of `requeue`. */
   async #enqueue(write, failed) {
     this.#closed.signal.throwIfAborted();
     const { copy } = this.#store, { key } = write, shown = this.#view.latest(key);
@@ -227,12 +228,9 @@ export class Mirror {
     if (this.#options.author) {
       write.seen_ms = shown?.write?.seen_ms ?? shown?.time_ms ?? 0;
       write.floor_ms = Math.max(copy.rows.get(key)?.time_ms ?? 0, failed?.floor_ms ?? 0);
-    } else write.base = covers(this.#options, key) ? fingerprint(this.#view.row(key)?.json) : failed.base;
-    const saved = !failed ? this.#store.append(write) : this.#store.publish(async (stores) => {
-      if (!await discard(stores, failed)) return false;
-      await enqueue(stores, write);
-      return true;
-    }, "strict");
+    } else if (covers(this.#options, key)) write.base = fingerprint(this.#view.row(key)?.json);
+    else write.base = failed.state === "conflict" ? null : failed.base;
+    const saved = failed ? this.#store.publish((stores) => requeue(stores, failed, write), "strict") : this.#store.append(write);
     this.#unsaved.set(write, saved);
     this.#update();
     try {

@@ -37,8 +37,11 @@ export async function amend(stores, write, change) {
   return stored;
 }
 
-/** Queues a write in place of the key's unsent ones. An `adopted` write may be older than the author's latest record. */
-export async function enqueue(stores, { unmerged, ...write }, { adopted } = {}) {
+/**
+ * Queues a write in place of the key's queued ones. Only a new write, which is `unmerged`, also replaces the rejected ones.
+ * An `adopted` write may be older than the author's latest record.
+ */
+async function enqueue(stores, { unmerged, ...write }, { adopted } = {}) {
   const signed = write.base === undefined;
   if (signed) {
     const own = await resultOf(stores.own.get(write.key));
@@ -48,7 +51,7 @@ export async function enqueue(stores, { unmerged, ...write }, { adopted } = {}) 
   for (const earlier of (await ofKey(stores, write.key)).reverse()) {
     const follows = write.after === earlier.request;
     // A conditional write that may have arrived must be resolved, because the next one depends on it.
-    const replaces = earlier.state === "rejected" || (isQueued(earlier) && (signed || (follows && earlier.version === undefined)));
+    const replaces = isQueued(earlier) ? signed || (follows && earlier.version === undefined) : unmerged && earlier.state === "rejected";
     if (signed) {
       write.floor_ms = Math.max(write.floor_ms, earlier.floor_ms);
       if (follows) write.seen_ms = Math.max(write.seen_ms, earlier.seen_ms);
@@ -106,6 +109,13 @@ export async function discard(stores, { key, request }) {
   if (!stored) return false;
   stores.writes.delete(stored.id);
   await bypass(stores, stored);
+  return true;
+}
+
+/** Queues `write` in place of `failed`, unless that is gone or the key has a queued write. Resolves with whether it did. */
+export async function requeue(stores, failed, write) {
+  if ((await ofKey(stores, write.key)).some(isQueued) || !await discard(stores, failed)) return false;
+  await enqueue(stores, write);
   return true;
 }
 

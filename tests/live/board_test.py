@@ -236,8 +236,9 @@ class Board(fixtures.FolderCase):
         self.both_show("spam 2", "hello")
         self.a.call("owned.block", channel="board", author=bob.did)
         self.both_show("hello")
-        bob.type("#text", "spam 3")
-        bob.click("Post")
+        for text in ("spam 3", "spam 4"):
+            bob.post(text)
+            bob.online()
         bob.until("/blocked/i.test(document.querySelector('#reason').textContent)")
         for visitor in (ada, bob):
             visitor.reload()
@@ -247,7 +248,10 @@ class Board(fixtures.FolderCase):
         bob.shows("spam 2", "hello")
         bob.shows("spam 3", selector="#draft")
         bob.click("Try again")
-        ada.shows("spam 3", "spam 2", "hello")
+        bob.shows("spam 4", selector="#draft")
+        bob.click("Discard")
+        bob.until("document.querySelector('#failed').hidden")
+        self.both_show("spam 3", "spam 2", "hello")
 
     def test_markup_stays_text(self):
         ada, bob = self.ada, self.bob

@@ -84,15 +84,17 @@ function showNotice() {
   $("#notice").textContent = textOf(notices.get("notice")?.value, 1000);  // Only admins can write this key.
 }
 
-/** The mirror keeps the writes that failed, also across reloads, until the visitor decides. */
+/** The mirror keeps the writes that failed, also across reloads, until the visitor decides on each. */
 function showFailure() {
-  const { failed } = mine.snapshot(), write = failed.at(-1);
+  const [write] = mine.snapshot().failed;
   $("#failed").hidden = !write;
   if (!write) return;
   $("#reason").textContent = `Not saved: ${write.error?.message ?? "A later change or deletion replaced it."}`;
-  $("#draft").textContent = failed.map(({ value }) => value?.text).filter(Boolean).join(" · ");
-  $("#retry").onclick = () => failed.forEach(({ id }) => mine.retry(id));
-  $("#discard").onclick = () => failed.forEach(({ id }) => mine.discard(id));
+  $("#draft").textContent = write.value?.text ?? `${write.deleted ? "Delete" : "Save"} ${write.key.slice(me.prefix.length)}`;
+  $("#retry").onclick = async () => {
+    $("#error").textContent = await mine.retry(write.id) ? "" : "A later change is still waiting to be sent.";
+  };
+  $("#discard").onclick = () => mine.discard(write.id);
 }
 
 function showStatus() {

@@ -117,5 +117,40 @@ export const SCENES = {
     }
   },
 
+  async a_retry_replaces_no_other_write(world) {
+    const { author, gateway, time, store, open } = await start(world);
+    gateway.mode = "down";
+    const { key } = await store("1", "rival", { time_ms: time.now + 100_000 });
+    const { mirror } = await open(), outsider = (await open({ prefix: author.prefix + "2" })).mirror, results = [];
+    const step = async (mode, act) => {
+      gateway.mode = mode;
+      act();
+      await time.advance(25_000);
+      return mirror.writes().map(({ state, value }) => `${state} ${value}`);
+    };
+    await step("down", () => mirror.put(key, "old"));
+    assert.deepEqual(await step("up", () => {}), ["conflict old"]);
+    const [{ id }] = mirror.writes(), retry = (one) => one.retry(id).then((done) => results.push(done));
+    assert.deepEqual(await step("down", () => {
+      mirror.put(key, TOO_LARGE);
+      [mirror, outsider].forEach(retry);
+      assert.equal(mirror.get(key).value, TOO_LARGE);
+    }), ["conflict old", `queued ${TOO_LARGE}`]);
+    await step("up", () => {});
+    assert.deepEqual(await step("up", () => retry(mirror)), [`rejected ${TOO_LARGE}`]);
+    assert.deepEqual([results, gateway.live(key).value], [[false, false, true], "old"]);
+  },
+
+  async a_kv_conflict_can_be_retried_under_a_new_prefix(world) {
+    world.type = "kv";
+    const { gateway, time, open } = await start(world), { mirror } = await open({ author: undefined });
+    mirror.put("a", "mine");
+    gateway.add({ key: "a", value: "rival", time_ms: world.nextTime() });
+    const updated = (await open({ author: undefined, prefix: "b" })).mirror, [{ id, state }] = updated.writes();
+    updated.retry(id);
+    await time.advance(3000);
+    assert.deepEqual([state, gateway.live("a").value], ["conflict", "mine"]);
+  },
+
   an_upgrade_waits_for_room: (world) => SCENES.a_stranded_draft_loses_to_a_later_write(world, 2000),
 };
