@@ -80,7 +80,8 @@ async function bypass(stores, gone) {
     if (next.after === gone.request) stores.writes.put({ ...next, base: gone.base, after: gone.after });
 }
 
-async function addSettled(stores, write) {
+/** Keeps a write that is not queued, and reports it if it has failed. */
+export async function addSettled(stores, write) {
   const { state, key, json, error } = write, id = await add(stores.writes, write);
   // A conflict is reported once the copy shows the winner.
   if (isFailed(write)) await report(stores, { type: state, key, json, private: write.private, error, synced: state === "conflict" ? id : 0 });

@@ -1,5 +1,9 @@
-// The author's latest record for each key, {key, record, request, time_ms, expires_ms, deleted, due}, kept in case a
-// gateway loses it. `due` is the URL of a gateway that lacks the record.
+// The author's latest record for each key, {key, record, request, time_ms, expires_ms, deleted, due, reported}, kept in
+// case a gateway loses it. `due` is the URL of a gateway that lacks the record.
+import { randomId } from "./caller.js";
+import { plainError } from "./errors.js";
+import { addSettled } from "./outbox.js";
+import { readChange } from "./rows.js";
 import { covers } from "./selection.js";
 import { resultOf } from "./storage.js";
 
@@ -18,6 +22,20 @@ export async function compareOwn({ own }, gateway, key, row) {
   const matters = row?.json !== undefined || !(kept.deleted || kept.expires_ms <= gateway.now());
   const due = matters && !(row?.time_ms >= kept.time_ms) ? gateway.url : undefined;
   if (due !== kept.due) own.put({ ...kept, due });
+}
+
+/** Notes that a record was sent to `gateway` again. Its first `refusal` becomes a rejected write. */
+export async function settleOwn(store, gateway, author, { key, record }, refusal) {
+  // A block hides the author's records, and is no sign that they are lost.
+  const { row } = refusal && refusal.kind !== "blocked" ? await readChange(gateway, author, { key, record }) : {};
+  await store.publish(async (stores) => {
+    const kept = await resultOf(stores.own.get(key));
+    if (kept?.record !== record || kept.due !== gateway.url) return;
+    stores.own.put({ ...kept, due: undefined, reported: kept.reported || Boolean(row) });
+    if (!row || kept.reported) return;
+    const ttl_ms = row.expires_ms && Math.max(row.expires_ms - row.time_ms, 1);
+    await addSettled(stores, { ...row, request: randomId(), state: "rejected", error: plainError(refusal), floor_ms: row.time_ms, ttl_ms });
+  });
 }
 
 /** Compares all the author's records in the copy's selection. With `ask`, the copy cannot tell what `gateway` shows. */

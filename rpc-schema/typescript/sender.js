@@ -4,7 +4,7 @@ import { sendConditional } from "./conditional.js";
 import { Disconnected, isRefusal, plainError } from "./errors.js";
 import { backoff } from "./gateway.js";
 import { find, isQueued, isUnmerged, merge, settle } from "./outbox.js";
-import { keepOwn } from "./own.js";
+import { keepOwn, settleOwn } from "./own.js";
 import { sendSigned } from "./relay.js";
 import { resultOf } from "./storage.js";
 import { takeTurn } from "./tabs.js";
@@ -102,10 +102,7 @@ export class Sender {
       if (!taker && !refusal) continue;
       this.#resent.set(name, performance.now() + RESEND_PAUSE_MS);
       if (taker && taker !== current) return this.#sync.accepted(taker);
-      await this.#store.write(async ({ own }) => {
-        const kept = await resultOf(own.get(key));
-        if (kept?.record === record && kept.due === current.url) own.put({ ...kept, due: undefined });
-      });
+      await settleOwn(this.#store, current, this.#author, { key, record }, refusal);
       if (this.#woken.signal.aborted) return;  // New writes come first.
     }
   }

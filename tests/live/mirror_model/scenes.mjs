@@ -152,5 +152,18 @@ export const SCENES = {
     assert.deepEqual([state, gateway.live("a").value], ["conflict", "mine"]);
   },
 
+  async a_refused_resend_is_reported_once(world) {
+    const { gateway, time, store, open } = await start(world), { key } = await store("1", TOO_LARGE);
+    const { mirror, events } = await open();
+    for (let round = 0; round < 2; round++) {
+      await store("2", "value");
+      await time.advance(1000);
+      gateway.goBack(2);
+      await time.advance(30_000);
+      assert.deepEqual(mirror.writes().map((write) => [write.key, write.value, write.error.kind]), [[key, TOO_LARGE, "too_large"]]);
+    }
+    assert.equal(events.filter(({ type }) => type === "rejected").length, 1);
+  },
+
   an_upgrade_waits_for_room: (world) => SCENES.a_stranded_draft_loses_to_a_later_write(world, 2000),
 };
