@@ -43,7 +43,8 @@ export async function auditOwn(store, gateway, author, ask) {
   const { copy } = store, { meta } = copy, rows = ask ? new Map() : copy.rows;
   const keys = (await store.read(({ own }) => resultOf(own.getAllKeys()))).filter((key) => covers(meta, key));
   const mine = author.prefix + (meta.path ?? ""), prefix = meta.prefix.startsWith(mine) ? meta.prefix : mine;
-  for (let page = { more: ask && keys.length }; page.more;) {
+  // A record that is not found is sent again, which takes one request. So more pages than keys would save nothing.
+  for (let page = { more: ask }, left = keys.length; page.more && left--;) {
     page = await gateway.call("channel.changes", { prefix, since: page.at, limit: 1000 });
     if (page.anew) rows.clear();
     for (const { key, value, time_ms } of page.changes) rows.set(key, { json: value, time_ms });

@@ -165,5 +165,14 @@ export const SCENES = {
     assert.equal(events.filter(({ type }) => type === "rejected").length, 1);
   },
 
+  async an_audit_ends_although_the_feed_does_not(world) {
+    const { gateway, time, store, open } = await start(world), call = gateway.call.bind(gateway);
+    gateway.call = async (method, params) => ({ ...await call(method, params), ...(params.prefix && { changes: [], more: true }) });
+    await store("a/1", "value");
+    const { mirror } = await open({ path: "a/", limit: 2 });
+    await time.advance(5000);
+    assert(mirror.status.synced);
+  },
+
   an_upgrade_waits_for_room: (world) => SCENES.a_stranded_draft_loses_to_a_later_write(world, 2000),
 };
