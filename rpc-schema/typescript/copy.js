@@ -5,6 +5,7 @@
 //
 // prefix, path           The selection.
 // address, type          The channel.
+// created_ms             Tells a copy from an earlier one of the same name, which was cleared or deleted.
 // revision, batches      A new value with each commit; the number of the last batch.
 // gateway, at, unlisted  The feed's position and who issued it; whether a window has further records.
 // listed                 The number of rows when a window was last extended.
@@ -20,16 +21,32 @@ import { stringify } from "./values.js";
 
 const SNAPSHOT_BATCH_ROWS = 1000;
 const BATCH_COST = 10;  // Loading a batch costs about as much as loading this many rows.
+export const UNUSED_MS = 30 * 86_400_000;
+
+const batchesAfter = (name, batch = 0) => IDBKeyRange.bound([name, batch], [name, Infinity], true);
+
+/** Deletes the copies that have not been synced for a long time before `now_ms`. A tab that has one open loads it again. */
+export async function deleteUnused({ log, copies }, now_ms) {
+  const [names, metas] = await Promise.all([copies.getAllKeys(), copies.getAll()].map(resultOf));
+  for (const name of names.filter((_, i) => (metas[i].time_ms ?? metas[i].created_ms) < now_ms - UNUSED_MS)) {
+    copies.delete(name);
+    log.delete(batchesAfter(name));
+  }
+}
 
 export const countLive = (rows) => [...rows].filter(({ json }) => json !== undefined).length;
 
 export class Copy {
   rows = new Map();
   meta = {};
+  #selection;
   #logCost = 0;
   #sinceCommit = new Stopwatch();
 
-  constructor(name) { this.name = name; }
+  constructor(name, selection) { [this.name, this.#selection] = [name, selection]; }
+
+  /** The `meta` of a copy that is not stored. */
+  blank() { return { ...this.#selection, created_ms: Date.now() }; }
 
   /** The gateway's time, as far as it is known. */
   now() { return Date.now() + (this.meta.offset_ms ?? 0); }
@@ -41,8 +58,9 @@ export class Copy {
   }
 
   /** Reads what any tab has committed since the last `replay`. */
-  read({ log, copies }) {
-    return Promise.all([copies.get(this.name), log.getAll(this.#after(this.meta.batches))].map(resultOf));
+  async read({ log, copies }) {
+    const meta = await resultOf(copies.get(this.name)) ?? this.blank(), known = meta.created_ms === this.meta.created_ms;
+    return [meta, await resultOf(log.getAll(batchesAfter(this.name, known ? this.meta.batches : 0)))];
   }
 
   /** Takes over the result of `read`. Returns the keys whose rows changed. */
@@ -68,20 +86,18 @@ export class Copy {
    * was another commit since `meta` was read. So a tab that resumes cannot store an outdated response.
    */
   async commit({ log, copies }, meta, rows = [], reset = false) {
-    if ((await resultOf(copies.get(this.name))).revision !== meta.revision) return false;
+    if ((await resultOf(copies.get(this.name)))?.revision !== meta.revision) return false;
     let { batches = 0 } = meta;
     if (reset || this.#logCost >= 2 * this.rows.size + 2000) {
       const all = new Map(reset ? [] : this.rows);
       for (const row of rows) all.set(row.key, row);
       // Without a time, a deletion has nothing to remember.
       const kept = [...all.values()].filter((row) => row.json !== undefined || row.time_ms);
-      log.delete(this.#after(0));
+      log.delete(batchesAfter(this.name));
       for (let at = 0; at === 0 || at < kept.length; at += SNAPSHOT_BATCH_ROWS)
         log.add({ reset: !at, rows: kept.slice(at, at + SNAPSHOT_BATCH_ROWS) }, [this.name, ++batches]);
     } else if (rows.length) log.add({ rows }, [this.name, ++batches]);
     copies.put({ ...meta, batches, revision: randomId() }, this.name);
     return true;
   }
-
-  #after(batch = 0) { return IDBKeyRange.bound([this.name, batch], [this.name, Infinity], true); }
 }

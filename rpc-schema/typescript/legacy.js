@@ -2,6 +2,7 @@
 // A tab that still runs that version keeps its database, and sends its own queue, until it closes.
 import { pause } from "./caller.js";
 import { fingerprint } from "./conditional.js";
+import { UNUSED_MS } from "./copy.js";
 import { adopt } from "./outbox.js";
 import { openDatabase, resultOf, storageError, transact } from "./storage.js";
 
@@ -56,7 +57,8 @@ export async function importLegacy(store, databases, [url, channel, did], { pref
       const { pending } = await navigator.locks.query();
       if (!lock || pending.some((one) => one.name === name && one.mode === "exclusive")) return void take({ signal });
       await withDatabase(name, (database) => moveWrites(store, database));
-      if (name === exact) indexedDB.deleteDatabase(name);
+      // The rows of another prefix wait for its own mirror, as long as an unused copy would.
+      if (name === exact || store.copy.meta.created_ms < Date.now() - UNUSED_MS) indexedDB.deleteDatabase(name);
       errors.delete(name);
     }).catch((error) => {
       errors.set(name, storageError(error));

@@ -31,7 +31,6 @@ export class Store {
   /** Why the last refresh failed. */
   error;
   #name;
-  #selection;
   #on;
   #connection;
   #epoch;
@@ -44,8 +43,8 @@ export class Store {
 
   /** Calls `on.refresh(keys)` with the keys whose rows changed, `on.commit()`, and `on.deleted()`. */
   constructor(name, { prefix, path, type, reverse, limit }, on) {
-    [this.#name, this.#selection, this.#on] = [name, { prefix, path }, on];
-    this.copy = new Copy(JSON.stringify([prefix, path, type, limit && Boolean(reverse)]));
+    [this.#name, this.#on] = [name, on];
+    this.copy = new Copy(JSON.stringify([prefix, path, type, limit && Boolean(reverse)]), { prefix, path });
   }
 
   read(work) { return this.#transact("readonly", work); }
@@ -116,7 +115,7 @@ export class Store {
     const epoch = await transact(database, "readwrite", async (stores) => {
       const { copies, marks } = stores, fresh = randomId();
       const [meta, stored = fresh] = await Promise.all([copies.get(name), marks.get("epoch")].map(resultOf));
-      if (!meta) copies.add({ ...this.#selection, revision: fresh }, name);
+      if (!meta) copies.add({ ...this.copy.blank(), revision: fresh }, name);
       if (stored === fresh) marks.add(fresh, "epoch");
       if (this.#epoch && this.#epoch !== stored) await this.#restore(stores);
       return stored;
@@ -124,7 +123,7 @@ export class Store {
       database.close();
       throw error;
     });
-    if (epoch !== this.#epoch) [this.#epoch, this.#wiped, this.copy.meta] = [epoch, true, {}];
+    if (epoch !== this.#epoch) [this.#epoch, this.#wiped] = [epoch, true];
     return database;
   }
 

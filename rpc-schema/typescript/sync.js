@@ -1,6 +1,7 @@
 // The work of the tab that talks to the gateways: it chooses one, follows its feed, and runs the sender beside it.
 import { pause } from "./caller.js";
 import { Stopwatch } from "./clock.js";
+import { deleteUnused } from "./copy.js";
 import { mirrorError, plainError } from "./errors.js";
 import { Feed } from "./feed.js";
 import { backoff } from "./gateway.js";
@@ -10,6 +11,7 @@ import { isHeld, release } from "./spare.js";
 
 export const POLL_MS = 25_000;
 const REVIEW_MS = 10_000;  // How often a mirror on a spare, or on a gateway that is behind, looks for a better one.
+const CLEANUP_DELAY_MS = 10_000;  // Lets the page's other mirrors sync first.
 const EMPTY_PAUSE_MS = 50;  // Slows the loop down if a gateway responds at once with nothing.
 
 export class Sync {
@@ -44,7 +46,7 @@ export class Sync {
     return { ...this.#state, error: error && plainError(error), age_ms: this.#sinceResponse.most() };
   }
 
-  run() { return Promise.all([this.#sender.run(), this.#read(), this.#review()]); }
+  run() { return Promise.all([this.#sender.run(), this.#read(), this.#review(), this.#cleanUp()]); }
 
   /** Ends the current waits, because the writes have changed, or with `network` the connection or the clock. */
   wake({ network = false, feed = true } = {}) {
@@ -146,6 +148,12 @@ export class Sync {
     this.#liars.add(gateway);
     if (honest) this.#moveTo(honest);
     return Boolean(honest);
+  }
+
+  /** Uses the time of this copy's last sync, so that neither an outage nor a wrong clock makes the others look unused. */
+  async #cleanUp() {
+    await pause(CLEANUP_DELAY_MS, this.#signal);
+    if (!this.#signal.aborted) await this.#store.write((stores) => deleteUnused(stores, this.#store.copy.meta.time_ms)).catch(() => {});
   }
 
   /** Returns to a gateway that comes earlier in the list, or moves to one that has what the current one lacks. */

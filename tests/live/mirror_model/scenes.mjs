@@ -58,6 +58,7 @@ export const SCENES = {
     for (const [prefix, content] of [["", { own: later }], ["~", { queue: draft }]])
       storage.open(`ptwop mirror ${JSON.stringify(["", ADDRESS, prefix, author.did, "owned"])}`).onupgradeneeded = ({ target }) => {
         target.result.browser = browser;
+        target.onsuccess = () => target.result.close();
         for (const name of ["log", "meta", "queue", "own", "reports"]) target.result.createObjectStore(name);
         for (const [name, item] of Object.entries({ meta: { offset_ms: 0 }, ...content })) target.transaction.objectStore(name).add(item, 0);
       };
@@ -66,6 +67,13 @@ export const SCENES = {
     await time.advance(20_000);
     assert.deepEqual([gateway.live(key).value, ...mirror.writes().map(({ state }) => state)], ["later", "conflict"]);
     assert(mirror.status.synced);
+    // The copy under the other prefix waits for a mirror that takes it over, but not for ever.
+    mirror.close();
+    for (const [days, databases] of [[1, 2], [30, 1]]) {
+      await time.advance(days * 86_400_000);
+      (await open()).mirror.close();
+      assert.equal((await storage.databases()).length, databases);
+    }
   },
 
   async a_forged_record_is_requested_again_after_a_reload(world) {
@@ -109,6 +117,7 @@ export const SCENES = {
         await time.advance(0);
       }
       tab.kill();
+      await time.advance(1000);
       gateway.mode = "up";
       const next = await open();
       await time.advance(3000);
@@ -172,6 +181,42 @@ export const SCENES = {
     const { mirror } = await open({ path: "a/", limit: 2 });
     await time.advance(5000);
     assert(mirror.status.synced);
+  },
+
+  async an_unused_copy_is_deleted(world) {
+    const { author, time, store, open } = await start(world), { browser } = world;
+    const storedCopies = async () => {
+      const [{ name }] = await browser.storage.databases(), names = new Set();
+      browser.storage.open(name).onsuccess = ({ target: { result } }) => {
+        for (const part of ["copies", "log"])
+          result.transaction(part).objectStore(part).getAllKeys().onsuccess = ({ target }) => target.result.forEach((key) => names.add([key].flat()[0]));
+      };
+      await time.advance(100);
+      return names.size;
+    };
+    const leave = async (prefix, days) => {
+      const opened = await open({ prefix: author.prefix + prefix });
+      for (const name of "123") {
+        await store(prefix + name, "value");
+        await time.advance(500);
+      }
+      await time.advance(15_000);
+      opened.tab.suspended = true;
+      await time.advance(days * 86_400_000);
+      return opened;
+    };
+    const { mirror, tab } = await leave("a", 20);
+    await leave("b", 20);
+    assert.equal(await storedCopies(), 2);
+    await leave("c", 0);
+    assert.equal(await storedCopies(), 2);
+    // The first tab was open all the time, and another one has meanwhile started its copy again.
+    await store("a4", "value");
+    await open({ prefix: `${author.prefix}a` });
+    await time.advance(10_000);
+    tab.resume();
+    await time.advance(10_000);
+    assert.deepEqual([mirror.status.synced, mirror.list().length], [true, 4]);
   },
 
   an_upgrade_waits_for_room: (world) => SCENES.a_stranded_draft_loses_to_a_later_write(world, 2000),
