@@ -130,13 +130,15 @@ export interface MirrorStatus {
   error?: PtwopError;
 }
 
-/** `value` or `deleted` is this device's write. `replaced` is a record that it overwrites, and had not seen. */
+/**
+ * In "conflict" and "rejected", `value` or `deleted` is the write that was not applied.
+ * `replaced` is a record that this device had not seen, and that one of its writes overwrites.
+ */
 export type MirrorEvent =
-  | { type: "change"; keys: string[] }
+  | { type: "change"; keys: string[]; replaced?: MirrorEntry }
   | { type: "status"; status: MirrorStatus }
   | { type: "conflict"; key: string; value?: Value; deleted?: true; private?: true }
   | { type: "rejected"; key: string; value?: Value; deleted?: true; private?: true; error: PtwopError }
-  | { type: "replaced"; key: string; value?: Value; deleted?: true; private?: true; replaced: MirrorEntry }
   | { type: "invalid"; key: string; gateway: string; error: PtwopError };
 
 export interface Mirror {

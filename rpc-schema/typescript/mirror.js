@@ -273,8 +273,8 @@ export class Mirror {
         this.#link.post({ events: [event] });
         this.#store.write((stores) => stores.reports.delete(id)).catch(() => {});  // Then it is reported again.
       }
-      this.#listeners.emit(request ? { type, key, ...contentOf(event), ...(row && { replaced: toEntry(row) }) }
-        : { ...event, error: new PtwopError(event.error) });
+      this.#listeners.emit(row ? { type: "change", keys: [key], replaced: toEntry(row) }
+        : request ? { type, key, ...contentOf(event) } : { ...event, error: new PtwopError(event.error) });
     }
   }
 }

@@ -53,7 +53,7 @@ export async function sendSigned(store, gateway, write, author) {
     const queued = await store.publish(async (stores) => {
       let isNew;
       const stored = await amend(stores, write, (one) => (isNew = seen_ms > one.seen_ms) && { seen_ms });
-      if (isNew) await report(stores, { type: "replaced", key, json, private: write.private, row });
+      if (isNew) await report(stores, { key, row });
       return stored;
     }, "strict");
     if (!queued) return undefined;

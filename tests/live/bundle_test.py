@@ -63,7 +63,7 @@ await timeline.put(me.prefix, await me.decrypt("", "", await me.encrypt("", "", 
 if (timeline.status.more) await timeline.more();
 export const total: number = (await timeline.count(["likes/1"], { exact: true }))[0].count + timeline.status.failed;
 for (const { id, state } of timeline.snapshot().failed) await (state === "conflict" ? timeline.retry(id) : timeline.discard(id));
-timeline.subscribe((event) => event.type === "replaced" && console.log(event.replaced.value));
+timeline.subscribe((event) => event.type === "change" && console.log(event.replaced?.value));
 """
 REACT = """
 import { Client } from "ptwop";

@@ -33,7 +33,7 @@ EDITS = {
     ("77dcc7f", "mirror_test.py"): {
         # `status` has more fields.
         '"queued": 0, "loaded": True': '"queued": 0, "loaded": True, "failed": 0, "synced": True',
-        # Only a key's last write is kept and sent.
+        # A correction: only a key's last write is kept and sent.
         r'len\(self.a.sent\("owned.relay"\)\)\), \(\{None\}, 4\)': "), ({None},)",
         r'"a": 2\}, 2\]': '"a": 2}, 1]',
         r'length === 4(.*?)\["changed", \{"n": 1\}\], ': r"length === 3\1",
@@ -88,6 +88,12 @@ const b = (await clients[0].kv.get("c", "k")).value;
 const c = (await db.sql.exec("c", [])).results[0].rows![0][0];
 if (typeof a === "bigint" && typeof b === "bigint" && typeof c === "bigint") [a.toString(), b.toString(), c.toString()];
 if (fetched instanceof ArrayBuffer) fetched.byteLength;
+(await db.mirror("c")).subscribe((event) => {
+  switch (event.type) {
+    case "change": case "status": case "conflict": case "rejected": case "invalid": return;
+    default: event satisfies never;
+  }
+});
 """,
 }
 # Assignability alone would miss a removed optional member and a method's narrowed parameter.
@@ -157,8 +163,6 @@ class Releases(fixtures.FolderCase):
         text = (old / "index.d.ts").read_text()
         # A deliberate difference: Value has grown since 9542e76.
         text = text.replace("type Value =", "type Value = bigint | ArrayBuffer |")
-        # Another one: mirrors have a new event.
-        text = text.replace("type MirrorEvent =", 'type MirrorEvent = { type: "replaced" }')
         # A client or an author that a program passes as an argument is a current one.
         text = text.replace("| Client>", '| import("../new/index.js").Client>')
         text = text.replace("author?: Author", 'author?: import("../new/index.js").Author')

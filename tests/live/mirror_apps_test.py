@@ -97,7 +97,7 @@ class Writes(mirror_test.Case):
         self.do(f"listen(); const mirror = m; {merge}")
         self.shows({"list": list("abcd")})
         self.do("await m.flush()")
-        self.assertEqual((self.reports("replaced"), list(self.stored()["list"])), ([["list", ["d"]]], ["/"]))
+        self.assertEqual((self.replaced(), list(self.stored()["list"])), ([list("abc")], ["/"]))
 
     def test_failed_writes_can_be_retried_and_discarded_under_a_new_prefix(self):
         self.call("gateway.open", write=True, record_bytes=300)

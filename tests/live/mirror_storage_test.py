@@ -106,7 +106,7 @@ class UpgradeOwned(Upgrade):
         self.come_back()
         self.wait("m.status.synced")
         self.assertEqual((self.stored(), self.do("return shown()")), (expected, expected))
-        self.assertEqual([self.reports(kind) for kind in ("rejected", "conflict", "replaced")], [[["large", "too_large"]], [], []])
+        self.assertEqual([self.reports("rejected"), self.reports("conflict"), self.replaced()], [[["large", "too_large"]], [], []])
 
     def test_an_old_tab_works_until_it_closes(self):
         self.open(before=OLD)

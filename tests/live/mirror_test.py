@@ -106,6 +106,9 @@ class Case(unittest.TestCase):
     def reports(self, kind):
         return self.do(f"return reports('{kind}')")
 
+    def replaced(self):
+        return self.do("return events.filter(({ replaced }) => replaced).map(({ replaced }) => replaced.value)")
+
     def stored(self, daemon=None):
         entries = (daemon or self.daemon).call("kv.list", channel=self.address)["entries"]
         return {entry["key"].split("/")[-1]: entry["value"] for entry in entries}

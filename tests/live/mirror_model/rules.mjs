@@ -41,7 +41,7 @@ export class Rules {
   told(tab, event) {
     const { type, key, keys, error, value, replaced } = event, { last } = this.#world;
     if (type === "change") for (const one of keys) this.#known.add(tab.mirror.get(one)?.value);
-    if (type === "replaced") this.#known.add(replaced.value);
+    if (replaced) this.#known.add(replaced.value);
     if (type === "rejected") this.#expect(value?.startsWith(TOO_LARGE) || error.kind === "storage_cleared", `needless refusal: ${error.kind}`);
     if (type === "conflict") this.#expect(this.contested.has(key) || last.clear, `needless conflict: ${value}`);
     this.#expect(type !== "invalid", "a valid record was dropped");

@@ -38,7 +38,9 @@ export const SCENES = {
     gateway.mode = "up";
     await time.advance(20_000);
     assert.deepEqual(Object.fromEntries(events.filter(({ key }) => key).map((event) => [event.type, event.private])),
-                     { replaced: true, conflict: true, rejected: true });
+                     { conflict: true, rejected: true });
+    assert.deepEqual(events.filter(({ replaced }) => replaced).map(({ type, keys, replaced }) => [type, keys, replaced.value]),
+                     [["change", [author.prefix + 1], "older"]]);
     assert.deepEqual(mirror.writes().map((write) => write.private), [true, true]);
   },
 
