@@ -54,7 +54,7 @@ function abort(transaction) {
 
 /**
  * Runs `work(stores)` in one transaction, and resolves after the commit. `work` may only await `resultOf`, and may run again.
- * A `blind` one awaits nothing. The browser commits it even if the page is frozen or closed at once.
+ * A `blind` one awaits nothing. The browser commits it even if the page is frozen at once.
  */
 export async function transact(database, mode, work, durability = "default", blind = false) {
   if (thaw && !blind) await thaw;

@@ -60,7 +60,7 @@ export class Store {
     return result;
   }
 
-  /** Queues a write. Storing it takes a single step, so that a page can still do it while it is being frozen or closed. */
+  /** Queues a write. Storing it takes a single step, so that a page can still do it while it is being frozen. */
   async append(write) {
     await this.#transact("readwrite", ({ writes }) => writes.add({ ...write, unmerged: true }), "strict", true);
     this.#appended.push(write);

@@ -50,17 +50,13 @@ class Browsers(mirror_test.Case):
         self.do("globalThis.enough = true; await busy; await m.put(p + 'b', 2); await m.flush()")
         self.shows({"a": 1, "b": 2})
 
-    def test_a_page_can_write_while_it_is_frozen_or_left(self):
-        first = self.browser.session
-        self.open(before="addEventListener('pagehide', () => m.put(p + 'a', 1))")
-        self.wait("m.status.synced")
-        self.open(before="document.addEventListener('freeze', () => m.put(p + 'b', 2))")
+    def test_a_page_can_write_while_it_is_being_frozen(self):
+        self.open(before="document.addEventListener('freeze', () => m.put(p + 'a', 1))")
         self.wait("m.status.synced")
         self.browser._call("Page.setWebLifecycleState", state="frozen")
         self.new_tab()
         self.open()
-        self.shows({"a": 1, "b": 2})
-        self.close_tab(first)
+        self.shows({"a": 1})
 
     def test_many_mirrors_leave_connections_free(self):
         self.do(f"""const db = new Client("{self.a.url}"), send = fetch;

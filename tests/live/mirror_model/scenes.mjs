@@ -106,9 +106,9 @@ export const SCENES = {
     }
   },
 
-  async a_put_outlives_its_page(world) {
+  async a_put_outlives_a_frozen_page(world) {
     const { author, gateway, time, open } = await start(world);
-    for (const steps of [["put"], ["put", "freeze"], ["freeze", "put"]]) {
+    for (const steps of [["put", "freeze"], ["freeze", "put"]]) {
       const { mirror, tab } = await open(), key = author.prefix + steps, sent = gateway.ops.size;
       gateway.mode = "down";
       mirror.put(key, "draft");
