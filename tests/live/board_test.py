@@ -248,8 +248,9 @@ class Board(fixtures.FolderCase):
         bob.shows("spam 2", "hello")
         bob.shows("spam 3", selector="#draft")
         bob.click("Try again")
-        bob.shows("spam 4", selector="#draft")
-        bob.click("Discard")
+        for draft in ("Save name", "spam 4"):  # The block hid his name, so each post wrote it again.
+            bob.shows(draft, selector="#draft")
+            bob.click("Discard")
         bob.until("document.querySelector('#failed').hidden")
         self.both_show("spam 3", "spam 2", "hello")
 
