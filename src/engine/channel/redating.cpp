@@ -37,7 +37,10 @@ Result<void> Redating::load() {
 void Redating::note_written(const list::Node& node, const std::vector<Bytes>& ops, bool guessed) {
   const types::CrdtType& type = *core_.type();
   const bool keeps = guessed && type.has(types::Feature::sequence) && membership_->kept().keep_ms;
-  if (keeps) newest_ = {node.time_ms(), world_.now_ms()};
+  if (keeps) {
+    newest_ = {node.time_ms(), world_.now_ms()};
+    guessed_[node.id] = node.position();
+  }
   for (uint32_t index = 0; (newest_ || correction_) && index < ops.size(); ++index) {
     const types::OpId id{node.time, node.id, node.number, index};
     if (const Bytes row = type.row_of(id, *type.read(ops[index])); row != types::op_id_bytes(id))
@@ -48,8 +51,10 @@ void Redating::note_written(const list::Node& node, const std::vector<Bytes>& op
 }
 
 Result<void> Redating::advance() {
+  if (!membership_ || world_.rebuilding) return {};
+  if (newest_ && !correction_ && !world_.ports.clock.is_guess()) begin_correction();
   const uint64_t now_ms = world_.now_ms();
-  if (now_ms < due_ms() || !membership_ || world_.rebuilding) return {};
+  if (now_ms < due_ms()) return {};
   due_ms_ = now_ms + kClockPollMs;
   if (correction_) {
     if (core_.view->revoked) correction_->shift_ms = 0;
@@ -63,19 +68,30 @@ Result<void> Redating::advance() {
     turn_.txn.erase(Table::meta, key());
     return {};
   }
-  const uint64_t keep_ms = membership_->kept().keep_ms;
-  const uint64_t guess_ms = newest_->time_ms + (now_ms - newest_->mono_ms);
-  if (!world_.ports.clock.is_guess()) {
-    const uint64_t error_ms = earlier_by(world_.wall_ms(), guess_ms);
-    begin_correction(keep_ms && error_ms > keep_ms / 2 ? error_ms : 0);
-  } else if (keep_ms) {
-    PTWOP_TRY(const Entries expired, take(earlier_by(guess_ms, keep_ms)));
+  if (const uint64_t keep_ms = membership_->kept().keep_ms) {
+    PTWOP_TRY(const Entries expired, take(earlier_by(guess_ms(), keep_ms)));
     if (expired.size() == kEntriesPerTurn) due_ms_ = now_ms;
   }
   return {};
 }
 
-void Redating::begin_correction(uint64_t shift_ms) {
+std::optional<list::ClockMap> Redating::replacements(const list::At& at) const {
+  const auto last = guessed_.find(at.list);
+  if (last == guessed_.end() || at.position.number > last->second.number ||
+      world_.ports.clock.is_guess())
+    return list::ClockMap();
+  if (newest_ || (correction_ && correction_->shift_ms)) return std::nullopt;
+  return corrected_;
+}
+
+uint64_t Redating::guess_ms() const {
+  return newest_->time_ms + (world_.now_ms() - newest_->mono_ms);
+}
+
+void Redating::begin_correction() {
+  const uint64_t keep_ms = membership_->kept().keep_ms;
+  const uint64_t error_ms = earlier_by(world_.wall_ms(), guess_ms());
+  const uint64_t shift_ms = keep_ms && error_ms > keep_ms / 2 ? error_ms : 0;
   correction_ = {std::exchange(newest_, std::nullopt)->time_ms + 1, shift_ms};
   due_ms_ = 0;
   Bytes row;
@@ -118,8 +134,9 @@ Result<void> Redating::append_again(const Entries& entries, uint64_t shift_ms) {
     const bool joins_next = next != entries.end() && next->first.time == id.time &&
                             bytes + next->second.size() < kOpsBytesTarget;
     if (joins_next || ops.empty()) continue;
-    writer_.write_backdated(std::exchange(ops, {}),
-                            std::min(id.time + (shift_ms << 16), world_.wall_ms() << 16));
+    const list::At at = writer_.write_backdated(
+        std::exchange(ops, {}), std::min(id.time + (shift_ms << 16), world_.wall_ms() << 16));
+    corrected_[at.list] = at.position;
     bytes = 0;
   }
   return {};

@@ -19,6 +19,9 @@ class Redating : ChannelPart {
   /// Call once per turn.
   Result<void> advance();
   uint64_t due_ms() const { return newest_ || correction_ ? due_ms_ : UINT64_MAX; }
+  /// The positions that a peer needs besides `at` to show its entries. Nullopt while they are being
+  /// written.
+  std::optional<list::ClockMap> replacements(const list::At& at) const;
 
  private:
   /// The entries before `until_ms` are `shift_ms` too early.
@@ -34,13 +37,16 @@ class Redating : ChannelPart {
   Bytes key(BytesView entry = {}) const;
   /// Removes and returns some of the stored entries from before `until_ms`, oldest first.
   Result<Entries> take(uint64_t until_ms);
-  void begin_correction(uint64_t shift_ms);
+  uint64_t guess_ms() const;
+  void begin_correction();
   Result<void> append_again(const Entries& entries, uint64_t shift_ms);
 
   const Applier& applier_;
   Writer& writer_;
   std::optional<Newest> newest_;  ///< Unset if no entry waits for a correction to begin.
   std::optional<Correction> correction_;
+  /// The last node of each list that was dated by a guess, and of each that corrects such nodes.
+  list::ClockMap guessed_, corrected_;
   Bytes taken_;          ///< The ID of the last entry that `take` has returned.
   uint64_t due_ms_ = 0;  ///< Monotonic time.
 };

@@ -286,11 +286,11 @@ list::At Writer::write_tombstones(const std::vector<Bytes>& ops) {
   return append(ops, Side::tombstones, 1);
 }
 
-void Writer::write_backdated(const std::vector<Bytes>& ops, uint64_t time) {
+list::At Writer::write_backdated(const std::vector<Bytes>& ops, uint64_t time) {
   const ListState* list = lists_.find(sides_[Side::backdated].id);
   if (list && list->record.time >> 16 < period_start_ms(*membership_, time >> 16))
     sides_.erase(Side::backdated);
-  append(ops, Side::backdated, time);
+  return append(ops, Side::backdated, time);
 }
 
 list::At Writer::append(const std::vector<Bytes>& ops, std::optional<Side> side,

@@ -34,7 +34,7 @@ class Writer : ChannelPart {
   /// Appends and applies one node of tombstones, in a side list.
   list::At write_tombstones(const std::vector<Bytes>& ops);
   /// Appends and applies one node with a `time` in the past, in a list of its own.
-  void write_backdated(const std::vector<Bytes>& ops, uint64_t time);
+  list::At write_backdated(const std::vector<Bytes>& ops, uint64_t time);
   /// Makes sure that this daemon appends nothing more to the list.
   void end_list(const list::ListId& id);
 

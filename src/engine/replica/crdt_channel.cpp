@@ -36,6 +36,15 @@ Result<void> CrdtChannel::hand_over(const list::PublicKey& next) {
   return MemberChannel::hand_over(next);
 }
 
+bool CrdtChannel::peer_has(std::string_view peer, const list::At& at) const {
+  const auto has = [&](const auto& end) {
+    return MemberChannel::peer_has(peer, {end.first, end.second});
+  };
+  const auto replacements = writer_.redating().replacements(at);
+  return MemberChannel::peer_has(peer, at) && replacements &&
+         std::ranges::all_of(*replacements, has);
+}
+
 // Nodes from a member whose clock is ahead are covered too.
 uint64_t CrdtChannel::purge_time_ms() const {
   const uint64_t wall_ms = core_.world.wall_ms();

@@ -17,6 +17,7 @@ class CrdtChannel final : public MemberChannel {
   uint64_t due_ms() const override;
   void apply() override;
   Result<void> hand_over(const list::PublicKey& next) override;
+  bool peer_has(std::string_view peer, const list::At& at) const override;
 
   /// Submits a local write. The caller has checked the channel, type and role. The reply is queued
   /// in Turn::replies.

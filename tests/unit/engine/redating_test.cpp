@@ -91,6 +91,27 @@ TEST_CASE("redating: a power cut during the correction loses and repeats nothing
   CHECK(net.ages(Board::kOffice) == expected);
 }
 
+TEST_CASE("redating: a wait for a peer covers the corrected entries") {
+  Board net("send");
+  net.switch_off_for(3 * kOneDayMs);
+  const std::string at = net.measure("early").at;
+  const auto is_confirmed = [&] {
+    std::optional<bool> reached;
+    net.board()->wait("c", {at}, 20'000, "any", [&](const auto& done) { reached = done.ok(); });
+    net.board()->turn();
+    REQUIRE(net.run_until(30'000, [&] { return reached.has_value(); }));
+    return *reached;
+  };
+  net.board().set_online(true);
+  REQUIRE(is_confirmed());
+  net.learn_time();
+  net[Board::kOffice].set_online(false);
+  CHECK_FALSE(is_confirmed());
+  net[Board::kOffice].set_online(true);
+  CHECK(is_confirmed());
+  CHECK(net.ages(Board::kOffice) == Ages{{"early", 0}});
+}
+
 TEST_CASE("redating: a board that is revoked drops its copies") {
   Board net("write");
   net.switch_off_for(3 * kOneDayMs);
