@@ -14,6 +14,13 @@ async function withKeys(work) {
   return transact(database, "readwrite", ({ keys }) => work(keys), "strict").finally(() => database.close());
 }
 
+// One transaction reads and writes, so tabs that start together get the same key.
+const storeOnce = (name, text) => withKeys(async (keys) => await resultOf(keys.get(name)) ?? (keys.add(text, name), text));
+const storedAs = new WeakMap();
+
+/** Stores a key that was loaded or saved again, because the browser has cleared it. */
+export const storeAgain = async (author) => storedAs.has(author) && storeOnce(storedAs.get(author), await author.export());
+
 export class Author {
   #key;
   #seed;
@@ -41,14 +48,15 @@ export class Author {
   }
 
   static async load(name = "default") {
-    const fresh = await (await Author.create()).export();
-    // One transaction reads and writes, so tabs that start together get the same key.
-    return Author.import(await withKeys(async (keys) => await resultOf(keys.get(name)) ?? (keys.add(fresh, name), fresh)));
+    const author = await Author.import(await storeOnce(name, await (await Author.create()).export()));
+    storedAs.set(author, name);
+    return author;
   }
 
   async save(name = "default") {
     const text = await this.export();
     await withKeys((keys) => keys.put(text, name));
+    storedAs.set(this, name);
   }
 
   async export() { return EXPORT_PREFIX + this.#seed; }

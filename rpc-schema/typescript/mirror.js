@@ -1,4 +1,5 @@
 // A local copy of a channel with a queue of writes, shared by the tabs of one origin. README.md maps its parts.
+import { storeAgain } from "./author.js";
 import { toBase64 } from "./bases.js";
 import { randomId } from "./caller.js";
 import { utf8 } from "./cbor.js";
@@ -51,6 +52,7 @@ export class Mirror {
   #importErrors = new Map();
   #reported = new Set();
   #known = new WeakSet();  // The stored writes for which the sync was woken.
+  #keyStored;
   #lastStatus;
   #snapshot;
   #entries;
@@ -238,6 +240,7 @@ export class Mirror {
     } finally {
       this.#unsaved.delete(write);
       this.#update();
+      await this.#keyStored;
     }
   }
 
@@ -246,6 +249,9 @@ export class Mirror {
     if (this.#closed.signal.aborted) return;
     const { writes } = this.#store;
     this.#view.update(this.#writes(), keys);
+    // After a reload, only this author's key leads to its queue.
+    if (this.#store.cleared && writes.length)
+      [this.#store.cleared, this.#keyStored] = [false, storeAgain(this.#options.author).catch(() => this.#store.cleared = true)];
     if (!this.#link) return;
     const added = writes.filter((write) => !this.#known.has(write) && this.#known.add(write));
     const settled = added.some((write) => !isQueued(write) && covers(this.#options, write.key));

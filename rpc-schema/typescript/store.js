@@ -30,6 +30,8 @@ export class Store {
   reports = [];
   /** Why the last refresh failed. */
   error;
+  /** Set when the browser has cleared the database. */
+  cleared;
   #name;
   #on;
   #connection;
@@ -129,6 +131,7 @@ export class Store {
 
   /** Stores this tab's writes again after the browser cleared the database. A suspended tab's may be outdated. */
   #restore(stores) {
+    this.cleared = true;
     const doubt = this.#sinceRefresh?.most() > FRESH_MS && mirrorError("storage_cleared",
       "The browser cleared its storage, and whether this write was sent is not known. Retry or discard it.");
     return adopt(stores, this.#epoch, [...this.writes.filter(({ state }) => state !== "sent"), ...this.#appended], this.reports, doubt);

@@ -24,6 +24,19 @@ class Browsers(mirror_test.Case):
         self.shows({"notice": 2, "a": 1})
         self.assertEqual(self.stored(), {"notice": 2, "a": 1})
 
+    def test_a_write_after_the_storage_was_cleared_outlives_a_reload(self):
+        self.open()
+        self.do("await m.loaded()")
+        self.a.down = True
+        self.browser._call("Storage.clearDataForOrigin", origin=self.origin, storageTypes="indexeddb")
+        self.wait("!m.status.loaded")
+        did = self.do("await m.put(p + 'a', 1); return me.did")
+        self.open()
+        self.assertEqual(self.do("return [me.did, m.status.queued]"), [did, 1])
+        self.come_back()
+        self.wait("m.status.synced")
+        self.assertEqual(self.stored(), {"a": 1})
+
     def test_a_deleted_database_closes_the_mirror(self):
         self.open()
         self.do("await m.loaded(); for (const { name } of await indexedDB.databases()) indexedDB.deleteDatabase(name)")
