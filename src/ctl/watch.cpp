@@ -84,6 +84,10 @@ class Watch {
         return error_row(static_cast<Code>(member_integer(answer->body, "code"))).exit_code;
       }
       outage_reported_ = false;
+      if (member_true(answer->body, "behind"))
+        complain(
+            "This replica lacks writes that were already printed. If they do not arrive within "
+            "five minutes, the feed is reset to its content.");
       if (member_true(answer->body, "anew") && params_.find("since")) {
         out_.line(R"({"anew":true})");
         changed_ = true;

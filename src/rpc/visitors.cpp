@@ -80,8 +80,9 @@ Result<OpeningRef> Visit::opening_for(const Backend& backend, Visitor& visitor,
   if (!opening) return token_required();
   visitor.reached = true;
   if (method.name == "channel.wait") return needs_token("waiting for a position (?at=)");
-  if (!method.open || (method.name == kRelayMethod && !opening->write))
-    return needs_token(method.name);
+  if (method.name == kRelayMethod && !opening->write)
+    return needs_token("a write to this read-only gateway");
+  if (!method.open) return needs_token(method.name);
   return opening;
 }
 

@@ -2,9 +2,10 @@
 
 import base64
 import shutil
+import subprocess
 
 import fixtures
-from daemon import BUILD, Daemon
+from daemon import BUILD, PTWOPCTL, Daemon
 
 WRITES = {
     "kv": lambda name: ("kv.put", {"key": name, "value": 1}),
@@ -102,6 +103,13 @@ class Resume(fixtures.FolderCase):
         self.assertEqual([one["key"] for one in spare.call("channel.changes", channel="kv", since=accepted)["changes"]], ["new"])
         (self.folder / "clock").write_text("600")
         self.assertEqual(flags(spare, "kv", accepted), [])
+
+    def test_watch_warns_of_a_spare_that_is_behind(self):
+        spare, at = self.start_spare()
+        command = [PTWOPCTL, "--socket", spare.socket_path, "watch", "kv", f"since={at}"]
+        watch = self.stack.enter_context(subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True))
+        self.stack.callback(watch.kill)
+        self.assertIn("lacks writes", watch.stdout.readline())
 
     def test_a_follower_that_continues_on_a_spare_is_reset_if_the_writes_never_arrive(self):
         spare, at = self.start_spare()
