@@ -141,7 +141,7 @@ Result<void> Rescue::add_other_orphans(Nodes& nodes) const {
 }
 
 // An orphan that the admins have received and not re-appended is waiting for `channel.adopt`. Until
-// then it must not apply here either.
+// then it must not apply here either. They cannot re-append one from the future before its time.
 Result<void> Rescue::offer_as_cut_off(const Nodes& orphans) {
   for (const access::Repeated& orphan : orphans) PTWOP_CHECK(cut_off_.add_orphan(orphan.node));
   const list::Node& first = orphans.front().node;
@@ -152,7 +152,8 @@ Result<void> Rescue::offer_as_cut_off(const Nodes& orphans) {
       world_.now_ms() < waiting_since_ms_ + kRoundMsMax)
     return {};
   for (const access::Repeated& orphan : orphans)
-    PTWOP_CHECK(make_check().remove_orphan(orphan, false));
+    if (orphan.node.time_ms() + kRoundMsMax <= world_.wall_ms())
+      PTWOP_CHECK(make_check().remove_orphan(orphan, false));
   return {};
 }
 

@@ -733,9 +733,11 @@ TEST_CASE("the search for the start of a fork resumes after a restart") {
   CHECK(becomes(net, kOneMinuteMs, [&] { return net.values(0) == net.values(1); }));
 }
 
-// From the seed 9813770.
-TEST_CASE("cut off: an orphan from the future is re-appended when its time comes") {
-  Erasing net(3, 3, "kv", true);
+// From the seeds 9813770 and 85541924937849.
+TEST_CASE("cut off: an orphan from the future applies until it is re-appended") {
+  constexpr size_t kOnlyReads = 3;
+  Erasing net(4, 3, "kv", true);
+  net.join_as(kOnlyReads, "read");
   net.make_admin(kDeputy);
   Puppet writer(net, 'w', "write");
   net[kOwner].set_online(false);
@@ -748,11 +750,13 @@ TEST_CASE("cut off: an orphan from the future is re-appended when its time comes
   net[kDeputy].set_online(false);
   net.revoke(net[kDeputy].did());
   net[kOwner].set_online(true);
-  carry_control_nodes(net, kOwner, kShop);
+  for (const size_t i : {size_t{kShop}, kOnlyReads}) carry_control_nodes(net, kOwner, i);
   net.run_ms(25'000);
   list::Node tail = writer.node({put_op(2, "tail")}, &second);
   tail.time += limits::kFutureMs << 16;
-  net.import(kShop, {list::encode(writer.sign(tail))});
-  net.run_ms(limits::kFutureMs + kOneMinuteMs);
+  for (const size_t i : {size_t{kShop}, kOnlyReads})
+    net.import(i, {list::encode(writer.sign(tail))});
+  CHECK_FALSE(
+      becomes(net, limits::kFutureMs + kOneMinuteMs, [&] { return !shows(net[kOnlyReads], 2); }));
   CHECK(net.values(kOwner).size() == 2);
 }
