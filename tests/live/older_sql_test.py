@@ -14,7 +14,7 @@ from fixtures import TrioCase, share
 sys.path.insert(0, str(REPO / "rpc-schema/python"))
 from ptwop import dbapi  # noqa: E402
 
-TIME_LIMIT_S = 1800  # it may have to be built
+TIME_LIMIT_S = 3600  # it may have to be built, after the other release
 
 
 def setUpModule():

@@ -9,7 +9,7 @@ import sync_test
 from daemon import BUILD, wait_until
 from fixtures import TrioCase, identity, share, wait_for
 
-TIME_LIMIT_S = 1800  # it may have to be built
+TIME_LIMIT_S = 3600  # it may have to be built, after the other release
 
 
 def setUpModule():
