@@ -106,6 +106,7 @@ export async function settle(stores, write, outcome) {
 
 /** Resolves with whether the write was still queued or failed. */
 export async function discard(stores, { key, request }) {
+  await merge(stores, [{ key }]);  // Otherwise a draft that the write replaces would be sent.
   const stored = (await ofKey(stores, key)).find((one) => one.request === request && one.state !== "sent");
   if (!stored) return false;
   stores.writes.delete(stored.id);

@@ -128,6 +128,23 @@ export const SCENES = {
     }
   },
 
+  // From the seed 238. The storage fills up before the last write has replaced the draft.
+  async a_discard_brings_no_draft_back(world) {
+    const { author, gateway, time, open } = await start(world), { mirror } = await open(), key = author.prefix + "1";
+    gateway.mode = "down";
+    mirror.put(key, "draft");
+    await time.advance(100);
+    mirror.put(key, "last");
+    await time.advance(0);
+    world.browser.full = true;
+    await time.advance(100);
+    assert.deepEqual(mirror.writes().map(({ value }) => value), ["draft", "last"]);
+    world.browser.full = false;
+    mirror.discard(mirror.writes().at(-1).id);
+    await time.advance(100);
+    assert.deepEqual(mirror.writes(), []);
+  },
+
   async a_retry_replaces_no_other_write(world) {
     const { author, gateway, time, store, open } = await start(world);
     gateway.mode = "down";
