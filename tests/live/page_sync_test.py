@@ -130,8 +130,11 @@ class Sync(BrowserCase):
         self.has("conflict")
         self.page.click("colour")
         self.has("Concurrent writes that lost the conflict")
+        (lost,) = self.one.call("kv.get", channel="notes", key="colour", siblings=True)["siblings"]
+        self.page.click("Use this value")
         self.page.click("Save")
         self.page.wait("!document.body.innerText.includes('conflict')")
+        self.assertEqual(self.one.call("kv.get", channel="notes", key="colour")["value"], lost["value"])
 
 
 if __name__ == "__main__":

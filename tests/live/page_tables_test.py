@@ -82,6 +82,7 @@ class Tables(PageCase):
         self.page.run("document.querySelector('tbody td:last-child').click()")
         self.page.wait("document.querySelector('dialog pre').innerText === 'line 0'")
         self.page.click("Delete")
+        self.confirm()
         self.has("of 199 matching entries")
 
     def test_keys_and_counters_are_sorted_by_value(self):
@@ -170,6 +171,14 @@ class Tables(PageCase):
         self.page.type("#sql", query)
         self.page.click("Run")
         self.assertEqual(self.export("CSV", "query.csv"), expected)
+
+    def test_dates_are_exported_without_an_apostrophe(self):
+        dates = ["2026-12-31", "2026-01-02 03:04:05", "2026-01-02T03:04:05.678+01:00"]
+        others = ["1/2/2026", "2026-13-01", "2026-1-2", "1815-12-10"]  # Excel has no dates before 1900.
+        self.execute("create table t(a)", *(f"insert into t values ('{one}')" for one in dates + others))
+        self.choose("sql")
+        self.has("7 rows")
+        self.assertEqual(self.export("CSV", "t.csv").decode("utf-8-sig").splitlines(), ["a", *dates, *(f"'{one}" for one in others)])
 
     def test_only_safe_values_become_images_and_links(self):
         cid = fixtures.cid_of(fixtures.ELSEWHERE)

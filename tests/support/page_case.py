@@ -47,9 +47,12 @@ class BrowserCase(fixtures.FolderCase):
         self.page.wait(f"""([...document.querySelectorAll('tr')].filter((row) => row.innerText.includes({text!r}))
             .flatMap((row) => [...row.querySelectorAll('button')]).find((one) => one.innerText === {button!r}).click(), true)""")
 
+    def submit(self):
+        self.page.wait("(document.querySelector('dialog:last-of-type [type=submit]').click(), true)")
+
     def confirm(self):
-        """Submits the open dialog, and waits until it has closed."""
-        self.page.wait("(document.querySelector('dialog [type=submit]').click(), true)")
+        """Submits the topmost dialog, and waits until all have closed."""
+        self.submit()
         self.closed()
 
     def visit(self, channel):
@@ -59,7 +62,10 @@ class BrowserCase(fixtures.FolderCase):
     def edit(self, key, old="", new=""):
         """Opens an entry, replaces some of its text, and clicks Save."""
         self.page.click(key)
-        shown = self.page.wait("document.querySelector('dialog textarea').value")
+        self.page.wait("!!document.querySelector('dialog textarea')")
+        if self.page.run("!!document.querySelector('dialog .record')"):
+            self.page.click("JSON")
+        shown = self.page.wait("[...document.querySelectorAll('dialog textarea')].at(-1).value")
         self.assertIn(old, shown)
         self.page.type("dialog textarea", shown.replace(old, new))
         self.page.click("Save")

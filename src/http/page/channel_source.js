@@ -1,39 +1,56 @@
 // Reads the entries of a channel that is not of type sql: filtered, sorted and counted by query.run.
 import {call, callAll, NOT_FOUND, Refused} from "./daemon.js";
 import {CURSOR} from "./export.js";
+import {conditions, containing, queryArguments, where} from "./filter.js";
 import {isRecord, parse, same, stringify} from "./json.js";
-import {containing, quoted, TIMEOUT_MS} from "./sql_source.js";
+import {quoted, TIMEOUT_MS} from "./sql_source.js";
 
 /** A page loads large values only while they total less than this. The others show their size. */
 const PAGE_BYTES = 8 << 20, SMALL_BYTES = 16 << 10;
-const LIST_MAX = 1000;
 
-/** Finds ?1 in the values inside JSON, but not in field names or bytes. ?2 is ?1 as JSON text. */
-const IN_VALUE = `t.value GLOB ?2 AND EXISTS (SELECT 1 FROM json_tree(t.value) AS j
-  WHERE iif(j.type IN ('true', 'false', 'null'), j.type, j.atom) GLOB ?1
-  AND NOT (j.key IS 'bytes' AND (j.path GLOB '*./' OR j.path GLOB '*."/"')))`;
+/** Finds `text` in the values inside JSON, but not in field names or bytes. */
+const inValue = (text, bind) => `t.value GLOB ${bind(containing(stringify(text).slice(1, -1)))}
+  AND EXISTS (SELECT 1 FROM json_tree(t.value) AS j
+    WHERE iif(j.type IN ('true', 'false', 'null'), j.type, j.atom) GLOB ${bind(containing(text))}
+    AND NOT (j.key IS 'bytes' AND (j.path GLOB '*./' OR j.path GLOB '*."/"')))`;
 
-/** A sort is "key", "value", "time", or "field:" and the name of a top-level field. */
-function statement({address, has}, columns, {filter, sort, descending}) {
-  const key = has.ids ? "id" : "key", args = [];
-  let from = quoted(address), where = "", order = "";
-  if (filter) {
-    args.push(containing(filter));
-    if (!has.sums) args.push(containing(stringify(filter).slice(1, -1)));
-    where = `WHERE ${has.sequence ? "" : `t.${key} GLOB ?1 OR `}${
-      has.sums ? "t.value GLOB ?1" : IN_VALUE}`;
-  }
-  if (sort) {
-    // A scan returns a log in its own order, which its ids do not have as text.
-    if (has.sequence) from = `(SELECT *, row_number() OVER () AS position FROM ${from})`;
-    const unique = has.sequence ? "t.position" : `t.${key}`;
-    const first = sort.startsWith("field:")
-      ? `(SELECT j.value FROM json_each(t.value) AS j WHERE j.key = ?${args.push(sort.slice(6))})`
-      : {value: has.sums ? "t.value" : "t.value ->> '$'", time: !has.sequence && "t.time_ms"}[sort];
-    order = `ORDER BY ${[first, unique].filter(Boolean)
-      .map((term) => `${term} ${descending ? "DESC" : "ASC"}`).join(", ")}`;
-  }
-  return {sql: `SELECT ${columns(`t.${key}`)} FROM ${from} AS t ${where} ${order}`, args};
+/**
+ * Returns the expression for the field at `path`, a list of names. A boolean becomes its word, so
+ * that it differs from 0 and 1. SQLite's own JSON paths cannot express every name.
+ */
+function fieldAt(path, bind) {
+  const last = `j${path.length - 1}`;
+  return `(SELECT iif(${last}.type IN ('true', 'false'), ${last}.type, ${last}.value) FROM ${
+    path.map((_, i) => `json_each(${i ? `iif(j${i - 1}.type = 'object', j${i - 1}.value, NULL)` : "t.value"}) AS j${i}`)
+  } WHERE ${path.map((name, i) => `j${i}.key = ${bind(name)}`).join(" AND ")})`;
+}
+
+/** The SQL for the entries that `view` selects. `column` takes "value", or "field:" and a name. */
+function selected({address, has}, {filter, from, until}) {
+  const {args, bind} = queryArguments(), key = has.ids ? "t.id" : "t.key";
+  const value = has.sums ? "t.value" : "iif(t.value IN ('true', 'false'), t.value, t.value ->> '$')";
+  const all = conditions(filter, bind, {
+    search: (text) => `${has.sequence ? "" : `${key} GLOB ${bind(containing(text))} OR `}${
+      has.sums ? `t.value GLOB ${bind(containing(text))}` : inValue(text, bind)}`,
+    column(name, isExact) {
+      const field = fieldAt(isExact ? [name] : name.split("."), bind);
+      // An entry's own ID, key and value have these names too, unless it has such a field.
+      const own = /^value$/i.test(name) ? value : `t.${name.toLowerCase()}` === key && key;
+      return own ? `coalesce(${field}, ${own})` : field;
+    },
+  });
+  if (from !== undefined) all.push(`t.time_ms >= ${bind(from)}`);
+  if (until !== undefined) all.push(`t.time_ms < ${bind(until)}`);
+  return {args, bind, key, rows: `${quoted(address)} AS t ${where(all)}`,
+    column: (id) => (id === "value" ? value : fieldAt([id.slice("field:".length)], bind))};
+}
+
+/** `view.sort` is "key", "time" or a column of `selected`. `columns(key)` lists what to return. */
+function statement(channel, columns, view) {
+  const {args, key, rows, column} = selected(channel, view), {sort, descending} = view, {sequence} = channel.has;
+  const first = sort === "key" ? null : sort === "time" ? !sequence && "t.time_ms" : column(sort);
+  return {args, sql: `SELECT ${columns(key)} FROM ${rows} ORDER BY ${[first, sequence ? "t.log_order" : key]
+    .filter(Boolean).map((term) => `${term} ${descending ? "DESC" : "ASC"}`)}`};
 }
 
 const run = (params, signal) => call("query.run", {timeout_ms: TIMEOUT_MS, ...params}, signal);
@@ -62,19 +79,8 @@ async function complete(channel, entries, signal) {
   return entries;
 }
 
-/** Returns a page of a log's latest entries without scanning the log, or null if it is too far back. */
-async function latest({address: channel}, offset, limit, signal) {
-  if (offset + limit > LIST_MAX) return null;
-  const {entries, next} = await call("log.list", {channel, reverse: true, limit: offset + limit}, signal);
-  if (next && entries.length < offset + limit) return null;
-  return {entries: entries.slice(offset).map((entry) => ({...entry, key: entry.id})), more: !!next};
-}
-
 /** Resolves to {entries, more}. An entry has `key`, `value`, `writer`, `time_ms` and `expires_ms`. */
 export async function readPage(channel, view, offset, limit, signal) {
-  const newest = channel.has.sequence && !view.filter && view.sort === "time" && view.descending;
-  const quick = newest && await latest(channel, offset, limit, signal);
-  if (quick) return quick;
   const counters = channel.has.sums;
   const {sql, args} = statement(channel,
     (key) => `${key}, ${counters ? "t.value" : "length(t.value), t.writer, t.time_ms"}`, view);
@@ -83,8 +89,26 @@ export async function readPage(channel, view, offset, limit, signal) {
     rows.map(([key, bytes, writer, time]) => ({key, bytes, writer, time_ms: time})), signal)};
 }
 
-export const countEntries = async (channel, {filter}, signal) =>
-  (await run(statement(channel, () => "count(*)", {filter}), signal)).rows[0][0];
+export async function countEntries(channel, view, signal) {
+  const {args, rows} = selected(channel, view);
+  return (await run({sql: `SELECT count(*) FROM ${rows}`, args}, signal)).rows[0][0];
+}
+
+/**
+ * Divides the time that a log's selected entries span into `buckets`. Resolves to a list of [time,
+ * minimum, mean, maximum, count] for those in which the column `id` has finite numbers.
+ */
+export async function readSeries(channel, view, id, buckets, signal) {
+  const [[first], [last]] = await Promise.all([false, true].map(async (descending) => {
+    const {sql, args} = statement(channel, () => "t.time_ms", {...view, sort: "time", descending});
+    return (await run({sql: `${sql} LIMIT 1`, args}, signal)).rows.flat();
+  }));
+  if (first === undefined || last === undefined) return [];
+  const {args, bind, rows, column} = selected(channel, view);
+  const sql = `SELECT avg(time), min(n), avg(n), max(n), count(*) FROM (SELECT t.time_ms AS time, ${column(id)} AS n FROM ${rows})
+    WHERE typeof(n) IN ('integer', 'real') GROUP BY (time - ${bind(first)}) / ${bind(Math.ceil((last - first + 1) / buckets))} ORDER BY 1`;
+  return (await run({sql, args}, signal)).rows.map((row) => row.map(Number)).filter((row) => row.every(Number.isFinite));
+}
 
 export const readAllEntries = (channel, view, signal) => run({...CURSOR, ...statement(channel,
   (key) => `${key}, t.value${channel.has.sums ? "" : ", t.writer, t.time_ms"}`, view)}, signal);

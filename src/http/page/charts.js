@@ -1,7 +1,7 @@
-// The activity plots and the bar chart of a query.
+// The activity plots, the plot of a log, and the bar chart of a query.
 import {plainText} from "./cells.js";
 import {h, svg} from "./dom.js";
-import {number, plural, size} from "./format.js";
+import {number, plural, size, when} from "./format.js";
 
 const WINDOW_MS = 120_000;
 
@@ -45,6 +45,25 @@ function plot({title, format, gauge, lines}, samples) {
 export function activity(samples) {
   const recent = samples.filter((sample) => sample.at >= samples.at(-1).at - WINDOW_MS);
   return recent.length > 0 && PLOTS.map((one) => plot(one, recent));
+}
+
+/** Plots `series` (see `readSeries`): a line through the means, and a band from minimum to maximum. */
+export function timePlot(title, series) {
+  const [start, end] = [series[0][0], series.at(-1)[0]];
+  const low = Math.min(...series.map((point) => point[1])), high = Math.max(...series.map((point) => point[3]));
+  // Halving keeps the difference of two huge numbers finite.
+  const share = (value, min, max) => (min < max ? (value / 2 - min / 2) / (max / 2 - min / 2) : 0.5);
+  const line = (column) => series.map((point) =>
+    `${(share(point[0], start, end) * 100).toFixed(2)} ${(39 - share(point[column], low, high) * 38).toFixed(2)}`);
+  const label = (value) => h("span", {}, String(Number(value.toPrecision(6))));
+  const values = plural(series.reduce((sum, point) => sum + point[4], 0), "value");
+  return h("figure", {class: "time-plot line-0"},
+    h("div", {class: "axis"}, label(high), label(low)),
+    svg("svg", {class: "plot", viewBox: "0 0 100 40", preserveAspectRatio: "none", role: "img",
+      "aria-label": `${title} over time, between ${low} and ${high}`},
+    svg("path", {class: "area", d: `M${[...line(3), ...line(1).reverse()].join("L")}z`}),
+    svg("path", {d: `M${line(2).join("L")}h0`})),
+    h("figcaption", {}, h("span", {}, when(start)), h("span", {}, `${title}, ${values}`), h("span", {}, when(end))));
 }
 
 /** A bar chart of `rows`. The first column is the label and the last is the number. */

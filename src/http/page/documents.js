@@ -2,14 +2,14 @@
 // fields and the expiry stay as they are.
 import {call} from "./daemon.js";
 import {h, update} from "./dom.js";
-import {cannotSave, changes, history, openEditor, stateLine, valueChanges} from "./editor.js";
+import {cannotSave, confirmDeletion, history, openEditor, stateLine, valueChanges} from "./editor.js";
+import {recordEditor} from "./form.js";
 import {when} from "./format.js";
-import {isRecord, same, stringify} from "./json.js";
+import {isRecord, same} from "./json.js";
 import {who} from "./names.js";
 import {poll} from "./poll.js";
 import {find} from "./requests.js";
 import {mayWrite} from "./roles.js";
-import {fromJson} from "./value.js";
 import {action} from "./widgets.js";
 
 /**
@@ -42,20 +42,16 @@ function patched(target, patch) {
   return Object.fromEntries(fields);
 }
 
-export async function editDocument(info, id) {
+/** `columns` are the fields that the table shows, as `recordEditor` takes them. */
+export async function editDocument(info, id, columns) {
   const {address: channel} = info, writable = mayWrite(info), closed = new AbortController();
   const current = () => find("doc.get", {channel, id});
-  const entry = await current(), base = entry?.value ?? {}, baseText = stringify(base, "  ");
+  const entry = await current(), base = entry?.value ?? {};
   let stored = base;  // Others may change the document while it is being edited.
-  const text = h("textarea",
-    {"aria-label": "The document", spellcheck: "false", autocapitalize: "off", readonly: !writable});
+  const editor = recordEditor(base, {label: "The document", columns, extensible: true, readOnly: !writable,
+    kinds: ["text", "number", "boolean", "json", "unset"]});
   const preview = h("div", {class: "flow"});
-  text.value = baseText;
-  const edits = () => {
-    const value = fromJson(text.value);
-    if (!isRecord(value)) throw new Error("A document must be a JSON object.");
-    return difference(base, value);
-  };
+  const edits = () => difference(base, editor.get());
   const redraw = () => {
     try {
       const result = patched(stored, edits());
@@ -63,7 +59,7 @@ export async function editDocument(info, id) {
         "The document has changed since you opened it. Changes to other fields are kept."),
       valueChanges(stored, result));
     } catch (error) {
-      update(preview, cannotSave(error), changes(baseText, text.value));
+      update(preview, cannotSave(error));
     }
   };
   const save = async () => {
@@ -77,22 +73,22 @@ export async function editDocument(info, id) {
     box.close();
   };
   const remove = async () => {
+    if (!await confirmDeletion("this document", info)) return;
     await call("doc.del", {channel, id});
     box.close();
   };
   const restore = async (write) => {
-    const value = write.put ?? (await call("doc.get", {channel, id, as_of: write.time_ms})).value;
-    text.value = stringify(value, "  ");
+    editor.set(write.put ?? (await call("doc.get", {channel, id, as_of: write.time_ms})).value);
     redraw();
-    text.focus();
+    editor.element.scrollIntoView({block: "nearest"});
   };
-  text.addEventListener("input", redraw);
+  editor.element.addEventListener("input", redraw);
   redraw();
   const box = openEditor(id, {
     state: h("p", {class: "hint"}, entry
       ? stateLine(`Last changed by ${who(entry.writer)}, ${when(entry.time_ms)}`, entry.expires_ms)
       : "This document does not exist yet."),
-    text, value: base, isEdited: () => text.value !== baseText,
+    text: editor.element, value: base, isEdited: editor.isEdited,
     controls: writable && h("div", {class: "row"}, action("Save", save, {class: "main"}),
       entry && action("Delete", remove, {class: "danger last"})),
     side: [writable && [h("h3", {}, "Changes"), preview],

@@ -1,4 +1,4 @@
-// The frame that the editors for keys and documents share: the text, its diff and the history.
+// The frame that the editors for keys, documents and rows share: the input, its diff and the history.
 import {expiry, media, shortText} from "./cells.js";
 import {call, NOT_FOUND} from "./daemon.js";
 import {diff} from "./diff.js";
@@ -7,15 +7,22 @@ import {when} from "./format.js";
 import {inStoredOrder, same, stringify} from "./json.js";
 import {who} from "./names.js";
 import {editableText} from "./value.js";
-import {action, dialog, failure} from "./widgets.js";
+import {action, confirmed, dialog, failure} from "./widgets.js";
 
 const HISTORY_PAGE = 20;
+/** A shorter history leaves too little time to notice a mistake. */
+const UNDO_MS = 3_600_000;
 
 /** Describes a stored entry: `text`, followed by its expiry if it has one. */
 export const stateLine = (text, expiresMs) => [text, expiresMs && [" · Expires ", expiry(expiresMs)]];
 
 export const cannotSave = (error) =>
   h("p", {class: "notice behind"}, error.message.replace(/^Nothing was written/, "Cannot save"));
+
+/** Resolves to true if `what` may be deleted. Asks unless the history of `channel` can restore it. */
+export const confirmDeletion = async (what, channel = undefined) =>
+  (channel?.has.revert && (channel.history_ms ?? Infinity) >= UNDO_MS)
+    || await confirmed(`Delete ${what}?`, "It is deleted on all replicas. This cannot be undone.", "Delete");
 
 export const changes = (before, after) =>
   (before === after ? h("p", {class: "hint"}, "No changes.") : diff(before, after));
@@ -49,7 +56,7 @@ export function history(method, params, restore) {
 }
 
 /**
- * Opens an editor. `text` is its textarea, with `state` above and `controls` below it. `side` is
+ * Opens an editor. `text` holds its input, with `state` above and `controls` below it. `side` is
  * shown beside them, after the images and links in `value`. While `isEdited()`, Escape warns once.
  */
 export function openEditor(title, {state, text, controls, side, value, isEdited}) {
@@ -65,6 +72,9 @@ export function openEditor(title, {state, text, controls, side, value, isEdited}
     event.preventDefault();
     warning.hidden = false;
   });
-  text.addEventListener("input", () => { warning.hidden = true; });
+  text.addEventListener("input", () => {
+    warning.hidden = true;
+    box.querySelectorAll(".editing .wrong").forEach((one) => one.remove());
+  });
   return box;
 }

@@ -4,9 +4,11 @@ import {countEntries, fieldOf, fieldsOf, readAllEntries, readPage, shapeForExpor
 import {call, follow} from "./daemon.js";
 import {editDocument} from "./documents.js";
 import {h} from "./dom.js";
-import {plural, size, when} from "./format.js";
+import {size, when} from "./format.js";
 import {grid} from "./grid.js";
+import {isNumber} from "./json.js";
 import {editKey} from "./keys.js";
+import {logPanel} from "./log_panel.js";
 import {status} from "./monitor.js";
 import {person, withNames} from "./names.js";
 import {mayWrite} from "./roles.js";
@@ -15,7 +17,7 @@ import {fromJsonOrText} from "./value.js";
 import {quorumWarning} from "./voters.js";
 import {action, badge, dialog, failure, input} from "./widgets.js";
 
-const FIELDS_SHOWN = 24, HIGHLIGHT_MS = 1500;
+const FIELDS_SHOWN = 24, FIELDS_OFFERED = 200, HIGHLIGHT_MS = 1500;
 /** The first feature that a type has decides how its entries are shown. */
 const VIEWS = Object.entries({
   signatures: {tab: "Records", noun: ["record", "records"], key: "Key", open: editKey},
@@ -26,54 +28,45 @@ const VIEWS = Object.entries({
 });
 export const viewOf = (has) => VIEWS.find(([feature]) => has[feature])?.[1];
 
-const open = (channel, key) => viewOf(channel.has).open(channel, key)
+/** `fields` are the columns that an editor offers even if the entry lacks them. */
+const open = (channel, key, fields) => viewOf(channel.has).open(channel, key, fields)
   .catch((error) => dialog(key, failure(error)));
 
 /** Returns a column for each top-level field of the page's values, or else one for whole values. */
 function valueColumns({has}, page, sort) {
   const values = page.map((entry) => entry.value).filter((value) => value !== undefined);
   const column = (title, id, read) => ({
-    title, sort: id, number: allNumbers(values.map(read)), show: (entry) => cell(read(entry.value)),
+    id, title, sort: id, number: allNumbers(values.map(read)), hasNumbers: values.map(read).some(isNumber),
+    show: (entry) => cell(read(entry.value)),
   });
   const fields = (has.ids && fieldsOf(values)) || [];
-  if (!fields.length) return {columns: [column("Value", "value", (value) => value)], hidden: 0};
-  const shown = fields.slice(0, FIELDS_SHOWN);
+  if (!fields.length) return [column("Value", "value", (value) => value)];
   // The sorted column stays, even if no entry on this page has the field.
-  if (sort.startsWith("field:") && !shown.includes(sort.slice(6))) shown.push(sort.slice(6));
-  return {
-    columns: shown.sort().map((name) => column(name, `field:${name}`, (value) => fieldOf(value, name))),
-    hidden: fields.filter((name) => !shown.includes(name)).length,
-  };
+  const names = [...new Set([...(sort.startsWith("field:") ? [sort.slice(6)] : []), ...fields])];
+  const shown = new Set(names.slice(0, FIELDS_SHOWN));
+  return names.slice(0, FIELDS_OFFERED).sort().map((name) =>
+    ({...column(name, `field:${name}`, (value) => fieldOf(value, name)), name, optional: !shown.has(name)}));
 }
 
-function tabulate(channel, page, sort, isNew) {
-  const {has} = channel, {columns: values, hidden} = valueColumns(channel, page, sort);
-  const label = ({key, time_ms: time}) =>
-    (has.sequence ? when(time) : has.signatures ? key.replace(/^~[^/]+/, withNames) : key);
-  const columns = [
-    {title: viewOf(has).key, sort: has.sequence ? "time" : "key", show: (entry) => [
-      h("button", {class: isNew(entry.key) ? "open new" : "open", "data-key": `open ${entry.key}`,
-        title: entry.key, onclick: () => open(channel, entry.key)}, label(entry)),
+function columnsOf(channel, page, sort) {
+  const {has} = channel;
+  return [
+    {title: viewOf(has).key, fixed: true, sort: has.sequence ? "time" : "key", show: (entry) => [
       entry.conflict && badge("behind", "conflict"),
       entry.value === undefined
         && h("span", {class: "tag"}, entry.gone ? "deleted" : `${size(entry.bytes)}, open to view`)]},
-    ...values,
+    ...valueColumns(channel, page, sort),
     page.some((entry) => entry.expires_ms)
-      && {title: "Expires", show: (entry) => entry.expires_ms && expiry(entry.expires_ms)},
-    !has.sums && {title: has.signatures ? "Author" : "Writer",
+      && {id: "expiry", title: "Expires", show: (entry) => entry.expires_ms && expiry(entry.expires_ms)},
+    !has.sums && {id: "writer", title: has.signatures ? "Author" : "Writer",
       show: (entry) => h("span", {class: "dim"}, person(entry.writer))},
     !has.sums && !has.sequence
-      && {title: "Updated", sort: "time", show: (entry) => h("span", {class: "dim"}, when(entry.time_ms))},
+      && {id: "time", title: "Updated", sort: "time", show: (entry) => h("span", {class: "dim"}, when(entry.time_ms))},
   ].filter(Boolean);
-  return {
-    columns, rows: page.map((entry) => columns.map(({show}) => show(entry))),
-    notes: hidden > 0 && h("p", {class: "notice note"},
-      `${plural(hidden, "more field")} on this page. Open an entry to see all its fields.`),
-  };
 }
 
 /** The form that appends to a log, or opens the editor for a key that need not exist yet. */
-function addForm(channel) {
+function addForm(channel, openKey) {
   const {has, address} = channel, identity = status().system?.identity;
   const label = `New ${viewOf(has).add ?? "key"}`;
   const text = input({id: "fresh", required: true, placeholder: label, "aria-label": label});
@@ -81,7 +74,7 @@ function addForm(channel) {
     // In an owned channel, an author's keys begin with its identity.
     const own = has.signatures && identity && !text.value.startsWith("~") && scope.value === "own";
     if (has.sequence) await call("log.add", {channel: address, value: fromJsonOrText(text.value)});
-    else await open(channel, own ? `~${identity}/${text.value}` : text.value);
+    else await openKey(own ? `~${identity}/${text.value}` : text.value);
     text.value = "";
   };
   const scope = h("select", {"aria-label": "Owner of the new key"},
@@ -92,19 +85,25 @@ function addForm(channel) {
 
 export function entries(channel, signal) {
   const {has, name, address} = channel;
-  let changed = new Set(), changedAt = 0;
+  let changed = new Set(), changedAt = 0, fields = [];
   const isNew = (key) => changed.has(key) && performance.now() - changedAt < HIGHLIGHT_MS;
   const {element, refresh} = grid({
-    name, noun: viewOf(has).noun,
+    id: address, name, noun: viewOf(has).noun,
     order: has.sequence ? {sort: "time", descending: true} : {sort: "key", descending: false},
     async page(view, offset, limit, loading) {
-      const {entries: page, more} = await readPage(channel, view, offset, limit, loading);
-      return {...tabulate(channel, page, view.sort, isNew), more};
+      const {entries: rows, more} = await readPage(channel, view, offset, limit, loading);
+      const columns = columnsOf(channel, rows, view.sort);
+      if (rows.length) fields = columns.filter((column) => "name" in column && !column.optional);
+      return {columns, rows, more};
     },
+    opener: ({key, time_ms: time}) => h("button", {class: isNew(key) ? "open new" : "open", "data-key": `open ${key}`, title: key},
+      has.sequence ? when(time) : has.signatures ? key.replace(/^~[^/]+/, withNames) : key),
+    open: ({key}) => open(channel, key, fields),
+    panel: has.sequence ? (change) => logPanel(channel, change) : undefined,
     count: (view, loading) => countEntries(channel, view, loading),
     all: (view, closed) => readAllEntries(channel, view, closed),
     shape: (table, format) => shapeForExport(channel, table, format),
-  }, signal, mayWrite(channel) && addForm(channel));
+  }, signal, mayWrite(channel) && addForm(channel, (key) => open(channel, key, fields)));
   follow(address, signal, ({changes}) => {
     [changed, changedAt] = [new Set(changes.map((one) => one.key ?? one.id)), performance.now()];
     refresh();

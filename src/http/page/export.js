@@ -17,6 +17,9 @@ const NUMBER_WORDS = ["e", "t", "z", "am", "pm", "$", "€", "£", "¥"];
 const isPlainNumber = (text) =>
   /^-?(0|[1-9]\d*)(\.\d*[1-9])?$/.test(text) && text !== "-0" && text.replace(/\D/g, "").length <= 15;
 
+/** An ISO 8601 date, with or without a time. No locale reads it as a different date. */
+const DATE = /^(19|[2-9]\d)\d\d-(0[1-9]|1[0-2])-(0[1-9]|[12]\d|3[01])([T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:?\d\d)?)?$/;
+
 /** True if a spreadsheet might run `text` as a formula, or read it as a number, date or boolean. */
 function isInterpreted(text) {
   if (/^['\t\r]|^[ \t\r\n]*[=+\-@＝＋－＠]|^(true|false|#n\/a|#.*[!?])$/is.test(text)) return true;
@@ -24,10 +27,13 @@ function isInterpreted(text) {
     !word || NUMBER_WORDS.includes(word) || (word.length >= 3 && MONTHS.some((one) => one.startsWith(word))));
 }
 
-/** Writes a cell like `ptwopctl --spreadsheet` (ctl/csv/writer.cpp): an apostrophe marks text. */
+/**
+ * Writes a cell like `ptwopctl --spreadsheet` (ctl/csv/writer.cpp): an apostrophe marks text. A date
+ * gets none, so that the spreadsheet can sort it and calculate with it.
+ */
 function csvCell(value) {
   let text = typeof value === "string" ? value : (value ?? null) === null ? "" : stringify(value);
-  const changes = typeof value === "string" ? isInterpreted(text)
+  const changes = typeof value === "string" ? isInterpreted(text) && !DATE.test(text)
     : isNumber(value) && (/^-?\d+$/.test(text) || !Number.isFinite(Number(text)));
   if (changes && !isPlainNumber(text)) text = `'${text}`;
   return /[,"\r\n;\t]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
@@ -80,7 +86,7 @@ export const exportButton = (describe) => h("button", {onclick: () => {
   });
   dialog("Export", h("div", {class: "flow"}, h("p", {}, scope),
     h("p", {class: "hint"}, "JSON Lines keeps values exactly. CSV is for spreadsheets: text that "
-      + "one would run as a formula or convert gets a leading apostrophe."),
+      + "one would run as a formula or convert gets a leading apostrophe, except for dates such as 2026-12-31."),
     h("div", {class: "row"}, choice("CSV", "csv", csv), choice("JSON Lines", "jsonl", jsonLines)), state))
     .addEventListener("close", () => closed.abort());
 }}, icon("download"), "Export");

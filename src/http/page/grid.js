@@ -1,5 +1,6 @@
 // A table with a filter, sorting, a count, pages and export. The daemon does all of these, so they
 // cover the whole table and not only the page that is shown.
+import {columnLayout} from "./columns.js";
 import {h, update} from "./dom.js";
 import {exportButton} from "./export.js";
 import {number, plural} from "./format.js";
@@ -7,36 +8,53 @@ import {poll} from "./poll.js";
 import {empty, failure, input, table} from "./widgets.js";
 
 const PAGE_ROWS = 50, TYPING_MS = 200, REFRESH_MS = 5000;
+const FILTER_HELP = "Enter text to find, or conditions such as status = open and score > 50. "
+  + "The operators are = != < <= > >= and ~ (contains). Put text in quotes to find it as it is.";
 
 function heading({title, sort, number: isNumber}, view, change) {
   if (sort === undefined) return {title, number: isNumber};
-  const active = view.sort === sort;
   return {
-    number: isNumber, order: active && (view.descending ? "descending" : "ascending"),
-    title: h("button", {class: "sort", "data-key": `sort ${sort}`, onclick: () => change(sort)}, title),
+    title, number: isNumber, order: view.sort === sort && (view.descending ? "descending" : "ascending"),
+    heading: h("button", {class: "sort", "data-key": `sort ${sort}`, onclick: () => change(sort)}, title),
   };
 }
 
+/** Identifies the rows that `view` selects. It is empty if it selects all. */
+const selection = ({filter, from, until}) => (filter || (from ?? until) !== undefined ? `${from} ${until} ${filter}` : "");
+
 /**
- * Builds the table for `source`, and keeps it current until `signal` aborts. A view is {filter, sort,
- * descending}, and a source has:
- *   name, noun      The table's name, and its word for one row and for many.
+ * Builds the table for `source`, and keeps it current until `signal` aborts. A view is {filter, from,
+ * until, sort, descending}, and a source has:
+ *   id, name, noun  A unique ID for the table, its name, and its word for one row and for many.
  *   order           The initial {sort, descending}.
- *   page(view, offset, limit, signal)  Resolves to {columns, rows, more, notes}. A column is {title,
- *                   sort, number}, and a row is a list of nodes.
- *   count(view, signal)                Resolves to the number of rows that match the filter.
+ *   page(view, offset, limit, signal)  Resolves to {columns, rows, more, notes}. A column is {id, title,
+ *                   sort, number, show(row)}; see also `columnLayout`.
+ *   count(view, signal)                Resolves to the number of rows that the view selects.
  *   all(view, signal), shape           See `exportButton`.
- * A click on a row activates its button of class "open". Returns {element, refresh}.
+ *   opener(row), open(row)             A button of class "open" for the row, and what a click does.
+ *   panel(change)   Optional. Returns {element, load(view, columns, signal)} to show above the table.
+ * Returns {element, refresh}.
  */
 export function grid(source, signal, tools) {
   const body = h("div", {class: "grid"}, empty("Loading…"));
   const summary = h("p", {class: "count", role: "status"});
-  let view = {filter: "", ...source.order}, offsets = [0], next, total, typing;
+  const panel = source.panel?.((change) => show({...view, ...change}));
+  let view = {filter: "", ...source.order}, offsets = [0], page, next, total, typing;
   let loading = new AbortController();
   signal.addEventListener("abort", () => loading.abort());
 
+  const draw = () => {
+    const columns = layout.arrange(page.columns), hidden = page.columns.length - columns.length;
+    update(body, page.notes, page.rows.length
+      ? table(source.name, columns.map((one) => heading(one, view, sortBy)), page.rows.map((row) =>
+        columns.map((one, i) => [i === 0 && source.opener(row), one.show(row)])), {stack: true})
+      : empty(`No ${source.noun[1]} ${selection(view) ? "match this filter" : "yet"}.`,
+        view.filter && h("p", {class: "hint"}, FILTER_HELP)));
+    update(hiddenColumns, hidden > 0 && plural(hidden, "hidden column"));
+  };
+  const layout = columnLayout(source.id, () => page && draw()), hiddenColumns = h("p", {class: "hidden-columns"});
   const describe = (shown) => {
-    const first = offsets.at(-1), matching = view.filter ? " matching" : "";
+    const first = offsets.at(-1), matching = selection(view) ? " matching" : "";
     const [one, many] = source.noun.map((noun) => `${matching} ${noun}`.trim());
     const range = `${number(first + 1)}–${number(first + shown)}`;
     update(summary, total === undefined ? `${range}, counting…`
@@ -48,22 +66,20 @@ export function grid(source, signal, tools) {
     loading = new AbortController();
     const {signal: mine} = loading, offset = offsets.at(-1);
     try {
-      const {columns, rows, more, notes} = await source.page(view, offset, PAGE_ROWS, mine);
+      const loaded = await source.page(view, offset, PAGE_ROWS, mine), {rows, more} = loaded;
       if (mine.aborted) return;
       if (!rows.length && !more && offset) return await show(view, offsets.slice(0, -1));
-      next = offset + (rows.length || PAGE_ROWS);
+      [page, next] = [loaded, offset + (rows.length || PAGE_ROWS)];
       [back.disabled, forward.disabled, pager.hidden] = [!offset, !more, !offset && !more];
-      update(body, notes, rows.length
-        ? table(source.name, columns.map((one) => heading(one, view, sortBy)), rows)
-        : empty(`No ${source.noun[1]} ${view.filter ? "match this filter" : "yet"}.`));
+      draw();
       body.ariaBusy = "false";
       if (!more) total = offset + rows.length;
       describe(rows.length);
-      if (!more) return;
-      const counted = await source.count(view, mine).catch((error) => error);
+      const counted = more ? await source.count(view, mine).catch((error) => error) : total;
       if (mine.aborted) return;
       total = counted;
       describe(rows.length);
+      await panel?.load(view, page.columns, mine);
     } catch (error) {
       if (mine.aborted) return;
       body.ariaBusy = "false";
@@ -74,7 +90,7 @@ export function grid(source, signal, tools) {
   // A refresh must not interrupt what the user asked for, which may take longer than its interval.
   let requested = Promise.resolve();
   const show = (newView, newOffsets = [0]) => {
-    if (newView.filter !== view.filter) total = undefined;
+    if (selection(newView) !== selection(view)) total = undefined;
     [view, offsets, body.ariaBusy] = [newView, newOffsets, "true"];
     return (requested = load());
   };
@@ -91,23 +107,24 @@ export function grid(source, signal, tools) {
   const back = h("button", {onclick: turn(() => offsets.slice(0, -1))}, "Previous");
   const forward = h("button", {onclick: turn(() => [...offsets, next])}, "Next");
   const pager = h("div", {class: "row", hidden: true}, back, forward);
-  const search = input({id: "search", type: "search", maxlength: "200", placeholder: "Filter",
-    "aria-label": `Filter ${source.noun[1]}`, oninput: () => {
+  const search = input({id: "search", type: "search", maxlength: "200", placeholder: "Text, or status = open",
+    title: FILTER_HELP, "aria-label": `Filter ${source.noun[1]}`, oninput: () => {
       clearTimeout(typing);
       typing = setTimeout(() => signal.aborted || show({...view, filter: search.value}), TYPING_MS);
     }});
   const exporter = exportButton(() => ({
     name: source.name, shape: source.shape, start: (closed) => source.all(view, closed),
-    scope: `Saves all ${source.noun[1]}${view.filter ? " that match the filter" : ""}, in the order shown.`,
+    scope: `Saves all ${source.noun[1]}${selection(view) ? " that match the filter" : ""}, in the order shown `
+      + "and with all columns.",
   }));
   body.addEventListener("click", ({target}) => {
-    if (target.closest("a, button") || String(getSelection())) return;
-    const opener = target.closest("tr")?.querySelector(".open");
-    opener?.focus();
-    opener?.click();
+    const row = target.closest("tbody tr");
+    if (!row || target.closest("a") || (String(getSelection()) && !target.closest(".open"))) return;
+    row.querySelector(".open").focus();
+    source.open(page.rows[row.sectionRowIndex]);
   });
   const refresh = poll(signal, REFRESH_MS, () => requested.then(() => signal.aborted || load()));
   return {refresh, element: h("section", {class: "card"},
-    h("div", {class: "toolbar"}, search, exporter, tools), body,
-    h("div", {class: "card-foot"}, summary, pager))};
+    h("div", {class: "toolbar"}, search, layout.button, exporter, tools), panel?.element, body,
+    h("div", {class: "card-foot"}, summary, hiddenColumns, pager))};
 }

@@ -2,15 +2,15 @@
 // (compare-and-set), and keeps the key's expiry.
 import {plainText} from "./cells.js";
 import {h, update} from "./dom.js";
-import {cannotSave, changes, history, openEditor, stateLine, valueChanges} from "./editor.js";
+import {cannotSave, changes, confirmDeletion, history, openEditor, stateLine, valueChanges} from "./editor.js";
 import {when} from "./format.js";
-import {same} from "./json.js";
+import {same, stringify} from "./json.js";
 import {status} from "./monitor.js";
 import {who} from "./names.js";
 import {ask, find, once} from "./requests.js";
 import {hasAdminRole, mayWrite} from "./roles.js";
 import {asText, editableText, valueField} from "./value.js";
-import {action} from "./widgets.js";
+import {action, rowButton} from "./widgets.js";
 
 /**
  * Per family of methods: `read` returns null for a missing key, and may be stale if `quick`.
@@ -48,11 +48,15 @@ function rights(info, key) {
   return {mayPut: writable && isAuthor, mayDelete: writable && (isAuthor || hasAdminRole(info))};
 }
 
-function lostWrites(now) {
+/** Lists the writes that lost a conflict. If `choose` is given, each has a button that calls it. */
+function lostWrites(now, choose) {
   const lost = (now?.siblings ?? []).filter((one) => !same(one.value, now.value));
   return lost.length > 0 && [h("h3", {}, "Concurrent writes that lost the conflict"),
-    h("ul", {class: "history"}, lost.map((one) => h("li", {class: "value json"},
-      `${who(one.writer)}: ${one.deleted ? "deleted" : plainText(one.value)}`)))];
+    h("ul", {class: "history"}, lost.map((one) => h("li", {},
+      h("div", {class: "row"}, h("span", {class: "hint"}, `${when(one.time_ms)} · ${who(one.writer)}`),
+        choose && !one.deleted && rowButton("Use this value", stringify(one), () => choose({put: one.value}))),
+      h("p", {class: "value json"}, one.deleted ? "deleted" : plainText(one.value))))),
+    choose && h("p", {class: "hint"}, "Save resolves the conflict, with the value in the editor.")];
 }
 
 export async function editKey(info, key) {
@@ -79,7 +83,7 @@ export async function editKey(info, key) {
     update(state, now ? stateLine(about(now), now.expires_ms) : "This key does not exist yet.",
       mayWrite(info) && !mayPut && " · Only its owner can edit this key.");
     remove.hidden = !now || !mayDelete;
-    update(lost, lostWrites(now));
+    update(lost, lostWrites(now, mayPut && restore));
     saveUnedited = lost.hasChildNodes();  // A write settles the conflict.
     redraw();
   };
@@ -110,9 +114,9 @@ export async function editKey(info, key) {
     return write(`${family}.put`, {channel, key, if_version: stored?.version ?? 0, value: field.get(),
       ...(stored && await expiry(channel, key))});
   };
-  const remove = action("Delete", () => {
+  const remove = action("Delete", async () => {
     notify();
-    return write(`${family}.del`, {channel, key, if_version: stored.version});
+    return await confirmDeletion("this key", info) && write(`${family}.del`, {channel, key, if_version: stored.version});
   }, {class: "danger last"});
   buttons.append(...(mayPut ? [action("Save", save, {class: "main"}), field.format] : []), remove);
   for (const control of [field.text, field.format]) control.addEventListener("input", redraw);

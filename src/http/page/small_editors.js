@@ -2,6 +2,7 @@
 import {media} from "./cells.js";
 import {call} from "./daemon.js";
 import {h} from "./dom.js";
+import {confirmDeletion} from "./editor.js";
 import {when} from "./format.js";
 import {Numeral} from "./json.js";
 import {who} from "./names.js";
@@ -25,6 +26,7 @@ export async function editCounter(info, key) {
 export async function showLogEntry(info, id) {
   const {address: channel} = info, {value, writer, time_ms: time} = await call("log.get", {channel, id});
   const remove = async () => {
+    if (!await confirmDeletion("this entry")) return;
     await call("log.del", {channel, id});
     box.close();
   };

@@ -8,12 +8,16 @@ import {poll} from "./poll.js";
 import {queryBox, resultCard} from "./query.js";
 import {ask, once} from "./requests.js";
 import {mayWrite} from "./roles.js";
+import {editRow} from "./rows.js";
 import {tableSource} from "./sql_source.js";
 import {quorumWarning} from "./voters.js";
-import {action, empty, failure, field, input} from "./widgets.js";
+import {action, confirmed, empty, failure, field, input} from "./widgets.js";
 
 const TABLES = `SELECT name FROM pragma_table_list WHERE schema = 'main' AND type <> 'shadow'
   AND name NOT LIKE 'sqlite~_%' ESCAPE '~' ORDER BY name`;
+
+const NOT_KEYWORDS = /'[^']*'|"[^"]*"|--.*|\/\*[^]*?\*\//g;
+const DELETES = /\bdelete\s+from\b|\bdrop\b(?!\s+(index|trigger|view)\b)/i;
 
 /** The box for the user's own statements. `partition` is the field that names the database. */
 function statementBox(info, partition, chosen) {
@@ -31,9 +35,11 @@ function statementBox(info, partition, chosen) {
       "The write conflicted with another one. Nothing was written. Try again.")),
   });
   if (mayWrite(info)) {
-    box.buttons.append(action("Write", () => {
+    box.buttons.append(action("Write", async () => {
+      if (DELETES.test(box.sql.value.replace(NOT_KEYWORDS, " ")) && !await confirmed("Run this statement?",
+        "It deletes data on all replicas. This cannot be undone.", "Run it")) return;
       box.out.replaceChildren();
-      return write("sql.exec", {channel, statements: [{sql: box.sql.value}], partition: chosen()});
+      await write("sql.exec", {channel, statements: [{sql: box.sql.value}], partition: chosen()});
     }));
   }
   box.form.append(again);
@@ -52,12 +58,19 @@ export function databases(info, signal) {
   let names = [], listed, current, shown, closing = new AbortController();
   signal.addEventListener("abort", () => closing.abort());
 
+  const tableGrid = (name) => {
+    const target = {channel, partition: listed}, writable = mayWrite(info) && listed !== "*";
+    const source = tableSource(target, name, query(listed),
+      (columns, row) => editRow(writable ? target : null, name, columns, row));
+    return grid(source, closing.signal,
+      writable && h("div", {class: "row add"}, action("Add a row", source.add, {class: "main"})));
+  };
   /** Shows the table `name` of the listed partition, or nothing if it is undefined. */
   const open = (name) => {
     closing.abort();
     closing = new AbortController();
     current = name;
-    shown = name === undefined ? null : grid(tableSource(name, query(listed)), closing.signal);
+    shown = name === undefined ? null : tableGrid(name);
     rows.replaceChildren(shown?.element ?? empty("No tables yet."));
     drawTables();
   };

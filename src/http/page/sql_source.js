@@ -2,16 +2,13 @@
 import {allNumbers, cell} from "./cells.js";
 import {h} from "./dom.js";
 import {CURSOR} from "./export.js";
+import {conditions, containing, queryArguments, where} from "./filter.js";
+import {icon} from "./icons.js";
 
 export const TIMEOUT_MS = 60_000;
+const COLUMNS_MAX = 2000;
 
 export const quoted = (name) => `"${name.replaceAll('"', '""')}"`;
-
-/** Returns a GLOB pattern that finds `text` in any case. LIKE would fold only ASCII letters. */
-export const containing = (text) => `*${Array.from(text, (char) => {
-  const cases = new Set([char, char.toLowerCase(), char.toUpperCase()].filter((one) => [...one].length === 1));
-  return cases.size > 1 || "*?[".includes(char) ? `[${[...cases].join("")}]` : char;
-}).join("")}*`;
 
 /** Returns a warning for each way in which the result of a query is incomplete or doubtful. */
 export function partitionNotes({differs = [], omitted, warning}) {
@@ -23,31 +20,98 @@ export function partitionNotes({differs = [], omitted, warning}) {
   return notes.map((text) => h("p", {class: "notice behind"}, text));
 }
 
-/** Returns the columns of a query's result, as `table` and `grid` take them. */
+/** Returns the columns of a query's result, as `table` takes them. */
 export const resultColumns = ({columns, rows}) => columns.map((title, i) =>
-  ({title, sort: title, number: allNumbers(rows.map((row) => row[i]))}));
+  ({title, number: allNumbers(rows.map((row) => row[i]))}));
 
-/** `run(params, signal)` calls sql.query for the table's channel and partition. */
-export function tableSource(name, run) {
-  const select = async (what, {filter, sort, descending}, rest, params, signal) => {
-    const from = `FROM ${quoted(name)} AS t`;
-    let where = "";
-    if (filter) {
-      const {columns} = await run({sql: `SELECT * ${from} LIMIT 0`}, signal);
-      where = `WHERE 1 IN (${columns.map((one) => `t.${quoted(one)} GLOB ?1`).join(", ")})`;
-    }
-    const order = sort === undefined ? "" : `ORDER BY t.${quoted(sort)} ${descending ? "DESC" : "ASC"}`;
-    return run({sql: `SELECT ${what} ${from} ${where} ${order} ${rest}`,
-      args: filter ? [containing(filter)] : [], timeout_ms: TIMEOUT_MS, ...params}, signal);
+/**
+ * Resolves to {columns, isWritable, rowid} for the table `name`. A column is {name, hint, number,
+ * isKey, generated}. `rowid` is a name by which the rowid can be read, if there is one.
+ */
+async function describe(name, run, signal) {
+  const {rows} = await run({args: [name], limit: COLUMNS_MAX, sql: `SELECT c.name, c.type, c.pk, c.hidden, t.type, t.wr
+    FROM pragma_table_list(?1) AS t, pragma_table_xinfo(?1) AS c WHERE t.schema = 'main' AND c.hidden <> 1 ORDER BY c.cid`}, signal);
+  if (!rows.length) throw new Error(`The table ${name} no longer exists.`);
+  const columns = rows.map(([column, type, key, hidden]) => ({
+    name: column, isKey: key > 0, generated: hidden > 1, number: /INT|REAL|FLOA|DOUB|NUM|DEC|BOOL/i.test(type),
+    hint: [type, key > 0 && "primary key", hidden > 1 && "generated"].filter(Boolean).join(", "),
+  }));
+  const [kind, withoutRowid] = rows[0].slice(4);
+  const rowid = kind === "table" && !withoutRowid
+    && ["rowid", "_rowid_", "oid"].find((alias) => !columns.some((one) => one.name.toLowerCase() === alias));
+  return {columns, rowid, isWritable: kind === "table" && !!(withoutRowid || rowid)};
+}
+
+/** The tables of all partitions together have no schema, and cannot be written. */
+const describeUnion = async (name, run, signal) => ({
+  columns: (await run({sql: `SELECT * FROM ${quoted(name)} LIMIT 0`}, signal)).columns.map((one) => ({name: one})),
+});
+
+/**
+ * Returns the [column, value] pairs that select one row. A primary key alone may not, because it can
+ * be NULL. A rowid alone may not either, because SQLite gives that of a deleted row to a new one.
+ */
+function identityOf({columns, rowid}, values, id) {
+  const hasKey = columns.some((column) => column.isKey);
+  return [...(rowid ? [[rowid, id]] : []),
+    ...columns.flatMap(({name, isKey, generated}, i) => ((hasKey ? isKey : !generated) ? [[name, values[i]]] : []))];
+}
+
+function clauses(name, columns, {filter, sort, descending}) {
+  const {args, bind} = queryArguments(), names = columns.map((column) => column.name);
+  const all = conditions(filter, bind, {
+    search(text) {
+      const pattern = bind(containing(text));
+      return `1 IN (${names.map((one) => `t.${quoted(one)} GLOB ${pattern}`)})`;
+    },
+    column(wanted) {
+      const found = [wanted, ...names].find((one) => names.includes(one) && one.toLowerCase() === wanted.toLowerCase());
+      if (found === undefined) throw new Error(`There is no column ${wanted}. To find this text, put it in quotes.`);
+      return `t.${quoted(found)}`;
+    },
+  });
+  return {args, from: `FROM ${quoted(name)} AS t ${where(all)}`,
+    order: names.includes(sort) ? `ORDER BY t.${quoted(sort)} ${descending ? "DESC" : "ASC"}` : ""};
+}
+
+/**
+ * `run(params, signal)` calls sql.query for the table's channel and partition. `open(columns, row)`
+ * opens a row, which is {values, identity}; it has no identity if it cannot be written. The source's
+ * `add` calls `open` without a row.
+ */
+export function tableSource({channel, partition}, name, run, open) {
+  let table;  // of the page that was loaded last
+  const described = (signal) => (partition === "*" ? describeUnion : describe)(name, run, signal);
+  const select = ({columns}, view, statement, params, signal) => {
+    const {args, ...parts} = clauses(name, columns, view);
+    return run({sql: statement(parts), args, timeout_ms: TIMEOUT_MS, ...params}, signal);
   };
   return {
-    name, noun: ["row", "rows"], order: {},
+    id: `${channel} ${name}`, name, noun: ["row", "rows"], order: {},
     async page(view, offset, limit, signal) {
-      const result = await select("*", view, `LIMIT ${limit + 1} OFFSET ${offset}`, {limit}, signal);
-      return {columns: resultColumns(result), rows: result.rows.map((row) => row.map(cell)),
-        more: result.more, notes: partitionNotes(result)};
+      const now = await described(signal), {columns, rowid, isWritable} = now;
+      const list = [...columns.map((column) => `t.${quoted(column.name)}`), ...(rowid ? [`t.${rowid}`] : [])];
+      const result = await select(now, view, ({from, order}) =>
+        `SELECT ${list} ${from} ${order} LIMIT ${limit + 1} OFFSET ${offset}`, {limit}, signal);
+      table = now;
+      return {
+        columns: columns.map(({name: title}, i) => ({id: title, title, sort: title,
+          number: allNumbers(result.rows.map((row) => row[i])), show: (row) => cell(row.values[i])})),
+        rows: result.rows.map((row, i) => ({columns, number: offset + i + 1, values: row.slice(0, columns.length),
+          identity: isWritable && identityOf(now, row, row.at(-1))})),
+        more: result.more, notes: partitionNotes(result),
+      };
     },
-    count: async ({filter}, signal) => (await select("count(*)", {filter}, "", {}, signal)).rows[0][0],
-    all: (view, signal) => select("*", view, "", CURSOR, signal),
+    count: async (view, signal) => (await select(table, view, ({from}) => `SELECT count(*) ${from}`, {}, signal)).rows[0][0],
+    all: async (view, signal) =>
+      select(await described(signal), view, ({from, order}) => `SELECT * ${from} ${order}`, CURSOR, signal),
+    opener: ({number}) =>
+      h("button", {class: "open", "data-key": `open ${number}`, "aria-label": `Open row ${number}`}, icon("open")),
+    open: (row) => open(row.columns, row),
+    async add() {
+      const {columns, isWritable} = await described();
+      if (!isWritable) throw new Error("Rows cannot be added here. Use the SQL editor.");
+      open(columns);
+    },
   };
 }

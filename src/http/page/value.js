@@ -3,11 +3,11 @@ import {h} from "./dom.js";
 import {parse, same, stringify} from "./json.js";
 import {select} from "./widgets.js";
 
-export function fromJson(text) {
+export function fromJson(text, subject = "this") {
   try {
     return parse(text);
   } catch (error) {
-    throw new Error(`Nothing was written: this is not valid JSON. ${error.message}.`, {cause: error});
+    throw new Error(`Nothing was written: ${subject} is not valid JSON. ${error.message}.`, {cause: error});
   }
 }
 
@@ -30,7 +30,10 @@ function lineEndOf(text) {
   return /[\r\n]/.test(text.replaceAll("\r\n", "")) ? null : "\r\n";
 }
 
-const isPlainText = (value) => typeof value === "string" && lineEndOf(value) !== null;
+export const isPlainText = (value) => typeof value === "string" && lineEndOf(value) !== null;
+
+/** Returns the `text` of a textarea with the line ends of `value`, which it was made from. */
+export const withLineEndsOf = (value, text) => (isPlainText(value) ? text.replaceAll("\n", lineEndOf(value)) : text);
 
 /** Returns the text with which the editor shows `value`. */
 export function editableText(value) {
@@ -57,9 +60,9 @@ export function valueField() {
   const text = h("textarea", {"aria-label": "The value", spellcheck: "false", autocapitalize: "off"});
   const format = select([["either", "JSON if valid, otherwise text"], ["text", "Text"], ["json", "JSON"]],
     {"aria-label": "Save as"});
-  let original, lineEnd;
+  let original, shown;
   const propose = (value) => {
-    lineEnd = isPlainText(value) ? lineEndOf(value) : "\n";
+    shown = value;
     format.value = value === undefined ? "either" : isPlainText(value) ? "text" : "json";
     text.value = editableText(value);
   };
@@ -68,7 +71,7 @@ export function valueField() {
     propose(value);
   };
   const get = () => {
-    if (format.value === "text") return text.value.replaceAll("\n", lineEnd);
+    if (format.value === "text") return withLineEndsOf(shown, text.value);
     return format.value === "json" ? fromJson(text.value) : fromJsonOrText(text.value);
   };
   return {text, format, set, propose, get, edited: () => !same(get(), original)};

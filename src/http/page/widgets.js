@@ -69,17 +69,18 @@ export function copyable(text) {
 }
 
 /**
- * A table named `label`. A column is a title, or {title, number, order}: `number` aligns it to the
- * right, and `order` is its aria-sort. With `stack`, a narrow screen shows each row as a block.
+ * A table named `label`. A column is a title, or {title, heading, number, order}: `heading` is shown
+ * instead of the title, `number` aligns the column to the right, and `order` is its aria-sort. With
+ * `stack`, a narrow screen shows each row as a card.
  */
 export function table(label, columns, rows, {stack = false} = {}) {
   const heads = columns.map((one) => (typeof one === "string" ? {title: one} : one));
   const align = (i) => heads[i].number && "number";
   return h("div", {class: "scroll", role: "group", tabindex: !stack && "0", "aria-label": label},
     h("table", {class: stack && "stack"},
-      h("thead", {}, h("tr", {}, heads.map(({title, order}, i) =>
+      h("thead", {}, h("tr", {}, heads.map(({title, heading, order}, i) =>
         h("th", {scope: "col", class: align(i), "aria-sort": order},
-          title === "" ? h("span", {class: "unseen"}, "Actions") : title)))),
+          heading ?? (title || h("span", {class: "unseen"}, "Actions")))))),
       h("tbody", {}, rows.map((row) => h("tr", {}, row.map((cell, i) =>
         h("td", {class: align(i), "data-label": stack && heads[i].title}, cell)))))));
 }
@@ -106,4 +107,11 @@ export function formDialog(title, parts, verb, run, kind = "main") {
   }, {type: "submit", class: kind});
   const box = dialog(title, h("form", {class: "flow"}, parts, h("div", {class: "row"}, submit)));
   box.querySelector("input")?.focus();
+  return box;
 }
+
+/** Asks before something that cannot be undone. Resolves to true if the user chooses `verb`. */
+export const confirmed = (title, text, verb) => new Promise((resolve) => {
+  formDialog(title, h("p", {}, text), verb, () => resolve(true), "danger")
+    .addEventListener("close", () => resolve(false));
+});
