@@ -12,7 +12,7 @@ TICKETS = {
     "a": {"status": "open", "score": 70, "done": False, "due": "2026-03-01", "owner": {"name": "O'Brien"}},
     "b": {"status": "reopened", "score": 9, "done": True, "due": "2026-11-30", "note": "salt and pepper"},
     "c": {"status": "open", "score": "n/a", "done": 1, "owner": "nobody", "a.b": "x=1"},
-    "d": {"status": "Open", "score": 50.5, "id": LONG, "note": None},
+    "d": {"status": "Open", "score": 50.5, "id": LONG, "note": None, "value": None, "@n": "9" * 20},
     "e": {"title": "open", "score": "70", "id": LONG + 1},
 }
 
@@ -22,7 +22,7 @@ class DataCase(PageCase):
         self.daemon.call("doc.batch", channel="my doc", ops=[{"put": {"id": key, "value": value}} for key, value in values.items()])
 
     def check_filters(self, expected):
-        """`expected` maps each filter to the first cells that it leaves. A different filter comes between two, so that each must act."""
+        """`expected` maps each filter to the first cells that it leaves."""
         for text, found in expected.items():
             with self.subTest(filter=text):
                 self.page.type("#search", "")
@@ -63,7 +63,8 @@ class Filters(DataCase):
                 "score = 70": "ae",
                 "score = '70'": "e",
                 "status = open AND score >= 70": "a",
-                "score < 60 and pepper": "b",
+                "score < 60 and 'pepper'": "b",
+                "note = salt and pepper and score = 9": "b",
                 "done = true": "b",
                 "done = 1": "c",
                 "note = null": "acde",
@@ -76,7 +77,12 @@ class Filters(DataCase):
                 "id = b": "b",
                 f"id = {LONG}": "d",
                 "status = ' OR 1 --": "",
-                "status =": "abcde",
+                "status =": "",
+                "key = b": "b",
+                "owner > m": "c",
+                "done > a": "",
+                "value = null": "abcde",
+                f"@n = {'9' * 20}": "d",
             }
         )
 
@@ -90,11 +96,13 @@ class Filters(DataCase):
 
     def test_a_sql_table(self):
         self.execute(
-            'create table t(name primary key, "the score", zip text) without rowid',
-            "insert into t values ('a', 70, '01234'), ('b', 9, '1234'), ('c', 'n/a', null)",
+            'create table t(name primary key, "the score", zip text collate nocase, due date) without rowid',
+            "insert into t values ('a', 70, '01234', '2026-05-01'), ('b', 9, '1234', '2027-03-01'), ('c', 'n/a', null, null)",
+            "insert into t values ('d', 0, '1.1', null), ('e', 0, '1.10', null), ('f', 0, 'N1', null)",
         )
         self.choose("sql")
-        self.check_filters({'"the score" > 50': "a", "ZIP = 1234": "b", "zip = 01234": "a", "zip != 1234": "ac", "zip = null": "c"})
+        self.check_filters({'"the score" > 50': "a", "ZIP = 1234": "b", "zip = 01234": "a", "zip != 1234": "acdef", "zip = null": "c"})
+        self.check_filters({"zip = 1.10": "e", "zip = n1": "", "due < '2027'": "a"})
         self.page.type("#search", "score > 50")
         self.has("There is no column score")
 
@@ -123,7 +131,7 @@ class Columns(DataCase):
         self.page.click("status")
         self.wait_rows([[one] for one in "edacb"], slice(1))
         self.assertLessEqual(self.page.run("Math.max(...[...document.querySelectorAll('td')].map((one) => one.getBoundingClientRect().right))"), 390)
-        self.assertEqual(self.page.run("getComputedStyle(document.querySelector('td:nth-child(2)'), '::before').content"), '"a.b"')
+        self.assertEqual(self.page.run("getComputedStyle(document.querySelector('td:nth-child(2)'), '::before').content"), '"@n"')
 
 
 class Forms(DataCase):
@@ -155,13 +163,12 @@ class Forms(DataCase):
 
     def test_a_row_is_edited_added_and_deleted(self):
         self.execute(
-            "create table t(id integer primary key, name text, n default 7, b, twice as (id * 2))",
+            "create table t(id integer primary key on conflict replace, name text, n default 7, b, twice as (id * 2))",
             f"insert into t values (1, 'ada', {LONG}, x'00ff'), (2, 'eve', 1.0, null)",
         )
         self.choose("sql")
         self.open_row(0)
         self.fill("name", "'; drop table t; --")
-        self.execute("update t set b = x'01' where id = 1")
         self.keep("row")
         self.page.click("Save")
         self.closed()
@@ -182,7 +189,7 @@ class Forms(DataCase):
         self.assertEqual(self.select("select count(*) from t"), [[3]])
         self.page.click("Delete")
         self.confirm()
-        self.assertEqual(self.select("select id, name, n, hex(b) from t"), [[1, "'; drop table t; --", LONG, "01"], [3, "007", 7, ""]])
+        self.assertEqual(self.select("select id, name, n, hex(b) from t"), [[1, "'; drop table t; --", LONG, "00FF"], [3, "007", 7, ""]])
 
     def test_a_row_that_has_changed_is_not_overwritten(self):
         self.execute("create table t(id text primary key, name text collate nocase) without rowid", "insert into t values ('k', 'ada')")
@@ -191,8 +198,30 @@ class Forms(DataCase):
         self.execute("update t set name = 'ADA'")
         self.fill("name", "bob")
         self.page.click("Save")
-        self.has("the row has changed or was deleted")
+        self.has("it has changed or was deleted")
         self.assertEqual(self.select("select name from t"), [["ADA"]])
+
+    def test_a_new_row_with_the_same_key_is_not_overwritten(self):
+        self.execute("create table t(id integer primary key, who, status)", "insert into t values (1, 'bob', 'open')")
+        self.choose("sql")
+        self.open_row(0)
+        self.execute("delete from t", "insert into t(who, status) values ('cy', 'open')")
+        self.fill("status", "cancelled")
+        self.page.click("Save")
+        self.has("it has changed or was deleted")
+        self.assertEqual(self.select("select * from t"), [[1, "cy", "open"]])
+
+    def test_a_field_that_has_changed_is_replaced_only_after_a_warning(self):
+        self.put_documents({"a": {"title": "old"}})
+        self.choose("doc")
+        self.page.click("a")
+        self.fill("title", "mine")
+        self.put_documents({"a": {"title": "theirs"}})
+        self.page.click("Save")
+        self.has('"title" has changed since you opened it')
+        self.assertEqual(self.daemon.call("doc.get", channel="my doc", id="a")["value"], {"title": "theirs"})
+        self.page.click("Save")
+        self.wait_rows([["a", "mine"]], slice(2))
 
     def test_only_the_opened_row_is_written_without_a_key(self):
         self.execute(
@@ -210,14 +239,14 @@ class Forms(DataCase):
         self.execute("delete from t where a is null", "insert into t values (1, 'new', 0)")  # gets the same rowid
         self.page.click("Delete")
         self.submit()
-        self.has("the row has changed or was deleted")
+        self.has("it has changed or was deleted")
         self.assertEqual(self.select("select a from t"), [[0.1], ["new"]])
         self.page.click("Close")
         self.page.click("v")
         self.wait_rows([["0.1"], ["new"]])
         self.open_row(0)
         self.has("are read-only")
-        self.assertNotIn("Save", self.page.text())
+        self.assertNotRegex(self.page.text(), "Save|Add a row")
 
     def test_a_deletion_asks_unless_the_history_can_undo_it(self):
         self.daemon.call("channel.create", name="brief", type="doc", history_ms=0)

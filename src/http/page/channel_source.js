@@ -14,30 +14,32 @@ const inValue = (text, bind) => `t.value GLOB ${bind(containing(stringify(text).
     WHERE iif(j.type IN ('true', 'false', 'null'), j.type, j.atom) GLOB ${bind(containing(text))}
     AND NOT (j.key IS 'bytes' AND (j.path GLOB '*./' OR j.path GLOB '*."/"')))`;
 
+/** Converts JSON to SQL. Booleans, objects and arrays become blobs, because they are neither numbers nor text. */
+const comparable = (type, value) => `CASE WHEN ${type} IN ('true', 'false') THEN CAST(${type} AS BLOB)
+  WHEN ${type} IN ('object', 'array') THEN CAST(${value} AS BLOB) ELSE ${value} END`;
+
 /**
- * Returns the expression for the field at `path`, a list of names. A boolean becomes its word, so
- * that it differs from 0 and 1. SQLite's own JSON paths cannot express every name.
+ * Returns the expression for the field at `path`, a list of names, or for `otherwise` if the field
+ * is missing. SQLite's own JSON paths cannot express every name.
  */
-function fieldAt(path, bind) {
+function fieldAt(path, bind, otherwise = undefined) {
   const last = `j${path.length - 1}`;
-  return `(SELECT iif(${last}.type IN ('true', 'false'), ${last}.type, ${last}.value) FROM ${
-    path.map((_, i) => `json_each(${i ? `iif(j${i - 1}.type = 'object', j${i - 1}.value, NULL)` : "t.value"}) AS j${i}`)
-  } WHERE ${path.map((name, i) => `j${i}.key = ${bind(name)}`).join(" AND ")})`;
+  const levels = path.map((_, i) =>
+    `json_each(${i ? `iif(j${i - 1}.type = 'object', j${i - 1}.value, NULL)` : "t.value"}) AS j${i}`);
+  return `(SELECT ${comparable(`${last}.type`, `${last}.value`)} FROM ${levels}
+    WHERE ${path.map((name, i) => `j${i}.key = ${bind(name)}`).join(" AND ")}
+    ${otherwise ? `UNION ALL SELECT ${otherwise}` : ""})`;
 }
 
 /** The SQL for the entries that `view` selects. `column` takes "value", or "field:" and a name. */
 function selected({address, has}, {filter, from, until}) {
   const {args, bind} = queryArguments(), key = has.ids ? "t.id" : "t.key";
-  const value = has.sums ? "t.value" : "iif(t.value IN ('true', 'false'), t.value, t.value ->> '$')";
+  const value = has.sums ? "t.value" : comparable("json_type(t.value)", "t.value ->> '$'");
   const all = conditions(filter, bind, {
     search: (text) => `${has.sequence ? "" : `${key} GLOB ${bind(containing(text))} OR `}${
       has.sums ? `t.value GLOB ${bind(containing(text))}` : inValue(text, bind)}`,
-    column(name, isExact) {
-      const field = fieldAt(isExact ? [name] : name.split("."), bind);
-      // An entry's own ID, key and value have these names too, unless it has such a field.
-      const own = /^value$/i.test(name) ? value : `t.${name.toLowerCase()}` === key && key;
-      return own ? `coalesce(${field}, ${own})` : field;
-    },
+    column: (name, isExact) => fieldAt(isExact ? [name] : name.split("."), bind,
+      /^(id|key)$/i.test(name) ? key : /^value$/i.test(name) && !has.documents && value),
   });
   if (from !== undefined) all.push(`t.time_ms >= ${bind(from)}`);
   if (until !== undefined) all.push(`t.time_ms < ${bind(until)}`);
@@ -95,12 +97,12 @@ export async function countEntries(channel, view, signal) {
 }
 
 /**
- * Divides the time that a log's selected entries span into `buckets`. Resolves to a list of [time,
- * minimum, mean, maximum, count] for those in which the column `id` has finite numbers.
+ * Divides the time range of a log's `view` into `buckets`. Resolves to a list of [time, minimum, mean,
+ * maximum, count] for those in which the selected entries have finite numbers in the column `id`.
  */
 export async function readSeries(channel, view, id, buckets, signal) {
   const [[first], [last]] = await Promise.all([false, true].map(async (descending) => {
-    const {sql, args} = statement(channel, () => "t.time_ms", {...view, sort: "time", descending});
+    const {sql, args} = statement(channel, () => "t.time_ms", {...view, filter: "", sort: "time", descending});
     return (await run({sql: `${sql} LIMIT 1`, args}, signal)).rows.flat();
   }));
   if (first === undefined || last === undefined) return [];

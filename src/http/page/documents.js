@@ -1,5 +1,6 @@
 // The editor for a document. It sends a merge patch (RFC 7396) of the edited fields, so other
 // fields and the expiry stay as they are.
+import {fieldOf} from "./channel_source.js";
 import {call} from "./daemon.js";
 import {h, update} from "./dom.js";
 import {cannotSave, confirmDeletion, history, openEditor, stateLine, valueChanges} from "./editor.js";
@@ -42,12 +43,20 @@ function patched(target, patch) {
   return Object.fromEntries(fields);
 }
 
+/** Returns the name of a field that differs between `before` and `now`, and that `patch` would replace. */
+const overwritten = (before, now, patch) => Object.keys(patch).find((name) => {
+  const [old, current] = [before, now].map((value) => fieldOf(value, name));
+  return [old, current, patch[name]].every(isRecord)
+    ? overwritten(old, current, patch[name]) !== undefined : !same(old, current);
+});
+
 /** `columns` are the fields that the table shows, as `recordEditor` takes them. */
 export async function editDocument(info, id, columns) {
   const {address: channel} = info, writable = mayWrite(info), closed = new AbortController();
   const current = () => find("doc.get", {channel, id});
   const entry = await current(), base = entry?.value ?? {};
   let stored = base;  // Others may change the document while it is being edited.
+  let known = base;  // The values that Save may replace without a warning.
   const editor = recordEditor(base, {label: "The document", columns, extensible: true, readOnly: !writable,
     kinds: ["text", "number", "boolean", "json", "unset"]});
   const preview = h("div", {class: "flow"});
@@ -68,6 +77,12 @@ export async function editDocument(info, id, columns) {
       // Patching a deleted document would recreate it with only the edited fields and no expiry.
       const now = await current();
       if (entry && !now) throw new Error("Nothing was written: the document has been deleted or has expired.");
+      const field = overwritten(known, now?.value, patch);
+      if (field !== undefined) {
+        known = stored = now?.value ?? {};
+        redraw();
+        throw new Error(`Nothing was written: "${field}" has changed since you opened it. Save again to replace it.`);
+      }
       await call("doc.patch", {channel, id, patch, if_version: now?.version ?? 0});
     }
     box.close();

@@ -2,9 +2,10 @@
 import {isNumber, parse} from "./json.js";
 
 const QUOTED = String.raw`"[^"]*"|'[^']*'`;
-const CONDITION = new RegExp(String.raw`^(${QUOTED}|[\p{L}\p{N}_.-]+)\s*(!=|<>|<=|>=|==|[=<>~])\s*(.*)$`, "su");
+const CONDITION = new RegExp(String.raw`^(${QUOTED}|[^\s"'!=<>~:?]+)\s*(!=|<>|<=|>=|==|[=<>~])\s*([^\s=<>].*)$`, "su");
 /** An apostrophe within a word, as in O'Brien, starts no quotation. */
 const SEPARATOR = new RegExp(String.raw`(?<![\p{L}\p{N}])(?:${QUOTED})|(\s+and\s+)`, "giu");
+const EQUALITY = /^(==?|!=|<>)$/;
 const NUMBER = /^-?(0|[1-9]\d*)(\.\d+)?(e[-+]?\d+)?$/i;
 
 const isQuoted = (text) => new RegExp(`^(${QUOTED})$`).test(text);
@@ -16,29 +17,37 @@ export const containing = (text) => `*${Array.from(text, (char) => {
   return cases.size > 1 || "*?[".includes(char) ? `[${[...cases].join("")}]` : char;
 }).join("")}*`;
 
-/** Splits `filter` at each "and" outside quotes, unless it is plain text without any condition. */
+/** Splits `filter` at each "and" that is outside quotes, and before a condition or quoted text. */
 function terms(filter) {
   const found = [];
-  let start = 0;
-  for (const match of filter.matchAll(SEPARATOR)) {
-    if (!match[1]) continue;
-    found.push(filter.slice(start, match.index).trim());
-    start = match.index + match[0].length;
+  let end = filter.length;
+  for (const match of [...filter.matchAll(SEPARATOR)].filter((one) => one[1]).reverse()) {
+    const term = filter.slice(match.index + match[0].length, end).trim();
+    if (!CONDITION.test(term) && !isQuoted(term)) continue;
+    found.push(term);
+    end = match.index;
   }
-  found.push(filter.slice(start).trim());
-  return found.some((term) => CONDITION.test(term)) ? found : [filter];
+  return [...found, filter.slice(0, end).trim()];
+}
+
+/** Returns the number that is `written`, or else its text. No stored integer exceeds 64 bits. */
+function valueOf(written) {
+  const isTooLong = /^-?\d+$/.test(written) && BigInt.asIntN(64, BigInt(written)) !== BigInt(written);
+  return NUMBER.test(written) && !isTooLong ? parse(written) : unquoted(written);
 }
 
 function comparison(column, operator, written, bind) {
-  const text = unquoted(written), value = NUMBER.test(written) ? parse(written) : text;
-  if (operator === "~") return `${column} GLOB ${bind(containing(text))}`;
-  if (["=", "==", "!=", "<>"].includes(operator)) {
-    const equal = written === "null" ? `${column} IS NULL` : `${column} IN (${bind(value)}, ${bind(text)})`;
-    return operator.startsWith("=") ? equal : `(${equal}) IS NOT 1`;
+  const text = unquoted(written), value = valueOf(written);
+  const exact = `+${column} COLLATE BINARY`;  // without the column's affinity and collation
+  if (operator === "~") return `CAST(${column} AS TEXT) GLOB ${bind(containing(text))}`;
+  if (written === "null" && EQUALITY.test(operator)) return `${column} IS ${operator.startsWith("=") ? "" : "NOT"} NULL`;
+  if (EQUALITY.test(operator)) {
+    const forms = `(${bind(value)}, ${bind(text)}, CAST(${bind(text)} AS BLOB))`;
+    // The first term lets SQLite use an index.
+    return operator.startsWith("=") ? `${column} IN ${forms} AND ${exact} IN ${forms}` : `(${exact} IN ${forms}) IS NOT 1`;
   }
   // SQLite orders all text after all numbers, so "n/a" would be greater than 50.
-  return `typeof(${column}) IN (${isNumber(value) ? "'integer', 'real'" : "'text'"})
-    AND ${column} ${operator} ${bind(value)}`;
+  return `typeof(${column}) IN (${isNumber(value) ? "'integer', 'real'" : "'text'"}) AND ${exact} ${operator} ${bind(value)}`;
 }
 
 /** Returns {args, bind}. `bind(value)` adds an argument, and returns its placeholder. */
@@ -53,11 +62,10 @@ export function queryArguments() {
  * condition that finds text in any field.
  */
 export function conditions(filter, bind, {column, search}) {
-  return terms(filter).flatMap((term) => {
+  return terms(filter).filter(Boolean).map((term) => {
     const [, name, operator, value] = CONDITION.exec(term) ?? [];
-    if (name === undefined) return term ? [search(unquoted(term))] : [];
-    // A condition without a value is still being typed.
-    return value ? [comparison(column(unquoted(name), isQuoted(name)), operator, value, bind)] : [];
+    return name === undefined ? search(unquoted(term))
+      : comparison(column(unquoted(name), isQuoted(name)), operator, value, bind);
   });
 }
 

@@ -1,5 +1,5 @@
-// The editor for a row of a SQL table. It writes only the edited columns, and only if they still
-// have the values that it shows.
+// The editor for a row of a SQL table. It writes only the edited columns, and only if the row is
+// still the one that it shows.
 import {h, update} from "./dom.js";
 import {cannotSave, confirmDeletion, openEditor, valueChanges} from "./editor.js";
 import {recordEditor} from "./form.js";
@@ -12,23 +12,19 @@ const KINDS = ["text", "number", "json", "null"];
 
 const names = (pairs) => pairs.map(([name]) => quoted(name)).join(", ");
 const places = (pairs, suffix = "") => pairs.map(() => `?${suffix}`).join(", ");
-const values = (...lists) => lists.flat().map(([, value]) => value);
+const values = (pairs) => pairs.map(([, value]) => value);
 
+// OR ABORT overrides a constraint's ON CONFLICT REPLACE, which would delete another row.
 const insertion = (table, pairs) => ({
-  sql: `INSERT INTO ${quoted(table)} ${pairs.length ? `(${names(pairs)}) VALUES (${places(pairs)})` : "DEFAULT VALUES"}`,
+  sql: `INSERT OR ABORT INTO ${quoted(table)} ${pairs.length ? `(${names(pairs)}) VALUES (${places(pairs)})` : "DEFAULT VALUES"}`,
   args: values(pairs),
 });
 
-/** `before` is compared byte for byte, whatever collation its columns have. */
-const modification = (table, identity, before, after) => ({
-  sql: `UPDATE ${quoted(table)} SET (${names(after)}) = (${places(after)})
-    WHERE (${names(identity)}) IS (${places(identity)})
-    AND (${names(before)}) IS (${places(before, " COLLATE BINARY")})`,
-  args: values(after, identity, before),
-});
-
-const deletion = (table, identity) => ({
-  sql: `DELETE FROM ${quoted(table)} WHERE (${names(identity)}) IS (${places(identity)})`, args: values(identity),
+/** Applies `statement` to the row with `key`, if it has exactly the `stored` values. A key may be reused. */
+const guarded = (statement, args, {key, stored}) => ({
+  sql: `${statement} WHERE (${names(key)}) IS (${places(key)})
+    AND (${names(stored)}) IS (${places(stored, " COLLATE BINARY")})`,
+  args: [...args, ...values(key), ...values(stored)],
 });
 
 /**
@@ -45,7 +41,7 @@ export function editRow(target, table, columns, row) {
   });
   const preview = h("div", {class: "flow"}), notice = h("div", {class: "flow", role: "alert"});
   const refuse = (text) => {
-    update(notice, h("p", {class: "notice problem"}, `Nothing was written: ${text}`));
+    update(notice, h("p", {class: "notice problem"}, text));
     notice.scrollIntoView();
   };
   const edits = () => {
@@ -64,8 +60,9 @@ export function editRow(target, table, columns, row) {
   const {write, again} = once({
     buttons, waits: (now) => { editor.element.inert = now; },
     written: ({results: [{changed}]}) => (changed ? box.close()
-      : refuse("the row has changed or was deleted since you opened it. Close it, and open it again.")),
-    conflicted: () => refuse("another write conflicted with this one. Try again."),
+      : refuse("The row was not written: it has changed or was deleted since you opened it, or a trigger "
+        + "skipped the write. Close it, and open it again.")),
+    conflicted: () => refuse("Nothing was written: another write conflicted with this one. Try again."),
   });
   const run = (statement) => {
     update(notice);
@@ -75,9 +72,9 @@ export function editRow(target, table, columns, row) {
     const after = edits();
     if (!row) return run(insertion(table, after));
     if (!after.length) return box.close();
-    return run(modification(table, row.identity, after.map(([name]) => [name, base[name] ?? null]), after));
+    return run(guarded(`UPDATE OR ABORT ${quoted(table)} SET (${names(after)}) = (${places(after)})`, values(after), row.identity));
   };
-  const remove = async () => await confirmDeletion("this row") && run(deletion(table, row.identity));
+  const remove = async () => await confirmDeletion("this row") && run(guarded(`DELETE FROM ${quoted(table)}`, [], row.identity));
   buttons.append(action("Save", save, {class: "main"}), ...(row ? [action("Delete", remove, {class: "danger last"})] : []));
   editor.element.addEventListener("input", redraw);
   redraw();

@@ -62,8 +62,7 @@ export function databases(info, signal) {
     const target = {channel, partition: listed}, writable = mayWrite(info) && listed !== "*";
     const source = tableSource(target, name, query(listed),
       (columns, row) => editRow(writable ? target : null, name, columns, row));
-    return grid(source, closing.signal,
-      writable && h("div", {class: "row add"}, action("Add a row", source.add, {class: "main"})));
+    return grid(source, closing.signal, writable && h("div", {class: "row add"}, source.adder));
   };
   /** Shows the table `name` of the listed partition, or nothing if it is undefined. */
   const open = (name) => {

@@ -47,14 +47,10 @@ const describeUnion = async (name, run, signal) => ({
   columns: (await run({sql: `SELECT * FROM ${quoted(name)} LIMIT 0`}, signal)).columns.map((one) => ({name: one})),
 });
 
-/**
- * Returns the [column, value] pairs that select one row. A primary key alone may not, because it can
- * be NULL. A rowid alone may not either, because SQLite gives that of a deleted row to a new one.
- */
-function identityOf({columns, rowid}, values, id) {
-  const hasKey = columns.some((column) => column.isKey);
-  return [...(rowid ? [[rowid, id]] : []),
-    ...columns.flatMap(({name, isKey, generated}, i) => ((hasKey ? isKey : !generated) ? [[name, values[i]]] : []))];
+/** Returns {key, stored}, two lists of [column, value], for a `row` that ends with its rowid if it has one. */
+function identityOf({columns, rowid}, row) {
+  const pairs = (wanted) => columns.flatMap((column, i) => (wanted(column) ? [[column.name, row[i]]] : []));
+  return {key: rowid ? [[rowid, row.at(-1)]] : pairs((one) => one.isKey), stored: pairs((one) => !one.generated)};
 }
 
 function clauses(name, columns, {filter, sort, descending}) {
@@ -77,28 +73,29 @@ function clauses(name, columns, {filter, sort, descending}) {
 /**
  * `run(params, signal)` calls sql.query for the table's channel and partition. `open(columns, row)`
  * opens a row, which is {values, identity}; it has no identity if it cannot be written. The source's
- * `add` calls `open` without a row.
+ * `adder` is a button that calls `open` without a row.
  */
 export function tableSource({channel, partition}, name, run, open) {
   let table;  // of the page that was loaded last
+  const adder = h("button", {class: "main", hidden: true, onclick: () => open(table.columns)}, "Add a row");
   const described = (signal) => (partition === "*" ? describeUnion : describe)(name, run, signal);
   const select = ({columns}, view, statement, params, signal) => {
     const {args, ...parts} = clauses(name, columns, view);
     return run({sql: statement(parts), args, timeout_ms: TIMEOUT_MS, ...params}, signal);
   };
   return {
-    id: `${channel} ${name}`, name, noun: ["row", "rows"], order: {},
+    id: `${channel} ${name}`, name, noun: ["row", "rows"], order: {}, adder,
     async page(view, offset, limit, signal) {
       const now = await described(signal), {columns, rowid, isWritable} = now;
       const list = [...columns.map((column) => `t.${quoted(column.name)}`), ...(rowid ? [`t.${rowid}`] : [])];
       const result = await select(now, view, ({from, order}) =>
         `SELECT ${list} ${from} ${order} LIMIT ${limit + 1} OFFSET ${offset}`, {limit}, signal);
-      table = now;
+      [table, adder.hidden] = [now, !isWritable];
       return {
         columns: columns.map(({name: title}, i) => ({id: title, title, sort: title,
           number: allNumbers(result.rows.map((row) => row[i])), show: (row) => cell(row.values[i])})),
         rows: result.rows.map((row, i) => ({columns, number: offset + i + 1, values: row.slice(0, columns.length),
-          identity: isWritable && identityOf(now, row, row.at(-1))})),
+          identity: isWritable && identityOf(now, row)})),
         more: result.more, notes: partitionNotes(result),
       };
     },
@@ -108,10 +105,5 @@ export function tableSource({channel, partition}, name, run, open) {
     opener: ({number}) =>
       h("button", {class: "open", "data-key": `open ${number}`, "aria-label": `Open row ${number}`}, icon("open")),
     open: (row) => open(row.columns, row),
-    async add() {
-      const {columns, isWritable} = await described();
-      if (!isWritable) throw new Error("Rows cannot be added here. Use the SQL editor.");
-      open(columns);
-    },
   };
 }
