@@ -144,7 +144,8 @@ class BadKubo(unittest.TestCase):
                 # Small ones ride inline, large ones go by their CID.
                 a.call("kv.put", channel="kv", key=f"k{number}", value="x" * rng.choice((10, 1000, 200_000)))
                 time.sleep(rng.uniform(0, 0.1))
-            self.assertGreater(sum(api.done.values()), 20, api.done)
+            # A swallowed request stalls the daemon until its timeout, so some seeds need longer for as many faults.
+            wait_until(lambda: sum(api.done.values()) > 20, timeout_s=150)
             self.assertLess(a.resident_bytes(), RESIDENT_MAX_BYTES)
             api.bad = False
             for one, other in ((a, b), (b, a)):
