@@ -239,6 +239,7 @@ void Checker::learn_control(Made& made, ChannelFacts& facts) {
     if (!op) continue;
     if (const auto* sealed = std::get_if<access::SealedOp>(&*op)) {
       facts.sealed_under.insert(sealed->key);
+      if (made.hostile) facts.hostile_seals.insert(sealed->key);
       evaluate(facts);
       for (const access::Membership& opened : facts.opened)
         for (const auto& [cid, epoch] : opened.epochs())
@@ -2218,6 +2219,15 @@ std::set<Bytes> Checker::enemy_keys(const Mirror& mirror) const {
     if ((facts.hostile_epochs.contains(cid) || facts.hostile_shares.contains(epoch.key)) &&
         !epoch.secret.empty() && facts.sealed_under.contains(epoch.key))
       out.insert(epoch.key);
+  // An enemy can also hand on a key whose epoch no replica has. No admin passes that one on.
+  for (const Bytes& key : facts.hostile_seals) {
+    access::ControlOp probe = access::SealedOp{key, {}, {}};
+    mirror.members->open(probe);  // With the key, it becomes an empty operation.
+    const auto has_it = [&](const auto& item) { return item.second.key == key; };
+    if (std::get<access::SealedOp>(probe).key.empty() &&
+        std::ranges::none_of(mirror.members->epochs(), has_it))
+      out.insert(key);
+  }
   return out;
 }
 

@@ -203,7 +203,8 @@ class Checker {
     std::set<ipld::Cid> hostile_epochs;
     std::set<Bytes> hostile_shares;  ///< Epochs' keys that an enemy handed on.
     std::set<list::ListId> control_lists;
-    std::set<Bytes> sealed_under;  ///< Epochs' keys under which control operations are sealed.
+    std::set<Bytes> sealed_under;   ///< Epochs' keys under which control operations are sealed.
+    std::set<Bytes> hostile_seals;  ///< Those of them that an enemy sealed under.
     /// Whom honest admins let in by which one-use tickets, or (nothing) otherwise.
     std::map<list::PublicKey, std::set<std::optional<list::PublicKey>>> let_in;
     std::map<list::ListId, ipld::Cid> last;                  ///< Of honest lists.
