@@ -551,8 +551,7 @@ int main(int argc, char** argv) {
     excused += group.excused();
     if (failure.empty()) continue;
     ++failed;
-    fmt::print("seed {} FAILED {}\nreplay: build/tests/sim/group_sim --seed {} --trace\n", s,
-               failure, s);
+    fmt::print("seed {} FAILED {}\nreplay: {} --seed {} --trace\n", s, failure, argv[0], s);
   }
   fmt::print("{} entries committed; {} runs ended early at a loss that the manual names\n",
              committed, excused);

@@ -9,8 +9,8 @@
 // channel forgets.
 //
 // A seed that fails is made smaller: what is printed is the least schedule that still fails in the
-// same way, how to replay it, and what happened in it. The same seed gives the same run, always and
-// everywhere.
+// same way, how to replay it, and what happened in it. A seed always gives the same run, but only
+// with the same compiler: compilers evaluate arguments in different orders.
 #include <fmt/format.h>
 #include <sodium.h>
 #include <unistd.h>
@@ -19,6 +19,7 @@
 #endif
 
 #include <CLI/CLI.hpp>
+#include <cerrno>
 #include <chrono>
 #include <cstdio>
 #include <cstdlib>
@@ -62,7 +63,7 @@ constexpr unsigned kSeedSecondsMax = 600;
 [[maybe_unused]] constexpr unsigned kMutantSecondsMax = 100;  // for builds with the mutants
 
 std::string replay_command(const Options& options, uint64_t seed) {
-  std::string out = fmt::format("build/tests/sim/sim --seed {}", seed);
+  std::string out = fmt::format("{} --seed {}", program_invocation_name, seed);
   if (options.minutes != 1) out += fmt::format(" --minutes {}", options.minutes);
   if (!options.mutant.empty()) out += " --mutant " + options.mutant;
   return out;

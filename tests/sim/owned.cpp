@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include <cerrno>
 #include <stdexcept>
 
 #include "../support/replicas.h"
@@ -453,9 +454,8 @@ SeedResult run_owned_seed(uint64_t seed, bool trace) {
     OwnedWorld(seed, trace).run(out);
   } catch (const std::exception& error) {
     out.failed = true;
-    out.text =
-        fmt::format("seed {} FAILED {}\nreplay: build/tests/sim/owned_sim --seed {} --trace\n",
-                    seed, error.what(), seed);
+    out.text = fmt::format("seed {} FAILED {}\nreplay: {} --seed {} --trace\n", seed, error.what(),
+                           program_invocation_name, seed);
   }
   return out;
 }

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cerrno>
 
 #include "seeds_main.h"
 #include "sql_clients.h"
@@ -86,8 +87,8 @@ SeedResult run_seed(uint64_t seed, bool trace) {
   out.acknowledged = static_cast<uint64_t>(std::ranges::count(
       clients.history().all, SqlHistory::Fate::done, &SqlHistory::Transaction::fate));
   if (out.failed)
-    out.text = fmt::format("seed {} FAILED {}\nreplay: build/tests/sim/sql_sim --seed {} --trace\n",
-                           seed, replicas.failure, seed);
+    out.text = fmt::format("seed {} FAILED {}\nreplay: {} --seed {} --trace\n", seed,
+                           replicas.failure, program_invocation_name, seed);
   return out;
 }
 
