@@ -130,7 +130,8 @@ class Columns(DataCase):
         self.choose("doc")
         self.page.click("status")
         self.wait_rows([[one] for one in "edacb"], slice(1))
-        self.assertLessEqual(self.page.run("Math.max(...[...document.querySelectorAll('td')].map((one) => one.getBoundingClientRect().right))"), 390)
+        edges = self.page.run("[...document.querySelectorAll('td')].map((one) => one.getBoundingClientRect().right)")
+        self.assertLessEqual(max(edges), 390)
         self.assertEqual(self.page.run("getComputedStyle(document.querySelector('td:nth-child(2)'), '::before').content"), '"@n"')
 
 
@@ -241,7 +242,9 @@ class Forms(DataCase):
         self.submit()
         self.has("it has changed or was deleted")
         self.assertEqual(self.select("select a from t"), [[0.1], ["new"]])
+        self.page.wait("document.querySelectorAll('dialog').length === 1")
         self.page.click("Close")
+        self.closed()
         self.page.click("v")
         self.wait_rows([["0.1"], ["new"]])
         self.open_row(0)

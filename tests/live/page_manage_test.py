@@ -187,7 +187,7 @@ class Manage(PageCase):
         self.choose("kv")
         self.page.click("greeting")
         self.has("put hello")
-        self.assertEqual(self.page.run(buttons), ["Export", "greeting", "Close"])
+        self.assertEqual(self.page.run(buttons), ["Columns", "Export", "greeting", "Close"])
         self.page.click("Members")
         self.has("granted write")
         self.assertEqual(self.page.run(buttons), [])

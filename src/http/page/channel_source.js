@@ -107,9 +107,12 @@ export async function readSeries(channel, view, id, buckets, signal) {
   }));
   if (first === undefined || last === undefined) return [];
   const {args, bind, rows, column} = selected(channel, view);
-  const sql = `SELECT avg(time), min(n), avg(n), max(n), count(*) FROM (SELECT t.time_ms AS time, ${column(id)} AS n FROM ${rows})
-    WHERE typeof(n) IN ('integer', 'real') GROUP BY (time - ${bind(first)}) / ${bind(Math.ceil((last - first + 1) / buckets))} ORDER BY 1`;
-  return (await run({sql, args}, signal)).rows.map((row) => row.map(Number)).filter((row) => row.every(Number.isFinite));
+  const sql = `SELECT avg(time), min(n), avg(n), max(n), count(*)
+    FROM (SELECT t.time_ms AS time, ${column(id)} AS n FROM ${rows})
+    WHERE typeof(n) IN ('integer', 'real')
+    GROUP BY (time - ${bind(first)}) / ${bind(Math.ceil((last - first + 1) / buckets))} ORDER BY 1`;
+  const result = await run({sql, args}, signal);
+  return result.rows.map((row) => row.map(Number)).filter((row) => row.every(Number.isFinite));
 }
 
 export const readAllEntries = (channel, view, signal) => run({...CURSOR, ...statement(channel,

@@ -96,7 +96,8 @@ export function entries(channel, signal) {
       if (rows.length) fields = columns.filter((column) => "name" in column && !column.optional);
       return {columns, rows, more};
     },
-    opener: ({key, time_ms: time}) => h("button", {class: isNew(key) ? "open new" : "open", "data-key": `open ${key}`, title: key},
+    opener: ({key, time_ms: time}) => h("button",
+      {class: isNew(key) ? "open new" : "open", "data-key": `open ${key}`, title: key},
       has.sequence ? when(time) : has.signatures ? key.replace(/^~[^/]+/, withNames) : key),
     open: ({key}) => open(channel, key, fields),
     panel: has.sequence ? (change) => logPanel(channel, change) : undefined,

@@ -18,7 +18,8 @@ const isPlainNumber = (text) =>
   /^-?(0|[1-9]\d*)(\.\d*[1-9])?$/.test(text) && text !== "-0" && text.replace(/\D/g, "").length <= 15;
 
 /** An ISO 8601 date, with or without a time. No locale reads it as a different date. */
-const DATE = /^(19|[2-9]\d)\d\d-(0[1-9]|1[0-2])-(0[1-9]|[12]\d|3[01])([T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:?\d\d)?)?$/;
+const DATE =
+  /^(19|[2-9]\d)\d\d-(0[1-9]|1[0-2])-(0[1-9]|[12]\d|3[01])([T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:?\d\d)?)?$/;
 
 /** True if a spreadsheet might run `text` as a formula, or read it as a number, date or boolean. */
 function isInterpreted(text) {

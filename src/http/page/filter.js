@@ -40,14 +40,16 @@ function comparison(column, operator, written, bind) {
   const text = unquoted(written), value = valueOf(written);
   const exact = `+${column} COLLATE BINARY`;  // without the column's affinity and collation
   if (operator === "~") return `CAST(${column} AS TEXT) GLOB ${bind(containing(text))}`;
-  if (written === "null" && EQUALITY.test(operator)) return `${column} IS ${operator.startsWith("=") ? "" : "NOT"} NULL`;
   if (EQUALITY.test(operator)) {
+    const isEqual = operator.startsWith("=");
+    if (written === "null") return `${column} IS ${isEqual ? "" : "NOT"} NULL`;
     const forms = `(${bind(value)}, ${bind(text)}, CAST(${bind(text)} AS BLOB))`;
     // The first term lets SQLite use an index.
-    return operator.startsWith("=") ? `${column} IN ${forms} AND ${exact} IN ${forms}` : `(${exact} IN ${forms}) IS NOT 1`;
+    return isEqual ? `${column} IN ${forms} AND ${exact} IN ${forms}` : `(${exact} IN ${forms}) IS NOT 1`;
   }
   // SQLite orders all text after all numbers, so "n/a" would be greater than 50.
-  return `typeof(${column}) IN (${isNumber(value) ? "'integer', 'real'" : "'text'"}) AND ${exact} ${operator} ${bind(value)}`;
+  return `typeof(${column}) IN (${isNumber(value) ? "'integer', 'real'" : "'text'"})
+    AND ${exact} ${operator} ${bind(value)}`;
 }
 
 /** Returns {args, bind}. `bind(value)` adds an argument, and returns its placeholder. */

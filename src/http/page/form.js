@@ -99,7 +99,8 @@ export function recordEditor(value, {label, columns, kinds, extensible, readOnly
   show(value, sessionStorage.getItem(MODE_KEY) !== "JSON");
   const first = stringify(get());
   return {
-    element: h("div", {class: "record"}, h("div", {class: "row"}, modes), form, extensible && !readOnly && adder, json), get,
+    element: h("div", {class: "record"}, h("div", {class: "row"}, modes), form, extensible && !readOnly && adder, json),
+    get,
     set: (record) => show(record, !!controls),
     isEdited() {
       try {

@@ -20,7 +20,8 @@ function heading({title, sort, number: isNumber}, view, change) {
 }
 
 /** Identifies the rows that `view` selects. It is empty if it selects all. */
-const selection = ({filter, from, until}) => (filter || (from ?? until) !== undefined ? `${from} ${until} ${filter}` : "");
+const selection = ({filter, from, until}) =>
+  (filter || (from ?? until) !== undefined ? `${from} ${until} ${filter}` : "");
 
 /**
  * Builds the table for `source`, and keeps it current until `signal` aborts. A view is {filter, from,

@@ -116,7 +116,8 @@ export async function editKey(info, key) {
   };
   const remove = action("Delete", async () => {
     notify();
-    return await confirmDeletion("this key", info) && write(`${family}.del`, {channel, key, if_version: stored.version});
+    return await confirmDeletion("this key", info)
+      && write(`${family}.del`, {channel, key, if_version: stored.version});
   }, {class: "danger last"});
   buttons.append(...(mayPut ? [action("Save", save, {class: "main"}), field.format] : []), remove);
   for (const control of [field.text, field.format]) control.addEventListener("input", redraw);

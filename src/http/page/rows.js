@@ -16,7 +16,8 @@ const values = (pairs) => pairs.map(([, value]) => value);
 
 // OR ABORT overrides a constraint's ON CONFLICT REPLACE, which would delete another row.
 const insertion = (table, pairs) => ({
-  sql: `INSERT OR ABORT INTO ${quoted(table)} ${pairs.length ? `(${names(pairs)}) VALUES (${places(pairs)})` : "DEFAULT VALUES"}`,
+  sql: `INSERT OR ABORT INTO ${quoted(table)}
+    ${pairs.length ? `(${names(pairs)}) VALUES (${places(pairs)})` : "DEFAULT VALUES"}`,
   args: values(pairs),
 });
 
@@ -72,10 +73,13 @@ export function editRow(target, table, columns, row) {
     const after = edits();
     if (!row) return run(insertion(table, after));
     if (!after.length) return box.close();
-    return run(guarded(`UPDATE OR ABORT ${quoted(table)} SET (${names(after)}) = (${places(after)})`, values(after), row.identity));
+    const statement = `UPDATE OR ABORT ${quoted(table)} SET (${names(after)}) = (${places(after)})`;
+    return run(guarded(statement, values(after), row.identity));
   };
-  const remove = async () => await confirmDeletion("this row") && run(guarded(`DELETE FROM ${quoted(table)}`, [], row.identity));
-  buttons.append(action("Save", save, {class: "main"}), ...(row ? [action("Delete", remove, {class: "danger last"})] : []));
+  const remove = async () => await confirmDeletion("this row")
+    && run(guarded(`DELETE FROM ${quoted(table)}`, [], row.identity));
+  buttons.append(action("Save", save, {class: "main"}),
+    ...(row ? [action("Delete", remove, {class: "danger last"})] : []));
   editor.element.addEventListener("input", redraw);
   redraw();
   const box = openEditor(`${row ? "Row of" : "New row in"} ${table}`, {

@@ -30,7 +30,8 @@ export const resultColumns = ({columns, rows}) => columns.map((title, i) =>
  */
 async function describe(name, run, signal) {
   const {rows} = await run({args: [name], limit: COLUMNS_MAX, sql: `SELECT c.name, c.type, c.pk, c.hidden, t.type, t.wr
-    FROM pragma_table_list(?1) AS t, pragma_table_xinfo(?1) AS c WHERE t.schema = 'main' AND c.hidden <> 1 ORDER BY c.cid`}, signal);
+    FROM pragma_table_list(?1) AS t, pragma_table_xinfo(?1) AS c
+    WHERE t.schema = 'main' AND c.hidden <> 1 ORDER BY c.cid`}, signal);
   if (!rows.length) throw new Error(`The table ${name} no longer exists.`);
   const columns = rows.map(([column, type, key, hidden]) => ({
     name: column, isKey: key > 0, generated: hidden > 1, number: /INT|REAL|FLOA|DOUB|NUM|DEC|BOOL/i.test(type),
@@ -99,7 +100,8 @@ export function tableSource({channel, partition}, name, run, open) {
         more: result.more, notes: partitionNotes(result),
       };
     },
-    count: async (view, signal) => (await select(table, view, ({from}) => `SELECT count(*) ${from}`, {}, signal)).rows[0][0],
+    count: async (view, signal) =>
+      (await select(table, view, ({from}) => `SELECT count(*) ${from}`, {}, signal)).rows[0][0],
     all: async (view, signal) =>
       select(await described(signal), view, ({from, order}) => `SELECT * ${from} ${order}`, CURSOR, signal),
     opener: ({number}) =>
