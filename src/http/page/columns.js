@@ -36,7 +36,6 @@ export function columnLayout(id, changed) {
   };
   const choose = (next) => {
     store(key, choice = next);
-    draw();
     changed();
   };
   /** `edit` changes a list of [id, shown]. Columns that this page lacks keep their settings. */
@@ -66,6 +65,7 @@ export function columnLayout(id, changed) {
   return {
     arrange(columns) {
       [fixed, movable] = [true, false].map((is) => columns.filter((column) => !!column.fixed === is));
+      if (list.isConnected) draw();
       const shown = [...fixed, ...ordered().filter(isShown)];
       return shown.length ? shown : columns;
     },
