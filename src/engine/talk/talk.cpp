@@ -31,7 +31,7 @@ constexpr size_t kFetchingForStrangersMax = 8;
 constexpr size_t kFreshLargeMax = 512;
 /// While streams reach everybody, the topic still gets a message this often, for unknown readers.
 constexpr uint64_t kTopicEveryMs = 60'000;
-constexpr uint64_t kStrangerListensMs = 3'600'000;
+constexpr uint64_t kStrangerListensMs = 3'600'000, kReplyDelayMsMax = 2'000;
 
 }  // namespace
 
@@ -255,9 +255,12 @@ std::vector<list::PublicKey> Talk::all_by_stream() {
     reached.push_back(key);
     boots.insert(peer.boot);
   }
-  // An alias has the boot number of its daemon.
-  for (const auto& [key, peer] : replicator_.peers())
-    if (!boots.contains(peer.boot) && now < peer.last_seen_ms + kStrangerListensMs) return {};
+  // An alias has the boot number of its daemon. But so has any daemon that started in the same
+  // millisecond, and that one needs the replies to its messages.
+  for (const auto& [key, peer] : replicator_.peers()) {
+    const uint64_t listens_ms = boots.contains(peer.boot) ? kReplyDelayMsMax : kStrangerListensMs;
+    if (now < peer.last_seen_ms + listens_ms && !std::ranges::count(reached, key)) return {};
+  }
   if (reached.empty()) return {};
   for (const access::Member& member : membership_->members())
     if (member.id != world_.me.key() && !std::ranges::count(reached, member.id)) return {};

@@ -760,3 +760,20 @@ TEST_CASE("cut off: an orphan from the future applies until it is re-appended") 
       becomes(net, limits::kFutureMs + kOneMinuteMs, [&] { return !shows(net[kOnlyReads], 2); }));
   CHECK(net.values(kOwner).size() == 2);
 }
+
+// From the seed 12006043, compiled with clang.
+TEST_CASE("talk: a stranger that started in the same millisecond as a member gets replies") {
+  Erasing net(2, 2, "kv", false, std::nullopt, true);
+  net.run_ms(kOneMinuteMs);
+  Bytes covered;
+  const uint64_t boot = sync::decode(net.published.back().second, covered)->boot;
+  for (const size_t i : {0, 1})
+    net.apply(i, {put_op(1, "one")});  // Then neither is due to publish.
+  net.run_ms(5'000);
+  net.published.clear();
+  const Puppet stranger(net, 's', "");
+  const ipld::Cid& channel = net.channel->cid;
+  net.inject(channel,
+             test::signed_message(stranger.me, channel, boot, 1, sync::ClockMessage{.ask = true}));
+  CHECK(becomes(net, 2'000, [&] { return !net.published.empty(); }));
+}
