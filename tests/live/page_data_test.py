@@ -117,7 +117,8 @@ class Columns(DataCase):
             self.page.run(f"document.querySelector({selector!r}).click()")
         self.keep("columns")
         self.assertEqual(self.headings(), ["ID", "z", "x", "Updated"])
-        self.page.run("location.reload()")
+        for url in ("about:blank", self.page.run("location.href")):
+            self.page.open(url)
         self.wait_rows([["a", "3", "1"]], slice(3))
         self.has("2 hidden columns")
         self.page.click("Columns")
