@@ -4,6 +4,15 @@
 #include "engine/common/directory.h"
 
 namespace ptwop::engine {
+namespace {
+
+/// A tombstone is dated 1970, however recent its deletion is. It has no value that could return.
+bool may_keep(const list::Node& part, uint64_t keep_from_ms) {
+  return part.time_ms() >= keep_from_ms ||
+         (part.time < types::kTombstoneTimeEnd && keep_from_ms != UINT64_MAX);
+}
+
+}  // namespace
 
 Result<RowChanges> NodeCheck::observe(const list::Node& part, const std::vector<Bytes>& ops,
                                       const Step& step) {
@@ -54,13 +63,13 @@ Result<void> NodeCheck::remove(const list::Node& node, const std::vector<Bytes>&
                                uint64_t keep_from_ms, const Step& erase) {
   const bool is_valid = keep_from_ms != UINT64_MAX;
   if (!access::is_again(ops)) {
-    PTWOP_CHECK(remove_part(node, ops, node.time_ms() >= keep_from_ms,
+    PTWOP_CHECK(remove_part(node, ops, may_keep(node, keep_from_ms),
                             [&] { applier_.undo_quietly(node, ops, erase); }));
     return is_valid ? claims_.note_erased(node, ops, false) : Result<void>();
   }
   PTWOP_TRY(const auto parts, applier_.parts_of(node, ops));
   for (const Applier::Part& part : parts)
-    PTWOP_CHECK(remove_part(part.node, part.ops, part.node.time_ms() >= keep_from_ms, [&] {
+    PTWOP_CHECK(remove_part(part.node, part.ops, may_keep(part.node, keep_from_ms), [&] {
       applier_.recount_quietly(part.node, [&] { again_.remove(part.node, node.at()); });
     }));
   erase();
@@ -87,7 +96,7 @@ Result<bool> NodeCheck::add(const list::Node& node, const Parts& parts, uint64_t
     if (again_.is_orphan(part.node)) continue;
     PTWOP_TRY(const RowChanges changes,
               observe(part.node, part.ops, [&] { set_orphan(part.node, true); }));
-    if (matters(changes) && part.node.time_ms() >= keep_from_ms) {
+    if (matters(changes) && may_keep(part.node, keep_from_ms)) {
       applier_.reset_followers();
     } else {
       all &= !matters(changes);

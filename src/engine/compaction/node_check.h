@@ -22,12 +22,12 @@ class NodeCheck : ChannelPart {
   uint64_t horizon_ms() const { return horizon_ms_; }
 
   /// Undoes an applied node with the operations `ops`, and calls `erase` to delete it from its
-  /// list. Keeps its needed parts, except those written before `keep_from_ms`.
+  /// list. Keeps its needed parts, except values written before `keep_from_ms`.
   Result<void> remove(const list::Node& node, const std::vector<Bytes>& ops, uint64_t keep_from_ms,
                       const std::function<void()>& erase);
   /// Deletes an orphan, unless it is needed and `keep` is set. Returns true if it stays.
   Result<bool> remove_orphan(const access::Repeated& orphan, bool keep);
-  /// For a node that is not applied here: keeps its needed parts, except those written before
+  /// For a node that is not applied here: keeps its needed parts, except values written before
   /// `keep_from_ms`. Returns false if that excluded a needed part.
   Result<bool> add(const list::Node& node, const Parts& parts, uint64_t keep_from_ms);
   /// Keeps all parts of a node that is not applied here, without a check.

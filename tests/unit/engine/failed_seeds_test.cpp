@@ -2,6 +2,7 @@
 // with the code, so their numbers only name the origin.
 #include "access/again.h"
 #include "base/limits.h"
+#include "engine/channel/stamps.h"
 #include "firm_fixture.h"
 #include "types/count.h"
 #include "types/lww.h"
@@ -776,4 +777,29 @@ TEST_CASE("talk: a stranger that started in the same millisecond as a member get
   net.inject(channel,
              test::signed_message(stranger.me, channel, boot, 1, sync::ClockMessage{.ask = true}));
   CHECK(becomes(net, 2'000, [&] { return !net.published.empty(); }));
+}
+
+// From the seed 12109975, compiled with clang. Two admins each left a tombstone to the other.
+TEST_CASE("tombstones: a replica that skipped a list keeps the last tombstone of a key") {
+  Erasing net(2, 2, "kv", true);
+  Puppet admin(net, 'a', "admin"), laptop(net, 'l', "write");
+  const list::Node late = laptop.node({put_op(1, "deleted")});
+  net.run_ms(1'000);
+  std::vector<list::Node> tombstones;
+  for (const uint8_t name : {1, 2}) {
+    list::Node node = admin.node({types::with_stamp(del_op(1), net.wall_ms() << 16)});
+    node.list.incarnation.raw = {engine::kStampedList[0], engine::kStampedList[1], name};
+    node.time = 1;
+    tombstones.push_back(admin.sign(std::move(node)));
+    net.import(0, {list::encode(tombstones.back())});
+  }
+  const list::Node skipped = admin.node({del_op(2)});
+  net.run_ms(1'000);
+  for (const list::Node& node : {skipped, tombstones[0], tombstones[1]})
+    admin.govern({access::encode(admin.compaction(node, node))});
+  net.run_ms(kOneMinuteMs);
+  REQUIRE(net.erased(0) >= 3);
+  net.import(0, {list::encode(late)});
+  net.run_ms(10'000);
+  for (size_t i = 0; i < net.size(); ++i) CHECK_FALSE(shows(net[i], 1));
 }
