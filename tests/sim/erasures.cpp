@@ -297,7 +297,7 @@ void Checker::check_erasures(size_t replica, Mirror& mirror, const std::vector<S
   const uint64_t horizon = horizon_ms(replica, mirror);
   const ReadTime time = erasure_time(replica, mirror);
   const bool skipped = has_skipped(replica, mirror);
-  Rows checked, trusted, undone;
+  Rows checked, trusted, undone, passed;
   for (const auto& [made, from_list] : erased) {
     const auto list = mirror.lists.find(made->node.id);
     const bool waits_in_list =
@@ -335,8 +335,10 @@ void Checker::check_erasures(size_t replica, Mirror& mirror, const std::vector<S
       add_writes(*part, on_trust || is_cut_off || part->discarded ? trusted : checked);
     }
   }
-  for (const Made* made : unseen)
+  for (const Made* made : unseen) {
     if (skipped && made->node.time_ms() == 0 && horizon) add_writes(*made, trusted);
+    for (const Made* part : parts_of(*made)) add_writes(*part, passed);
+  }
   for (const Step& step : steps)
     if (step.undone && !step.compacted && !step.made->node.list.control)
       for (const Made* part : parts_of(*step.made)) add_writes(*part, undone);
@@ -354,7 +356,8 @@ void Checker::check_erasures(size_t replica, Mirror& mirror, const std::vector<S
     };
     const Writes with_trusted = joined(left, trusted[row]);
     if (is_dead(left) || is_dead(with_trusted) || is_dead(joined(left, undone[row])) ||
-        is_dead(joined(with_trusted, undone[row])) || (all_late && is_dead({})))
+        is_dead(joined(with_trusted, undone[row])) || (all_late && is_dead({})) ||
+        are_dead(type, joined(writes, passed[row]), left, time, horizon))
       continue;
     return fail("erased", fmt::format("{} erased {}: '{:.40}' showed {}, and now shows {}",
                                       name(replica), where(made_.at(writes[0].node->cid)), row,
