@@ -130,6 +130,18 @@ class ThreeMachines(Case):
         for sql in (READ, ADD, "begin immediate"):
             self.assertRaises(dbapi.OperationalError, self.connect(self.a, timeout=1, statement_timeout=600).execute, sql)
 
+    def test_the_shell_waits_for_a_quorum_until_its_timeout(self):
+        for daemon in (self.leader, self.b):
+            daemon.process.send_signal(signal.SIGSTOP)
+        # A command between the statements makes the shell use an interactive transaction.
+        script = f"begin; {ADD}; {READ};\n.headers off\ncommit;"
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            shell = pool.submit(self.a.ctl, "--timeout", "60", "--raw", "sql", "shop", stdin=script)
+            time.sleep(6)  # Longer than the default of `sql.begin`.
+            for daemon in (self.leader, self.b):
+                daemon.process.send_signal(signal.SIGCONT)
+        self.assertEqual((shell.result().returncode, shell.result().stdout), (0, "1\n"), shell.result().stderr)
+
 
 class OneMachine(Case):
     def start(self, *extra):

@@ -164,8 +164,8 @@ Result<Answer> SqlSession::execute(json::Value statements, const json::Value& st
 
 Result<Answer> SqlSession::begin(bool immediate) {
   json::Value params = database();
-  if (!immediate) return call("sql.begin", params);
   set(params, "wait_ms", integer_value(static_cast<int64_t>(timeout_ms_)));
+  if (!immediate) return call("sql.begin", params);
   set(params, "immediate", boolean_value(true));
   auto answer = call("sql.begin", params);
   return lacks_parameter(answer, "sql.begin", "immediate") ? begin(false) : std::move(answer);

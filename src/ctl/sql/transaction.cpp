@@ -104,6 +104,7 @@ bool SqlTransaction::run_unrecorded(std::string sql) {
   list.items.push_back(statement_value({std::move(sql), {}, 0}));
   set(params, "statements", std::move(list));
   set(params, "tx", text_value(tx_));
+  session_.add_timeout(params);
   const auto answer = session_.call("sql.exec", params);
   return answer && answer->ok;
 }
