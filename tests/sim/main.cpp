@@ -48,7 +48,7 @@ struct Options {
   size_t jobs = std::max(1u, std::thread::hardware_concurrency());
   double seconds = 0;
   std::vector<size_t> only;
-  std::string mutant, mutants, write;
+  std::string mutant, mutants, write, type;
   size_t some = 0;
   bool forgetting = false, brief = false, trace = false, log = false;
 };
@@ -187,15 +187,17 @@ int run_seeds(const Options& options) {
     seed = seeds[at++];
     return true;
   };
-  const auto forgets = [&](uint64_t seed) {
-    return std::ranges::any_of(make_plan(seed, options.minutes * 60'000).channels,
-                               &ChannelPlan::forgets);
+  const auto is_wanted = [&](uint64_t seed) {
+    const auto channels = make_plan(seed, options.minutes * 60'000).channels;
+    const auto has_type = [&](const ChannelPlan& one) { return one.type == options.type; };
+    return (!options.forgetting || std::ranges::any_of(channels, &ChannelPlan::forgets)) &&
+           (options.type.empty() || std::ranges::all_of(channels, has_type));
   };
   Pool(options.jobs, kSeedSecondsMax)
       .run(
           [&](uint64_t& seed) {
             while (next(seed))
-              if (!options.forgetting || forgets(seed)) return true;
+              if (is_wanted(seed)) return true;
             return false;
           },
           [&](uint64_t seed) {
@@ -287,6 +289,8 @@ int main(int argc, char** argv) {
 #endif
   app.add_flag("--forgetting", options.forgetting,
                "of these seeds only those with a channel that forgets");
+  app.add_option("--type", options.type, "of these seeds only those with no other channel type")
+      ->check(CLI::IsMember({"log", "count", "kv", "doc"}));
   app.add_flag("--brief", options.brief, "do not minimize the schedules that fail");
   app.add_flag("--trace", options.trace, "print all that happens");
   app.add_flag("--log", options.log, "let the engines log");
