@@ -1404,7 +1404,16 @@ void Checker::find_orphans(size_t replica, uint32_t number, Mirror& mirror, std:
     spots.insert(spot);
     mirror.erased.push_back({&made_.at(cid), false});
   }
-  // Totals also replace the copies of the nodes in their range.
+  // Totals also replace the copies of the nodes in their range, until they are taken back.
+  if (sums(mirror) && !mirror.forgotten.empty())
+    for (const auto& [id, list] : mirror.lists)
+      for (uint64_t n = list.compacted.number; !list.name.control && n < list.applied.number; ++n) {
+        const ipld::Cid& carrier = mirror.chains.at(id)[n];
+        for (const ipld::Cid& cid : made_.at(carrier).again) {
+          const Spot spot = spot_of(made_.at(cid).node);
+          if (mirror.again[spot][cid].insert(carrier).second) spots.insert(spot);
+        }
+      }
   std::erase_if(mirror.again, [&, adds = sums(mirror)](const auto& copies) {
     const auto& [id, at, time] = copies.first;
     const uint64_t end =

@@ -6,6 +6,26 @@
 #include "engine/lists/side_list.h"
 
 namespace ptwop::engine {
+namespace {
+
+/// Returns the `compact` whose totals `list` holds, if it lies beyond a fork or a revocation.
+std::optional<access::CompactOp> find_invalid_compact(const Lists& lists, const ListRecord& list) {
+  for (const auto& [id, control] : lists.all()) {
+    const ListRecord& record = control.record;
+    for (uint64_t n = record.held.number; record.name.control && n > record.applied.number; --n) {
+      const auto node = lists.node(id, n);  // The store reports its own read errors.
+      const auto ops = access::unframe_ops(node ? BytesView(node->body) : BytesView());
+      if (!ops || ops->empty()) continue;
+      const auto op = access::read_control(ops->front());
+      const auto* compact = op ? std::get_if<access::CompactOp>(&*op) : nullptr;
+      if (compact && compact->list == list.name && compact->last() == list.compacted)
+        return *compact;
+    }
+  }
+  return std::nullopt;
+}
+
+}  // namespace
 
 bool Applier::recount(const list::Node& node, const std::function<void()>& change) {
   if (node.list.control) {
@@ -109,6 +129,11 @@ Result<std::vector<Applier::Part>> Applier::parts_of(const list::Node& node,
 bool Applier::is_summed(const list::Node& node) const {
   const ListState* list = lists_.find(node.id);
   if (!core_.is_sum() || (list && list->record.compacted.number < node.number)) return false;
+  // Totals stay in the state after their `compact` has become invalid.
+  if (list && !membership_->compaction_reaches({node.id, list->record.compacted})) {
+    const auto compact = find_invalid_compact(lists_, list->record);
+    return node.time <= (compact ? compact->time : list->record.time);
+  }
   const auto [first, last] = membership_->compactions().equal_range(node.id);
   return std::any_of(first, last,
                      [&](const auto& entry) { return is_covered(node, entry.second.op); });

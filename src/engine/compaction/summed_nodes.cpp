@@ -9,12 +9,16 @@ constexpr size_t kShortTagBytes = sizeof(uint32_t);
 constexpr size_t kRecordedBytesMax = 1'000'000 * kShortTagBytes;
 constexpr ptrdiff_t kStandInsMax = 1'000;  ///< Each stays in a control list for good.
 
+list::ListName stand_in_name(const list::PublicKey& writer, const ipld::Cid& node, uint32_t piece) {
+  Bytes seed(node.bytes());
+  append_be32(seed, piece);
+  return {writer, list::Incarnation::from(ipld::sha256(seed)), false};
+}
+
 }  // namespace
 
 list::ListName stand_in_for(const list::Node& node, uint32_t piece) {
-  Bytes seed(node.cid.bytes());
-  append_be32(seed, piece);
-  return {node.list.writer, list::Incarnation::from(ipld::sha256(seed)), false};
+  return stand_in_name(node.list.writer, node.cid, piece);
 }
 
 bool SummedNodes::may_include(const list::Node& node) const {
@@ -75,8 +79,11 @@ Result<void> SummedNodes::record(const list::ListId& id, const access::CompactOp
 }
 
 Result<SummedNodes::Verdict> SummedNodes::judge(const list::Node& node) const {
-  if (membership_->compactions().contains(list::list_id(record_.cid, stand_in_for(node))))
-    return Verdict::included;
+  const auto has_stand_in = [&](const ipld::Cid& cid) {
+    return membership_->compactions().contains(
+        list::list_id(record_.cid, stand_in_name(node.list.writer, cid, 0)));
+  };
+  if (has_stand_in(node.cid)) return Verdict::included;
   const auto* applied = applied_compaction(node.id);
   if (!applied || node.number > applied->op.number) return Verdict::unknown;
   const access::CompactOp* op = &applied->op;
@@ -89,7 +96,9 @@ Result<SummedNodes::Verdict> SummedNodes::judge(const list::Node& node) const {
     if (named.number == node.number) return compare(named.tag);
   PTWOP_TRY(const auto tags, turn_.txn.get(Table::meta, key(node.id, *op)));
   const uint64_t from_end = op->number - node.number + 1;
-  if (!tags || from_end > tags->size() / kShortTagBytes) return Verdict::unknown;
+  // Totals that lack a node also lack the nodes that follow it.
+  if (!tags || from_end > tags->size() / kShortTagBytes)
+    return node.prev && has_stand_in(node.prev) ? Verdict::missing : Verdict::unknown;
   return compare(read_be32(BytesView(*tags).substr(tags->size() - from_end * kShortTagBytes)));
 }
 

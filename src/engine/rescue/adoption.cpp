@@ -144,18 +144,27 @@ Result<std::optional<Adoption::Waiting>> Adoption::review(list::Node node) {
   return std::optional(std::move(waiting));
 }
 
-// Totals replace a list of a `count` channel. A replica that has the list itself needs none.
+// Totals replace a list of a `count` channel. A replica that has the summed nodes themselves needs
+// none, unless a fork cuts those off later.
 Result<std::optional<Adoption::Waiting>> Adoption::review_sums(list::Node node) {
   const auto summed = read_summed_list(node, *membership_);
   const auto is_open = [this](const access::CompactOp& op, const list::ListId& id) {
     const ListState* list = lists_.find(id);
     return !membership_->compaction_reaches({id, op.last()}) &&
            op.number <= lists_.limit(id, op.list, op.grant, *membership_).number &&
-           !(list && list->record.held.number >= op.number && list->record.compacted != op.last());
+           !(list && list->record.compacted > op.last());
   };
   if (!core_.is_sum() || !summed || !is_open(summed->compact, summed->sums.list)) {
     nodes_.remove(node, CutOffNodes::End::valid_again);
     return std::optional<Waiting>();
+  }
+  const list::At end{summed->sums.list, summed->compact.last()};
+  if (const ListState* list = lists_.find(end.list);
+      list && list->record.compacted.number < end.position.number &&
+      list->record.countable() >= end.position.number) {
+    PTWOP_TRY(const list::Position here, lists_.position(end.list, *list, end.position.number));
+    has_undecided_ = true;
+    if (here == end.position) return std::optional<Waiting>();
   }
   PTWOP_TRY(const NodeClaims claims, claims_.of(node));
   Waiting waiting{{std::move(node), {access::encode(summed->compact)}}, {}, {*summed}};

@@ -803,3 +803,60 @@ TEST_CASE("tombstones: a replica that skipped a list keeps the last tombstone of
   net.run_ms(10'000);
   for (size_t i = 0; i < net.size(); ++i) CHECK_FALSE(shows(net[i], 1));
 }
+
+namespace {
+
+/// A counter whose writer has an old disk image, and whose deputy sums the writer's list.
+struct ForkedCounter : Firm {
+  ForkedCounter() : Firm("count", 5, std::nullopt) {
+    add(11);
+    image.copy_from((*this)[kShop].store());
+  }
+  void add(int times) {
+    for (int i = 0; i < times; ++i) apply(kShop, {types::count_add_op("n", 1)});
+  }
+  void sum_by_deputy() {
+    (*this)[kDeputy]->keep("c", {kOneMinuteMs, {}}, [](const auto&) {});
+    (*this)[kDeputy]->turn();
+    begin_anew((*this)[kShop]);
+    add(1);
+    REQUIRE(becomes(*this, 20 * kOneMinuteMs, [&] { return erased(kReader) > 0; }));
+  }
+  int64_t sum(size_t i) { return ipld::CborReader(values(i)["n"]).integer(); }
+
+  test::MemoryStore image;
+};
+
+}  // namespace
+
+// From the seed 13100116, compiled with clang.
+TEST_CASE_FIXTURE(ForkedCounter, "cut off: a copy counts once beside totals that are invalid") {
+  add(2);
+  (*this)[kOwner].set_online(false);
+  add(40);
+  sum_by_deputy();
+  for (const size_t i : {kDeputy, kBranch, kReader}) (*this)[i].set_online(false);
+  (*this)[kShop].restart_from(image);
+  add(5);
+  revoke_deputy();
+  REQUIRE(sum(kOwner) == 18);
+  size_t returning = kReader;
+  SUBCASE("a writer keeps the totals") { returning = kBranch; }
+  SUBCASE("a reader takes them back"){}(*this)[returning].set_online(true);
+  run_ms(3 * kOneMinuteMs);
+  CHECK(sum(kOwner) == (returning == kBranch ? 59 : 19));
+  CHECK(sum(returning) == sum(kOwner));
+}
+
+TEST_CASE_FIXTURE(ForkedCounter, "cut off: an admin that holds another branch restates totals") {
+  for (const size_t i : {kDeputy, kBranch, kReader}) (*this)[i].set_online(false);
+  add(50);
+  for (const size_t i : {kOwner, kShop}) (*this)[i].set_online(false);
+  (*this)[kShop].restart_from(image);
+  for (const size_t i : {kDeputy, kShop, kBranch, kReader}) (*this)[i].set_online(true);
+  add(42);
+  sum_by_deputy();
+  revoke_deputy();
+  adopt(key_of(kShop));
+  for (const size_t i : {kOwner, kShop, kBranch, kReader}) CHECK(sum(i) == 11 + 50 + 42 + 1);
+}
