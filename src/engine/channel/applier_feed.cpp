@@ -56,7 +56,8 @@ void Applier::note_other_branch(const list::Node& node) {
 
 void Applier::note_late(const list::Node& node) {
   constexpr uint64_t kLogEveryMs = 60'000;
-  if (world_.rebuilding) return;
+  // A tombstone is dated 1970, and brings no value back.
+  if (world_.rebuilding || node.time < types::kTombstoneTimeEnd) return;
   RetentionMarks& marks = core_.marks;
   if (world_.wall_ms() - marks.late_seen_ms >= kLogEveryMs)
     log::warn("engine", "a write arrived late: it is older than the channel's tombstones",

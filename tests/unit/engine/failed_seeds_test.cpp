@@ -860,3 +860,27 @@ TEST_CASE_FIXTURE(ForkedCounter, "cut off: an admin that holds another branch re
   adopt(key_of(kShop));
   for (const size_t i : {kOwner, kShop, kBranch, kReader}) CHECK(sum(i) == 11 + 50 + 42 + 1);
 }
+
+TEST_CASE("tombstones: one that is rescued is not reported as a late write") {
+  Erasing net(2, 2, "kv", true);
+  Puppet admin(net, 'a', "admin");
+  const list::Node dropped = admin.node({del_op(2)});
+  net.import(0, {list::encode(dropped)});
+  net.run_ms(1'000);
+  access::CompactOp dropping = admin.compaction(dropped, dropped);
+  dropping.horizon_ms = net.wall_ms();
+  admin.govern({access::encode(dropping)});
+  net.run_ms(10'000);
+  list::Node tombstone = admin.node({types::with_stamp(del_op(1), net.wall_ms() << 16)});
+  tombstone.list.incarnation.raw = {engine::kStampedList[0], engine::kStampedList[1]};
+  tombstone.time = 1;
+  tombstone = admin.sign(std::move(tombstone));
+  net.import(0, {list::encode(tombstone)});
+  net.run_ms(1'000);
+  admin.govern({access::encode(admin.compaction(tombstone, tombstone))});
+  net.run_ms(kOneMinuteMs);
+  for (size_t i = 0; i < net.size(); ++i) {
+    CHECK(copies(net[i]) == 1);
+    CHECK(net[i].info("c").late.nodes == 0);
+  }
+}
