@@ -392,6 +392,13 @@ void Checker::on_direct(size_t replica, const Mirror& mirror, BytesView bytes) {
   for (size_t left = blocks.array(); left > 0; --left)
     if (const BytesView block = blocks.bytes(); !engine::is_cut_off_item(block))
       nodes.push_back(&made_.at(ipld::Cid::of(block)));
+  for (Made* made : nodes) made->has_receipt = true;
+  // A receipt waits for the next sync, and a later turn may cut off the copies that it names.
+  for (size_t left = in.array(); left > 0; --left) {
+    const list::At copy = list::read_at(in);
+    const auto list = mirror.lists.find(copy.list);
+    if (list != mirror.lists.end() && list->second.limit < copy.position.number) return;
+  }
   check_receipt(replica, mirror, nodes, from_writers);
 }
 
@@ -402,7 +409,6 @@ void Checker::check_receipt(size_t replica, const Mirror& mirror, const std::vec
   Rows rows;
   for (Made* made : nodes) {
     const bool role_ended = has_role_ended(mirror, made->node);
-    made->has_receipt = true;
     if (!opens(mirror, *made) && keeps_cut_off(replica, made->node)) continue;
     for (const Made* part : parts_of(*made)) {
       if (!from_writers && (role_ended || part->node.time_ms() < horizon))
