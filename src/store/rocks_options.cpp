@@ -4,6 +4,7 @@
 #include <rocksdb/cache.h>
 #include <rocksdb/convenience.h>
 #include <rocksdb/filter_policy.h>
+#include <rocksdb/flush_block_policy.h>
 #include <rocksdb/table.h>
 #include <rocksdb/utilities/table_properties_collectors.h>
 #include <rocksdb/version.h>
@@ -12,6 +13,7 @@
 #include <algorithm>
 #include <cstdarg>
 #include <cstdio>
+#include <utility>
 
 #include "base/log.h"
 #include "engine/common/ports.h"
@@ -36,6 +38,35 @@ class LogLines final : public rocksdb::Logger {
   }
 };
 
+/// Gives each large value a block of its own. RocksDB would add it to a block that is not full yet.
+/// The cache has no room for such a block while the memtables are full, so every read of a small
+/// row in it would decrypt and decompress the large value too.
+class LargeValuesApart final : public rocksdb::FlushBlockPolicyFactory {
+ public:
+  const char* Name() const override { return "LargeValuesApart"; }
+  rocksdb::FlushBlockPolicy* NewFlushBlockPolicy(
+      const rocksdb::BlockBasedTableOptions& options,
+      const rocksdb::BlockBuilder& block) const override {
+    return new Policy(rocksdb::FlushBlockBySizePolicyFactory().NewFlushBlockPolicy(options, block));
+  }
+
+ private:
+  class Policy final : public rocksdb::FlushBlockPolicy {
+   public:
+    explicit Policy(rocksdb::FlushBlockPolicy* by_size) : by_size_(by_size) {}
+    /// Returns true if this row starts a new block.
+    bool Update(const rocksdb::Slice& key, const rocksdb::Slice& value) override {
+      const bool is_first = std::exchange(is_first_, false);
+      return by_size_->Update(key, value) || (!is_first && value.size() > kLargeBytes);
+    }
+
+   private:
+    static constexpr size_t kLargeBytes = 16 << 10;
+    const std::unique_ptr<rocksdb::FlushBlockPolicy> by_size_;
+    bool is_first_ = true;
+  };
+};
+
 rocksdb::CompressionType compression() {
   const auto there = rocksdb::GetSupportedCompressions();
   for (const auto type : {rocksdb::kLZ4Compression, rocksdb::kSnappyCompression})
@@ -46,6 +77,7 @@ rocksdb::CompressionType compression() {
 rocksdb::ColumnFamilyOptions table_options(const std::shared_ptr<rocksdb::Cache>& cache) {
   rocksdb::BlockBasedTableOptions blocks;
   blocks.block_cache = cache;
+  blocks.flush_block_policy_factory = std::make_shared<LargeValuesApart>();
   blocks.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
   // Everything that is in memory counts against the cache's size.
   blocks.cache_index_and_filter_blocks = true;

@@ -101,8 +101,7 @@ class RocksStore::Impl {
         ledger_(std::make_shared<SyncLedger>(disk, path_)),
         files_(std::make_shared<FileSystem>(with_memory_reads(ledger_), options.key)),
         env_(rocksdb::NewCompositeEnv(files_)),
-        // Two shards, so that each has room for a block with the largest value. Otherwise every
-        // read of a small row in such a block decompresses the whole block.
+        // Two shards, so that each has room for a block with the largest value.
         cache_(rocksdb::NewLRUCache(kMemoryBytesMax, 1)) {}
 
   ~Impl() {

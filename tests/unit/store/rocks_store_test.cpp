@@ -1,5 +1,7 @@
 #include "store/rocks_store.h"
 
+#include <rocksdb/perf_context.h>
+
 #include <random>
 #include <thread>
 
@@ -39,6 +41,24 @@ TEST_CASE("changes apply in order and last over a restart") {
     CHECK(value_of(*rig.store, Table::nodes, "a2") == "-");
     rig.reopen();
   }
+}
+
+TEST_CASE("a small row is read without the large values beside it") {
+  Rig rig;
+  std::mt19937 random(1);
+  Bytes large(900 << 10, '\0');
+  for (char& byte : large) byte = static_cast<char>(random());  // It must not compress.
+  REQUIRE(rig.store
+              ->commit({put(Table::index, "a", large), put(Table::index, "b", "small"),
+                        put(Table::index, "c", large)},
+                       true)
+              .ok());
+  REQUIRE(rig.store->flush().ok());
+  rocksdb::get_perf_context()->Reset();
+  CHECK(value_of(*rig.store, Table::index, "b") == "small");
+  CHECK(rocksdb::get_perf_context()->block_read_byte > 0);
+  CHECK(rocksdb::get_perf_context()->block_read_byte < 8 << 10);
+  CHECK(value_of(*rig.store, Table::index, "c") == large);
 }
 
 TEST_CASE("a prefix is erased between keys of the same beginning") {
