@@ -77,7 +77,9 @@ Result<void> Engine::Impl::load() {
     }
     Channel& channel = channels.add(std::move(made));
     if (world.kubo.connected) channel.talk().on_connected();
-    if (!PTWOP_MUTANT(drop_outbox_at_start)) in_kubo.take(channel);
+    if (PTWOP_MUTANT(drop_outbox_at_start))
+      channel.lists().take_packable([](const list::ListId&) { return false; });
+    in_kubo.take(channel);
   }
   in_kubo.show();
   if (anew_due) begin_anew();
