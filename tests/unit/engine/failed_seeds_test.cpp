@@ -884,3 +884,30 @@ TEST_CASE("tombstones: one that is rescued is not reported as a late write") {
     CHECK(net[i].info("c").late.nodes == 0);
   }
 }
+
+// From the seed 15000022, compiled with clang.
+TEST_CASE("cut off: a longer branch survives the revocation of the admin that rescued it") {
+  Firm net("kv", 4);
+  for (const uint64_t value : {10, 11}) net.set(kBranch, 1, value);
+  net.run_ms(2'000);
+  test::MemoryStore image;
+  image.copy_from(net[kBranch].store());
+  for (const size_t i : {kOwner, kDeputy}) net[i].set_online(false);
+  for (const int key : {3, 4}) net.set(kBranch, key, 30);
+  net.run_ms(2'000);
+  net[kShop].set_online(false);
+  net[kBranch].restart_from(image, false);
+  net[kDeputy].set_online(true);
+  net.set(kBranch, 2, 20);
+  net.run_ms(30'000);
+  net[kBranch].set_online(false);
+  net.purge_by(kDeputy);
+  net[kShop].set_online(true);
+  const Firm::Numbers all{{1, 11}, {2, 20}, {3, 30}, {4, 30}};
+  // For ten minutes, some offers go to the members that are offline.
+  REQUIRE(becomes(net, 12 * kOneMinuteMs, [&] { return net.numbers(kDeputy) == all; }));
+  REQUIRE(net.erased(kShop) > 0);
+  net.run_ms(kOneMinuteMs);
+  net.revoke_deputy();
+  net.check_both(all);
+}
