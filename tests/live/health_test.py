@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import time
 import unittest
 
 import fixtures
@@ -129,6 +130,8 @@ class Health(HealthCase):
             daemon.call("channel.create", name="synced", type="kv")
         for daemon in self.daemons:
             daemon.kill()
+        # Kubo's gossip can deliver a message for five more seconds. An old vote request would load its partition.
+        time.sleep(6)
         for daemon in self.daemons:
             daemon.start()
         wait_until(lambda: all(health.metrics(daemon)["ptwop_can_write"] for daemon in self.daemons))
