@@ -2037,11 +2037,13 @@ std::string Checker::difference(const std::vector<size_t>& connected) const {
               });
             };
             if (!knows && record.is_gone() && late.members && cannot_drop(id)) continue;
-            // A revoked member does not take back a list whose `compact` has become invalid.
+            // A member that has lost its key does not take back a list whose `compact` has become
+            // invalid, if it is revoked or shows a part of that list.
             const auto keeps_erased = [&, &id = id](size_t who, const Mirror& m) {
               const auto list = m.lists.find(id);
-              return list != m.lists.end() && list->second.compacted.number &&
-                     m.members->revoked(subjects_[who].key) && !reads(who, m) &&
+              return list != m.lists.end() && list->second.compacted.number && !reads(who, m) &&
+                     (m.members->revoked(subjects_[who].key) ||
+                      list->second.applied.number > list->second.compacted.number) &&
                      !m.members->compaction_reaches({id, list->second.compacted});
             };
             if (keeps_erased(ra, *a) || keeps_erased(rb, *b)) continue;

@@ -330,6 +330,11 @@ void Checker::check_erasures(size_t replica, Mirror& mirror, const std::vector<S
     }
     open(made_.at(made->node.cid), channels_.at(mirror.channel));
     for (const Made* part : parts_of(*made)) {
+      // A part that another node still carries is not gone. It may lose its place to another
+      // branch.
+      if (const auto copies = mirror.again.find(spot_of(part->node));
+          copies != mirror.again.end() && copies->second.contains(part->node.cid))
+        continue;
       const bool on_trust = proven && skipped && part->node.time_ms() < horizon;
       const bool is_cut_off = is_revoked(mirror, part->node) && keeps_cut_off(replica, part->node);
       add_writes(*part, on_trust || is_cut_off || part->discarded ? trusted : checked);
