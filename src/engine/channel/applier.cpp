@@ -131,6 +131,7 @@ std::optional<std::vector<Bytes>> Applier::open_ops(const list::Node& node) cons
 }
 
 // Decrypts and unframes a node. Makes every check except the validation of single operations.
+// Returns nothing while the node's key is missing, or the grant by which it carries other nodes.
 std::optional<std::vector<Bytes>> Applier::decrypt(const list::Node& node) const {
   const auto void_node = [this] {
     world_.refuse("void");
@@ -150,7 +151,8 @@ std::optional<std::vector<Bytes>> Applier::decrypt(const list::Node& node) const
   auto ops = access::unframe_ops(*framed);
   if (!ops) return void_node();
   const bool again = access::is_again(*ops);
-  if (again && !repeated(node, *ops)) return void_node();
+  if (const auto copies = again ? repeated(node, *ops) : std::vector<access::Repeated>(); !copies)
+    return copies.error().code == Code::no_manifest ? std::nullopt : std::optional(void_node());
   const auto is_too_new = [type](const Bytes& op) {
     return type->unknown(op) == types::CrdtType::Unknown::too_new;
   };

@@ -25,6 +25,30 @@ std::optional<access::CompactOp> find_invalid_compact(const Lists& lists, const 
   return std::nullopt;
 }
 
+/// True if the list was admitted on an admin's word alone, through a `compact` or an adoption.
+bool lacks_grant(const access::Membership& membership, const ListRecord& list) {
+  list::Node first;  // It has no list ID, so no admin has named it.
+  first.list = list.name;
+  first.grant = list.grant;
+  return list.grant && !membership.admits(first, {});
+}
+
+bool is_grant_cut_off(const Lists& lists, const list::At& grant) {
+  const auto found = lists.all().find(grant.list);
+  if (found == lists.all().end()) return false;
+  const ListRecord& list = found->second.record;
+  return grant.position.number > list.limit || (list.cut && grant.position.number >= list.cut);
+}
+
+/// True if a `compact` relies on the list, or if its writer has been an admin under another grant.
+bool is_vouched_for(const access::Membership& membership, const ListRecord& list) {
+  const auto made_admin = [&](const access::MemberEvent& event) {
+    return event.id == list.name.writer && event.role == access::Role::admin;
+  };
+  return (access::may_carry_excerpts(list.name) && list.limit != UINT64_MAX) ||
+         std::ranges::any_of(membership.history(), made_admin);
+}
+
 }  // namespace
 
 bool Applier::recount(const list::Node& node, const std::function<void()>& change) {
@@ -99,9 +123,18 @@ Result<std::vector<access::Repeated>> Applier::repeated(const list::Node& node,
   // The grant of a list that is cut off as a whole is unknown. Adoption judges its parts singly.
   const bool is_cut_off =
       list == lists_.all().end() && !membership_->compactions().contains(node.id);
-  PTWOP_TRY(auto all, access::read_again(
-                          node, ops, is_cut_off || membership_->settles(node.list.writer, grant)));
-  std::erase_if(all, [&](const access::Repeated& one) {
+  auto all =
+      access::read_again(node, ops, is_cut_off || membership_->settles(node.list.writer, grant));
+  // Only the grant shows whether the writer was an admin. If it is cut off, it may never arrive.
+  // The word of the admin that has named the list then stands in for it.
+  if (!all && grant && lacks_grant(*membership_, list->second.record)) {
+    all = access::read_again(node, ops, true);
+    if (all &&
+        !(is_grant_cut_off(lists_, *grant) && is_vouched_for(*membership_, list->second.record)))
+      return fail(Code::no_manifest, "the grant has not arrived yet");
+  }
+  if (!all) return all;
+  std::erase_if(*all, [&](const access::Repeated& one) {
     if (!is_summed(one.node)) return false;
     if (summed) summed->push_back(one.node);
     return true;

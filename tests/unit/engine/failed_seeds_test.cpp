@@ -1,6 +1,7 @@
 // The faults that seeds of `sim` have found, each as a small scenario. Seeds change their meaning
 // with the code, so their numbers only name the origin.
 #include "access/again.h"
+#include "access/excerpt.h"
 #include "base/limits.h"
 #include "engine/channel/stamps.h"
 #include "firm_fixture.h"
@@ -910,4 +911,30 @@ TEST_CASE("cut off: a longer branch survives the revocation of the admin that re
   net.run_ms(kOneMinuteMs);
   net.revoke_deputy();
   net.check_both(all);
+}
+
+// From the seed 15007801, compiled with clang. The carrier was taken for void, and stayed so.
+TEST_CASE("copies: a carrier that a compaction names applies although its grant is late") {
+  Erasing net(2, 2, "kv", true);
+  Puppet admin(net, 'a', "admin"), senior(net, 's', "admin"), writer(net, 'w', "write");
+  Puppet junior(net, 'j', "");
+  senior.govern({access::encode(access::GrantOp{writer.me.key(), access::Role::write})});
+  const list::Node grant =
+      senior.node({access::encode(access::GrantOp{junior.me.key(), access::Role::admin})},
+                  &*senior.last_control, true);
+  junior.grant = grant.at();
+  const list::Node value = writer.node({put_op(1, "copied")});
+  net.run_ms(1'000);
+  list::Node carrier = junior.node({access::settle_op(list::encode(value))});
+  carrier.list.incarnation = list::Incarnation::from(Bytes(access::kExcerptList) + Bytes(16, 'i'));
+  carrier = junior.sign(std::move(carrier));
+  access::CompactOp compaction = admin.compaction(value, value);
+  compaction.copy = {carrier.at()};
+  admin.govern({access::encode(compaction)});
+  net.import(0, {list::encode(carrier)});
+  net.run_ms(30'000);
+  SUBCASE("it arrives") { net.import(0, {list::encode(grant)}); }
+  SUBCASE("it is cut off") { net.revoke(senior.did()); }
+  net.run_ms(30'000);
+  for (size_t i = 0; i < net.size(); ++i) CHECK(shows(net[i], 1));
 }
