@@ -272,6 +272,8 @@ std::vector<list::At> Writer::reappend(const std::vector<access::Repeated>& node
     };
     for (const access::Repeated& one : nodes) {
       if (kind_of(one.node) != kind || !known.insert(one.node.cid).second) continue;
+      // In its list, a later node's signature covers this one. Here it would void the carrier.
+      if (one.node.list.writer != world_.me.key() && !signature_ok(one.node)) continue;
       Bytes op = op_of(one.block);
       if (bytes + op.size() > kOpsBytesTarget) flush();
       bytes += op.size();

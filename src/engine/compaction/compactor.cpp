@@ -189,10 +189,19 @@ Result<void> Compactor::write_excerpts(Job& job) {
 
 Result<void> Compactor::write_copies(Job& job) {
   Liveness& found = job.scan->result();
-  const auto copy = [](Applier::Part& part, size_t) {
+  std::vector<list::At> wanted;
+  const auto copy = [&](Applier::Part& part, size_t) {
+    wanted.push_back(part.node.at());
     return access::with_block(std::move(part.node));
   };
   PTWOP_TRY(const bool copied, reappend(job, found.copies, copy));
+  const auto is_new = [&](const list::At& carrier) { return job.written.contains(carrier.list); };
+  for (const list::At& at : wanted) {
+    PTWOP_TRY(const auto carriers, again_.writers(at));
+    if (std::ranges::any_of(carriers, is_new)) continue;
+    finish("unsigned");  // The writer leaves out a node without a valid signature of its own.
+    return {};
+  }
   if (PTWOP_MUTANT(no_tombstone)) found.tombstones.clear();
   while (!found.tombstones.empty() && throttle_.has_budget()) {
     std::vector<Bytes> ops;

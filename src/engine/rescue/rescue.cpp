@@ -95,7 +95,9 @@ Result<void> Rescue::run_round() {
     const bool valid = !cut_off_.is_beyond_revocation(orphan.node);
     if (!valid) PTWOP_CHECK(cut_off_.put(orphan.node));
     PTWOP_TRY(const bool waits, waits_in_list(orphan.node));
-    PTWOP_TRY(const bool stays, check.remove_orphan(orphan, valid && !waits));
+    // A node without a valid signature of its own cannot be re-appended for the other replicas.
+    PTWOP_TRY(const bool stays,
+              check.remove_orphan(orphan, valid && !waits && signature_ok(orphan.node)));
     if (stays) needed.push_back(std::move(orphan));
   }
   const size_t rank = membership_->rank(world_.me.key());

@@ -48,6 +48,11 @@ constexpr struct {
      "cannot be reclaimed until a member with an older daemon has received them",
      "Bring that member online, update its ptwopd, or revoke it. To list the members: ptwopctl "
      "channel members {0}"},
+    {"unsigned",
+     {},
+     "cannot be reclaimed until the writes that lack a valid signature are replaced",
+     "No correct daemon makes such writes, so revoke that member. Then rewrite or delete what is "
+     "still live of its writes to {0}."},
     {"future_compaction",
      {},
      "cannot be reclaimed until the time of a compaction that is stamped in the future has come",

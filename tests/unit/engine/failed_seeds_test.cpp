@@ -938,3 +938,34 @@ TEST_CASE("copies: a carrier that a compaction names applies although its grant 
   net.run_ms(30'000);
   for (size_t i = 0; i < net.size(); ++i) CHECK(shows(net[i], 1));
 }
+
+// From the seed 15012770, compiled with clang. A list verifies only the last signature of a run.
+TEST_CASE("copies: a list stays while a node without a valid signature is live") {
+  Erasing net(3, 2, "kv", true);
+  Puppet writer(net, 'w', "write");
+  const list::Node first = writer.node({put_op(2, "dead")});
+  list::Node forged = writer.node({put_op(1, "live")}, &first);
+  forged.signature.raw[0] ^= 1;
+  forged = *list::decode(list::encode(forged));
+  const list::Node last = writer.node({put_op(2, "dead")}, &forged);
+  const ipld::Cid& channel = net.channel->cid;
+  const sync::Nodes run{{list::encode(first), list::encode(forged), list::encode(last)}};
+  net.inject(channel, test::signed_message(writer.me, channel, 1, 1, run));
+  net.run_ms(1'000);
+  REQUIRE(shows(net[0], 1));
+  net.apply(0, {put_op(2, "later")});
+  const auto purge = [&] {
+    net[0]->purge("c", 1, [](const auto&) {});
+    net[0]->turn();
+    net.run_ms(kOneMinuteMs);
+  };
+  purge();
+  CHECK(reasons(net[0]) == "unsigned");
+  net.join_as(2, "read");
+  net.run_ms(kOneMinuteMs);
+  for (size_t i = 0; i < net.size(); ++i) CHECK(shows(net[i], 1));
+  net.apply(0, {del_op(1)});
+  purge();
+  for (size_t i = 0; i < net.size(); ++i) CHECK(reasons(net[i]).empty());
+  CHECK(net.erased(2) > 0);
+}

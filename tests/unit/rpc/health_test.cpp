@@ -176,7 +176,7 @@ TEST_CASE_FIXTURE(Healthy, "health: lists that stay are reported once for each r
     return found();
   };
   for (const char* why : {"copies_missing", "unread", "future_compaction", "writer_away",
-                          "older_member", "admin_away"}) {
+                          "older_member", "unsigned", "admin_away"}) {
     CHECK(with(why) == "channel/note");
     CHECK(says("21 MiB in old lists of did:key:a cannot be reclaimed until "));
   }
