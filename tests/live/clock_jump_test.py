@@ -161,8 +161,11 @@ class ClockJump(FolderCase):
         one, member, stranger = (self.machine(name, kubo=kubo) for name in ("one", "member", "stranger"))
         address = share("c", "kv", one, member, public=True)
         stranger.call("channel.join", address=address, name="c")
-        self.restart_at(stranger, 7)
         self.restart_at(one, 7)
+        wait_until(lambda: one.call("channel.info", channel="c")["listening"])
+        # An equal clock from one peer can keep the other silent for minutes. A daemon that starts always sends its own.
+        self.restart_at(stranger, 7)
+        self.restart_at(member, 0)
 
         def heard():
             return {peer["id"] for peer in one.call("channel.info", channel="c")["peers"]}
