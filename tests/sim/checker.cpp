@@ -1954,7 +1954,8 @@ std::string Checker::not_applied(size_t replica, const Mirror& mirror, const Mad
 // --- the end -------------------------------------------------------------------------------------
 
 uint64_t Checker::since_max_ms() const {
-  uint64_t latest = 0;
+  // A `compact` from the future may be in no store: it waits in the memory of other replicas.
+  uint64_t latest = since_written_ms_;
   for (const ReplicaFacts& replica : replicas_)
     for (const auto& [number, mirror] : replica.mirrors)
       if (mirror.members)

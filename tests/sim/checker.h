@@ -424,7 +424,7 @@ class Checker {
   std::map<list::ListId, uint64_t> forks_;  ///< The lowest place with two of them.
   std::map<uint64_t, Offer> offers_;        ///< By ID.
   std::optional<Failure> failure_;
-  uint64_t time_max_ms_ = 0;
+  uint64_t time_max_ms_ = 0, since_written_ms_ = 0;
   size_t acknowledged_ = 0, compacted_ = 0, excerpts_ = 0;
 };
 

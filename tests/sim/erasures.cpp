@@ -249,6 +249,7 @@ void Checker::check_horizon(size_t replica, const Made& made) {
     if (const auto* tombstones = op ? std::get_if<access::TombstonesOp>(&*op) : nullptr)
       facts.tombstone_ms = std::min(facts.tombstone_ms, tombstones->keep_ms);
     const auto* compact = op ? std::get_if<access::CompactOp>(&*op) : nullptr;
+    if (compact) since_written_ms_ = std::max(since_written_ms_, compact->since_ms);
     if (!compact || !compact->horizon_ms) continue;
     facts.horizon_ms = std::max(facts.horizon_ms, *compact->horizon_ms);
     if (*compact->horizon_ms + facts.tombstone_ms > subjects_[replica].trusted_ever_ms())

@@ -969,3 +969,71 @@ TEST_CASE("copies: a list stays while a node without a valid signature is live")
   for (size_t i = 0; i < net.size(); ++i) CHECK(reasons(net[i]).empty());
   CHECK(net.erased(2) > 0);
 }
+
+// From the seed 17002248, compiled with clang.
+TEST_CASE("compaction: one from the future is carried out although its admin was restored") {
+  Firm net;
+  for (const uint64_t value : {10, 11}) net.set(kShop, 1, value);
+  net.run_ms(2'000);
+  test::MemoryStore backup;
+  backup.copy_from(net[kOwner].store());
+  net[kOwner].clock_offset_ms = 20 * kOneMinuteMs;
+  net.purge_by(kOwner);
+  REQUIRE(!erased_ends(net[kOwner]).empty());
+  net[kOwner].clock_offset_ms = 0;
+  net[kOwner].restart_from(backup, true);
+  net.run_ms(18 * kOneMinuteMs);
+  CHECK(erased_ends(net[kShop]).empty());
+  net.run_ms(5 * kOneMinuteMs);
+  CHECK(!erased_ends(net[kShop]).empty());
+  CHECK(erased_ends(net[kOwner]) == erased_ends(net[kShop]));
+  net.check_both({{1, 11}});
+}
+
+// From the seed 15006454, compiled with clang.
+TEST_CASE("copies: a node that has two carriers outlasts the erasure of one") {
+  Erasing net(2, 2, "kv", true);
+  Puppet admin(net, 'a', "admin"), writer(net, 'w', "write");
+  const list::Node value = writer.node({put_op(1, "copied")});
+  const auto carry = [&](char name) {
+    const list::Node carrier =
+        in_list(admin, admin.node({access::settle_op(list::encode(value))}), name);
+    net.import(0, {list::encode(carrier)});
+    return carrier;
+  };
+  const list::Node first = carry('x'), second = carry('y');
+  for (const auto& [erased, copy] : {std::pair(value, first), {first, second}}) {
+    access::CompactOp compaction = admin.compaction(erased, erased);
+    compaction.copy = {copy.at()};
+    admin.govern({access::encode(compaction)});
+    net.run_ms(30'000);
+  }
+  for (size_t i = 0; i < net.size(); ++i) {
+    CHECK(erased_ends(net[i]) == std::set{value.position(), first.position()});
+    CHECK(shows(net[i], 1));
+  }
+}
+
+// From the seed 15006574, compiled with clang.
+TEST_CASE("cut off: a member whose grant is cut off keeps what it shows of a compacted list") {
+  Erasing net(3, 1);
+  net.join_as(kDeputy, "admin");
+  for (const char* value : {"old", "new"}) net.apply(kOwner, {put_op(1, value)});
+  net.run_ms(2'000);
+  net[kOwner].set_online(false);
+  net[kShop].join(net.channel->address, "c");
+  REQUIRE(net[kDeputy].grant("c", net[kShop].did(), "read").ok());
+  net.run_ms(30'000);
+  REQUIRE(net.purge(kDeputy).ok());
+  net.apply(kOwner, {put_op(2, "tail")});
+  net.carry(kOwner, kShop);
+  REQUIRE(
+      becomes(net, kOneMinuteMs, [&] { return net.erased(kShop) > 0 && shows(net[kShop], 2); }));
+  net[kDeputy].set_online(false);
+  net.revoke(net[kDeputy].did());
+  net[kOwner].set_online(true);
+  net.run_ms(3 * kOneMinuteMs);
+  CHECK(!erased_ends(net[kShop]).empty());
+  CHECK(shows(net[kShop], 2));
+  CHECK(net.values(kOwner).size() == 2);
+}
