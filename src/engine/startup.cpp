@@ -17,7 +17,8 @@ Changes boot_records(World& world) {
 Result<bool> Engine::open(bool restored) {
   World& world = impl_->world;
   PTWOP_TRY(const auto boot, world.ports.store.get(Table::meta, "b"));
-  world.stamp_tail = 1 + (read_be64(world.ports.entropy.bytes(8)) & 0x3fff);
+  // At least 2, so that a purge finds a free stamp below each deletion.
+  world.stamp_tail = std::max<uint64_t>(2, 1 + (read_be64(world.ports.entropy.bytes(8)) & 0x3fff));
   // Using the wall clock keeps the boot number increasing even if the data folder is an older copy.
   // If the clock is behind, the step is random: peers would take a repeated number for a replay.
   const uint64_t last_boot = boot && boot->size() == 8 ? read_be64(*boot) : 0;

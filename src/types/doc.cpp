@@ -131,7 +131,9 @@ class Doc final : public CrdtType {
     PTWOP_TRY(const Operation op, read(bytes));
     PTWOP_TRY(const auto row, Document::row(state, op.key));
     const Rank least{unseen, {.time = UINT64_MAX}};
-    return stamp_above(row ? std::max(row->last, least) : least, id);
+    PTWOP_TRY(const uint64_t stamp, stamp_above(row ? std::max(row->last, least) : least, id));
+    // A purge needs a free stamp below a `del` (doc_judge.cpp).
+    return stamp && stamp < UINT64_MAX && doc_word(op) == DocWord::del ? stamp + 1 : stamp;
   }
 };
 

@@ -158,16 +158,29 @@ class DocJudge final : public Judge {
     if (rank == fold.del) {
       PTWOP_TRY(Verdict verdict,
                 restate(subject, fold, with_stamp(doc_del_op(subject.op.key), rank.stamp)));
-      // A late patch overrides the `del`. An empty `put` below it keeps the purged fields away,
-      // also from replicas that still have them.
-      if (rank.stamp >> 16 < window_.purged_ms && !fold.patched_later &&
-          !fold.holders_change_later && !PTWOP_MUTANT(purged_fields_return))
-        verdict.second_op =
-            with_stamp(doc_put_op(subject.op.key, empty_object(), {}), rank.stamp - 1);
+      if (verdict.fate == restated && !PTWOP_MUTANT(purged_fields_return)) {
+        PTWOP_TRY(verdict.second_op, missing_reset(subject, fold));
+      }
       return verdict;
     }
     const Rank by = std::max(fold.del, fold.shown);
     return rank < by ? dead_by(subject, by) : Verdict{};
+  }
+
+  /// A late patch overrides a `del`. An empty `put` just below it keeps the purged fields away,
+  /// also from replicas that still have them. Returns that `put` if it is needed and missing.
+  Result<Bytes> missing_reset(const Subject& subject, const DocFold& fold) const {
+    const uint64_t stamp = subject.rank.stamp - 1;
+    if (subject.rank.stamp >> 16 >= window_.purged_ms || fold.over.stamp >= stamp ||
+        fold.patched_later || fold.holders_change_later)
+      return Bytes();
+    bool exists = false;
+    PTWOP_CHECK(Document::operations(
+        state_, subject.op.key, subject.row, subject.rank, [&](const Rank& lower, DocWord word) {
+          exists = lower.stamp == stamp && word == DocWord::put && is_tombstone(lower);
+          return !exists && lower.stamp >= stamp;
+        }));
+    return exists ? Bytes() : with_stamp(doc_put_op(subject.op.key, empty_object(), {}), stamp);
   }
 
   /// Judges a `put`, `!hold` or patch above the last `over`.
@@ -183,7 +196,9 @@ class DocJudge final : public Judge {
                      with_stamp(doc_put_op(subject.op.key, empty_object(), 1), rank.stamp));
     if (keeps_holders_right(rank, fold) && (deleted || rank != fold.root))
       return needed_unread(subject);
-    if (deleted && rank == fold.root && is_tombstone(rank) && !fold.root_expires_ms)
+    const bool is_reset =  // See missing_reset().
+        (rank == fold.root && !fold.root_expires_ms) || rank.stamp + 1 == fold.del.stamp;
+    if (deleted && is_tombstone(rank) && is_reset)
       return restate(subject, fold, Bytes(subject.bytes));
     if (deleted) return dead_by(subject, fold.del);
     if (expired) {  // without its last patch, an overridden `del` would take effect again

@@ -37,7 +37,7 @@ struct Verdict {
   bool has_dead_value = false;  ///< The operation holds user data that no read can return.
   /// The operation is a deletion that may go only together with the older operations of its list.
   bool hides = false;
-  Bytes second_op = {};  ///< A further tombstone to write with `op`, if any.
+  Bytes second_op = {};  ///< A missing tombstone to write, even if the operation is copied.
 };
 
 /// Judges the operations of one list, newest first. It caches what it learns, so use a new one for

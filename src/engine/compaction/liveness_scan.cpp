@@ -134,9 +134,10 @@ Result<bool> LivenessScan::judge_part(Throttle& throttle) {
     if (verdict.has_dead_value) findings_.dead_values.insert(index);
     findings_.hides |= verdict.hides;
     if (verdict.fate == Fate::reduced) findings_.excerpt.reduced[index] = std::move(verdict.op);
-    if (verdict.fate != Fate::restated) continue;
-    findings_.tombstones.push_back(std::move(verdict.op));
-    if (!verdict.second_op.empty()) findings_.tombstones.push_back(std::move(verdict.second_op));
+    if (verdict.fate == Fate::restated) findings_.tombstones.push_back(std::move(verdict.op));
+    if (verdict.second_op.empty()) continue;
+    result_.tombstones.insert(std::move(verdict.second_op));
+    result_.frees_values = true;
   }
   PTWOP_CHECK(conclude(part));
   return true;

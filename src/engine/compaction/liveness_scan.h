@@ -28,7 +28,7 @@ struct Liveness {
   size_t bytes = 0;           ///< Of the list.
   size_t remaining = 0;       ///< Of the copies and tombstones...
   size_t least = 0;           ///< ...and the same if all writers made excerpts.
-  bool frees_values = false;  ///< Compaction would erase a node that holds a dead value.
+  bool frees_values = false;  ///< Compaction would erase a dead value, or keep one from returning.
   /// Why dead values would stay, as in RetainedList. Empty if none would.
   std::string_view lingering;
 };

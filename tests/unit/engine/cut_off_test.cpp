@@ -213,15 +213,39 @@ TEST_CASE("cut off: replicas agree after two branches of one length were summed"
 }
 
 TEST_CASE("cut off: a late patch does not bring a purged document back") {
-  Firm net("doc");
-  net.set(kOwner, 1, 666);
-  net[kShop].set_online(false);
-  net.apply(kOwner, {types::doc_del_op("d")});
-  net.purge_by(kOwner);
-  net.set(kShop, 2, 2);
-  net[kShop].set_online(true);
-  net.run_ms(3 * kOneMinuteMs);
-  net.check_both({{2, 2}});
+  enum class Deletion { alone, in_live_batch, by_slow_clock, by_absent_writer, already_tombstone };
+  using enum Deletion;
+  for (const size_t writer : {kOwner, kShop})
+    for (const Deletion how :
+         {alone, in_live_batch, by_slow_clock, by_absent_writer, already_tombstone}) {
+      CAPTURE(writer);
+      CAPTURE(how);
+      Firm net("doc");
+      net.apply(writer, {types::doc_put_op("d", "\xa1\x61\x31\x06", {})});  // {"1": 6}
+      net.run_ms(2'000);
+      net[kShop].set_online(false);
+      const size_t deleter = how == by_slow_clock || how == by_absent_writer ? kDeputy : kOwner;
+      if (how == by_slow_clock) net[deleter].clock_offset_ms = -10 * int64_t{kOneMinuteMs};
+      std::vector ops{types::doc_del_op("d")};
+      if (how == in_live_batch || how == by_absent_writer)
+        ops.push_back(types::doc_put_op("empty", "\xa0", {}));
+      net.apply(deleter, ops);
+      net.run_ms(2'000);
+      net[kDeputy].set_online(false);
+      if (how == already_tombstone) {
+        for (const Bytes& op : {net.set_op(3, 3), types::doc_del_op("d")}) net.apply(kOwner, {op});
+        for (size_t i = 0; i < net.size(); ++i) net[i].clock_offset_ms = 90 * kOneDayMs;
+        REQUIRE(becomes(net, 5 * kOneMinuteMs, [&] { return net.erased(kOwner) > 0; }));
+      }
+      net.purge_by(kOwner);
+      const uint64_t erased = net.erased(kOwner);
+      net.run_ms(kOneMinuteMs);
+      CHECK(net.erased(kOwner) == erased);
+      net.set(kShop, 2, 2);
+      net[kShop].set_online(true);
+      net.run_ms(3 * kOneMinuteMs);
+      net.check_both({{2, 2}});
+    }
 }
 
 // Each write has a higher value than all before it, so a key that falls back has lost something.
