@@ -31,7 +31,8 @@ std::string about_import(const json::Value& result) {
   if (const int64_t spoiled = member_integer(result, "refused"); spoiled > 0)
     out = fmt::format(
         "Refused nodes: {}. The file is damaged, or contains unauthorized writes. All valid nodes "
-        "were imported. If it is damaged, export the channel again to get the rest.",
+        "were imported. If it is damaged, export the channel again to get the rest. Writes that a "
+        "revocation or key rotation has cut off wait for ptwopctl channel adopt.",
         spoiled);
   if (const int64_t cut = member_integer(result, "cut_off"); cut > 0)
     out += fmt::format(

@@ -53,8 +53,8 @@ std::string catch_up_warning(std::vector<std::string> channels) {
   if (more) channels.resize(kChannelsNamedMax);
   return fmt::format(
       "This replica could not catch up with all other members of {}{}, so this may cut off writes "
-      "that it has not received. ptwopctl doctor reports them when they arrive, and ptwopctl "
-      "channel adopt accepts them.",
+      "that it has not received. ptwopctl doctor reports them when they arrive, and an "
+      "admin can accept them with ptwopctl channel adopt.",
       fmt::join(channels, ", "), more ? " and other channels" : "");
 }
 

@@ -225,7 +225,8 @@ class Assessment {
         count(ProblemKind::voter_away) > 0 && !world_.kubo.connected ? kNoKubo
         : count(ProblemKind::voter_away) > 0
             ? "Start the unreachable voters, or check their Kubo and network. Use raft.restore "
-              "only if they are gone for good, because it can discard writes."
+              "only if they are gone for good, because it can discard writes. If no admin is "
+              "left, move to a new channel (manual/recover.md)."
         : voters.size() - count(ProblemKind::voter_catching_up) >= quorum_
             ? "Repair those disks; writes then resume automatically."
             : "Compare `applied` in raft.status on all members, to find the one with the most "

@@ -126,7 +126,8 @@ void check_missing(const ChannelInfo& info, const Report& report) {
                       : ""),
       "A replica that has them must be online. Large values need a direct connection to it or to "
       "a hub, with Libp2pStreamMounting enabled. Nodes written by a clock that was ahead are "
-      "applied once their timestamp is reached.");
+      "applied once their timestamp is reached. Nodes beyond a revocation or key rotation never "
+      "arrive, and may be reported for five minutes.");
 }
 
 void check_lists(const ChannelInfo& info, const Report& report) {

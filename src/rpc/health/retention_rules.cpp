@@ -22,7 +22,8 @@ constexpr struct {
      "is kept because a compaction did not cover it, so other replicas may lack those writes",
      "This replica keeps them until their writer or an admin has re-appended or confirmed them. "
      "Bring one of those daemons online, or run ptwopctl channel export {0} FILE here and ptwopctl "
-     "channel import FILE there. Do not leave the channel before that."},
+     "channel import FILE there. Do not leave the channel before that. A revoked daemon gets no "
+     "confirmation, and reports this until it leaves."},
     {"sum_differs", Kind::sum_differs,
      "adds up to other totals than the admin's compaction states, so replicas may show different "
      "sums",
@@ -112,8 +113,9 @@ void check_cut_off(const engine::ChannelInfo& info, const Report& report) {
                                                cut.needed)
                                  : ""),
           fmt::format("On an admin's machine, ptwopctl channel adopt {} {} dry_run=true lists "
-                      "them. Without dry_run it accepts them, and discard=true rejects them. The "
-                      "writer gets no role back.",
+                      "them. Without dry_run it accepts them, and the writer gets no role back. "
+                      "discard=true rejects them for good, even if the values that they replaced "
+                      "are erased.",
                       shell_quoted(report.channel), writer));
     if (cut.kept > 0)
       report.note(fmt::format("cut-off writes of {} to {} were re-appended, because "
