@@ -1162,9 +1162,11 @@ void Checker::take_compacted(size_t replica, Mirror& mirror, const list::ListId&
   const bool adds = sums(mirror);
   if (here.compacted.number == last && (!adds || here.applied.number >= last)) return;
   compacted_ += last - here.compacted.number;
-  // An earlier fork may have replaced the known one in this commit, and is erased with its nodes.
-  for (uint64_t n = here.compacted.number + 1; n <= last && here.cut > last && !record.cut; ++n)
-    if (at_[{id, n}].size() > 1) here.cut = n;
+  // A fork may have been found in this commit, and is erased with its nodes.
+  const bool may_hide_fork =
+      !record.cut && (here.cut ? here.cut > last : record.applied.number < here.applied.number);
+  for (uint64_t n = here.compacted.number + 1; n <= last && may_hide_fork; ++n)
+    if (at_[{id, n}].size() > 1 && (!here.cut || here.cut > n)) here.cut = n;
   auto& chain = mirror.chains[id];
   for (uint64_t n = std::min<uint64_t>(chain.size(), last); n > here.compacted.number; --n) {
     const Made& erased = made_.at(chain[n - 1]);

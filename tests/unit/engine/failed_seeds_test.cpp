@@ -1037,3 +1037,23 @@ TEST_CASE("cut off: a member whose grant is cut off keeps what it shows of a com
   CHECK(shows(net[kShop], 2));
   CHECK(net.values(kOwner).size() == 2);
 }
+
+// From the seed 18000806, compiled with clang.
+TEST_CASE("compaction: a list's tail applies again if a fork is found and erased in one turn") {
+  Erasing net(2, 2, "kv", true);
+  Puppet admin(net, 'a', "admin"), writer(net, 'w', "write");
+  const list::Node first = writer.node({put_op(1, "old")}),
+                   second = writer.node({put_op(1, "compacted")}, &first),
+                   other = writer.node({put_op(1, "other branch")}, &first),
+                   tail = writer.node({put_op(2, "tail")}, &second);
+  net.import(0, {list::encode(first), list::encode(second), list::encode(tail)});
+  net.run_ms(10'000);
+  const list::Node compaction =
+      admin.node({access::encode(admin.compaction(first, second))}, nullptr, true);
+  net.import(0, {list::encode(other), list::encode(compaction)});
+  net.run_ms(kOneMinuteMs);
+  for (size_t i = 0; i < net.size(); ++i) {
+    CHECK(erased_ends(net[i]).contains(second.position()));
+    CHECK(shows(net[i], 2));
+  }
+}
