@@ -171,8 +171,8 @@ class DocJudge final : public Judge {
   /// also from replicas that still have them. Returns that `put` if it is needed and missing.
   Result<Bytes> missing_reset(const Subject& subject, const DocFold& fold) const {
     const uint64_t stamp = subject.rank.stamp - 1;
-    if (subject.rank.stamp >> 16 >= window_.purged_ms || fold.over.stamp >= stamp ||
-        fold.patched_later || fold.holders_change_later)
+    if (subject.rank.stamp >> 16 >= window_.purged_ms || stamp < kTombstoneTimeEnd ||
+        fold.over.stamp >= stamp || fold.patched_later || fold.holders_change_later)
       return Bytes();
     bool exists = false;
     PTWOP_CHECK(Document::operations(

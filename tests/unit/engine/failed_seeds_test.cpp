@@ -1057,3 +1057,18 @@ TEST_CASE("compaction: a list's tail applies again if a fork is found and erased
     CHECK(shows(net[i], 2));
   }
 }
+
+TEST_CASE("tombstones: a purge ends although a deletion is dated as early as a tombstone") {
+  for (const uint64_t time : {1, 2, 3}) {
+    CAPTURE(time);
+    Erasing net(1, 1, "doc", true);
+    Puppet writer(net, 'w', "write");
+    list::Node node = writer.node({types::doc_del_op("d"), types::doc_put_op("live", "\xa0", {})});
+    node.time = time;
+    net.import(0, {list::encode(writer.sign(node))});
+    net[0]->purge("c", 1, [](const auto&) {});
+    net[0]->turn();
+    CHECK_FALSE(net.run_until(10'000, [&] { return net.erased(0) > 10; }));
+    CHECK(net.values(0).size() == 1);
+  }
+}
