@@ -53,11 +53,9 @@ bool InvalidCompactions::must_take_back(const list::ListId& id, const ListRecord
   const bool receives = membership_->readable() || !membership_->revoked(me);
   if (list.limit < list.compacted.number) return list.limit == 0 || receives;
   // No admin restates totals on the word of a replica that cannot write, or never applied them.
-  if (core_.is_sum()) {
-    const bool lacks_totals = list.applied < list.compacted;
-    return list.is_gone() ? receives && (lacks_totals || !membership_->may_write(me))
-                          : lacks_totals && membership_->readable();
-  }
+  if (core_.is_sum())
+    return (list.is_gone() ? receives : membership_->readable()) &&
+           (list.applied < list.compacted || !membership_->may_write(me));
   return receives && (membership_->readable() || list.applied.number == list.compacted.number);
 }
 
@@ -68,8 +66,10 @@ Result<bool> InvalidCompactions::take_back(uint64_t horizon_ms, Throttle& thrott
   if (!must_take_back(id, list)) return true;
   const bool valid = !core_.is_sum() && list.limit >= list.compacted.number;
   NodeCheck check(core_, applier_, horizon_ms, world_.trusted_ms());
-  if (core_.is_sum() && Sums::summed(list).number)
-    PTWOP_CHECK(sums_.take_back(id, Sums::summed(list)));
+  if (const list::Position summed = Sums::summed(list); core_.is_sum() && summed.number) {
+    applier_.undo_beyond(id, state, list.compacted.number);
+    PTWOP_CHECK(sums_.take_back(id, summed));
+  }
   for (uint64_t number = std::min(list.held.number, list.limit);
        core_.is_sum() && number > list.compacted.number; --number) {
     PTWOP_TRY(const list::Node tail, lists_.node(id, number));
