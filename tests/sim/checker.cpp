@@ -135,6 +135,8 @@ Made* Checker::learn(const list::Node& node, bool hostile) {
   if (!fresh) return &made;
   made.node = node;
   made.hostile = hostile;
+  made.is_unsigned = hostile && !access::verify(node.list.writer, "node",
+                                                list::encode_unsigned(node), node.signature);
   if (node.excerpt) {  // it is no branch of its list
     ++excerpts_;
     open(made, channels_.at(node.channel));
@@ -1715,8 +1717,9 @@ void Checker::on_settled(size_t replica, const ipld::Cid& channel, const std::st
     std::vector<ipld::Cid> all = made.again;
     if (all.empty()) all.push_back(made.node.cid);
     for (const ipld::Cid& cid : all)
-      if (const list::Node& node = made_.at(cid).node;
-          node.list.writer != subjects_[replica].key && !what_counts(*mirror, spot_of(node)))
+      if (const list::Node& node = made_.at(cid).node; node.list.writer != subjects_[replica].key &&
+                                                       !what_counts(*mirror, spot_of(node)) &&
+                                                       !made_.at(cid).is_unsigned)
         return fail("settle",
                     fmt::format("{} settled {}, and it does not count", name(replica), shown(cid)));
   }

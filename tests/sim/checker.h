@@ -52,6 +52,7 @@ enum class Reopened { after_a_crash, from_an_old_copy, from_a_backup };
 struct Made {
   list::Node node;  ///< Without its body, if that is of data and was read.
   bool hostile = false;
+  bool is_unsigned = false;  ///< Only a later node's signature covers it.
   bool exposed = false;     ///< It left the process that made it.
   bool readable = false;    ///< Its body opens, or is void for everybody.
   bool good = false;        ///< …and it is not void.

@@ -158,7 +158,9 @@ Result<Settled> ForkRecovery::settle(const list::ListId& id, uint64_t upto) {
       branch.push_back(access::with_block(std::move(node)));
     }
   }
-  std::erase_if(branch, [&](const auto& one) { return one.node.list.writer == world_.me.key(); });
+  std::erase_if(branch, [&](const auto& one) {
+    return one.node.list.writer == world_.me.key() || !signature_ok(one.node);
+  });
   if (branch.empty())
     return fail(Code::not_found, "this replica has no nodes of that branch after the fork");
   const uint64_t stamp = stamps_.next_time(0);

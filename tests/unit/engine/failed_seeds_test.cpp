@@ -1072,3 +1072,55 @@ TEST_CASE("tombstones: a purge ends although a deletion is dated as early as a t
     CHECK(net.values(0).size() == 1);
   }
 }
+
+// From the seed 18004060, compiled with clang.
+TEST_CASE("cut off: a reader drops invalid totals although their list has a tail") {
+  Erasing net(3, 1, "count", true);
+  net.join_as(kDeputy, "admin");
+  net.join_as(kShop, "read");
+  Puppet writer(net, 'w', "write");
+  const auto add = [&](const list::Node* prev) {
+    return writer.node({types::count_add_op("n", 1)}, prev);
+  };
+  net[kOwner].set_online(false);
+  list::Node tail = add(nullptr);
+  for (; tail.number <= 40; tail = add(&tail)) net.import(kDeputy, {list::encode(tail)});
+  net.import(kDeputy, {list::encode(in_list(writer, add(nullptr), 'n'))});
+  REQUIRE(becomes(net, 30 * kOneMinuteMs, [&] { return net.erased(kShop) > 0; }));
+  net.import(kShop, {list::encode(tail)});
+  net.run_ms(1'000);
+  REQUIRE(net.values(kShop)["n"] == ipld::CborWriter().integer(42).out());
+  net[kDeputy].set_online(false);
+  net.revoke(net[kDeputy].did());
+  net[kOwner].set_online(true);
+  net.run_ms(3 * kOneMinuteMs);
+  CHECK(net.values(kShop) == net.values(kOwner));
+}
+
+// From the seed 18004051, compiled with clang.
+TEST_CASE("copies: settling a fork leaves out a node without a valid signature") {
+  Erasing net(1, 1, "kv", true);
+  Puppet writer(net, 'w', "write");
+  const list::Node first = writer.node({put_op(1, "valid")});
+  list::Node forged = writer.node({put_op(2, "unsigned")}, &first);
+  forged.signature.raw[0] ^= 1;
+  forged = *list::decode(list::encode(forged));
+  const list::Node last = writer.node({put_op(3, "signed")}, &forged),
+                   other = writer.node({put_op(4, "other branch")}, &first);
+  const ipld::Cid& channel = net.channel->cid;
+  const sync::Nodes run{{list::encode(first), list::encode(forged), list::encode(last)}};
+  net.inject(channel, test::signed_message(writer.me, channel, 1, 1, run));
+  net.run_ms(1'000);
+  net.import(0, {list::encode(other)});
+  const auto settles = [&](uint64_t upto) {
+    bool ok = false;
+    net[0]->settle("c", hex(first.id.view()), upto, [&](const auto& done) { ok = done.ok(); });
+    net[0]->turn();
+    net.run_ms(1'000);
+    return ok;
+  };
+  CHECK_FALSE(settles(forged.number));
+  CHECK(settles(last.number));
+  CHECK_FALSE(shows(net[0], 2));
+  CHECK(shows(net[0], 3));
+}
