@@ -1866,6 +1866,7 @@ void Checker::on_opened(size_t replica, Reopened how) {
   for (Acknowledged& ack : facts.acknowledged) {
     const Mirror* mirror = mirror_of(replica, ack.channel);
     if (mirror && (holds(*mirror, ack.at) || mirror->forgotten.contains(ack.at.list))) continue;
+    if (mirror && written_again(*mirror, ack.at)) continue;
     // check_erasures has judged a node that was erased with its branch.
     if (const Made* made = find(ack.at); made && made->was_erased && forks_.contains(ack.at.list))
       continue;

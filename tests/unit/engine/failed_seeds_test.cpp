@@ -1124,3 +1124,23 @@ TEST_CASE("copies: settling a fork leaves out a node without a valid signature")
   CHECK_FALSE(shows(net[0], 2));
   CHECK(shows(net[0], 3));
 }
+
+// From the seed 18004351, compiled with clang.
+TEST_CASE("cut off: a write beyond a fork outlasts a crash after its list is erased") {
+  Firm net;
+  for (const uint64_t value : {10, 11}) net.set(kShop, 1, value);
+  net.run_ms(2'000);
+  test::MemoryStore image;
+  image.copy_from(net[kShop].store());
+  net.set(kShop, 2, 20);
+  net.run_ms(2'000);
+  net[kShop].set_online(false);
+  net[kShop].restart_from(image);
+  net.set(kShop, 3, 30);
+  net[kShop].set_online(true);
+  net.run_ms(30'000);
+  net.purge_by(kOwner);
+  REQUIRE(net.erased(kShop) > 0);
+  net[kShop].reboot();
+  net.check_both({{1, 11}, {2, 20}, {3, 30}});
+}
