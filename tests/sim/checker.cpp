@@ -2043,7 +2043,8 @@ std::string Checker::difference(const std::vector<size_t>& connected) const {
                        std::ranges::any_of(said.second.op.after, lacks_key);
               });
             };
-            if (!knows && record.is_gone() && late.members && cannot_drop(id)) continue;
+            // The tail of a compacted list arrives only after that compaction is carried out.
+            if (!knows && record.compacted.number && late.members && cannot_drop(id)) continue;
             // A member that has lost its key does not take back a list whose `compact` has become
             // invalid, if it is revoked or shows a part of that list.
             const auto keeps_erased = [&, &id = id](size_t who, const Mirror& m) {

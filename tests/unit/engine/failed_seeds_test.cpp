@@ -1144,3 +1144,23 @@ TEST_CASE("cut off: a write beyond a fork outlasts a crash after its list is era
   net[kShop].reboot();
   net.check_both({{1, 11}, {2, 20}, {3, 30}});
 }
+
+// From the seed 18010638, compiled with clang.
+TEST_CASE("compaction: the tail of an erased list arrives once the clock is confirmed") {
+  Erasing net(2, 2, "kv", true);
+  Puppet admin(net, 'a', "admin"), writer(net, 'w', "write");
+  net[1].set_online(false);
+  net[1].trust_clock_after_ms = kOneDayMs;
+  net[1].restart();
+  for (size_t i = 0; i < net.size(); ++i) net[i].clock_offset_ms = 2 * kOneDayMs;
+  const list::Node erased = writer.node({del_op(1)}),
+                   tail = writer.node({put_op(2, "tail")}, &erased);
+  net.import(0, {list::encode(erased), list::encode(tail)});
+  admin.govern({access::encode(admin.compaction(erased, erased))});
+  net.run_ms(kOneMinuteMs);
+  net.carry(0, 1);
+  net.run_ms(kOneMinuteMs);
+  CHECK(net.erased(1) == 0);
+  net[1].set_online(true);
+  CHECK(becomes(net, 2 * kOneMinuteMs, [&] { return shows(net[1], 2); }));
+}
