@@ -399,13 +399,24 @@ void Checker::on_direct(size_t replica, const Mirror& mirror, BytesView bytes) {
     if (const BytesView block = blocks.bytes(); !engine::is_cut_off_item(block))
       nodes.push_back(&made_.at(ipld::Cid::of(block)));
   for (Made* made : nodes) made->has_receipt = true;
-  // A receipt waits for the next sync, and a later turn may cut off the copies that it names.
+  // A receipt waits for the next sync. A later turn may cut off the copies that it names...
+  std::set<list::ListId> named;
   for (size_t left = in.array(); left > 0; --left) {
     const list::At copy = list::read_at(in);
+    named.insert(copy.list);
     const auto list = mirror.lists.find(copy.list);
     if (list != mirror.lists.end() && list->second.limit < copy.position.number) return;
   }
-  check_receipt(replica, mirror, nodes, from_writers);
+  // ...or copy one of the nodes for another offer.
+  const auto is_copied_since = [&](const Made* made) {
+    const auto copies = mirror.again.find(spot_of(made->node));
+    if (copies == mirror.again.end() || !copies->second.contains(made->node.cid)) return false;
+    return std::ranges::all_of(copies->second.at(made->node.cid), [&](const ipld::Cid& carrier) {
+      return carrier && !named.contains(made_.at(carrier).node.id);
+    });
+  };
+  if (std::ranges::none_of(nodes, is_copied_since))
+    check_receipt(replica, mirror, nodes, from_writers);
 }
 
 // The sender of a receipt has each offered write that matters, unless it may discard the node.

@@ -1164,3 +1164,25 @@ TEST_CASE("compaction: the tail of an erased list arrives once the clock is conf
   net[1].set_online(true);
   CHECK(becomes(net, 2 * kOneMinuteMs, [&] { return shows(net[1], 2); }));
 }
+
+// From the seed 18010882, compiled with clang.
+TEST_CASE("rescue: a write that is offered without its dropped deletion is reported as late") {
+  Erasing net(2, 2, "kv", true);
+  Puppet admin(net, 'a', "admin"), writer(net, 'w', "write");
+  const list::Node put = writer.node({put_op(1, "deleted")}), del = writer.node({del_op(1)}, &put);
+  net.import(0, {list::encode(put), list::encode(del)});
+  net.run_ms(1'000);
+  access::CompactOp dropping = admin.compaction(put, del);
+  dropping.horizon_ms = net.wall_ms();
+  admin.govern({access::encode(dropping)});
+  net.run_ms(10'000);
+  ipld::CborWriter both;
+  both.array(2).bytes(list::encode(put)).bytes(list::encode(del));
+  writer.send(0, offer_piece(0, 1, both.out()));
+  net.run_ms(10'000);
+  CHECK_FALSE(shows(net[0], 1));
+  writer.send(0, offer_of(put));
+  net.run_ms(10'000);
+  for (size_t i = 0; i < net.size(); ++i) CHECK(shows(net[i], 1));
+  CHECK(net[0].info("c").late.nodes > 0);
+}
