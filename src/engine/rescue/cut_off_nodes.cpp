@@ -127,7 +127,9 @@ Result<bool> CutOffNodes::take(const CutOffItem& item, const list::PublicKey* fr
     if (verdict == SummedNodes::Verdict::included) return false;
   }
   if (vouched) PTWOP_CHECK(claims_.add(node, item.claims));
-  if (vouched || !closed) PTWOP_CHECK(put(node));
+  // An admin acts on its claims itself. Admins would otherwise reopen the node for each other.
+  const bool reopens = vouched && !(from && membership_->is_admin(*from));
+  if (reopens || !closed) PTWOP_CHECK(put(node));
   return true;
 }
 

@@ -1186,3 +1186,30 @@ TEST_CASE("rescue: a write that is offered without its dropped deletion is repor
   for (size_t i = 0; i < net.size(); ++i) CHECK(shows(net[i], 1));
   CHECK(net[0].info("c").late.nodes > 0);
 }
+
+// From the seed 18012026, compiled with clang. Three admins reopened it for each other in turn.
+TEST_CASE("cut off: an admin does not take a discarded node back from another admin") {
+  Firm net("kv", 4);
+  for (const size_t i : {kShop, kBranch}) net.make_admin(i);
+  net[kOwner].set_online(false);
+  net.set(kShop, 1, 10);
+  net.set(kDeputy, 1, 11);
+  net.purge_by(kDeputy);
+  const list::PublicKey deputy = net.key_of(kDeputy);
+  net[kDeputy].set_online(false);
+  net.revoke(net[kDeputy].did());
+  net[kOwner].set_online(true);
+  const auto waiting = [&](size_t i) { return net[i].info("c").cut_off[deputy].writes; };
+  REQUIRE(becomes(net, kOneMinuteMs, [&] { return waiting(kOwner) && waiting(kBranch); }));
+  net[kBranch].set_online(false);
+  net[kOwner]->adopt("c", {deputy, AdoptAction::discard}, {}, [](const auto&) {});
+  net[kOwner]->turn();
+  net[kShop].restart();
+  net.run_ms(3'000);
+  REQUIRE(waiting(kShop) == 0);
+  net[kOwner].set_online(false);
+  net[kBranch].set_online(true);
+  net[kShop].restart();
+  net.run_ms(3'000);
+  CHECK(waiting(kShop) == 0);
+}
