@@ -53,12 +53,12 @@ struct Made {
   list::Node node;  ///< Without its body, if that is of data and was read.
   bool hostile = false;
   bool is_unsigned = false;  ///< Only a later node's signature covers it.
-  bool exposed = false;     ///< It left the process that made it.
-  bool readable = false;    ///< Its body opens, or is void for everybody.
-  bool good = false;        ///< …and it is not void.
-  bool fresh = false;       ///< Made in the present commit.
-  uint64_t holders = 0;     ///< Replicas that ever held it, by bit.
-  uint64_t skipped_by = 0;  ///< Replicas that took its compaction in its place, by bit.
+  bool exposed = false;      ///< It left the process that made it.
+  bool readable = false;     ///< Its body opens, or is void for everybody.
+  bool good = false;         ///< …and it is not void.
+  bool fresh = false;        ///< Made in the present commit.
+  uint64_t holders = 0;      ///< Replicas that ever held it, by bit.
+  uint64_t skipped_by = 0;   ///< Replicas that took its compaction in its place, by bit.
   std::vector<Operation> operations;
   std::vector<ipld::Cid> again;  ///< Nodes of forked lists that it writes again…
   bool twice = false;            ///< …one of them more than once.
