@@ -78,6 +78,7 @@ void World::start(size_t who, Reopened how) {
 // Like the daemon, it tries again until the rotation is stored.
 void World::rotate(size_t who) {
   Replica &former = *replicas_[who], &successor = *replicas_.back();
+  is_rotating_ = !former.dead_for_good;
   if (former.dead_for_good) return;
   const auto stored = std::make_shared<bool>();
   if (former.up()) {
@@ -88,6 +89,7 @@ void World::rotate(size_t who) {
   }
   if (!*stored || former.disk().dead())
     return at(now_ms_ + kRotateRetryMs, [this, who] { rotate(who); });
+  is_rotating_ = false;
   former.end(false);
   successor.take_over(former);
   rotated_ = who;

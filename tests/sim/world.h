@@ -286,6 +286,7 @@ class World {
   uint64_t next_bounds_ms_ = 0;
   size_t messages_ = 0;
   size_t rotated_ = kNobody;
+  bool is_rotating_ = false;
   bool healed_ = false;
   uint64_t settle_ms_ = 0;
 };
