@@ -134,6 +134,7 @@ Made* Checker::learn(const list::Node& node, bool hostile) {
   Made& made = it->second;
   if (!fresh) return &made;
   made.node = node;
+  made.order = made_.size() - 1;
   made.hostile = hostile;
   made.is_unsigned = hostile && !access::verify(node.list.writer, "node",
                                                 list::encode_unsigned(node), node.signature);

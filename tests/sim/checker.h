@@ -51,6 +51,7 @@ enum class Reopened { after_a_crash, from_an_old_copy, from_a_backup };
 /// A node that somebody really made, whoever has it.
 struct Made {
   list::Node node;  ///< Without its body, if that is of data and was read.
+  size_t order = 0;  ///< How many nodes were made before it.
   bool hostile = false;
   bool is_unsigned = false;  ///< Only a later node's signature covers it.
   bool exposed = false;      ///< It left the process that made it.
@@ -227,6 +228,7 @@ class Checker {
     std::vector<Bytes> pieces;
     std::set<size_t> senders;
     bool by_stranger = false;
+    size_t made_before = 0;  ///< How many nodes existed when it was first sent.
   };
   struct Erased {
     const Made* made;

@@ -383,6 +383,7 @@ void Checker::on_direct(size_t replica, const Mirror& mirror, BytesView bytes) {
     const uint64_t index = in.unsigned_integer();
     offer.pieces.resize(in.unsigned_integer());
     offer.pieces.at(index) = in.bytes();
+    if (offer.senders.empty()) offer.made_before = made_.size();
     offer.senders.insert(replica);
     // A replica that does not know of its role yet speaks as a stranger.
     offer.by_stranger |= mirror.members->role(subjects_[replica].key) == access::Role::none;
@@ -412,7 +413,8 @@ void Checker::on_direct(size_t replica, const Mirror& mirror, BytesView bytes) {
     const auto copies = mirror.again.find(spot_of(made->node));
     if (copies == mirror.again.end() || !copies->second.contains(made->node.cid)) return false;
     return std::ranges::all_of(copies->second.at(made->node.cid), [&](const ipld::Cid& carrier) {
-      return carrier && !named.contains(made_.at(carrier).node.id);
+      return carrier && made_.at(carrier).order >= offer.made_before &&
+             !named.contains(made_.at(carrier).node.id);
     });
   };
   if (std::ranges::none_of(nodes, is_copied_since))

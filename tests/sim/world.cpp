@@ -674,6 +674,7 @@ void World::settle() {
   // A rotation that is still being retried changes which replicas run.
   for (const uint64_t end = now_ms_ + kSettleMs; is_rotating_ && !failed() && now_ms_ < end;)
     run_until(now_ms_ + kLookMs);
+  if (is_rotating_) return checker_->fail("convergence", "a key rotation is never stored");
   std::vector<size_t> connected;
   for (size_t i = 0; i < replicas_.size(); ++i)
     if (!replicas_[i]->dead_for_good) connected.push_back(i);
