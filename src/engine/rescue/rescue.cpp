@@ -194,7 +194,7 @@ std::vector<list::PublicKey> Rescue::receivers(const list::PublicKey* writer) co
   return members;
 }
 
-// Successive rounds try different members.
+// The choice is random, because rounds alternate between lists and orphans.
 void Rescue::offer(Nodes nodes) {
   std::vector<list::PublicKey> members = receivers(only_writer(nodes));
   if (PTWOP_MUTANT(kept_not_offered)) return;
@@ -206,11 +206,14 @@ void Rescue::offer(Nodes nodes) {
         members.push_back(member.id);
   }
   if (members.empty()) return;
-  const list::PublicKey& to = members[read_be64(world_.ports.entropy.bytes(8)) % members.size()];
+  const bool is_retry =
+      !nodes.empty() && !offered_.empty() && nodes.front().node.cid == offered_.front().node.cid;
+  if (is_retry && members.size() > 1) std::erase(members, offered_to_);
+  offered_to_ = members[read_be64(world_.ports.entropy.bytes(8)) % members.size()];
   std::vector<Bytes> blocks;
   blocks.reserve(nodes.size());
   for (const access::Repeated& one : nodes) blocks.push_back(one.block);
-  offer_id_ = send_offer(to, blocks);
+  offer_id_ = send_offer(offered_to_, blocks);
   offered_ = std::move(nodes);
   receipt_.reset();
 }

@@ -96,7 +96,8 @@ class Rescue : ChannelPart {
   uint64_t reappended_ms_ = 0;
   Nodes imported_;                  ///< In this turn.
   Nodes offered_;                   ///< The nodes of the last offer...
-  uint64_t offer_id_ = 0;           ///< ...and its ID.
+  uint64_t offer_id_ = 0;           ///< ...its ID...
+  list::PublicKey offered_to_;      ///< ...and its receiver.
   std::optional<Receipt> receipt_;  ///< For that offer, until its copies have arrived.
   std::map<list::PublicKey, Offer> received_;
   std::vector<std::pair<list::PublicKey, Bytes>> outgoing_;

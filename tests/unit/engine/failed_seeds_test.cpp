@@ -41,6 +41,20 @@ list::Node in_list(const Puppet& writer, list::Node node, char name) {
   return writer.sign(std::move(node));
 }
 
+/// Sends a run of three nodes, of which the second has no valid signature. Returns the first.
+list::Node send_with_unsigned(Puppet& writer, Bytes first_op, Bytes second_op, Bytes third_op) {
+  list::Node first = writer.node({std::move(first_op)});
+  list::Node forged = writer.node({std::move(second_op)}, &first);
+  forged.signature.raw[0] ^= 1;
+  forged = *list::decode(list::encode(forged));
+  const list::Node last = writer.node({std::move(third_op)}, &forged);
+  const ipld::Cid& channel = writer.net.channel->cid;
+  const sync::Nodes run{{list::encode(first), list::encode(forged), list::encode(last)}};
+  writer.net.inject(channel, test::signed_message(writer.me, channel, 1, 1, run));
+  writer.net.run_ms(1'000);
+  return first;
+}
+
 }  // namespace
 
 // From the seed 9004199.
@@ -943,15 +957,7 @@ TEST_CASE("copies: a carrier that a compaction names applies although its grant 
 TEST_CASE("copies: a list stays while a node without a valid signature is live") {
   Erasing net(3, 2, "kv", true);
   Puppet writer(net, 'w', "write");
-  const list::Node first = writer.node({put_op(2, "dead")});
-  list::Node forged = writer.node({put_op(1, "live")}, &first);
-  forged.signature.raw[0] ^= 1;
-  forged = *list::decode(list::encode(forged));
-  const list::Node last = writer.node({put_op(2, "dead")}, &forged);
-  const ipld::Cid& channel = net.channel->cid;
-  const sync::Nodes run{{list::encode(first), list::encode(forged), list::encode(last)}};
-  net.inject(channel, test::signed_message(writer.me, channel, 1, 1, run));
-  net.run_ms(1'000);
+  send_with_unsigned(writer, put_op(2, "dead"), put_op(1, "live"), put_op(2, "dead"));
   REQUIRE(shows(net[0], 1));
   net.apply(0, {put_op(2, "later")});
   const auto purge = [&] {
@@ -1101,17 +1107,9 @@ TEST_CASE("cut off: a reader drops invalid totals although their list has a tail
 TEST_CASE("copies: settling a fork leaves out a node without a valid signature") {
   Erasing net(1, 1, "kv", true);
   Puppet writer(net, 'w', "write");
-  const list::Node first = writer.node({put_op(1, "valid")});
-  list::Node forged = writer.node({put_op(2, "unsigned")}, &first);
-  forged.signature.raw[0] ^= 1;
-  forged = *list::decode(list::encode(forged));
-  const list::Node last = writer.node({put_op(3, "signed")}, &forged),
-                   other = writer.node({put_op(4, "other branch")}, &first);
-  const ipld::Cid& channel = net.channel->cid;
-  const sync::Nodes run{{list::encode(first), list::encode(forged), list::encode(last)}};
-  net.inject(channel, test::signed_message(writer.me, channel, 1, 1, run));
-  net.run_ms(1'000);
-  net.import(0, {list::encode(other)});
+  const list::Node first =
+      send_with_unsigned(writer, put_op(1, "valid"), put_op(2, "unsigned"), put_op(3, "signed"));
+  net.import(0, {list::encode(writer.node({put_op(4, "other branch")}, &first))});
   const auto settles = [&](uint64_t upto) {
     bool ok = false;
     net[0]->settle("c", hex(first.id.view()), upto, [&](const auto& done) { ok = done.ok(); });
@@ -1119,8 +1117,8 @@ TEST_CASE("copies: settling a fork leaves out a node without a valid signature")
     net.run_ms(1'000);
     return ok;
   };
-  CHECK_FALSE(settles(forged.number));
-  CHECK(settles(last.number));
+  CHECK_FALSE(settles(2));
+  CHECK(settles(3));
   CHECK_FALSE(shows(net[0], 2));
   CHECK(shows(net[0], 3));
 }
@@ -1212,4 +1210,29 @@ TEST_CASE("cut off: an admin does not take a discarded node back from another ad
   net[kShop].restart();
   net.run_ms(3'000);
   CHECK(waiting(kShop) == 0);
+}
+
+// From the seed 18016024, compiled with clang.
+TEST_CASE("rescue: an offer without a receipt is repeated to another member") {
+  Erasing net(3, 1);
+  net.join_as(1, "send");
+  net.join_as(2, "send");
+  Puppet admin(net, 'a', "admin");
+  const list::Node held = net.node_of(2, net.apply(2, {put_op(1, "held")}));
+  access::CompactOp other_branch = admin.compaction(held, held);
+  other_branch.head = ipld::Cid::of("another node");
+  net[1].unheard_by = {0, 2};
+  admin.govern({access::encode(other_branch)});
+  net.run_ms(8 * kOneMinuteMs);
+  std::string receivers;
+  for (const auto& [channel, bytes] : net.published) {
+    Bytes covered;
+    const auto message = sync::decode(bytes, covered);
+    const auto* direct = std::get_if<sync::Direct>(&message->body);
+    if (direct && message->sender == net[1]->identity().key())
+      receivers += direct->to == net[0]->identity().key() ? 'a' : 'w';
+  }
+  CAPTURE(receivers);
+  CHECK(receivers.size() >= 8);
+  CHECK(std::ranges::adjacent_find(receivers) == receivers.end());
 }
