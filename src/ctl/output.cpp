@@ -82,8 +82,7 @@ std::string_view next_step(Code code) {
     case Code::no_manifest:
       return "Run ptwopctl doctor to find out why this replica is not syncing.";
     case Code::not_reached:
-      return "Committed writes are not undone. Run ptwopctl doctor to find out why the replicas "
-             "are not syncing.";
+      return "Run ptwopctl doctor to find out why the replicas are not syncing.";
     case Code::no_read_key:
     case Code::no_write_role:
       return "Ask an admin of the channel to run: ptwopctl channel grant CHANNEL ID ROLE. To get "

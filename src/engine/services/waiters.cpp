@@ -57,7 +57,7 @@ void Waiters::check(const std::set<uint32_t>& changed) {
     if (all && !*all)
       all = fail(Code::not_reached,
                  "the position was not reached in time: it may still arrive; see channel.info "
-                 "(missing, peers)");
+                 "(missing, peers). Committed writes are not undone");
     std::exchange(waiter.done, nullptr)(std::move(all));
   }
   std::erase_if(waiters_, [](const Waiter& waiter) { return !waiter.done; });
