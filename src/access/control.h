@@ -125,8 +125,8 @@ struct SumsOp {
   uint64_t number = 0;
   std::vector<std::pair<Bytes, Bytes>> rows;
 };
-/// Passes on the epoch of a control node that some replicas lack (epoch_nodes.h). Nothing else in
-/// that node has any effect.
+/// Passes on a control node that some replicas lack (quotes.h). It stays invalid, so it gives no
+/// role.
 struct QuoteOp {
   Bytes block;
 };

@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "access/admin_list.h"
-#include "access/epoch_nodes.h"
 #include "access/excerpt.h"
+#include "access/quotes.h"
 #include "base/limits.h"
 #include "base/mutant.h"
 
@@ -113,16 +113,13 @@ const std::vector<std::pair<Bytes, Bytes>>* Membership::sums_once(const list::At
 // A key that was given stays given, whether the node that gave it counts or not.
 void Membership::learn(const list::Node& node, size_t index, const ControlOp& op,
                        const Identity& me) {
-  const auto offer_seat = [&](const PublicKey& id) {
-    auto& offered = seats_offered_[node.at()];
-    if (std::ranges::count(offered, id) == 0) offered.push_back(id);
+  const auto offer_seat = [&](const list::Node& in, const ControlOp& one) {
+    const PublicKey* id = new_admin_in(one);
+    if (id && std::ranges::count(seats_offered_[in.at()], *id) == 0)
+      seats_offered_[in.at()].push_back(*id);
   };
-  if (const auto* grant = std::get_if<GrantOp>(&op); grant && grant->role == Role::admin)
-    offer_seat(grant->id);
-  if (const auto* succeed = std::get_if<SucceedOp>(&op)) {
-    offer_seat(succeed->id);
-    revoked_once_[node.list.writer][node.at()] = node.time;
-  }
+  offer_seat(node, op);
+  if (std::holds_alternative<SucceedOp>(op)) revoked_once_[node.list.writer][node.at()] = node.time;
   const auto note_revoked = [&](const ControlOp& one) {
     if (const auto* revoke = std::get_if<RevokeOp>(&one))
       revoked_once_[revoke->id][node.at()] = node.time;
@@ -148,8 +145,12 @@ void Membership::learn(const list::Node& node, size_t index, const ControlOp& op
   if (const auto* epoch = std::get_if<EpochOp>(&op)) {
     learn_epoch(node, index, *epoch);
   } else if (const auto* quote = std::get_if<QuoteOp>(&op)) {
-    if (const auto quoted = read_epoch_node(quote->block))
-      learn_epoch(quoted->node, quoted->index, quoted->op);
+    const auto quoted = read_quotable(quote->block);
+    for (size_t i = 0; quoted && i < quoted->ops.size(); ++i) {
+      offer_seat(quoted->node, quoted->ops[i]);
+      if (const auto* its = std::get_if<EpochOp>(&quoted->ops[i]))
+        learn_epoch(quoted->node, i, *its);
+    }
   } else if (const auto* share = std::get_if<ShareOp>(&op)) {
     shared_once_[share->key][node.cid] = node.list.writer;
     try_boxes(share->key, share->ephemeral, share->boxes);
@@ -576,6 +577,11 @@ bool Membership::settles(const PublicKey& writer, const std::optional<list::At>&
   if (writer == manifest_.creator) return true;
   const auto offered = grant ? seats_offered_.find(*grant) : seats_offered_.end();
   return offered != seats_offered_.end() && std::ranges::count(offered->second, writer) > 0;
+}
+
+bool Membership::was_offered_admin(const PublicKey& id) const {
+  const auto names = [&](const auto& offer) { return std::ranges::count(offer.second, id) > 0; };
+  return id == manifest_.creator || std::ranges::any_of(seats_offered_, names);
 }
 
 }  // namespace ptwop::access

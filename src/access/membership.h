@@ -123,6 +123,8 @@ class Membership {
   Result<void> admits(const list::Node& first, list::Position held) const;
   /// May a list of `writer` under this grant settle others'? Whatever is known of it is for ever.
   bool settles(const PublicKey& writer, const std::optional<list::At>& grant) const;
+  /// True for the creator, and if any known control node, valid or not, makes `id` an admin.
+  bool was_offered_admin(const PublicKey& id) const;
   /// Up to which number the nodes of a list count.
   Limit limit(const list::ListId& list, const list::ListName& name,
               const std::optional<list::At>& grant) const;

@@ -12,15 +12,10 @@ namespace {
 std::optional<access::CompactOp> find_invalid_compact(const Lists& lists, const ListRecord& list) {
   for (const auto& [id, control] : lists.all()) {
     const ListRecord& record = control.record;
-    for (uint64_t n = record.held.number; record.name.control && n > record.applied.number; --n) {
-      const auto node = lists.node(id, n);  // The store reports its own read errors.
-      const auto ops = access::unframe_ops(node ? BytesView(node->body) : BytesView());
-      if (!ops || ops->empty()) continue;
-      const auto op = access::read_control(ops->front());
-      const auto* compact = op ? std::get_if<access::CompactOp>(&*op) : nullptr;
-      if (compact && compact->list == list.name && compact->last() == list.compacted)
-        return *compact;
-    }
+    for (uint64_t n = record.held.number; record.name.control && n > record.applied.number; --n)
+      if (auto compact = lists.compact_in(id, n);
+          compact && compact->list == list.name && compact->last() == list.compacted)
+        return compact;
   }
   return std::nullopt;
 }

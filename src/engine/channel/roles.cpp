@@ -202,6 +202,25 @@ std::vector<list::ListId> Roles::limited_of(const list::PublicKey& writer, bool 
   return out;
 }
 
+std::set<list::ListId> Roles::named_by_compactions(const list::PublicKey& admin) const {
+  const auto is_adopted = [&](const list::ListId& id) {
+    return membership_->limit(id, {admin, {}, true}, std::nullopt).number == UINT64_MAX;
+  };
+  std::set<list::ListId> out;
+  for (const auto& [id, state] : lists_.all()) {
+    const ListRecord& list = state.record;
+    if (!list.name.control || list.name.writer != admin) continue;
+    // Nodes above the ceiling arrive only after their list is adopted.
+    if (list.limit == UINT64_MAX && !is_adopted(id)) continue;
+    for (uint64_t n = 1; n <= list.held.number; ++n)
+      if (const auto compact = lists_.compact_in(id, n))
+        for (const auto* named : {&compact->copy, &compact->after})
+          for (const list::At& at : *named) out.insert(at.list);
+  }
+  std::erase_if(out, is_adopted);
+  return out;
+}
+
 list::ClockMap Roles::accepted_of(const list::PublicKey& writer) const {
   list::ClockMap out;
   for (const auto& [id, state] : lists_.all())

@@ -1,6 +1,8 @@
 // Derives a channel's membership from its manifest and control lists: roles, encryption keys, and
 // the position up to which each list is valid.
 #pragma once
+#include <set>
+
 #include "engine/channel/core.h"
 
 namespace ptwop::engine {
@@ -34,6 +36,8 @@ class Roles : ChannelPart {
 
   /// Returns the writer's lists that are partly or wholly invalid because it lacks a role.
   std::vector<list::ListId> limited_of(const list::PublicKey& writer, bool as_admin) const;
+  /// Returns the lists that a revoked admin's compactions rely on, unless they are adopted already.
+  std::set<list::ListId> named_by_compactions(const list::PublicKey& admin) const;
   /// Returns the last valid position of each of the writer's lists.
   list::ClockMap accepted_of(const list::PublicKey& writer) const;
   /// Returns a hash of `accepted_of(writer)`. It is equal on all replicas that hold all those

@@ -3,6 +3,8 @@
 
 #include <algorithm>
 
+#include "access/body.h"
+
 namespace ptwop::engine {
 
 void Lists::drop_first(ListState& state, const list::Node& node) {
@@ -113,6 +115,15 @@ uint64_t Lists::count(bool readable) const {
 size_t Lists::stored_bytes(const list::ListId& id) const {
   const Bytes nodes = channel_prefix(channel_) + Bytes(id.view());
   return world_.ports.store.bytes_in(Table::nodes, nodes, after_prefix(nodes));
+}
+
+std::optional<access::CompactOp> Lists::compact_in(const list::ListId& id, uint64_t number) const {
+  const auto control = node(id, number);  // The store reports its own read errors.
+  const auto ops = access::unframe_ops(control ? BytesView(control->body) : BytesView());
+  if (!ops || ops->empty()) return std::nullopt;
+  const auto op = access::read_control(ops->front());
+  const auto* compact = op ? std::get_if<access::CompactOp>(&*op) : nullptr;
+  return compact ? std::optional(*compact) : std::nullopt;
 }
 
 bool Lists::went(const list::ListId& id, uint64_t number) const {

@@ -104,6 +104,8 @@ class Lists {
   void forget(const list::ListId& id, bool copied);
   /// About how much of the disk the list's nodes take.
   size_t stored_bytes(const list::ListId& id) const;
+  /// Returns the `compact` in a stored control node, valid or not.
+  std::optional<access::CompactOp> compact_in(const list::ListId& id, uint64_t number) const;
   /// That node was compacted, and is not here again.
   bool went(const list::ListId& id, uint64_t number) const;
 

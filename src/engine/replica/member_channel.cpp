@@ -250,10 +250,13 @@ Result<std::vector<Bytes>> MemberChannel::revocation_of(const list::PublicKey& i
 std::vector<list::ListId> MemberChannel::limited_of(const list::PublicKey& writer,
                                                     bool as_admin) const {
   std::vector<list::ListId> lists = roles_.limited_of(writer, as_admin);
+  std::set<list::ListId> others =
+      as_admin ? roles_.named_by_compactions(writer) : std::set<list::ListId>();
   const auto cut_off = adoption_.report().find(writer);
   if (cut_off != adoption_.report().end() && (as_admin || !core_.is_signed()))
-    for (const list::ListId& id : cut_off->second.lists)
-      if (!core_.lists.all().contains(id) && lists.size() < access::kNamesMax) lists.push_back(id);
+    others.insert(cut_off->second.lists.begin(), cut_off->second.lists.end());
+  for (const list::ListId& id : others)
+    if (!core_.lists.all().contains(id) && lists.size() < access::kNamesMax) lists.push_back(id);
   std::ranges::sort(lists);
   return lists;
 }

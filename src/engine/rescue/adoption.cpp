@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "access/epoch_nodes.h"
 #include "access/excerpt.h"
+#include "access/quotes.h"
 #include "base/log.h"
 #include "base/mutant.h"
 
@@ -11,7 +11,7 @@ namespace ptwop::engine {
 namespace {
 
 constexpr size_t kReviewBytes = 256 << 10;
-/// A quote is permanent, and a revoked admin can sign any number of epochs.
+/// A quote is permanent, and a revoked admin can sign any number of control nodes.
 constexpr size_t kQuotesMax = 64, kQuotedBytesMax = 768 << 10;
 constexpr uint64_t kPassMsMin = 1'000, kPassMsMax = 3'600'000;
 constexpr uint64_t kRefetchMs = 5'000;  ///< An admin also waits this long per senior admin.
@@ -98,8 +98,8 @@ Result<std::vector<Adoption::Waiting>> Adoption::review(const std::vector<Bytes>
   std::vector<Waiting> all;
   for (const Bytes& item : items) {
     PTWOP_TRY(list::Node node, node_in_item(item));
-    if (node.list.control && access::read_epoch_node(list::encode(node))) {
-      review_epoch(node);
+    if (node.list.control && access::read_quotable(list::encode(node))) {
+      review_quotable(node);
       continue;
     }
     PTWOP_TRY(auto one, node.list.control           ? review_sums(std::move(node))
@@ -193,24 +193,15 @@ Result<std::optional<Adoption::Waiting>> Adoption::review_summed(list::Node node
   return std::optional(std::move(waiting));
 }
 
-// Valid nodes may be encrypted with this epoch's key, so every reader needs it.
-void Adoption::review_epoch(const list::Node& node) {
+void Adoption::review_quotable(const list::Node& node) {
   Bytes block = list::encode(node);
   if (membership_->is_valid_or_quoted(node.cid) || block.size() > kQuotedBytesMax ||
-      membership_->quoted_count() >= kQuotesMax || membership_->manifest().is_public)
+      membership_->quoted_count() >= kQuotesMax)
     return nodes_.remove(node, CutOffNodes::End::valid_again);
   has_undecided_ = true;
-  if (membership_->is_admin(world_.me.key()) &&
-      (membership_->epoch(node.cid) || is_awaited(node.cid) ||
-       nodes_.had_role(node.list.writer, access::Role::admin)))
+  // Anybody can sign a control node. If the signer's own grant is cut off, that is quoted first.
+  if (membership_->is_admin(world_.me.key()) && membership_->was_offered_admin(node.list.writer))
     writer_.write_control({access::encode(access::QuoteOp{std::move(block)})});
-}
-
-bool Adoption::is_awaited(const ipld::Cid& epoch) const {
-  return std::ranges::any_of(lists_.unapplied(), [&](const list::ListId& id) {
-    const auto next = lists_.node(id, lists_.find(id)->record.applied.number + 1);
-    return next && next->epoch == epoch;
-  });
 }
 
 bool Adoption::can_reappend(const Waiting& waiting) const {

@@ -41,9 +41,7 @@ class Adoption : ChannelPart {
   Result<std::optional<Waiting>> review(list::Node node);
   Result<std::optional<Waiting>> review_sums(list::Node node);
   Result<std::optional<Waiting>> review_summed(list::Node node);
-  void review_epoch(const list::Node& node);
-  /// True if the next valid node of some list is encrypted with this epoch's key.
-  bool is_awaited(const ipld::Cid& epoch) const;
+  void review_quotable(const list::Node& node);
   bool can_reappend(const Waiting& waiting) const;
   /// Returns the position of the last node that it wrote.
   std::optional<list::At> reappend(const std::vector<Waiting>& nodes, bool only_needed);

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "access/admin_list.h"
-#include "access/epoch_nodes.h"
+#include "access/quotes.h"
 #include "base/limits.h"
 #include "engine/compaction/summed_nodes.h"
 
@@ -50,10 +50,11 @@ Result<void> CutOffNodes::collect() {
 
 Result<void> CutOffNodes::collect(const ListState& list, const list::Node& node) {
   if (node.list.control) {
-    // Other replicas may hold another branch of this list, or of the list with its grant.
-    if (list.record.cut || list.record.limit == 0)
-      for (const list::Node& epoch : access::epoch_nodes_in(node))
-        if (!membership_->is_valid_or_quoted(epoch.cid)) PTWOP_CHECK(put(epoch));
+    // Other replicas may hold another branch of this list, or of the list with its grant. They
+    // accept no node above the ceiling.
+    if (list.record.cut || list.record.limit == 0 || node.number > list.ceiling())
+      for (const list::Node& one : access::quotable_in(node))
+        if (!membership_->is_valid_or_quoted(one.cid)) PTWOP_CHECK(put(one));
     if (!core_.is_sum()) return {};
     const auto summed = read_summed_list(node, *membership_);
     const ListState* erased = summed ? lists_.find(summed->sums.list) : nullptr;

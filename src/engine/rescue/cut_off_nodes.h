@@ -48,10 +48,10 @@ class CutOffNodes : ChannelPart {
   /// True if neither a revocation nor a fork can apply to the node, and it is too new to be a
   /// replay of deleted data.
   bool is_beyond_doubt(const list::Node& node, uint64_t horizon_ms) const;
-  /// True if the valid control nodes have ever given `writer` this role or a higher one.
-  bool had_role(const list::PublicKey& writer, access::Role role) const;
 
  private:
+  /// True if the valid control nodes have ever given `writer` this role or a higher one.
+  bool had_role(const list::PublicKey& writer, access::Role role) const;
   /// True for a member, also while its role has yet to move to a new key.
   bool has_role() const;
   Bytes key(char kind, const list::Node& node) const;

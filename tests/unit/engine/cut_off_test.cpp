@@ -1,4 +1,7 @@
 // A revocation or rotation after an erasure loses no value, and keeps its force otherwise.
+#include "access/again.h"
+#include "engine/lists/lists.h"
+#include "engine/rescue/cut_off_item.h"
 #include "firm_fixture.h"
 #include "seeds.h"
 #include "types/count.h"
@@ -337,4 +340,84 @@ TEST_CASE("cut off: a revoked admin's epochs cause a bounded number of quotes") 
   };
   const uint64_t before = nodes_after(0);
   CHECK(nodes_after(80) == before + 64);
+}
+
+TEST_CASE("cut off: all members get a key that was made long after a revocation") {
+  Firm net;
+  const auto must_succeed = [](const auto& done) { REQUIRE(done.ok()); };
+  net[kDeputy]->rekey("c", must_succeed);
+  net.run_ms(10'000);
+  net[kOwner].set_online(false);
+  for (uint64_t i = 0; i <= engine::ListState::kControlBeyondMax; ++i) {
+    net[kDeputy]->keep("c", {.keep_ms = (100 + i) * kOneDayMs}, must_succeed);
+    net.run_ms(100);
+  }
+  net[kDeputy]->rekey("c", must_succeed);
+  net.run_ms(10'000);
+  net.set(kShop, 1, 7);
+  net.revoke_deputy();
+  net.check_both({{1, 7}});
+}
+
+TEST_CASE("cut off: an adopted list applies although only one member has its grant") {
+  Erasing net(2, 2, "kv", true);
+  Puppet senior(net, 's', "admin"), writer(net, 'w', "write"), junior(net, 'j', "");
+  const Bytes filler = access::encode(access::GrantOp{writer.me.key(), access::Role::write});
+  senior.govern({filler});
+  net.run_ms(10'000);
+  net[0].set_online(false);
+  list::Node last = *senior.last_control;
+  const auto govern_at_member = [&](const Bytes& op) {
+    last = senior.node({op}, &last, true);
+    net.import(1, {list::encode(last)});
+  };
+  for (uint64_t i = 0; i < engine::ListState::kControlBeyondMax; ++i) govern_at_member(filler);
+  govern_at_member(access::encode(access::GrantOp{junior.me.key(), access::Role::admin}));
+  junior.grant = last.at();
+  const list::Node settled = writer.node({put_op(1, "settled")});
+  net.run_ms(1'000);
+  const list::Node carrier = junior.node({access::settle_op(list::encode(settled))});
+  net.import(1, {list::encode(carrier), list::encode(junior.node({put_op(2, "own")}, &carrier))});
+  REQUIRE(shows(net[1], 1));
+  net.revoke(senior.did());
+  net[0].set_online(true);
+  net.run_ms(3 * kOneMinuteMs);
+  net[0]->grant("c", junior.did(), "write", true, [](const auto& at) { REQUIRE(at.ok()); });
+  net.run_ms(3 * kOneMinuteMs);
+  for (size_t i = 0; i < net.size(); ++i)
+    for (const int key : {1, 2}) CHECK(shows(net[i], key));
+}
+
+TEST_CASE("cut off: no admin quotes a grant that a writer has signed for itself") {
+  Erasing net(1, 1);
+  Puppet writer(net, 'w', "write");
+  const list::Node grant = writer.node(
+      {access::encode(access::GrantOp{writer.me.key(), access::Role::admin})}, nullptr, true);
+  list::Node waiting = writer.node({put_op(1, "unreadable")});
+  waiting.epoch = grant.cid;
+  waiting.nonce = Bytes(24, 'n');
+  net.import(0, {list::encode(writer.sign(waiting))});
+  const auto before = nodes(net[0]);
+  const Bytes item = engine::encode_item(grant, {}, writer.me);
+  writer.send(0, offer_piece(0, 1, ipld::CborWriter().array(1).bytes(item).out()));
+  net.run_ms(kOneMinuteMs);
+  CHECK(nodes(net[0]) == before);
+}
+
+TEST_CASE("cut off: no loss is reported after an admin's compactions are adopted") {
+  Firm net;
+  net[kOwner].set_online(false);
+  for (const size_t writer : {kShop, kDeputy})
+    for (const uint64_t value : {10, 11}) net.set(writer, static_cast<int>(writer), value);
+  net.purge_by(kDeputy);
+  net.revoke_deputy();
+  std::set<std::string> grants;
+  for (int repeat = 0; repeat < 2; ++repeat) {
+    net[kOwner]->grant("c", net[kDeputy].did(), "admin", true,
+                       [&](const auto& at) { grants.insert(*at); });
+    net.run_ms(5 * kOneMinuteMs);
+    net.check_both({{kDeputy, 11}, {kShop, 11}});
+  }
+  CHECK(grants.size() == 1);
+  for (const size_t i : {kOwner, kShop}) CHECK(net[i].info("c").lost.empty());
 }
