@@ -391,7 +391,7 @@ class Checker {
   void check_erasures(size_t replica, Mirror& mirror, const std::vector<Step>& steps);
   void on_direct(size_t replica, const Mirror& mirror, BytesView bytes);
   void check_receipt(size_t replica, const Mirror& mirror, const std::vector<Made*>& nodes,
-                     bool from_writers);
+                     bool from_writers, bool is_outdated);
   void remember_erased(size_t replica, const Mirror& before, Mirror& mirror, bool had_skipped);
   std::vector<engine::CutOffItem> cut_off_items(size_t replica, BytesView prefix) const;
   void learn_stand_in(const ipld::Cid& channel, const access::CompactOp& op);

@@ -402,11 +402,12 @@ void Checker::on_direct(size_t replica, const Mirror& mirror, BytesView bytes) {
   for (Made* made : nodes) made->has_receipt = true;
   // A receipt waits for the next sync. A later turn may cut off the copies that it names...
   std::set<list::ListId> named;
+  bool is_cut_off = false;
   for (size_t left = in.array(); left > 0; --left) {
     const list::At copy = list::read_at(in);
     named.insert(copy.list);
     const auto list = mirror.lists.find(copy.list);
-    if (list != mirror.lists.end() && list->second.limit < copy.position.number) return;
+    is_cut_off |= list != mirror.lists.end() && list->second.limit < copy.position.number;
   }
   // ...or copy one of the nodes for another offer.
   const auto is_copied_since = [&](const Made* made) {
@@ -417,13 +418,13 @@ void Checker::on_direct(size_t replica, const Mirror& mirror, BytesView bytes) {
              !named.contains(made_.at(carrier).node.id);
     });
   };
-  if (std::ranges::none_of(nodes, is_copied_since))
-    check_receipt(replica, mirror, nodes, from_writers);
+  check_receipt(replica, mirror, nodes, from_writers,
+                is_cut_off || std::ranges::any_of(nodes, is_copied_since));
 }
 
 // The sender of a receipt has each offered write that matters, unless it may discard the node.
 void Checker::check_receipt(size_t replica, const Mirror& mirror, const std::vector<Made*>& nodes,
-                            bool from_writers) {
+                            bool from_writers, bool is_outdated) {
   const uint64_t horizon = horizon_ms(replica, mirror);
   Rows rows;
   for (Made* made : nodes) {
@@ -432,7 +433,7 @@ void Checker::check_receipt(size_t replica, const Mirror& mirror, const std::vec
     for (const Made* part : parts_of(*made)) {
       if (!from_writers && (role_ended || part->node.time_ms() < horizon))
         made_.at(part->node.cid).discarded = true;
-      else if (!sums(mirror))
+      else if (!sums(mirror) && !is_outdated)
         add_writes(*part, rows);
     }
   }

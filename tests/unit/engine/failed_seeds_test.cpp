@@ -1236,3 +1236,20 @@ TEST_CASE("rescue: an offer without a receipt is repeated to another member") {
   CHECK(receivers.size() >= 8);
   CHECK(std::ranges::adjacent_find(receivers) == receivers.end());
 }
+
+// From the seed 19001461, compiled with clang.
+TEST_CASE("rescue: an old node that a reader offers in vain returns when a writer offers it") {
+  Erasing net(2, 2, "kv", true);
+  Puppet admin(net, 'a', "admin"), writer(net, 'w', "write"), reader(net, 'r', "read");
+  const list::Node kept = writer.node({put_op(1, "kept")}), other = writer.node({del_op(2)});
+  net.run_ms(1'000);
+  access::CompactOp compaction = admin.compaction(other, other);
+  compaction.horizon_ms = net.wall_ms();
+  admin.govern({access::encode(compaction)});
+  net.run_ms(10'000);
+  reader.send(0, offer_of(kept));
+  CHECK_FALSE(shows(net[0], 1));
+  writer.send(0, offer_of(kept));
+  net.run_ms(10'000);
+  for (size_t i = 0; i < net.size(); ++i) CHECK(shows(net[i], 1));
+}
