@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "access/excerpt.h"
+#include "access/quotes.h"
 #include "base/limits.h"
 #include "base/mutant.h"
 #include "engine/blocks/outbox.h"
@@ -1102,7 +1103,15 @@ bool Checker::admitted(const Mirror& mirror, const Made& first, const ChannelFac
     return id == node.list.writer &&
            (node.list.control ? role == access::Role::admin : role >= access::Role::send);
   });
-  return granted && (holds(mirror, *node.grant) || has_again(mirror, *node.grant));
+  if (!granted || holds(mirror, *node.grant) || has_again(mirror, *node.grant)) return granted;
+  const auto quotes_grant = [&](const ipld::Cid& cid) {
+    const list::Node& held = made_.at(cid).node;
+    return held.list.control &&
+           std::ranges::count(access::quotable_in(held), *node.grant, &list::Node::at) > 0;
+  };
+  return node.list.control && std::ranges::any_of(mirror.chains, [&](const auto& chain) {
+           return std::ranges::any_of(chain.second, quotes_grant);
+         });
 }
 
 void Checker::note_unmet(size_t replica, Mirror& mirror, const Made& made) {

@@ -1253,3 +1253,22 @@ TEST_CASE("rescue: an old node that a reader offers in vain returns when a write
   net.run_ms(10'000);
   for (size_t i = 0; i < net.size(); ++i) CHECK(shows(net[i], 1));
 }
+
+// From the seeds 19002051, 19002575 and 19003854, compiled with clang.
+TEST_CASE("cut off: a quoted grant lets a control list be stored, and gives no role") {
+  Erasing net(1, 1, "kv", true);
+  Puppet admin(net, 'a', "admin"), junior(net, 'j', ""), stranger(net, 's', "");
+  list::Node grant = admin.node(
+      {access::encode(access::GrantOp{junior.me.key(), access::Role::admin})}, nullptr, true);
+  grant = in_list(admin, grant, 'x');
+  admin.govern({access::encode(access::QuoteOp{list::encode(grant)})});
+  const auto before = nodes(net[0]);
+  junior.grant = grant.at();
+  junior.govern({access::encode(access::GrantOp{stranger.me.key(), access::Role::write})});
+  stranger.grant = junior.last_control->at();
+  net.import(0, {list::encode(junior.node({put_op(1, "no role")})),
+                 list::encode(stranger.node({put_op(2, "no role")}))});
+  net.run_ms(10'000);
+  CHECK(nodes(net[0]) == before + 1);
+  CHECK(net.values(0).empty());
+}
