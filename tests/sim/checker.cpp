@@ -1141,9 +1141,9 @@ bool Checker::sums(const Mirror& mirror) const {
 // Removes the last nodes of a list that do not lead to its new end. Returns true if there were any.
 bool Checker::take_dropped_end(size_t replica, Mirror& mirror, const list::ListId& id,
                                const engine::ListRecord& record, std::vector<Step>& steps) {
+  before_.try_emplace(id, mirror.lists.contains(id) ? mirror.lists.at(id) : engine::ListRecord{});
   if (!mirror.lists.contains(id)) return false;
   engine::ListRecord& here = mirror.lists.at(id);
-  before_.try_emplace(id, here);
   auto& chain = mirror.chains[id];
   if (record.held.number >= chain.size() && record.compacted == here.compacted) return false;
   const list::At end{id, record.held};

@@ -1272,3 +1272,22 @@ TEST_CASE("cut off: a quoted grant lets a control list be stored, and gives no r
   CHECK(nodes(net[0]) == before + 1);
   CHECK(net.values(0).empty());
 }
+
+// From the seed 19006746, compiled with clang.
+TEST_CASE(
+    "compaction: a node applies although what it had seen arrives and is erased in one turn") {
+  Erasing net(1, 1, "kv", true);
+  Puppet admin(net, 'a', "admin"), writer(net, 'w', "write"), follower(net, 'f', "write");
+  const list::Node first = writer.node({put_op(1, "first")}),
+                   seen = writer.node({put_op(2, "seen")}, &first),
+                   other = writer.node({del_op(9)});
+  list::Node later = follower.node({put_op(3, "later")});
+  later.seen = {seen.at()};
+  const list::Node compact =
+      admin.node({access::encode(admin.compaction(other, other))}, nullptr, true);
+  net.import(0, {list::encode(compact), list::encode(first), list::encode(seen),
+                 list::encode(follower.sign(later))});
+  net.run_ms(1'000);
+  CHECK(net.erased(0) == 1);
+  for (const int key : {1, 2, 3}) CHECK(shows(net[0], key));
+}
