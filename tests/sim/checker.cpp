@@ -243,7 +243,6 @@ void Checker::learn_control(Made& made, ChannelFacts& facts) {
     if (!op) continue;
     if (const auto* sealed = std::get_if<access::SealedOp>(&*op)) {
       facts.sealed_under.insert(sealed->key);
-      if (made.hostile) facts.hostile_seals.insert(sealed->key);
       evaluate(facts);
       for (const access::Membership& opened : facts.opened)
         for (const auto& [cid, epoch] : opened.epochs())
@@ -2031,7 +2030,7 @@ std::string Checker::difference(const std::vector<size_t>& connected) const {
             // leaves nothing of it nobody needs it.
             const bool hidden =
                 facts.revoked.contains(record.name.writer) &&
-                (reads(ra, *a) != reads(rb, *b) || enemy_keys(*a) != enemy_keys(*b));
+                (reads(ra, *a) != reads(rb, *b) || unshared_keys(*a) != unshared_keys(*b));
             if (it == b->lists.end() && (record.limit == 0 || hidden)) continue;
             const auto goes = [&](const Mirror& m) {
               return m.members && m.members->compactions().contains(id);
@@ -2123,7 +2122,7 @@ std::string Checker::difference(const std::vector<size_t>& connected) const {
         if (std::string wrong = differs(*first, one); !wrong.empty()) return wrong;
       if (!first) first = mirror, one = r;
       if (!reader) continue;
-      if (first_reader && enemy_keys(*first_reader) == enemy_keys(*mirror)) {
+      if (first_reader && unshared_keys(*first_reader) == unshared_keys(*mirror)) {
         if (std::string wrong = differs(*first_reader, one_reader); !wrong.empty()) return wrong;
         for (const auto& [id, record] : mirror->lists)
           if (first_reader->lists.contains(id) && !is_stuck(*mirror, id) &&
@@ -2212,7 +2211,7 @@ std::string Checker::different_members(const std::vector<size_t>& connected) con
       if (!members->readable()) continue;
       if (members->is_admin(subjects_[r].key)) admin = members;
       // Nor do those see what is sealed under a key who lack it, once no admin is left who has it.
-      std::set<Bytes> keys = enemy_keys(*mirror_of(r, cid));
+      std::set<Bytes> keys = unshared_keys(*mirror_of(r, cid));
       for (const auto& [made, epoch] : members->epochs())
         if (!epoch.secret.empty() && facts.sealed_under.contains(epoch.key) &&
             !handed_on(cid, made, connected))
@@ -2240,7 +2239,7 @@ std::string Checker::different_members(const std::vector<size_t>& connected) con
 // An enemy who is an admin may give a key to some readers only, or say that it handed one on to
 // all, so that nobody else does. What an honest admin sealed under it then, a grant or the
 // revocation of a reader, the others do not see. (Under any other key they do.)
-std::set<Bytes> Checker::enemy_keys(const Mirror& mirror) const {
+std::set<Bytes> Checker::unshared_keys(const Mirror& mirror) const {
   const ChannelFacts& facts = channels_.at(mirror.channel);
   std::set<Bytes> out;
   if (!mirror.members) return out;
@@ -2248,8 +2247,8 @@ std::set<Bytes> Checker::enemy_keys(const Mirror& mirror) const {
     if ((facts.hostile_epochs.contains(cid) || facts.hostile_shares.contains(epoch.key)) &&
         !epoch.secret.empty() && facts.sealed_under.contains(epoch.key))
       out.insert(epoch.key);
-  // An enemy can also hand on a key whose epoch no replica has. No admin passes that one on.
-  for (const Bytes& key : facts.hostile_seals) {
+  // No admin passes on a key whose epoch is lost, or was withheld by an enemy.
+  for (const Bytes& key : facts.sealed_under) {
     access::ControlOp probe = access::SealedOp{key, {}, {}};
     mirror.members->open(probe);  // With the key, it becomes an empty operation.
     const auto has_it = [&](const auto& item) { return item.second.key == key; };
@@ -2375,7 +2374,7 @@ void Checker::check_all(const std::vector<size_t>& connected) {
         for (auto it = disk.table(table).lower_bound(prefix);
              it != disk.table(table).end() && it->first.starts_with(prefix); ++it)
           dump[Bytes(1, static_cast<char>(table)) + it->first.substr(prefix.size())] = it->second;
-      std::set<Bytes> alike = enemy_keys(mirror);
+      std::set<Bytes> alike = unshared_keys(mirror);
       for (const auto& [id, record] : mirror.lists)  // what went from one of them is in no index
         if (record.compacted.number > 0) {
           Bytes gone(id.view());

@@ -205,8 +205,7 @@ class Checker {
     std::set<ipld::Cid> hostile_epochs;
     std::set<Bytes> hostile_shares;  ///< Epochs' keys that an enemy handed on.
     std::set<list::ListId> control_lists;
-    std::set<Bytes> sealed_under;   ///< Epochs' keys under which control operations are sealed.
-    std::set<Bytes> hostile_seals;  ///< Those of them that an enemy sealed under.
+    std::set<Bytes> sealed_under;  ///< Epochs' keys under which control operations are sealed.
     /// Whom honest admins let in by which one-use tickets, or (nothing) otherwise.
     std::map<list::PublicKey, std::set<std::optional<list::PublicKey>>> let_in;
     std::map<list::ListId, ipld::Cid> last;                  ///< Of honest lists.
@@ -319,7 +318,7 @@ class Checker {
              const std::vector<size_t>& connected) const;
   bool opens(const Mirror& mirror, const Made& made) const;
   static bool same_members(const access::Membership& a, const access::Membership& b);
-  std::set<Bytes> enemy_keys(const Mirror& mirror) const;
+  std::set<Bytes> unshared_keys(const Mirror& mirror) const;
   std::string different_members(const std::vector<size_t>& connected) const;
   void take_node(size_t replica, Mirror& mirror, BytesView key, const list::Node& node,
                  bool reopened);

@@ -1291,3 +1291,29 @@ TEST_CASE(
   CHECK(net.erased(0) == 1);
   for (const int key : {1, 2, 3}) CHECK(shows(net[0], key));
 }
+
+// From the seed 19008461, compiled with clang.
+TEST_CASE("members: a reader that was granted under a lost key can be granted again") {
+  Erasing net(3, 1);
+  net.join_as(kDeputy, "admin");
+  net.join_as(kShop, "");
+  net[kDeputy].set_online(false);
+  std::optional<list::At> lost;
+  net[kDeputy]->rekey("c", [&](const auto& at) { lost = list::At::from_token(*at); });
+  net.run_ms(1'000);
+  begin_anew(net[kDeputy]);
+  REQUIRE(net[kDeputy].grant("c", net[kShop].did(), "read").ok());
+  const auto take = [&](BytesView block) -> Result<void> {
+    if (const auto node = list::decode(block); node && node->id != lost->list)
+      net.import(kOwner, {Bytes(block)});
+    return {};
+  };
+  const auto& channel = *net[kDeputy]->directory().find("c");
+  REQUIRE(engine::read_archive(net[kDeputy].store(), channel, {}, take).ok());
+  net.apply(kOwner, {put_op(1, "value")});
+  net.run_ms(kOneMinuteMs);
+  CHECK_FALSE(shows(net[kShop], 1));
+  REQUIRE(net[kOwner].grant("c", net[kShop].did(), "read").ok());
+  net.run_ms(kOneMinuteMs);
+  CHECK(shows(net[kShop], 1));
+}
