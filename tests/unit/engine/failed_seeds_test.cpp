@@ -25,10 +25,10 @@ std::set<list::Position> erased_ends(test::Replica& replica) {
   return ends;
 }
 
-/// Gives replica `to` only the control nodes that replica `from` holds.
-void carry_control_nodes(Erasing& net, size_t from, size_t to) {
+/// Gives replica `to` only the control nodes that replica `from` holds, except for a `lost` list.
+void carry_control_nodes(Erasing& net, size_t from, size_t to, const list::ListId& lost = {}) {
   const auto take = [&](BytesView block) -> Result<void> {
-    if (const auto node = list::decode(block); node && node->list.control)
+    if (const auto node = list::decode(block); node && node->list.control && node->id != lost)
       net.import(to, {Bytes(block)});
     return {};
   };
@@ -1303,17 +1303,28 @@ TEST_CASE("members: a reader that was granted under a lost key can be granted ag
   net.run_ms(1'000);
   begin_anew(net[kDeputy]);
   REQUIRE(net[kDeputy].grant("c", net[kShop].did(), "read").ok());
-  const auto take = [&](BytesView block) -> Result<void> {
-    if (const auto node = list::decode(block); node && node->id != lost->list)
-      net.import(kOwner, {Bytes(block)});
-    return {};
-  };
-  const auto& channel = *net[kDeputy]->directory().find("c");
-  REQUIRE(engine::read_archive(net[kDeputy].store(), channel, {}, take).ok());
+  carry_control_nodes(net, kDeputy, kOwner, lost->list);
   net.apply(kOwner, {put_op(1, "value")});
   net.run_ms(kOneMinuteMs);
   CHECK_FALSE(shows(net[kShop], 1));
   REQUIRE(net[kOwner].grant("c", net[kShop].did(), "read").ok());
   net.run_ms(kOneMinuteMs);
   CHECK(shows(net[kShop], 1));
+}
+
+// From the seed 19010345, compiled with clang.
+TEST_CASE("members: a reader gets a key again if its revocation is lost, and a later key is not") {
+  Firm net;
+  net[kDeputy].set_online(false);
+  std::optional<list::At> lost;
+  net[kDeputy]->revoke("c", net[kShop].did(),
+                       [&](const auto& at) { lost = list::At::from_token(*at); });
+  net.run_ms(1'000);
+  begin_anew(net[kDeputy]);
+  net[kDeputy]->rekey("c", [](const auto& at) { REQUIRE(at.ok()); });
+  net.run_ms(1'000);
+  carry_control_nodes(net, kDeputy, kOwner, lost->list);
+  net.set(kOwner, 1, 7);
+  net.run_ms(kOneMinuteMs);
+  net.check_both({{1, 7}});
 }
