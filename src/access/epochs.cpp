@@ -125,9 +125,13 @@ bool Membership::wants_epoch() const {
     return counted_.contains(node) ? node != epoch->cid && epochs_.contains(node)
                                    : !revocations_.empty() && reads(role(writer));
   };
-  // A re-appended revocation can also change which grants the earlier ones close.
+  // The key's maker must have seen the carrier. It may have taken the original for cut off.
   const auto is_news = [&](const Revocation& one) {
-    return one.place.again && !seen(epoch->place, one.place);
+    if (!one.place.again) return false;
+    const auto& [list, carrier] = *one.place.again;
+    const list::At& at = epoch->place.at;
+    return (at.list == list ? at.position : known(*pasts_.at(at), list).most).number <
+           carrier.number;
   };
   const auto shares = shared_once_.find(epoch->key);
   return !covers(*epoch) || std::ranges::any_of(revocations_, is_news) ||

@@ -1328,3 +1328,28 @@ TEST_CASE("members: a reader gets a key again if its revocation is lost, and a l
   net.run_ms(kOneMinuteMs);
   net.check_both({{1, 7}});
 }
+
+// From the seed 19010522, compiled with clang.
+TEST_CASE("members: a key is renewed if a fork at the first node had suspended a revocation") {
+  Firm net;
+  Puppet admin(net, 'a', "admin");
+  admin.govern({access::encode(access::RevokeOp{net.key_of(kShop), {}})});
+  const list::Node revocation = *admin.last_control;
+  net.run_ms(10'000);
+  admin.last_control.reset();
+  admin.govern({access::encode(access::PurgeOp{1})});
+  net.run_ms(10'000);
+  net[kOwner]->rekey("c", [](const auto& at) { REQUIRE(at.ok()); });
+  net.set(kOwner, 1, 7);
+  net.run_ms(10'000);
+  REQUIRE(net.numbers(kShop).contains(1));
+  const list::Node carrier =
+      admin.node({access::again_op(list::encode(revocation))}, nullptr, true);
+  net.import(kOwner, {list::encode(in_list(admin, carrier, 'x'))});
+  net.run_ms(10'000);
+  const uint64_t epochs = net[kOwner].info("c").epoch;
+  net.set(kOwner, 2, 8);
+  net.run_ms(kOneMinuteMs);
+  CHECK_FALSE(net.numbers(kShop).contains(2));
+  CHECK(net[kOwner].info("c").epoch == epochs);
+}
