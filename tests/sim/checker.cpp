@@ -237,6 +237,7 @@ void Checker::learn_control(Made& made, ChannelFacts& facts) {
     if (!made.hostile) facts.given[i].remember(node, *ops, identity(i));
   }
   facts.opened_grew = true;
+  if (made.hostile && !access::quotable_in(node).empty()) facts.hostile_controls.insert(node.cid);
   for (const Bytes& bytes : *ops) {
     auto op = access::read_control(bytes);
     made.good &= op.ok();
@@ -1587,7 +1588,7 @@ void Checker::on_said(const ipld::Cid& channel, BytesView bytes) {
   if (auto* clock = std::get_if<sync::ClockMessage>(&message->body)) clock->roots.clear();
   Bytes said = sync::encode_signed(*message);
   // A malicious admin may name a reader in a control node, which an offer then carries.
-  for (const ipld::Cid& cid : facts.hostile_epochs) {
+  for (const ipld::Cid& cid : facts.hostile_controls) {
     const Bytes& body = made_.at(cid).node.body;
     if (const size_t at = said.find(body); at != Bytes::npos) said.erase(at, body.size());
   }

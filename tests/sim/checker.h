@@ -202,7 +202,7 @@ class Checker {
     std::multimap<list::PublicKey, ipld::Cid> reading;  ///< By whom: grants to read.
     std::set<std::pair<list::ListId, list::PublicKey>> adopted;  ///< By a grant, its owner's.
     std::multimap<Bytes, list::At> shares;  ///< By the epoch's key: where it was handed on.
-    std::set<ipld::Cid> hostile_epochs;
+    std::set<ipld::Cid> hostile_epochs, hostile_controls;
     std::set<Bytes> hostile_shares;  ///< Epochs' keys that an enemy handed on.
     std::set<list::ListId> control_lists;
     std::set<Bytes> sealed_under;  ///< Epochs' keys under which control operations are sealed.

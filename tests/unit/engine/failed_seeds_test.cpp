@@ -1353,3 +1353,21 @@ TEST_CASE("members: a key is renewed if a fork at the first node had suspended a
   CHECK_FALSE(net.numbers(kShop).contains(2));
   CHECK(net[kOwner].info("c").epoch == epochs);
 }
+
+// From the seed 20100373, compiled with clang.
+TEST_CASE("cut off: quoting an admin's grant names no reader") {
+  Firm net("kv", 5);
+  net[kOwner].set_online(false);
+  for (const auto& [member, role] : {std::pair(kShop, "admin"), std::pair(kReader, "read")})
+    REQUIRE(net[kDeputy].grant("c", net[member].did(), role).ok());
+  net.run_ms(10'000);
+  net.published.clear();
+  net.revoke_deputy();
+  const auto is_sent = [&](BytesView part) {
+    return std::ranges::any_of(net.published, [&](const auto& message) {
+      return message.second.find(part) != Bytes::npos;
+    });
+  };
+  CHECK(is_sent("quote"));
+  CHECK_FALSE(is_sent(net.key_of(kReader).view()));
+}
