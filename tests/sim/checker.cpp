@@ -535,8 +535,14 @@ void Checker::check_key(size_t replica, const Mirror& mirror, const Made& made) 
       return forked(at.list, at.position.number) && list != mirror.lists.end() &&
              !list->second.cut && list->second.held.number < at.position.number;
     };
-    const bool knows = (*members)->readable() && !(*members)->wants_epoch() &&
-                       std::ranges::none_of(made_.at(made.node.epoch).node.seen, is_missing);
+    // Another admin may know of a fork that cuts the revocation off, and have passed the key on.
+    const list::Node& opening = made_.at(made.node.epoch).node;
+    const auto own = mirror.lists.find(opening.id);
+    const bool may_be_cut = current && facts.shares.contains(current->key) &&
+                            forked(opening.id, opening.number) && own != mirror.lists.end() &&
+                            !own->second.cut;
+    const bool knows = (*members)->readable() && !(*members)->wants_epoch() && !may_be_cut &&
+                       std::ranges::none_of(opening.seen, is_missing);
     for (size_t i = 0; wrong.empty() && i < facts.opened.size() && knows; ++i)
       if (lost_the_key(mirror.channel, **members, *fed, i) &&
           !facts.hostile_epochs.contains(made.node.epoch))

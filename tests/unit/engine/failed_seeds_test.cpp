@@ -1371,3 +1371,28 @@ TEST_CASE("cut off: quoting an admin's grant names no reader") {
   CHECK(is_sent("quote"));
   CHECK_FALSE(is_sent(net.key_of(kReader).view()));
 }
+
+// From the seed 20001318, compiled with clang.
+TEST_CASE(
+    "members: a key that was passed on during a fork is renewed when the revocation returns") {
+  Firm net;
+  test::MemoryStore image;
+  image.copy_from(net[kOwner].store());
+  net.keep(31 * kOneDayMs);
+  net.run_ms(10'000);
+  net[kOwner].set_online(false);
+  net[kOwner].restart_from(image);
+  net.revoke(net[kShop].did());
+  net.run_ms(1'000);
+  carry_control_nodes(net, kOwner, kDeputy);
+  net.run_ms(kOneMinuteMs);
+  net.set(kDeputy, 1, 7);
+  net.run_ms(10'000);
+  REQUIRE(net.numbers(kShop).contains(1));
+  net[kOwner].set_online(true);
+  net.run_ms(kOneMinuteMs);
+  net.set(kOwner, 2, 8);
+  net.run_ms(10'000);
+  CHECK(net.numbers(kDeputy).contains(2));
+  CHECK_FALSE(net.numbers(kShop).contains(2));
+}
