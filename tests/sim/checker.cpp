@@ -273,7 +273,10 @@ void Checker::learn_control(Made& made, ChannelFacts& facts) {
       for (const auto& [prev, sealed] : epoch->prev) facts.shares.emplace(prev, node.at());
     if (const auto* compact = std::get_if<access::CompactOp>(&*op))
       learn_stand_in(node.channel, *compact);
-    if (const auto* revoke = std::get_if<access::RevokeOp>(&*op)) facts.revoked.insert(revoke->id);
+    if (const auto* revoke = std::get_if<access::RevokeOp>(&*op)) {
+      facts.revoked.insert(revoke->id);
+      facts.revocations.emplace(revoke->id, node.cid);
+    }
     keys_ += std::holds_alternative<access::EpochOp>(*op);
     if (std::holds_alternative<access::EpochOp>(*op))
       (made.hostile ? facts.hostile_epochs : new_epochs_).insert(node.cid);
@@ -536,15 +539,20 @@ void Checker::check_key(size_t replica, const Mirror& mirror, const Made& made) 
              !list->second.cut && list->second.held.number < at.position.number;
     };
     // Another admin may know of a fork that cuts the revocation off, and have passed the key on.
-    const list::Node& opening = made_.at(made.node.epoch).node;
-    const auto own = mirror.lists.find(opening.id);
-    const bool may_be_cut = current && facts.shares.contains(current->key) &&
-                            forked(opening.id, opening.number) && own != mirror.lists.end() &&
-                            !own->second.cut;
-    const bool knows = (*members)->readable() && !(*members)->wants_epoch() && !may_be_cut &&
-                       std::ranges::none_of(opening.seen, is_missing);
+    const auto may_be_cut = [&](const auto& revocation) {
+      const list::Node& node = made_.at(revocation.second).node;
+      const auto list = mirror.lists.find(node.id);
+      return current && facts.shares.contains(current->key) && forked(node.id, node.number) &&
+             list != mirror.lists.end() && !list->second.cut;
+    };
+    const auto may_be_member = [&](size_t who) {
+      const auto [from, to] = facts.revocations.equal_range(identity(who).key());
+      return std::any_of(from, to, may_be_cut);
+    };
+    const bool knows = (*members)->readable() && !(*members)->wants_epoch() &&
+                       std::ranges::none_of(made_.at(made.node.epoch).node.seen, is_missing);
     for (size_t i = 0; wrong.empty() && i < facts.opened.size() && knows; ++i)
-      if (lost_the_key(mirror.channel, **members, *fed, i) &&
+      if (lost_the_key(mirror.channel, **members, *fed, i) && !may_be_member(i) &&
           !facts.hostile_epochs.contains(made.node.epoch))
         if (const access::Epoch* epoch = facts.given[i].epoch(made.node.epoch);
             epoch && !epoch->secret.empty() && knows_shares(facts, *fed, epoch->key))
@@ -2213,10 +2221,10 @@ std::string Checker::different_members(const std::vector<size_t>& connected) con
       if (const Mirror* mirror = mirror_of(r, cid); mirror && mirror->members)
         here.emplace_back(r, &*mirror->members);
     std::map<std::set<Bytes>, const access::Membership*> first;
-    const access::Membership* admin = nullptr;
+    const Mirror* at_admin = nullptr;
     for (const auto& [r, members] : here) {
       if (!members->readable()) continue;
-      if (members->is_admin(subjects_[r].key)) admin = members;
+      if (members->is_admin(subjects_[r].key)) at_admin = mirror_of(r, cid);
       // Nor do those see what is sealed under a key who lack it, once no admin is left who has it.
       std::set<Bytes> keys = unshared_keys(*mirror_of(r, cid));
       for (const auto& [made, epoch] : members->epochs())
@@ -2228,7 +2236,8 @@ std::string Checker::different_members(const std::vector<size_t>& connected) con
       return fmt::format("{} and others differ in who is in the channel", name(r));
     }
     // A node names 64 control lists: of more, nobody can say that they had seen all revocations.
-    if (!admin || facts.control_lists.size() > limits::kSeenMax) continue;
+    if (!at_admin || facts.control_lists.size() > limits::kSeenMax) continue;
+    const access::Membership* admin = &*at_admin->members;
     if (admin->wants_epoch()) return "the current key is one that somebody has who was revoked";
     if (!admin->lacking().empty()) return "somebody was not given the current key";
     // An enemy who is an admin may make a key for whom it likes, or say that it handed one on.
@@ -2236,8 +2245,17 @@ std::string Checker::different_members(const std::vector<size_t>& connected) con
     if (!current || facts.hostile_epochs.contains(current->cid) ||
         facts.hostile_shares.contains(current->key))
       continue;
+    // The key's maker may have left a reader out because of a revocation that is lost.
+    const auto is_lost = [&](const auto& revocation) {
+      return made_.at(revocation.second).node.time < current->place.time &&
+             std::ranges::none_of(at_admin->fed, [&](const Fed& fed) {
+               return std::get<ipld::Cid>(fed) == revocation.second;
+             });
+    };
     for (const auto& [r, members] : here)
-      if (!members->readable() && access::reads(admin->role(subjects_[r].key)))
+      if (const auto [from, to] = facts.revocations.equal_range(subjects_[r].key);
+          !members->readable() && access::reads(admin->role(subjects_[r].key)) &&
+          std::none_of(from, to, is_lost))
         return fmt::format("{} may read and has not got the key", name(r));
   }
   return {};

@@ -200,6 +200,7 @@ class Checker {
     std::multimap<list::At, std::pair<list::PublicKey, access::Role>> grants;  ///< All in sight.
     std::set<list::PublicKey> revoked;                  ///< By anybody, whether it counts or not.
     std::multimap<list::PublicKey, ipld::Cid> reading;  ///< By whom: grants to read.
+    std::multimap<list::PublicKey, ipld::Cid> revocations;       ///< The nodes, by revoked member.
     std::set<std::pair<list::ListId, list::PublicKey>> adopted;  ///< By a grant, its owner's.
     std::multimap<Bytes, list::At> shares;  ///< By the epoch's key: where it was handed on.
     std::set<ipld::Cid> hostile_epochs, hostile_controls;

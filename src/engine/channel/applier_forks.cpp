@@ -179,6 +179,10 @@ bool Applier::apply_again(const list::Node& node, const std::vector<Bytes>& ops)
     const access::Repeated& inner = (*all)[index];
     // Most live data ends up in side lists, so it is not stored twice there.
     const auto stored = side && !core_.is_sum() ? std::optional(index) : std::nullopt;
+    if (again_.is_orphan(inner.node)) {
+      const auto [rescued, is_first] = core_.rescued_ms.try_emplace(inner.node.cid);
+      if (!is_first) rescued->second = world_.trusted_ms();
+    }
     if (!recount(inner.node, [&] { again_.add(inner, by, stored); })) continue;
     if (side) reset_followers();
     core_.note_arrival(inner.node);

@@ -14,14 +14,16 @@ namespace {
 constexpr uint64_t kRepairMs = 1'000;
 constexpr uint32_t kRepairDoublings = 12;
 
-/// Also true if the current key was made after control nodes that are not here. Its maker may have
-/// missed a revocation on another branch, or left out a reader whose revocation is lost.
+/// Also true if the current key was made after control nodes that are not here. They may be on a
+/// branch without a revocation that this replica holds.
 Result<bool> needs_epoch(const access::Membership& members, Lists& lists) {
   if (members.wants_epoch()) return true;
   const access::Epoch* epoch = members.current_epoch();
   if (!epoch || epoch->place.again || !lists.met(epoch->place.at)) return false;
   PTWOP_TRY(const auto node, lists.node(epoch->place.at.list, epoch->place.at.position.number));
-  return !std::ranges::all_of(node.seen, [&](const list::At& at) { return lists.met(at); });
+  const auto is_missing = [&](const list::At& at) { return lists.find(at.list) && !lists.met(at); };
+  return std::ranges::any_of(node.seen, is_missing) &&
+         std::ranges::count(members.history(), access::Role::none, &access::MemberEvent::role) > 0;
 }
 
 }  // namespace

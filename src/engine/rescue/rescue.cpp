@@ -160,6 +160,8 @@ Result<void> Rescue::offer_as_cut_off(const Nodes& orphans) {
 }
 
 void Rescue::reappend(Nodes& orphans, bool as_admin) {
+  if (std::exchange(reappended_ms_, world_.now_ms()) + kRescuedKeptMs < world_.now_ms())
+    core_.rescued_ms.clear();
   if (!membership_->may_write(world_.me.key()) || PTWOP_MUTANT(orphans_not_adopted)) return;
   const uint64_t time = stamps_.next_time(0);
   const auto rest = std::ranges::stable_partition(orphans, [&](const access::Repeated& orphan) {
@@ -174,13 +176,8 @@ void Rescue::reappend(Nodes& orphans, bool as_admin) {
             {{"channel", core_.view->address},
              {"list", hex(ours.front().node.id.view())},
              {"nodes", ours.size()}});
-  if (std::exchange(reappended_ms_, world_.now_ms()) + kRescuedKeptMs < world_.now_ms())
-    core_.rescued_ms.clear();
-  for (const access::Repeated& orphan : ours) {
+  for (const access::Repeated& orphan : ours)
     if (orphan.node.time < core_.marks.dropped_stamp) applier_.note_late(orphan.node);
-    const auto [rescued, is_first] = core_.rescued_ms.try_emplace(orphan.node.cid);
-    if (!is_first) rescued->second = world_.trusted_ms();
-  }
   writer_.write_copies(ours);
 }
 

@@ -1313,7 +1313,7 @@ TEST_CASE("members: a reader that was granted under a lost key can be granted ag
 }
 
 // From the seed 19010345, compiled with clang.
-TEST_CASE("members: a reader gets a key again if its revocation is lost, and a later key is not") {
+TEST_CASE("members: a reader whose revocation is lost stays without a key until a rekey") {
   Firm net;
   net[kDeputy].set_online(false);
   std::optional<list::At> lost;
@@ -1324,9 +1324,12 @@ TEST_CASE("members: a reader gets a key again if its revocation is lost, and a l
   net[kDeputy]->rekey("c", [](const auto& at) { REQUIRE(at.ok()); });
   net.run_ms(1'000);
   carry_control_nodes(net, kDeputy, kOwner, lost->list);
-  net.set(kOwner, 1, 7);
+  net.apply(kOwner, {put_op(1, "value")});
   net.run_ms(kOneMinuteMs);
-  net.check_both({{1, 7}});
+  CHECK_FALSE(shows(net[kShop], 1));
+  net[kOwner]->rekey("c", [](const auto& at) { REQUIRE(at.ok()); });
+  net.run_ms(kOneMinuteMs);
+  CHECK(shows(net[kShop], 1));
 }
 
 // From the seed 19010522, compiled with clang.
@@ -1395,4 +1398,26 @@ TEST_CASE(
   net.run_ms(10'000);
   CHECK(net.numbers(kDeputy).contains(2));
   CHECK_FALSE(net.numbers(kShop).contains(2));
+}
+
+// From the seeds 20003591 and 20004150, compiled with clang.
+TEST_CASE("tombstones: a purged document's deletion goes only after the empty put that it hides") {
+  Firm net("doc");
+  net.keep_tombstones(kOneMinuteMs);
+  net.apply(kDeputy, {types::doc_put_op(kSecret, "\xa1\x61\x31\x06", {})});
+  net.apply(kDeputy, {types::doc_del_op(kSecret), types::doc_put_op("live", "\xa1\x61\x31\x07", {}),
+                      types::doc_put_op("live", "\xa0", {})});
+  net.run_ms(2 * kOneMinuteMs);
+  net[kDeputy].set_online(false);
+  net.purge_by(kOwner);
+  net[kDeputy].set_online(true);
+  net.run_ms(kOneMinuteMs);
+  CHECK(net.erased(kOwner) == 2);  // The writer's list, and then its copy.
+  for (size_t i = 0; i < net.size(); ++i) net[i].clock_offset_ms = 90 * kOneDayMs;
+  net.run_ms(5 * kOneMinuteMs);
+  for (size_t i = 0; i < net.size(); ++i) {
+    CHECK(net.values(i).size() == 1);
+    CHECK(reasons(net[i]).empty());
+    CHECK(places_of(net[i], kSecret).empty());
+  }
 }
