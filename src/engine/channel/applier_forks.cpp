@@ -179,7 +179,8 @@ bool Applier::apply_again(const list::Node& node, const std::vector<Bytes>& ops)
     const access::Repeated& inner = (*all)[index];
     // Most live data ends up in side lists, so it is not stored twice there.
     const auto stored = side && !core_.is_sum() ? std::optional(index) : std::nullopt;
-    if (again_.is_orphan(inner.node)) {
+    // A copy of a tombstone shows that it was an orphan somewhere.
+    if (again_.is_orphan(inner.node) || inner.node.time < types::kTombstoneTimeEnd) {
       const auto [rescued, is_first] = core_.rescued_ms.try_emplace(inner.node.cid);
       if (!is_first) rescued->second = world_.trusted_ms();
     }
