@@ -86,13 +86,8 @@ class DocJudge final : public Judge {
   static bool holds_data(const Subject& subject) {
     return has_value(subject.word) && !is_tombstone(subject.rank);
   }
-  /// True for the empty `put` of missing_reset(). Reads would return it if nothing hid it.
-  static bool is_reset(const Rank& rank, const Operation& op) {
-    return is_tombstone(rank) && doc_word(op) == DocWord::put && !op.time_ms;
-  }
   static Verdict dead_by(const Subject& subject, const Rank& by) {
-    Verdict verdict{.fate = dead,
-                    .has_dead_value = holds_data(subject) || is_reset(subject.rank, subject.op)};
+    Verdict verdict{.fate = dead, .has_dead_value = holds_data(subject)};
     if (by != Rank{}) verdict.by = {by.id};
     return verdict;
   }
@@ -111,29 +106,27 @@ class DocJudge final : public Judge {
            original.stamp - subject.rank.stamp <= (is_over ? 1 : 0);  // see judge_ended()
   }
 
-  Result<bool> hides_reset(const Subject& subject) const {
-    std::vector<Rank> puts;
+  /// Judges a tombstone that is older than the horizon. It must not go before a `put` below it,
+  /// which reads would then return as an empty document (see missing_reset()).
+  Result<Verdict> drop(const Subject& subject, Bytes tombstone) const {
+    Verdict verdict{.fate = dead};
     PTWOP_CHECK(Document::operations(state_, subject.op.key, subject.row, subject.rank,
                                      [&](const Rank& lower, DocWord word) {
-                                       if (word == DocWord::put) puts.push_back(lower);
-                                       return true;
+                                       if (word != DocWord::put) return true;
+                                       verdict.hides = true;
+                                       if (lower.id.list == subject.rank.id.list) return true;
+                                       verdict = {.fate = restated, .op = std::move(tombstone)};
+                                       return false;
                                      }));
-    for (const Rank& put : puts) {
-      PTWOP_TRY(const Bytes bytes, source_.operation(put.id));
-      PTWOP_TRY(const Operation op, doc_type().read(bytes));
-      if (is_reset(put, op)) return true;
-    }
-    return false;
+    return verdict;
   }
 
   /// Judges the `del`, `over` or expired `put` that is in effect.
   Result<Verdict> restate(const Subject& subject, const DocFold& fold, Bytes tombstone) const {
     const Rank& rank = subject.rank;
     if (!can_restate(rank)) return needed_unread(subject);
-    if (!fold.has_real && rank.stamp >> 16 < window_.horizon_ms) {
-      PTWOP_TRY(const bool hides, hides_reset(subject));
-      if (!hides || is_reset(rank, subject.op)) return dead_by(subject, {});
-    }
+    if (!fold.has_real && rank.stamp >> 16 < window_.horizon_ms)
+      return drop(subject, std::move(tombstone));
     Verdict verdict{.fate = restated, .op = std::move(tombstone)};
     verdict.has_dead_value = holds_data(subject);
     if (is_tombstone(rank)) return verdict;
@@ -219,8 +212,9 @@ class DocJudge final : public Judge {
                      with_stamp(doc_put_op(subject.op.key, empty_object(), 1), rank.stamp));
     if (keeps_holders_right(rank, fold) && (deleted || rank != fold.root))
       return needed_unread(subject);
-    if (deleted && is_reset(rank, subject.op) &&
-        (rank == fold.root || rank.stamp + 1 == fold.del.stamp))
+    const bool is_reset =  // See missing_reset().
+        (rank == fold.root && !fold.root_expires_ms) || rank.stamp + 1 == fold.del.stamp;
+    if (deleted && is_tombstone(rank) && is_reset)
       return restate(subject, fold, Bytes(subject.bytes));
     if (deleted) return dead_by(subject, fold.del);
     if (expired) {  // without its last patch, an overridden `del` would take effect again

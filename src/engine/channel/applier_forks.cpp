@@ -179,12 +179,14 @@ bool Applier::apply_again(const list::Node& node, const std::vector<Bytes>& ops)
     const access::Repeated& inner = (*all)[index];
     // Most live data ends up in side lists, so it is not stored twice there.
     const auto stored = side && !core_.is_sum() ? std::optional(index) : std::nullopt;
-    // A copy of a tombstone shows that it was an orphan somewhere.
-    if (again_.is_orphan(inner.node) || inner.node.time < types::kTombstoneTimeEnd) {
+    const bool was_orphan = again_.is_orphan(inner.node);
+    const bool is_new = recount(inner.node, [&] { again_.add(inner, by, stored); });
+    // A tombstone that returns after its erasure was an orphan on another replica.
+    if (was_orphan || (is_new && inner.node.time < types::kTombstoneTimeEnd)) {
       const auto [rescued, is_first] = core_.rescued_ms.try_emplace(inner.node.cid);
       if (!is_first) rescued->second = world_.trusted_ms();
     }
-    if (!recount(inner.node, [&] { again_.add(inner, by, stored); })) continue;
+    if (!is_new) continue;
     if (side) reset_followers();
     core_.note_arrival(inner.node);
     if (inner.node.time < core_.marks.dropped_stamp &&
