@@ -63,7 +63,10 @@ void Engine::on_peer_message(const list::PublicKey& peer, BytesView message) {
   for (const ipld::Cid& cid : heard.met) {
     Channel* channel = e.channels.find(cid);
     if (!channel) continue;
-    if (RaftChannel* raft = as_raft(channel)) raft->group().on_connected(peer);
+    if (RaftChannel* raft = as_raft(channel)) {
+      raft->group().on_connected(peer);
+      raft->partitions().each_awake([&](Group& its) { its.on_connected(peer); });
+    }
     if (!e.talks.lane().listeners(cid).empty())
       channel->talk().replicator().on_connected(e.world.now_ms());
     e.talks.wake(*channel);

@@ -241,7 +241,12 @@ uint64_t Group::tick_ms() const {
 }
 
 void Group::on_connected(const list::PublicKey& peer) {
-  if (!raft_ || !is_leader() || raft_->peers().contains(peer)) return;
+  if (!raft_ || !is_leader()) return;
+  if (const auto known = raft_->peers().find(peer); known != raft_->peers().end()) {
+    // An offer is not repeated over a stream, and the peer may have lost it in a restart.
+    if (known->second.state == raft::Core::Peer::State::snapshot) transfer_.request_for(peer);
+    return;
+  }
   announce_at_ms_ = follow_at_ms_ = 0;
   wake();
 }

@@ -62,6 +62,23 @@ TEST_CASE_FIXTURE(WithHub, "hub: it replaces its snapshot, and passes it on afte
   CHECK((*this)[1]->stats().blocks_fetched > 0);
 }
 
+TEST_CASE("a follower that loses a snapshot offer in a restart gets it again over the new stream") {
+  WithHub group(4);
+  test::Replica& follower = group[3];
+  follower.join(group.channel->address, "c");
+  group[0]->grant("c", follower.did(), "read", false, [](const auto& at) { CHECK(at.ok()); });
+  group.run_ms(20'000);
+  follower.set_online(false);
+  group.outgrow_the_log();
+  test::MemoryStore before_the_offer;
+  before_the_offer.copy_from(follower.store());
+  follower.set_online(true);
+  const auto is_downloading = [&] { return follower->stats().blocks_fetched > 0; };
+  REQUIRE(group.run_until(30'000, is_downloading));
+  follower.restart_from(before_the_offer);
+  CHECK(group.run_until(3'000, is_downloading));
+}
+
 TEST_CASE_FIXTURE(WithHub, "hub: it erases its snapshot once it can read") {
   outgrow_the_log();
   REQUIRE(kept_rows() > 0);
