@@ -87,10 +87,13 @@ void Replicator::on_clock(const Message& message, bool member, uint64_t now_ms, 
     if (there.number < useful || (held.cut && (!theirs.cut || held.cut < theirs.cut)))
       lacking.insert(part_of(mine->first));
     uint64_t cut = 0;
-    if (theirs.cut && (!held.cut || theirs.cut < held.cut))
-      cut = theirs.cut;  // they know of a fork
-    else if (there.number == held.position.number && there.tag != held.position.tag && !held.cut)
-      cut = there.number;  // another branch
+    const auto note_fork = [&](uint64_t number) {
+      if (number && (!held.cut || number < held.cut) && (!cut || number < cut)) cut = number;
+    };
+    note_fork(theirs.cut);
+    // A revoked list is announced only up to its limit, which may lie before a known fork.
+    if (there.number == held.position.number && there.tag != held.position.tag)
+      note_fork(there.number);
     if (there.number > held.position.number || cut)
       want(theirs.at.list, there.number, cut, member, now_ms, delay_ms);
   }

@@ -1208,7 +1208,10 @@ void Checker::take_compacted(size_t replica, Mirror& mirror, const list::ListId&
     chain[n - 1] = made->node.cid;
     made_.at(made->node.cid).skipped_by |= uint64_t{1} << replica;
     // It may have arrived in this commit, and have waited for other nodes before it was erased.
-    if (n > had) note_unmet(replica, mirror, *mirror.unseen.emplace_back(made));
+    if (n > had) {
+      mirror.unseen.push_back(made);
+      for (const ipld::Cid& branch : at_[{id, n}]) note_unmet(replica, mirror, made_.at(branch));
+    }
     made = n > 1 ? &made_.at(made->node.prev) : made;
   }
   if (!made) return fail("compacted", "a list ends with a node that nobody made");
@@ -1992,6 +1995,10 @@ uint64_t Checker::since_max_ms() const {
         for (const auto& [list, compacted] : mirror.members->compactions())
           latest = std::max(latest, compacted.op.since_ms);
   return latest;
+}
+
+bool Checker::has_orphans(size_t replica, const ipld::Cid& channel) const {
+  return !mirror_of(replica, channel)->orphans.empty();
 }
 
 uint64_t Checker::orphan_max_ms() const {

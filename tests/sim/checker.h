@@ -121,6 +121,7 @@ class Checker {
       size_t replica, const ipld::Cid& channel) const;
   /// All nodes of this list were compacted.
   bool is_gone(size_t replica, const ipld::Cid& channel, const std::string& list) const;
+  bool has_orphans(size_t replica, const ipld::Cid& channel) const;
   /// The replica will never get the key to some of what `writer` wrote, or anybody if it is unset.
   bool lacks_key(size_t replica, const ipld::Cid& channel,
                  const std::optional<list::PublicKey>& writer,

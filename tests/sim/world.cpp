@@ -832,11 +832,12 @@ std::string World::still_held(const std::vector<size_t>& connected) {
       const engine::StateView state(replicas_[i]->disk(), channel->number);
       (void)holding->each(state, [&](const list::PublicKey& holder, std::string_view place) {
         if (checker_->lacks_key(i, channel->cid, holder, connected)) return true;
-        // Who cannot read there does not know what it holds.
+        // The holder may be unable to read, or have an orphan that has ended its hold.
         for (const size_t other : connected) {
           const auto there = replicas_[other]->engine()->directory().find(channel->address);
           if (replicas_[other]->identity().key() == holder && there &&
-              (!there->readable || checker_->lacks_key(other, channel->cid, {}, connected)))
+              (!there->readable || checker_->lacks_key(other, channel->cid, {}, connected) ||
+               checker_->has_orphans(other, channel->cid)))
             return true;
         }
         out = fmt::format("replica {} lets {} hold \"{}\" in {}", i, access::did_from(holder),

@@ -1421,3 +1421,65 @@ TEST_CASE("tombstones: a purged document's deletion goes only after the empty pu
     CHECK(places_of(net[i], kSecret).empty());
   }
 }
+
+// From the seed 21001858, compiled with clang.
+TEST_CASE("compaction: a branch that waits for a lost node is erased, and its value survives") {
+  Erasing net(1, 1, "kv", true);
+  Puppet admin(net, 'a', "admin"), writer(net, 'w', "write"), absent(net, 'l', "write");
+  const list::Node compacted = writer.node({del_op(9)});
+  list::Node other = writer.node({put_op(1, "other branch")});
+  other.seen = {absent.node({put_op(2, "lost")}).at()};
+  const list::Node compact =
+      admin.node({access::encode(admin.compaction(compacted, compacted))}, nullptr, true);
+  net.import(0, {list::encode(compact), list::encode(writer.sign(other))});
+  net.run_ms(kOneMinuteMs);
+  CHECK(net.erased(0) == 1);
+  CHECK(shows(net[0], 1));
+  CHECK(reasons(net[0]).empty());
+}
+
+// From the seed 21003539, compiled with clang.
+TEST_CASE("cut off: two branches before a revocation are found although a later fork is known") {
+  Erasing net(2, 1, "kv", true);
+  net.join_as(1, "write");
+  Puppet writer(net, 'w', "write");
+  net[1].set_online(false);
+  list::Node last;
+  for (const size_t i : {0, 1})
+    for (int number = 1; number <= 3; ++number) {
+      last = writer.node({put_op(static_cast<int>(i), "value")}, number > 1 ? &last : nullptr);
+      net.import(i, {list::encode(last)});
+    }
+  net.import(0, {list::encode(last)});
+  net.revoke(writer.did());
+  net.run_ms(1'000);
+  net[0].restart();
+  carry_control_nodes(net, 0, 1);
+  net[1].set_online(true);
+  net.run_ms(5 * kOneMinuteMs);
+  CHECK(net.values(0) == net.values(1));
+}
+
+// From the seed 21005023, compiled with clang.
+TEST_CASE("rescue: a write that only one member holds reaches the others when an admin returns") {
+  Firm net("doc", 4);
+  net[kDeputy].set_online(false);
+  net[kBranch].set_online(false);
+  test::MemoryStore image;
+  net.set(kOwner, 1, 1);
+  image.copy_from(net[kOwner].store());
+  net.set(kOwner, 1, 2);
+  net[kShop].set_online(false);
+  net[kOwner].restart_from(image);
+  net[kBranch].set_online(true);
+  for (const uint64_t value : {3, 4}) net.set(kOwner, 2, value);
+  net.purge_by(kOwner);
+  net[kOwner].set_online(false);
+  net[kShop].set_online(true);
+  net.run_ms(kOneMinuteMs);
+  CHECK(reasons(net[kShop]) == "unconfirmed");
+  CHECK(net.numbers(kShop) != net.numbers(kBranch));
+  net[kDeputy].set_online(true);
+  net.run_ms(5 * kOneMinuteMs);
+  for (const size_t i : {kShop, kBranch}) CHECK(net.numbers(i) == Firm::Numbers{{1, 2}, {2, 4}});
+}
