@@ -40,7 +40,8 @@ QUICK_KILLS = "8"
 # These also run with the daemon of a sanitized build, where it has all its threads.
 THREADED = ("live rpc", "live streams", "live sync", "live gateway", "live gateway_writes", "live sql_functions", "live sql_lock",
             "live repair", "live cut_off")
-DEEP_UNITS = ("access", "sync", "lane", "engine", "net", "kubo", "sql", "rpc", "ctl")
+# `unit engine` alone would take most of the time of --deep. The sanitized simulators run the same code.
+DEEP_UNITS = ("access", "sync", "lane", "net", "kubo", "sql", "rpc", "ctl")
 DEEP = (*(f"{name} [build-" for name in THREADED), *(f"unit {name} [build-asan]" for name in DEEP_UNITS),
         *(f"sim {name} [build-asan]" for name in ("short", "sql", "owned")),
         "sim forgetting", "sim older", "live older_sql", "live released", "crash damage")
