@@ -521,8 +521,10 @@ void Checker::check_key(size_t replica, const Mirror& mirror, const Made& made) 
   if (facts.is_public) return;
   evaluate(facts);
   std::string wrong;
-  // Who had no key before this turn, and hears of several in it, may write between these.
-  const bool first = !mirror.members_before || !mirror.members_before->current_epoch();
+  // A replica that receives several keys in one turn may write between them.
+  const auto& before = mirror.members_before;
+  const bool is_new = before ? !before->current_epoch() || !before->epoch(made.node.epoch)
+                             : mirror.fed_before.empty();
   for (const auto& [members, fed] : {std::pair(&mirror.members, &mirror.fed),
                                      std::pair(&mirror.members_before, &mirror.fed_before)}) {
     if (!*members) continue;
@@ -530,7 +532,7 @@ void Checker::check_key(size_t replica, const Mirror& mirror, const Made& made) 
     const access::Epoch* current = (*members)->current_epoch();
     // What is written again in a turn that finds forks comes between these.
     if ((!current || current->cid != made.node.epoch) && !new_epochs_.contains(made.node.epoch) &&
-        made.again.empty() && !(first && (*members)->epoch(made.node.epoch)))
+        made.again.empty() && !(is_new && (*members)->epoch(made.node.epoch)))
       wrong = "another key than the current one";
     // Who only sends does not see who was granted to read again.
     const auto is_missing = [&](const list::At& at) {

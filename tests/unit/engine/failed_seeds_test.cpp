@@ -1483,3 +1483,23 @@ TEST_CASE("rescue: a write that only one member holds reaches the others when an
   net.run_ms(5 * kOneMinuteMs);
   for (const size_t i : {kShop, kBranch}) CHECK(net.numbers(i) == Firm::Numbers{{1, 2}, {2, 4}});
 }
+
+// From the seed 21022718, compiled with clang.
+TEST_CASE("members: a write between the arrivals of two keys in one turn is readable") {
+  Firm net;
+  net[kShop].set_online(false);
+  std::vector<Bytes> keys;
+  for (int i = 0; i < 2; ++i) {
+    engine::Written written;
+    net[kOwner]->rekey("c", [&](const auto& at) { written.at = *at; });
+    net.run_ms(1'000);
+    keys.push_back(list::encode(net.node_of(kOwner, written)));
+  }
+  net[kShop]->import_blocks(net.channel->cid, {keys[0]}, [](const auto&) {});
+  net[kShop]->write("c", net.type(), {net.set_op(1, 7)}, {},
+                    [](const auto& at) { CHECK(at.ok()); });
+  net.import(kShop, {keys[1]});
+  net[kShop].set_online(true);
+  net.run_ms(kOneMinuteMs);
+  net.check_both({{1, 7}});
+}
