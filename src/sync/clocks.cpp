@@ -47,6 +47,7 @@ void Replicator::on_clock(const Message& message, bool member, uint64_t now_ms, 
     peer.clock_boot = message.boot;
     peer.clock_count = message.count;
     peer.has_manifest = clock.has_manifest;
+    if (clock.entries.empty() && !clock.digest) peer.clock.clear();  // It may have left and joined.
     peer.wall_lead_ms = static_cast<int64_t>(clock.wall_ms - wall_ms);
   }
   size_t same = 0;

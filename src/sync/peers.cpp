@@ -37,8 +37,11 @@ bool Replicator::admit(const Message& message, bool member, uint64_t now_ms, uin
     // back, starts below its own past: once that is silent, it is heard. (A replay admitted so does
     // nothing: clocks only add.)
     if (message.boot < window->boot && !live &&
-        (now_ms - peer.last_seen_ms < kSilentMs || PTWOP_MUTANT(earlier_boot_never)))
+        (now_ms - peer.last_seen_ms < kSilentMs || PTWOP_MUTANT(earlier_boot_never))) {
+      // By then its own clocks may be rare, but it replies to one that differs.
+      if (member) clock_within(now_ms, kSilentMs);
       return false;
+    }
     *window = live ? Window{message.boot, 0, 0} : Window{message.boot, message.count, 1};
     clock_within(now_ms,
                  jitter_.between(10, 80 + spread_ms()));  // it just started: tell it what is here

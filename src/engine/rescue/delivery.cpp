@@ -25,6 +25,11 @@ Result<void> Delivery::advance(const Send& send) {
     if (key == world_.me.key() || now > peer.last_seen_ms + kHeardWithinMs ||
         !membership_->is_admin(key) || !core_.is_member(world_.me.key()))
       continue;
+    // An admin that holds nothing has left and joined again, and has lost what it was offered.
+    if (peer.clock_boot && peer.clock.empty()) {
+      admins_.erase(key);
+      continue;
+    }
     Progress& admin = admins_[key];
     if (digest && (admin.boot != peer.boot ||
                    (admin.done && (admin.digest != digest || now > admin.retry_ms + kResendMsMax))))
