@@ -14,16 +14,20 @@ namespace {
 constexpr uint64_t kRepairMs = 1'000;
 constexpr uint32_t kRepairDoublings = 12;
 
-/// Also true if the current key was made after control nodes that are not here. They may be on a
-/// branch without a revocation that this replica holds.
+/// Also true if the current key was made after control nodes that are not here, and their author
+/// has revoked someone. They may be on a branch without that revocation.
 Result<bool> needs_epoch(const access::Membership& members, Lists& lists) {
   if (members.wants_epoch()) return true;
   const access::Epoch* epoch = members.current_epoch();
   if (!epoch || epoch->place.again || !lists.met(epoch->place.at)) return false;
   PTWOP_TRY(const auto node, lists.node(epoch->place.at.list, epoch->place.at.position.number));
-  const auto is_missing = [&](const list::At& at) { return lists.find(at.list) && !lists.met(at); };
-  return std::ranges::any_of(node.seen, is_missing) &&
-         std::ranges::count(members.history(), access::Role::none, &access::MemberEvent::role) > 0;
+  return std::ranges::any_of(node.seen, [&](const list::At& at) {
+    const ListState* list = lists.find(at.list);
+    return list && !lists.met(at) &&
+           std::ranges::any_of(members.history(), [&](const access::MemberEvent& event) {
+             return event.role == access::Role::none && event.by == list->record.name.writer;
+           });
+  });
 }
 
 }  // namespace
