@@ -441,6 +441,21 @@ TEST_CASE_FIXTURE(
   CHECK_FALSE(admitted(5, 1'001));
 }
 
+// From the seed 21028276, compiled with clang.
+TEST_CASE_FIXTURE(Stage, "a member that is refused as a replay gets a clock once it can be heard") {
+  counts = sync::kThisRelease.first_count();
+  holdings[id(1)] = {{3, 30}, 0};
+  for (const uint64_t boot : {6, 7})
+    REQUIRE(r.admit(message(2, sync::ClockMessage{}, boot), true, now, now));
+  while (r.next_tick_ms() < now + 300'000) run(1'000);
+  clocks.clear();
+  REQUIRE(r.admit(message(2, sync::ClockMessage{}, 7), true, now, now));
+  REQUIRE_FALSE(r.admit(message(2, sync::ClockMessage{}, 5), true, now, now));
+  run(31'000);
+  CHECK(clocks.size() == 1);
+  CHECK(r.admit(message(2, sync::ClockMessage{}, 5), true, now, now));
+}
+
 TEST_CASE_FIXTURE(Stage, "who has nothing and asks gets the roots along with their names, once") {
   const Bytes root = "root";
   holdings[id(1)] = {{9, 90}, 0, 9, ipld::Cid::of(root)};
