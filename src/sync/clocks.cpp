@@ -43,11 +43,12 @@ void Replicator::on_clock(const Message& message, bool member, uint64_t now_ms, 
   Peer& peer = peers_[message.sender];
   // What the topic brings late still says what exists, but no longer what they lack.
   const bool overtaken = message.boot == peer.clock_boot && message.count < peer.clock_count;
+  const bool holds_nothing = clock.entries.empty() && !clock.digest;
   if (!overtaken) {
     peer.clock_boot = message.boot;
     peer.clock_count = message.count;
     peer.has_manifest = clock.has_manifest;
-    if (clock.entries.empty() && !clock.digest) peer.clock.clear();  // It may have left and joined.
+    if (holds_nothing) peer.clock.clear();  // It may have left and joined.
     peer.wall_lead_ms = static_cast<int64_t>(clock.wall_ms - wall_ms);
   }
   size_t same = 0;
@@ -135,8 +136,7 @@ void Replicator::on_clock(const Message& message, bool member, uint64_t now_ms, 
     if (clock.digest == kOwnListsOnly)
       for (const list::ListId& list : named) tell_.insert(part_of(list));
     // Of many who answer a few are enough.
-    newcomer_ |= clock.entries.empty() && !clock.digest &&
-                 jitter_.between(0, peers_.size()) < kRootsGivenMax;
+    newcomer_ |= holds_nothing && jitter_.between(0, peers_.size()) < kRootsGivenMax;
     // They wait for it; the more could answer, the longer each lets others go first.
     const bool apart = now_ms - answered_ms_ < kClockGapMs;
     if (!apart) answered_ms_ = now_ms;

@@ -10,6 +10,15 @@ constexpr size_t kDeliveryBytes = 240 << 10;
 constexpr uint64_t kResendMsMin = 1'500, kResendMsMax = 86'400'000;
 constexpr uint64_t kHeardWithinMs = 600'000;
 
+/// A daemon that has left and joined again announces that it holds nothing. In a private channel it
+/// does so under an alias, which only the boot number links to it.
+bool has_rejoined(const sync::Replicator& replicator, uint64_t boot, uint64_t since_ms) {
+  return std::ranges::any_of(replicator.peers(), [&](const auto& item) {
+    const sync::Peer& peer = item.second;
+    return peer.clock_boot == boot && peer.clock.empty() && peer.last_seen_ms > since_ms;
+  });
+}
+
 }  // namespace
 
 Result<void> Delivery::advance(const Send& send) {
@@ -25,14 +34,11 @@ Result<void> Delivery::advance(const Send& send) {
     if (key == world_.me.key() || now > peer.last_seen_ms + kHeardWithinMs ||
         !membership_->is_admin(key) || !core_.is_member(world_.me.key()))
       continue;
-    // An admin that holds nothing has left and joined again, and has lost what it was offered.
-    if (peer.clock_boot && peer.clock.empty()) {
-      admins_.erase(key);
-      continue;
-    }
     Progress& admin = admins_[key];
-    if (digest && (admin.boot != peer.boot ||
-                   (admin.done && (admin.digest != digest || now > admin.retry_ms + kResendMsMax))))
+    const bool is_outdated =
+        admin.done && (admin.digest != digest || now > admin.retry_ms + kResendMsMax ||
+                       has_rejoined(talk_.replicator(), peer.boot, admin.retry_ms));
+    if (digest && (admin.boot != peer.boot || is_outdated))
       admin = {.boot = peer.boot, .digest = *digest, .done = false};
     if (!admin.done && now >= admin.retry_ms) {
       admin.next_cursor = admin.cursor;

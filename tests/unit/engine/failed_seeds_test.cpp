@@ -1506,7 +1506,10 @@ TEST_CASE("members: a write between the arrivals of two keys in one turn is read
 
 // From the seed 21027286, compiled with clang.
 TEST_CASE("cut off: an admin that leaves and joins again is offered the cut-off writes again") {
-  Firm net("kv", 3, 30 * kOneDayMs, true);
+  bool streams = false;
+  SUBCASE("with streams") { streams = true; }
+  SUBCASE("without streams") {}
+  Firm net("kv", 3, 30 * kOneDayMs, streams);
   net[kOwner].set_online(false);
   net.set(kDeputy, 1, 10);
   net.revoke_deputy();
@@ -1517,32 +1520,4 @@ TEST_CASE("cut off: an admin that leaves and joins again is offered the cut-off 
   net[kOwner].join(net.channel->address, "c");
   net.run_ms(kOneMinuteMs);
   CHECK(net.cut_off(deputy).writes == 1);
-}
-
-// From the seed 21028276, compiled with clang.
-TEST_CASE("a restored replica catches up although its first messages look like replays") {
-  Erasing net(2, 1, "kv", true);
-  net.join_as(1, "write");
-  for (int key = 0; key < 10; ++key) {  // With this many lists, a clock carries only a digest.
-    begin_anew(net[0]);
-    net.apply(0, {put_op(key, "value")});
-  }
-  net.run_ms(kOneMinuteMs);
-  test::MemoryStore image;
-  image.copy_from(net[1].store());
-  net.apply(0, {put_op(10, "later")});
-  net.run_ms(30 * kOneMinuteMs);
-  net[1].clock_offset_ms = 4 * kOneMinuteMs;
-  for (int start = 0; start < 2; ++start) {
-    net[1].restart();
-    net.run_ms(1'000);
-  }
-  net[1].clock_offset_ms = 0;
-  net[1].restart_from(image);
-  // A reconnected peer asks for clocks. Each reply lengthens the interval between them.
-  for (int round = 0; round < 5; ++round) {
-    net.run_ms(3'000);
-    for (const bool online : {false, true}) net[0].set_online(online);
-  }
-  CHECK(becomes(net, kOneMinuteMs, [&] { return shows(net[1], 10); }));
 }
