@@ -298,6 +298,8 @@ void Checker::check_erasures(size_t replica, Mirror& mirror, const std::vector<S
   const uint64_t horizon = horizon_ms(replica, mirror);
   const ReadTime time = erasure_time(replica, mirror);
   const bool skipped = has_skipped(replica, mirror);
+  // The missing list may still arrive, but the deletions that this commit drops do not return.
+  if (skipped) replicas_[replica].skipped.insert(mirror.channel);
   Rows checked, trusted, undone, passed;
   for (const auto& [made, from_list] : erased) {
     const auto list = mirror.lists.find(made->node.id);
