@@ -9,6 +9,9 @@ constexpr size_t kDeliveryBytes = 240 << 10;
 /// A released admin never responds, so the pause grows long.
 constexpr uint64_t kResendMsMin = 1'500, kResendMsMax = 86'400'000;
 constexpr uint64_t kHeardWithinMs = 600'000;
+/// Anyone can pose as an alias, so a rejoin repeats a delivery only after this pause.
+constexpr uint64_t kRejoinPauseMs = 30'000;
+constexpr uint64_t kForgotten = 0;  ///< The digest of a delivery that the admin may have lost.
 
 /// A daemon that has left and joined again announces that it holds nothing. In a private channel it
 /// does so under an alias, which only the boot number links to it.
@@ -35,10 +38,13 @@ Result<void> Delivery::advance(const Send& send) {
         !membership_->is_admin(key) || !core_.is_member(world_.me.key()))
       continue;
     Progress& admin = admins_[key];
-    const bool is_outdated =
-        admin.done && (admin.digest != digest || now > admin.retry_ms + kResendMsMax ||
-                       has_rejoined(talk_.replicator(), peer.boot, admin.retry_ms));
-    if (digest && (admin.boot != peer.boot || is_outdated))
+    if (has_rejoined(talk_.replicator(), peer.boot, admin.retry_ms - admin.interval_ms))
+      admin.digest = kForgotten;
+    const bool is_forgotten = admin.digest == kForgotten;
+    const uint64_t repeat_ms = admin.retry_ms + (is_forgotten ? kRejoinPauseMs : kResendMsMax);
+    const bool is_outdated = now >= repeat_ms || (!is_forgotten && admin.digest != digest);
+    if (is_forgotten && !is_outdated) due_ms_ = std::min(due_ms_, repeat_ms);
+    if (digest && (admin.boot != peer.boot || (admin.done && is_outdated)))
       admin = {.boot = peer.boot, .digest = *digest, .done = false};
     if (!admin.done && now >= admin.retry_ms) {
       admin.next_cursor = admin.cursor;

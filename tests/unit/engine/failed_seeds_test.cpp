@@ -1521,3 +1521,49 @@ TEST_CASE("cut off: an admin that leaves and joins again is offered the cut-off 
   net.run_ms(kOneMinuteMs);
   CHECK(net.cut_off(deputy).writes == 1);
 }
+
+TEST_CASE("cut off: an admin that joins again during a delivery is offered its beginning again") {
+  Firm net;
+  net[kOwner].set_online(false);
+  std::string noise;  // Each write fills one offer, also when it is compressed.
+  while (noise.size() < 180'000) noise += ipld::Cid::of(std::to_string(noise.size())).bytes();
+  for (const char* key : {"a", "b", "c"})
+    net.apply(kDeputy, {types::kv_put_op(key, ipld::CborWriter().bytes(noise).out(), {})});
+  net.run_ms(kOneMinuteMs);
+  net[kDeputy].set_online(false);
+  net.revoke(net[kDeputy].did());
+  net[kOwner].set_online(true);
+  const auto stored = [&] {
+    size_t count = 0;
+    const auto add = [&](BytesView, BytesView) { return ++count > 0; };
+    REQUIRE(net[kOwner].store().scan(engine::Table::meta, "X", "Y", false, add).ok());
+    return count;
+  };
+  for (int ms = 0; ms < 60'000 && stored() < 2; ++ms) net.run_ms(1);
+  REQUIRE(stored() == 2);
+  net[kOwner]->leave("c", [](const auto& left) { CHECK(left.ok()); });
+  net.run_ms(1'000);
+  net[kOwner].join(net.channel->address, "c");
+  net.run_ms(2 * kOneMinuteMs);
+  CHECK(net.cut_off(net.key_of(kDeputy)).writes == 3);
+}
+
+// From the seed 22002038, compiled with clang.
+TEST_CASE("compaction: a value stays expired on a replica that has missed some compacted lists") {
+  Firm net;
+  net.set(kShop, 1, 10);
+  net.apply(kDeputy, {types::kv_put_op("1", ipld::CborWriter().unsigned_integer(11).out(),
+                                       net.wall_ms() + 1'000)});
+  net[kShop].set_online(false);
+  for (const uint64_t value : {20, 21}) {
+    net.set(kDeputy, 2, value);
+    for (size_t i = 0; i < net.size(); ++i) net[i].clock_offset_ms += 400 * kOneDayMs;
+    net.run_ms(kOneMinuteMs);
+    net.purge_by(kOwner);
+  }
+  REQUIRE(erased_ends(net[kOwner]).size() >= 3);
+  net[kShop].set_online(true);
+  net.run_ms(5 * kOneMinuteMs);
+  CHECK(erased_ends(net[kShop]) == erased_ends(net[kOwner]));
+  net.check_both({{2, 21}});
+}
