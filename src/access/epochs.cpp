@@ -99,6 +99,12 @@ bool Membership::gave(const ControlPlace& there, const Grant& grant) const {
   const auto revoked = revoked_once_.find(grant.id);
   const auto knew = clocks_.find(there.at);
   if (revoked == revoked_once_.end() || knew == clocks_.end()) return true;
+  // The grant may have counted as revoked until a node before it was re-appended after a fork.
+  const auto is_unseen_link = [&](const auto& item) {
+    const ControlPlace& place = item.second.first;
+    return place.again && place.time < grant.place.time && !seen(there, place, true);
+  };
+  if (!repeated_.empty() && std::ranges::any_of(counted_, is_unseen_link)) return false;
   return std::ranges::none_of(revoked->second, [&](const auto& revocation) {
     const auto& [at, time] = revocation;
     return !pasts_.contains(at) && !seen(grant.place, {at, time, 0}) &&

@@ -1567,3 +1567,29 @@ TEST_CASE("compaction: a value stays expired on a replica that has missed some c
   CHECK(erased_ends(net[kShop]) == erased_ends(net[kOwner]));
   net.check_both({{2, 21}});
 }
+
+// From the seed 22015851, compiled with clang.
+TEST_CASE(
+    "members: a reader gets the key once a re-appended node links its grant to its revocation") {
+  Firm net;
+  Puppet admin(net, 'a', "admin");
+  admin.govern({access::encode(access::RevokeOp{net.key_of(kShop), {}})});
+  const list::Node revocation = *admin.last_control;
+  const list::Node link = admin.node({access::encode(access::PurgeOp{1})}, &revocation, true);
+  const list::Node other = admin.node({access::encode(access::PurgeOp{2})}, &revocation, true);
+  net.run_ms(10'000);
+  const list::Node grant = admin.node(
+      {access::encode(access::GrantOp{net.key_of(kShop), access::Role::write})}, &link, true);
+  net.import(kOwner, {list::encode(link), list::encode(other)});
+  const auto reappend = [&](const list::Node& node, char name) {
+    const list::Node carrier = admin.node({access::again_op(list::encode(node))}, nullptr, true);
+    net.import(kOwner, {list::encode(in_list(admin, carrier, name))});
+    net.run_ms(10'000);
+  };
+  reappend(grant, 'x');
+  net[kOwner]->rekey("c", [](const auto& at) { REQUIRE(at.ok()); });
+  net.set(kOwner, 1, 7);
+  reappend(link, 'y');
+  net.run_ms(kOneMinuteMs);
+  net.check_both({{1, 7}});
+}
