@@ -460,14 +460,16 @@ void Checker::limit_lists(Mirror& mirror) {
     if (!mirror.lists.contains(id))
       mirror.limits[id] = mirror.members->limit(id, list, grant_of(id));
   // What is beyond the revocation of an admin revokes what that one had granted there.
-  for (auto& [id, limit] : mirror.limits)
+  for (auto& [id, limit] : mirror.limits) {
+    std::set<list::ListId> passed;  // After a fork at a first node, grants can form a cycle.
     for (auto grant = grant_of(id); grant && limit.number == 0 && !limit.revoked;) {
       const auto by = mirror.limits.find(grant->list);
-      if (by == mirror.limits.end()) break;
+      if (by == mirror.limits.end() || !passed.insert(by->first).second) break;
       limit.revoked = by->second.revoked && grant->position.number > by->second.number;
       if (by->second.number) break;
       grant = grant_of(by->first);
     }
+  }
 }
 
 // Each list counts as far as the channel's members say, no further, and what is kept says so too.

@@ -1593,3 +1593,16 @@ TEST_CASE(
   net.run_ms(kOneMinuteMs);
   net.check_both({{1, 7}});
 }
+
+// From the seed 22033872, compiled with clang.
+TEST_CASE("members: a list that forks and names a grant in itself does not stop the channel") {
+  Firm net;
+  Puppet admin(net, 'a', "admin");
+  admin.govern({access::encode(access::GrantOp{admin.me.key(), access::Role::admin})});
+  admin.grant = admin.last_control->at();
+  admin.last_control.reset();
+  admin.govern({access::encode(access::RevokeOp{net.key_of(kShop), {}})});
+  net.set(kShop, 1, 7);
+  net.run_ms(kOneMinuteMs);
+  net.check_both({{1, 7}});
+}
