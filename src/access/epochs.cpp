@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <set>
 
+#include "base/limits.h"
 #include "base/mutant.h"
 
 namespace ptwop::access {
@@ -104,7 +105,9 @@ bool Membership::gave(const ControlPlace& there, const Grant& grant) const {
     const ControlPlace& place = item.second.first;
     return place.again && place.time < grant.place.time && !seen(there, place, true);
   };
-  if (!repeated_.empty() && std::ranges::any_of(counted_, is_unseen_link)) return false;
+  const bool names_all_lists = knew->second->size() < limits::kSeenMax;
+  if (names_all_lists && !repeated_.empty() && std::ranges::any_of(counted_, is_unseen_link))
+    return false;
   return std::ranges::none_of(revoked->second, [&](const auto& revocation) {
     const auto& [at, time] = revocation;
     return !pasts_.contains(at) && !seen(grant.place, {at, time, 0}) &&
