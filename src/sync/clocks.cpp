@@ -48,7 +48,10 @@ void Replicator::on_clock(const Message& message, bool member, uint64_t now_ms, 
     peer.clock_boot = message.boot;
     peer.clock_count = message.count;
     peer.has_manifest = clock.has_manifest;
-    if (holds_nothing) peer.clock.clear();  // It may have left and joined.
+    if (holds_nothing) {  // It may have left and joined.
+      peer.clock.clear();
+      peer.same_version = UINT64_MAX;
+    }
     peer.wall_lead_ms = static_cast<int64_t>(clock.wall_ms - wall_ms);
   }
   size_t same = 0;
