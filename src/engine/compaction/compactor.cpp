@@ -22,6 +22,18 @@ constexpr ptrdiff_t kSideListsMax = 8;
 constexpr size_t kSmallSideBytes = 256 << 10;
 constexpr uint64_t kCheckpoints = 32;
 
+/// Removes and returns as many operations as fit into one node.
+std::vector<Bytes> take_batch(std::set<Bytes>& from, Throttle& throttle) {
+  std::vector<Bytes> ops;
+  size_t bytes = 0;
+  while (!from.empty() && bytes + from.begin()->size() <= kOpsBytesTarget) {
+    ops.push_back(std::move(from.extract(from.begin()).value()));
+    bytes += ops.back().size();
+  }
+  throttle.spend(ops.size(), bytes);
+  return ops;
+}
+
 }  // namespace
 
 uint64_t Compactor::due_ms() const {
@@ -88,8 +100,13 @@ Result<void> Compactor::scan(Job& job) {
 }
 
 Result<void> Compactor::decide(Job& job) {
-  const Liveness& found = job.scan->result();
+  Liveness& found = job.scan->result();
   const bool sweeps = job.pass != Pass::space;
+  // Resets are no reason to compact. An admin with a later cutoff may drop them, and the scan of
+  // the new copies would then find them missing again.
+  while (sweeps && is_admin() && !found.frees_values && !found.resets.empty())
+    (void)writer_.write_tombstones(take_batch(found.resets, throttle_));
+  found.tombstones.merge(found.resets);
   const auto halves = [&](size_t remaining) {
     return found.bytes >= kListBytesMin && remaining <= found.bytes / 2;
   };
@@ -204,16 +221,8 @@ Result<void> Compactor::write_copies(Job& job) {
   }
   if (PTWOP_MUTANT(no_tombstone)) found.tombstones.clear();
   while (!found.tombstones.empty() && throttle_.has_budget()) {
-    std::vector<Bytes> ops;
-    size_t bytes = 0;
-    while (!found.tombstones.empty() &&
-           bytes + found.tombstones.begin()->size() <= kOpsBytesTarget) {
-      ops.push_back(std::move(found.tombstones.extract(found.tombstones.begin()).value()));
-      bytes += ops.back().size();
-    }
-    const list::At at = writer_.write_tombstones(ops);
+    const list::At at = writer_.write_tombstones(take_batch(found.tombstones, throttle_));
     job.written[at.list] = at.position.number;
-    throttle_.spend(ops.size(), bytes);
   }
   return copied && found.tombstones.empty() && !turn_.broken ? write_compact(job) : Result<void>();
 }

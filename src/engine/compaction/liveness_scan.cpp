@@ -135,9 +135,7 @@ Result<bool> LivenessScan::judge_part(Throttle& throttle) {
     findings_.hides |= verdict.hides;
     if (verdict.fate == Fate::reduced) findings_.excerpt.reduced[index] = std::move(verdict.op);
     if (verdict.fate == Fate::restated) findings_.tombstones.push_back(std::move(verdict.op));
-    if (verdict.second_op.empty()) continue;
-    result_.tombstones.insert(std::move(verdict.second_op));
-    result_.frees_values = true;
+    if (!verdict.second_op.empty()) result_.resets.insert(std::move(verdict.second_op));
   }
   PTWOP_CHECK(conclude(part));
   return true;

@@ -22,6 +22,7 @@ struct Liveness {
   Parts<size_t> copies;     ///< The parts to re-append whole, and their sizes.
   Parts<Excerpt> excerpts;  ///< Those of `copies` that this daemon can replace with excerpts.
   std::set<Bytes> tombstones;
+  std::set<Bytes> resets;  ///< Tombstones that a sweep writes even if the list stays.
   /// Up to which node other lists hold copies or excerpts, and superseding writes.
   std::map<list::ListId, uint64_t> carriers, after;
 

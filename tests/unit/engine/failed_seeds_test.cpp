@@ -1606,3 +1606,21 @@ TEST_CASE("members: a list that forks and names a grant in itself does not stop 
   net.run_ms(kOneMinuteMs);
   net.check_both({{1, 7}});
 }
+
+// From the seed 22040379, compiled with clang.
+TEST_CASE("tombstones: admins with different cutoffs do not write and drop an empty put in turn") {
+  Firm net("doc");
+  const Bytes fields = "\xa1\x61\x31\x06";
+  net.apply(kShop, {types::doc_put_op("d", fields, {})});
+  net.apply(kShop, {types::doc_del_op("d"), types::doc_put_op("live", fields, {})});
+  net.apply(kShop, {types::doc_put_op("later", fields, {})});
+  net[kShop].set_online(false);  // The deletion stays in a copy, because it has no excerpt.
+  for (size_t i = 0; i < net.size(); ++i) net[i].clock_offset_ms = 90 * kOneDayMs;
+  net.run_ms(kOneMinuteMs);
+  for (const char* id : {"d", "later"}) net.apply(kOwner, {types::doc_put_op(id, fields, {})});
+  net.purge_by(kOwner, 1'000);
+  REQUIRE(net.erased(kOwner) <= 6);
+  net.run_ms(kOneMinuteMs);
+  CHECK(net.values(kOwner).size() == 3);
+  CHECK(net.values(kDeputy) == net.values(kOwner));
+}
