@@ -104,8 +104,10 @@ Result<void> Compactor::decide(Job& job) {
   const bool sweeps = job.pass != Pass::space;
   // Resets are no reason to compact. An admin with a later cutoff may drop them, and the scan of
   // the new copies would then find them missing again.
-  while (sweeps && is_admin() && !found.frees_values && !found.resets.empty())
+  while (sweeps && is_admin() && !found.frees_values && !found.resets.empty()) {
+    if (!throttle_.has_budget()) return {};
     (void)writer_.write_tombstones(take_batch(found.resets, throttle_));
+  }
   found.tombstones.merge(found.resets);
   const auto halves = [&](size_t remaining) {
     return found.bytes >= kListBytesMin && remaining <= found.bytes / 2;

@@ -134,8 +134,9 @@ Result<bool> LivenessScan::judge_part(Throttle& throttle) {
     if (verdict.has_dead_value) findings_.dead_values.insert(index);
     findings_.hides |= verdict.hides;
     if (verdict.fate == Fate::reduced) findings_.excerpt.reduced[index] = std::move(verdict.op);
+    // The empty `put` would be read if its deletion were cut off or dropped, so both are written.
+    if (!verdict.second_op.empty()) result_.resets.insert({verdict.op, verdict.second_op});
     if (verdict.fate == Fate::restated) findings_.tombstones.push_back(std::move(verdict.op));
-    if (!verdict.second_op.empty()) result_.resets.insert(std::move(verdict.second_op));
   }
   PTWOP_CHECK(conclude(part));
   return true;

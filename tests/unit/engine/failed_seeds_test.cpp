@@ -1624,3 +1624,16 @@ TEST_CASE("tombstones: admins with different cutoffs do not write and drop an em
   CHECK(net.values(kOwner).size() == 3);
   CHECK(net.values(kDeputy) == net.values(kOwner));
 }
+
+TEST_CASE("tombstones: a purged document stays deleted if its deletion is cut off afterwards") {
+  Firm net("doc");
+  net.set(kOwner, 1, 7);
+  net[kOwner].set_online(false);
+  net.apply(kShop, {types::doc_del_op("d"), types::doc_put_op("live", "\xa0", {})});
+  net.purge_by(kDeputy);
+  net[kShop].set_online(false);
+  net.revoke(net[kShop].did());
+  net[kOwner].set_online(true);
+  net.run_ms(3 * kOneMinuteMs);
+  for (const size_t i : {kOwner, kDeputy}) CHECK_FALSE(net.values(i).contains("d"));
+}
