@@ -8,12 +8,20 @@
 namespace ptwop::access {
 namespace {
 
-// In sight of the current readers only, where there is a key that says so.
+/// The current epoch if its key is here, and otherwise the newest valid one whose key is.
+const Epoch* sealing_epoch(const Membership& membership) {
+  if (membership.readable()) return membership.current_epoch();
+  const Epoch* newest = nullptr;
+  for (const auto& [cid, epoch] : membership.epochs())
+    if (epoch.counts && !epoch.secret.empty() && (!newest || epoch.place.time > newest->place.time))
+      newest = &epoch;
+  return newest;
+}
+
+// In sight of the readers only, where there is a key that says so.
 Bytes sealed(const Membership& membership, const ControlOp& op, Entropy& entropy) {
-  const Epoch* current = membership.current_epoch();
-  return current && !current->secret.empty()
-             ? seal_control(op, current->key, current->secret, entropy)
-             : encode(op);
+  const Epoch* epoch = sealing_epoch(membership);
+  return epoch ? seal_control(op, epoch->key, epoch->secret, entropy) : encode(op);
 }
 
 Result<Bytes> make_epoch_for(const Membership& membership, const std::vector<PublicKey>& readers,

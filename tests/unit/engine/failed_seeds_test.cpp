@@ -1637,3 +1637,23 @@ TEST_CASE("tombstones: a purged document stays deleted if its deletion is cut of
   net.run_ms(3 * kOneMinuteMs);
   for (const size_t i : {kOwner, kDeputy}) CHECK_FALSE(net.values(i).contains("d"));
 }
+
+// From the seed 22050054, compiled with clang.
+TEST_CASE("members: an admin that lacks the current key revokes a reader without naming it") {
+  Firm net("kv", 5);
+  Puppet admin(net, 'a', "admin");
+  const Bytes unknown(32, 'k');
+  list::Node epoch = admin.node(
+      {access::encode(access::EpochOp{unknown, unknown, {}, unknown, {}})}, nullptr, true);
+  epoch.seen = {*admin.grant};
+  net.import(kOwner, {list::encode(admin.sign(epoch))});
+  REQUIRE_FALSE(net[kOwner].write("c", net.type(), {net.set_op(1, 6)}).ok());
+  engine::Written written;
+  net[kOwner]->revoke("c", net[kReader].did(), [&](const auto& at) { written.at = *at; });
+  net.run_ms(kOneMinuteMs);
+  CHECK_FALSE(reveals(net.node_of(kOwner, written).body, Bytes(net.key_of(kReader).view())));
+  net.set(kDeputy, 1, 7);
+  net.run_ms(kOneMinuteMs);
+  net.check_both({{1, 7}});
+  CHECK(net.numbers(kReader).empty());
+}
