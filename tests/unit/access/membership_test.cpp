@@ -733,9 +733,11 @@ TEST_CASE("a key serves its channel, and only if it is the one that was promised
     CHECK(w.of(who).current_epoch()->place.at == w.all.back().at());
     CHECK_FALSE(w.of(who).readable());
   }
-  // Then who is granted something is told so in sight, and the next one is good again.
+  // A new reader is then named under the earlier key, which it receives. The next key is good.
   w.grant('c', 'x', Role::read);
-  CHECK(list::encode(w.all.back()).find(w.key('x').view()) != Bytes::npos);
+  CHECK(list::encode(w.all.back()).find(w.key('x').view()) == Bytes::npos);
+  w.hear_all();
+  for (const char who : {'r', 'x'}) CHECK(w.of(who).role(w.key('x')) == Role::read);
   w.revoke('c', 'x');
   w.hear_all();
   for (const char who : {'c', 'r'}) CHECK(w.of(who).readable());
