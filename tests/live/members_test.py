@@ -67,7 +67,7 @@ class Members(TrioCase):
             refusal = self.b.refusal(method, channel=self.name, key="k", **more)
             self.assertEqual(refusal.code, code)
             self.assertIn("was revoked", refusal.message)
-        self.assertRegex(self.b.ctl("doctor", timeout_s=90).stdout, "role was revoked")
+        self.assertRegex(self.b.ctl("doctor", timeout_s=90).stdout, r"(?s)role was revoked.*identity rotate has replaced")
 
     def test_a_new_key_has_the_roles_of_the_old_one(self):
         share(self.name, "kv", self.a, self.b, self.c)

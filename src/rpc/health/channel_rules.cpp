@@ -36,9 +36,12 @@ void explain_no_role(const Facts& facts, const ChannelInfo& info, const Report& 
         "ptwopctl channel export {} FILE list={}",
         shell_quoted(report.channel), cut->list);
   if (cut != info.lists.end() || info.channel->revoked)
-    return report.problem(Kind::revoked, "this daemon's role was revoked",
-                          advice + " If the revocation is intended: ptwopctl channel leave " +
-                              shell_quoted(report.channel));
+    return report.problem(
+        Kind::revoked, "this daemon's role was revoked",
+        fmt::format("If identity rotate has replaced this key, it must not get a role again: use "
+                    "the daemon with the new key. {} If the revocation is intended: ptwopctl "
+                    "channel leave {}",
+                    advice, shell_quoted(report.channel)));
   if (info.ticket_expires_ms != 0)
     return report.problem(
         Kind::no_role,
