@@ -928,7 +928,7 @@ void Checker::on_commit(size_t replica, const engine::Changes& changes) {
   for (const auto& [number, taken] : steps) {
     Mirror& mirror = facts.mirrors.at(number);
     std::set<Spot> spots = note_again(mirror, taken);
-    find_orphans(replica, number, mirror, spots);
+    const auto arrived = find_orphans(replica, number, mirror, spots);
     refresh_members(replica, mirror);
     check_limits(replica, mirror);
     for (const list::ListId& id : shortened[number])
@@ -941,7 +941,7 @@ void Checker::on_commit(size_t replica, const engine::Changes& changes) {
                                              "it was compacted",
                                              name(replica), short_list(at.list)));
     check_steps(replica, number, mirror, taken, spots);
-    check_erasures(replica, mirror, taken);
+    check_erasures(replica, mirror, taken, arrived);
     // What waits may have to wait for what was taken back.
     if (!forgotten[number].empty() || std::ranges::any_of(taken, &Step::undone))
       note_unapplied(replica, mirror);
@@ -1413,7 +1413,9 @@ std::set<Checker::Spot> Checker::note_again(Mirror& mirror, const std::vector<St
 }
 
 // Reads the orphans from the disk. check_erasures tells whether they are the right ones.
-void Checker::find_orphans(size_t replica, uint32_t number, Mirror& mirror, std::set<Spot>& spots) {
+std::set<const list::Node*> Checker::find_orphans(size_t replica, uint32_t number, Mirror& mirror,
+                                                  std::set<Spot>& spots) {
+  std::set<const list::Node*> arrived;
   const auto& meta = subjects_[replica].disk->table(engine::Table::meta);
   const Bytes prefix = engine::meta_key('a', number);
   std::set<ipld::Cid> gone = std::exchange(mirror.orphans, {});
@@ -1421,11 +1423,15 @@ void Checker::find_orphans(size_t replica, uint32_t number, Mirror& mirror, std:
        ++row) {
     if (!row->first.ends_with(kNoCarrier)) continue;
     const Made* made = find(ipld::Cid::of(row->second));
-    if (!made) return fail("forgery", name(replica) + " keeps an orphan that nobody made");
+    if (!made) {
+      fail("forgery", name(replica) + " keeps an orphan that nobody made");
+      return {};
+    }
     const ipld::Cid& cid = made->node.cid;
     mirror.orphans.insert(cid);
     if (gone.erase(cid)) continue;
     if (trace) trace(fmt::format("{} keeps {} as an orphan", replica, where(*made)));
+    if (!mirror.counted.contains(spot_of(made->node))) arrived.insert(&made->node);
     mirror.ever_stored.insert(cid);
     mirror.again[spot_of(made->node)][cid].insert(ipld::Cid());
     spots.insert(spot_of(made->node));
@@ -1457,6 +1463,7 @@ void Checker::find_orphans(size_t replica, uint32_t number, Mirror& mirror, std:
     spots.insert(copies.first);
     return true;
   });
+  return arrived;
 }
 
 bool Checker::count(size_t replica, Mirror& mirror, const std::set<Spot>& spots,

@@ -339,7 +339,9 @@ class Checker {
   bool replay(size_t replica, Mirror& mirror, const Made& made, bool undo);
   const Made* what_counts(const Mirror& mirror, const Spot& spot) const;
   std::set<Spot> note_again(Mirror& mirror, const std::vector<Step>& steps);
-  void find_orphans(size_t replica, uint32_t number, Mirror& mirror, std::set<Spot>& spots);
+  /// Returns the new orphans that did not apply before.
+  std::set<const list::Node*> find_orphans(size_t replica, uint32_t number, Mirror& mirror,
+                                           std::set<Spot>& spots);
   bool count(size_t replica, Mirror& mirror, const std::set<Spot>& spots,
              std::set<const Made*>& changed);
   void check_secrets(const std::vector<size_t>& connected);
@@ -389,7 +391,8 @@ class Checker {
   std::string content(const Made& made) const;
   void check_horizon(size_t replica, const Made& made);
   void check_summed(size_t replica, const Mirror& mirror, const std::vector<Erased>& erased);
-  void check_erasures(size_t replica, Mirror& mirror, const std::vector<Step>& steps);
+  void check_erasures(size_t replica, Mirror& mirror, const std::vector<Step>& steps,
+                      std::set<const list::Node*> arrived);
   void on_direct(size_t replica, const Mirror& mirror, BytesView bytes);
   void check_receipt(size_t replica, const Mirror& mirror, const std::vector<Made*>& nodes,
                      bool from_writers, bool is_outdated);

@@ -283,7 +283,8 @@ void Checker::check_summed(size_t replica, const Mirror& mirror,
 // rows, and must make no difference there. A commit does not record the order of its steps, so it
 // is enough that they make none with or without the writes that it added, or removed for other
 // reasons.
-void Checker::check_erasures(size_t replica, Mirror& mirror, const std::vector<Step>& steps) {
+void Checker::check_erasures(size_t replica, Mirror& mirror, const std::vector<Step>& steps,
+                             std::set<const list::Node*> arrived) {
   const std::vector<Erased> erased = std::exchange(mirror.erased, {});
   const std::vector<const Made*> unseen = std::exchange(mirror.unseen, {});
   for (const Erased& one : erased) {
@@ -350,7 +351,6 @@ void Checker::check_erasures(size_t replica, Mirror& mirror, const std::vector<S
   for (const Step& step : steps)
     if (step.undone && !step.compacted && !step.made->node.list.control)
       for (const Made* part : parts_of(*step.made)) add_writes(*part, undone);
-  std::set<const list::Node*> arrived;
   for (const Step& step : steps)
     if (!step.undone)
       for (const Made* part : parts_of(*step.made)) arrived.insert(&part->node);

@@ -1657,3 +1657,37 @@ TEST_CASE("members: an admin that lacks the current key revokes a reader without
   net.check_both({{1, 7}});
   CHECK(net.numbers(kReader).empty());
 }
+
+// From the seed 23011972, compiled with clang.
+TEST_CASE("tombstones: replicas agree on a deleted entry whose branch the compacting admin lacks") {
+  uint64_t age_ms = 0;
+  SUBCASE("the entry is recent") {}
+  SUBCASE("the entry is older than tombstone_ms") { age_ms = 400 * kOneDayMs; }
+  Firm net("log");
+  test::MemoryStore image;
+  image.copy_from(net[kShop].store());
+  net[kOwner].set_online(false);
+  const auto add = [&] {
+    return *net[kShop].write("c", net.type(), {types::log_add_op("\x01")})->result.id;
+  };
+  const std::string entry = add();
+  net.run_ms(10'000);
+  for (size_t i = 0; i < net.size(); ++i) net[i].clock_offset_ms += static_cast<int64_t>(age_ms);
+  net.run_ms(kOneMinuteMs);
+  net[kShop].set_online(false);
+  net.apply(kDeputy, {*types::log_del_op(entry)});
+  net[kDeputy].set_online(false);
+  net[kShop].restart_from(image);
+  for (const size_t i : {kOwner, kShop}) net[i].set_online(true);
+  const std::string kept = add();
+  net.apply(kShop, {*types::log_del_op(add())});
+  net.run_ms(10'000);
+  net.purge_by(kOwner);
+  net[kDeputy].set_online(true);
+  net.run_ms(kOneMinuteMs);
+  net.purge_by(kOwner, 5 * kOneMinuteMs);
+  REQUIRE(net.erased(kDeputy) > 0);
+  for (const size_t i : {kDeputy, kShop}) CHECK(net.values(i) == net.values(kOwner));
+  CHECK(net.values(kOwner).contains(kept));
+  if (!age_ms) CHECK_FALSE(net.values(kOwner).contains(entry));
+}
