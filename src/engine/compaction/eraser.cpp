@@ -96,16 +96,7 @@ std::optional<std::string_view> Eraser::obstacle(const list::ListId& id) const {
 
 Result<void> Eraser::erase_ready() {
   const auto covered = pending_.find_covered();
-  // Before anything is erased: a list that will never arrive in full may hold deletions.
-  for (const Entry& entry : pending_.all()) {
-    const ListState* list = lists_.find(entry.list);
-    if (entry.op.since_ms <= core_.marks.skipped_ms || !covered.contains(entry.list) ||
-        entry.op.since_ms > pending_.erase_time_ms() ||
-        (list && list->record.applied.number >= entry.op.number))
-      continue;
-    core_.marks.skipped_ms = entry.op.since_ms;
-    core_.save_marks();
-  }
+  const uint64_t unapplied_ms = pending_.unapplied_ms(covered);
   std::set<list::ListId> erased;
   busy_ = false;
   for (const Entry& entry : pending_.all()) {
@@ -117,6 +108,7 @@ Result<void> Eraser::erase_ready() {
     if (!job_ || job_->entry.list != entry.list || job_->entry.op.last() != entry.op.last()) {
       PTWOP_TRY(job_, begin(entry));
     }
+    job_->unapplied_ms = unapplied_ms;
     PTWOP_TRY(const bool done, erase_list(*job_));
     if (done) erased.insert(entry.list);
     busy_ = !throttle_.has_budget();
@@ -210,6 +202,7 @@ Result<bool> Eraser::erase_list(const Job& job) {
     PTWOP_TRY(const bool done, erase_proven(job, *list));
     if (!done) return false;
   }
+  note_skipped(job);
   // The store soon frees the space of a range that is erased as a whole.
   if (had_nodes && list->record.held.number <= op.number)
     turn_.txn.erase_prefix(Table::nodes, channel_prefix(core_.number) + Bytes(id.view()));
@@ -274,6 +267,7 @@ Result<bool> Eraser::retire(const Job& job, const ListRecord& list, const list::
   if (unchecked && !membership_->readable()) return false;
   if (invalid || unchecked) PTWOP_CHECK(set_aside_(node));
 
+  note_skipped(job);
   const uint64_t keep_from_ms = invalid   ? UINT64_MAX
                                 : trusted ? std::min(job.horizon_ms, core_.marks.skipped_ms)
                                           : 0;
@@ -295,6 +289,12 @@ Result<bool> Eraser::retire(const Job& job, const ListRecord& list, const list::
   disk_space_.note_erased(count, bytes);
   throttle_.spend(count, bytes);
   return true;
+}
+
+void Eraser::note_skipped(const Job& job) {
+  if (job.unapplied_ms <= core_.marks.skipped_ms) return;
+  core_.marks.skipped_ms = job.unapplied_ms;
+  core_.save_marks();
 }
 
 std::vector<list::ListId> Eraser::unconfirmed_lists() const {

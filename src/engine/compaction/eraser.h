@@ -63,6 +63,7 @@ class Eraser : ChannelPart {
     bool trusted = false;         ///< The admin's judgement of proven nodes still holds.
     bool resets_followers = false;
     uint64_t horizon_ms = 0;
+    uint64_t unapplied_ms = 0;  ///< PendingCompactions::unapplied_ms, in this turn.
   };
   /// Why a list cannot be erased further, and the numbers of the nodes that are next, in order.
   struct Stall {
@@ -80,6 +81,8 @@ class Eraser : ChannelPart {
   /// Checks one node and calls `erase`, unless it needs a receipt: then it returns false.
   Result<bool> retire(const Job& job, const ListRecord& list, const list::Node& node, bool proven,
                       const std::function<void()>& erase);
+  /// Call only when something is erased: until then, the missing deletions may still arrive.
+  void note_skipped(const Job& job);
   void wait();
 
   /// Updates ChannelCore::gone.

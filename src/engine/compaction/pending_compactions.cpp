@@ -104,6 +104,17 @@ PendingCompactions::Covered PendingCompactions::find_covered() const {
   }
 }
 
+uint64_t PendingCompactions::unapplied_ms(const Covered& covered) const {
+  uint64_t latest_ms = 0;
+  for (const Entry& entry : all_) {
+    const ListState* list = lists_.find(entry.list);
+    if (covered.contains(entry.list) && entry.op.since_ms <= erase_time_ms() &&
+        (!list || list->record.applied.number < entry.op.number))
+      latest_ms = std::max(latest_ms, entry.op.since_ms);
+  }
+  return latest_ms;
+}
+
 // The replacements may have been compacted in turn, so later compactions matter too.
 Result<bool> PendingCompactions::lost_replacements(const Entry& entry) const {
   if (PTWOP_MUTANT(lost_copy_trusted)) return false;

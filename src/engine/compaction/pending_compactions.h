@@ -24,6 +24,9 @@ class PendingCompactions : ChannelPart {
   /// The oldest first.
   const std::vector<Entry>& all() const { return all_; }
   Covered find_covered() const;
+  /// The latest cutoff of the covered lists that are due, but not applied in full. Deletions before
+  /// it may be missing here. Zero if there is no such list.
+  uint64_t unapplied_ms(const Covered& covered) const;
   /// True if the copies and superseding writes that it names are here, or never will be.
   bool has_replacements(const Entry& entry, const Covered& covered) const;
   /// True if a replacement was invalidated, so that the admin's judgement may no longer hold.

@@ -1691,3 +1691,24 @@ TEST_CASE("tombstones: replicas agree on a deleted entry whose branch the compac
   CHECK(net.values(kOwner).contains(kept));
   if (!age_ms) CHECK_FALSE(net.values(kOwner).contains(entry));
 }
+
+// From the seed 23016298, compiled with clang.
+TEST_CASE("compaction: a replica whose key arrives late still checks old nodes before erasing") {
+  Firm net;
+  Puppet admin(net, 'a', "admin");
+  const list::Node live = net.node_of(kDeputy, net.apply(kDeputy, {net.set_op(2, 20)}));
+  net.set(kOwner, 1, 10);
+  net.revoke(net[kShop].did());
+  net.set(kOwner, 1, 11);
+  net.purge_by(kOwner);
+  REQUIRE(net.erased(kOwner) == 1);
+  REQUIRE(net.erased(kShop) == 0);
+  REQUIRE(net[kOwner].grant("c", net[kShop].did(), "write").ok());
+  REQUIRE(becomes(net, kOneMinuteMs, [&] { return net.erased(kShop) == 1; }));
+  net[kShop].set_online(false);
+  access::CompactOp without_copy = admin.compaction(live, live);
+  without_copy.horizon_ms = net.wall_ms();
+  net.import(kShop, {list::encode(admin.node({access::encode(without_copy)}, nullptr, true))});
+  REQUIRE(becomes(net, kOneMinuteMs, [&] { return net.erased(kShop) == 2; }));
+  CHECK(net.numbers(kShop) == Firm::Numbers{{1, 11}, {2, 20}});
+}
