@@ -20,6 +20,8 @@ constexpr uint64_t kRoundMsMin = 2'000, kRoundMsMax = 60'000;
 constexpr uint64_t kSeniorAdminMs =
     30'000;  ///< An admin waits this long per senior admin, up to two.
 constexpr uint64_t kSilentMsMax = 600'000;  ///< A member that is silent for longer gets no offers.
+/// Longer than the above, so that an admin that went offline after its receipt no longer counts.
+constexpr uint64_t kCopyWaitMs = 2 * kSilentMsMax;
 
 /// The writer of all these nodes, or null if they have several.
 const list::PublicKey* only_writer(const std::vector<access::Repeated>& nodes) {
@@ -68,6 +70,7 @@ void Rescue::advance() {
                                          receivers(nullptr).empty());
   const uint64_t now = world_.now_ms();
   if (known_orphans_ == 0) waiting_since_ms_ = now;
+  if (again_.orphan_count() > known_orphans_) copy_due_ms_ = UINT64_MAX;
   if (!has_work() || again_.orphan_count() != known_orphans_) next_round_ms_ = interval_ms_ = 0;
   known_orphans_ = again_.orphan_count();
   if (!has_work() || now < next_round_ms_ || turn_.broken) return;
@@ -142,20 +145,24 @@ Result<void> Rescue::add_other_orphans(Nodes& nodes) const {
   return {};
 }
 
-// An orphan that the admins have received and not re-appended is waiting for `channel.adopt`. Until
-// then it must not apply here either. They cannot re-append one from the future before its time.
+// An orphan that waits for `channel.adopt` on an admin must not apply here either. Admins re-append
+// the others themselves, once their time has come. If no copy follows, it was refused or discarded.
 Result<void> Rescue::offer_as_cut_off(const Nodes& orphans) {
   for (const access::Repeated& orphan : orphans) PTWOP_CHECK(cut_off_.add_orphan(orphan.node));
   const list::Node& first = orphans.front().node;
   const ListState* list = lists_.find(first.id);
   const bool vouches =
       membership_->may_write(world_.me.key()) && !access::is_admin_list(first.list);
-  if (vouches || (list && list->record.compacted.number) || !delivery_.is_complete() ||
-      world_.now_ms() < waiting_since_ms_ + kRoundMsMax)
-    return {};
-  for (const access::Repeated& orphan : orphans)
-    if (orphan.node.time_ms() + kRoundMsMax <= world_.wall_ms())
-      PTWOP_CHECK(make_check().remove_orphan(orphan, false));
+  const uint64_t now = world_.now_ms();
+  if ((list && list->record.compacted.number) || now < waiting_since_ms_ + kRoundMsMax) return {};
+  const bool is_overdue = now >= copy_due_ms_ && !receivers(nullptr).empty();
+  NodeCheck check = make_check();
+  for (const access::Repeated& orphan : orphans) {
+    const bool awaits_adoption = !vouches && delivery_.is_complete() &&
+                                 !cut_off_.is_beyond_doubt(orphan.node, check.horizon_ms());
+    if ((awaits_adoption || is_overdue) && orphan.node.time_ms() + kRoundMsMax <= world_.wall_ms())
+      PTWOP_CHECK(check.remove_orphan(orphan, false));
+  }
   return {};
 }
 
@@ -246,6 +253,8 @@ void Rescue::on_message(const list::PublicKey& from, BytesView bytes) {
     if (!in.finish("receipt")) return world_.refuse("malformed_message");
     if (const auto ok = delivery_.on_receipt(from, id, discarded); !ok)
       core_.break_turn(ok.error());
+    if (membership_->is_admin(from))
+      copy_due_ms_ = std::min(copy_due_ms_, world_.now_ms() + kCopyWaitMs);
     if (offered_.empty() || id != offer_id_) return;
     const list::PublicKey* writer = only_writer(offered_);
     if (!membership_->is_admin(from) &&

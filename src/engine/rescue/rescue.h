@@ -93,6 +93,7 @@ class Rescue : ChannelPart {
   uint64_t next_round_ms_ = 0, interval_ms_ = 0;
   uint64_t waiting_since_ms_ = 0;  ///< Since when there have been orphans (monotonic time).
   size_t known_orphans_ = 0;
+  uint64_t copy_due_ms_ = UINT64_MAX;  ///< An admin has had the orphans for long enough by then.
   uint64_t reappended_ms_ = 0;
   Nodes imported_;                  ///< In this turn.
   Nodes offered_;                   ///< The nodes of the last offer...

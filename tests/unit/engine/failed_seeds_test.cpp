@@ -1712,3 +1712,39 @@ TEST_CASE("compaction: a replica whose key arrives late still checks old nodes b
   REQUIRE(becomes(net, kOneMinuteMs, [&] { return net.erased(kShop) == 2; }));
   CHECK(net.numbers(kShop) == Firm::Numbers{{1, 11}, {2, 20}});
 }
+
+// From the seed 24002047, compiled with clang.
+TEST_CASE("cut off: a reader shows a current writer's orphan until an admin has decided on it") {
+  bool discards = false;
+  SUBCASE("the admin re-appends it") {}
+  SUBCASE("the admin discards it") { discards = true; }
+  Erasing net(3, 2, "kv", true);
+  net.join_as(kShop, "read");
+  net.make_admin(kDeputy);
+  Puppet writer(net, 'w', "write");
+  net[kOwner].set_online(false);
+  const list::Node first = writer.node({put_op(1, "old")}),
+                   second = writer.node({put_op(1, "new")}, &first);
+  net.import(kDeputy, {list::encode(first), list::encode(second)});
+  net.run_ms(10'000);
+  REQUIRE(net.purge(kDeputy).ok());
+  REQUIRE(becomes(net, kOneMinuteMs, [&] { return net.erased(kShop) > 0; }));
+  net[kDeputy].set_online(false);
+  net.import(kShop, {list::encode(writer.node({put_op(2, "tail")}, &second))});
+  net.revoke(net[kDeputy].did());
+  carry_control_nodes(net, kOwner, kShop);
+  net.run_ms(3 * kOneMinuteMs);
+  net[kOwner].set_online(true);
+  REQUIRE(becomes(net, 10 * kOneMinuteMs, [&] { return !net[kOwner].info("c").cut_off.empty(); }));
+  if (discards)
+    net[kOwner]->adopt("c", {writer.me.key(), AdoptAction::discard}, {},
+                       [](const auto& done) { CHECK(done.ok()); });
+  net.run_ms(1'000);
+  net[kOwner].set_online(false);
+  CHECK_FALSE(becomes(net, 30 * kOneMinuteMs, [&] { return !shows(net[kShop], 2); }));
+  net[kOwner].set_online(true);
+  net.apply(kOwner, {put_op(3, "back")});
+  net.run_ms(3 * kOneMinuteMs);
+  CHECK(shows(net[kOwner], 2) == !discards);
+  CHECK(net.values(kShop) == net.values(kOwner));
+}
