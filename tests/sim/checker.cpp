@@ -1647,16 +1647,17 @@ void Checker::on_heard(size_t replica, const ipld::Cid& channel, BytesView bytes
   if (honest == subjects_.end() || sender == subjects_[replica].key || !member) return;
   for (const sync::ClockEntry& entry : std::get<sync::ClockMessage>(message->body).entries)
     if (const auto own = mirror->lists.find(entry.at.list);
-        own != mirror->lists.end() && own->second.name.writer == subjects_[replica].key) {
-      uint64_t& told = replicas_[replica].told_now[entry.at.list];
-      told = std::max(told, entry.at.position.number);
-    }
+        own != mirror->lists.end() && own->second.name.writer == subjects_[replica].key)
+      replicas_[replica].told_now.emplace_back(channel, sender, entry.at);
 }
 
 void Checker::on_turn_ended(size_t replica) {
   ReplicaFacts& facts = replicas_[replica];
-  for (const auto& [list, number] : facts.told_now)
-    facts.told[list] = std::max(facts.told[list], number);
+  // The turn may have revoked the sender before it read the clock.
+  for (const auto& [channel, sender, at] : facts.told_now)
+    if (const Mirror* mirror = mirror_of(replica, channel);
+        mirror && mirror->members && mirror->members->role(sender) != access::Role::none)
+      facts.told[at.list] = std::max(facts.told[at.list], at.position.number);
   facts.told_now.clear();
 }
 

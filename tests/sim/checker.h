@@ -276,8 +276,8 @@ class Checker {
     std::vector<Acknowledged> acknowledged;
     std::map<std::pair<ipld::Cid, list::ListId>, uint64_t> promised;
     std::map<list::ListId, uint64_t> told;  ///< Of its own lists, by members, since it started…
-    std::map<list::ListId, uint64_t>
-        told_now;  ///< …and in the present turn, perhaps after its node was opened.
+    /// …and in the present turn, perhaps after its node was opened: channel, sender and position.
+    std::vector<std::tuple<ipld::Cid, list::PublicKey, list::At>> told_now;
     std::set<Bytes> refused;
     std::set<ipld::Cid> left;
     std::set<ipld::Cid> skipped;  ///< Channels with a compacted list that it never applied.

@@ -457,13 +457,17 @@ void Checker::remember_erased(size_t replica, const Mirror& before, Mirror& mirr
     if (!in_list && !before.orphans.contains(cid)) mirror.ever_stored.insert(cid);
   }
   // The commit in which the process died was not observed. It may have taken back an erasure, or
-  // have erased another branch of a compacted list.
+  // have erased unproven nodes of a compacted list.
   for (const auto& [id, was] : before.lists) {
     if (!mirror.members || !was.held.number || holds(mirror, {id, was.held})) continue;
+    const auto [first, last] = mirror.members->compactions().equal_range(id);
+    const auto lacks_end = [&before](const auto& one) {
+      return !holds(before, {one.first, one.second.op.last()});
+    };
     if (was.compacted.number && !mirror.lists.contains(id) &&
         !mirror.members->compaction_reaches({id, was.compacted}))
       mirror.forgotten[id] = was.name;
-    else if (!forks_.contains(id) || !mirror.members->compactions().contains(id))
+    else if (first == last || !(forks_.contains(id) || std::any_of(first, last, lacks_end)))
       continue;
     replicas_[replica].promised.erase({mirror.channel, id});
     for (const ipld::Cid& cid : before.chains.at(id)) made_.at(cid).was_erased = true;

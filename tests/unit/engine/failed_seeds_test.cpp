@@ -1748,3 +1748,36 @@ TEST_CASE("cut off: a reader shows a current writer's orphan until an admin has 
   CHECK(shows(net[kOwner], 2) == !discards);
   CHECK(net.values(kShop) == net.values(kOwner));
 }
+
+// From the seed 24002837, compiled with clang.
+TEST_CASE("fork: an old copy that has revoked the only member that it hears loses no write") {
+  Firm net;
+  net.set(kOwner, 1, 10);
+  test::MemoryStore image;
+  image.copy_from(net[kOwner].store());
+  for (const int key : {2, 3}) net.set(kOwner, key, 20);
+  net[kShop].set_online(false);
+  net[kOwner].restart_from(image);
+  net.revoke(net[kDeputy].did());
+  net.run_ms(10'000);
+  net.set(kOwner, 4, 30);
+  net[kShop].set_online(true);
+  net.run_ms(3 * kOneMinuteMs);
+  net.check_both({{1, 10}, {2, 20}, {3, 20}, {4, 30}});
+}
+
+// From the seed 24002963, compiled with clang.
+TEST_CASE("compaction: a replica that lacks the end of a list erases its nodes, and restarts") {
+  Firm net;
+  for (uint64_t value = 1; value <= 37; ++value) net.set(kOwner, 1, value);
+  net[kShop].set_online(false);
+  net.set(kOwner, 1, 38);
+  net.purge_by(kOwner);
+  net.carry(kOwner, kShop);
+  REQUIRE(becomes(net, kOneMinuteMs, [&] { return net.erased(kShop) > 0; }));
+  net[kShop].restart();
+  net[kShop].set_online(true);
+  net.run_ms(kOneMinuteMs);
+  CHECK(erased_ends(net[kShop]) == erased_ends(net[kOwner]));
+  net.check_both({{1, 38}});
+}
