@@ -44,6 +44,20 @@ bool is_vouched_for(const access::Membership& membership, const ListRecord& list
          std::ranges::any_of(membership.history(), made_admin);
 }
 
+/// True if a copy of the node is in a list that this replica has compacted, but not erased yet.
+bool is_compacted_here(ChannelCore& core, const list::Node& node) {
+  const auto is_ours = [&](const list::At& carrier) {
+    const auto [first, last] = core.membership->compactions().equal_range(carrier.list);
+    return std::any_of(first, last, [&](const auto& one) {
+      return one.second.writer == core.world.me.key() &&
+             one.second.op.number >= carrier.position.number;
+    });
+  };
+  const auto carriers = core.again.writers(node);
+  if (!carriers) core.break_turn(carriers.error());
+  return carriers && std::ranges::any_of(*carriers, is_ours);
+}
+
 }  // namespace
 
 bool Applier::recount(const list::Node& node, const std::function<void()>& change) {
@@ -181,17 +195,17 @@ bool Applier::apply_again(const list::Node& node, const std::vector<Bytes>& ops)
     const auto stored = side && !core_.is_sum() ? std::optional(index) : std::nullopt;
     const bool was_orphan = again_.is_orphan(inner.node);
     const bool is_new = recount(inner.node, [&] { again_.add(inner, by, stored); });
-    // A tombstone that returns after its erasure was an orphan on another replica.
-    if (was_orphan || (is_new && inner.node.time < types::kTombstoneTimeEnd)) {
+    // A node that returns after its erasure was an orphan on another replica. That replica may be
+    // ahead, so that the node returns before it is erased here.
+    const bool went = lists_.went(inner.node.id, inner.node.number);
+    if (was_orphan || (went && (is_new || is_compacted_here(core_, inner.node)))) {
       const auto [rescued, is_first] = core_.rescued_ms.try_emplace(inner.node.cid);
       if (!is_first) rescued->second = world_.trusted_ms();
     }
     if (!is_new) continue;
     if (side) reset_followers();
     core_.note_arrival(inner.node);
-    if (inner.node.time < core_.marks.dropped_stamp &&
-        lists_.went(inner.node.id, inner.node.number))
-      note_late(inner.node);
+    if (went && inner.node.time < core_.marks.dropped_stamp) note_late(inner.node);
   }
   return true;
 }

@@ -162,11 +162,14 @@ bool Ephemerals::is_gone(const list::PublicKey& holder, uint64_t now) {
   const auto& peers = talk_.replicator().peers();
   const auto peer = peers.find(holder);
   const uint64_t last_seen_ms = peer == peers.end() ? 0 : peer->second.last_seen_ms;
-  const auto freed = freed_ms_.find(holder);
-  if (freed != freed_ms_.end() && last_seen_ms <= freed->second) return false;
   uint64_t heard_ms = *listening_since_ms_;
-  if (membership_->may_write(holder))
-    heard_ms = std::max({heard_ms, last_seen_ms, grown_ms_[holder]});
+  if (membership_->may_write(holder)) {
+    const uint64_t grown_ms = grown_ms_[holder];
+    const auto freed = freed_ms_.find(holder);
+    if (freed != freed_ms_.end() && last_seen_ms <= freed->second && grown_ms > freed->second)
+      return false;
+    heard_ms = std::max({heard_ms, last_seen_ms, grown_ms});
+  }
   const uint64_t silent_ms = now - heard_ms;
   if (silent_ms >= kAskMs) talk_.replicator().ask(now);
   const uint64_t spread_ms =

@@ -49,8 +49,8 @@ class Ephemerals : ChannelPart {
   std::optional<uint64_t> listening_since_ms_;
   /// Monotonic time of each writer's latest node.
   std::map<list::PublicKey, uint64_t> grown_ms_;
-  /// When each owner was declared dead. That is not repeated until this daemon hears from the owner
-  /// directly, because other peers may still be able to reach it.
+  /// When each owner was declared dead. If it writes afterwards, other peers can still reach it.
+  /// Then it is not declared dead again until this daemon has heard from it directly.
   std::map<list::PublicKey, uint64_t> freed_ms_;
 };
 

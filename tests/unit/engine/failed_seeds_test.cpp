@@ -4,6 +4,7 @@
 #include "access/excerpt.h"
 #include "base/limits.h"
 #include "engine/channel/stamps.h"
+#include "engine/lists/side_list.h"
 #include "firm_fixture.h"
 #include "types/count.h"
 #include "types/lww.h"
@@ -1780,4 +1781,44 @@ TEST_CASE("compaction: a replica that lacks the end of a list erases its nodes, 
   net.run_ms(kOneMinuteMs);
   CHECK(erased_ends(net[kShop]) == erased_ends(net[kOwner]));
   net.check_both({{1, 38}});
+}
+
+// From the seed 25002722, compiled with clang.
+TEST_CASE("compaction: an admin stops erasing a node that another replica keeps re-appending") {
+  uint64_t pause_ms = kOneMinuteMs;
+  SUBCASE("after each erasure") {}
+  SUBCASE("before the last erasure") { pause_ms = 1; }
+  Erasing net(1, 1, "kv", true);
+  Puppet admin(net, 'a', "admin");
+  const list::Node dead = admin.node({put_op(1, "old")});
+  net.import(0, {list::encode(dead), list::encode(admin.node({put_op(1, "new")}, &dead))});
+  net.run_ms(10'000);
+  REQUIRE(net.purge(0).ok());
+  const uint64_t erased = net.erased(0);
+  for (uint8_t round = 0; round < 6; ++round) {
+    list::Node carrier = admin.node({access::again_op(list::encode(dead))});
+    std::ranges::copy(engine::kCopyList, carrier.list.incarnation.raw.begin());
+    carrier.list.incarnation.raw.back() = round;
+    net.import(0, {list::encode(admin.sign(carrier))});
+    net.run_ms(pause_ms);
+  }
+  net.run_ms(kOneMinuteMs);
+  CHECK(net.erased(0) > erased);
+  CHECK(net.erased(0) <= erased + 2);
+}
+
+// From the seed 25003468, compiled with clang.
+TEST_CASE("ephemeral: a re-appended document is released if its owner was declared dead before") {
+  Erasing net(2, 1, "doc", true, std::nullopt);
+  net.join_as(1, "read");
+  Puppet owner(net, 'o', "write"), admin(net, 'a', "admin");
+  const list::Node first = owner.node({types::doc_put_op("a", "\xa0", {}, true)}),
+                   second = owner.node({types::doc_put_op("b", "\xa0", {}, true)}, &first);
+  const auto is_released = [&](const list::Node& node) {
+    net.import(0, {list::encode(node)});
+    REQUIRE(becomes(net, 1'000, [&] { return net.values(0).size() == 1; }));
+    return becomes(net, 3 * kOneMinuteMs, [&] { return net.values(0).empty(); });
+  };
+  REQUIRE(is_released(first));
+  CHECK(is_released(admin.node({access::settle_op(list::encode(second))})));
 }
