@@ -69,6 +69,11 @@ void Rescue::advance() {
                                          !membership_->is_admin(world_.me.key()) &&
                                          receivers(nullptr).empty());
   const uint64_t now = world_.now_ms();
+  if (now >= prune_at_ms_) {
+    prune_at_ms_ = now + kRescuedKeptMs;
+    std::erase_if(core_.rescued_ms,
+                  [this](const auto& one) { return one.second <= eraser_.since_ms(); });
+  }
   if (known_orphans_ == 0) waiting_since_ms_ = now;
   if (again_.orphan_count() > known_orphans_) copy_due_ms_ = UINT64_MAX;
   if (!has_work() || again_.orphan_count() != known_orphans_) next_round_ms_ = interval_ms_ = 0;
@@ -155,20 +160,20 @@ Result<void> Rescue::offer_as_cut_off(const Nodes& orphans) {
       membership_->may_write(world_.me.key()) && !access::is_admin_list(first.list);
   const uint64_t now = world_.now_ms();
   if ((list && list->record.compacted.number) || now < waiting_since_ms_ + kRoundMsMax) return {};
-  const bool is_overdue = now >= copy_due_ms_ && !receivers(nullptr).empty();
+  // An admin that returns gets time to act, but less than it stays a receiver after one message.
+  if (receivers(nullptr).empty()) copy_due_ms_ = std::max(copy_due_ms_, now + kSilentMsMax / 2);
   NodeCheck check = make_check();
   for (const access::Repeated& orphan : orphans) {
     const bool awaits_adoption = !vouches && delivery_.is_complete() &&
                                  !cut_off_.is_beyond_doubt(orphan.node, check.horizon_ms());
-    if ((awaits_adoption || is_overdue) && orphan.node.time_ms() + kRoundMsMax <= world_.wall_ms())
+    if ((awaits_adoption || now >= copy_due_ms_) &&
+        orphan.node.time_ms() + kRoundMsMax <= world_.wall_ms())
       PTWOP_CHECK(check.remove_orphan(orphan, false));
   }
   return {};
 }
 
 void Rescue::reappend(Nodes& orphans, bool as_admin) {
-  if (std::exchange(reappended_ms_, world_.now_ms()) + kRescuedKeptMs < world_.now_ms())
-    core_.rescued_ms.clear();
   if (!membership_->may_write(world_.me.key()) || PTWOP_MUTANT(orphans_not_adopted)) return;
   const uint64_t time = stamps_.next_time(0);
   const auto rest = std::ranges::stable_partition(orphans, [&](const access::Repeated& orphan) {

@@ -1745,7 +1745,8 @@ TEST_CASE("cut off: a reader shows a current writer's orphan until an admin has 
   CHECK_FALSE(becomes(net, 30 * kOneMinuteMs, [&] { return !shows(net[kShop], 2); }));
   net[kOwner].set_online(true);
   net.apply(kOwner, {put_op(3, "back")});
-  net.run_ms(3 * kOneMinuteMs);
+  CHECK_FALSE(becomes(net, 3 * kOneMinuteMs, [&] { return !shows(net[kShop], 2); }));
+  net.run_ms(5 * kOneMinuteMs);
   CHECK(shows(net[kOwner], 2) == !discards);
   CHECK(net.values(kShop) == net.values(kOwner));
 }
