@@ -138,7 +138,16 @@ Result<Cover> Document::cover(const StateReader& state, const Operation& op, uin
   PTWOP_TRY(const auto stored, row(state, op.key));
   if (!stored) return Cover{};
   const Rank base = std::max({stored->root, stored->over, stored->del});
-  if (base.stamp > floor) return Cover{{base.id}, true};
+  if (base.stamp > floor) {
+    // A `free` has no effect after a `put` or another writer's `hold`, so it replaces neither.
+    bool replaces = !stored->holds || op.value.empty() || doc_word(op) == DocWord::patch;
+    if (!replaces)
+      PTWOP_CHECK(operations(state, op.key, *stored, {}, [&](const Rank& rank, DocWord word) {
+        replaces = rank.stamp >= floor && word != DocWord::free && word != DocWord::patch;
+        return !replaces && rank.stamp >= floor;
+      }));
+    return Cover{{base.id}, replaces};
+  }
   std::set<OpId> writes;
   const auto take = [&](const Rank& rank) {
     const bool covers = rank != kNone && rank.stamp >= floor;

@@ -34,8 +34,11 @@ Ephemerals::Ephemerals(ChannelCore& core, const Applier& applier, Writer& writer
 
 void Ephemerals::check_soon() { check_at_ms_ = std::min(check_at_ms_, world_.now_ms() + kCheckMs); }
 
-void Ephemerals::on_grown(const list::PublicKey& writer) {
-  grown_ms_[writer] = world_.now_ms();
+void Ephemerals::on_grown(const ListRecord& list) {
+  grown_ms_[list.name.writer] = world_.now_ms();
+  // An older node is no sign of life: it was delayed, or its list was compacted.
+  if (const auto dead = dead_.find(list.name.writer); dead != dead_.end())
+    dead->second.has_written |= list.time >> 16 >= dead->second.wall_ms;
   check_soon();
 }
 
@@ -123,7 +126,7 @@ std::optional<std::vector<std::string>> Ephemerals::free(uint64_t now) {
     return std::nullopt;
   }
   for (const auto& [holder, is] : gone)
-    if (is) freed_ms_[holder] = now;
+    if (is) dead_[holder] = {now, world_.wall_ms()};
   for (; owner != core_.keepers.end(); ++owner) lost.push_back(owner->first);
   return lost;
 }
@@ -164,11 +167,10 @@ bool Ephemerals::is_gone(const list::PublicKey& holder, uint64_t now) {
   const uint64_t last_seen_ms = peer == peers.end() ? 0 : peer->second.last_seen_ms;
   uint64_t heard_ms = *listening_since_ms_;
   if (membership_->may_write(holder)) {
-    const uint64_t grown_ms = grown_ms_[holder];
-    const auto freed = freed_ms_.find(holder);
-    if (freed != freed_ms_.end() && last_seen_ms <= freed->second && grown_ms > freed->second)
+    const auto dead = dead_.find(holder);
+    if (dead != dead_.end() && dead->second.has_written && last_seen_ms <= dead->second.at_ms)
       return false;
-    heard_ms = std::max({heard_ms, last_seen_ms, grown_ms});
+    heard_ms = std::max({heard_ms, last_seen_ms, grown_ms_[holder]});
   }
   const uint64_t silent_ms = now - heard_ms;
   if (silent_ms >= kAskMs) talk_.replicator().ask(now);

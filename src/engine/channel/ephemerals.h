@@ -17,8 +17,8 @@ class Ephemerals : ChannelPart {
   uint64_t due_ms() const { return check_at_ms_; }
   /// Schedules a check, because ownership may have changed.
   void check_soon();
-  /// Records that a node from `writer` arrived by any route, which shows that the writer is alive.
-  void on_grown(const list::PublicKey& writer);
+  /// Records that a node of `list` arrived by any route, which shows that its writer is alive.
+  void on_grown(const ListRecord& list);
   /// Checks immediately. Call it when a client connection has closed.
   void check_now();
   /// Like check_now(), but does not wait for clients to reconnect after a restart.
@@ -49,9 +49,13 @@ class Ephemerals : ChannelPart {
   std::optional<uint64_t> listening_since_ms_;
   /// Monotonic time of each writer's latest node.
   std::map<list::PublicKey, uint64_t> grown_ms_;
-  /// When each owner was declared dead. If it writes afterwards, other peers can still reach it.
-  /// Then it is not declared dead again until this daemon has heard from it directly.
-  std::map<list::PublicKey, uint64_t> freed_ms_;
+  /// If an owner writes after it was declared dead, other peers can still reach it. Then it is not
+  /// declared dead again until this daemon has heard from it directly.
+  struct Declared {
+    uint64_t at_ms = 0, wall_ms = 0;
+    bool has_written = false;
+  };
+  std::map<list::PublicKey, Declared> dead_;
 };
 
 }  // namespace ptwop::engine

@@ -43,7 +43,7 @@ class CrdtChannel final : public MemberChannel {
  private:
   void compact_lists() override { compactor_.advance(); }
   void on_validity_changed() override { compactor_.look_again(); }
-  void on_list_grown(const list::PublicKey& writer) override { ephemerals_.on_grown(writer); }
+  void on_list_grown(const ListRecord& list) override { ephemerals_.on_grown(list); }
   void on_nodes_applied() override { ephemerals_.check_soon(); }
 
   Ephemerals ephemerals_{core_, applier_, writer_};

@@ -162,7 +162,7 @@ void MemberChannel::follow_events() {
         !PTWOP_MUTANT(late_key_unseen))
       roles_.invalidate();
     replicator.on_held(id, state->record.name.writer == core_.world.me.key(), now);
-    on_list_grown(state->record.name.writer);
+    on_list_grown(state->record);
     eraser_.note_changed(id);
     if (state->revoked || state->record.name.control) cut_off_.note_cut(id);
     if (!is_side_list(state->record)) continue;

@@ -73,7 +73,7 @@ class MemberChannel : public Channel {
   virtual void compact_lists() {}
   /// Called when the members or the re-appended nodes have changed.
   virtual void on_validity_changed() {}
-  virtual void on_list_grown(const list::PublicKey& /*writer*/) {}
+  virtual void on_list_grown(const ListRecord& /*list*/) {}
   virtual void on_nodes_applied() {}
 
   Roles roles_{core_};

@@ -20,7 +20,8 @@ constexpr uint64_t kRoundMsMin = 2'000, kRoundMsMax = 60'000;
 constexpr uint64_t kSeniorAdminMs =
     30'000;  ///< An admin waits this long per senior admin, up to two.
 constexpr uint64_t kSilentMsMax = 600'000;  ///< A member that is silent for longer gets no offers.
-/// Longer than the above, so that an admin that went offline after its receipt no longer counts.
+/// How long an orphan applies after an admin's receipt. An admin that goes offline meanwhile stops
+/// being a receiver before that, which extends the wait.
 constexpr uint64_t kCopyWaitMs = 2 * kSilentMsMax;
 
 /// The writer of all these nodes, or null if they have several.

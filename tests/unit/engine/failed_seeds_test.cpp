@@ -7,6 +7,7 @@
 #include "engine/lists/side_list.h"
 #include "firm_fixture.h"
 #include "types/count.h"
+#include "types/doc_ephemeral.h"
 #include "types/lww.h"
 
 using namespace ptwop;
@@ -1809,7 +1810,7 @@ TEST_CASE("compaction: an admin stops erasing a node that another replica keeps 
 }
 
 // From the seed 25003468, compiled with clang.
-TEST_CASE("ephemeral: a re-appended document is released if its owner was declared dead before") {
+TEST_CASE("ephemeral: an old document is released if its owner was declared dead before") {
   Erasing net(2, 1, "doc", true, std::nullopt);
   net.join_as(1, "read");
   Puppet owner(net, 'o', "write"), admin(net, 'a', "admin");
@@ -1821,5 +1822,35 @@ TEST_CASE("ephemeral: a re-appended document is released if its owner was declar
     return becomes(net, 3 * kOneMinuteMs, [&] { return net.values(0).empty(); });
   };
   REQUIRE(is_released(first));
-  CHECK(is_released(admin.node({access::settle_op(list::encode(second))})));
+  SUBCASE("an admin re-appends it") {
+    CHECK(is_released(admin.node({access::settle_op(list::encode(second))})));
+  }
+  SUBCASE("it arrives late") { CHECK(is_released(second)); }
+}
+
+// From the seed 27001585, compiled with clang.
+TEST_CASE("cut off: the release of an ephemeral document does not replace a put that ended it") {
+  Erasing net(3, 3, "doc", true);
+  net.make_admin(kDeputy);
+  Puppet writer(net, 'w', "write"), holder(net, 'h', "write");
+  net[kOwner].set_online(false);
+  const list::Node first = writer.node({types::doc_put_op("b", "\xa0", {})}),
+                   second = writer.node({types::doc_put_op("b", "\xa0", {})}, &first),
+                   hold = holder.node({types::doc_put_op("a", "\xa0", {}, true)});
+  net.import(kDeputy, {list::encode(first), list::encode(second)});
+  net.run_ms(10'000);
+  REQUIRE(net.purge(kDeputy).ok());
+  REQUIRE(becomes(net, kOneMinuteMs, [&] { return net.erased(kShop) > 0; }));
+  net[kDeputy].set_online(false);
+  net.import(kShop, {list::encode(writer.node({types::doc_put_op("a", "\xa0", {})}, &second))});
+  net.revoke(net[kDeputy].did());
+  net.run_ms(1'000);
+  const Bytes release = types::doc_ephemeral_rules().free_op("a", holder.me.key());
+  net.import(kOwner, {list::encode(hold), list::encode(holder.node({release}, &hold))});
+  carry_control_nodes(net, kOwner, kShop);
+  net.run_ms(3 * kOneMinuteMs);
+  net[kOwner].set_online(true);
+  net.run_ms(5 * kOneMinuteMs);
+  CHECK(net.values(kOwner).size() == 2);
+  CHECK(net.values(kShop) == net.values(kOwner));
 }
