@@ -35,10 +35,8 @@ Ephemerals::Ephemerals(ChannelCore& core, const Applier& applier, Writer& writer
 void Ephemerals::check_soon() { check_at_ms_ = std::min(check_at_ms_, world_.now_ms() + kCheckMs); }
 
 void Ephemerals::on_grown(const ListRecord& list) {
-  grown_ms_[list.name.writer] = world_.now_ms();
-  // An older node is no sign of life: it was delayed, or its list was compacted.
-  if (const auto dead = dead_.find(list.name.writer); dead != dead_.end())
-    dead->second.has_written |= list.time >> 16 >= dead->second.wall_ms;
+  Moment& grown = grown_[list.name.writer];
+  grown = {world_.now_ms(), std::max(grown.wall_ms, list.time >> 16)};
   check_soon();
 }
 
@@ -58,7 +56,7 @@ void Ephemerals::tick() {
   check_at_ms_ = UINT64_MAX;
   const types::Type* type = core_.view->type;
   rules_ = type ? types::crdt_of(*type).ephemeral_rules() : nullptr;
-  if (!rules_) grown_ms_.clear();
+  if (!rules_) grown_.clear();
   if (!rules_ || !membership_ || !membership_->readable() ||
       !membership_->may_write(world_.me.key()))
     return;
@@ -67,7 +65,7 @@ void Ephemerals::tick() {
   const auto lost = free(now);
   if (!lost) return;
   hold_again(*lost);
-  if (core_.keepers.empty() && !any_) return grown_ms_.clear();
+  if (core_.keepers.empty() && !any_) return grown_.clear();
   check_at_ms_ = now + kCheckMs;
   if (const uint64_t until = reclaim_until_ms_.value_or(0); now < until)
     check_at_ms_ = std::min(check_at_ms_, until);
@@ -126,7 +124,7 @@ std::optional<std::vector<std::string>> Ephemerals::free(uint64_t now) {
     return std::nullopt;
   }
   for (const auto& [holder, is] : gone)
-    if (is) dead_[holder] = {now, world_.wall_ms()};
+    if (is) dead_[holder] = {now, checked_wall_ms_};
   for (; owner != core_.keepers.end(); ++owner) lost.push_back(owner->first);
   return lost;
 }
@@ -167,10 +165,13 @@ bool Ephemerals::is_gone(const list::PublicKey& holder, uint64_t now) {
   const uint64_t last_seen_ms = peer == peers.end() ? 0 : peer->second.last_seen_ms;
   uint64_t heard_ms = *listening_since_ms_;
   if (membership_->may_write(holder)) {
-    const auto dead = dead_.find(holder);
-    if (dead != dead_.end() && dead->second.has_written && last_seen_ms <= dead->second.at_ms)
+    const Moment grown = grown_[holder];
+    // A node that is dated before the declaration was only delayed, or its list was compacted.
+    if (const auto dead = dead_.find(holder);
+        dead != dead_.end() && last_seen_ms <= dead->second.now_ms &&
+        grown.now_ms > dead->second.now_ms && grown.wall_ms >= dead->second.wall_ms)
       return false;
-    heard_ms = std::max({heard_ms, last_seen_ms, grown_ms_[holder]});
+    heard_ms = std::max({heard_ms, last_seen_ms, grown.now_ms});
   }
   const uint64_t silent_ms = now - heard_ms;
   if (silent_ms >= kAskMs) talk_.replicator().ask(now);

@@ -47,15 +47,14 @@ class Ephemerals : ChannelPart {
   /// Monotonic time since which this daemon has been receiving the channel's messages without a
   /// gap. Unset while it is not receiving them.
   std::optional<uint64_t> listening_since_ms_;
-  /// Monotonic time of each writer's latest node.
-  std::map<list::PublicKey, uint64_t> grown_ms_;
-  /// If an owner writes after it was declared dead, other peers can still reach it. Then it is not
-  /// declared dead again until this daemon has heard from it directly.
-  struct Declared {
-    uint64_t at_ms = 0, wall_ms = 0;
-    bool has_written = false;
+  struct Moment {
+    uint64_t now_ms = 0, wall_ms = 0;
   };
-  std::map<list::PublicKey, Declared> dead_;
+  /// When each writer's latest node arrived, and the date of its newest one.
+  std::map<list::PublicKey, Moment> grown_;
+  /// When each owner was declared dead. If it writes afterwards, other peers can still reach it.
+  /// Then it is not declared dead again until this daemon has heard from it directly.
+  std::map<list::PublicKey, Moment> dead_;
 };
 
 }  // namespace ptwop::engine

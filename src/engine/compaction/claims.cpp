@@ -243,6 +243,15 @@ Result<bool> Claims::is_met(const types::OpId& id, BytesView bytes, const Claim&
   return true;
 }
 
+Result<bool> Claims::claims_itself(const Applier::Part& part) {
+  PTWOP_TRY(NodeClaims claims, valid_of(part.node));
+  for (uint32_t index = 0; index < part.ops.size(); ++index)
+    if (core_.type()->read(part.ops[index]) &&
+        (claims[index].empty() || claims[index].front().id != id_in(part.node, index)))
+      return false;
+  return true;
+}
+
 Result<bool> Claims::is_superseded(const Applier::Part& part) const {
   const types::CrdtType& type = *core_.type();
   for (uint32_t index = 0; index < part.ops.size(); ++index) {

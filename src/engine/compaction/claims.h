@@ -50,6 +50,8 @@ class Claims : ChannelPart {
   /// For a part that is cut off: returns the indices of the operations whose claims are unmet.
   /// Claims that valid writes meet move to those writes.
   Result<std::vector<uint32_t>> unmet(const Applier::Part& part);
+  /// For a part that is cut off: true if each of its operations is itself a valid, erased write.
+  Result<bool> claims_itself(const Applier::Part& part);
   /// True if valid writes replace all operations of a part that is cut off.
   Result<bool> is_superseded(const Applier::Part& part) const;
 

@@ -119,4 +119,11 @@ Result<void> NodeCheck::add_unchecked(const Parts& parts) {
   return {};
 }
 
+Result<bool> NodeCheck::would_show(const Applier::Part& part) {
+  PTWOP_TRY(const RowChanges changes,
+            observe(part.node, part.ops, [&] { set_orphan(part.node, true); }));
+  PTWOP_CHECK(observe(part.node, part.ops, [&] { set_orphan(part.node, false); }));
+  return changes.visible;
+}
+
 }  // namespace ptwop::engine

@@ -32,6 +32,8 @@ class NodeCheck : ChannelPart {
   Result<bool> add(const list::Node& node, const Parts& parts, uint64_t keep_from_ms);
   /// Keeps all parts of a node that is not applied here, without a check.
   Result<void> add_unchecked(const Parts& parts);
+  /// True if a part that is not applied here would change a visible row.
+  Result<bool> would_show(const Applier::Part& part);
 
  private:
   using Step = std::function<void()>;

@@ -6,6 +6,7 @@
 #include "access/quotes.h"
 #include "base/log.h"
 #include "base/mutant.h"
+#include "engine/compaction/node_check.h"
 
 namespace ptwop::engine {
 namespace {
@@ -135,13 +136,22 @@ Result<std::optional<Adoption::Waiting>> Adoption::review(list::Node node) {
   PTWOP_TRY(const auto copy, core_.counted(Place(node)));
   if (copy && (!copy->excerpt || copy->cid == node.cid)) return end_as(closed);
   if (!copy) PTWOP_CHECK(claims_.claim_if_copied(waiting.part));
-  PTWOP_TRY(waiting.needed, claims_.unmet(waiting.part));
   PTWOP_TRY(const bool superseded, claims_.is_superseded(waiting.part));
+  PTWOP_TRY(waiting.needed, needed_in(waiting.part, superseded && !copy));
   if (superseded && (waiting.needed.empty() || copy)) return end_as(closed);
   if (nodes_.is_beyond_doubt(node, eraser_.pending().horizon_ms()))
     waiting.needed = writes_in(waiting.part);
   PTWOP_CHECK(nodes_.put(node));
   return std::optional(std::move(waiting));
+}
+
+// The effect of a later write can depend on an earlier one. So a valid node that looks superseded
+// gets the same check as on a replica that keeps it as an orphan.
+Result<std::vector<uint32_t>> Adoption::needed_in(const Applier::Part& part, bool superseded) {
+  PTWOP_TRY(const bool is_valid, superseded ? claims_.claims_itself(part) : false);
+  NodeCheck check(core_, applier_, eraser_.pending().horizon_ms(), world_.trusted_ms());
+  PTWOP_TRY(const bool shows, is_valid ? check.would_show(part) : false);
+  return shows ? writes_in(part) : claims_.unmet(part);
 }
 
 // Totals replace a list of a `count` channel. A replica that has the summed nodes themselves needs

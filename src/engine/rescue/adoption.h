@@ -39,6 +39,8 @@ class Adoption : ChannelPart {
   /// Returns the nodes that stay.
   Result<std::vector<Waiting>> review(const std::vector<Bytes>& items);
   Result<std::optional<Waiting>> review(list::Node node);
+  /// Returns the indices of the operations that an admin must re-append.
+  Result<std::vector<uint32_t>> needed_in(const Applier::Part& part, bool superseded);
   Result<std::optional<Waiting>> review_sums(list::Node node);
   Result<std::optional<Waiting>> review_summed(list::Node node);
   void review_quotable(const list::Node& node);

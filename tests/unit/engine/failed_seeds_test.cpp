@@ -1829,7 +1829,12 @@ TEST_CASE("ephemeral: an old document is released if its owner was declared dead
 }
 
 // From the seed 27001585, compiled with clang.
-TEST_CASE("cut off: the release of an ephemeral document does not replace a put that ended it") {
+TEST_CASE("cut off: the release of an ephemeral document does not replace a write that voids it") {
+  std::vector<Bytes> ops = {types::doc_put_op("a", "\xa0", {})};
+  SUBCASE("a put") {}
+  SUBCASE("a patch that starts the document again") {
+    ops = {types::doc_over_op("a"), types::doc_patch_op("a", "\xa1\x61x\x01")};
+  }
   Erasing net(3, 3, "doc", true);
   net.make_admin(kDeputy);
   Puppet writer(net, 'w', "write"), holder(net, 'h', "write");
@@ -1842,7 +1847,7 @@ TEST_CASE("cut off: the release of an ephemeral document does not replace a put 
   REQUIRE(net.purge(kDeputy).ok());
   REQUIRE(becomes(net, kOneMinuteMs, [&] { return net.erased(kShop) > 0; }));
   net[kDeputy].set_online(false);
-  net.import(kShop, {list::encode(writer.node({types::doc_put_op("a", "\xa0", {})}, &second))});
+  net.import(kShop, {list::encode(writer.node(ops, &second))});
   net.revoke(net[kDeputy].did());
   net.run_ms(1'000);
   const Bytes release = types::doc_ephemeral_rules().free_op("a", holder.me.key());
