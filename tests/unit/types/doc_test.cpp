@@ -446,3 +446,16 @@ TEST_CASE("doc: removed fields are not visited by reads and patches, in any orde
     CHECK(*c.state.get(types::Space::state, "d") == *ordered.state.get(types::Space::state, "d"));
   }
 }
+
+TEST_CASE("doc: a release covers an absent put only if a hold lies between them") {
+  Writers w;
+  w.hold(1, 10, "{}");
+  w.free(1, 30, 1);
+  const Bytes put = types::doc_put_op("d", cbor("{}"), std::nullopt);
+  const auto covers = [&](uint64_t stamp) {
+    const types::CrdtType& type = types::doc_type();
+    return type.cover(w.writers.at(1).channel.state, {}, *type.read(put), stamp, {})->complete;
+  };
+  CHECK(covers(5));
+  CHECK_FALSE(covers(20));
+}
