@@ -2130,7 +2130,7 @@ std::string Checker::difference(const std::vector<size_t>& connected) const {
                                  short_list(id), record.compacted.number, name(rb),
                                  it->second.compacted.number);
             const auto has_lost_key = [&](size_t who, const Mirror& m) {
-              return goes(m) && m.members->revoked(subjects_[who].key) && !reads(who, m);
+              return goes(m) && m.members->was_revoked(subjects_[who].key) && !reads(who, m);
             };
             if (has_lost_key(ra, *a) && has_lost_key(rb, *b)) continue;
             // A revocation that only readers see may end it for these.

@@ -1859,3 +1859,22 @@ TEST_CASE("cut off: the release of an ephemeral document does not replace a writ
   CHECK(net.values(kOwner).size() == 2);
   CHECK(net.values(kShop) == net.values(kOwner));
 }
+
+// From the seed 28002642, compiled with clang.
+TEST_CASE("compaction: members that lost their key with different parts of a list catch up later") {
+  Firm net("kv", 4);
+  net.set(kOwner, 1, 10);
+  for (const size_t member : {kShop, kBranch}) net.revoke(net[member].did());
+  REQUIRE(net[kOwner].grant("c", net[kBranch].did(), "send").ok());
+  net.set(kOwner, 1, 11);
+  net[kShop].set_online(false);
+  net.set(kOwner, 2, 20);
+  net.purge_by(kOwner);
+  net[kShop].set_online(true);
+  net.run_ms(3 * kOneMinuteMs);
+  for (const size_t member : {kShop, kBranch})
+    REQUIRE(net[kOwner].grant("c", net[member].did(), "read").ok());
+  net.run_ms(3 * kOneMinuteMs);
+  net.check_both({{1, 11}, {2, 20}});
+  CHECK(net.numbers(kBranch) == net.numbers(kOwner));
+}
