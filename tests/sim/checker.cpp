@@ -1347,7 +1347,8 @@ void Checker::check_seen(size_t replica, const Mirror& mirror, const Made& made)
           other != mirror.lists.end() && other->second.compacted != was->second.compacted;
       if (gone && (was->second.held.number >= number || compacted)) continue;
       if (was->second.cut && number >= was->second.cut) continue;
-      if (!gone && number > was->second.limit && number <= other->second.limit) continue;
+      // One revocation may have cut the node off before another one kept it.
+      if (other != mirror.lists.end() && other->second.limit != was->second.limit) continue;
     }
     if (other != mirror.lists.end() &&
         (other->second.applied.number >= at.position.number ||
