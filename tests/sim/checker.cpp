@@ -1347,7 +1347,7 @@ void Checker::check_seen(size_t replica, const Mirror& mirror, const Made& made)
           other != mirror.lists.end() && other->second.compacted != was->second.compacted;
       if (gone && (was->second.held.number >= number || compacted)) continue;
       if (was->second.cut && number >= was->second.cut) continue;
-      // One revocation may have cut the node off before another one kept it.
+      // A revocation may have cut the node off until a later step of the turn.
       if (other != mirror.lists.end() && other->second.limit != was->second.limit) continue;
     }
     if (other != mirror.lists.end() &&

@@ -1880,9 +1880,9 @@ TEST_CASE("compaction: members that lost their key with different parts of a lis
 }
 
 // From the seeds 28003176 and 28003391, compiled with clang.
-TEST_CASE("members: a node applies if what it had seen is revoked, and a second admin keeps that") {
+TEST_CASE("members: a node applies if what it had seen is revoked, and becomes valid again") {
   Erasing net(1, 1, "kv", true);
-  Puppet admin(net, 'a', "admin"), other(net, 'o', "admin"), writer(net, 'w', "write"),
+  Puppet other(net, 'o', "admin"), admin(net, 'a', "admin"), writer(net, 'w', "write"),
       follower(net, 'f', "write");
   const list::Node first = writer.node({put_op(1, "first")}),
                    seen = writer.node({put_op(2, "seen")}, &first);
@@ -1891,7 +1891,7 @@ TEST_CASE("members: a node applies if what it had seen is revoked, and a second 
   net.import(0, {list::encode(first), list::encode(follower.sign(later))});
   REQUIRE_FALSE(shows(net[0], 3));
   admin.govern({access::encode(access::RevokeOp{writer.me.key(), {{first.id, first.position()}}})});
-  other.govern({access::encode(access::RevokeOp{writer.me.key(), {{seen.id, seen.position()}}})});
+  other.govern({access::encode(access::RevokeOp{admin.me.key(), {}})});
   CHECK(shows(net[0], 3));
   net.import(0, {list::encode(seen)});
   net.run_ms(1'000);
