@@ -1,5 +1,6 @@
 #include "engine/compaction/node_check.h"
 
+#include "access/excerpt.h"
 #include "base/mutant.h"
 #include "engine/common/directory.h"
 
@@ -12,6 +13,15 @@ bool may_keep(const list::Node& part, uint64_t keep_from_ms) {
          (part.time < types::kTombstoneTimeEnd && keep_from_ms != UINT64_MAX);
 }
 
+/// True if the excerpt with the operations `one` holds an operation that `other` leaves out.
+bool holds_more(const std::vector<Bytes>& one, const std::vector<Bytes>& other) {
+  for (size_t index = 0; index < one.size(); ++index)
+    if (one[index] != access::kLeftOut &&
+        (index >= other.size() || other[index] == access::kLeftOut))
+      return true;
+  return false;
+}
+
 }  // namespace
 
 Result<RowChanges> NodeCheck::observe(const list::Node& part, const std::vector<Bytes>& ops,
@@ -22,6 +32,11 @@ Result<RowChanges> NodeCheck::observe(const list::Node& part, const std::vector<
   if (again_.any(part.id)) {
     PTWOP_TRY(const auto other, again_.at(Place(part), part.cid));
     options.with_values = other && other->excerpt;
+    // After a restore, a writer's next excerpt can hold operations that this one lacks. Their rows
+    // are not compared, because hiding them must not make this excerpt needed.
+    if (options.with_values && other->excerpt <= part.excerpt)
+      if (const auto next = applier_.open_ops(*other); next && holds_more(*next, ops))
+        applier_.reset_followers();
   }
   ChannelState state = applier_.state();
   PTWOP_TRY(const RowSnapshot before,

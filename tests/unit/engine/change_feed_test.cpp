@@ -3,6 +3,7 @@
 
 #include <doctest/doctest.h>
 
+#include "access/excerpt.h"
 #include "erasure_fixture.h"
 #include "types/count.h"
 #include "types/doc.h"
@@ -391,4 +392,28 @@ TEST_CASE("feed: a reset reaches a follower that last read before the clock was 
   net.run_ms(2 * kOneMinuteMs);
   CHECK(client.is_correct());
   CHECK(client.resets == 1);
+}
+
+// From the seed 28008911, compiled with clang. A restored writer has made a second excerpt.
+TEST_CASE("feed: followers learn of a value that only the next excerpt of a node holds") {
+  Erasing net(1, 1, "kv", true);
+  Puppet writer(net, 'w', "write"), admin(net, 'a', "admin");
+  const std::vector ops{put_op(1, "hidden"), put_op(2, "kept"), put_op(3, "a longer old value")};
+  const list::Node whole = writer.node(ops);
+  const auto carrier = [&](const std::vector<uint32_t>& needed, const Bytes& name) {
+    const access::Repeated excerpt =
+        access::make_excerpt(whole, ops, needed, "", writer.me, net[0].entropy());
+    list::Node node = writer.node({access::excerpt_op(excerpt.block)});
+    node.list.incarnation = list::Incarnation::from(Bytes(access::kExcerptList) + name);
+    return writer.sign(std::move(node));
+  };
+  const list::Node larger = carrier({1, 2}, "new."), smaller = carrier({0, 1}, "old.");
+  net.import(0, {list::encode(larger), list::encode(smaller)});
+  net.apply(0, {put_op(3, "new")});
+  FeedClient client(net[0]);
+  REQUIRE_FALSE(shows(net[0], 1));
+  admin.govern({access::encode(admin.compaction(larger, larger))});
+  REQUIRE(becomes(net, kOneMinuteMs, [&] { return net.erased(0) > 0; }));
+  CHECK(shows(net[0], 1));
+  CHECK(client.is_correct());
 }
