@@ -625,7 +625,8 @@ class Watch(Live):
         self.daemon.call("channel.create", name="followed", type="kv")
         put = lambda key, value: self.daemon.call("kv.put", channel="followed", key=key, value=value)
         put("a", 1)
-        command = f"echo >> {runs}; test ! -e {fails}"
+        # A run is counted only once its result is fixed.
+        command = f"test ! -e {fails}; result=$?; echo >> {runs}; exit $result"
         first = self.watch("followed", "prefix=a", "--state", state, "--exec", command)
         self.assertEqual(self.next(first), ("a", 1))
         put("b", 1)
