@@ -131,7 +131,8 @@ void Engine::on_kubo(KuboState state) {
 void Engine::tick() {
   Impl& e = *impl_;
   for (Channel* channel : e.channels.take_due()) e.touch(*channel).tick();
-  for (Channel* channel : e.channels.try_damaged()) e.touch(*channel);
+  for (Channel* channel : e.channels.try_damaged())
+    e.in_kubo.on_loaded(e.touch(*channel).view()->number);
   e.fetch_manifests();
   e.talks.blocks().tick();
   e.upkeep.tick();

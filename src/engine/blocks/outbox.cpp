@@ -75,7 +75,7 @@ Result<Bytes> stored_root(const StateStore& store, PackItems& items, uint32_t ch
       list::Root{cid, list, record.position, record.packed.levels, std::move(tail)});
 }
 
-Result<std::vector<Rooted>> Outbox::open() {
+Result<void> Outbox::open() {
   shelves_.clear();
   items_.clear();
   due_.clear();
@@ -85,14 +85,14 @@ Result<std::vector<Rooted>> Outbox::open() {
   for (const auto& [ticket, blocks] : std::exchange(prepared_, {}))
     in_flight_ -= batches_.erase(ticket) > 0;
   for (auto& [ticket, batch] : batches_) batch.steps.clear();
-  PTWOP_TRY(auto roots, stored_roots(world_.ports.store));
-  for (const Rooted& r : roots) {
+  PTWOP_TRY(const auto stored, stored_roots(world_.ports.store));
+  for (const Rooted& r : stored) {
     Shelf& shelf = shelves_[{r.channel, r.list}];
     shelf.rooted = r.position;
     shelf.root = r.root;
     shelf.held = r.position.number;
   }
-  return roots;
+  return {};
 }
 
 void Outbox::set_due(const Key& key, Shelf& shelf, uint64_t at_ms) {
@@ -401,6 +401,15 @@ void Outbox::on_dropped(const list::Node& node) {
   if (node.body.size() > limits::kInlineNodeBytesMax / 2 &&
       list::encode(node).size() > limits::kInlineNodeBytesMax)
     replaced_.add(node.cid);
+}
+
+std::vector<Rooted> Outbox::roots(uint32_t channel) const {
+  std::vector<Rooted> out;
+  for (auto it = shelves_.lower_bound({channel, {}});
+       it != shelves_.end() && it->first.first == channel; ++it)
+    if (const Shelf& shelf = it->second; shelf.rooted.number > 0)
+      out.push_back({channel, it->first.second, shelf.rooted, shelf.root});
+  return out;
 }
 
 void Outbox::forget(uint32_t channel) {

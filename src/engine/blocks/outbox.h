@@ -41,7 +41,7 @@ class Outbox {
       : world_(world), replaced_(replaced), items_(world.ports.store) {}
   PackItems& items() { return items_; }
   /// Reads what Kubo has of each list. Then `held` says what is here.
-  Result<std::vector<Rooted>> open();
+  Result<void> open();
   /// The nodes of a list that count go up to `number`, as committed. True: the root that it had
   /// in Kubo counts no more.
   bool held(uint32_t channel, const ipld::Cid& cid, const list::ListId& list, uint64_t number);
@@ -78,6 +78,8 @@ class Outbox {
   void save();
   /// This node is gone for good. Its packs go with its list's root.
   void on_dropped(const list::Node& node);
+  /// Returns the channel's roots that Kubo has stored.
+  std::vector<Rooted> roots(uint32_t channel) const;
   /// The channel was left.
   void forget(uint32_t channel);
   /// Kubo has lost blocks of this channel, or of these lists of it: all of them are made again.

@@ -7,13 +7,19 @@ namespace ptwop::engine {
 
 Result<void> BlockManager::open() {
   PTWOP_CHECK(garbage_.open());
-  PTWOP_TRY(opened_, outbox_.open());
+  PTWOP_CHECK(outbox_.open());
   return pins_.open();
 }
 
 void BlockManager::show() {
-  name_roots(std::exchange(opened_, {}));
+  for (const auto& [number, channel] : channels_) on_loaded(number);
   pins_.release_others(channels_);
+}
+
+// The store does not say whether Kubo has completed a pin that was requested before the load.
+void BlockManager::on_loaded(uint32_t channel) {
+  name_roots(outbox_.roots(channel));
+  pins_.wish(channel);
 }
 
 // Records roots that Kubo has stored, so that version vectors advertise them and they get pinned.

@@ -20,9 +20,10 @@ class BlockManager {
 
   /// Loads the records of which blocks Kubo holds. Call it before loading the channels.
   Result<void> open();
-  /// Passes the roots found by `open` to the loaded channels, and releases pins of unknown
-  /// channels.
+  /// Calls `on_loaded` for all channels, and releases the pins of unknown channels.
   void show();
+  /// Passes the stored roots to a channel that was just loaded, and renews its pin.
+  void on_loaded(uint32_t channel);
 
   /// Queues the channel's newly committed nodes for storage in Kubo.
   void take(Channel& channel);
@@ -64,7 +65,6 @@ class BlockManager {
   Outbox outbox_{world_, garbage_};
   Pins pins_{world_, garbage_};
   Bulk::Totals bulk_;
-  std::vector<Rooted> opened_;  ///< Roots loaded by `open`, kept until `show`.
 };
 
 }  // namespace ptwop::engine

@@ -382,6 +382,30 @@ TEST_CASE_FIXTURE(Own, "a request that cannot be looked up is not carried out a 
   CHECK(value() == 3);
 }
 
+TEST_CASE_FIXTURE(Own, "a channel that returns from quarantine is pinned with all its roots") {
+  const auto last_pin = [&] {
+    ipld::Cid last;
+    for (int i = 0; i < 200; ++i) {
+      run_ms(50);
+      for (const auto& [ticket, blocks] : std::exchange(puts, {})) engine->on_stored(ticket, true);
+      for (const auto& [old, next] : std::exchange(pins, {}))
+        if (next) engine->on_pinned(last = next, true);
+    }
+    return last;
+  };
+  write(add());
+  engine->turn();
+  const ipld::Cid pin = last_pin();
+  const std::string root = info().lists.at(0).root;
+  REQUIRE_FALSE(root.empty());
+  disk.fail_reads_of = "r";
+  write(add(), "id");
+  engine->turn();
+  disk.fail_reads_of.clear();
+  CHECK(last_pin() == pin);
+  CHECK(info().lists.at(0).root == root);
+}
+
 TEST_CASE_FIXTURE(Own, "requests are remembered for a day") {
   write(add(), "id");
   engine->turn();
