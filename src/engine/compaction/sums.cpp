@@ -64,10 +64,12 @@ std::optional<SummedList> read_summed_list(const list::Node& node,
   if (!first || !second) return std::nullopt;
   membership.open(*second);
   const auto* compact = std::get_if<access::CompactOp>(&*first);
+  if (!compact) return std::nullopt;
+  const list::ListId id = list::list_id(node.channel, compact->list);
+  if (const auto* sealed = std::get_if<access::SealedOp>(&*second); sealed && !sealed->key.empty())
+    return SummedList{*compact, {id, compact->number, {}}, true};
   const auto* sums = std::get_if<access::SumsOp>(&*second);
-  if (!compact || !sums || sums->number != compact->number ||
-      sums->list != list::list_id(node.channel, compact->list))
-    return std::nullopt;
+  if (!sums || sums->number != compact->number || sums->list != id) return std::nullopt;
   return SummedList{*compact, *sums};
 }
 

@@ -44,8 +44,9 @@ class ListTotals : ChannelPart {
 struct SummedList {
   access::CompactOp compact;
   access::SumsOp sums;
+  bool lacks_key = false;  ///< The totals cannot be decrypted here, so `sums` has no rows.
 };
-/// Returns nothing for any other node, or if the key is missing. The node need not be valid.
+/// Returns nothing for any other node. The node need not be valid.
 std::optional<SummedList> read_summed_list(const list::Node& node,
                                            const access::Membership& membership);
 

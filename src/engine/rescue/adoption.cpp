@@ -158,26 +158,32 @@ Result<std::vector<uint32_t>> Adoption::needed_in(const Applier::Part& part, boo
 // none, unless a fork cuts those off later.
 Result<std::optional<Adoption::Waiting>> Adoption::review_sums(list::Node node) {
   const auto summed = read_summed_list(node, *membership_);
-  const auto is_open = [this](const access::CompactOp& op, const list::ListId& id) {
-    const ListState* list = lists_.find(id);
-    return !membership_->compaction_reaches({id, op.last()}) &&
-           op.number <= lists_.limit(id, op.list, op.grant, *membership_).number &&
-           !(list && list->record.compacted > op.last());
-  };
-  if (!core_.is_sum() || !summed || !is_open(summed->compact, summed->sums.list)) {
+  const auto drop = [&] {
     nodes_.remove(node, CutOffNodes::End::valid_again);
     return std::optional<Waiting>();
+  };
+  if (!core_.is_sum() || !summed) return drop();
+  const access::CompactOp& op = summed->compact;
+  const list::At end{summed->sums.list, op.last()};
+  const ListState* list = lists_.find(end.list);
+  if (membership_->compaction_reaches(end) || (list && list->record.compacted > end.position))
+    return drop();
+  const access::Limit limit = lists_.limit(end.list, op.list, op.grant, *membership_);
+  // Anybody can sign a control node. The signer's grant, or the writer's, may still arrive.
+  if (!membership_->was_offered_admin(node.list.writer) || (limit.number == 0 && !limit.revoked)) {
+    has_undecided_ = true;
+    return std::optional<Waiting>();
   }
-  const list::At end{summed->sums.list, summed->compact.last()};
-  if (const ListState* list = lists_.find(end.list);
-      list && list->record.compacted.number < end.position.number &&
-      list->record.countable() >= end.position.number) {
-    PTWOP_TRY(const list::Position here, lists_.position(end.list, *list, end.position.number));
+  if (op.number > limit.number) return drop();
+  if (list && list->record.compacted.number < op.number && list->record.countable() >= op.number) {
+    PTWOP_TRY(const list::Position here, lists_.position(end.list, *list, op.number));
     has_undecided_ = true;
     if (here == end.position) return std::optional<Waiting>();
   }
+  // The key may be in a control node that is cut off too, and that arrives later.
+  if (summed->lacks_key) return std::optional(Waiting{{std::move(node), {}}});
   PTWOP_TRY(const NodeClaims claims, claims_.of(node));
-  Waiting waiting{{std::move(node), {access::encode(summed->compact)}}, {}, {*summed}};
+  Waiting waiting{{std::move(node), {access::encode(op)}}, {}, {*summed}};
   if (!claims.empty()) waiting.needed = {0};
   return std::optional(std::move(waiting));
 }
@@ -226,9 +232,10 @@ std::optional<list::At> Adoption::reappend(const std::vector<Waiting>& nodes, bo
     if (only_needed && !nodes_.is_beyond_doubt(part.node, 0) && !summed_.may_include(part.node))
       for (const uint32_t index : needed) note_kept(part, index);
     if (!totals.empty()) {
-      for (const auto& [compact, sums] : totals)
+      for (const SummedList& one : totals)
         last = writer_.write_control(
-            {access::encode(compact), access::make_sums(*membership_, sums, world_.ports.entropy)});
+            {access::encode(one.compact),
+             access::make_sums(*membership_, one.sums, world_.ports.entropy)});
     } else if (only_needed && part.node.time < types::kTombstoneTimeEnd) {
       // Such a node holds unrelated deletions, and a tombstone does not depend on its writer.
       std::vector<Bytes> tombstones;

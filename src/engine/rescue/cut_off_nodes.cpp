@@ -57,7 +57,8 @@ Result<void> CutOffNodes::collect(const ListState& list, const list::Node& node)
         if (!membership_->is_valid_or_quoted(one.cid)) PTWOP_CHECK(put(one));
     if (!core_.is_sum()) return {};
     const auto summed = read_summed_list(node, *membership_);
-    const ListState* erased = summed ? lists_.find(summed->sums.list) : nullptr;
+    if (!summed || summed->lacks_key) return {};
+    const ListState* erased = lists_.find(summed->sums.list);
     if (!erased || erased->record.compacted != summed->compact.last()) return {};
     PTWOP_CHECK(claims_.add(node, {{0, {}}}));
     return add(node);

@@ -421,3 +421,18 @@ TEST_CASE("cut off: no loss is reported after an admin's compactions are adopted
   CHECK(grants.size() == 1);
   for (const size_t i : {kOwner, kShop}) CHECK(net[i].info("c").lost.empty());
 }
+
+TEST_CASE("cut off: an admin restates offered totals only if an admin has signed them") {
+  for (const std::string role : {"admin", "write"}) {
+    CAPTURE(role);
+    Erasing net(1, 1, "count", true);
+    Puppet signer(net, 's', role), writer(net, 'w', "write");
+    const list::Node summed = writer.node({types::count_add_op("n", 1)});
+    const access::SumsOp sums{summed.id, summed.number, {}};
+    const list::Node compact = signer.node(
+        {access::encode(signer.compaction(summed, summed)), access::encode(sums)}, nullptr, true);
+    net.import(0, {engine::wrap_orphan(engine::encode_item(compact, {{0, {}}}, writer.me))});
+    net.run_ms(kOneMinuteMs);
+    CHECK(net.erased(0) == (role == "admin" ? 1 : 0));
+  }
+}

@@ -1897,3 +1897,67 @@ TEST_CASE("members: a node applies if what it had seen is revoked, and becomes v
   net.run_ms(1'000);
   for (const int key : {1, 2, 3}) CHECK(shows(net[0], key));
 }
+
+// From the seed 31001117, compiled with clang.
+TEST_CASE("pins: a channel without nodes is pinned although a commit failed during the request") {
+  test::Network net(1, 1);
+  net[0].create("empty", "log", true);
+  net[0]->turn();  // sends the request to Kubo
+  net[0].store().fail_commits = true;
+  std::optional<bool> left;
+  net[0]->leave("empty", [&](Result<uint64_t> result) { left = result.ok(); });
+  net[0]->turn();
+  REQUIRE(left == false);
+  REQUIRE(net[0].pinned().empty());
+  net[0].store().fail_commits = false;
+  net.run_ms(10'000);
+  CHECK(net[0].pinned().size() == 1);
+}
+
+// From the seed 31001308, compiled with clang.
+TEST_CASE("cut off: an admin restates totals that it was offered before it could judge them") {
+  Firm net("count", 5, kOneMinuteMs);
+  const auto rekey = [&] {
+    net[kDeputy]->rekey("c", [](const auto& at) { CHECK(at.ok()); });
+    net[kDeputy]->turn();
+    net.run_ms(2'000);
+  };
+  // With a valid start, the deputy's control list is replicated, and its epochs need no quote.
+  rekey();
+  net.make_admin(kBranch);
+  net[kOwner].set_online(false);
+  size_t writer = kShop, reported = 0;
+  SUBCASE("the key is missing") {
+    rekey();
+    reported = 1;
+  }
+  SUBCASE("the writer's grant is missing") {
+    writer = kReader;
+    REQUIRE(net[kBranch].grant("c", net[writer].did(), "write").ok());
+    net.run_ms(2'000);
+  }
+  net[kBranch].set_online(false);
+  for (int i = 0; i < 40; ++i) net.apply(writer, {types::count_add_op("n", 1)});
+  net[writer].restart();
+  net.apply(writer, {types::count_add_op("n", 1)});
+  REQUIRE(becomes(net, 20 * kOneMinuteMs, [&] { return net.erased(kShop) > 0; }));
+  net[kDeputy].set_online(false);
+  net.revoke(net[kDeputy].did());
+  net.carry(kOwner, kShop);
+  net.run_ms(kOneMinuteMs);
+
+  const auto offer = [&](BytesView block) -> Result<void> {
+    if (engine::unwrap_orphan(block)) net.import(kOwner, {Bytes(block)});
+    return {};
+  };
+  REQUIRE(
+      engine::read_archive(net[kShop].store(), *net[kShop]->directory().find("c"), {}, offer).ok());
+  net.run_ms(kOneMinuteMs);
+  REQUIRE(net.values(kOwner).empty());
+  CHECK(net.cut_off(net.key_of(kDeputy)).writes == reported);
+
+  carry_control_nodes(net, kShop, kOwner);
+  net.run_ms(3 * kOneMinuteMs);
+  CHECK(net.values(kOwner)["n"] == ipld::CborWriter().integer(40).out());
+  CHECK(net.cut_off(net.key_of(kDeputy)).writes == 0);
+}
