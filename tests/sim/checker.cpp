@@ -1964,9 +1964,12 @@ std::map<std::string, std::tuple<uint64_t, std::string, bool>> Checker::lists(
     const auto limit = mirror->limits.find(id);
     const bool revoked = limit != mirror->limits.end() && limit->second.revoked;
     const bool cut = record.cut > 0 || revoked;
-    if (count > 0 || cut)
-      out[hex(id.view())] = {count, (count ? mirror->chains.at(id)[count - 1] : channel).text(),
-                             cut};
+    // The totals of a shorter range still apply, and no stored node names the end of that range.
+    const bool awaits_totals = count < record.compacted.number;
+    const ipld::Cid head = !count          ? channel
+                           : awaits_totals ? record.head
+                                           : mirror->chains.at(id)[count - 1];
+    if (count > 0 || cut) out[hex(id.view())] = {count, head.text(), cut};
   }
   return out;
 }

@@ -1961,3 +1961,30 @@ TEST_CASE("cut off: an admin restates totals that it was offered before it could
   CHECK(net.values(kOwner)["n"] == ipld::CborWriter().integer(40).out());
   CHECK(net.cut_off(net.key_of(kDeputy)).writes == 0);
 }
+
+// From the seed 32006458, compiled with clang.
+TEST_CASE("compaction: a replica keeps the older totals of a list until it can decrypt the newer") {
+  Firm net("count", 2);
+  Puppet admin(net, 'a', "admin");
+  net.apply(kOwner, {types::count_add_op("n", 1)});
+  const auto one = net[kOwner].store().dump(engine::Table::state, net.channel->number);
+  const list::Node first = admin.node({}), second = admin.node({}, &first);
+  admin.govern({access::encode(admin.compaction(first, first)),
+                access::encode(access::SumsOp{first.id, 1, {one.begin(), one.end()}})});
+  net.run_ms(kOneMinuteMs);
+  net.revoke(net[kDeputy].did());
+  const Bytes unknown(32, 'k');
+  admin.govern({access::encode(admin.compaction(first, second)),
+                access::seal_control(access::SumsOp{first.id, 2, {}}, access::public_part(unknown),
+                                     unknown, net[kOwner].entropy())});
+  carry_control_nodes(net, kOwner, kDeputy);
+  net.run_ms(kOneMinuteMs);
+  REQUIRE(net[kOwner].grant("c", net[kDeputy].did(), "read").ok());
+  net.run_ms(kOneMinuteMs);
+  CHECK(net.values(kDeputy)["n"] == ipld::CborWriter().integer(2).out());
+  const auto lists = net[kDeputy].info("c").lists;
+  const auto list = std::ranges::find(lists, hex(first.id.view()), &engine::ListInfo::list);
+  REQUIRE(list != lists.end());
+  CHECK(list->count == 1);
+  CHECK(list->head == second.cid.text());
+}
