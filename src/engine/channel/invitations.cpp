@@ -97,16 +97,8 @@ bool Invitations::asks() const {
          std::ranges::any_of(core_.former, [&](const auto& old) { return has_role(old); });
 }
 
+// An old key is kept after its role has moved. It gets that role back if the move is cut off.
 std::optional<access::Ticket> Invitations::own_ticket() {
-  // Until we have a role ourselves an old key may be granted one again.
-  const auto is_over = [&](const access::Identity& old) {
-    // No admin stands above a creator to pass on the epochs that were sealed to its old key.
-    return membership_->was_revoked(old.key()) && !has_role(old) &&
-           !membership_->is_creator(world_.me.key());
-  };
-  // Without the role `read`, only an old key opens the nodes that are already applied.
-  if (access::reads(membership_->role(world_.me.key())) && std::erase_if(core_.former, is_over))
-    save_kept();
   if (!asks()) return {};
   // The old key and the ticket take turns, because admins may ignore either.
   shows_old_key_ = !core_.ticket || !shows_old_key_;

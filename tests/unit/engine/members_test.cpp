@@ -668,6 +668,36 @@ TEST_CASE("a member's new key has the role of the old one as soon as an admin he
   CHECK(m.role(0, 1) == role);
 }
 
+TEST_CASE("a role moves to the new key again if a revocation cuts off the admin that moved it") {
+  for (const std::string role : {"read", "write"}) {
+    CAPTURE(role);
+    Members m;
+    REQUIRE(m.grant(0, 1, role));
+    REQUIRE(m.grant(0, 2, "admin"));
+    m.net.run_ms(3'000);
+    if (role == "write") REQUIRE(m.add(1, 1) == Code{});
+    m.net.run_ms(3'000);
+    m.net[0].set_online(false);
+    const std::string old = m.net[1].did();
+    m.net[1].rotate();
+    m.net.run_ms(60'000);
+    REQUIRE(m.role(2, 1) == role);
+    m.net[1].restart();
+    m.net[2].set_online(false);
+    REQUIRE(m.revoke(0, 2).ok());
+    m.net[0].set_online(true);
+    m.net.run_ms(120'000);
+    CHECK(m.role(0, 1) == role);
+    m.net[0]->members("c", [&](const auto& all) {
+      for (const engine::Member& member : all->now) CHECK(member.id != old);
+    });
+    m.net[0]->turn();
+    REQUIRE(m.add(role == "write" ? 1 : 0, 10) == Code{});
+    m.net.run_ms(3'000);
+    for (const size_t i : {0, 1}) CHECK(m.value(i) == (role == "write" ? 11 : 10));
+  }
+}
+
 TEST_CASE("who was revoked gets in by no other key of theirs") {
   Members m;
   REQUIRE(m.grant(0, 1, "write"));
