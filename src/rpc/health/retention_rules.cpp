@@ -109,13 +109,16 @@ void check_cut_off(const engine::ChannelInfo& info, const Report& report) {
           cut.needed ? std::optional(Kind::cut_off) : std::nullopt,
           fmt::format("a revocation, key rotation or fork has cut off {} of {}{}",
                       counted(cut.writes, "write"), writer,
-                      cut.needed ? fmt::format("; the values that {} of them replaced are erased",
-                                               cut.needed)
-                                 : ""),
-          fmt::format("On an admin's machine, ptwopctl channel adopt {} {} dry_run=true lists "
-                      "them. Without dry_run it accepts them, and the writer gets no role back. "
-                      "discard=true rejects them for good, even if the values that they replaced "
-                      "are erased.",
+                      cut.needed
+                          ? fmt::format("; {} replaced a value that is now erased", cut.needed)
+                          : ""),
+          fmt::format("{}On an admin's machine, ptwopctl channel adopt {} {} dry_run=true lists "
+                      "the writes. Without dry_run it accepts them, and the writer gets no role "
+                      "back. discard=true rejects them for good, even if the values that they "
+                      "replaced are erased.",
+                      cut.needed ? "First keep an admin and the writers online for a few minutes: "
+                                   "the admin's daemon restores such keys by itself. "
+                                 : "",
                       shell_quoted(report.channel), writer));
     if (cut.kept > 0)
       report.note(fmt::format("cut-off writes of {} to {} were re-appended, because "
