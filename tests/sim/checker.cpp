@@ -237,11 +237,16 @@ void Checker::learn_control(Made& made, ChannelFacts& facts) {
     if (!made.hostile) facts.given[i].remember(node, *ops, identity(i));
   }
   facts.opened_grew = true;
-  if (made.hostile && !access::quotable_in(node).empty()) facts.hostile_controls.insert(node.cid);
+  if (made.hostile && !access::quotable_in(node).empty()) facts.naming_controls.insert(node.cid);
   for (const Bytes& bytes : *ops) {
     auto op = access::read_control(bytes);
     made.good &= op.ok();
     if (!op) continue;
+    if (const auto* plain = std::get_if<access::GrantOp>(&*op); plain && made.hostile)
+      facts.named_by_enemy.insert(plain->id);
+    if (const auto* plain = std::get_if<access::RevokeOp>(&*op);
+        plain && facts.named_by_enemy.contains(plain->id))
+      facts.naming_controls.insert(node.cid);
     if (const auto* sealed = std::get_if<access::SealedOp>(&*op)) {
       facts.sealed_under.insert(sealed->key);
       evaluate(facts);
@@ -1616,8 +1621,8 @@ void Checker::on_said(const ipld::Cid& channel, BytesView bytes) {
   if (auto* nodes = std::get_if<sync::Nodes>(&message->body)) nodes->nodes.clear();
   if (auto* clock = std::get_if<sync::ClockMessage>(&message->body)) clock->roots.clear();
   Bytes said = sync::encode_signed(*message);
-  // A malicious admin may name a reader in a control node, which an offer then carries.
-  for (const ipld::Cid& cid : facts.hostile_controls) {
+  // A malicious admin may name a reader. An offer then carries that node, or the revocation.
+  for (const ipld::Cid& cid : facts.naming_controls) {
     const Bytes& body = made_.at(cid).node.body;
     if (const size_t at = said.find(body); at != Bytes::npos) said.erase(at, body.size());
   }

@@ -204,7 +204,8 @@ class Checker {
     std::multimap<list::PublicKey, ipld::Cid> revocations;       ///< The nodes, by revoked member.
     std::set<std::pair<list::ListId, list::PublicKey>> adopted;  ///< By a grant, its owner's.
     std::multimap<Bytes, list::At> shares;  ///< By the epoch's key: where it was handed on.
-    std::set<ipld::Cid> hostile_epochs, hostile_controls;
+    std::set<ipld::Cid> hostile_epochs, naming_controls;
+    std::set<list::PublicKey> named_by_enemy;  ///< In a grant that is not sealed.
     std::set<Bytes> hostile_shares;  ///< Epochs' keys that an enemy handed on.
     std::set<list::ListId> control_lists;
     std::set<Bytes> sealed_under;  ///< Epochs' keys under which control operations are sealed.

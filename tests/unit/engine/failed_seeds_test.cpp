@@ -1988,3 +1988,21 @@ TEST_CASE("compaction: a replica keeps the older totals of a list until it can d
   CHECK(list->count == 1);
   CHECK(list->head == second.cid.text());
 }
+
+// From the seed 33000167, compiled with clang.
+TEST_CASE("members: a revocation names a reader to outsiders only if its grant has done so") {
+  Erasing net(1, 1, "kv");
+  Puppet admin(net, 'a', "admin"), hidden(net, 'h', "read"), named(net, 'n', "");
+  admin.govern({access::encode(access::GrantOp{named.me.key(), access::Role::read})});
+  net.run_ms(1'000);
+  const auto is_revoked_in_public = [&](const Puppet& reader) {
+    net.published.clear();
+    net.revoke(reader.did());
+    net.run_ms(1'000);
+    return std::ranges::any_of(net.published, [&](const auto& message) {
+      return message.second.find(reader.me.key().view()) != Bytes::npos;
+    });
+  };
+  CHECK_FALSE(is_revoked_in_public(hidden));
+  CHECK(is_revoked_in_public(named));
+}
