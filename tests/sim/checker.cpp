@@ -2107,6 +2107,15 @@ std::string Checker::difference(const std::vector<size_t>& connected) const {
                      !m.members->compaction_reaches({id, list->second.compacted});
             };
             if (keeps_erased(ra, *a) || keeps_erased(rb, *b)) continue;
+            // A writer keeps totals that are cut off, and only an admin can pass them on.
+            const auto keeps_totals = [&, &id = id](size_t who, const Mirror& m) {
+              const auto list = m.lists.find(id);
+              return sums(m) && list != m.lists.end() && list->second.compacted.number &&
+                     m.members->may_write(subjects_[who].key) &&
+                     !m.members->compaction_reaches({id, list->second.compacted}) &&
+                     !admin_among(m.channel, connected);
+            };
+            if (keeps_totals(ra, *a) || keeps_totals(rb, *b)) continue;
             if (!knows)
               return fmt::format("{} knows nothing of list {}, {} does", name(rb), short_list(id),
                                  name(ra));

@@ -544,6 +544,9 @@ void Checker::check_survivors(size_t replica, const Mirror& mirror,
       if (can_offer(r, *mirror_of(*admin, mirror.channel)))
         holders.push_back(mirror_of(r, mirror.channel));
   const std::set<const Made*> valid = surviving(mirror, holders);
+  // A replica without a role cannot offer a cut-off write, so its claims restore nothing.
+  if (mirror.members->role(subjects_[replica].key) == access::Role::none)
+    std::erase(holders, &mirror);
   std::set<Spot> whole;
   for (const Made* made : valid)
     if (!made->node.excerpt) whole.insert(spot_of(made->node));

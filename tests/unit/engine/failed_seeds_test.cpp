@@ -2006,3 +2006,43 @@ TEST_CASE("members: a revocation names a reader to outsiders only if its grant h
   CHECK_FALSE(is_revoked_in_public(hidden));
   CHECK(is_revoked_in_public(named));
 }
+
+// From the seed 33005708, compiled with clang.
+TEST_CASE("cut off: a writer keeps and reports totals until an admin returns to restate them") {
+  Firm net("count", 5, kOneMinuteMs);
+  for (const size_t i : {kOwner, kBranch}) net[i].set_online(false);
+  for (int i = 0; i < 40; ++i) net.apply(kShop, {types::count_add_op("n", 1)});
+  net[kShop].restart();
+  net.apply(kShop, {types::count_add_op("n", 1)});
+  REQUIRE(becomes(net, 20 * kOneMinuteMs, [&] { return net.erased(kReader) > 0; }));
+  const auto before = net.values(kShop);
+  net[kDeputy].set_online(false);
+  net.revoke(net[kDeputy].did());
+  net.carry(kOwner, kShop);
+  net.run_ms(10 * kOneMinuteMs);
+  CHECK(net.values(kShop) == before);
+  CHECK(net[kShop].info("c").cut_off[net.key_of(kDeputy)].needed == 1);
+  net[kOwner].set_online(true);
+  net.run_ms(3 * kOneMinuteMs);
+  for (const size_t i : {kOwner, kShop, kReader}) CHECK(net.values(i) == before);
+}
+
+// From the seed 33007577, compiled with clang.
+TEST_CASE("cut off: a replica without a role agrees with an admin that has lost both values") {
+  Erasing net(3, 1, "kv", true);
+  net.join_as(kDeputy, "admin");
+  net.join_as(2, "");
+  test::MemoryStore backup;
+  backup.copy_from(net[kOwner].store());
+  net.apply(kOwner, {put_op(1, "old"), put_op(2, "kept")});
+  net.apply(kDeputy, {put_op(1, "new")});
+  net[kOwner]->purge("c", 1, [](const auto&) {});
+  REQUIRE(becomes(net, kOneMinuteMs, [&] { return net.erased(2) > 0; }));
+  for (const size_t i : {kOwner, kDeputy}) net[i].set_online(false);
+  net[kOwner].restart_from(backup, true);
+  net.revoke(net[kDeputy].did());
+  net[kOwner].set_online(true);
+  net.run_ms(3 * kOneMinuteMs);
+  CHECK(shows(net[kOwner], 2));
+  CHECK(net.values(2) == net.values(kOwner));
+}
