@@ -266,8 +266,8 @@ void Checker::learn_control(Made& made, ChannelFacts& facts) {
       facts.reading.emplace(next->id, node.cid);
       facts.revoked.insert(node.list.writer);
     }
-    if (const auto* guest = std::get_if<access::GrantOp>(&*op); guest && !made.hostile)
-      facts.let_in[guest->id].insert(guest->ticket);
+    if (const auto* guest = std::get_if<access::GrantOp>(&*op); guest)
+      facts.let_in[guest->id].insert(made.hostile ? std::nullopt : guest->ticket);
     if (const auto* adopting = std::get_if<access::GrantOp>(&*op))
       for (const list::ListId& list : adopting->adopt) facts.adopted.emplace(list, adopting->id);
     if (const auto* share = std::get_if<access::ShareOp>(&*op)) {
@@ -741,14 +741,14 @@ const Made* Checker::find(const list::At& at) const {
   return it == here->second.end() ? nullptr : &made_.at(*it);
 }
 
-bool Checker::written_again(const Mirror& mirror, const list::At& at) {
+const std::set<ipld::Cid>* Checker::written_again(const Mirror& mirror, const list::At& at) {
   for (auto it = mirror.again.lower_bound({at.list, at.position.number, 0});
        it != mirror.again.end() && std::get<0>(it->first) == at.list &&
        std::get<1>(it->first) == at.position.number;
        ++it)
     for (const auto& [cid, by] : it->second)
-      if (cid.tag() == at.position.tag) return true;
-  return false;
+      if (cid.tag() == at.position.tag) return &by;
+  return nullptr;
 }
 
 bool Checker::counts(const Mirror& mirror, const list::At& at) const {
@@ -1691,16 +1691,20 @@ void Checker::on_acknowledged(size_t replica, const ipld::Cid& channel, const st
   const Mirror* mirror = mirror_of(replica, channel);
   if (!at || !mirror) return fail("acknowledged", name(replica) + " gives a token that is none");
   const uint32_t number = number_of(replica, channel);
-  if (!holds(*mirror, *at))
+  // The turn that wrote the node may also have found it on an erased branch, and copied it.
+  const auto* carriers = holds(*mirror, *at) ? nullptr : written_again(*mirror, *at);
+  const list::At stored = carriers ? made_.at(*carriers->begin()).node.at() : *at;
+  if (!holds(*mirror, stored))
     return fail("acknowledged", name(replica) + " acknowledged a write that it does not hold");
-  const auto list = mirror->lists.find(at->list);  // the request may be an old one
+  const auto list = mirror->lists.find(stored.list);  // the request may be an old one
   const bool gone =
-      list != mirror->lists.end() && at->position.number <= list->second.compacted.number;
-  if (!gone && !subjects_[replica].disk->durable(
-                   engine::Table::nodes, engine::node_key(number, at->list, at->position.number)))
+      list != mirror->lists.end() && stored.position.number <= list->second.compacted.number;
+  if (!gone &&
+      !subjects_[replica].disk->durable(
+          engine::Table::nodes, engine::node_key(number, stored.list, stored.position.number)))
     return fail("acknowledged",
                 name(replica) + " acknowledged a write that a crash could still take away");
-  const Made& made = made_.at(mirror->chains.at(at->list)[at->position.number - 1]);
+  const Made& made = *find(*at);
   auto from = made.operations.begin();
   for (const Bytes& op : operations) {
     if (!made.readable) break;  // a sender's, under a key that an enemy made for nobody

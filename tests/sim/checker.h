@@ -209,7 +209,7 @@ class Checker {
     std::set<Bytes> hostile_shares;  ///< Epochs' keys that an enemy handed on.
     std::set<list::ListId> control_lists;
     std::set<Bytes> sealed_under;  ///< Epochs' keys under which control operations are sealed.
-    /// Whom honest admins let in by which one-use tickets, or (nothing) otherwise.
+    /// For each member, the one-use tickets that honest admins redeemed. Any other grant is empty.
     std::map<list::PublicKey, std::set<std::optional<list::PublicKey>>> let_in;
     std::map<list::ListId, ipld::Cid> last;                  ///< Of honest lists.
     uint64_t tombstone_ms = access::TombstonesOp().keep_ms;  ///< The shortest that was ever set.
@@ -355,7 +355,8 @@ class Checker {
   const Made* find(const list::At& at) const;
   bool may_hold_again(size_t replica, const list::At& at) const;
   size_t times_repeated(size_t replica, const Mirror& mirror, const ipld::Cid& cid) const;
-  static bool written_again(const Mirror& mirror, const list::At& at);
+  /// Returns the applied carriers of that node, or null if there are none.
+  static const std::set<ipld::Cid>* written_again(const Mirror& mirror, const list::At& at);
   bool counts(const Mirror& mirror, const list::At& at) const;
   bool may_write_again(const ipld::Cid& channel, const list::PublicKey& writer) const;
   bool excused(size_t replica, const Mirror& mirror, const list::At& at) const;

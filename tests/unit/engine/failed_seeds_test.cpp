@@ -2046,3 +2046,26 @@ TEST_CASE("cut off: a replica without a role agrees with an admin that has lost 
   CHECK(shows(net[kOwner], 2));
   CHECK(net.values(2) == net.values(kOwner));
 }
+
+// From the seed 33007963, compiled with clang.
+TEST_CASE("rescue: a write survives if its branch is erased in the turn that acknowledges it") {
+  Firm net;
+  net.set(kShop, 1, 10);
+  test::MemoryStore image;
+  image.copy_from(net[kShop].store());
+  net.set(kShop, 1, 11);
+  net[kShop].set_online(false);
+  net.set(kOwner, 1, 12);
+  net.purge_by(kOwner);
+  net[kShop].restart_from(image);
+  net.set(kShop, 2, 20);
+  bool acknowledged = false;
+  net[kShop]->write("c", net.type(), {net.set_op(3, 30)}, "",
+                    [&](const auto& written) { acknowledged = written.ok(); });
+  net.carry(kOwner, kShop);
+  REQUIRE(acknowledged);
+  net[kShop].restart();
+  net[kShop].set_online(true);
+  net.run_ms(3 * kOneMinuteMs);
+  net.check_both({{1, 12}, {2, 20}, {3, 30}});
+}

@@ -452,6 +452,23 @@ TEST_CASE("two admins who are apart let two in by one ticket: one of them stays,
   CHECK_FALSE(m.refs[3]->readable);
 }
 
+// From the seed 33008091, compiled with clang.
+TEST_CASE("the second user of a one-use ticket keeps a role that it was also granted directly") {
+  Members m;
+  REQUIRE(m.grant(0, 1, "admin"));
+  m.net.run_ms(3'000);
+  const auto once = invite(m, 0, "read", kHourMs, true);
+  m.net.run_ms(5'000);
+  for (const size_t i : {1, 3}) m.net[i].set_side(1);
+  for (const size_t i : {2, 3}) REQUIRE(redeem(m, i, once.ticket));
+  m.net.run_ms(30'000);
+  REQUIRE(m.grant(1, 3, "write"));
+  for (const size_t i : {1, 3}) m.net[i].set_side(0);
+  m.net.run_ms(60'000);
+  CHECK(m.role(0, 2) == "read");
+  CHECK(m.role(0, 3) == "write");
+}
+
 TEST_CASE("a grant adopts what its owner wrote beyond a revocation, on all replicas and new ones") {
   Members m;
   REQUIRE(m.grant(0, 1, "write"));
