@@ -1350,7 +1350,10 @@ void Checker::check_seen(size_t replica, const Mirror& mirror, const Made& made)
       const bool gone = other == mirror.lists.end() || other->second.held.number < number;
       const bool compacted =
           other != mirror.lists.end() && other->second.compacted != was->second.compacted;
-      if (gone && (was->second.held.number >= number || compacted)) continue;
+      // The node may also have arrived in this turn, and the erasure may go on in the next.
+      const bool erasing =
+          grown_now_.contains(at.list) && mirror.members->compactions().contains(at.list);
+      if (gone && (was->second.held.number >= number || compacted || erasing)) continue;
       if (was->second.cut && number >= was->second.cut) continue;
       // A revocation may have cut the node off until a later step of the turn.
       if (other != mirror.lists.end() && other->second.limit != was->second.limit) continue;
@@ -1693,7 +1696,8 @@ void Checker::on_acknowledged(size_t replica, const ipld::Cid& channel, const st
   const uint32_t number = number_of(replica, channel);
   // The turn that wrote the node may also have found it on an erased branch, and copied it.
   const auto* carriers = holds(*mirror, *at) ? nullptr : written_again(*mirror, *at);
-  const list::At stored = carriers ? made_.at(*carriers->begin()).node.at() : *at;
+  const Made* carrier = carriers ? find(*carriers->begin()) : nullptr;
+  const list::At stored = carrier ? carrier->node.at() : *at;
   if (!holds(*mirror, stored))
     return fail("acknowledged", name(replica) + " acknowledged a write that it does not hold");
   const auto list = mirror->lists.find(stored.list);  // the request may be an old one

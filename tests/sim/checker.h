@@ -355,7 +355,7 @@ class Checker {
   const Made* find(const list::At& at) const;
   bool may_hold_again(size_t replica, const list::At& at) const;
   size_t times_repeated(size_t replica, const Mirror& mirror, const ipld::Cid& cid) const;
-  /// Returns the applied carriers of that node, or null if there are none.
+  /// Returns the applied carriers of that node, or null. An empty CID stands for an orphan.
   static const std::set<ipld::Cid>* written_again(const Mirror& mirror, const list::At& at);
   bool counts(const Mirror& mirror, const list::At& at) const;
   bool may_write_again(const ipld::Cid& channel, const list::PublicKey& writer) const;

@@ -2069,3 +2069,23 @@ TEST_CASE("rescue: a write survives if its branch is erased in the turn that ack
   net.run_ms(3 * kOneMinuteMs);
   net.check_both({{1, 12}, {2, 20}, {3, 30}});
 }
+
+// From the seed 33011033, compiled with clang.
+TEST_CASE("compaction: a node applies at once if what it had seen arrives on an erased branch") {
+  Erasing net(1, 1, "kv", true);
+  Puppet admin(net, 'a', "admin"), writer(net, 'w', "write"), follower(net, 'f', "write");
+  const list::Node first = writer.node({put_op(1, "first")}),
+                   compacted = writer.node({put_op(1, "compacted")}, &first),
+                   other = writer.node({put_op(2, "other")}, &first),
+                   seen = writer.node({put_op(3, "seen")}, &other);
+  list::Node later = follower.node({put_op(4, "later")});
+  later.seen = {seen.at()};
+  net.import(0, {list::encode(first), list::encode(follower.sign(later))});
+  REQUIRE_FALSE(shows(net[0], 4));
+  const list::Node compact =
+      admin.node({access::encode(admin.compaction(first, compacted))}, nullptr, true);
+  net.import(0, {list::encode(compact), list::encode(other), list::encode(seen)});
+  for (const int key : {2, 3, 4}) CHECK(shows(net[0], key));
+  net.run_ms(3 * kOneMinuteMs);
+  for (const int key : {2, 3, 4}) CHECK(shows(net[0], key));
+}
