@@ -101,9 +101,15 @@ bool Membership::gave(const ControlPlace& there, const Grant& grant) const {
   const auto knew = clocks_.find(there.at);
   if (revoked == revoked_once_.end() || knew == clocks_.end()) return true;
   // The grant may have counted as revoked until a node before it was re-appended after a fork.
+  // That node can have a later time than the grant, if the clock was set back in between.
+  const auto past = pasts_.find(grant.place.at);
+  const auto is_named = [&](const list::At& at) {
+    return past != pasts_.end() && at.position.number <= known(*past->second, at.list).most.number;
+  };
   const auto is_unseen_link = [&](const auto& item) {
     const ControlPlace& place = item.second.first;
-    return place.again && place.time < grant.place.time && !seen(there, place, true);
+    return place.again && (place.time < grant.place.time || is_named(place.at)) &&
+           !seen(there, place, true);
   };
   const bool names_all_lists = knew->second->size() < limits::kSeenMax;
   if (names_all_lists && !repeated_.empty() && std::ranges::any_of(counted_, is_unseen_link))

@@ -2089,3 +2089,30 @@ TEST_CASE("compaction: a node applies at once if what it had seen arrives on an 
   net.run_ms(3 * kOneMinuteMs);
   for (const int key : {2, 3, 4}) CHECK(shows(net[0], key));
 }
+
+// From the seed 33012680, compiled with clang.
+TEST_CASE("members: a reader gets the key if the node that links its grant is dated after it") {
+  Firm net;
+  Puppet admin(net, 'a', "admin");
+  admin.govern({access::encode(access::PurgeOp{1})});
+  const list::Node first = *admin.last_control;
+  const list::Node other = admin.node({access::encode(access::PurgeOp{2})}, &first, true);
+  const list::Node revocation =
+      admin.node({access::encode(access::RevokeOp{net.key_of(kShop), {}})}, &first, true);
+  list::Node grant = admin.node(
+      {access::encode(access::GrantOp{net.key_of(kShop), access::Role::write})}, nullptr, true);
+  const list::Node link = admin.node({access::encode(access::PurgeOp{3})}, &revocation, true);
+  grant.seen = {link.at()};
+  net.import(kOwner, {list::encode(other), list::encode(revocation),
+                      list::encode(in_list(admin, grant, 'g'))});
+  const auto reappend = [&](const list::Node& node, char name) {
+    const list::Node carrier = admin.node({access::again_op(list::encode(node))}, nullptr, true);
+    net.import(kOwner, {list::encode(in_list(admin, carrier, name))});
+    net.run_ms(kOneMinuteMs);
+  };
+  reappend(revocation, 'x');
+  net.set(kOwner, 1, 7);
+  REQUIRE_FALSE(net[kShop]->directory().find("c")->readable);
+  reappend(link, 'y');
+  net.check_both({{1, 7}});
+}
