@@ -32,7 +32,7 @@ constexpr std::string_view kContinue = "HTTP/1.1 100 Continue\r\n\r\n";
 }  // namespace
 
 void Connection::on_end() {
-  ended_ = true;
+  *ended_ = true;
   since_ms_ = 0;
   advance();
 }
@@ -94,7 +94,7 @@ void Connection::advance() {
       posted_ = false;
       advance();
     });
-  if (open() && ended_ && !later && state_ == State::reading && unsent() <= kUnsentMax) finish();
+  if (open() && *ended_ && !later && state_ == State::reading && unsent() <= kUnsentMax) finish();
   flush();
 }
 
@@ -279,7 +279,7 @@ void Connection::done() {
 void Connection::check_timeouts(uint64_t now_ms) {
   // The client is waiting for the server.
   const bool waits = state_ == State::handling && unsent() == 0;
-  const bool ended = ended_ || (waits && input().size() > kHeadBytesMax && other_side_ended());
+  const bool ended = *ended_ || (waits && input().size() > kHeadBytesMax && other_side_ended());
   const bool moved = unsent() != std::exchange(seen_unsent_, unsent());
   if (since_ms_ == 0 || moved || (waits && !ended)) since_ms_ = now_ms;
   const uint64_t timeout_ms = waits          ? kProbeDelayMs

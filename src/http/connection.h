@@ -41,6 +41,7 @@ class Connection final : public net::UnixStream, Peer {
   void on_hang_up() override { close(); }
 
   net::Connection& connection() override { return *this; }
+  std::shared_ptr<const std::atomic<bool>> half_closed() const override { return ended_; }
   const Message& message() const override { return parser_->message; }
   void respond(Response response) override;
   void begin_stream(std::string_view type, std::string_view filler) override;
@@ -79,7 +80,8 @@ class Connection final : public net::UnixStream, Peer {
   bool keep_alive_ = true;  ///< Another request may follow the current one.
   bool chunked_ = false;
   std::string_view filler_;  ///< Keep-alive text for the streamed response; empty if none.
-  bool ended_ = false;       ///< The client has shut down its sending side.
+  /// The client has shut down its sending side.
+  const std::shared_ptr<std::atomic<bool>> ended_ = std::make_shared<std::atomic<bool>>(false);
   bool advancing_ = false;
   /// Monotonic time at which the current timeout started; 0 if it has not started.
   uint64_t since_ms_ = 0;

@@ -31,7 +31,9 @@ class Rpc final : public Exchange {
   /// The connection that the RPC session writes to. Pending calls keep it alive.
   class Body final : public net::Connection {
    public:
-    Body(Rpc& owner, const rpc::SessionPart& rpc) : session(*this, rpc), owner_(&owner) {}
+    Body(Rpc& owner, const rpc::SessionPart& rpc) : session(*this, rpc), owner_(&owner) {
+      session.watch_half_close(owner.peer_.half_closed());
+    }
     void detach() {
       open_ = false;
       owner_ = nullptr;

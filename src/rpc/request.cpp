@@ -177,6 +177,7 @@ void Later::result(std::string_view object) const { state_->result(object); }
 bool Later::left() const {
   return state_->caller->left() || (state_->visit && state_->visit->ended());
 }
+bool Later::may_have_left() const { return state_->caller->may_have_left(); }
 bool Later::cancelled() const { return state_->caller->cancelled(); }
 bool Later::behind() const { return state_->caller->behind(); }
 void Later::fail(const Error& error) const { state_->fail(error); }

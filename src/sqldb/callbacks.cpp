@@ -23,10 +23,13 @@ void Callbacks::attach(SqlTask& task, std::vector<sql::FunctionSpec> functions,
                        const CursorOwner& owner, std::function<bool()> disconnected) {
   const auto conversation = std::make_shared<Conversation>(
       *this, std::move(functions), owner, task.kind == SqlTask::Kind::query,
-      PendingRequest{std::move(task.done), std::move(task.abandoned), std::move(disconnected)});
+      PendingRequest{std::move(task.done), std::move(task.abandoned), disconnected});
   task.conversation = conversation;
   task.local = true;
   task.abandoned = [conversation] { return conversation->abandoned(); };
+  task.client_left = [conversation, disconnected = std::move(disconnected)] {
+    return disconnected() || conversation->abandoned();
+  };
   task.done = [conversation](const Result<std::string>& outcome) { conversation->finish(outcome); };
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "engine/engine.h"
+#include "sqldb/attempts.h"
 
 namespace ptwop::sqldb {
 namespace {
@@ -50,6 +51,8 @@ void Databases::query_via_engine(SqlTask task) {
 
 void Databases::run(SqlTask task) {
   if (task.kind == SqlTask::Kind::query) return query(std::move(task));
+  if (task.client_left && task.tx.empty() && !task.request.empty())
+    return run_attempts(ports_, std::move(task), [this](SqlTask one) { run(std::move(one)); });
   std::shared_ptr<Writer> writer;
   {
     std::unique_lock lock(mutex_);

@@ -70,6 +70,9 @@ struct SqlTask {
   bool is_immediate = false;  ///< The transaction holds the Lease from its beginning.
   /// Becomes true when the client's connection closes. Null over HTTP, and outside a transaction.
   engine::ClosedFlag client_closed = nullptr;
+  /// Returns true once nobody reads the response. Null unless a client of this daemon sent the
+  /// task. May be called on any thread.
+  std::function<bool()> client_left = nullptr;
   /// If not 0, limits each wait for the lock or a quorum. See start_waiting().
   uint64_t busy_ms = 0, busy_until_ms = UINT64_MAX;
 

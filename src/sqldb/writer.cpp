@@ -204,6 +204,10 @@ bool Writer::begin(SqlTask& task, uint64_t applied) {
     return false;
   }
   cache_valid_ &= *since == PendingPages::Since::nothing;
+  if (has_failed_before(task)) {
+    task.done(failed_before());
+    return false;
+  }
   if (wait_for_lease(task) || forward_if_contended(task)) return false;
   Result<bool> ready = may_start(task);
   if (ready && *ready) ready = migrate(task);

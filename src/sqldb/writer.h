@@ -74,6 +74,8 @@ class Writer : public std::enable_shared_from_this<Writer> {
     bool bulk = false;
     uint64_t schema = 0;       ///< The schema version after it.
     bool vacuum_next = false;  ///< A background vacuum step follows its commit.
+    /// If its idempotency key has another fingerprint, the one to look up next (attempts.h).
+    Bytes other_fingerprint = {};
   };
 
   void enqueue(SqlTask task);
@@ -90,6 +92,7 @@ class Writer : public std::enable_shared_from_this<Writer> {
   void resume(const Result<std::string>& caught_up);
   Result<bool> migrate(SqlTask& task);
   static sql::Bounds bounds_of(const SqlTask& task);
+  bool has_failed_before(const SqlTask& task) const;
   void execute(SqlTask task);
   void propose_empty(SqlTask task);
   void start_recalls();
@@ -118,6 +121,7 @@ class Writer : public std::enable_shared_from_this<Writer> {
   void submit(const SqlTask& task, std::vector<Bytes> ops, IfMissing missing, OnOutcome done);
   void check(const SqlTask& task, const types::SqlWrite& empty, IfMissing missing, OnOutcome done,
              std::function<void()> proceed);
+  void look_up(const SqlTask& task, Bytes key, Bytes fingerprint, OnOutcome done);
   void on_staged_outcome(Proposal proposal, const Result<engine::ProposalResult>& result);
   void on_outcome(Proposal proposal, const Result<engine::ProposalResult>& result);
   void vacuum_after(const SqlTask& task);

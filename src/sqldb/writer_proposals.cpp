@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "ipld/cid.h"
+#include "sqldb/attempts.h"
 #include "sqldb/propose.h"
 #include "sqldb/writer.h"
 
@@ -75,6 +76,15 @@ bool same_content(BytesView id, BytesView other) {
   return id.substr(0, kContentIdBytes) == other.substr(0, kContentIdBytes);
 }
 
+/// Looks only at this replica's snapshot, to save running the statements. An error in reading it
+/// is left to the proposal.
+bool Writer::has_failed_before(const SqlTask& task) const {
+  if (task.request.empty()) return false;
+  const auto recorded = types::recorded_result(pages_->stored().state(), task.request);
+  const auto response = recorded && *recorded ? stored_response(**recorded) : std::nullopt;
+  return response && response->answer == kFailedRequest;
+}
+
 Writer::IfMissing Writer::if_missing(const SqlTask& task) {
   return is_vacuum_step(task) ? IfMissing::fail : IfMissing::create;
 }
@@ -108,6 +118,11 @@ void Writer::propose(Proposal proposal, const sql::Changes& changes, uint64_t sc
     write.answer = proposal.answer ? *proposal.answer : "";
     // Too large to store; on_outcome() detects the one-byte marker.
     if (write.answer.size() > types::kSqlAnswerBytesMax) write.answer.resize(1);
+    proposal.other_fingerprint = kFailedRequest;
+    if (!proposal.answer && records_failure(write.request)) {
+      std::swap(write.what, proposal.other_fingerprint);
+      write.answer = kFailedRequest;
+    }
   }
   const bool shrinks = changes.count < pages_->count();
   proposal.schema = schema;
@@ -207,23 +222,28 @@ void Writer::check(const SqlTask& task, const types::SqlWrite& empty, IfMissing 
          });
 }
 
-/// Looks up the outcome of transactions that have ended. The proposal has no valid base, so it
-/// needs no lock, and succeeds only if its idempotency key is known. Replicas skip an earlier
-/// proposal of this daemon that arrives after it. The caller must hold `mutex_`.
+/// Calls `done` with the outcome that is recorded under an idempotency key. The proposal has no
+/// valid base, so it needs no lock, and succeeds only if the key is known. Replicas skip an earlier
+/// proposal of this daemon that arrives after it.
+void Writer::look_up(const SqlTask& task, Bytes key, Bytes fingerprint, OnOutcome done) {
+  types::SqlWrite write;
+  write.request = std::move(key);
+  write.what = std::move(fingerprint);
+  write.partition = task.partition;
+  write.id = write.base = ports_.entropy.bytes(types::kSqlIdBytes);
+  write.rows.emplace();
+  submit(task, {types::sql_pages_op(write)}, IfMissing::create, std::move(done));
+}
+
+/// Looks up the outcome of transactions that have ended. The caller must hold `mutex_`.
 void Writer::start_recalls() {
   std::erase_if(recalls_, [this](const SqlTask& task) {
     if (task.tx == last_tx_ && (tx_ || running_ || in_flight_ > 0)) return false;
-    types::SqlWrite write;
-    write.request = task.tx;
-    write.partition = task.partition;
-    write.id = write.base = ports_.entropy.bytes(types::kSqlIdBytes);
-    write.rows.emplace();
-    submit(task, {types::sql_pages_op(write)}, IfMissing::create,
-           [task](const Result<engine::ProposalResult>& result) {
-             if (!result) return task.done(UnknownOutcomes().error_for(task, result.error()));
-             if (!result->outcome.held) return task.done(no_tx());
-             task.done(fmt::format(R"({{"at":"{}"}})", result->at));
-           });
+    look_up(task, task.tx, {}, [task](const Result<engine::ProposalResult>& result) {
+      if (!result) return task.done(UnknownOutcomes().error_for(task, result.error()));
+      if (!result->outcome.held) return task.done(no_tx());
+      task.done(fmt::format(R"({{"at":"{}"}})", result->at));
+    });
     return true;
   });
 }
@@ -257,9 +277,18 @@ void Writer::submit(const SqlTask& task, std::vector<Bytes> ops, IfMissing missi
 }
 
 void Writer::on_outcome(Proposal proposal, const Result<engine::ProposalResult>& result) {
+  if (!result && result.error().code == Code::invalid_params &&
+      !proposal.other_fingerprint.empty()) {
+    const auto again = std::make_shared<Proposal>(std::move(proposal));
+    return look_up(again->task, again->task.request, std::exchange(again->other_fingerprint, {}),
+                   [self = shared_from_this(), again](const auto& recorded) {
+                     self->on_outcome(std::move(*again), recorded);
+                   });
+  }
   const bool held = result && result->outcome.held;
   const auto its = held ? stored_response(result->outcome) : std::nullopt;
   const bool repeated = held && (!its || its->id != proposal.id);  // an earlier attempt committed
+  const bool has_failed = repeated && its && its->answer == kFailedRequest;
   const bool conflict = result && !held;
   // An interactive transaction cannot be rerun: its client has acted on the results. The daemon's
   // own migrations run again before the next task.
@@ -279,9 +308,9 @@ void Writer::on_outcome(Proposal proposal, const Result<engine::ProposalResult>&
     } else {
       conflicted_ = true;
     }
-    if (result)
+    if (result && !has_failed)
       unknown_.erase(proposal.task.request);
-    else if (result.error().code == Code::outcome_unknown)
+    else if (!result && result.error().code == Code::outcome_unknown)
       unknown_.add(proposal.task.request, ports_.clock.mono_ms());
     if (conflict && !proposal.task.partition.starts_with(types::kSqlReserved)) {
       if (proposal.task.kind == SqlTask::Kind::migrate && proposal.task.background)
@@ -302,6 +331,7 @@ void Writer::on_outcome(Proposal proposal, const Result<engine::ProposalResult>&
   if (!result) return done(error);
   if (!repeated && proposal.vacuum_next) vacuum_after(proposal.task);
   if (!repeated && !proposal.answer) return done(proposal.answer.error());
+  if (has_failed) return done(failed_before());
   if (repeated && (!its || its->answer.size() < 2))
     return done(
         fail(Code::too_large,

@@ -277,6 +277,12 @@ BytesView request_id_in(BytesView op) {
   in.text();
   return in.peek() == ipld::CborKind::bytes ? in.bytes() : BytesView();
 }
+Result<std::optional<CommandResult>> recorded_result(const StateReader& state, BytesView request) {
+  PTWOP_TRY(const auto stored, state.get(Space::index, 'r' + Bytes(request)));
+  if (!stored || stored->size() < kFingerprintBytes) return std::optional<CommandResult>();
+  PTWOP_TRY(CommandResult outcome, command_result_from(stored->substr(kFingerprintBytes)));
+  return std::optional(std::move(outcome));
+}
 BytesView roles_node_in(BytesView op) {
   CborReader in(op);
   const bool two = in.array() == 2;

@@ -60,6 +60,9 @@ struct CommandResult {
 Bytes encode(const CommandResult& outcome);
 Result<CommandResult> command_result_from(BytesView bytes);
 
+/// Returns the result that is recorded under the idempotency key `request`, if there is one.
+Result<std::optional<CommandResult>> recorded_result(const StateReader& state, BytesView request);
+
 /// The author and time of an operation.
 struct CommandContext {
   list::PublicKey writer;

@@ -59,6 +59,17 @@ class WriteLock(TrioCase):
                     self.assertEqual(db.execute("select sum(n) from t").fetchall(), [(count,)])
 
 
+class Retries(TrioCase):
+    def test_a_released_daemon_does_not_report_a_failed_request_as_committed(self):
+        share("retries", "sql", self.b, self.a)
+        params = {"channel": "retries", "statements": [{"sql": "insert into t values (1)"}], "request": "key", "timeout_ms": 30_000}
+        self.assertIn("no such table", self.a.refusal("sql.exec", **params).message)
+        self.b.call("sql.exec", channel="retries", statements=[{"sql": "create table t(n)"}], timeout_ms=30_000)
+        self.assertEqual(self.b.refusal("sql.exec", **params).code, -32602)
+        self.a.call("sql.exec", **params)
+        self.assertEqual(self.b.call("sql.query", channel="retries", sql="select n from t")["rows"], [[1]])
+
+
 class Functions(TrioCase):
     def test_only_the_clients_daemon_must_be_new(self):
         """b holds the partition and cannot call back. a fetches the partition to do so."""

@@ -140,6 +140,13 @@ class Functions(fixtures.FolderCase):
         self.assertEqual((response["results"], response["callback"]["calls"]), ([], [{"function": 0, "method": "call", "args": [1]}]))
         return response["callback"]["continuation"]
 
+    def test_a_request_that_failed_runs_once_when_it_is_sent_again(self):
+        with self.one.connect() as connection:
+            connection.refusal("query.resume", continuation=self.start_update(connection, request="key"), error="not now")
+            done = connection.call("query.resume", continuation=self.start_update(connection, request="key"), value=7)
+        self.assertNotIn("callback", done)
+        self.assertEqual(self.rows("select n from item order by n"), [[5], [7]])
+
     def test_a_program_for_sqlite3_sees_the_same(self):
         expected = program(sqlite3.connect(":memory:"))
         self.maxDiff = None

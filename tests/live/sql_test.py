@@ -3,6 +3,8 @@
 import contextlib
 import json
 import pathlib
+import signal
+import socket
 import sqlite3
 import threading
 import unittest
@@ -10,7 +12,8 @@ import unittest
 import fixtures
 from daemon import RpcError, wait_until
 from fixtures import identity
-from voters import ThreeCase
+from kubo_nodes import free_port
+from voters import ThreeCase, leader_of
 
 
 def execute(daemon, *statements, **params):
@@ -89,6 +92,27 @@ class Alone(fixtures.FolderCase):
         self.assertEqual(ask(self.one, "select count(*) from t"), [[1]])
         with self.assertRaises(RpcError):
             execute(self.one, "insert into t(b) values (1)", request="once")
+
+    def test_a_request_that_failed_can_be_sent_again(self):
+        for failures in (1, 2, 12):
+            table, key = f"t{failures}", f"key {failures}"
+            insert = f"insert into {table} values (random()) returning a"
+            for _ in range(failures):
+                with self.assertRaisesRegex(RpcError, "no such table"):
+                    execute(self.one, insert, request=key)
+            execute(self.one, f"create table {table}(a)")
+            first = execute(self.one, insert, request=key)
+            self.assertEqual(ask(self.one, f"select a from {table}"), first["results"][0]["rows"])
+            execute(self.one, f"drop table {table}")  # the statement would fail now
+            self.assertEqual(execute(self.one, insert, request=key)["results"], first["results"])
+            for other in ("select 1", "select missing"):
+                with self.assertRaisesRegex(RpcError, "already used for a different request"):
+                    execute(self.one, other, request=key)
+
+    def test_a_request_that_failed_can_be_corrected(self):
+        with self.assertRaisesRegex(RpcError, "syntax error"):
+            execute(self.one, "selec 1", request="key")
+        self.assertEqual(execute(self.one, "select 1", request="key")["results"][0]["rows"], [[1]])
 
     def test_a_transaction_over_several_calls(self):
         call = self.one.call
@@ -606,6 +630,45 @@ class Three(ThreeCase):
         told = self.daemons[2].call("channel.changes", channel="shop", since=at)
         self.assertEqual(sorted([one["key"], one["value"]["money"]] for one in told["changes"]), rows[0])
         self.assertEqual(self.daemons[1].call("channel.changes", channel="shop", since=told["at"])["changes"], [])
+
+    def check_delayed_attempt(self, stalled, connection, frame):
+        """Sends a request to a stalled follower, closes the connection, and retries on the leader."""
+        leader = leader_of(self.daemons, "shop")
+        execute(leader, "create table account(money integer check (money >= 0))", "insert into account values (0)", timeout_ms=30_000)
+        pay = "update account set money = money - 10"
+        params = {"channel": "shop", "statements": [{"sql": pay}], "request": "pay", "timeout_ms": 30_000}
+        stalled.process.send_signal(signal.SIGSTOP)
+        self.stack.callback(stalled.process.send_signal, signal.SIGCONT)
+        with connection:
+            connection.sendall(frame(json.dumps({"jsonrpc": "2.0", "id": 1, "method": "sql.exec", "params": params})).encode())
+        with self.assertRaisesRegex(RpcError, "CHECK"):
+            execute(leader, pay, request="pay", timeout_ms=30_000)
+        execute(leader, "update account set money = 100", timeout_ms=30_000)
+        stalled.process.send_signal(signal.SIGCONT)
+        for _ in range(50):  # the delayed attempt has its turn meanwhile
+            execute(stalled, "update account set money = money + 1", timeout_ms=30_000)
+        self.assertEqual(ask(leader, "select money from account"), [[150]])
+        for daemon in self.daemons:  # a deliberate repetition commits once
+            execute(daemon, pay, request="pay", timeout_ms=30_000)
+        self.assertEqual(ask(leader, "select money from account"), [[140]])
+
+    def follower(self):
+        return next(daemon for daemon in self.daemons if daemon is not leader_of(self.daemons, "shop"))
+
+    def test_a_delayed_attempt_does_not_commit_after_its_retry_has_failed(self):
+        stalled, connection = self.follower(), socket.socket(socket.AF_UNIX)
+        connection.connect(str(stalled.socket_path))
+        self.check_delayed_attempt(stalled, connection, lambda request: request + "\n")
+
+    def test_a_delayed_attempt_over_http_does_not_commit_either(self):
+        stalled, port = self.follower(), free_port()
+        stalled.extra += ["--http", f"127.0.0.1:{port}"]
+        stalled.restart()
+        wait_until(lambda: leader_of(self.daemons, "shop"))
+        token = stalled.call("token.add", name="till", role="write")["token"]
+        head = f"POST /rpc HTTP/1.1\r\nHost: 127.0.0.1:{port}\r\nAuthorization: Bearer {token}\r\nContent-Type: application/json\r\n"
+        connection = socket.create_connection(("127.0.0.1", port))
+        self.check_delayed_attempt(stalled, connection, lambda request: f"{head}Content-Length: {len(request)}\r\n\r\n{request}")
 
     def test_who_follows_a_partition_with_its_own_order(self):
         execute(self.daemons[0], "create table t(a integer primary key)", partition="north")
