@@ -42,10 +42,10 @@ ShownRow show_document(const std::vector<RowWrite>& writes, uint64_t now_ms) {
     if (const auto applied = type.apply(state, {id, node->list.writer}, encoded); !applied)
       return {applied.error().message};
   }
-  // A release with the same stamp can rank above the tombstone of an expired `put`.
+  // A release and its hold can rank above a tombstone that has the same stamp.
   auto top = writes.rbegin();
-  while (top->operation->word == "!free" && top + 1 != writes.rend() &&
-         top[1].rank().first == top->rank().first)
+  while ((top->operation->word == "!free" || top->operation->word == "!hold") &&
+         top + 1 != writes.rend() && top[1].rank().first == top->rank().first)
     ++top;
   if (const Operation& last = *top->operation;
       last.word == "del" || last.word == "over" || (last.word == "put" && last.expires_ms))

@@ -2116,3 +2116,23 @@ TEST_CASE("members: a reader gets the key if the node that links its grant is da
   reappend(link, 'y');
   net.check_both({{1, 7}});
 }
+
+// From the seed 266740769510116.
+TEST_CASE("tombstones: a document that is held, released and deleted in one node stays deleted") {
+  Erasing net(3, 3, "doc", true);
+  Puppet offline(net, 'w', "write");
+  const list::Node late = offline.node({types::doc_put_op("a", "\xa0", {})});
+  net.run_ms(1'000);
+  const Bytes secret = ipld::CborWriter().map(1).key("x").text(kSecret).take();
+  net.apply(kOwner, {types::doc_put_op("a", secret, {}), types::doc_put_op("a", secret, {}, true),
+                     types::doc_ephemeral_rules().free_op("a", net[kOwner]->identity().key()),
+                     types::doc_put_op("a", secret, {}), types::doc_del_op("a"),
+                     types::doc_put_op("b", "\xa0", {})});
+  REQUIRE(net.purge(kOwner).ok());
+  REQUIRE(becomes(net, kOneMinuteMs, [&] { return net.erased(kShop) > 0; }));
+  net.import(kShop, {list::encode(late)});
+  net.run_ms(5 * kOneMinuteMs);
+  for (size_t i = 0; i < net.size(); ++i)
+    CHECK(net.values(i) == std::map<std::string, Bytes>{{"b", "\xa0"}});
+  CHECK(net.holders().empty());
+}
