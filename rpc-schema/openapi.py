@@ -62,7 +62,7 @@ def http_parameters(method: dict[str, Any], params: dict[str, Any]) -> list[dict
 def operation(method: dict[str, Any], in_path: list[str]) -> dict[str, Any]:
     http, params = method["x-http"], {param["name"]: param for param in method["params"]}
     body = http.get("body")
-    behind = [] if body == "*" else [name for name in params if name not in (*in_path, body, "request", "held", "siblings")]
+    behind = [] if body == "*" else [name for name in params if name not in (*in_path, body, "request", "held", "siblings", "conflicts")]
     answers = http.get("answer") == "value"
     result = method["result"]["schema"]
     out = {

@@ -1,7 +1,7 @@
 # `support` comes first since the rest links it, `unit` second since it makes doctest's main program. The deliberate bugs of
 # the option `mutants` are for `sim` only; the thread sanitizer is for what has threads.
 folders = ['support', 'unit', 'sim', 'kubo', 'crash', 'fuzz', 'live', 'bench']
-rooms = ['base', 'ipld', 'list', 'access', 'types', 'sync', 'raft', 'lane', 'engine', 'store', 'net', 'kubo', 'sql', 'sqldb', 'query', 'rpc', 'ctl', 'app']
+rooms = ['base', 'ipld', 'list', 'access', 'types', 'sync', 'raft', 'lane', 'engine', 'store', 'net', 'kubo', 'sql', 'tables', 'sqldb', 'query', 'rpc', 'ctl', 'app']
 if get_option('mutants')
   folders = ['sim']
 elif get_option('b_sanitize') == 'thread'

@@ -31,7 +31,8 @@ QUICK_LIVE = (
     "live disconnect", "live documents", "live long_work", "live http", "live http_headers", "live lock", "live manual", "live members",
     "live node", "live page_quick", "live past", "live query", "live query_random", "live raft", "live raft_snapshot", "live released",
     "live restore", "live rpc", "live sql", "live sql_cursors", "live sql_functions", "live sql_lock",
-    "live sql_import", "live sql_scripts", "live sql_shell", "live sql_timeouts", "live start", "live streams", "live sync", "live typed",
+    "live tables", "live sql_import", "live sql_scripts",
+    "live sql_shell", "live sql_timeouts", "live start", "live streams", "live sync", "live typed",
     "live author", "live owned", "live changes_compaction", "live limits", "live networks", "live retention",
     "live paths", "live changes_replicas", "live kv_cache", "live names", "live repair", "live cut_off", "crash damage",
     "live gateway", "live gateway_writes", "live children", "live keep", "live raft_wait", "live voters", "crash kill", "crash order", "sim beside",
@@ -39,11 +40,11 @@ QUICK_LIVE = (
 QUICK_KILLS = "8"
 # These also run with the daemon of a sanitized build, where it has all its threads.
 THREADED = ("live rpc", "live streams", "live sync", "live gateway", "live gateway_writes", "live sql_functions", "live sql_lock",
-            "live repair", "live cut_off")
+            "live repair", "live cut_off", "live tables")
 # `unit engine` alone would take most of the time of --deep. The sanitized simulators run the same code.
-DEEP_UNITS = ("access", "sync", "lane", "net", "kubo", "sql", "rpc", "ctl")
+DEEP_UNITS = ("access", "sync", "lane", "net", "kubo", "sql", "tables", "rpc", "ctl")
 DEEP = (*(f"{name} [build-" for name in THREADED), *(f"unit {name} [build-asan]" for name in DEEP_UNITS),
-        *(f"sim {name} [build-asan]" for name in ("short", "sql", "owned")),
+        *(f"sim {name} [build-asan]" for name in ("short", "sql", "owned", "tables")),
         "sim forgetting", "sim older", "live older_sql", "live released", "crash damage")
 DOCTEST = re.compile(rb"\[doctest\] test cases: +(\d+) \| +(\d+) passed \| +(\d+) failed \| +(\d+) skipped")
 PYTHON = re.compile(rb"^\[suite\] (\d+) passed, (\d+) failed, (\d+) skipped$", re.MULTILINE)

@@ -378,6 +378,24 @@ export interface DocBatchResult {
   at: string;
 }
 
+export interface DocConflictsResult<V = Value> {
+  entries: Array<DocConflictsResultEntries<V>>;
+  next: string | null;
+}
+
+export interface DocConflictsResultEntries<V = Value> {
+  id: string;
+  conflicts: Array<DocConflict<V>>;
+}
+
+export interface DocConflict<V = Value> {
+  path: string;
+  value?: V;
+  deleted?: boolean;
+  writer: string;
+  time_ms: number;
+}
+
 export interface DocDelResult {
   at: string;
 }
@@ -389,6 +407,7 @@ export interface DocEntry<V = Value> {
   time_ms: number;
   version: number;
   expires_ms?: number;
+  conflicts?: Array<DocConflict<V>>;
 }
 
 export interface DocHistoryResult<V = Value> {
@@ -1236,10 +1255,12 @@ export interface Methods<Long = bigint> {
   doc: {
     /** Put, patch and delete several documents atomically. */
     batch(channel: string, ops: Array<DocOp<Value> | DocOp1<Value> | DocOp2>, more?: { request?: string }): Promise<DocBatchResult>;
+    /** List the documents that have conflicts. */
+    conflicts(channel: string, more?: { prefix?: string; after?: string; limit?: number }): Promise<DocConflictsResult<ResultValue<Long>>>;
     /** Delete a document. */
     del(channel: string, id: string, more?: { if_version?: number }): Promise<DocDelResult>;
     /** Read a document or one of its fields. */
-    get(channel: string, id: string, more?: { path?: string; as_of?: number }): Promise<DocEntry<ResultValue<Long>>>;
+    get(channel: string, id: string, more?: { path?: string; as_of?: number; conflicts?: boolean }): Promise<DocEntry<ResultValue<Long>>>;
     /** List the changes to a document. */
     history(channel: string, id: string, more?: { after?: string; limit?: number }): Promise<DocHistoryResult<ResultValue<Long>>>;
     /** Create or drop a secondary index on a document field. */
@@ -1388,7 +1409,7 @@ export interface Methods<Long = bigint> {
     partitions(channel: string, more?: { after?: string; limit?: number }): Promise<SqlPartitionsResult>;
     /** Choose the voters that store a partition. */
     place(channel: string, partition: string, more?: { voters?: Array<string>; drop?: boolean; timeout_ms?: number }): Promise<SqlPlaceResult>;
-    /** Run a SELECT on a sql channel. */
+    /** Run a SELECT on a sql or tables channel. */
     query(channel: string, sql: string, more?: { args?: Value; partition?: string; stale?: boolean; limit?: number; timeout_ms?: number; session?: Session; cursor?: boolean; functions?: Array<Functions<Value>>; busy_timeout_ms?: number }): Promise<SqlQueryResult<ResultValue<Long>>>;
     /** Roll back a transaction. */
     rollback(tx: string): Promise<SqlRollbackResult>;

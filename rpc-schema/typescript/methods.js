@@ -26,6 +26,7 @@ export const METHODS = {
   "count.get": {"given": ["channel"], "reads": true, "once": false},
   "count.list": {"given": ["channel"], "reads": true, "once": false},
   "doc.batch": {"given": ["channel", "ops"], "reads": false, "once": true},
+  "doc.conflicts": {"given": ["channel"], "reads": true, "once": false},
   "doc.del": {"given": ["channel", "id"], "reads": false, "once": false},
   "doc.get": {"given": ["channel", "id"], "reads": true, "once": false},
   "doc.history": {"given": ["channel", "id"], "reads": true, "once": false},

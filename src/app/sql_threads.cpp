@@ -58,14 +58,15 @@ sqldb::Databases* SqlThreads::open(const Clock& clock, Entropy& entropy,
   databases_ = std::make_unique<sqldb::Databases>(
       sqldb::Databases::Ports{clock, entropy, store, std::move(submit), run, serve, wait, after,
                               std::move(temp_folder), transaction_limit_ms});
+  databases_->start();
   return databases_.get();
 }
 
 void SqlThreads::join() {
   stopping_ = true;
+  transactions_.join();  // First, because its jobs pass snapshots to queries.
   queries_.join();
   served_.join();
-  transactions_.join();
   if (databases_) databases_->release_snapshots();
 }
 

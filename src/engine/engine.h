@@ -19,6 +19,7 @@
 #include "base/limits.h"
 #include "engine/common/channel_results.h"
 #include "engine/common/consensus_results.h"
+#include "engine/common/derived.h"
 #include "engine/common/directory.h"
 #include "engine/common/done.h"
 #include "engine/common/forwarding.h"
@@ -181,6 +182,14 @@ class Engine {
   /// once the index is complete or dropped, after `request.wait_ms`, or when `left` returns true.
   void index(const std::string& channel, const IndexRequest& request, Done<IndexStatus> done,
              std::function<bool()> left = nullptr);
+  /// Calls `on_news` for each `tables` channel: now, and whenever its derived database falls
+  /// behind.
+  void watch_journals(std::function<void(const ChannelRef&)> on_news);
+  /// Stores pages of that database. Responds with false if the update's base is outdated.
+  void update_derived(const ChannelRef& channel, PageUpdate update, Done<bool> done);
+  /// Commits a transaction on a `tables` channel, and responds with a position token. Errors: those
+  /// of `write`. Unlike that, it does not look the idempotency key up.
+  void commit_rows(const ChannelRef& channel, RowCommit commit, Done<std::string> done);
   /// `peer`: "", or reached only when that peer (a did:key, or "any") has said that it holds the
   /// tokens too. The wait ends early once `left` returns true.
   void wait(const std::string& channel, std::vector<std::string> tokens, uint64_t timeout_ms,

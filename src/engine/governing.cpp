@@ -169,8 +169,9 @@ void Engine::purge(const std::string& name, uint64_t timeout_ms, Done<PurgeResul
   const types::Type* type = channel.view()->type;
   if (!type || !type->is_crdt() || type->is_sum())
     return e.refuse(
-        done, fail(Code::wrong_type,
-                   "only kv, owned, doc and log channels can be purged: nothing was written"));
+        done,
+        fail(Code::wrong_type,
+             "only kv, owned, doc, log and tables channels can be purged: nothing was written"));
   if (!channel.membership()->readable())
     return e.refuse(done, fail(Code::no_read_key,
                                "the channel's key has not arrived yet: nothing was written, so try "

@@ -3,7 +3,7 @@ openapi = custom_target('openapi.json', output: 'openapi.json', depend_files: fi
   command: [python, '-B', files('../../rpc-schema/openapi.py'), '--version', meson.project_version(), '--types', types, '--output', '@OUTPUT@'])
 page = files(
   'page/about.js', 'page/authors.js', 'page/cells.js', 'page/channel.js', 'page/channel_source.js',
-  'page/charts.js', 'page/columns.js', 'page/daemon.js', 'page/data.css', 'page/diff.js', 'page/documents.js',
+  'page/charts.js', 'page/columns.js', 'page/conflicts.js', 'page/daemon.js', 'page/data.css', 'page/diff.js', 'page/documents.js',
   'page/dom.js', 'page/editor.js', 'page/entries.js', 'page/export.js', 'page/filter.js', 'page/findings.js',
   'page/form.js', 'page/format.js', 'page/grid.js', 'page/icon.svg', 'page/icons.js', 'page/index.html',
   'page/invite.js', 'page/join.js', 'page/json.js', 'page/keys.js', 'page/locks.js', 'page/log_panel.js',

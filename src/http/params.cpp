@@ -163,6 +163,9 @@ Result<Params> read_params(const rpc::Method& method, const Target& target,
   }
   if (json::member_true(params, "siblings"))
     return bad("This route returns only the value. For \"siblings\", call kv.get with POST /rpc.");
+  if (json::member_true(params, "conflicts"))
+    return bad(
+        "This route returns only the value. For \"conflicts\", call doc.get with POST /rpc.");
   if (const std::string_view key = message["Idempotency-Key"];
       !key.empty() && takes(method, "request"))
     PTWOP_CHECK(set_text(params, "request", key));

@@ -14,8 +14,9 @@
 #include "query/sql_text.h"
 
 namespace ptwop::sqldb {
+class Databases;
 class Forwarding;
-}
+}  // namespace ptwop::sqldb
 
 namespace ptwop::query {
 
@@ -26,9 +27,10 @@ struct QueryContext {
   uint64_t wall_ms = 0;
   /// Reaches remote partitions. If null, they are left out.
   const sqldb::Forwarding* forwarding = nullptr;
-  bool stale = true;           ///< Read remote partitions without a read barrier.
-  uint64_t until_ms = 0;       ///< Deadline on the monotonic clock.
-  std::function<bool()> late;  ///< Returns true if the query must abort.
+  sqldb::Databases* databases = nullptr;  ///< See Channels::databases.
+  bool stale = true;                      ///< Read remote partitions without a read barrier.
+  uint64_t until_ms = 0;                  ///< Deadline on the monotonic clock.
+  std::function<bool()> late;             ///< Returns true if the query must abort.
   /// The error behind a failure that SQLite knows only as a result code.
   std::optional<Error> failed;
   SqlText text;

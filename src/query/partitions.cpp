@@ -6,7 +6,7 @@
 #include "query/partition_table.h"
 #include "query/view_columns.h"
 #include "sql/statement.h"
-#include "sqldb/pages.h"
+#include "sqldb/databases.h"
 
 namespace ptwop::query {
 namespace {
@@ -41,7 +41,10 @@ Result<std::shared_ptr<sql::Connection>> Partitions::open(const std::string& par
   std::erase_if(open_, [](const auto& item) { return item.second.expired(); });
   std::weak_ptr<sql::Connection>& its = open_[partition];
   if (auto there = its.lock()) return there;
-  PTWOP_TRY(auto pages, sqldb::stored_pages(context_.store, channel_->number, partition));
+  std::shared_ptr<const sql::Pages> pages = derived_;
+  if (!pages) {
+    PTWOP_TRY(pages, sqldb::stored_pages(context_.store, channel_->number, partition));
+  }
   auto made = std::make_shared<sql::Connection>(context_.clock, false, true);
   PTWOP_CHECK(made->begin(std::move(pages), false));
   its = made;
@@ -61,6 +64,17 @@ Result<std::unique_ptr<Rows>> Partitions::rows(const std::string& partition, std
 
 Result<void> Partitions::find_all() {
   if (!names_.empty()) return {};
+  if (channel_->is_derived()) {
+    if (!context_.databases) return {};
+    const auto& note_waiting = context_.databases->ports().wait;
+    note_waiting(true);
+    auto view = context_.databases->current_view(channel_, context_.until_ms, context_.late);
+    note_waiting(false);
+    if (!view) return context_.late() ? sql::sqlite_error(nullptr, SQLITE_INTERRUPT) : view.error();
+    derived_ = std::move(*view);
+    names_ = {"main"};
+    return {};
+  }
   PTWOP_TRY(names_, sqldb::local_partitions(*context_.store, channel_->number));
   if (!context_.forwarding) return {};
   PTWOP_TRY(const std::vector<std::string> others,

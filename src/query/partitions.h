@@ -64,6 +64,7 @@ class Partitions {
   std::vector<std::string> names_;      ///< All partitions, sorted; empty until find_all().
   std::set<std::string> remote_names_;  ///< The remote ones among `names_`.
   std::map<std::string, std::weak_ptr<sql::Connection>> open_;
+  std::shared_ptr<const sql::Pages> derived_;  ///< The database of a `tables` channel.
   std::string differences_;
   std::set<std::string> omitted_;
 };

@@ -98,6 +98,7 @@ Result<void> Query::open() {
 
 Result<void> Query::add_channels(const Channels& channels, std::string_view sql) {
   sqlite3* const made = connection_.get();
+  context_.databases = channels.databases;
   // A channel is available only by its address if SQLite reserves its name, or if the name differs
   // only in case from another channel's.
   std::set<std::string> taken{std::string(kOverview)};

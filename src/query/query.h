@@ -11,8 +11,9 @@
 #include "sqldb/cursors.h"
 
 namespace ptwop::sqldb {
+class Databases;
 class Forwarding;
-}
+}  // namespace ptwop::sqldb
 
 namespace ptwop::query {
 
@@ -22,6 +23,8 @@ struct Channels {
   std::map<std::string, engine::ChannelRef> by_name;  ///< The readable channels, by name.
   /// Reaches remote partitions. If null, they are left out.
   const sqldb::Forwarding* forwarding = nullptr;
+  /// Supplies the databases of `tables` channels. If null, they have no tables.
+  sqldb::Databases* databases = nullptr;
 };
 
 using sql::Bounds;

@@ -27,6 +27,13 @@ void Blocks::crypt(Bytes& data, uint64_t nonce) const {
                              reinterpret_cast<const unsigned char*>(key_.data()));
 }
 
+std::vector<uint32_t> Blocks::numbers() const {
+  std::vector<uint32_t> out;
+  out.reserve(blocks_.size());
+  for (const auto& [number, block] : blocks_) out.push_back(number);
+  return out;
+}
+
 Result<Bytes> Blocks::read(uint32_t number) const {
   const auto found = blocks_.find(number);
   if (found != blocks_.end() && !found->second.data.empty()) return found->second.data;

@@ -17,6 +17,7 @@ class Blocks {
   /// The number of blocks that were written.
   size_t size() const { return blocks_.size(); }
   bool contains(uint32_t number) const { return blocks_.contains(number); }
+  std::vector<uint32_t> numbers() const;  ///< In ascending order.
 
   /// A block that was never written reads as zeros.
   Result<Bytes> read(uint32_t number) const;

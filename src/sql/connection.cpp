@@ -90,6 +90,7 @@ Result<void> Connection::open() {
         writes_ && overlay_.count() == 0 ? kNewDatabase : ""})
     if (const int code = sqlite3_exec(made, settings, nullptr, nullptr, nullptr))
       return sqlite_error(made, code);
+  if (setup_) PTWOP_CHECK(setup_(made));
   rights_.attach(made);
   changed_.forget_tables();
   // The built-in changes() and total_changes() would reveal other clients' transactions.
@@ -120,6 +121,7 @@ Result<void> Connection::open() {
 
 void Connection::close() {
   cached_query_.reset();
+  cached_write_.reset();
   open_query_.reset();
   handle_.reset();
   legacy_alter_table_ = recursive_triggers_ = false;
@@ -152,6 +154,7 @@ Result<void> Connection::begin(std::shared_ptr<const Pages> pages, bool same) {
   declared_types_ = false;
   orphans_ = {};
   changed_.begin();
+  cached_write_.reset();
   in_transaction_ = true;
   bulk_ = false;
   return {};
@@ -192,6 +195,7 @@ int64_t Connection::total_changes() const {
 
 void Connection::resume(const json::Value& session) {
   sqlite3* const made = handle_.get();
+  cached_write_.reset();  // The flags decide which tables it writes.
   for (const char* const flag : {"foreign_keys", "legacy_alter_table", "recursive_triggers"})
     if (const json::Value* const on = session.find(flag)) set_flag(flag, on->boolean);
   if (const json::Value* const on = session.find("declared_types")) declared_types_ = on->boolean;
@@ -242,10 +246,10 @@ Result<void> Connection::guarded(const Bounds& bounds, std::string& out,
 
 /// Runs the statement to its end and records the rows that it changes.
 Result<void> Connection::step(sqlite3_stmt* statement, const Bounds& bounds, std::string& out) {
+  if (setup_) return append_rows(out, statement, bounds);
   sqlite3* const made = handle_.get();
-  const std::set<std::string> written = rights_.written();
-  const auto [change, savepoint] = rights_.savepoint();
-  const bool defines = rights_.defines();
+  const std::set<std::string>& written = prepared_.written();
+  const auto& [change, savepoint] = prepared_.savepoint();
   rights_.trust();
   changed_.load_keys(made, written);
   rights_.distrust();
@@ -259,7 +263,7 @@ Result<void> Connection::step(sqlite3_stmt* statement, const Bounds& bounds, std
   // SQLite's truncate optimization deleted rows without calling the hook.
   if (changed_.seen() == seen && sqlite3_total_changes64(made) != before)
     for (const std::string& table : written) changed_.add_table(table);
-  if (defines || change == "ROLLBACK") changed_.forget_tables();
+  if (prepared_.defines() || change == "ROLLBACK") changed_.forget_tables();
   if (!done) return done;
   if (change == "BEGIN") changed_.savepoint(savepoint);
   if (change == "RELEASE") changed_.release(savepoint);
@@ -280,19 +284,46 @@ Result<void> Connection::drop_table(sqlite3_stmt* statement, const std::string& 
   return done;
 }
 
+/// Sets `prepared_`.
+Result<Statement> Connection::prepare_to_run(std::string_view sql, const Bounds& bounds) {
+  Statement statement = std::exchange(cached_write_, {});
+  if (statement && !bounds.functions && sqlite3_sql(statement.get()) == sql) return statement;
+  statement.reset();
+  PTWOP_CHECK(functions_.begin_statement(handle_.get(), bounds.functions, sql));
+  PTWOP_CHECK(check_no_stored_django_function(sql));
+  PTWOP_TRY(statement, prepare(handle_.get(), sql));
+  prepared_ = rights_;
+  return statement;
+}
+
+Result<void> Connection::check(std::string_view sql, const Bounds& bounds) {
+  std::string nothing;
+  return guarded(bounds, nothing, [&](std::string&) -> Result<void> {
+    PTWOP_CHECK(prepare_to_run(sql, bounds));
+    return {};
+  });
+}
+
+Result<void> Connection::use(const Bounds& bounds,
+                             const std::function<Result<void>(sqlite3*)>& work) {
+  std::string nothing;
+  return guarded(bounds, nothing, [&](std::string&) {
+    rights_.trust();
+    return work(handle_.get());
+  });
+}
+
 Result<void> Connection::run(std::string_view sql, const json::Value* args, const Bounds& bounds,
                              std::string& out) {
   return guarded(bounds, out, [&](std::string& its) -> Result<void> {
     sqlite3* const made = handle_.get();
-    PTWOP_CHECK(functions_.begin_statement(made, bounds.functions, sql));
-    PTWOP_CHECK(check_no_stored_django_function(sql));
-    PTWOP_TRY(const Statement statement, prepare(made, sql));
-    const bool changes = rights_.changes_rows(), inserts = rights_.inserts_rows();
-    const std::optional<std::string> dropped = rights_.dropped();
-    const auto flag = rights_.flag();
+    PTWOP_TRY(Statement statement, prepare_to_run(sql, bounds));
+    const bool changes = prepared_.changes_rows(), inserts = prepared_.inserts_rows();
+    const std::optional<std::string>& dropped = prepared_.dropped();
+    const auto& flag = prepared_.flag();
     const bool writes = !sqlite3_stmt_readonly(statement.get());
-    if (rights_.defines()) bulk_ = true;
-    orphans_.touch(rights_.written());
+    if (prepared_.defines()) bulk_ = true;
+    orphans_.touch(prepared_.written());
     PTWOP_CHECK(bind(statement.get(), args, true));
     const int64_t before = sqlite3_total_changes64(made);
     std::string rows;
@@ -311,6 +342,11 @@ Result<void> Connection::run(std::string_view sql, const json::Value* args, cons
     if (has_rows) its += ',' + rows;
     if (has_rows && declared_types_) append_declared_types(its, statement.get());
     its += '}';
+    if (changes && writes && !has_rows && !bounds.functions) {
+      sqlite3_reset(statement.get());
+      sqlite3_clear_bindings(statement.get());
+      cached_write_ = std::move(statement);
+    }
     return {};
   });
 }
@@ -388,7 +424,7 @@ Result<Changes> Connection::take_changes() {
   PTWOP_TRY(Changes changes, overlay_.take_changes());
   changes.schema_changed = schema_changed;
   changes.free_pages = free_pages;
-  if (!schema_changed) changes.rows = changed_.take();
+  if (!schema_changed && !setup_) changes.rows = changed_.take();
   return changes;
 }
 
@@ -414,7 +450,8 @@ Result<Changes> Connection::commit(const Bounds& bounds) {
   }
   const auto end = [&] {
     // Virtual tables flush buffered writes at commit.
-    const ChangedRows::Recording recording(changed_, made);
+    std::optional<ChangedRows::Recording> recording;
+    if (!setup_) recording.emplace(changed_, made);
     return sqlite3_exec(made, "COMMIT", nullptr, nullptr, nullptr);
   };
   if (const int code = end()) {

@@ -27,12 +27,17 @@ class Connection {
   Connection& operator=(const Connection&) = delete;
 
   void set_capacity(Capacity capacity) { overlay_.capacity = std::move(capacity); }
+  /// Runs `setup` whenever the SQLite connection opens. The
+  /// pre-update hook then belongs to the caller, and commit() reports no rows.
+  void set_setup(std::function<Result<void>(sqlite3*)> setup) { setup_ = std::move(setup); }
 
   /// Begins a transaction on `pages`, rolling back any open one. Pass `same` if `pages` equal those
   /// of the previous transaction plus its committed changes; SQLite's cache is then kept.
   Result<void> begin(std::shared_ptr<const Pages> pages, bool same);
   /// Whether a transaction is open. An error can roll it back, which discards all its changes.
   bool in_transaction() const { return in_transaction_; }
+  /// The pages on which the open transaction began.
+  const std::shared_ptr<const Pages>& pages() const { return overlay_.base(); }
   /// Whether the transaction has run a schema statement or has written at least 1 MiB. Unlike the
   /// other methods, it may be called on any thread.
   bool is_bulk() const { return bulk_; }
@@ -51,6 +56,13 @@ class Connection {
   /// transaction.
   Result<void> run(std::string_view sql, const json::Value* args, const Bounds& bounds,
                    std::string& out);
+  /// What the last statement of run() was prepared to do.
+  const Rights& last_statement() const { return prepared_; }
+  /// Fails as run() would if `sql` cannot be prepared. Runs nothing.
+  Result<void> check(std::string_view sql, const Bounds& bounds);
+  /// Calls `work` with the SQLite connection, for the daemon's own statements. They have no
+  /// authorizer, so they must not evaluate untrusted expressions. Errors are handled as in run().
+  Result<void> use(const Bounds& bounds, const std::function<Result<void>(sqlite3*)>& work);
   /// Like run(), for a read-only statement. Appends `{"columns":[…],"rows":[[…],…],"more":…}`.
   /// With `keep_open`, a query that has rows left stays open until the transaction ends.
   Result<void> run_query(std::string_view sql, const json::Value* args, const Bounds& bounds,
@@ -80,6 +92,7 @@ class Connection {
   void update_bulk();
   void watched(const std::function<void()>& work);
   void suspend(Statement query);
+  Result<Statement> prepare_to_run(std::string_view sql, const Bounds& bounds);
   Result<Changes> take_changes();
   bool foreign_keys() const;
   void set_foreign_keys(bool on);
@@ -95,7 +108,8 @@ class Connection {
   const bool writes_, low_memory_;
   Overlay overlay_;
   Files files_;
-  Rights rights_;
+  Rights rights_, prepared_;
+  std::function<Result<void>(sqlite3*)> setup_;
   ChangedRows changed_;
   const Bounds* bounds_ = nullptr;  ///< The limits of the running statement, or null.
   OrphanCheck orphans_;
@@ -117,6 +131,7 @@ class Connection {
   /// Declared after the members that SQLite's callbacks use, so it closes first.
   Handle handle_;
   Statement cached_query_;  ///< The last query's statement, reused if the same SQL comes again.
+  Statement cached_write_;  ///< The same for a write that is repeated within a transaction.
   Statement open_query_;    ///< Positioned on the first row of its next page.
 };
 

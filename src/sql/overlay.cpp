@@ -93,6 +93,7 @@ Result<Changes> Overlay::take_changes() {
     return fail(Code::corrupt,
                 "The database is damaged: it would grow by pages that were never written.");
   if (written_.size() > capacity.range_pages) {
+    out.written = written_.numbers();
     const auto database = std::make_shared<Overlay>();
     database->pages_ = pages_;
     database->written_ = std::exchange(written_, {});

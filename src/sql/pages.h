@@ -37,6 +37,7 @@ struct Changes {
   /// Set instead of `ranges` for a large transaction (Capacity::range_pages): the whole database as
   /// the transaction leaves it. It reads the unchanged pages from the transaction's snapshot.
   std::shared_ptr<const Pages> database = nullptr;
+  std::vector<uint32_t> written = {};  ///< With `database`, the numbers of the written pages.
   bool schema_changed = false;
   uint32_t free_pages = 0;  ///< The number of free pages afterwards, if the schema changed.
 };

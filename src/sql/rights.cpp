@@ -97,6 +97,7 @@ bool Rights::allows(int action, const char* first, const char* second, bool inne
     case SQLITE_UPDATE:
     case SQLITE_DELETE:
       data_ = true;
+      if (action == SQLITE_UPDATE) assigned_.emplace(first, second);
       if (!std::string_view(first).starts_with("sqlite_")) written_.insert(first);
       return true;
     case SQLITE_DROP_TABLE:

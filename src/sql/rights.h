@@ -17,6 +17,7 @@ class Rights {
   void distrust() {
     refused_.clear();
     written_.clear();
+    assigned_.clear();
     savepoint_ = {};
     dropped_.reset();
     flag_.reset();
@@ -31,6 +32,9 @@ class Rights {
   bool defines() const { return definitions_; }
   /// The tables that the statement may write, alter or drop.
   const std::set<std::string>& written() const { return written_; }
+  /// The columns that the statement may update, each as its table's name and its own.
+  using Columns = std::set<std::pair<std::string, std::string>>;
+  const Columns& assigned() const { return assigned_; }
   /// The savepoint operation (BEGIN, RELEASE or ROLLBACK) and the savepoint's name; both empty for
   /// other statements.
   const std::pair<std::string, std::string>& savepoint() const { return savepoint_; }
@@ -45,6 +49,7 @@ class Rights {
 
   std::string refused_;
   std::set<std::string> written_;
+  Columns assigned_;
   std::pair<std::string, std::string> savepoint_;
   std::optional<std::string> dropped_;
   std::optional<std::pair<std::string, bool>> flag_;

@@ -35,6 +35,10 @@ Token first_token(std::string_view rest) {
     if (end == std::string_view::npos) return {Type::open, rest};
     return {first == '\'' ? Type::string : Type::name, rest.substr(0, end + 1)};
   }
+  if (first == '0' && rest.size() > 2 && lower(rest[1]) == 'x') {  // A keyword may follow directly.
+    const size_t end = rest.find_first_not_of("0123456789abcdefABCDEF_", 2);
+    if (end > 2) return {Type::number, rest.substr(0, end)};
+  }
   const bool parameter = first == '?' || first == ':' || first == '@' || first == '$';
   if (parameter || is_word_byte(first)) {
     const bool number = is_sql_digit(first);

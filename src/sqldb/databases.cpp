@@ -2,8 +2,10 @@
 
 #include <algorithm>
 
+#include "base/answers.h"
 #include "engine/engine.h"
 #include "sqldb/attempts.h"
+#include "sqldb/tables_writer.h"
 
 namespace ptwop::sqldb {
 namespace {
@@ -27,7 +29,57 @@ bool names_other_database(const SqlTask& task, const engine::ChannelView& channe
 
 }  // namespace
 
+void Databases::start() {
+  ports_.submit([this](engine::Engine& engine) {
+    engine.watch_journals([this](const engine::ChannelRef& channel) { deriver(channel)->wake(); });
+  });
+}
+
+std::shared_ptr<Deriver> Databases::deriver(const engine::ChannelRef& channel) {
+  const std::scoped_lock lock(derivers_mutex_);
+  if (const auto known = derivers_.find(channel->number); known != derivers_.end())
+    return known->second;
+  std::erase_if(derivers_, [](const auto& item) { return item.second->has_left(); });
+  return derivers_[channel->number] = std::make_shared<Deriver>(ports_, channel);
+}
+
+Result<SharedView> Databases::current_view(const engine::ChannelRef& channel, uint64_t until_ms,
+                                           const std::function<bool()>& ending) {
+  if (SharedView view = deriver(channel)->current()) return view;
+  const auto answers = std::make_shared<Answers<SharedView>>(1);
+  deriver(channel)->catch_up(until_ms, [waiting = std::weak_ptr(answers)](const auto& view) {
+    if (const auto still = waiting.lock()) still->bring(0, view);
+  });
+  PTWOP_TRY(auto all, answers->wait(ending));
+  return std::move(*all[0]);
+}
+
+void Databases::query_derived(SqlTask task) {
+  const auto shared = std::make_shared<const SqlTask>(std::move(task));
+  const auto respond = [this, shared, its = deriver(shared->channel)](Result<SharedView> view) {
+    if (!view && view.error().code == Code::disk_full && shared->stale)
+      if (const auto old = its->view_of(ports_.store.as_now()); old && old->is_complete())
+        view = SharedView(std::make_shared<tables::View>(*old));
+    const auto response = view ? readers_.query(*shared, *view) : view.error();
+    if (view) its->note(response);
+    shared->done(response);
+  };
+  dispatch_query(*shared, [this, shared, respond] {
+    const auto its = deriver(shared->channel);
+    if (const SharedView view = its->current()) return respond(view);
+    its->catch_up(shared->until_ms, [shared, respond](const Result<SharedView>& view) {
+      dispatch_query(*shared, [respond, view] { respond(view); });
+    });
+  });
+}
+
+std::shared_ptr<DatabaseWriter> Databases::make_writer(const engine::ChannelRef& channel) {
+  if (!channel->is_derived()) return std::make_shared<Writer>(ports_, forwarding_, cursors_);
+  return std::make_shared<TablesWriter>(ports_, cursors_, deriver(channel));
+}
+
 void Databases::query(SqlTask task) {
+  if (task.channel->is_derived()) return query_derived(std::move(task));
   if (!task.stale) return query_via_engine(std::move(task));
   dispatch_query(task, [this, task] {
     const auto response = readers_.query_cached(task);
@@ -53,7 +105,7 @@ void Databases::run(SqlTask task) {
   if (task.kind == SqlTask::Kind::query) return query(std::move(task));
   if (task.client_left && task.tx.empty() && !task.request.empty())
     return run_attempts(ports_, std::move(task), [this](SqlTask one) { run(std::move(one)); });
-  std::shared_ptr<Writer> writer;
+  std::shared_ptr<DatabaseWriter> writer;
   {
     std::unique_lock lock(mutex_);
     const auto begun = task.tx.empty() ? begun_.end() : begun_.find(task.tx);
@@ -74,7 +126,7 @@ void Databases::run(SqlTask task) {
           return item.second.use_count() == 1 && item.second->idle();
         });
       auto& its = writers_[{task.channel->number, task.partition}];
-      if (!its) its = std::make_shared<Writer>(ports_, forwarding_, cursors_);
+      if (!its) its = make_writer(task.channel);
       writer = its;
     }
     if (task.kind == SqlTask::Kind::begin) {
@@ -102,6 +154,8 @@ void Databases::release_snapshots() {
   cursors_.clear();
   forwarding_.served_rows().clear();
   for (const auto& [name, writer] : writers_) writer->release_snapshots();
+  const std::scoped_lock lock(derivers_mutex_);
+  for (const auto& [number, its] : derivers_) its->release_snapshots();
 }
 
 Bytes Databases::new_id() const { return ports_.entropy.bytes(types::kSqlIdBytes); }

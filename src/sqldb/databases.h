@@ -1,5 +1,5 @@
-// The entry point of this module: routes each request on a `sql` channel to the partition's Writer,
-// to Readers or to another daemon.
+// The entry point of this module: routes each request on a `sql` or `tables` channel to the
+// database's writer, to Readers or to another daemon.
 #pragma once
 #include <deque>
 #include <map>
@@ -8,6 +8,7 @@
 #include <string>
 
 #include "sqldb/callbacks.h"
+#include "sqldb/deriver.h"
 #include "sqldb/readers.h"
 #include "sqldb/writer.h"
 
@@ -23,7 +24,13 @@ class Databases {
   using Ports = SqlPorts;
   explicit Databases(Ports ports) : ports_(std::move(ports)) {}
 
+  /// Begins to keep the databases of `tables` channels up to date in the background.
+  void start();
   void run(SqlTask task);
+  std::shared_ptr<Deriver> deriver(const engine::ChannelRef& channel);
+  /// Blocks until the database of a `tables` channel is up to date, or until `ending` returns true.
+  Result<SharedView> current_view(const engine::ChannelRef& channel, uint64_t until_ms,
+                                  const std::function<bool()>& ending);
   /// Handles a request forwarded by another daemon. Call on the engine thread.
   void serve(const engine::IncomingRequest& call) { forwarding_.serve(call); }
   const Forwarding& forwarding() const { return forwarding_; }
@@ -42,6 +49,8 @@ class Databases {
  private:
   void query(SqlTask task);
   void query_via_engine(SqlTask task);
+  void query_derived(SqlTask task);
+  std::shared_ptr<DatabaseWriter> make_writer(const engine::ChannelRef& channel);
   void forget_oldest_tx();
 
   const Ports ports_;
@@ -49,8 +58,10 @@ class Databases {
   Callbacks callbacks_{ports_};
   Forwarding forwarding_{ports_, cursors_, [this](SqlTask task) { run(std::move(task)); }};
   Readers readers_{ports_, cursors_};
+  std::mutex derivers_mutex_;
+  std::map<uint32_t, std::shared_ptr<Deriver>> derivers_;
   std::mutex mutex_;
-  std::map<std::pair<uint32_t, std::string>, std::shared_ptr<Writer>> writers_;
+  std::map<std::pair<uint32_t, std::string>, std::shared_ptr<DatabaseWriter>> writers_;
   /// The channel and partition of recent interactive transactions, by `tx`. `last_begun_` lists the
   /// same IDs oldest first, for eviction.
   std::map<std::string, std::pair<engine::ChannelRef, std::string>> begun_;

@@ -7,6 +7,7 @@
 #include "base/json_lazy.h"
 #include "sqldb/callbacks.h"
 #include "sqldb/spooled_cursor.h"
+#include "tables/conflicts_table.h"
 
 namespace ptwop::sqldb {
 namespace {
@@ -47,11 +48,23 @@ Readers::Reader Readers::take(const SqlTask& task) {
 }
 
 Result<std::string> Readers::query(const SqlTask& task, const std::string& at) {
-  PTWOP_TRY(auto pages, stored_pages(ports_.store.as_now(), task.channel->number, task.partition));
+  PTWOP_TRY(const auto pages,
+            stored_pages(ports_.store.as_now(), task.channel->number, task.partition));
   Reader reader = take(task);
   reader.at = at;
   reader.until_ms = ports_.clock.mono_ms() + kWithoutEngineMs;
-  return run_on(std::move(reader), std::move(pages), task);
+  return run_on(std::move(reader), pages, pages->head().id, task);
+}
+
+Result<std::string> Readers::query(const SqlTask& task, std::shared_ptr<const tables::View> view) {
+  Reader reader = take(task);
+  reader.connection->set_setup([&connection = *reader.connection](sqlite3* handle) {
+    return tables::add_conflicts_table(handle, connection);
+  });
+  reader.at = view->head().at;
+  Bytes version;
+  append_be64(version, view->head().version);
+  return run_on(std::move(reader), std::move(view), version, task);
 }
 
 std::optional<Result<std::string>> Readers::query_cached(const SqlTask& task) {
@@ -59,11 +72,12 @@ std::optional<Result<std::string>> Readers::query_cached(const SqlTask& task) {
   if (reader.seen.empty() || ports_.clock.mono_ms() >= reader.until_ms) return std::nullopt;
   const auto pages = stored_pages(ports_.store.as_now(), task.channel->number, task.partition);
   if (!pages || (*pages)->head().id != reader.seen) return std::nullopt;
-  return run_on(std::move(reader), *pages, task);
+  return run_on(std::move(reader), *pages, (*pages)->head().id, task);
 }
 
-Result<std::string> Readers::run_on(Reader reader, std::shared_ptr<const StoredPages> pages,
-                                    const SqlTask& task) {
+/// `last` identifies the content of `pages`.
+Result<std::string> Readers::run_on(Reader reader, std::shared_ptr<const sql::Pages> pages,
+                                    const Bytes& last, const SqlTask& task) {
   PTWOP_TRY(const json::Value statements, json::parse_list(task.statements));
   const json::Value& one = statements.items.front();
   sql::Bounds bounds{task.rows, kPageOfRowsBytes, task.until_ms, task.abandoned};
@@ -76,7 +90,6 @@ Result<std::string> Readers::run_on(Reader reader, std::shared_ptr<const StoredP
     if (task.cursor) rest = std::make_unique<SpooledCursor>(ports_.temp_folder);
     if (rest) bounds.spool = &rest->spool;
   }
-  const Bytes last = pages->head().id;
   reader.connection->set_capacity(task.cursor ? sql::Capacity::for_cursors(ports_.temp_folder)
                                               : sql::Capacity());
   PTWOP_CHECK(reader.connection->begin(std::move(pages), !last.empty() && last == reader.seen));

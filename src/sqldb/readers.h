@@ -11,6 +11,7 @@
 #include "sqldb/cursors.h"
 #include "sqldb/pages.h"
 #include "sqldb/task.h"
+#include "tables/view.h"
 
 namespace ptwop::sqldb {
 
@@ -26,6 +27,8 @@ class Readers {
   /// the caller must go through the engine: there is no such connection, the partition has changed,
   /// or the engine has not been notified for a minute that the partition is in use.
   std::optional<Result<std::string>> query_cached(const SqlTask& task);
+  /// Runs the query on a `tables` channel.
+  Result<std::string> query(const SqlTask& task, std::shared_ptr<const tables::View> view);
 
  private:
   struct Reader {
@@ -37,8 +40,8 @@ class Readers {
     uint64_t until_ms = 0;  ///< `at` may be reused until this time on the monotonic clock.
   };
   Reader take(const SqlTask& task);
-  Result<std::string> run_on(Reader reader, std::shared_ptr<const StoredPages> pages,
-                             const SqlTask& task);
+  Result<std::string> run_on(Reader reader, std::shared_ptr<const sql::Pages> pages,
+                             const Bytes& last, const SqlTask& task);
 
   const SqlPorts& ports_;
   Cursors& cursors_;

@@ -1,4 +1,4 @@
-// A request to a partition of a `sql` channel, and the services that this module needs to run it.
+// A request to a SQL database, and the services that this module needs to run it.
 #pragma once
 #include <algorithm>
 #include <functional>
@@ -125,6 +125,8 @@ struct SqlPorts {
   uint64_t transaction_limit_ms = 0;
   /// A transaction that writes more than this is committed through Staging.
   size_t staged_above_bytes = 32 << 20;
+  /// The size of a Deriver's steps, and of the parts in which it stores them.
+  size_t derived_rows_per_step = 32'768, derived_pages_per_turn = 2048;
 };
 
 }  // namespace ptwop::sqldb

@@ -5,48 +5,21 @@
 #include <algorithm>
 #include <ranges>
 
-#include "base/json.h"
-#include "base/json_lazy.h"
 #include "base/limits.h"
 #include "engine/engine.h"
-#include "sql/regexp.h"
-#include "sql/tokens.h"
-#include "sqldb/callbacks.h"
+#include "sqldb/statements.h"
 
 namespace ptwop::sqldb {
 namespace {
 
-constexpr size_t kRowsMax = 100'000, kAnswerBytesMax = 4 << 20;
-constexpr size_t kAllResultsBytesMax = 16 << 20;  ///< Of all statements in one request.
-constexpr uint64_t kPollMs = 50;                  ///< The interval at which timeouts are checked.
+constexpr uint64_t kPollMs = 50;  ///< The interval at which timeouts are checked.
 /// A migration may run this long, or until the deadline of the task that triggered it.
 constexpr uint64_t kMigrateMs = 60'000;
-/// Leaves room for a schema change that rewrites 256 MiB of rows, with the overhead of their pages.
-constexpr size_t kWrittenBytesMax = 320 << 20, kTempBytesMax = size_t{1} << 30;
 constexpr uint64_t kLockBarrierMs = 1'000;
 /// No new transaction starts while more than this many bytes are in flight for the partition.
 constexpr size_t kInFlightBytesMax = 32 << 20;
 /// A writer yields its thread to other partitions after this many tasks.
 constexpr int kTasksPerRun = 16;
-
-/// SQLite cannot run VACUUM in a transaction. An incremental vacuum also returns all free pages.
-std::string_view without_vacuum(std::string_view sql) {
-  std::string_view rest = sql;
-  const auto next = [&rest] { return sql::take_token(rest); };
-  sql::Token token = next();
-  while (token.is({";"})) token = next();
-  if (!token.is({"vacuum"})) return sql;
-  if (token = next(); token.is({"main"})) token = next();
-  while (token.is({";"})) token = next();
-  return token.source.empty() ? "PRAGMA incremental_vacuum" : sql;
-}
-
-/// A stored migration may create a view or trigger that names REGEXP, because older daemons
-/// accepted those. It must still apply to new partitions.
-Result<void> check_portable(const SqlTask& task, std::string_view text) {
-  if (task.kind == SqlTask::Kind::migrate && sql::creates_view_or_trigger(text)) return {};
-  return sql::check_no_stored_regexp(text);
-}
 
 }  // namespace
 
@@ -55,14 +28,7 @@ Writer::Writer(const SqlPorts& ports, Forwarding& forwarding, Cursors& cursors)
       forwarding_(forwarding),
       cursors_(cursors),
       write_lock_(std::make_shared<WriteLock>(ports)) {
-  connection_.set_capacity({.written_pages = kWrittenBytesMax / sql::kPageBytes,
-                            .temp_pages = kTempBytesMax / sql::kPageBytes,
-                            .range_pages = ports.staged_above_bytes / sql::kPageBytes,
-                            .folder = ports.temp_folder});
-}
-
-sql::Bounds Writer::bounds_of(const SqlTask& task) {
-  return {kRowsMax, kAnswerBytesMax, task.until_ms, task.abandoned};
+  connection_.set_capacity(transaction_capacity(ports, ports.staged_above_bytes / sql::kPageBytes));
 }
 
 void Writer::release_snapshots() {
@@ -406,49 +372,13 @@ void Writer::execute(SqlTask task) {
 
 Result<std::string> Writer::run_statements(const SqlTask& task, sql::Changes& changes) {
   PTWOP_CHECK(connection_.begin(pages_, std::exchange(cache_valid_, true)));
-  std::string out;
-  if (const auto done = run_all(task, out); !done) {
+  auto out = run_all(task, connection_);
+  if (!out) {
     connection_.rollback();
-    return done.error();
+    return out;
   }
   PTWOP_TRY(changes, connection_.commit(bounds_of(task)));
-  return out += ',';
-}
-
-/// Sets `out` to the response, without its closing brace. `spool` receives the rows that the last
-/// statement's result omits.
-Result<void> Writer::run_all(const SqlTask& task, std::string& out, sql::Spool* spool) {
-  sql::Bounds bounds = bounds_of(task);
-  bounds.functions = task.conversation.get();
-  PTWOP_TRY(const json::Value statements, json::parse_list(task.statements));
-  const json::Value* const session =
-      statements.items.empty() ? nullptr : statements.items.front().find("session");
-  if (session && connection_.in_transaction()) connection_.resume(*session);
-  out = R"({"results":[)";
-  for (size_t i = 0; i < statements.items.size(); ++i) {
-    const json::Value& statement = statements.items[i];
-    const json::Value* const args = statement.find("args");
-    if (i > 0) out += ',';
-    if (i + 1 == statements.items.size()) bounds.spool = spool;
-    const std::string& text = statement.find("sql")->text;
-    Result<void> done =
-        out.size() > kAllResultsBytesMax
-            ? fail(Code::too_large,
-                   "The earlier statements returned more than 16 MiB, so this one was not run. "
-                   "Select fewer rows, or use sql.query.")
-            : check_portable(task, text);
-    if (done) done = connection_.run(without_vacuum(text), args, bounds, out);
-    if (!done) {
-      Error error = done.error();
-      if (statements.items.size() > 1)
-        error.message = fmt::format("Statement {}: {}", i + 1, error.message);
-      error.data += fmt::format(R"({}"statement":{})", error.data.empty() ? "" : ",", i + 1);
-      return error;
-    }
-  }
-  out += ']';
-  if (session) out += R"(,"session":)" + connection_.session();
-  return {};
+  return *out += ',';
 }
 
 }  // namespace ptwop::sqldb

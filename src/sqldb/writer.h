@@ -12,6 +12,7 @@
 
 #include "sql/connection.h"
 #include "sqldb/contention.h"
+#include "sqldb/database_writer.h"
 #include "sqldb/forwarding.h"
 #include "sqldb/lease.h"
 #include "sqldb/open_transaction.h"
@@ -21,37 +22,33 @@
 
 namespace ptwop::sqldb {
 
-/// The not_found error for a `tx` that is unknown, has ended or has expired.
-Error no_tx();
 Error lost_conflict();
 
 /// Whether two transaction IDs of a partition are equal, or only background vacuum steps lie
 /// between them. Such a step keeps the first half of its base's ID.
 bool same_content(BytesView id, BytesView other);
 
-/// Thread-safe. Runs one task at a time, on the threads of SqlPorts::run.
-class Writer : public std::enable_shared_from_this<Writer> {
+class Writer final : public DatabaseWriter, public std::enable_shared_from_this<Writer> {
  public:
   Writer(const SqlPorts& ports, Forwarding& forwarding, Cursors& cursors);
 
   /// Whether no recent request has an unknown outcome. A writer must stay cached while one has.
-  bool idle() {
+  bool idle() override {
     const std::scoped_lock lock(mutex_);
     return unknown_.expire(ports_.clock.mono_ms());
   }
-  bool is_using(const std::string& tx) {
+  bool is_using(const std::string& tx) override {
     const std::scoped_lock lock(mutex_);
     return is_open(tx) || std::ranges::count(waiting_, tx, &SqlTask::tx) > 0;
   }
-  std::string migration_error() {
+  std::string migration_error() override {
     const std::scoped_lock lock(mutex_);
     return migration_error_;
   }
 
-  /// See Databases::release_snapshots().
-  void release_snapshots();
+  void release_snapshots() override;
 
-  void add(SqlTask task) {
+  void add(SqlTask task) override {
     const std::scoped_lock lock(mutex_);
     if (task.kind == SqlTask::Kind::begin) task.claim = contention_.reserved();
     if (is_open(task.tx) && task.kind != SqlTask::Kind::recall)
@@ -91,7 +88,6 @@ class Writer : public std::enable_shared_from_this<Writer> {
   void pause(SqlTask task);
   void resume(const Result<std::string>& caught_up);
   Result<bool> migrate(SqlTask& task);
-  static sql::Bounds bounds_of(const SqlTask& task);
   bool has_failed_before(const SqlTask& task) const;
   void execute(SqlTask task);
   void propose_empty(SqlTask task);
@@ -108,7 +104,6 @@ class Writer : public std::enable_shared_from_this<Writer> {
   void yield_lease_if_due();
   Error timeout_error(const SqlTask& task) const;
   Result<std::string> run_statements(const SqlTask& task, sql::Changes& changes);
-  Result<void> run_all(const SqlTask& task, std::string& out, sql::Spool* spool = nullptr);
   void propose(Proposal proposal, const sql::Changes& changes) {
     propose(std::move(proposal), changes, pages_->schema());
   }

@@ -3,19 +3,10 @@
 
 #include <algorithm>
 
-#include "sqldb/spooled_cursor.h"
+#include "sqldb/statements.h"
 #include "sqldb/writer.h"
 
 namespace ptwop::sqldb {
-
-Error no_tx() {
-  return fail(Code::not_found,
-              "This transaction is not open. Its uncommitted changes are discarded. A transaction "
-              "expires after 60 s or, if other writers are waiting, after 5 s in total or 1 s "
-              "without a statement. One that changes the schema or more than 1 MiB may take 10 "
-              "minutes in total. An IMMEDIATE one lasts until its client is gone, or for the "
-              "daemon's transaction-limit.");
-}
 
 Error lost_conflict() {
   return fail(Code::other_version,
@@ -56,32 +47,21 @@ void Writer::yield_lease_if_due() {
 }
 
 void Writer::exec_in_tx(SqlTask task) {
-  std::string out;
   task.abandoned = [this, left = std::move(task.abandoned)] {
     const std::scoped_lock lock(mutex_);
     if (tx_) tx_->is_bulk |= connection_.is_bulk();
     return tx_expired() || left();
   };
-  auto rest = std::make_unique<SpooledCursor>(ports_.temp_folder,
-                                              [writer = weak_from_this(), tx = task.tx] {
-                                                if (const auto self = writer.lock())
-                                                  self->keep_alive(tx);
-                                              });
-  auto done = run_all(task, out, task.cursor ? &rest->spool : nullptr);
-  if (!done && done.error().code == Code::invalid_params && !connection_.in_transaction()) {
-    Error error = done.error();
-    error.data += error.data.empty() ? R"("rolled_back":true)" : R"(,"rolled_back":true)";
-    done = error;
-  }
-  out += '}';
-  if (done && task.cursor && rest->spool.used()) cursors_.add(*task.cursor, std::move(rest), out);
+  auto done = run_interactive(task, connection_, nullptr, cursors_, ports_.temp_folder,
+                              [writer = weak_from_this(), tx = task.tx] {
+                                if (const auto self = writer.lock()) self->keep_alive(tx);
+                              });
   const std::scoped_lock lock(mutex_);
   tx_->is_bulk |= connection_.is_bulk();
-  if (!done && done.error().code == Code::timed_out && tx_expired())
-    done = Error{Code::timed_out, no_tx().message, done.error().data + R"(,"expired":true)"};
+  if (!done && tx_expired()) done = as_expired(done.error());
   tx_->keep_alive(ports_.clock.mono_ms());
   if (!connection_.in_transaction()) close();
-  task.done(done ? Result<std::string>(std::move(out)) : done.error());
+  task.done(done);
 }
 
 /// A transaction is not idle while its client reads the rows of a statement.

@@ -7,6 +7,7 @@
 
 #include "base/limits.h"
 #include "ipld/dag_cbor.h"
+#include "types/doc_conflicts.h"
 #include "types/doc_ephemeral.h"
 #include "types/doc_judge.h"
 #include "types/keys.h"
@@ -126,6 +127,8 @@ class Doc final : public CrdtType {
 
   std::optional<BytesView> past_prefix() const override { return "o"; }
 
+  Result<void> upgrade(State& state, StateVersion) const override { return add_doc_hints(state); }
+
   Result<uint64_t> stamp(const StateReader& state, const OpId& id, BytesView bytes,
                          uint64_t unseen) const override {
     PTWOP_TRY(const Operation op, read(bytes));
@@ -140,11 +143,6 @@ class Doc final : public CrdtType {
 const Doc& doc() {
   static const Doc type;
   return type;
-}
-
-Bytes with_upon(const Operation& patch, uint64_t upon) {
-  ipld::CborWriter out;
-  return out.array(4).text("patch").text(patch.key).raw(patch.value).unsigned_integer(upon).take();
 }
 
 DocEntry entry_of(std::string_view id, const Document::Row& row, Bytes value) {
@@ -207,6 +205,16 @@ Bytes doc_patch_op(std::string_view id, BytesView patch) {
   return ipld::CborWriter().array(3).text("patch").text(id).raw(patch).take();
 }
 
+Bytes doc_patch_op(std::string_view id, BytesView patch, uint64_t upon) {
+  return ipld::CborWriter()
+      .array(4)
+      .text("patch")
+      .text(id)
+      .raw(patch)
+      .unsigned_integer(upon)
+      .take();
+}
+
 Bytes doc_del_op(std::string_view id) {
   return ipld::CborWriter().array(2).text("del").text(id).take();
 }
@@ -248,7 +256,7 @@ Result<std::vector<Bytes>> doc_ops_upon(const StateReader& state, const std::vec
     patch(its, op.value);
     // If this batch already rewrote the document, the patch needs no `upon`: it then applies to the
     // earlier operations of the same node.
-    out.push_back(stored ? with_upon(op, row ? row->upon() : 0) : bytes);
+    out.push_back(stored ? doc_patch_op(op.key, op.value, row ? row->upon() : 0) : bytes);
   }
   for (const auto& [id, its] : changed) PTWOP_CHECK(check_size(state, id, its));
   return out;

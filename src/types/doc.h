@@ -17,6 +17,8 @@ Bytes doc_put_op(std::string_view id, BytesView object, std::optional<uint64_t> 
                  bool held = false);
 /// Encodes a JSON Merge Patch (RFC 7396) of the document.
 Bytes doc_patch_op(std::string_view id, BytesView patch);
+/// The same with a base stamp (DocRow::upon).
+Bytes doc_patch_op(std::string_view id, BytesView patch, uint64_t upon);
 Bytes doc_del_op(std::string_view id);
 Bytes doc_over_op(std::string_view id);
 

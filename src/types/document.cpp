@@ -5,6 +5,7 @@
 
 #include "base/mutant.h"
 #include "ipld/dag_cbor.h"
+#include "types/doc_conflicts.h"
 #include "types/doc_ephemeral.h"
 #include "types/doc_index.h"
 #include "types/keys.h"
@@ -200,6 +201,8 @@ Result<void> Document::apply(const OpContext& at, const Operation& op) {
                       Bytes(1, static_cast<char>(its_word)));
   };
   const bool too_late = needs_rebuild(rank, word);
+  PTWOP_TRY(const bool is_concurrent, may_conflict(state_, id_, row_, at, rank));
+  if (is_concurrent) PTWOP_CHECK(state_.put(Space::index, doc_hint_key(id_), {}));
   if (rank > row_.last) {
     if (row_.last != kNone) PTWOP_CHECK(note(row_.last, row_.last_word));
     if (row_.shown == row_.last) row_.shown_writer = row_.last_writer;
@@ -439,6 +442,7 @@ Result<void> Document::index_holders() {
 }
 
 Result<void> Document::reindex() {
+  if (!has_indexes_) return {};
   PTWOP_TRY(const DocIndexes indexes, doc_indexes(state_));
   if (indexes.ready.empty() && !indexes.pending) return {};
   Bytes now;
@@ -517,6 +521,7 @@ Result<void> Document::forget() {
   PTWOP_CHECK(drop_places({}, std::nullopt));
   PTWOP_CHECK(move_expiry(state_, id_, stored_expiry_ms_, 0));
   for (const char kind : {'b', 'm'}) PTWOP_CHECK(state_.erase(Space::index, key(kind)));
+  PTWOP_CHECK(state_.erase(Space::index, doc_hint_key(id_)));
   PTWOP_CHECK(state_.erase(Space::state, id_));
   row_ = {};
   PTWOP_CHECK(index_holders());

@@ -17,8 +17,8 @@
 //   b → the value of the winning `put`, if the row does not contain it
 //   p path → the winning patch of the path, unless a later patch overwrote an ancestor
 //   m → empty: the document must be rebuilt, after an undo or a late arrival
-// The index also has `h` holder id → empty for each holder, the expiry queue (keys.h) and the
-// secondary indexes (doc_index.h).
+// The index also has `h` holder id → empty for each holder, the expiry queue (keys.h), the
+// secondary indexes (doc_index.h) and the hints at conflicts (doc_conflicts.h).
 #pragma once
 #include <functional>
 #include <map>
@@ -50,6 +50,8 @@ class Document {
                              BytesView rest);
 
   static Result<Document> open(State& state, std::string_view id);
+  /// Saves a lookup for each operation, in a channel that cannot have secondary indexes.
+  void skip_indexes() { has_indexes_ = false; }
   Result<void> apply(const OpContext& at, const Operation& op);
   /// Undoes an applied operation, and may mark the document for a rebuild. After a series of calls,
   /// the caller must call rebuild() if any_marked() is true.
@@ -107,7 +109,7 @@ class Document {
   std::optional<Bytes> base_;     ///< Value of the winning `put`, once loaded.
   /// If set, the paths to apply to `row_.value`, which then need not be merged from all its parts.
   std::optional<std::vector<PatchedPlace>> delta_;
-  bool new_base_ = false, changed_ = false;
+  bool new_base_ = false, changed_ = false, has_indexes_ = true;
   bool stored_apart_ = false;                    ///< Whether index row `b` exists.
   uint64_t stored_expiry_ms_ = 0;                ///< The expiry time currently stored.
   std::vector<list::PublicKey> stored_holders_;  ///< The holders currently stored.

@@ -16,7 +16,7 @@ enum class Feature : uint8_t {
   sums,        ///< Values are integers that no single writer owns.
   documents,   ///< Values are objects with paths, patches and indexes.
   signatures,  ///< Authors sign their writes (record.h). Tombstones are kept for good.
-  tables,      ///< The state is a set of SQLite databases.
+  tables,      ///< Clients read and write the state in SQL, as SQLite databases.
   revert,      ///< An earlier state can be written again.
 };
 inline constexpr auto kFeatureNames =

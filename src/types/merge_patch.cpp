@@ -188,6 +188,15 @@ std::vector<BytesView> path_prefixes(BytesView path) {
   return way;
 }
 
+std::string pointer_to(BytesView path) {
+  std::string out;
+  while (!path.empty() && path != kBeObject) {
+    out += '/';
+    for (const char c : take_name(path)) out += c == '~' ? "~0" : c == '/' ? "~1" : Bytes(1, c);
+  }
+  return out;
+}
+
 Path member_path(Path path, std::string_view name) {
   append_name(path, name);
   return path;

@@ -35,6 +35,8 @@ size_t patch_key_bytes(std::string_view id, BytesView patch);
 std::optional<Bytes> patch_between(BytesView from, BytesView to, std::string_view id = {});
 /// Returns the ancestors of `path`, starting at the root, followed by `path` itself.
 std::vector<BytesView> path_prefixes(BytesView path);
+/// Returns `path` as a JSON Pointer (RFC 6901).
+std::string pointer_to(BytesView path);
 /// Returns the path of the member `name` of the object at `path`.
 Path member_path(Path path, std::string_view name);
 

@@ -5,6 +5,7 @@
 #include <compare>
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <string_view>
 
 #include "base/bytes.h"
@@ -22,10 +23,18 @@ struct OpId {
   auto operator<=>(const OpId&) const = default;  ///< Orders by (time, list, number, index).
 };
 
+/// What the writer of an operation had seen.
+struct Causality {
+  std::span<const list::At> seen;  ///< The version vector of its node.
+  uint64_t since_ms = 0;           ///< The start of the channel's history window.
+};
+
 /// Who wrote an operation, besides where.
 struct OpContext {
   OpId id;
   list::PublicKey writer;
+  /// Null unless the operation is new to this replica. No merge result depends on it.
+  const Causality* causality = nullptr;
 };
 
 /// The kinds of argument that can follow an operation's name.

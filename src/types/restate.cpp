@@ -60,6 +60,7 @@ Result<Bytes> restate_row(const CrdtType& type, const StateReader& then, const S
   }
   if (type.is_sum()) return restate_sum(row, is, was);
   if (&type == &doc_type()) return restate_document(row, is, was);
+  if (type.is_derived()) return was ? doc_put_op(row, was->value, {}) : doc_over_op(row);
   if (&type == &log_type()) return was ? log_add_op(was->value) : log_del_op(type.place_name(row));
   return was ? kv_put_op(row, was->value, expiry_of_value(*was)) : kv_del_op(row);
 }

@@ -22,6 +22,9 @@ namespace ptwop::types {
 /// `index` is what undo and siblings need (key → the operations that touched it).
 enum class Space : uint8_t { state, index };
 
+/// The versions of the stored state, each named after what it added.
+enum class StateVersion : uint8_t { first, expiry_index, conflict_hints, current = conflict_hints };
+
 /// Gets (key, value) in key order; returns false to stop.
 using Visit = std::function<bool(BytesView key, BytesView value)>;
 
@@ -120,6 +123,8 @@ class Type {
 
   /// True for a CrdtType, false for an ConsensusType (consensus_type.h).
   bool is_crdt() const { return !has(Feature::consensus); }
+  /// True if each replica derives a SQLite database from the state (tables.h).
+  bool is_derived() const { return is_crdt() && has(Feature::tables); }
 
   // How others read it, without knowing it.
   /// What clients call a place: "key" or "id".
@@ -222,8 +227,8 @@ class CrdtType : public Type {
                                bool /*back*/) const {
     return fail(Code::internal, "this channel type has no sums");
   }
-  /// Adds to a state what versions before this one did not keep.
-  virtual Result<void> upgrade(State&) const { return {}; }
+  /// Adds to a state of an earlier version what that version did not keep.
+  virtual Result<void> upgrade(State&, StateVersion /*from*/) const { return {}; }
 
   /// For a local write, before it is applied: overflow (106), no such key or entry (102).
   virtual Result<void> admit(const StateReader&, BytesView /*op*/) const { return {}; }

@@ -43,6 +43,7 @@ import order  # noqa: E402
 import readings  # noqa: E402
 import signed  # noqa: E402
 import space  # noqa: E402
+import tables  # noqa: E402
 import timeline  # noqa: E402
 import wide_area  # noqa: E402
 import worst_cases  # noqa: E402
@@ -59,7 +60,7 @@ LIVE_LAG_S = 1.0
 STREAMS = 1_000
 LIST_BYTES = 16 << 20  # after which a writer begins a new one
 SECTIONS = ("reads", "writes", "encryption", "growth", "memory", "visible", "replicated", "cold", "live", "gap", "million", "http", "order", "databases",
-            "owned", "crowd", "space", "mirror", "bulk", "repair", "worst_cases", "django", "readings")
+            "tables", "owned", "crowd", "space", "mirror", "bulk", "repair", "worst_cases", "django", "readings")
 ON_REQUEST = ("networks", "traffic", "device_wear", "device_traffic")  # they need root
 
 
@@ -160,6 +161,10 @@ def ratio_of(ours, theirs):
 
 def us(value):
     return f"{value:.0f} µs" if value < 1000 else f"{value / 1000:.2f} ms"
+
+
+def in_s(value):
+    return f"{value:.2f} s"
 
 
 def per_s(value):
@@ -476,6 +481,37 @@ class Bench:
             newcomer.call("channel.join", address=address, name="bench")
             self.catch_up(newcomer, at)
             yield node, newcomer, time.monotonic() - started
+
+    def tables(self):
+        for rows in (size // self.scale for size in tables.SIZES):
+            with self.beside_own_kubo("tables") as (source, writer), self.offline("sql", kind="sql") as peer:
+                writer.call("channel.create", name="bench", type="tables")
+                plain = self.fresh("plain.db")
+                figures = tables.fill(writer, plain, rows)
+                self.table.compare(f"`tables`: {rows:,} inserts in transactions of 1,000", figures, "durable SQLite", in_s, at_most=2.5)
+                peer.call("sql.import", channel="bench", file=str(plain))
+                for what, figures in tables.reads((writer, peer), rows, self.rounds).items():
+                    self.table.compare(f"`tables`: {what} among {rows:,} rows", figures, "`sql`, stale", us, at_most=1.1)
+                ours, peak = self.first_answer(source, writer, tables.is_complete(rows))
+                peak = max(peak, tables.peak_mib(writer))
+            with self.beside_own_kubo("doc") as (source, writer):
+                tables.fill_documents(writer, rows)
+                theirs, _ = self.first_answer(source, writer, lambda one: one.call("doc.get", channel="bench", id="sale/0"))
+            self.table.compare(f"`tables`: a new replica of {rows:,} rows, until it answers", (ours, theirs), "`doc`", in_s, at_most=2)
+            self.table.add(f"`tables`: peak memory of writer and new replica, {rows:,} rows", f"{peak:.0f} MiB", "", "", "< 160 MiB", peak < 160)
+
+    def first_answer(self, source, writer, ask):
+        """Returns the median seconds from a new replica's join until `ask` has returned, and its highest peak of memory."""
+        ptwop.wait_until(lambda: writer.call("system.info")["outbox"] == 0, timeout_s=300)
+        address, at = writer.call("channel.info", channel="bench")["address"], writer.call("channel.clock", channel="bench")["at"]
+        times, peaks = [], []
+        for _ in range(self.growth_rounds):
+            with self.newcomer(source, writer, address, at) as (_, newcomer, took):
+                started = time.monotonic()
+                ask(newcomer)
+                times.append(took + time.monotonic() - started)
+                peaks.append(tables.peak_mib(newcomer))
+        return statistics.median(times), max(peaks)
 
     # --- signed records -----------------------------------------------------------------------------------------------
 

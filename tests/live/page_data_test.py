@@ -34,17 +34,6 @@ class DataCase(PageCase):
     def headings(self):
         return self.page.run("[...document.querySelectorAll('main th')].map((one) => one.innerText)")
 
-    def fill(self, name, text=None, kind=None):
-        """Sets the type, or the text, of a field of the open form."""
-        field = f"[...document.querySelectorAll('.form-field')].find((one) => one.querySelector('bdi').innerText === {name!r})"
-        for selector, value in (("select", kind), ("textarea", text)):
-            if value is not None:
-                self.page.wait(f"""((one) => {{ one.value = {value!r}; return one.dispatchEvent(new Event('input', {{bubbles: true}})); }})
-                    ({field}.querySelector({selector!r}))""")
-
-    def open_row(self, number):
-        self.page.wait(f"(document.querySelectorAll('main tbody tr')[{number}].lastChild.click(), !!document.querySelector('dialog'))")
-
     def select(self, sql):
         return self.daemon.call("sql.query", channel="my sql", sql=sql)["rows"]
 

@@ -13,6 +13,7 @@
 #include "engine/lists/lists.h"
 #include "engine/lists/side_list.h"
 #include "sync/message.h"
+#include "types/doc_conflicts.h"
 
 namespace ptwop::sim {
 namespace {
@@ -2444,6 +2445,12 @@ void Checker::check_all(const std::vector<size_t>& connected) {
         for (auto it = disk.table(table).lower_bound(prefix);
              it != disk.table(table).end() && it->first.starts_with(prefix); ++it)
           dump[Bytes(1, static_cast<char>(table)) + it->first.substr(prefix.size())] = it->second;
+      // Hints at conflicts depend on the order of arrival. tables_sim checks that none is missing.
+      if (channels_.at(mirror.channel).type == "doc")
+        std::erase_if(dump, [](const auto& row) {
+          return row.first.starts_with(static_cast<char>(engine::Table::index) +
+                                       types::doc_hint_key(""));
+        });
       std::set<Bytes> alike = unshared_keys(mirror);
       for (const auto& [id, record] : mirror.lists)  // what went from one of them is in no index
         if (record.compacted.number > 0) {

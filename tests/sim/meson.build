@@ -15,7 +15,11 @@ sql_sim = executable('sql_sim', 'sql.cpp', 'sql_clients.cpp', 'sql_history.cpp',
 owned_sim = executable('owned_sim', 'owned.cpp', 'owned_authors.cpp', 'owned_model.cpp', 'pool.cpp', 'random.cpp', 'seeds_main.cpp',
   'signatures.cpp', '../support/replicas.cpp',
   dependencies: [engine_dep, cli11_dep, sodium_dep, threads_dep, cpp.find_library('dl', required: false)])
+tables_sim = executable('tables_sim', 'tables.cpp', 'tables_model.cpp', 'tables_replicas.cpp', 'disk.cpp', 'pool.cpp', 'random.cpp',
+  'seeds_main.cpp', 'signatures.cpp', '../support/replicas.cpp',
+  dependencies: [sqldb_dep, cli11_dep, sodium_dep, threads_dep, cpp.find_library('dl', required: false)])
 if not get_option('mutants')
+  test('sim tables', tables_sim, suite: 'sim', timeout: 600)
   test('sim sql', sql_sim, suite: 'sim', timeout: 600)
   test('sim owned', owned_sim, suite: 'sim', timeout: 600)
 endif
@@ -33,6 +37,7 @@ if get_option('mutants')
     dependencies: [engine_dep]), suite: 'sim', timeout: 1200)
   test('sim sql mutants', sql_sim, args: ['--mutants', files('sql_mutants.txt'), '--count', '500'], suite: 'sim', timeout: 1200)
   test('sim owned mutants', owned_sim, args: ['--mutants', files('owned_mutants.txt'), '--count', '500'], suite: 'sim', timeout: 1200)
+  test('sim tables mutants', tables_sim, args: ['--mutants', files('tables_mutants.txt'), '--count', '500'], suite: 'sim', timeout: 1200)
 elif get_option('b_sanitize') != 'none'
   test('sim short', sim, args: ['--fixed', '50', '--fresh', '50'], suite: 'sim', timeout: 1200)
 else

@@ -102,8 +102,11 @@ class Planner {
 
   void channels() {
     const size_t count = 1 + random_.below(3);
-    auto unsigned_types = types::crdt_types();  // Signed records have their own simulator.
-    std::erase_if(unsigned_types, [](const types::CrdtType* type) { return type->is_signed(); });
+    auto unsigned_types =
+        types::crdt_types();  // Signed records and tables have their own simulators.
+    std::erase_if(unsigned_types, [](const types::CrdtType* type) {
+      return type->is_signed() || type->is_derived();
+    });
     for (size_t c = 0; c < count; ++c) {
       ChannelPlan channel;
       channel.type = random_.pick(unsigned_types)->name();

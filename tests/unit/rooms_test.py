@@ -11,7 +11,7 @@ ROW = re.compile(r"^\| `(\w+)/` \| (\w+|–) \|.*\| ([^|]+) \|$", re.MULTILINE)
 INNER = re.compile(r"^\| `(\w+)/(\w+)/` \|.*\| ([^|]+) \|$", re.MULTILINE)
 
 # Which rooms may include what is not ours.
-LIBRARY_HOMES = {"rocksdb/": {"store"}, "curl/": {"net", "kubo"}, "sqlite3.h": {"query", "sql", "sqldb"}}
+LIBRARY_HOMES = {"rocksdb/": {"store"}, "curl/": {"net", "kubo"}, "sqlite3.h": {"query", "sql", "sqldb", "tables"}}
 # The domain is deterministic: no I/O, no threads, no random source (src/README.md says why).
 DOMAIN_FORBIDDEN = re.compile(r"^(boost/asio|curl/|rocksdb/|systemd/|sys/|unistd\.h|poll\.h|fstream|filesystem|thread|random)")
 

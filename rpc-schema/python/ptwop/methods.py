@@ -9,7 +9,7 @@ from ptwop.values import Value
 Call = Callable[[str, dict[str, Any]], Any]
 AsyncCall = Callable[[str, dict[str, Any]], Awaitable[Any]]
 
-READS = frozenset(["channel.changes", "channel.clock", "channel.info", "channel.list", "channel.members", "channel.wait", "count.get", "count.list", "doc.get", "doc.history", "doc.list", "gateway.describe", "identity.show", "kv.get", "kv.get_many", "kv.history", "kv.list", "log.get", "log.list", "member.names", "owned.blocked", "owned.count", "query.close", "query.next", "query.resume", "query.run", "raft.aside", "raft.get", "raft.list", "raft.locks", "raft.status", "raft.ttl", "rpc.discover", "sql.partitions", "sql.query", "system.health", "system.info", "system.ready", "system.stats"])
+READS = frozenset(["channel.changes", "channel.clock", "channel.info", "channel.list", "channel.members", "channel.wait", "count.get", "count.list", "doc.conflicts", "doc.get", "doc.history", "doc.list", "gateway.describe", "identity.show", "kv.get", "kv.get_many", "kv.history", "kv.list", "log.get", "log.list", "member.names", "owned.blocked", "owned.count", "query.close", "query.next", "query.resume", "query.run", "raft.aside", "raft.get", "raft.list", "raft.locks", "raft.status", "raft.ttl", "rpc.discover", "sql.partitions", "sql.query", "system.health", "system.info", "system.ready", "system.stats"])
 ONCE = frozenset(["channel.revert", "count.add", "count.batch", "doc.batch", "doc.patch", "doc.put", "kv.batch", "kv.put", "log.add", "log.batch", "raft.del", "raft.lock", "raft.put", "raft.txn", "sql.exec"])  # These take an idempotency key (`request`).
 
 
@@ -386,6 +386,24 @@ class DocBatchResult(TypedDict):
     at: str
 
 
+class DocConflictsResult(TypedDict):
+    entries: List[DocConflictsResultEntries]
+    next: str | None
+
+
+class DocConflictsResultEntries(TypedDict):
+    id: str
+    conflicts: List[DocConflict]
+
+
+class DocConflict(TypedDict):
+    path: str
+    value: NotRequired[Value]
+    deleted: NotRequired[bool]
+    writer: str
+    time_ms: int
+
+
 class DocDelResult(TypedDict):
     at: str
 
@@ -397,6 +415,7 @@ class DocEntry(TypedDict):
     time_ms: int
     version: int
     expires_ms: NotRequired[int]
+    conflicts: NotRequired[List[DocConflict]]
 
 
 class DocHistoryResult(TypedDict):
@@ -1302,13 +1321,17 @@ class Doc:
         """Put, patch and delete several documents atomically."""
         return cast("DocBatchResult", self._call("doc.batch", {"channel": channel, "ops": ops, "request": request}))
 
+    def conflicts(self, channel: str, *, prefix: str | None = None, after: str | None = None, limit: int | None = None) -> DocConflictsResult:
+        """List the documents that have conflicts."""
+        return cast("DocConflictsResult", self._call("doc.conflicts", {"channel": channel, "prefix": prefix, "after": after, "limit": limit}))
+
     def del_(self, channel: str, id: str, *, if_version: int | None = None) -> DocDelResult:
         """Delete a document."""
         return cast("DocDelResult", self._call("doc.del", {"channel": channel, "id": id, "if_version": if_version}))
 
-    def get(self, channel: str, id: str, *, path: str | None = None, as_of: int | None = None) -> DocEntry:
+    def get(self, channel: str, id: str, *, path: str | None = None, as_of: int | None = None, conflicts: bool | None = None) -> DocEntry:
         """Read a document or one of its fields."""
-        return cast("DocEntry", self._call("doc.get", {"channel": channel, "id": id, "path": path, "as_of": as_of}))
+        return cast("DocEntry", self._call("doc.get", {"channel": channel, "id": id, "path": path, "as_of": as_of, "conflicts": conflicts}))
 
     def history(self, channel: str, id: str, *, after: str | None = None, limit: int | None = None) -> DocHistoryResult:
         """List the changes to a document."""
@@ -1617,7 +1640,7 @@ class Sql:
         return cast("SqlPlaceResult", self._call("sql.place", {"channel": channel, "partition": partition, "voters": voters, "drop": drop, "timeout_ms": timeout_ms}))
 
     def query(self, channel: str, sql: str, *, args: Value | None = None, partition: str | None = None, stale: bool | None = None, limit: int | None = None, timeout_ms: int | None = None, session: Session | None = None, cursor: bool | None = None, functions: List[Functions] | None = None, busy_timeout_ms: int | None = None) -> SqlQueryResult:
-        """Run a SELECT on a sql channel."""
+        """Run a SELECT on a sql or tables channel."""
         return cast("SqlQueryResult", self._call("sql.query", {"channel": channel, "sql": sql, "args": args, "partition": partition, "stale": stale, "limit": limit, "timeout_ms": timeout_ms, "session": session, "cursor": cursor, "functions": functions, "busy_timeout_ms": busy_timeout_ms}))
 
     def rollback(self, tx: str) -> SqlRollbackResult:
@@ -1816,13 +1839,17 @@ class AsyncDoc:
         """Put, patch and delete several documents atomically."""
         return cast("DocBatchResult", await self._call("doc.batch", {"channel": channel, "ops": ops, "request": request}))
 
+    async def conflicts(self, channel: str, *, prefix: str | None = None, after: str | None = None, limit: int | None = None) -> DocConflictsResult:
+        """List the documents that have conflicts."""
+        return cast("DocConflictsResult", await self._call("doc.conflicts", {"channel": channel, "prefix": prefix, "after": after, "limit": limit}))
+
     async def del_(self, channel: str, id: str, *, if_version: int | None = None) -> DocDelResult:
         """Delete a document."""
         return cast("DocDelResult", await self._call("doc.del", {"channel": channel, "id": id, "if_version": if_version}))
 
-    async def get(self, channel: str, id: str, *, path: str | None = None, as_of: int | None = None) -> DocEntry:
+    async def get(self, channel: str, id: str, *, path: str | None = None, as_of: int | None = None, conflicts: bool | None = None) -> DocEntry:
         """Read a document or one of its fields."""
-        return cast("DocEntry", await self._call("doc.get", {"channel": channel, "id": id, "path": path, "as_of": as_of}))
+        return cast("DocEntry", await self._call("doc.get", {"channel": channel, "id": id, "path": path, "as_of": as_of, "conflicts": conflicts}))
 
     async def history(self, channel: str, id: str, *, after: str | None = None, limit: int | None = None) -> DocHistoryResult:
         """List the changes to a document."""
@@ -2131,7 +2158,7 @@ class AsyncSql:
         return cast("SqlPlaceResult", await self._call("sql.place", {"channel": channel, "partition": partition, "voters": voters, "drop": drop, "timeout_ms": timeout_ms}))
 
     async def query(self, channel: str, sql: str, *, args: Value | None = None, partition: str | None = None, stale: bool | None = None, limit: int | None = None, timeout_ms: int | None = None, session: Session | None = None, cursor: bool | None = None, functions: List[Functions] | None = None, busy_timeout_ms: int | None = None) -> SqlQueryResult:
-        """Run a SELECT on a sql channel."""
+        """Run a SELECT on a sql or tables channel."""
         return cast("SqlQueryResult", await self._call("sql.query", {"channel": channel, "sql": sql, "args": args, "partition": partition, "stale": stale, "limit": limit, "timeout_ms": timeout_ms, "session": session, "cursor": cursor, "functions": functions, "busy_timeout_ms": busy_timeout_ms}))
 
     async def rollback(self, tx: str) -> SqlRollbackResult:

@@ -172,10 +172,13 @@ void Applier::apply_ops(const list::Node& node, const std::vector<Bytes>& ops) {
   stamps_.note(ops);
   stamps_.note_time(node.time);  // An orphan is in no list.
   core_.note_added(ops);
+  const types::Causality causality{node.seen, core_.view->since_ms};
   for (int times = PTWOP_MUTANT(apply_twice) ? 2 : 1; times > 0; --times)
     for (uint32_t index = 0; index < ops.size(); ++index) {
       if (type.unknown(ops[index]) != types::CrdtType::Unknown::no) continue;
-      const types::OpContext at{{node.time, node.id, node.number, index}, node.list.writer};
+      const types::OpContext at{{node.time, node.id, node.number, index},
+                                node.list.writer,
+                                quiet_ ? nullptr : &causality};
       if (const auto ok = type.apply(state, at, ops[index]); !ok)
         return core_.break_turn(ok.error());
       if (!quiet_) core_.note_change(type, at.id, ops[index]);
@@ -311,8 +314,9 @@ std::unique_ptr<types::NodeSource> Applier::make_source(
 Result<void> Applier::upgrade() {
   const types::CrdtType* type = core_.type();
   ChannelState state = this->state();
-  if (type) PTWOP_CHECK(type->upgrade(state));
+  if (type) PTWOP_CHECK(type->upgrade(state, stamps_.version()));
   stamps_.save();
+  if (stamps_.version() > types::StateVersion::first) return {};
   return PTWOP_MUTANT(void_excerpts_stay) ? Result<void>() : apply_unread_excerpts();
 }
 

@@ -44,7 +44,9 @@ class Applier : ChannelPart {
   /// effect). Returns nullopt if its key is missing or this version cannot interpret it.
   std::optional<std::vector<Bytes>> open_ops(const list::Node& node) const;
   /// The channel's state, including this turn's uncommitted changes.
-  ChannelState state() const { return {turn_.txn, core_.number, keys_.get()}; }
+  ChannelState state() const {
+    return {turn_.txn, core_.number, keys_.get(), core_.is_derived() ? &core_.journal : nullptr};
+  }
   /// False if nothing in the channel is overwritten, deleted or due to expire.
   bool may_have_dead_data() const;
   /// Returns a reader of accepted nodes, decrypted. It reads from `store`, or from the current turn

@@ -61,7 +61,7 @@ Result<Lineage> lineage_of(const FeedCursor& at, const WatchView& now, const typ
     PTWOP_TRY(const auto tag, tag_at(now, id, seen.number));
     // The feed leaves out the partitions that are stored elsewhere.
     if (here < seen.number && !now.gone->contains(id) &&
-        (here > 0 || !type.has(types::Feature::tables))) {
+        (here > 0 || type.is_crdt() || !type.has(types::Feature::tables))) {
       PTWOP_TRY(const bool is_cut_off, now.history->is_cut_off(id, seen.number));
       if (!is_own && !is_cut_off) {
         out.lacking.positions.emplace_back(read_be64(id.view()), seen.number);

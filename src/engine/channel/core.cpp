@@ -66,6 +66,11 @@ bool ChannelCore::is_signed() const {
   return known && known->is_signed();
 }
 
+bool ChannelCore::is_derived() const {
+  const types::CrdtType* known = type();
+  return known && known->is_derived();
+}
+
 bool ChannelCore::may_reappend(const list::Node& node) const {
   return (node.list.writer == world.me.key() && !access::is_admin_list(node.list)) ||
          membership->is_admin(world.me.key());

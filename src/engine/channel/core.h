@@ -63,6 +63,7 @@ struct ChannelCore {
   std::shared_ptr<const DroppedLists> gone = std::make_shared<DroppedLists>();
   RetentionMarks marks;
   Again again;
+  Journal journal{world.turn.txn, number};  ///< Used if `is_derived`.
   /// Copies that were not applied because totals may include them. They are set aside.
   std::vector<list::Node> summed_copies;
   Talk talk;
@@ -95,6 +96,8 @@ struct ChannelCore {
   bool is_sum() const;
   /// True if authors sign the channel's writes, as in `owned`.
   bool is_signed() const;
+  /// See types::Type::is_derived.
+  bool is_derived() const;
   /// True if this daemon's role lets it re-append the data node `node`, or an excerpt of it.
   bool may_reappend(const list::Node& node) const;
   bool is_member(const list::PublicKey& key) const;

@@ -7,12 +7,6 @@
 #include "types/lww.h"
 
 namespace ptwop::engine {
-namespace {
-
-/// State format version. Version 1 added the index of expiry times.
-constexpr char kState = 1;
-
-}  // namespace
 
 // The bits below the millisecond are chosen randomly at each start, so that two copies of a data
 // folder are unlikely to give two nodes the same timestamp.
@@ -46,14 +40,14 @@ void Stamps::note(std::span<const Bytes> ops) {
 void Stamps::save() {
   Bytes row;
   append_be64(row, stamp_max_);
-  row += kState;
+  row += static_cast<char>(types::StateVersion::current);
   turn_.txn.put(Table::meta, meta_key('s', core_.number), row);
 }
 
 Result<bool> Stamps::load() {
   PTWOP_TRY(const auto row, world_.ports.store.get(Table::meta, meta_key('s', core_.number)));
   const bool known = row && row->size() >= 8;
-  upgraded_ = row && row->size() == 9 && row->back() == kState;
+  version_ = static_cast<types::StateVersion>(row && row->size() == 9 ? row->back() : 0);
   if (known)
     stamp_max_ = read_be64(*row);
   else

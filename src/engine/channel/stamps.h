@@ -30,8 +30,8 @@ class Stamps : ChannelPart {
   explicit Stamps(ChannelCore& core) : ChannelPart(core) {}
   /// Loads the saved clock. Returns false if the store was written by a version without stamps.
   Result<bool> load();
-  /// True if the stored state has the current format. If not, CrdtType::upgrade must run.
-  bool upgraded() const { return upgraded_; }
+  /// The version of the state at `load`. Unless it is the current one, CrdtType::upgrade must run.
+  types::StateVersion version() const { return version_; }
   void save();
 
   /// Returns the timestamp for a new local node whose predecessor has the timestamp `last`.
@@ -54,7 +54,7 @@ class Stamps : ChannelPart {
   uint64_t stamp_max_ = 0;  ///< Latest explicit stamp of any operation.
   /// Upper bound on the timestamps of deletions dropped by compaction.
   uint64_t forgotten_ = 0;
-  bool upgraded_ = true;
+  types::StateVersion version_ = types::StateVersion::current;
 };
 
 }  // namespace ptwop::engine

@@ -17,15 +17,15 @@ Writer::Writer(ChannelCore& core, Roles& roles, Stamps& stamps, Applier& applier
   own_[false].bytes = lists_.stored_bytes(own_[false].id);
 }
 
-void Writer::write(Write&& write) {
+bool Writer::write(Write&& write) {
   auto& [type, ops, request, done, admit, keeper, value] = write;
   if (keeper) done = held_by(keeper, type, ops, std::move(done));
-  std::string request_key;
-  if (!request.empty()) {
-    request_key = meta_key('r', core_.number, BytesView(ipld::sha256(request)).substr(0, 16));
-    if (replay(request_key, done)) return;
-  }
-  const auto refuse = [&](const Error& error) { turn_.reply<Written>(std::move(done), error); };
+  Bytes record_key = request.empty() ? Bytes() : request_key(core_.number, request);
+  if (!request.empty() && replay(record_key, done)) return false;
+  const auto refuse = [&](const Error& error) {
+    turn_.reply<Written>(std::move(done), error);
+    return false;
+  };
   BatchState state(applier_.state(), ops.size() > 1);
   const bool reads = membership_->readable();  // else it takes effect where it can be read
   if (admit && (reads || ops.empty()))  // an oversized write has no operations, only its error
@@ -50,9 +50,10 @@ void Writer::write(Write&& write) {
   }
   state.end_checks();
   Pending pending;
-  pending.request = std::move(request_key);
+  pending.request = std::move(record_key);
+  const types::Causality causality{open_->node.seen, core_.view->since_ms};
   for (Bytes& op : ops) {
-    const types::OpContext at{next_id(), world_.me.key()};
+    const types::OpContext at{next_id(), world_.me.key(), &causality};
     if (open_->stamped) {
       const auto stamp = type.stamp(state, at.id, op, stamps_.unseen());
       if (!stamp) core_.break_turn(stamp.error());
@@ -77,6 +78,7 @@ void Writer::write(Write&& write) {
   pending.done = std::move(done);
   open_->pending.push_back(std::move(pending));
   ++world_.stats.writes;
+  return true;
 }
 
 /// The connection holds the place of the first operation from now on, unless the write fails.

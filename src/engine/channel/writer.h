@@ -15,8 +15,8 @@ class Writer : ChannelPart {
   Writer(ChannelCore& core, Roles& roles, Stamps& stamps, Applier& applier);
 
   /// Validates and applies a write, and adds it to the open node. The reply is queued in
-  /// Turn::replies.
-  void write(Write&& write);
+  /// Turn::replies. Returns false if the write is refused or was made before.
+  bool write(Write&& write);
   /// Encrypts, signs and appends the open node, if there is one.
   void close_node();
   /// Appends one node to this replica's control list and returns its position.

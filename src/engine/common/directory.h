@@ -38,6 +38,20 @@ struct ChannelView {
     const types::Type* known = type;
     return known && known->has(feature);
   }
+  bool is_derived() const {
+    const types::Type* known = type;
+    return known && known->is_derived();
+  }
+
+  /// Like Engine::source, but on any thread, and only if `is_derived`.
+  std::unique_ptr<types::NodeSource> source(std::shared_ptr<const StoreReader> store) const;
+  using MakeSource =
+      std::function<std::unique_ptr<types::NodeSource>(std::shared_ptr<const StoreReader>)>;
+  void set_source(MakeSource make);
+
+ private:
+  mutable std::mutex mutex_;
+  MakeSource make_source_;
 };
 using ChannelRef = std::shared_ptr<ChannelView>;
 

@@ -242,6 +242,10 @@ Result<RequestRecord> decode_request(BytesView bytes) {
   return record;
 }
 
+Bytes request_key(uint32_t channel, std::string_view request) {
+  return meta_key('r', channel, BytesView(ipld::sha256(request)).substr(0, 16));
+}
+
 Bytes channel_prefix(uint32_t channel) {
   Bytes key;
   append_be32(key, channel);

@@ -5,6 +5,7 @@
 //   nodes   channel list number(8)            → the node's block; of an order: raft/message.h
 //   state   channel … (the type's)            → the type's
 //   index   channel … (the type's)            → the type's
+//           channel "D" …                     → a derived database (derived.h)
 //   outbox  channel list                      → what Kubo has of this list: its newest root, and
 //                                               what stands in it (blocks/outbox.cpp)
 //   meta    "O" channel                       → nothing: it was joined with carry=false
@@ -48,7 +49,7 @@
 //           "q" channel list                  → ScanRecord
 //           "r" channel sha256(request)[0:16] → RequestRecord
 //           "s" channel                       → the last stamp that an operation carries (8 bytes),
-//                                               and the state's version (1; channel/stamps.cpp)
+//                                               and the state's version (1 byte)
 //           "t" channel partition             → PartitionRecord
 //           "u" number state                  → nothing: a state that is still coming; "r": one
 //                                               that a snapshot has replaced
@@ -193,6 +194,8 @@ Bytes channel_prefix(uint32_t channel);
 Bytes list_prefix(uint32_t channel, const list::ListId& list);
 Bytes node_key(uint32_t channel, const list::ListId& list, uint64_t number);
 Bytes meta_key(char kind, uint32_t channel, BytesView rest = {});
+/// The key of the RequestRecord for an idempotency key.
+Bytes request_key(uint32_t channel, std::string_view request);
 inline Bytes scan_key(uint32_t channel, const list::ListId& list) {
   return meta_key('q', channel, list.view());
 }

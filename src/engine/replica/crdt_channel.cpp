@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "engine/lists/periods.h"
+
 namespace ptwop::engine {
 
 Result<void> CrdtChannel::load() {
@@ -28,6 +30,18 @@ void CrdtChannel::apply() {
     if (const auto ok = writer_.redating().advance(); !ok) core_.break_turn(ok.error());
   MemberChannel::apply();
   if (!core_.aside) indexer_.advance();
+  if (core_.aside || !core_.is_derived()) return;
+  derived_.publish_keys();
+  const uint64_t purged_ms = last_purge_ms(*core_.membership, core_.world.trusted_ms());
+  if (compactor_.has_swept(purged_ms)) derived_.purge(purged_ms);
+}
+
+void CrdtChannel::show() {
+  if (core_.is_derived()) derived_.publish_keys();
+  MemberChannel::show();
+  // After a bulk fetch, the rows can be derived in key order, which is faster.
+  if (core_.bulk.jobs() == 0 && std::exchange(core_.journal.has_news, false))
+    core_.world.on_journal_news(core_.view);
 }
 
 Result<void> CrdtChannel::hand_over(const list::PublicKey& next) {

@@ -3,6 +3,7 @@
 #pragma once
 #include "engine/channel/ephemerals.h"
 #include "engine/compaction/compactor.h"
+#include "engine/replica/derived_store.h"
 #include "engine/replica/indexer.h"
 #include "engine/replica/member_channel.h"
 
@@ -16,6 +17,7 @@ class CrdtChannel final : public MemberChannel {
   void tick() override;
   uint64_t due_ms() const override;
   void apply() override;
+  void show() override;
   Result<void> hand_over(const list::PublicKey& next) override;
   bool peer_has(std::string_view peer, const list::At& at) const override;
 
@@ -33,6 +35,7 @@ class CrdtChannel final : public MemberChannel {
   Result<void> change_index(const std::string& path, bool drop) {
     return indexer_.change(path, drop);
   }
+  DerivedStore& derived() { return derived_; }
   IndexStatus index_status() const { return indexer_.status(); }
   std::vector<RetainedList> staying() const override { return compactor_.staying(); }
   /// Returns the time for a purge that covers every write on this replica.
@@ -48,6 +51,7 @@ class CrdtChannel final : public MemberChannel {
 
   Ephemerals ephemerals_{core_, applier_, writer_};
   Indexer indexer_{core_, applier_};
+  DerivedStore derived_{core_, writer_};
   Compactor compactor_{core_, stamps_, applier_, writer_, eraser_};
 };
 

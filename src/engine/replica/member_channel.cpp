@@ -41,7 +41,7 @@ Result<void> MemberChannel::load() {
   if (core_.membership) PTWOP_CHECK(roles_.set_limits());
   PTWOP_TRY(const bool known, stamps_.load());
   if (!known) PTWOP_CHECK(applier_.apply_unread());
-  if (!stamps_.upgraded()) PTWOP_CHECK(applier_.upgrade());
+  if (stamps_.version() < types::StateVersion::current) PTWOP_CHECK(applier_.upgrade());
   PTWOP_CHECK(applier_.restore_partly_undone());
   PTWOP_CHECK(contacts_.load());
   PTWOP_CHECK(own_lists_only_.load());

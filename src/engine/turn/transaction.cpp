@@ -62,6 +62,11 @@ Result<void> Transaction::scan(Table table, BytesView from, BytesView until, boo
   return {};
 }
 
+Bytes* Transaction::find_pending(Table table, BytesView key) {
+  const auto found = pending_[index(table)].find(key);
+  return found != pending_[index(table)].end() && found->second ? &*found->second : nullptr;
+}
+
 void Transaction::erase_prefix(Table table, BytesView prefix) {
   std::erase_if(pending_[index(table)],
                 [&](const auto& item) { return item.first.starts_with(prefix); });
@@ -116,12 +121,12 @@ Result<void> ChannelState::scan(types::Space space, BytesView from, BytesView un
 Result<void> ChannelState::put(types::Space space, BytesView key, Bytes value) {
   if (keys_ && space == types::Space::state) keys_->add(key);
   txn_.put(table_of(space), state_key(channel_, key), std::move(value));
-  return {};
+  return journal_ && space == types::Space::state ? journal_->note(key) : Result<void>();
 }
 
 Result<void> ChannelState::erase(types::Space space, BytesView key) {
   txn_.erase(table_of(space), state_key(channel_, key));
-  return {};
+  return journal_ && space == types::Space::state ? journal_->note(key) : Result<void>();
 }
 
 Result<void> ChannelState::erase_prefix(types::Space space, BytesView prefix) {

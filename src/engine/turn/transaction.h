@@ -5,6 +5,7 @@
 #include <map>
 
 #include "engine/common/state_keys.h"
+#include "engine/turn/journal.h"
 #include "engine/turn/key_filter.h"
 #include "types/type.h"
 
@@ -21,6 +22,8 @@ class Transaction {
     pending_[index(table)].insert_or_assign(std::move(key), std::move(value));
   }
   void erase(Table table, BytesView key) { pending_[index(table)][Bytes(key)] = std::nullopt; }
+  /// Returns the value that this turn has put under `key`, or null.
+  Bytes* find_pending(Table table, BytesView key);
   /// Also drops what is pending under the prefix. Reads in the same turn do not see it.
   void erase_prefix(Table table, BytesView prefix);
   /// Like erase_prefix(), but reads in the same turn no longer find the stored rows.
@@ -45,11 +48,12 @@ class Transaction {
 };
 
 /// One channel's state within a transaction, as its type sees it. `keys`: of all that it was given
-/// since it was empty, or null.
+/// since it was empty, or null. `journal`, unless null, records the changes to Space::state.
 class ChannelState : public types::State {
  public:
-  ChannelState(Transaction& txn, uint32_t channel, KeyFilter* keys = nullptr)
-      : txn_(txn), channel_(channel), keys_(keys) {}
+  ChannelState(Transaction& txn, uint32_t channel, KeyFilter* keys = nullptr,
+               Journal* journal = nullptr)
+      : txn_(txn), channel_(channel), keys_(keys), journal_(journal) {}
   Result<std::optional<Bytes>> get(types::Space space, BytesView key) const override;
   Result<void> scan(types::Space space, BytesView from, BytesView until, bool reverse,
                     const types::Visit& visit) const override;
@@ -61,6 +65,7 @@ class ChannelState : public types::State {
   Transaction& txn_;
   uint32_t channel_;
   KeyFilter* keys_;
+  Journal* journal_;
 };
 
 /// A type's space as a table, its keys with the channel's number in front.

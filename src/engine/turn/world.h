@@ -3,6 +3,7 @@
 #include <set>
 
 #include "access/identity.h"
+#include "engine/common/directory.h"
 #include "engine/common/ports.h"
 #include "engine/common/stats.h"
 #include "engine/turn/trusted_clock.h"
@@ -23,6 +24,7 @@ struct World {
   KuboState kubo;
   Contact own_contact;  ///< Of our Kubo when it was last available.
   TrustedClock trusted_clock{ports.clock, ports.trust_clock_after_ms};
+  std::function<void(const ChannelRef&)> on_journal_news = [](const ChannelRef&) {};
   std::optional<uint64_t> held_trusted_ms;  ///< See `trusted_ms`.
   /// Boot number. Increases with every start, and is at least the start's wall-clock time.
   uint64_t boot = 0;

@@ -13,7 +13,8 @@ const TYPES = [
   ["count", "count: counters"],
   ["owned", "owned: records that only their authors can edit"],
   ["raft", "raft: locks and compare-and-swap"],
-  ["sql", "sql: SQLite tables"],
+  ["tables", "tables: SQLite tables that every device writes offline"],
+  ["sql", "sql: SQLite tables with a quorum"],
 ];
 
 async function open(method, params) {

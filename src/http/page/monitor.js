@@ -42,7 +42,7 @@ async function readFacts(state, signal) {
 }
 
 /** The request for tokens that cover a channel. A member need not hold other SQL partitions. */
-const positionCall = ({address: channel, has, readable}) => (has.tables && readable
+const positionCall = ({address: channel, has, readable}) => (has.tables && has.consensus && readable
   ? ["sql.query", {channel, sql: "SELECT 1", stale: true}] : ["channel.clock", {channel}]);
 
 /**

@@ -1,4 +1,4 @@
-// The Tables tab of sql channels: browses a partition's tables, and runs statements in it.
+// The Tables tab of sql and tables channels: browses a partition's tables, and runs statements in it.
 import {follow} from "./daemon.js";
 import {h, update} from "./dom.js";
 import {plural} from "./format.js";
@@ -22,7 +22,7 @@ const DELETES = /\bdelete\s+from\b|\bdrop\b(?!\s+(index|trigger|view)\b)/i;
 /** The box for the user's own statements. `partition` is the field that names the database. */
 function statementBox(info, partition, chosen) {
   const {address: channel} = info;
-  const box = queryBox("SQL for this partition", "Run reads, and Write changes data.", () => {
+  const box = queryBox(`SQL for this ${info.has.consensus ? "partition" : "channel"}`, "Run reads, and Write changes data.", () => {
     const its = chosen();
     return (params, signal) => ask("sql.query", {channel, partition: its, ...params}, signal);
   });
@@ -47,7 +47,7 @@ function statementBox(info, partition, chosen) {
 }
 
 export function databases(info, signal) {
-  const {address: channel} = info;
+  const {address: channel, has} = info;
   const partition = input({id: "partition", list: "partitions", value: "main"});
   const known = h("datalist", {id: "partitions"}), rows = h("div", {id: "rows"});
   const tables = h("div", {class: "row chips", id: "tables", role: "group", "aria-label": "Tables"});
@@ -104,8 +104,8 @@ export function databases(info, signal) {
     list();
     shown?.refresh();
   });
-  return [quorumWarning(channel, signal),
-    h("div", {class: "row database"}, field("Partition (* for all)", partition), known, tables,
+  return [has.consensus && quorumWarning(channel, signal),
+    h("div", {class: "row database"}, has.consensus && [field("Partition (* for all)", partition), known], tables,
       h("button", {onclick: () => box.sql.focus()}, icon("query"), "Open the SQL editor")),
     rows, box.form, box.out];
 }

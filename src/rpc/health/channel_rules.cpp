@@ -160,6 +160,9 @@ void check_channel(const Facts& facts, const ChannelFacts& channel, Findings& ou
   check_missing(info, report);
   check_lists(info, report);
   check_retention(info, facts.now_ms, report);
+  if (const auto why = facts.underived.find(info.channel->number); why != facts.underived.end())
+    report.problem(Kind::storage_failed, "its SQL tables cannot be updated from the merged rows",
+                   why->second + " The daemon keeps trying.");
   if (out.size() == before && std::ranges::count(facts.engine.problems, report.channel,
                                                  &engine::HealthProblem::channel) == 0)
     report.ok("");

@@ -23,6 +23,8 @@ struct Facts {
   engine::EngineStats stats;
   engine::Health engine;
   std::vector<engine::ChannelFacts> channels;
+  /// Why the database of a `tables` channel cannot be updated, by the channel's number.
+  std::map<uint32_t, std::string> underived;
 };
 
 /// Applies all rules, and returns the findings in the order in which they are shown.

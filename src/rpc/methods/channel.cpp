@@ -194,7 +194,8 @@ Result<void> check_keeping(const engine::Retention& kept, const types::Type& typ
                 "\"tombstone_ms\" cannot be set: an owned channel keeps its tombstones for good, "
                 "so that a deleted record cannot be relayed again.");
   if (kept.tombstone_ms && !forgets(type))
-    return fail(Code::wrong_type, "\"tombstone_ms\" applies only to kv, doc and log channels.");
+    return fail(Code::wrong_type,
+                "\"tombstone_ms\" applies only to kv, doc, log and tables channels.");
   return {};
 }
 

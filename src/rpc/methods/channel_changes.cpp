@@ -11,7 +11,9 @@
 #include "rpc/methods/batch.h"
 #include "rpc/methods/channels.h"
 #include "rpc/reply.h"
+#include "sqldb/databases.h"
 #include "sqldb/rows_now.h"
+#include "tables/feed.h"
 #include "types/sql.h"
 
 namespace ptwop::rpc {
@@ -102,7 +104,7 @@ struct Call : std::enable_shared_from_this<Call> {
     });
   }
 
-  bool has_rows() const { return channel->has(types::Feature::tables); }
+  bool has_rows() const { return channel->has(types::Feature::tables) && !channel->is_derived(); }
   Result<void> init_cursor(const TimedView& now);
   void respond_or_wait(const TimedView& now);
 };
@@ -173,14 +175,21 @@ void Call::respond_or_wait(const TimedView& now) {
   // empty page with `more` set instead of buffering more data.
   const auto all = waits && later.behind() ? Result<bool>(false) : changes.tell(*at);
   if (!all) return later.fail(all.error());
-  if (changes.told().empty() && *all && !anew && !behind && mono_ms < until_ms && !later.left()) {
+  Result<std::vector<engine::PlaceChange>> derived = std::vector<engine::PlaceChange>();
+  if (channel->is_derived()) {
+    const auto view = backend.databases->deriver(channel)->view_of(now.history->store());
+    derived = view ? tables::as_row_changes(*view, changes.told()) : view.error();
+    if (!derived) return later.fail(derived.error());
+  }
+  const auto& page = channel->is_derived() ? *derived : changes.told();
+  if (page.empty() && *all && !anew && !behind && mono_ms < until_ms && !later.left()) {
     const auto wake_ms = changes.next_expiry_ms(wall_ms + (until_ms - mono_ms));
     if (!wake_ms) return later.fail(wake_ms.error());
     return follow(at->clock, mono_ms + (*wake_ms - wall_ms));
   }
   std::string answer = R"({"changes":[)";
   const std::string_view word = channel->type.load()->place_word();
-  for (const engine::PlaceChange& change : changes.told()) {
+  for (const engine::PlaceChange& change : page) {
     if (answer.back() == '}') answer += ',';
     if (const auto done = append(answer, word, change, records); !done)
       return later.fail(done.error());
@@ -205,6 +214,9 @@ Result<void> channel_changes(Request& request, const ChannelChangesParams& param
   if (wait_ms < 0 || wait_ms > kWaitMsMax)
     return fail(Code::invalid_params, fmt::format("\"wait_ms\" must be from 0 to {}.", kWaitMsMax));
   PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request));
+  if (channel->is_derived() && !std::string_view("main").starts_with(params.prefix.value_or("")))
+    return fail(Code::invalid_params,
+                "\"prefix\" selects partitions, and a tables channel has only \"main\".");
   std::optional<types::PathRange> range;
   if (params.path) {
     PTWOP_TRY(range, types::PathRange::of(*channel->type.load(), *params.path,
@@ -215,7 +227,7 @@ Result<void> channel_changes(Request& request, const ChannelChangesParams& param
   const auto call = std::make_shared<Call>(
       request, request.later(wait_ms ? AnswerSize::waits : AnswerSize::large), channel);
   call->since = std::move(since);
-  call->prefix = params.prefix.value_or("");
+  if (!channel->is_derived()) call->prefix = params.prefix.value_or("");
   call->range = std::move(range);
   call->paused = params.paused;
   call->limit = static_cast<size_t>(limit);

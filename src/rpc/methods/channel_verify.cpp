@@ -103,6 +103,7 @@ class Verify {
     PTWOP_TRY(lists_, engine::check_lists(*backend_.store, *channel_, looked()));
     violations_ = 0;
     const types::Type* type = channel_->type;
+    if (channel_->is_derived() && channel_->readable) return check_partition("main");
     if (!type || type->is_crdt()) return {};
     PTWOP_TRY(auto problems, engine::check_groups(*backend_.store, *channel_, looked()));
     for (Problem& problem : problems) add_problem(std::move(problem));
@@ -134,6 +135,11 @@ class Verify {
     if (!answer && answer.error().code != Code::corrupt) return answer.error();
     const std::string verdict(answer ? json::member_text(*answer, "rows") : answer.error().message);
     if (verdict == R"([["ok"]])") return {};
+    if (channel_->is_derived()) {  // A merge may break a CHECK. Anything else can be derived again.
+      if (!verdict.starts_with(R"([["CHECK )"))
+        backend_.databases->deriver(channel_)->rebuild("they fail SQLite's integrity check");
+      return {};
+    }
     // Every replica has the same rows, so no repair can satisfy a constraint.
     violations_ += verdict.starts_with(R"([["CHECK )") || verdict.starts_with(R"([["NULL )");
     add_problem(

@@ -9,6 +9,7 @@
 #include "rpc/methods/batch.h"
 #include "rpc/methods/past.h"
 #include "rpc/reply.h"
+#include "types/doc_conflicts.h"
 
 namespace ptwop::rpc {
 namespace {
@@ -39,6 +40,65 @@ Result<void> render_at(const ReadView& view, std::string_view id, std::string_vi
     return fail(Code::not_found,
                 fmt::format("The document \"{}\" has no {}.", shown(id), shown(path)));
   return append_document(out, *entry, *value);
+}
+
+/// Appends `"conflicts":[…]`.
+Result<void> append_conflicts(std::string& out, const std::vector<types::DocConflict>& conflicts) {
+  out += R"("conflicts":[)";
+  for (const types::DocConflict& conflict : conflicts) {
+    out += out.back() == '}' ? R"(,{"path":)" : R"({"path":)";
+    json::append_string(out, types::pointer_to(conflict.path));
+    out += conflict.value.empty() ? R"(,"deleted":true)" : R"(,"value":)";
+    if (!conflict.value.empty()) PTWOP_CHECK(ipld::append_json_from_cbor(out, conflict.value));
+    out += R"(,"writer":)";
+    append_writer(out, conflict.writer);
+    out += fmt::format(R"(,"time_ms":{}}})", conflict.time_ms);
+  }
+  out += ']';
+  return {};
+}
+
+/// Like render_at(), with the conflicts of the whole document. If that finds nothing, they go into
+/// the error.
+Result<void> render_with_conflicts(const ReadView& view, uint64_t since_ms, std::string_view id,
+                                   std::string_view path, std::string& out) {
+  PTWOP_TRY(const auto conflicts,
+            types::doc_conflicts(view.state, *view.source, id, view.now_ms, since_ms));
+  if (const auto rendered = render_at(view, id, path, out); !rendered) {
+    Error error = rendered.error();
+    if (error.code == Code::not_found && !conflicts.empty())
+      PTWOP_CHECK(append_conflicts(error.data, conflicts));
+    return error;
+  }
+  out.back() = ',';
+  PTWOP_CHECK(append_conflicts(out, conflicts));
+  out += '}';
+  return {};
+}
+
+Result<void> render_conflicted(const ReadView& view, const Page& page, const Clock& clock,
+                               std::string& out) {
+  constexpr uint64_t kPageMs = 50;  // Other reads share the thread.
+  const uint64_t until_ms = clock.mono_ms() + kPageMs;
+  PTWOP_TRY(const auto ids,
+            types::doc_hints(view.state, page.prefix, page.after, limits::kPageMax + 1));
+  out += R"({"entries":[)";
+  for (size_t i = 0, entries = 0; i < ids.size(); ++i) {
+    if (i > 0 && (entries == page.limit || i == limits::kPageMax ||
+                  out.size() >= limits::kPageBytesMax || clock.mono_ms() >= until_ms)) {
+      end_page(out, page, ids[i - 1]);
+      return {};
+    }
+    PTWOP_TRY(const auto conflicts, types::doc_conflicts(view.state, *view.source, ids[i],
+                                                         view.now_ms, page.channel->since_ms));
+    if (conflicts.empty()) continue;
+    out += entries++ > 0 ? R"(,{"id":)" : R"({"id":)";
+    json::append_string(out, ids[i]);
+    PTWOP_CHECK(append_conflicts(out += ',', conflicts));
+    out += '}';
+  }
+  end_page(out, page, std::nullopt);
+  return {};
 }
 
 Result<void> render_documents(const ReadView& view, const Page& page, std::string& out) {
@@ -232,14 +292,21 @@ Result<void> doc_get(Request& request, const DocGetParams& params) {
   const std::string_view id = params.id, path = params.path.value_or("");
   PTWOP_CHECK(check_key(id, "id"));
   if (!ipld::valid_pointer(path)) return no_pointer();
+  if (params.conflicts && params.as_of)
+    return fail(
+        Code::invalid_params,
+        "\"conflicts\" cannot be combined with \"as_of\". doc.history lists earlier changes.");
   PTWOP_TRY(const auto as_of, moment(request, params.as_of));
   PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, types::doc_type()));
   PTWOP_CHECK(check_key_size(id));
-  if (as_of) {
-    read_with_history(
-        request, channel, as_of,
-        [wanted = std::string(id), path = std::string(path)](
-            const ReadView& view, std::string& out) { return render_at(view, wanted, path, out); });
+  if (const bool conflicts = params.conflicts; conflicts || as_of) {
+    read_with_history(request, channel, as_of,
+                      [channel, conflicts, wanted = std::string(id), path = std::string(path)](
+                          const ReadView& view, std::string& out) {
+                        return conflicts ? render_with_conflicts(view, channel->since_ms, wanted,
+                                                                 path, out)
+                                         : render_at(view, wanted, path, out);
+                      });
     return {};
   }
   return read_point(
@@ -263,6 +330,16 @@ Result<void> doc_list(Request& request, const DocListParams& params) {
       request, page.channel,
       [page, &clock = *request.backend.clock](const types::StateReader& state, std::string& out) {
         return render_documents({state, clock.wall_ms()}, page, out);
+      });
+  return {};
+}
+
+Result<void> doc_conflicts(Request& request, const DocConflictsParams& params) {
+  PTWOP_TRY(const Page page, page_to_read(request, types::doc_type(), params));
+  read_with_history(
+      request, page.channel, {},
+      [page, &clock = *request.backend.clock](const ReadView& view, std::string& out) {
+        return render_conflicted(view, page, clock, out);
       });
   return {};
 }

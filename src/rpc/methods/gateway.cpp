@@ -41,6 +41,7 @@ Result<void> check_can_open(const engine::ChannelView& channel, const Opening& o
                             channel.name, type.name(), rule));
   };
   if (!type.is_crdt()) return refuse("only eventually consistent channels can be opened");
+  if (type.is_derived()) return refuse("clients without a token cannot run SQL");
   if (opening.write && !type.is_signed())
     return refuse("only owned channels can be opened for writing");
   if (!opening.prefixes.empty() && !type.has(types::Feature::keys))

@@ -13,7 +13,8 @@ namespace {
 constexpr int64_t kRowsMax = 100'000, kTimeMsMax = 600'000;
 
 query::Channels readable(const Backend& backend, const AccessToken& token) {
-  query::Channels out{backend.store->as_now(), {}, &backend.databases->forwarding()};
+  query::Channels out{
+      backend.store->as_now(), {}, &backend.databases->forwarding(), backend.databases};
   for (const auto& [name, channel] : backend.directory->all())
     if (const types::Type* type = channel->type.load(); type && types::find_type(type->name()) &&
                                                         channel->readable &&

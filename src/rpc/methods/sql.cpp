@@ -19,6 +19,7 @@
 #include "sqldb/databases.h"
 #include "sqldb/migrations.h"
 #include "types/raft.h"
+#include "types/tables.h"
 
 namespace ptwop::rpc {
 namespace {
@@ -205,6 +206,20 @@ void migrate_held_partitions(Backend& backend, const engine::ChannelRef& channel
 
 }  // namespace
 
+const types::Type& database_type(const Request& request) {
+  const engine::ChannelRef found = request.backend.directory->find(request.channel());
+  if (found && found->is_derived()) return types::tables_type();
+  return types::sql_type();
+}
+
+Result<std::string> partition_of(const engine::ChannelView& channel,
+                                 std::optional<std::string_view> given) {
+  if (!channel.is_derived() || given.value_or("main") == "main") return partition_of(given);
+  return fail(Code::invalid_params,
+              "A tables channel has no partitions besides \"main\". Use one channel for each "
+              "database.");
+}
+
 Result<std::string> partition_of(std::optional<std::string_view> given) {
   const std::string_view name = given.value_or("main");
   PTWOP_CHECK(check_key(name, "partition"));
@@ -218,8 +233,8 @@ Result<std::string> partition_of(std::optional<std::string_view> given) {
 
 Result<void> sql_exec(Request& request, const SqlExecParams& params) {
   PTWOP_CHECK(check_busy_timeout(params.busy_timeout_ms));
-  PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, types::sql_type()));
-  PTWOP_TRY(const std::string partition, partition_of(params.partition));
+  PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, database_type(request)));
+  PTWOP_TRY(const std::string partition, partition_of(*channel, params.partition));
   PTWOP_CHECK(check_request_id(params.request));
   PTWOP_TRY(const json::Value* const session, sql_session_of(params.session));
   PTWOP_TRY(std::string statements, statements_of(params.statements, session));
@@ -250,8 +265,8 @@ Result<void> sql_exec(Request& request, const SqlExecParams& params) {
 }
 
 Result<void> sql_begin(Request& request, const SqlBeginParams& params) {
-  PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, types::sql_type()));
-  PTWOP_TRY(const std::string partition, partition_of(params.partition));
+  PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, database_type(request)));
+  PTWOP_TRY(const std::string partition, partition_of(*channel, params.partition));
   // Catch up first: an interactive transaction cannot be rerun if it read outdated pages.
   Backend& backend = request.backend;
   const auto wait_ms = static_cast<uint64_t>(params.wait_ms);
@@ -261,6 +276,10 @@ Result<void> sql_begin(Request& request, const SqlBeginParams& params) {
   if (request.on_socket()) task.client_closed = request.ended();
   task.channel = channel;
   task.partition = partition;
+  if (channel->is_derived()) {
+    backend.databases->run(std::move(task));
+    return {};
+  }
   backend.submit([&backend, wait_ms, task = std::move(task)](engine::Engine& engine) {
     engine.read_barrier(sqldb::group_of(task.channel, task.partition), wait_ms,
                         [&backend, task](const Result<std::string>& there) {
@@ -280,8 +299,8 @@ Result<void> sql_commit(Request& request, const SqlCommitParams& params) {
 }
 
 Result<void> sql_outcome(Request& request, const SqlOutcomeParams& params) {
-  PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, types::sql_type()));
-  PTWOP_TRY(const std::string partition, partition_of(params.partition));
+  PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, database_type(request)));
+  PTWOP_TRY(const std::string partition, partition_of(*channel, params.partition));
   if (params.tx.size() != 2 * sqldb::kTxBytes)
     return fail(Code::invalid_params, "\"tx\" must be an ID that sql.begin returned.");
   SqlTask task = task_of(request, static_cast<uint64_t>(params.timeout_ms));
@@ -345,12 +364,12 @@ Result<void> sql_migrate(Request& request, const SqlMigrateParams& params) {
 
 Result<void> sql_query(Request& request, const SqlQueryParams& params) {
   PTWOP_CHECK(check_busy_timeout(params.busy_timeout_ms));
-  PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, types::sql_type()));
+  PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, database_type(request)));
   const json::Value* const given = params.args;
   PTWOP_CHECK(check_args(given));
   std::string partition(kAllPartitions);
-  if (params.partition != kAllPartitions) {
-    PTWOP_TRY(partition, partition_of(params.partition));
+  if (params.partition != kAllPartitions || channel->is_derived()) {
+    PTWOP_TRY(partition, partition_of(*channel, params.partition));
   }
   PTWOP_TRY(const json::Value* const session, sql_session_of(params.session));
   if (session && partition == kAllPartitions)

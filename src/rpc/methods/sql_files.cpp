@@ -10,6 +10,7 @@
 #include "engine/engine.h"
 #include "rpc/methods/channels.h"
 #include "rpc/methods/partition.h"
+#include "rpc/methods/tables.h"
 #include "rpc/methods/work.h"
 #include "sql/connection.h"
 #include "sql/overlay.h"
@@ -59,18 +60,32 @@ Result<void> check_no_journal(const std::string& path) {
   return {};
 }
 
+struct Exported {
+  std::shared_ptr<const sql::Pages> pages;
+  uint64_t schema = 0;
+  std::string at;
+};
+
+Result<Exported> read_current(Backend& backend, const Database& database) {
+  if (database.channel->is_derived()) {
+    PTWOP_TRY(const auto view,
+              backend.databases->current_view(database.channel, UINT64_MAX, backend.ending));
+    return Exported{view, 0, view->head().at};
+  }
+  PTWOP_TRY(std::string at, catch_up(backend, database));
+  PTWOP_TRY(const auto pages, sqldb::stored_pages(backend.store->as_now(), database.channel->number,
+                                                  database.partition));
+  return Exported{pages, pages->head().schema, std::move(at)};
+}
+
 Result<std::string> export_database(Backend& backend, const Database& database,
                                     const std::string& to) {
   PTWOP_CHECK(check_outside(backend, to));
   PTWOP_CHECK(check_no_journal(to));
   Shown shown(backend, "sql.export");
-  PTWOP_TRY(const std::string at, catch_up(backend, database));
-  const auto store = backend.store->as_now();
-  PTWOP_TRY(const uint32_t rows,
-            sqldb::state_number_of(*store, database.channel->number, database.partition));
-  const engine::StateView state(*store, rows);
-  PTWOP_TRY(const types::SqlHead head, types::sql_head(state, database.partition));
-  if (head.count == 0)
+  PTWOP_TRY(const Exported current, read_current(backend, database));
+  const uint32_t count = current.pages->count();
+  if (count == 0)
     return fail(
         Code::not_found,
         fmt::format(
@@ -79,17 +94,18 @@ Result<std::string> export_database(Backend& backend, const Database& database,
   auto file = files::NewFile::make(to, ".ptwop-part");
   if (!file) return path_error(file.error());
   Bytes buffer;
-  for (uint32_t number = 1; number <= head.count; ++number) {
-    PTWOP_TRY(const Bytes page, types::sql_page(state, head.place, number));
+  for (uint32_t number = 1; number <= count; ++number) {
+    PTWOP_TRY(const Bytes page, current.pages->page(number));
     buffer += page;
-    if (buffer.size() < kFlushBytes && number < head.count) continue;
+    if (buffer.size() < kFlushBytes && number < count) continue;
     if (backend.ending()) return ending();
     PTWOP_CHECK(file->write(buffer));
     buffer.clear();
-    shown.tell(file->written(), uint64_t{head.count} * types::kSqlPageBytes);
+    shown.tell(file->written(), uint64_t{count} * types::kSqlPageBytes);
   }
   if (const auto finished = file->finish(); !finished) return path_error(finished.error());
-  return fmt::format(R"({{"bytes":{},"schema":{},"at":"{}"}})", file->written(), head.schema, at);
+  return fmt::format(R"({{"bytes":{},"schema":{},"at":"{}"}})", file->written(), current.schema,
+                     current.at);
 }
 
 // --- import --------------------------------------------------------------------------------------
@@ -97,10 +113,11 @@ Result<std::string> export_database(Backend& backend, const Database& database,
 /// A temporary folder, which the destructor removes.
 class TempFolder {
  public:
-  explicit TempFolder(std::string path) : path_(std::move(path)) {}
+  explicit TempFolder(const Backend& backend) : path_(backend.data + '/' + sqldb::kImportFolder) {}
   ~TempFolder() { remove(); }
   TempFolder(const TempFolder&) = delete;
   TempFolder& operator=(const TempFolder&) = delete;
+  const std::string& path() const { return path_; }
   Result<void> make() {
     remove();
     return ::mkdir(path_.c_str(), 0700) == 0 ? Result<void>() : files::system_error("make", path_);
@@ -113,6 +130,32 @@ class TempFolder {
   }
   const std::string path_;
 };
+
+/// Checks the file `from` of `bytes` bytes, and copies it into `temp`. That is half of an import.
+Result<std::shared_ptr<const sql::Pages>> checked_copy(const Backend& backend,
+                                                       const std::string& from, uint64_t bytes,
+                                                       TempFolder& temp, Shown& shown) {
+  PTWOP_CHECK(temp.make());
+  const std::string copy = temp.path() + "/copy";
+  PTWOP_CHECK(sql::copy_plain(from, copy, [&](uint64_t copied) {
+    shown.tell(std::min(copied, bytes) / 2, bytes);
+    return !backend.ending();
+  }));
+  return sql::plain_pages(copy);
+}
+
+Result<std::string> import_into_tables(Backend& backend, const engine::ChannelRef& channel,
+                                       const std::string& from, bool replace) {
+  const auto file = files::Input::open(from);
+  if (!file) return path_error(file.error());
+  const uint64_t bytes = file->size();
+  Shown shown(backend, "sql.import");
+  TempFolder temp(backend);
+  PTWOP_TRY(const auto pages, checked_copy(backend, from, bytes, temp, shown));
+  return import_rows(backend, channel, pages, replace, [&](uint64_t rows, uint64_t all) {
+    shown.tell(bytes / 2 + bytes / 2 * rows / all, bytes);
+  });
+}
 
 /// Imports a file atomically. A series of transactions writes the pages to a hidden staging
 /// partition, and a last one gives it the target's name. An abandoned staging partition is removed
@@ -135,14 +178,8 @@ class DatabaseImport {
       return path_error(file.error());
     Shown shown(backend_, "sql.import");
     PTWOP_CHECK(check_target());
-    const std::string folder = backend_.data + '/' + sqldb::kImportFolder, copy = folder + "/copy";
-    TempFolder temp(folder);
-    PTWOP_CHECK(temp.make());
-    PTWOP_CHECK(sql::copy_plain(from_, copy, [&](uint64_t copied) {
-      shown.tell(std::min(copied, all_bytes_) / 2, all_bytes_);
-      return !backend_.ending();
-    }));
-    PTWOP_TRY(const auto pages, sql::plain_pages(copy));
+    TempFolder temp(backend_);
+    PTWOP_TRY(const auto pages, checked_copy(backend_, from_, all_bytes_, temp, shown));
     PTWOP_CHECK(has_tables(pages));  // checks that the schema loads under our restrictions
     PTWOP_CHECK(send(*pages, shown));
     return commit(*pages);
@@ -315,8 +352,8 @@ class DatabaseImport {
 
 Result<void> sql_export(Request& request, const SqlExportParams& params) {
   PTWOP_CHECK(check_path(params.file));
-  PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, types::sql_type()));
-  PTWOP_TRY(const std::string partition, partition_of(params.partition));
+  PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, database_type(request)));
+  PTWOP_TRY(const std::string partition, partition_of(*channel, params.partition));
   request.backend.work(
       [&backend = request.backend, later = request.later(), database = Database{channel, partition},
        to = std::string(params.file)] { later.answer(export_database(backend, database, to)); });
@@ -325,14 +362,16 @@ Result<void> sql_export(Request& request, const SqlExportParams& params) {
 
 Result<void> sql_import(Request& request, const SqlImportParams& params) {
   PTWOP_CHECK(check_path(params.file));
-  PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, types::sql_type()));
-  PTWOP_TRY(const std::string partition, partition_of(params.partition));
-  if (params.schema < 0)
+  PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, database_type(request)));
+  PTWOP_TRY(const std::string partition, partition_of(*channel, params.partition));
+  if (params.schema < 0 || (params.schema > 0 && channel->is_derived()))
     return fail(Code::invalid_params, "\"schema\" must be a version from sql.migrate, or 0.");
   request.backend.work([&backend = request.backend, later = request.later(),
                         database = Database{channel, partition}, from = std::string(params.file),
                         schema = static_cast<uint64_t>(params.schema), replace = params.replace] {
-    later.answer(DatabaseImport(backend, database, from, schema, replace).run());
+    later.answer(database.channel->is_derived()
+                     ? import_into_tables(backend, database.channel, from, replace)
+                     : DatabaseImport(backend, database, from, schema, replace).run());
   });
   return {};
 }

@@ -46,6 +46,14 @@ Result<void> append_partition(std::string& out, Backend& backend, const engine::
   return {};
 }
 
+/// The result of sql.partitions for a `tables` channel. Call on the reader thread.
+Result<std::string> only_partition(Backend& backend, const engine::ChannelRef& channel) {
+  PTWOP_TRY(const auto view, backend.databases->deriver(channel)->view_of(backend.store->as_now()));
+  return fmt::format(R"({{"entries":[{{"partition":"main","here":true,"bytes":{},"leader":null,)"
+                     R"("schema":0,"behind":null,"voters":[],"can_write":{}}}],"next":null}})",
+                     view.count() * sql::kPageBytes, channel->writable.load());
+}
+
 std::vector<std::string> ids_of(const engine::GroupStatus& group) {
   std::vector<std::string> out;
   out.reserve(group.voters.size());
@@ -123,9 +131,13 @@ class Move {
 }  // namespace
 
 Result<void> sql_partitions(Request& request, const SqlPartitionsParams& params) {
-  PTWOP_TRY(const Page page, page_to_read(request, types::sql_type(), params));
+  PTWOP_TRY(const Page page, page_to_read(request, database_type(request), params));
   Backend& backend = request.backend;
   const Later later = request.later(AnswerSize::large);
+  if (page.channel->is_derived()) {
+    backend.read([&backend, later, page] { later.answer(only_partition(backend, page.channel)); });
+    return {};
+  }
   // "main" is listed first, regardless of the other names.
   const bool first = !page.after;
   const std::string after = page.after == kMain ? "" : page.after.value_or("");

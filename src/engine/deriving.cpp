@@ -1,0 +1,37 @@
+// The engine's part of SQL on `tables` channels.
+#include "engine/impl.h"
+#include "types/tables.h"
+
+namespace ptwop::engine {
+namespace {
+
+Result<Channel*> derived_channel(Channels& channels, const ChannelRef& ref) {
+  Channel* channel = channels.at(ref->number);
+  if (!channel) return no_channel(ref->name);
+  if (channel->aside()) return *channel->aside();
+  return channel;
+}
+
+}  // namespace
+
+void Engine::watch_journals(std::function<void(const ChannelRef&)> on_news) {
+  impl_->world.on_journal_news = std::move(on_news);
+  for (const auto& [number, channel] : impl_->channels)
+    if (channel->view()->is_derived()) impl_->world.on_journal_news(channel->view());
+}
+
+void Engine::update_derived(const ChannelRef& ref, PageUpdate update, Done<bool> done) {
+  const auto channel = derived_channel(impl_->channels, ref);
+  if (!channel) return impl_->refuse(done, channel.error());
+  impl_->world.turn.reply<bool>(std::move(done),
+                                as_crdt(*channel)->derived().update(std::move(update)));
+}
+
+void Engine::commit_rows(const ChannelRef& ref, RowCommit commit, Done<std::string> done) {
+  auto channel = derived_channel(impl_->channels, ref);
+  if (channel && !commit.ops.empty()) channel = impl_->writable(ref->address, types::tables_type());
+  if (!channel) return impl_->refuse(done, channel.error());
+  as_crdt(&impl_->touch(**channel))->derived().commit(std::move(commit), std::move(done));
+}
+
+}  // namespace ptwop::engine

@@ -1,0 +1,172 @@
+#include "rpc/methods/tables.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <set>
+
+#include "base/answers.h"
+#include "base/json_value.h"
+#include "sqldb/databases.h"
+
+namespace ptwop::rpc {
+namespace {
+
+/// A batch's statements are usually larger than its operations.
+constexpr size_t kImportBatchBytes = 800 << 10;
+constexpr uint64_t kImportBatchMs = 600'000;
+
+std::string statement_json(std::string_view sql, std::string_view args = {}) {
+  std::string out = R"({"sql":)";
+  json::append_string(out, sql);
+  return out += fmt::format(R"(,"args":[{}]}})", args);
+}
+
+class RowImport {
+ public:
+  RowImport(Backend& backend, engine::ChannelRef channel, bool replace,
+            std::function<void(uint64_t, uint64_t)> on_progress)
+      : backend_(backend),
+        channel_(std::move(channel)),
+        replace_(replace),
+        on_progress_(std::move(on_progress)) {}
+
+  /// Returns `at_`.
+  Result<std::string> run(sqlite3* file) {
+    PTWOP_TRY(const auto objects, tables::read_objects(file));
+    PTWOP_CHECK(create_schema(objects));
+    Result<void> copied = count_rows(file);
+    for (const tables::Definition& table : tables_)
+      if (copied) copied = copy_rows(file, table);
+    if (copied) return at_;
+    return fail(copied.error().code,
+                fmt::format("The import stopped, and its schema and {} of its rows stay in the "
+                            "channel. Remove the cause, and run it again with replace=true. {}",
+                            rows_, copied.error().message));
+  }
+
+ private:
+  /// Runs one transaction. Foreign keys are off, because rows may come before their parents.
+  Result<void> write(std::span<const std::string> statements) {
+    const auto answers = std::make_shared<Answers<std::string>>(1);
+    backend_.databases->run(
+        {.channel = channel_,
+         .partition = "main",
+         .statements = fmt::format(R"([{{"session":{{"foreign_keys":false}},{}])",
+                                   fmt::format("{}", fmt::join(statements, ",")).substr(1)),
+         .until_ms = backend_.clock->mono_ms() + kImportBatchMs,
+         .abandoned = backend_.ending,
+         .done = [answers](const Result<std::string>& answer) { answers->bring(0, answer); }});
+    PTWOP_TRY(auto all, answers->wait(backend_.ending));
+    PTWOP_TRY(const std::string response, std::move(*all[0]));
+    at_ = response.substr(response.rfind(R"("at":)"));
+    return {};
+  }
+
+  Result<void> create_schema(const std::vector<tables::SchemaObject>& objects) {
+    PTWOP_TRY(const auto view,
+              backend_.databases->current_view(channel_, UINT64_MAX, backend_.ending));
+    PTWOP_TRY(const auto schema, view->schema());
+    std::set<std::string> names;
+    for (const auto& [prefix, table] : schema->tables) names.insert(lower(table.name()));
+    for (const tables::SchemaObject& object : schema->objects) names.insert(lower(object.name));
+    std::vector<std::string> statements{statement_json("SELECT 1")};
+    std::vector<std::string> subjects{"schema"};
+    for (const auto& [type, name, sql] : objects) {
+      if (names.contains(lower(name)) && !replace_)
+        return fail(Code::exists,
+                    fmt::format("The channel already has {}, so nothing was changed. Import into "
+                                "a new channel, or pass replace=true to overwrite its rows.",
+                                name));
+      const std::string subject = fmt::format("{} {}", type, name);
+      if (type == "table") {
+        auto table = tables::describe_table(sql);
+        if (!table) return refused(subject, table.error());
+        tables_.push_back(std::move(*table));
+      }
+      if (names.contains(lower(name))) continue;
+      statements.push_back(statement_json(sql));
+      subjects.push_back(subject);
+    }
+    const auto created = write(statements);
+    if (created) return {};
+    const auto data = json::parse('{' + created.error().data + '}');
+    const int64_t failed = data ? json::member_integer(*data, "statement", 1) : 1;
+    return refused(subjects[static_cast<size_t>(failed) - 1], created.error());
+  }
+
+  static Error refused(const std::string& subject, const Error& error) {
+    return fail(error.code, fmt::format("Nothing was imported, because of the file's {}. {}",
+                                        subject, error.message));
+  }
+
+  Result<void> count_rows(sqlite3* file) {
+    for (const tables::Definition& table : tables_)
+      PTWOP_CHECK(tables::execute(file, "SELECT count(*) FROM " + sql::quoted(table.name()),
+                                  [this](sqlite3_stmt* row) {
+                                    all_rows_ += std::stoull(tables::text_at(row, 0));
+                                    return false;
+                                  }));
+    return {};
+  }
+
+  Result<void> copy_rows(sqlite3* file, const tables::Definition& table) {
+    const std::string insert = fmt::format("INSERT OR REPLACE INTO {} ({}) VALUES (",
+                                           sql::quoted(table.name()), table.column_list());
+    std::vector<std::string> batch;
+    size_t bytes = 0;
+    Result<void> written;
+    PTWOP_CHECK(
+        tables::execute(file, "SELECT * FROM " + sql::quoted(table.name()), [&](sqlite3_stmt* row) {
+          std::string sql = insert, args;
+          for (const Bytes& cell : tables::cells_of(row)) {
+            const tables::Value value = *tables::decode_cell(cell);
+            // JSON carries such text as a blob.
+            const bool is_raw = value.kind == tables::Value::Kind::text && !valid_utf8(value.bytes);
+            sql.append(args.empty() ? "" : ", ").append(is_raw ? "CAST(? AS TEXT)" : "?");
+            tables::append_cell_json(args += args.empty() ? "" : ",", cell);
+          }
+          bytes += batch.emplace_back(statement_json(sql += ')', args)).size();
+          if (bytes < kImportBatchBytes) return true;
+          bytes = 0;
+          written = write_rows(std::exchange(batch, {}));
+          return written.ok();
+        }));
+    return written ? write_rows(batch) : written;
+  }
+
+  Result<void> write_rows(std::span<const std::string> rows) {
+    if (rows.empty()) return {};
+    Result<void> written = write(rows);
+    if (written) on_progress_(rows_ += rows.size(), all_rows_);
+    if (written || written.error().code != Code::too_large || rows.size() == 1) return written;
+    PTWOP_CHECK(write_rows(rows.first(rows.size() / 2)));
+    return write_rows(rows.subspan(rows.size() / 2));
+  }
+
+  Backend& backend_;
+  const engine::ChannelRef channel_;
+  const bool replace_;
+  const std::function<void(uint64_t, uint64_t)> on_progress_;
+  std::vector<tables::Definition> tables_;
+  uint64_t rows_ = 0, all_rows_ = 0;
+  std::string at_;  ///< The end of the last response: its `at` member and the closing brace.
+};
+
+}  // namespace
+
+Result<std::string> import_rows(Backend& backend, const engine::ChannelRef& channel,
+                                const std::shared_ptr<const sql::Pages>& file, bool replace,
+                                const std::function<void(uint64_t, uint64_t)>& on_progress) {
+  sql::Connection connection(*backend.clock, false);
+  PTWOP_CHECK(connection.begin(file, false));
+  std::string end;
+  PTWOP_CHECK(connection.use(
+      {.until_ms = UINT64_MAX, .ending = backend.ending}, [&](sqlite3* handle) -> Result<void> {
+        PTWOP_TRY(end, RowImport(backend, channel, replace, on_progress).run(handle));
+        return {};
+      }));
+  return fmt::format(R"({{"bytes":{},{})", uint64_t{file->count()} * sql::kPageBytes, end);
+}
+
+}  // namespace ptwop::rpc

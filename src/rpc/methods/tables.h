@@ -1,0 +1,19 @@
+// sql.import on a `tables` channel. The other SQL methods need no code of their own for this type.
+#pragma once
+#include <functional>
+
+#include "engine/common/directory.h"
+#include "rpc/backend.h"
+#include "sql/pages.h"
+
+namespace ptwop::rpc {
+
+/// Creates the schema of the database `file` in one transaction, and then inserts its rows in
+/// batches. With `replace`, existing definitions stay, and rows replace those with the same key.
+/// Blocks until it is done, and returns the response.
+Result<std::string> import_rows(
+    Backend& backend, const engine::ChannelRef& channel,
+    const std::shared_ptr<const sql::Pages>& file, bool replace,
+    const std::function<void(uint64_t rows, uint64_t all)>& on_progress);
+
+}  // namespace ptwop::rpc

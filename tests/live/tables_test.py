@@ -1,0 +1,200 @@
+"""`tables` channels through the real clients: the tutorial, the shell, dbapi, files, the change feed and kills."""
+
+import contextlib
+import re
+import sqlite3
+import sys
+import threading
+import unittest
+
+import fixtures
+from console import MANUAL, ConsoleCase, Machine, steps_of
+from daemon import REPO, Daemon, wait_until
+
+sys.path.insert(0, str(REPO / "rpc-schema/python"))
+from ptwop import dbapi  # noqa: E402
+
+# The second line does what the client's entry point does where it is installed.
+PYTHON = """#!/bin/sh
+PYTHONPATH={client} exec {python} -B -c 'import runpy, sys, sqlalchemy.dialects
+sqlalchemy.dialects.registry.register("sqlite.ptwop", "ptwop.sqlalchemy", "Dialect")
+runpy.run_path(sys.argv.pop(1))' "$@"
+"""
+MUSIC = """
+CREATE TABLE [Artist] ([ArtistId] INTEGER NOT NULL, [Name] NVARCHAR(120), CONSTRAINT [PK] PRIMARY KEY ([ArtistId]));
+CREATE TABLE [Track] ([TrackId] INTEGER PRIMARY KEY AUTOINCREMENT NOT NULL, [ArtistId] INTEGER NOT NULL, [Price] NUMERIC(10,2), [Cover],
+    FOREIGN KEY ([ArtistId]) REFERENCES [Artist] ([ArtistId]) ON DELETE NO ACTION);
+CREATE TABLE [Listed] ([List] TEXT, [TrackId] INTEGER REFERENCES [Track], PRIMARY KEY ([List], [TrackId])) WITHOUT ROWID;
+CREATE INDEX [ByArtist] ON [Track] ([ArtistId]);
+CREATE VIEW [Sizes] AS SELECT List, Name, count(*) FROM Listed JOIN Track USING (TrackId) JOIN Artist USING (ArtistId) GROUP BY 1, 2;
+WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 30000) INSERT INTO Track SELECT i, i % 7, i / 100.0, NULL FROM n;
+INSERT INTO Artist SELECT DISTINCT ArtistId, 'Künstler ' || ArtistId FROM Track;
+INSERT INTO Listed SELECT 'list ' || (TrackId % 3), TrackId FROM Track WHERE TrackId % 5 = 0;
+INSERT INTO Track VALUES (9223372036854775807, 1, 9e999, randomblob(700000)), (-1, 1, -0.5, CAST(x'ff00' AS TEXT)), (0, 1, NULL, 1.0);
+"""
+
+
+def contents(file):
+    with contextlib.closing(sqlite3.connect(file)) as db:
+        db.text_factory = lambda text: ("text", text)
+        names = ("Artist", "Track", "Listed", "Sizes")
+        return [repr(db.execute(f"SELECT * FROM {name} ORDER BY 1, 2").fetchall()) for name in names]
+
+
+class Tutorial(ConsoleCase):
+    def test_a_shop_on_two_devices(self):
+        text = (MANUAL / "start-shop.md").read_text()
+        (self.folder / "shop.py").write_text(re.search(r"```python\n(.*?)```", text, re.DOTALL)[1])
+        python = self.folder / "bin/python3"
+        python.write_text(PYTHON.format(client=REPO / "rpc-schema/python", python=fixtures.python_with("sqlalchemy==2.1.10")))
+        python.chmod(0o755)
+        machines = {name: Machine(self, name, node) for name, node in zip(("till", "van"), self.nodes)}
+        for step in steps_of(text):
+            self.take(step, machines[step.machine])
+
+
+class TwoDaemons(fixtures.FolderCase):
+    """They have no Kubo, and exchange files."""
+
+    def setUp(self):
+        super().setUp()
+        self.till, self.van = (self.stack.enter_context(Daemon(self.folder / name)) for name in ("till", "van"))
+        self.till.call("channel.create", name="shop", type="tables")
+        self.till.call("channel.grant", channel="shop", id=self.van.call("identity.show")["id"], role="write")
+        self.carry(self.till, self.van)
+
+    def carry(self, source, target, name="shop"):
+        source.call("channel.export", channel=name, to=str(self.folder / "file.car"))
+        target.call("channel.import", name=name, **{"from": str(self.folder / "file.car")})
+        target.call("channel.wait", channel=name, at=source.call("channel.clock", channel=name)["at"], timeout_ms=60_000)
+
+    def write(self, daemon, *statements):
+        return daemon.call("sql.exec", channel="shop", statements=[{"sql": sql} for sql in statements])
+
+    def rows(self, daemon, sql):
+        return daemon.call("sql.query", channel="shop", sql=sql, timeout_ms=60_000)["rows"]
+
+    def plain(self, name, script):
+        with contextlib.closing(sqlite3.connect(self.folder / name)) as db:
+            db.executescript(script)
+        return str(self.folder / name)
+
+    def test_a_file_arrives_exactly_on_another_replica(self):
+        music, copy = self.plain("music.db", MUSIC), str(self.folder / "copy.db")
+        self.till.call("sql.import", channel="shop", file=music)
+        self.assertEqual(self.till.refusal("sql.import", channel="shop", file=music).data["kind"], "exists")
+        self.write(self.till, "UPDATE Artist SET Name = NULL")
+        self.till.call("sql.import", channel="shop", file=music, replace=True)
+        self.carry(self.till, self.van)
+        self.van.call("sql.export", channel="shop", file=copy)
+        self.assertEqual(contents(copy), contents(music))
+        self.assertEqual(self.rows(self.van, "SELECT * FROM ptwop_conflicts"), [])
+        self.assertEqual(self.van.call("query.run", sql='SELECT count(*) FROM "shop.Listed"')["rows"], [[6000]])
+
+    def test_an_index_on_values_that_are_too_large_to_sort(self):
+        self.write(self.till, "CREATE TABLE t(k INTEGER PRIMARY KEY, body)", "CREATE INDEX i ON t(body)")
+        for n in range(250):
+            self.write(self.till, f"INSERT INTO t(body) VALUES (printf('%800000d', {n}))")
+        self.write(self.till, "ALTER TABLE t ADD c")
+        self.assertEqual(self.rows(self.till, "SELECT count(*) FROM t INDEXED BY i"), [[250]])
+
+    def test_a_refused_import_writes_nothing(self):
+        file = self.plain("users.db", "CREATE TABLE u(id INTEGER PRIMARY KEY, mail); CREATE UNIQUE INDEX by_mail ON u(mail)")
+        self.assertRegex(self.till.refusal("sql.import", channel="shop", file=file).message, "index by_mail.*UNIQUE")
+        self.assertEqual(self.rows(self.till, "SELECT * FROM sqlite_schema"), [])
+
+    def test_the_shell_loads_its_own_dump(self):
+        script = "CREATE TABLE t(k TEXT PRIMARY KEY, n); BEGIN; INSERT INTO t VALUES ('a', 1.0), ('b', x'00'); COMMIT;"
+        self.till.ctl("sql", "shop", stdin=script).check_returncode()
+        self.van.call("channel.create", name="copy", type="tables")
+        self.van.ctl("sql", "copy", stdin=self.till.ctl("sql", "shop", ".dump").stdout).check_returncode()
+        self.assertEqual(self.van.ctl("--raw", "sql", "copy", "SELECT k, quote(n) FROM t ORDER BY k").stdout, "a|1.0\nb|X'00'\n")
+
+    def test_the_commands_of_sql_channels_work(self):
+        self.write(self.till, "CREATE TABLE t(k PRIMARY KEY)")
+        self.assertIn("main", self.till.ctl("sql", "shop", ".partitions").stdout)
+        self.till.ctl("channel", "verify", "shop").check_returncode()
+        self.assertEqual(self.till.refusal("sql.query", channel="shop", sql="SELECT 1", partition="north").data["kind"], "invalid_params")
+
+    def test_dbapi_replays_a_transaction_that_a_merge_has_overtaken(self):
+        self.write(self.till, "CREATE TABLE t(k INTEGER PRIMARY KEY, n)", "INSERT INTO t VALUES (1, 0)")
+        self.carry(self.till, self.van)
+        self.write(self.van, "UPDATE t SET n = n + 10")
+        with contextlib.closing(dbapi.connect("shop", socket=str(self.till.socket_path))) as db:
+            db.create_function("twice", 1, lambda n: 2 * n)
+            db.execute("UPDATE t SET n = n + twice(1)")
+            self.carry(self.van, self.till)
+            db.commit()
+            db.executemany("INSERT INTO t(n) VALUES (?)", [(n,) for n in range(3000)])
+            db.commit()
+            self.assertEqual(len(db.execute("SELECT * FROM t").fetchall()), 3001)
+        self.assertEqual(self.rows(self.till, "SELECT n FROM t WHERE k = 1"), [[12]])
+
+    def test_the_feed_reports_rows(self):
+        def changes(**since):
+            page = self.van.call("channel.changes", channel="shop", **since)
+            return [[one.get(name) for name in ("table", "key", "value", "deleted")] for one in page["changes"] if "table" in one], page
+
+        self.write(self.till, "CREATE TABLE t(a, b, N, PRIMARY KEY (a, b))", "INSERT INTO t VALUES (1, 'x', NULL), (2, 'y', 5)")
+        self.carry(self.till, self.van)
+        rows, page = changes()
+        self.assertEqual(rows, [["t", [1, "x"], {"a": 1, "b": "x", "N": None}, None], ["t", [2, "y"], {"a": 2, "b": "y", "N": 5}, None]])
+        self.write(self.till, "DELETE FROM t WHERE a = 1", "ALTER TABLE t ADD c DEFAULT 7", "UPDATE t SET n = 6")
+        self.carry(self.till, self.van)
+        rows, page = changes(since=page["at"], prefix="main")
+        self.assertEqual(rows, [["t", [1, "x"], None, True], ["t", [2, "y"], {"a": 2, "b": "y", "N": 6, "c": 7}, None]])
+        self.assertEqual([one["partition"] for one in page["changes"] if "table" not in one], ["main"])
+
+    def test_a_reader_cannot_write(self):
+        self.write(self.till, "CREATE TABLE t(k PRIMARY KEY)")
+        with Daemon(self.folder / "auditor") as auditor:
+            self.till.call("channel.grant", channel="shop", id=auditor.call("identity.show")["id"], role="read")
+            self.carry(self.till, auditor)
+            refusal = auditor.refusal("sql.exec", channel="shop", statements=[{"sql": "INSERT INTO t VALUES (1)"}])
+            self.assertEqual(refusal.data["kind"], "no_write_role")
+            self.assertEqual(self.rows(auditor, "SELECT * FROM t"), [])
+
+    def test_acknowledged_transactions_outlast_kills(self):
+        self.write(self.till, "CREATE TABLE t(id INTEGER PRIMARY KEY, n)", "CREATE INDEX i ON t(n)")
+        acknowledged = []
+
+        def sell():
+            with contextlib.suppress(OSError), self.till.connect() as connection:
+                while True:
+                    connection.call("sql.exec", channel="shop", statements=[{"sql": f"INSERT INTO t(n) VALUES ({n})"} for n in (1, -1)])
+                    acknowledged.append(1)
+
+        for kills in range(1, 4):
+            seller = threading.Thread(target=sell)
+            seller.start()
+            wait_until(lambda kills=kills: len(acknowledged) > 50 * kills)
+            self.till.kill()
+            seller.join()
+            self.till.start()
+        self.carry(self.till, self.van)
+        ((count, total),) = self.rows(self.till, "SELECT count(*) / 2, sum(n) FROM t")
+        self.assertEqual((count - len(acknowledged) in range(4), total), (True, 0))
+        self.assertEqual(*(self.rows(one, "SELECT count(*), sum(id % 1000) FROM t") for one in (self.till, self.van)))
+
+    def test_conflicts_in_documents(self):
+        self.till.call("channel.create", name="orders", type="doc")
+        self.till.call("channel.grant", channel="orders", id=self.van.call("identity.show")["id"], role="write")
+        self.till.call("doc.batch", channel="orders", ops=[{"put": {"id": key, "value": {"status": "open"}}} for key in "abc"])
+        self.carry(self.till, self.van, "orders")
+        self.till.call("doc.batch", channel="orders", ops=[{"patch": {"id": key, "patch": {"status": "paid"}}} for key in "abc"])
+        self.van.call("doc.patch", channel="orders", id="a", patch={"note": "no conflict"})
+        self.van.call("doc.patch", channel="orders", id="b", patch={"status": "cancelled"})
+        self.van.call("doc.del", channel="orders", id="c")
+        self.carry(self.van, self.till, "orders")
+        (lost,) = self.till.call("doc.get", channel="orders", id="b", conflicts=True)["conflicts"]
+        self.assertEqual((lost["path"], lost["value"], lost["writer"]), ("/status", "paid", self.till.call("identity.show")["id"]))
+        self.assertEqual(self.till.refusal("doc.get", channel="orders", id="c", conflicts=True).data["conflicts"], [lost])
+        first = self.till.call("doc.conflicts", channel="orders", limit=1)
+        self.assertEqual(first["entries"], [{"id": "b", "conflicts": [lost]}])
+        self.assertEqual(self.till.call("doc.conflicts", channel="orders", after=first["next"])["entries"][0]["id"], "c")
+        self.till.call("doc.batch", channel="orders", ops=[{"patch": {"id": "b", "patch": {"status": "paid"}}}, {"del": {"id": "c"}}])
+        self.assertEqual(self.till.call("doc.conflicts", channel="orders")["entries"], [])
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,100 @@
+#include "tables_model.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace ptwop::sim {
+namespace {
+
+using Kind = RowEvent::Kind;
+
+bool has_seen(const list::Node& later, const list::Node& earlier) {
+  return later.id == earlier.id || std::ranges::any_of(later.seen, [&](const list::At& at) {
+           return at.list == earlier.id && at.position.number >= earlier.number;
+         });
+}
+
+}  // namespace
+
+void TablesModel::add(const list::Node& node, const std::vector<RowEvent>& events) {
+  for (const RowEvent& event : events) {
+    events_.insert({{node.time, node.id}, {node, event}});
+    if (event.kind == Kind::insert) born_at_[event.born] = node.time;
+  }
+}
+
+std::map<std::pair<std::string, std::string>, TablesModel::History> TablesModel::histories() const {
+  std::map<std::pair<std::string, std::string>, History> out;
+  for (const auto& [time, one] : events_)
+    if (!revoked_.contains(one.node.cid) && one.event.kind != Kind::define)
+      out[{one.event.table, one.event.key}].push_back(&one);
+  return out;
+}
+
+std::map<std::string, ModelRow> TablesModel::defaults() const {
+  std::map<std::string, ModelRow> out;
+  for (const auto& [time, one] : events_)
+    if (!revoked_.contains(one.node.cid) && one.event.kind == Kind::define)
+      out[one.event.table].insert(one.event.cells.begin(), one.event.cells.end());
+  return out;
+}
+
+/// An update counts only if the row that it saw was not deleted or inserted again.
+bool TablesModel::is_void(const Placed& update, const History& history) const {
+  return std::ranges::any_of(history, [&](const Placed* other) {
+    return other->event.kind != Kind::update && other->node.time > born_at_.at(update.event.born);
+  });
+}
+
+bool TablesModel::fold(const History& history, ModelRow& cells) const {
+  bool exists = false;
+  for (const Placed* one : history) {
+    if (one->event.kind != Kind::update) {
+      exists = one->event.kind == Kind::insert;
+      cells = one->event.cells;
+    } else if (!is_void(*one, history)) {
+      for (const auto& [column, value] : one->event.cells) cells[column] = value;
+    }
+  }
+  return exists;
+}
+
+TablesModel::Rows TablesModel::rows() const {
+  Rows out;
+  const auto all = histories();
+  for (const auto& [table, columns] : defaults()) {
+    auto& rows = out[table];
+    for (const auto& [row, history] : all) {
+      ModelRow cells;
+      if (row.first != table || !fold(history, cells)) continue;
+      for (const auto& [column, fallback] : columns)
+        rows[row.second][column] = cells.contains(column) ? cells[column] : fallback;
+    }
+  }
+  return out;
+}
+
+std::multiset<std::string> TablesModel::lost_values() const {
+  std::multiset<std::string> out;
+  auto tables = defaults();
+  for (const auto& [row, history] : histories()) {
+    ModelRow now;
+    fold(history, now);
+    for (auto one = history.begin(); one != history.end(); ++one)
+      for (const auto& cell : (*one)->event.cells) {
+        const auto& [column, value] = cell;
+        const bool is_resolved = std::any_of(one + 1, history.end(), [&](const Placed* later) {
+          return (later->event.kind != Kind::update || later->event.cells.contains(cell.first)) &&
+                 has_seen(later->node, (*one)->node);
+        });
+        const ModelRow& columns = tables[row.first];
+        if (!is_resolved && column != "k" && columns.contains(column) && value != "null" &&
+            value != columns.at(column) && value != now[column])
+          out.insert(fmt::format("{} {} {} {}", row.first, row.second, column, value));
+      }
+  }
+  return out;
+}
+
+}  // namespace ptwop::sim
