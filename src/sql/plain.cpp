@@ -219,6 +219,12 @@ class FileCopier {
         reinterpret_cast<const char*>(sqlite3_column_text(statement->get(), 0));
     const std::string found = text ? text : "";
     if (found == "ok") return {};
+    if (found.starts_with("CHECK constraint failed") || found.starts_with("NULL value in"))
+      return fail(Code::corrupt,
+                  fmt::format("{} has a row that violates a constraint, and nothing was changed. "
+                              "SQLite's integrity_check says: {}. Correct the row, and import the "
+                              "file again. In a tables channel, ptwop_conflicts lists such rows.",
+                              from_, found.substr(0, 300)));
     return fail(Code::corrupt, fmt::format("{} is damaged, and nothing was changed. SQLite's "
                                            "integrity_check says: {}",
                                            from_, found.substr(0, 300)));

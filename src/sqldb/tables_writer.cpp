@@ -231,8 +231,10 @@ void TablesWriter::submit(engine::RowCommit commit, Result<std::string> response
   }
   const auto self = shared_from_this();
   const auto respond = [self, response](const Result<std::string>& at) {
-    if (!at && at.error().code == Code::other_version && self->task_->tx.empty())
-      return self->ports_.run([self] { self->catch_up(); });
+    if (!at && at.error().code == Code::other_version) {
+      if (self->task_->tx.empty()) return self->ports_.run([self] { self->catch_up(); });
+      self->transaction_.repeat_keys();
+    }
     if (!at || !response) return self->finish(at ? response : at);
     self->finish(with_token(*response, *at));
   };

@@ -148,7 +148,7 @@ class ConflictSearch {
       const auto terms = terms_of(is_column ? columns[part] : constraints[part - columns.size()]);
       for (size_t i = 0; i + 1 < terms.size(); ++i) {
         if (!terms[i].is({"check"})) continue;
-        const bool is_relaxed = i > 0 && terms[i - 1].source == kRelaxedName;
+        const bool is_relaxed = i > 0 && name_of(terms[i - 1]).starts_with(kRelaxedName);
         PTWOP_CHECK(
             add_rows(table, fmt::format("NOT {}", terms[i + 1].source),
                      {.kind = is_relaxed ? "not_null" : "check",

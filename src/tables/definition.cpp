@@ -46,8 +46,8 @@ Result<void> check_name(const std::string& name) {
     return {};
   return fail(Code::invalid_params,
               fmt::format("A name in a tables channel must have 1 to {} bytes and no control "
-                          "characters, and must not begin with \"ptwop_\".",
-                          kNameBytesMax));
+                          "characters, and must not begin with \"ptwop_\". Change the name {}.",
+                          kNameBytesMax, sql::quoted(valid_utf8(name) ? name : "?")));
 }
 
 /// https://sqlite.org/datatype3.html#determination_of_column_affinity
@@ -105,7 +105,8 @@ Result<void> read_columns(sqlite3* scratch, Definition& table) {
     return refusal("generated columns", "an expression can fail on a merged row. Use a view");
   if (key.empty())
     return refusal("a table without a primary key",
-                   "replicas identify rows by it. Add \"id INTEGER PRIMARY KEY\", whose values are "
+                   "replicas identify rows by it. Create the table with a key, such as \"id "
+                   "INTEGER PRIMARY KEY\", whose values are "
                    "generated at random");
   if (table.columns.size() != table.text.columns.size()) return not_a_definition();
   for (size_t i = 0; i < table.columns.size(); ++i) {

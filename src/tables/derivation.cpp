@@ -54,7 +54,8 @@ std::string without_not_null(const std::string& text, const Column& column) {
     if (i > 0 && terms[i - 1].source.end() != terms[i].source.begin()) out += ' ';
     out += terms[i].source;
   }
-  return fmt::format("{} CONSTRAINT {} CHECK ({} IS NOT NULL)", out, kRelaxedName,
+  return fmt::format("{} CONSTRAINT {} CHECK ({} IS NOT NULL)", out,
+                     sql::quoted(fmt::format("{} {}", kRelaxedName, column.name)),
                      sql::quoted(column.name));
 }
 

@@ -4,13 +4,16 @@
 #include <fmt/ranges.h>
 #include <sqlite3.h>
 
+#include "ipld/cid.h"
+
 namespace ptwop::tables {
 namespace {
 
 void generate_key(sqlite3_context* to, int, sqlite3_value** given) {
   constexpr uint64_t kKeyMax = (uint64_t{1} << 53) - 1;
   if (sqlite3_value_type(*given) != SQLITE_NULL) return sqlite3_result_value(to, *given);
-  const uint64_t random = read_be64(static_cast<Entropy*>(sqlite3_user_data(to))->bytes(8));
+  auto& [seed, taken] = *static_cast<KeySequence*>(sqlite3_user_data(to));
+  const uint64_t random = read_be64(ipld::sha256(seed + std::to_string(taken++)));
   sqlite3_result_int64(to, static_cast<int64_t>(1 + random % kKeyMax));
 }
 
@@ -95,9 +98,9 @@ std::optional<std::string> source_with_key(Terms source, size_t key, size_t coun
 
 }  // namespace
 
-Result<void> add_key_function(sqlite3* connection, Entropy& entropy) {
+Result<void> add_key_function(sqlite3* connection, KeySequence& keys) {
   const int code =
-      sqlite3_create_function(connection, "ptwop_key", 1, SQLITE_UTF8 | SQLITE_DIRECTONLY, &entropy,
+      sqlite3_create_function(connection, "ptwop_key", 1, SQLITE_UTF8 | SQLITE_DIRECTONLY, &keys,
                               generate_key, nullptr, nullptr);
   return code == SQLITE_OK ? Result<void>() : sql::sqlite_error(connection, code);
 }

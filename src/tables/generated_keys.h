@@ -3,18 +3,24 @@
 #pragma once
 #include <functional>
 
-#include "base/clock.h"
 #include "tables/definition.h"
 
 namespace ptwop::tables {
 
-/// Registers the function that rewritten statements call. `entropy` must outlive the connection.
-Result<void> add_key_function(sqlite3* connection, Entropy& entropy);
+/// A sequence of random keys from 1 to 2^53 - 1, which `seed` determines.
+struct KeySequence {
+  static constexpr size_t kSeedBytes = 16;
+  Bytes seed;
+  uint64_t taken = 0;
+};
+
+/// Registers the function that rewritten statements call. `keys` must outlive the connection.
+Result<void> add_key_function(sqlite3* connection, KeySequence& keys);
 
 /// Takes a table's name in lower case. Returns null if there is no such table.
 using FindTable = std::function<const Definition*(const std::string&)>;
-/// Returns an equivalent of `sql` that replaces a missing or NULL key with a random one from 1 to
-/// 2^53 - 1. Returns `sql` itself if it is not an INSERT into a table with such a key.
+/// Returns an equivalent of `sql` that replaces a missing or NULL key with a generated one.
+/// Returns `sql` itself if it is not an INSERT into a table with such a key.
 std::string with_generated_keys(std::string_view sql, const FindTable& find);
 
 }  // namespace ptwop::tables

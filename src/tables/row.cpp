@@ -87,9 +87,10 @@ Result<std::string> row_id(const Definition& table, const Cells& key) {
   std::string id = table.prefix;
   for (const Bytes& cell : key) {
     if (cell == kNullCell)
-      return fail(
+      return Error{
           Code::invalid_params,
-          fmt::format("The primary key of {} must not be NULL in a tables channel.", table.name()));
+          fmt::format("The primary key of {} must not be NULL in a tables channel.", table.name()),
+          R"("constraint":"not_null")"};
     if (&cell != key.data()) id += kSeparator;
     id += key_part(cell);
   }
@@ -117,6 +118,18 @@ std::optional<Cells> key_of(const Definition& table, std::string_view id) {
       return std::nullopt;
   }
   return at > id.size() ? std::optional(std::move(key)) : std::nullopt;
+}
+
+std::string describe_row(std::string_view id) {
+  std::string out = std::string(id.substr(0, id.find(kSeparator))) + ' ';
+  Cells key;
+  for (id.remove_prefix(prefix_of(id).size()); !id.empty();) {
+    const std::string_view part = id.substr(0, id.find(kSeparator));
+    key.push_back(cell_from(part));
+    id.remove_prefix(std::min(id.size(), part.size() + 1));
+  }
+  append_key_json(out, key);
+  return out;
 }
 
 Bytes object_of(const Definition& table, const Cells& row,

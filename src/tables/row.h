@@ -19,6 +19,9 @@ std::string_view prefix_of(std::string_view id);
 /// Returns nullopt unless SQLite could have stored a row with this id in `table`.
 std::optional<Cells> key_of(const Definition& table, std::string_view id);
 
+/// Returns the table's name and the key as JSON, for people. It needs no definition.
+std::string describe_row(std::string_view id);
+
 /// Returns the document with those of the row's cells for which `wanted` returns true.
 Bytes object_of(const Definition& table, const Cells& row,
                 const std::function<bool(size_t)>& wanted);

@@ -5,7 +5,6 @@
 
 #include "base/answers.h"
 #include "tables/conflicts_table.h"
-#include "tables/generated_keys.h"
 #include "types/document.h"
 #include "types/tables.h"
 
@@ -71,7 +70,7 @@ Result<void> Transaction::set_up(sqlite3* handle) {
       },
       this);
   PTWOP_CHECK(execute(handle, "PRAGMA secure_delete=ON"));
-  PTWOP_CHECK(add_key_function(handle, entropy_));
+  PTWOP_CHECK(add_key_function(handle, keys_));
   return add_conflicts_table(handle, connection_);
 }
 
@@ -80,6 +79,8 @@ Result<void> Transaction::begin(std::shared_ptr<const View> view) {
   const uint64_t version = view->head().version;
   PTWOP_CHECK(connection_.begin(view, std::exchange(cached_version_, version) == version));
   open_.emplace(std::move(view), std::move(schema));
+  if (!std::exchange(repeats_keys_, false)) keys_.seed = entropy_.bytes(KeySequence::kSeedBytes);
+  keys_.taken = 0;
   return {};
 }
 

@@ -1,6 +1,7 @@
 // Runs a client's transaction on a derived database, and turns it into operations.
 #pragma once
 #include "sql/connection.h"
+#include "tables/generated_keys.h"
 #include "tables/row_changes.h"
 
 namespace ptwop::tables {
@@ -21,6 +22,9 @@ class Transaction {
   /// The caller must keep the view until the engine has responded.
   Result<engine::RowCommit> commit(const sql::Bounds& bounds);
   void rollback();
+  /// Makes the next transaction generate the keys of the last one, which the engine has refused.
+  /// A client that replays it may already have used them in later statements.
+  void repeat_keys() { repeats_keys_ = true; }
 
   /// For the client's session. Statements must go through run().
   sql::Connection& connection() { return connection_; }
@@ -44,6 +48,8 @@ class Transaction {
   Result<std::optional<engine::PageUpdate>> update_from(const sql::Changes& changes);
 
   Entropy& entropy_;
+  KeySequence keys_;
+  bool repeats_keys_ = false;
   std::optional<Open> open_;
   sql::Connection connection_;
   uint64_t cached_version_ = 0;  ///< Of the pages in SQLite's cache, or 0.

@@ -134,3 +134,42 @@ class Snapshots(TrioCase):
 
     def test_to_the_released_daemon(self):
         self.check_snapshot("to", self.a, self.b)
+
+
+class Upgrades(TrioCase):
+    def upgraded(self, daemon, kubo):
+        daemon.stop()
+        return self.trio.daemon(daemon.folder.name, kubo)
+
+    def test_a_released_daemon_carries_tables_and_shows_them_after_an_upgrade(self):
+        """c joins only after the writer has stopped, so the released daemon is its only source."""
+        first = self.trio.daemon("first", self.trio.k1)
+        carrier = self.trio.daemon("carrier", self.trio.k2, kind=older.OlderSqlDaemon)
+        share(self.name, "tables", first, carrier, role="read")
+        first.call("channel.grant", channel=self.name, id=fixtures.identity(self.c), role="read")
+        statements = [{"sql": "create table t(k primary key, v)"}, {"sql": "insert into t values (1, 'one')"}]
+        at = first.call("sql.exec", channel=self.name, statements=statements)["at"]
+        fixtures.wait_for(first, self.name, at, peer=fixtures.identity(carrier))
+        self.assertEqual(carrier.refusal("sql.exec", channel=self.name, statements=statements).data["kind"], "wrong_type")
+        address = first.call("channel.info", channel=self.name)["address"]
+        first.stop()
+        self.c.call("channel.join", address=address, name=self.name)
+        fixtures.wait_for(self.c, self.name, at)
+        for replica in (self.c, self.upgraded(carrier, self.trio.k2)):
+            fixtures.wait_for(replica, self.name, at)
+            self.assertEqual(replica.call("sql.query", channel=self.name, sql="select * from t")["rows"], [[1, "one"]])
+
+    def test_an_upgrade_lists_the_conflicts_that_a_released_daemon_has_merged(self):
+        old = self.trio.daemon("old", self.trio.k2, kind=older.OlderSqlDaemon)
+        share(self.name, "doc", self.a, old)
+        orders = [{"put": {"id": key, "value": {"status": "open"}}} for key in ("contested", "quiet")]
+        fixtures.wait_for(old, self.name, self.a.call("doc.batch", channel=self.name, ops=orders)["at"])
+        self.a.stop()
+        old.call("doc.batch", channel=self.name, ops=[{"patch": {"id": key, "patch": {"status": "paid"}}} for key in ("contested", "quiet")])
+        old.stop()
+        self.a.start()
+        at = self.a.call("doc.patch", channel=self.name, id="contested", patch={"status": "cancelled"})["at"]
+        old.start()
+        fixtures.wait_for(old, self.name, at)
+        (entry,) = self.upgraded(old, self.trio.k2).call("doc.conflicts", channel=self.name)["entries"]
+        self.assertEqual((entry["id"], [one["value"] for one in entry["conflicts"]]), ("contested", ["paid"]))

@@ -101,6 +101,8 @@ class TwoDaemons(fixtures.FolderCase):
     def test_a_refused_import_writes_nothing(self):
         file = self.plain("users.db", "CREATE TABLE u(id INTEGER PRIMARY KEY, mail); CREATE UNIQUE INDEX by_mail ON u(mail)")
         self.assertRegex(self.till.refusal("sql.import", channel="shop", file=file).message, "index by_mail.*UNIQUE")
+        file = self.plain("bad.db", "CREATE TABLE t(k PRIMARY KEY CHECK (k > 0)); PRAGMA ignore_check_constraints=1; INSERT INTO t VALUES (0)")
+        self.assertRegex(self.till.refusal("sql.import", channel="shop", file=file).message, "violates a constraint.*ptwop_conflicts")
         self.assertEqual(self.rows(self.till, "SELECT * FROM sqlite_schema"), [])
 
     def test_the_shell_loads_its_own_dump(self):
@@ -123,11 +125,16 @@ class TwoDaemons(fixtures.FolderCase):
         with contextlib.closing(dbapi.connect("shop", socket=str(self.till.socket_path))) as db:
             db.create_function("twice", 1, lambda n: 2 * n)
             db.execute("UPDATE t SET n = n + twice(1)")
+            parent = db.execute("INSERT INTO t(n) VALUES (0)").lastrowid
+            db.execute("UPDATE t SET n = ? WHERE k = ?", (-1, parent))
             self.carry(self.van, self.till)
             db.commit()
             db.executemany("INSERT INTO t(n) VALUES (?)", [(n,) for n in range(3000)])
             db.commit()
-            self.assertEqual(len(db.execute("SELECT * FROM t").fetchall()), 3001)
+            self.assertEqual(len(db.execute("SELECT * FROM t").fetchall()), 3002)
+            self.assertEqual(db.execute("SELECT k FROM t WHERE n = -1").fetchall(), [(parent,)])
+            db.execute("CREATE TABLE named(k TEXT PRIMARY KEY)")
+            self.assertRaises(dbapi.IntegrityError, db.execute, "INSERT INTO named VALUES (NULL)")
         self.assertEqual(self.rows(self.till, "SELECT n FROM t WHERE k = 1"), [[12]])
 
     def test_the_feed_reports_rows(self):
@@ -153,6 +160,23 @@ class TwoDaemons(fixtures.FolderCase):
             refusal = auditor.refusal("sql.exec", channel="shop", statements=[{"sql": "INSERT INTO t VALUES (1)"}])
             self.assertEqual(refusal.data["kind"], "no_write_role")
             self.assertEqual(self.rows(auditor, "SELECT * FROM t"), [])
+
+    def test_a_revoked_members_rows_are_named_and_can_be_adopted(self):
+        self.write(self.till, "CREATE TABLE t(a, b, n, PRIMARY KEY (a, b))", "INSERT INTO t VALUES (1, 'x', 0), (2, 'x', 0)")
+        self.carry(self.till, self.van)
+        van = self.van.call("identity.show")["id"]
+        for sql in ("INSERT INTO t VALUES (-3, 'y', 0)", "UPDATE t SET n = 1 WHERE a = 1", "DELETE FROM t WHERE a = 2", "ALTER TABLE t ADD c"):
+            self.write(self.van, sql)
+        self.till.call("channel.revoke", channel="shop", id=van, now=True)
+        self.van.call("channel.export", channel="shop", to=str(self.folder / "late.car"))
+        self.till.call("channel.import", **{"from": str(self.folder / "late.car")})
+        self.assertEqual(self.rows(self.till, "SELECT * FROM t ORDER BY a"), [[1, "x", 0], [2, "x", 0]])
+        listed = self.till.call("channel.adopt", channel="shop", id=van, dry_run=True)["first"]
+        self.assertEqual(
+            [f"{one['op']} {one['key']}" for one in listed], ['insert t [-3,"y"]', 'update t [1,"x"]', 'delete t [2,"x"]', "change schema"]
+        )
+        self.till.call("channel.adopt", channel="shop", id=van)
+        self.assertEqual(self.rows(self.till, "SELECT * FROM t ORDER BY a"), [[-3, "y", 0, None], [1, "x", 1, None]])
 
     def test_acknowledged_transactions_outlast_kills(self):
         self.write(self.till, "CREATE TABLE t(id INTEGER PRIMARY KEY, n)", "CREATE INDEX i ON t(n)")

@@ -446,20 +446,6 @@ class OwnedWorld {
   uint64_t acknowledged_ = 0;
 };
 
-SeedResult run_owned_seed(uint64_t seed, bool trace) {
-  seed_sodium(seed);
-  SeedResult out;
-  out.seed = seed;
-  try {
-    OwnedWorld(seed, trace).run(out);
-  } catch (const std::exception& error) {
-    out.failed = true;
-    out.text = fmt::format("seed {} FAILED {}\nreplay: {} --seed {} --trace\n", seed, error.what(),
-                           program_invocation_name, seed);
-  }
-  return out;
-}
-
 }  // namespace
 }  // namespace ptwop::sim
 
@@ -469,5 +455,5 @@ int main(int argc, char** argv) {
     return fmt::format("{} writes acknowledged, {} lists compacted", sum.acknowledged,
                        sum.compacted);
   };
-  return seeds_main(argc, argv, {"Simulates owned channels", 30, run_owned_seed, summary});
+  return seeds_main(argc, argv, {"Simulates owned channels", 30, run_world<OwnedWorld>, summary});
 }

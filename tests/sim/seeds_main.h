@@ -4,7 +4,12 @@
 //   PROGRAM --seed S --trace      one of them, and what happened in it
 //   PROGRAM --mutants FILE        (option `mutants` only) which deliberate bugs are caught
 #pragma once
+#include <fmt/format.h>
+
+#include <cerrno>
+
 #include "pool.h"
+#include "random.h"
 
 namespace ptwop::sim {
 
@@ -15,6 +20,22 @@ struct Simulator {
   /// Describes the work done, given the sum of all seeds' counters.
   std::function<std::string(const SeedResult& sum)> summary;
 };
+
+/// Runs one seed of a `World` that reports a failure by throwing.
+template <class World>
+SeedResult run_world(uint64_t seed, bool trace) {
+  seed_sodium(seed);
+  SeedResult out;
+  out.seed = seed;
+  try {
+    World(seed, trace).run(out);
+  } catch (const std::exception& error) {
+    out.failed = true;
+    out.text = fmt::format("seed {} FAILED {}\nreplay: {} --seed {} --trace\n", seed, error.what(),
+                           program_invocation_name, seed);
+  }
+  return out;
+}
 
 /// Returns the program's exit status.
 int seeds_main(int argc, char** argv, const Simulator& simulator);

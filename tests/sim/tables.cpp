@@ -287,20 +287,6 @@ class TablesWorld {
   uint64_t last_value_ = 1'000, acknowledged_ = 0, revoked_ = 0;
 };
 
-SeedResult run_tables_seed(uint64_t seed, bool trace) {
-  seed_sodium(seed);
-  SeedResult out;
-  out.seed = seed;
-  try {
-    TablesWorld(seed, trace).run(out);
-  } catch (const std::exception& error) {
-    out.failed = true;
-    out.text = fmt::format("seed {} FAILED {}\nreplay: {} --seed {} --trace\n", seed, error.what(),
-                           program_invocation_name, seed);
-  }
-  return out;
-}
-
 }  // namespace
 }  // namespace ptwop::sim
 
@@ -310,5 +296,5 @@ int main(int argc, char** argv) {
     return fmt::format("{} transactions acknowledged, {} lists compacted", sum.acknowledged,
                        sum.compacted);
   };
-  return seeds_main(argc, argv, {"Simulates tables channels", 12, run_tables_seed, summary});
+  return seeds_main(argc, argv, {"Simulates tables channels", 12, run_world<TablesWorld>, summary});
 }

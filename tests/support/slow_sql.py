@@ -10,9 +10,10 @@ SLOW = {
     "patterns without a loop": "with t(s) as materialized (select hex(zeroblob(200000))) select "
     + ", ".join(["s like '%" + "0" * 50 + "1'"] * 2000)
     + " from t",
-    "calls without a loop": f"with t(s) as materialized (select {ZEROS}) select "
-    + ", ".join([" + ".join(["unicode(upper(s))"] * 10)] * 2000)
-    + " from t",
+    # As result columns, these calls would exhaust the memory in about as long as a test's deadline.
+    "calls without a loop": f"with t(s) as materialized (select {ZEROS}) select 1 from t where 0 in ("
+    + ", ".join(["unicode(upper(s))"] * 20000)
+    + ")",
     "one call": f"select length(trim({ZEROS}, replace(hex(zeroblob(40000)), '0', '1') || '0'))",
 }
 

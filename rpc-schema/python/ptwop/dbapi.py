@@ -451,7 +451,7 @@ class Connection(BaseConnection):
             if isinstance(why, (errors.NotFound, errors.TimedOut))
             else "The connection to the daemon was lost"
         )
-        advice = "" if self._is_immediate else ". An IMMEDIATE transaction makes other writers wait instead"
+        advice = "" if self._is_immediate else ". On a sql channel, an IMMEDIATE transaction makes other writers wait instead"
         while True:
             self._transactions.rollback(self._tx)  # It may still hold the lock.
             if time.monotonic() > until:

@@ -2,9 +2,25 @@
 #include "rpc/methods/channels.h"
 #include "rpc/methods/work.h"
 #include "rpc/reply.h"
+#include "tables/row.h"
+#include "tables/schema.h"
 
 namespace ptwop::rpc {
 namespace {
+
+/// Names the writes of a `tables` channel in terms of SQL. An insert is an `over` and a `put`.
+void name_rows(std::vector<engine::Adopted::Write>& writes) {
+  std::vector<engine::Adopted::Write> named;
+  for (const auto& [op, id, time_ms] : writes) {
+    const bool is_schema = id.starts_with(tables::kSchemaId);
+    std::string key = is_schema ? "schema" : tables::describe_row(id);
+    if (op == "put" && !named.empty() && named.back().op == "delete" && named.back().key == key)
+      named.pop_back();
+    const char* const verb = op == "put" ? "insert" : op == "patch" ? "update" : "delete";
+    named.push_back({is_schema ? "change" : verb, std::move(key), time_ms});
+  }
+  writes = std::move(named);
+}
 
 Result<engine::Adopted> adopt_all(Backend& backend, const std::string& channel,
                                   const engine::AdoptRequest& request) {
@@ -16,6 +32,8 @@ Result<engine::Adopted> adopt_all(Backend& backend, const std::string& channel,
               }));
     shown.tell(state.writes, 0);
   } while (!state.cursor.empty());
+  if (const auto view = backend.directory->find(channel); view && view->is_derived())
+    name_rows(state.first);
   return state;
 }
 

@@ -78,6 +78,14 @@ TEST_CASE_FIXTURE(Healthy, "health: old Kubo versions and relays") {
   CHECK(found() == "network/relayed");
 }
 
+TEST_CASE_FIXTURE(Healthy, "health: tables that cannot be updated are a problem") {
+  facts.underived[view.number + 1] = "Another channel.";
+  CHECK(found().empty());
+  facts.underived[view.number] = "The disk is full.";
+  CHECK(found().ends_with("/storage_failed"));
+  CHECK(says("The disk is full."));
+}
+
 TEST_CASE_FIXTURE(Healthy, "health: clocks") {
   for (const int64_t lead_ms : {int64_t{90'000}, int64_t{-90'000}, INT64_MIN}) {
     info.peers[0].clock_lead_ms = lead_ms;
