@@ -50,7 +50,7 @@ class ConflictSearch {
   void add(Conflict conflict) {
     if (is_full()) return;
     bytes_ += sizeof conflict + conflict.value.size() + conflict.detail.size();
-    for (const Bytes& cell : conflict.key) bytes_ += sizeof cell + cell.size();
+    for (const Bytes& cell : conflict.key) bytes_ += sizeof(Bytes) + cell.size();
     found_.push_back(std::move(conflict));
   }
 
@@ -126,14 +126,14 @@ class ConflictSearch {
   Result<void> add_rows(const Definition& table, std::string_view condition, Conflict conflict) {
     if (!wants(conflict.kind) || is_full()) return {};
     conflict.table = table.name();
-    const auto found = execute(connection_,
-                               fmt::format("SELECT {} FROM {} WHERE {}", table.key_list(),
-                                           sql::quoted(table.name()), condition),
-                               [&](sqlite3_stmt* row) {
-                                 conflict.key = cells_of(row);
-                                 add(conflict);
-                                 return !is_full();
-                               });
+    auto found = execute(connection_,
+                         fmt::format("SELECT {} FROM {} WHERE {}", table.key_list(),
+                                     sql::quoted(table.name()), condition),
+                         [&](sqlite3_stmt* row) {
+                           conflict.key = cells_of(row);
+                           add(conflict);
+                           return !is_full();
+                         });
     if (found || found.error().code != Code::invalid_params) return found;
     conflict.key.clear();
     conflict.detail += " cannot be evaluated. " + found.error().message;

@@ -1,6 +1,5 @@
 #include "tables/row_changes.h"
 
-#define SQLITE_ENABLE_PREUPDATE_HOOK  // Its functions are declared only with this.
 #include <fmt/format.h>
 #include <sqlite3.h>
 
@@ -42,7 +41,8 @@ void RowChanges::note(sqlite3* connection, int action, const char* name, int64_t
     return row_id(*table, key);
   };
   const auto add = [&](Result<std::string> id, bool inserts) {
-    if (id && (id_bytes_ += kTouchBytes + id->size()) > kTouchesBytesMax) id = exceeds_node();
+    if (id) id_bytes_ += kTouchBytes + id->size();
+    if (id && id_bytes_ > kTouchesBytesMax) id = exceeds_node();
     if (!id)
       failed_ = id.error();
     else if (action != SQLITE_UPDATE || !inserts || *id != touches_.back().id)

@@ -1,6 +1,5 @@
 #include "tables/transaction.h"
 
-#define SQLITE_ENABLE_PREUPDATE_HOOK  // Its functions are declared only with this.
 #include <sqlite3.h>
 
 #include "base/answers.h"

@@ -38,12 +38,12 @@ import django_queries  # noqa: E402
 import generator  # noqa: E402
 import growth  # noqa: E402
 import kubo_nodes  # noqa: E402
+import merged_rows  # noqa: E402
 import mirror  # noqa: E402
 import order  # noqa: E402
 import readings  # noqa: E402
 import signed  # noqa: E402
 import space  # noqa: E402
-import tables  # noqa: E402
 import timeline  # noqa: E402
 import wide_area  # noqa: E402
 import worst_cases  # noqa: E402
@@ -483,19 +483,19 @@ class Bench:
             yield node, newcomer, time.monotonic() - started
 
     def tables(self):
-        for rows in (size // self.scale for size in tables.SIZES):
+        for rows in (size // self.scale for size in merged_rows.SIZES):
             with self.beside_own_kubo("tables") as (source, writer), self.offline("sql", kind="sql") as peer:
                 writer.call("channel.create", name="bench", type="tables")
                 plain = self.fresh("plain.db")
-                figures = tables.fill(writer, plain, rows)
+                figures = merged_rows.fill(writer, plain, rows)
                 self.table.compare(f"`tables`: {rows:,} inserts in transactions of 1,000", figures, "durable SQLite", in_s, at_most=2.5)
                 peer.call("sql.import", channel="bench", file=str(plain))
-                for what, figures in tables.reads((writer, peer), rows, self.rounds).items():
+                for what, figures in merged_rows.reads((writer, peer), rows, self.rounds).items():
                     self.table.compare(f"`tables`: {what} among {rows:,} rows", figures, "`sql`, stale", us, at_most=1.1)
-                ours, peak = self.first_answer(source, writer, tables.is_complete(rows))
-                peak = max(peak, tables.peak_mib(writer))
+                ours, peak = self.first_answer(source, writer, merged_rows.is_complete(rows))
+                peak = max(peak, merged_rows.peak_mib(writer))
             with self.beside_own_kubo("doc") as (source, writer):
-                tables.fill_documents(writer, rows)
+                merged_rows.fill_documents(writer, rows)
                 theirs, _ = self.first_answer(source, writer, lambda one: one.call("doc.get", channel="bench", id="sale/0"))
             self.table.compare(f"`tables`: a new replica of {rows:,} rows, until it answers", (ours, theirs), "`doc`", in_s, at_most=2)
             self.table.add(f"`tables`: peak memory of writer and new replica, {rows:,} rows", f"{peak:.0f} MiB", "", "", "< 160 MiB", peak < 160)
@@ -510,7 +510,7 @@ class Bench:
                 started = time.monotonic()
                 ask(newcomer)
                 times.append(took + time.monotonic() - started)
-                peaks.append(tables.peak_mib(newcomer))
+                peaks.append(merged_rows.peak_mib(newcomer))
         return statistics.median(times), max(peaks)
 
     # --- signed records -----------------------------------------------------------------------------------------------

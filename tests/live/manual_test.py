@@ -9,7 +9,8 @@ import unittest
 from console import MANUAL, ConsoleCase, Machine, steps_of
 from daemon import REPO
 
-OWN_SUITES = ("recover.md", "start-dapp.md", "start-hub.md", "start-shop.md", "yjs.md")  # run by the suites recover, board, hubs, tables and yjs
+# The suites recover, board, hubs, tables and yjs run these.
+OWN_SUITES = ("recover.md", "start-dapp.md", "start-hub.md", "start-shop.md", "yjs.md")
 
 
 class Pages(ConsoleCase):

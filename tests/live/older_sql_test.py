@@ -165,7 +165,9 @@ class Upgrades(TrioCase):
         orders = [{"put": {"id": key, "value": {"status": "open"}}} for key in ("contested", "quiet")]
         fixtures.wait_for(old, self.name, self.a.call("doc.batch", channel=self.name, ops=orders)["at"])
         self.a.stop()
-        old.call("doc.batch", channel=self.name, ops=[{"patch": {"id": key, "patch": {"status": "paid"}}} for key in ("contested", "quiet")])
+        old.call(
+            "doc.batch", channel=self.name, ops=[{"patch": {"id": key, "patch": {"status": "paid"}}} for key in ("contested", "quiet")]
+        )
         old.stop()
         self.a.start()
         at = self.a.call("doc.patch", channel=self.name, id="contested", patch={"status": "cancelled"})["at"]

@@ -38,7 +38,9 @@ class Conflicts(BrowserCase):
             daemon.call("doc.batch", channel="shop", ops=ops)
 
         self.create("doc")
-        batch(self.till, **{key: {"status": "open", "lines": {"a/b": {"n": 1}}} for key in ("order1", "order2", "order3", "order4", "order5")})
+        batch(
+            self.till, **{key: {"status": "open", "lines": {"a/b": {"n": 1}}} for key in ("order1", "order2", "order3", "order4", "order5")}
+        )
         self.carry(self.till, self.van)
         paid, cancelled = {"status": "<b>paid</b>"}, {"status": "cancelled"}
         batch(self.till, order1=paid, order2=paid, order3={"lines": {"a/b": None}}, order4=paid, order5=paid)
@@ -55,7 +57,9 @@ class Conflicts(BrowserCase):
         self.has("No conflicts.")
         values = {one["id"]: one["value"] for one in self.till.call("doc.list", channel="shop")["entries"]}
         lines = {"lines": {"a/b": {"n": 1}}}
-        self.assertEqual(values, {"order1": cancelled | lines, "order2": paid | lines, "order3": {"status": "open", "lines": {}}, "order5": paid})
+        self.assertEqual(
+            values, {"order1": cancelled | lines, "order2": paid | lines, "order3": {"status": "open", "lines": {}}, "order5": paid}
+        )
 
     def test_tables(self):
         def write(daemon, *statements):

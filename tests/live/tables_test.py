@@ -101,7 +101,9 @@ class TwoDaemons(fixtures.FolderCase):
     def test_a_refused_import_writes_nothing(self):
         file = self.plain("users.db", "CREATE TABLE u(id INTEGER PRIMARY KEY, mail); CREATE UNIQUE INDEX by_mail ON u(mail)")
         self.assertRegex(self.till.refusal("sql.import", channel="shop", file=file).message, "index by_mail.*UNIQUE")
-        file = self.plain("bad.db", "CREATE TABLE t(k PRIMARY KEY CHECK (k > 0)); PRAGMA ignore_check_constraints=1; INSERT INTO t VALUES (0)")
+        file = self.plain(
+            "bad.db", "CREATE TABLE t(k PRIMARY KEY CHECK (k > 0)); PRAGMA ignore_check_constraints=1; INSERT INTO t VALUES (0)"
+        )
         self.assertRegex(self.till.refusal("sql.import", channel="shop", file=file).message, "violates a constraint.*ptwop_conflicts")
         self.assertEqual(self.rows(self.till, "SELECT * FROM sqlite_schema"), [])
 
@@ -165,7 +167,12 @@ class TwoDaemons(fixtures.FolderCase):
         self.write(self.till, "CREATE TABLE t(a, b, n, PRIMARY KEY (a, b))", "INSERT INTO t VALUES (1, 'x', 0), (2, 'x', 0)")
         self.carry(self.till, self.van)
         van = self.van.call("identity.show")["id"]
-        for sql in ("INSERT INTO t VALUES (-3, 'y', 0)", "UPDATE t SET n = 1 WHERE a = 1", "DELETE FROM t WHERE a = 2", "ALTER TABLE t ADD c"):
+        for sql in (
+            "INSERT INTO t VALUES (-3, 'y', 0)",
+            "UPDATE t SET n = 1 WHERE a = 1",
+            "DELETE FROM t WHERE a = 2",
+            "ALTER TABLE t ADD c",
+        ):
             self.write(self.van, sql)
         self.till.call("channel.revoke", channel="shop", id=van, now=True)
         self.van.call("channel.export", channel="shop", to=str(self.folder / "late.car"))

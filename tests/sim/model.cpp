@@ -8,6 +8,7 @@
 #include "ipld/dag_cbor.h"
 #include "memory_state.h"
 #include "types/count.h"
+#include "types/doc_conflicts.h"
 #include "types/kv.h"
 #include "types/log.h"
 #include "types/lww.h"
@@ -413,6 +414,9 @@ std::string Model::compare_replayed(const types::StateReader& state) const {
     auto row = rows.begin();
     bool same = true;
     const auto read = state.scan(space, {}, {}, false, [&](BytesView key, BytesView value) {
+      // Hints at conflicts depend on the order of arrival. tables_sim checks that none is missing.
+      if (type_ == "doc" && space == types::Space::index && key.starts_with(types::kDocHintPrefix))
+        return true;
       same = row != rows.end() && row->first == key && row->second == value;
       if (same) ++row;
       return same;

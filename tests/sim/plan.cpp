@@ -102,8 +102,8 @@ class Planner {
 
   void channels() {
     const size_t count = 1 + random_.below(3);
-    auto unsigned_types =
-        types::crdt_types();  // Signed records and tables have their own simulators.
+    // Signed records and tables have their own simulators.
+    auto unsigned_types = types::crdt_types();
     std::erase_if(unsigned_types, [](const types::CrdtType* type) {
       return type->is_signed() || type->is_derived();
     });

@@ -1,7 +1,7 @@
 // A channel's view: its heading, its problems and its tabs.
 import {about} from "./about.js";
 import {authors} from "./authors.js";
-import {conflicts} from "./conflicts.js";
+import {conflictsTab} from "./conflicts.js";
 import {h, update} from "./dom.js";
 import {entries, viewOf} from "./entries.js";
 import {locks} from "./locks.js";
@@ -18,7 +18,7 @@ import {badge, empty} from "./widgets.js";
 /** The tabs that need the read key, by the type's features. A tab is built by (channel, signal). */
 const dataTabs = (has) => ({
   ...(has.tables ? {Tables: databases} : {[viewOf(has).tab]: entries}),
-  ...((has.documents || (has.tables && !has.consensus)) && {Conflicts: conflicts}),
+  ...((has.documents || (has.tables && !has.consensus)) && {Conflicts: conflictsTab}),
   ...(has.revert && {History: revert}),
   ...(has.signatures && {Authors: authors}),
   ...(has.consensus && {Locks: locks}),

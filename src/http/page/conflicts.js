@@ -63,15 +63,18 @@ async function inDocuments(channel, signal) {
 }
 
 async function inTables(channel, signal) {
-  const query = async (sql, args) => (await call("sql.query", {channel, sql, args, timeout_ms: TIMEOUT_MS}, signal)).rows;
+  const query = async (sql, args) =>
+    (await call("sql.query", {channel, sql, args, timeout_ms: TIMEOUT_MS}, signal)).rows;
   const rows = await query(`SELECT kind, table_name, row_key, column_name, lost_value, detail, writer, time_ms
     FROM ptwop_conflicts LIMIT ${SHOWN + 1}`);
-  const conflicts = await Promise.all(rows.slice(0, SHOWN).map(async ([kind, name, key, column, lost, detail, writer, time]) => {
+  const conflicts = await Promise.all(rows.slice(0, SHOWN).map(async (one) => {
+    const [kind, name, key, column, lost, detail, writer, time] = one;
     const conflict = {place: [name, key !== null && shortText(key)].filter(Boolean).join(" ") || "the schema",
       key, field: column, writer, time_ms: time};
-    if (kind !== "value") return {...conflict, note: kind === "schema" ? [detail, lost].join(" ") : `Violates ${detail}`};
+    if (kind === "schema") return {...conflict, note: [detail, lost].join(" ")};
+    if (kind !== "value") return {...conflict, note: `Violates ${detail}`};
     const keys = (await query("SELECT name FROM pragma_table_info(?) WHERE pk ORDER BY pk", [name])).flat();
-    const where = `WHERE ${keys.map((one) => `${quoted(one)} = ?`).join(" AND ")}`;
+    const where = `WHERE ${keys.map((part) => `${quoted(part)} = ?`).join(" AND ")}`;
     const args = keys.length > 1 ? parse(key) : [key];
     const [row] = await query(`SELECT ${quoted(column)} FROM ${quoted(name)} ${where}`, args);
     if (!row) return {...conflict, lost};
@@ -85,24 +88,27 @@ async function inTables(channel, signal) {
   return {conflicts, more: rows.length > SHOWN};
 }
 
-export function conflicts(info, signal) {
+const identity = ({place, key, field, current, lost}) => stringify({place, key, field, current, lost});
+
+export function conflictsTab(info, signal) {
   const out = h("div", {class: "flow", id: "conflicts"});
   const choice = (one, value, label, run, asks) => h("div", {class: "row choice"},
     run && mayWrite(info) && action(label, async () => {
       if (asks && !await confirmed("Delete it?", "It is deleted on all replicas.", "Delete")) return;
       await run();
       await refresh();
-    }, {"data-key": `${label} ${[one.place, one.key, one.field, one.current, one.lost].map((part) => stringify(part))}`}),
+    }, {"data-key": `${label} ${identity(one)}`}),
     value === undefined ? h("span", {class: "dim"}, "deleted") : cell(value));
   const row = (one) => [h("bdi", {}, one.place), h("bdi", {}, one.field ?? ""),
     one.note ? h("bdi", {}, shortText(one.note)) : choice(one, one.current, "Keep", one.keep),
     one.note ? "" : choice(one, one.lost, "Restore", one.restore, one.lost === undefined),
     one.writer ? `${who(one.writer)} · ${when(one.time_ms)}` : ""];
+  const places = info.has.tables ? ["Row", "Column"] : ["Document", "Field"];
   const refresh = poll(signal, 30_000, async () => {
     try {
       const found = await (info.has.tables ? inTables : inDocuments)(info.address, signal);
       update(out, !found.conflicts.length ? empty("No conflicts.") : card("Conflicts", null,
-        table("Conflicts", [info.has.tables ? "Row" : "Document", info.has.tables ? "Column" : "Field", "Current", "Lost", "Lost write"],
+        table("Conflicts", [...places, "Current", "Lost", "Lost write"],
           found.conflicts.map(row), {stack: true}),
         found.more && h("p", {class: "hint padded"}, `Only the first ${SHOWN} are shown.`)));
     } catch (error) {

@@ -22,7 +22,8 @@ const DELETES = /\bdelete\s+from\b|\bdrop\b(?!\s+(index|trigger|view)\b)/i;
 /** The box for the user's own statements. `partition` is the field that names the database. */
 function statementBox(info, partition, chosen) {
   const {address: channel} = info;
-  const box = queryBox(`SQL for this ${info.has.consensus ? "partition" : "channel"}`, "Run reads, and Write changes data.", () => {
+  const label = `SQL for this ${info.has.consensus ? "partition" : "channel"}`;
+  const box = queryBox(label, "Run reads, and Write changes data.", () => {
     const its = chosen();
     return (params, signal) => ask("sql.query", {channel, partition: its, ...params}, signal);
   });

@@ -57,7 +57,10 @@ def reads(daemons, rows, rounds):
     """Returns {query: [the median in microseconds for each daemon]}."""
     queries = {
         "a row by its key": ("SELECT * FROM sale WHERE id = ?", rows),
-        "a join of 20 rows by an index": ("SELECT name, pieces FROM item JOIN sale ON sale.item = item.id WHERE item.id = ? LIMIT 20", ITEMS),
+        "a join of 20 rows by an index": (
+            "SELECT name, pieces FROM item JOIN sale ON sale.item = item.id WHERE item.id = ? LIMIT 20",
+            ITEMS,
+        ),
     }
 
     def microseconds(daemon, sql, keys):
