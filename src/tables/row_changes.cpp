@@ -19,7 +19,7 @@ constexpr size_t kTouchBytes = 64, kTouchesBytesMax = 24 << 20;
 Error exceeds_node() {
   return fail(Code::too_large,
               "A transaction on a tables channel must fit into one node of 940 KiB, so this one "
-              "was rolled back. Change fewer rows at a time: about 5,000 small ones always fit.");
+              "was rolled back. Change fewer rows at a time: about 5,000 small ones fit.");
 }
 
 }  // namespace
