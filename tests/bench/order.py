@@ -28,8 +28,8 @@ def failover_s(ours):
     leader, follower = ours.leader(), ours.follower()
     with follower.connect(validate=False, timeout_s=60) as connection:
         connection.call("raft.put", channel=ours.channel, key="failover", value="before")
+        started = time.perf_counter()  # The followers notice the kill while the process is still ending.
         leader.kill()
-        started = time.perf_counter()
         connection.call("raft.put", channel=ours.channel, key="failover", value="after", timeout_ms=60_000)
         taken = time.perf_counter() - started
     leader.start()

@@ -47,8 +47,10 @@ import space  # noqa: E402
 import timeline  # noqa: E402
 import wide_area  # noqa: E402
 import worst_cases  # noqa: E402
+from page import ON_REQUEST, SECTIONS, Run, Table, per_s  # noqa: E402
 
 DRIVER = ptwop.BUILD / "tests/bench/bench_driver"
+RUNS = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "ptwopdb/bench"
 KEYS = 100_000
 VALUE_BYTES = 200
 BATCH = 100
@@ -59,9 +61,6 @@ LIVE_RATES = (50_000, 40_000, 30_000, 20_000, 10_000)
 LIVE_LAG_S = 1.0
 STREAMS = 1_000
 LIST_BYTES = 16 << 20  # after which a writer begins a new one
-SECTIONS = ("reads", "writes", "encryption", "growth", "memory", "visible", "replicated", "cold", "live", "gap", "million", "http", "order", "databases",
-            "tables", "owned", "crowd", "space", "mirror", "bulk", "repair", "worst_cases", "django", "readings")
-ON_REQUEST = ("networks", "traffic", "device_wear", "device_traffic")  # they need root
 
 
 def say(text):
@@ -106,6 +105,19 @@ class Redis(Yardstick):
         append = ["--appendonly", "yes", "--appendfsync", "always"] if durable else ["--appendonly", "no"]
         self.command = ["redis-server", "--port", "0", "--unixsocket", str(self.socket_path), "--save", "", "--dir", str(self.folder), *append]
 
+    def own_rate(self, op, rounds, count, connections, depth):
+        """The median rate that Redis's own benchmark reaches. Redis is credited with it if our driver reaches less."""
+        def rate(test, requests):
+            words = ["-s", self.socket_path, "-t", test, "-n", requests, "-c", connections, "-P", depth, "-r", KEYS, "-d", VALUE_BYTES]
+            report = subprocess.check_output(["redis-benchmark", "--csv", *map(str, words)], text=True)
+            return float(report.splitlines()[-1].split(",")[1].strip('"'))
+
+        if op == "get":
+            rate("set", 10 * KEYS)  # Its keys differ from ours. It chooses them at random, so this stores almost all.
+        median = statistics.median(rate(op, count) for _ in range(rounds))
+        say(f"  redis-benchmark: {per_s(median)}")
+        return median
+
 
 class Nginx(Yardstick):
     """With one worker, serving `files` (a path to its bytes)."""
@@ -134,29 +146,9 @@ class PlainSqlite(Yardstick):
         self.command = [str(ptwop.BUILD / "tests/bench/sqlite_server"), str(self.socket_path), str(file)]
 
 
-class Table:
-    def __init__(self):
-        self.rows = []
-
-    def add(self, what, ours, yardstick, ratio, goal, met):
-        self.rows.append((what, ours, yardstick, ratio, goal, "" if met is None else "yes" if met else "**no**"))
-        say("  " + " | ".join(cell for cell in self.rows[-1] if cell))
-
-    def compare(self, what, figures, peer, show, at_least=None, at_most=None):
-        """Adds a row for `figures`, which are ours and the peer's. The goal bounds their ratio."""
-        ours, theirs = figures
-        ratio = ours / theirs
-        goal, met = (f"≥ {at_least}×", ratio >= at_least) if at_least else (f"≤ {at_most}×", ratio <= at_most) if at_most else ("", None)
-        self.add(what, show(ours), f"{peer} {show(theirs)}", f"{ratio:.2f}×", goal, met)
-
-    def text(self):
-        head = ("what", "PtwopDB", "yardstick", "ratio", "goal", "met")
-        lines = [head, tuple("---" for _ in head), *self.rows]
-        return "\n".join("| " + " | ".join(cells) + " |" for cells in lines)
-
-
-def ratio_of(ours, theirs):
-    return statistics.median(ours) / statistics.median(theirs)
+def medians(found, figure, *systems):
+    """Of the rounds that the driver has reported for each system."""
+    return [statistics.median(found[system][figure]) for system in systems]
 
 
 def us(value):
@@ -165,10 +157,6 @@ def us(value):
 
 def in_s(value):
     return f"{value:.2f} s"
-
-
-def per_s(value):
-    return f"{value:,.0f}/s"
 
 
 @contextlib.contextmanager
@@ -223,13 +211,16 @@ class Bench:
             ours, etcd = clusters.Ptwop(folder, stack, "raft"), clusters.Etcd(folder, stack)
             for keys, put, get, puts in order.beside_etcd(ours, etcd, self.cluster_rounds, self.scale):
                 many = f"`raft.put`, {keys:,} keys, {order.CLIENTS} clients"
-                self.table.compare(f"`raft.put`, {keys:,} keys, one client, p50", put["p50_us"], "etcd", us, at_most=1.2)
-                self.table.compare(f"`raft.get`, {keys:,} keys, one client, p50", get["p50_us"], "etcd", us, at_most=1.2)
-                self.table.compare(many, puts["per_s"], "etcd", per_s, at_least=1)
+                named = keys > order.KEYS  # The chart shows the larger size.
+                self.table.compare(f"`raft.put`, {keys:,} keys, one client, p50", put["p50_us"], "etcd", us, at_most=1.2,
+                                   headline=named * "a single `raft` write; etcd")
+                self.table.compare(f"`raft.get`, {keys:,} keys, one client, p50", get["p50_us"], "etcd", us, at_most=1.2,
+                                   headline=named * "a single `raft` read; etcd")
+                self.table.compare(many, puts["per_s"], "etcd", per_s, at_least=1, headline=named * f"`raft` writes, {order.CLIENTS} clients; etcd")
                 self.table.compare(f"{many}, p99", puts["p99_us"], "etcd", us)
                 self.table.compare(f"{many}, CPU time per write", puts["cpu_us"], "etcd", us)
             worst = max(order.failover_s(ours) for _ in range(3))
-        self.table.add("from the leader's `kill -9` until a write is answered, worst", f"{worst:.1f} s", "", "", "≤ 3 s", worst <= 3)
+        self.table.add("from the leader's `kill -9` until a write is answered, worst", f"{worst * 1000:.0f} ms", "", "", "≤ 3 s", worst <= 3)
 
     def databases(self):
         with contextlib.ExitStack() as stack:
@@ -250,18 +241,18 @@ class Bench:
             alone = driver("loop", **both, count=10_000 // self.scale)
         many = driver("loop", **both, count=50_000 // self.scale, connections=CONNECTIONS)
         for found, how in ((alone, "one at a time, client and server on one core"), (many, f"{CONNECTIONS} connections")):
-            rates = found["ptwop"]["per_s"], found["sqlite"]["per_s"]
-            ratio = ratio_of(*rates)
-            self.table.add(f"`sql.query` of one row on a follower, `stale`, {how}", per_s(statistics.median(rates[0])),
-                           f"plain SQLite through the same socket {per_s(statistics.median(rates[1]))}", f"{ratio:.2f}×", "≥ 0.5×", ratio >= 0.5)
+            self.table.compare(f"`sql.query` of one row on a follower, `stale`, {how}", medians(found, "per_s", "ptwop", "sqlite"),
+                               "plain SQLite through the same socket", per_s, at_least=0.5)
 
     def beside_dqlite(self, ours, folder):
         generator.build("dqlite")
         with contextlib.ExitStack() as stack:
             for rows, one, many in databases.beside_dqlite(ours, clusters.Dqlite(folder, stack), self.cluster_rounds, self.scale):
                 what = f"`sql.exec` of one `INSERT`, {rows:,} rows"
-                self.table.compare(f"{what}, one client", one["per_s"], "dqlite", per_s, at_least=1)
-                self.table.compare(f"{what}, {databases.CLIENTS} clients", many["per_s"], "dqlite", per_s, at_least=2)
+                named = rows > databases.ROWS  # The chart shows the larger size.
+                self.table.compare(f"{what}, one client", one["per_s"], "dqlite", per_s, at_least=1, headline=named * "SQL inserts, one client; dqlite")
+                self.table.compare(f"{what}, {databases.CLIENTS} clients", many["per_s"], "dqlite", per_s, at_least=2,
+                                   headline=named * f"SQL inserts, {databases.CLIENTS} clients; dqlite")
 
     # --- beside redis -------------------------------------------------------------------------------------------------
 
@@ -274,25 +265,23 @@ class Bench:
             with on_one_core(one.process.pid, redis.process.pid):
                 found = driver("loop", **both, count=20_000 // self.scale)
             for share, goal in (("p50", 1.11), ("p99", None)):
-                ours, theirs = found["ptwop"][share + "_us"], found["redis"][share + "_us"]
-                ratio = ratio_of(ours, theirs)
-                self.table.add(f"`kv.get`, one at a time, client and server on one core, {share}", us(statistics.median(ours)),
-                               f"redis `GET` {us(statistics.median(theirs))}", f"{ratio:.2f}×",
-                               f"≤ {goal}×" if goal else "", goal and ratio <= goal)
-            found = driver("loop", **both, depth=DEPTH, count=100_000 // self.scale)
-            ours, theirs = found["ptwop"]["per_s"], found["redis"]["per_s"]
-            ratio = ratio_of(ours, theirs)
-            self.table.add(f"`kv.get`, {DEPTH} in flight on one connection", per_s(statistics.median(ours)),
-                           f"redis {per_s(statistics.median(theirs))}", f"{ratio:.2f}×", "≥ 0.67×", ratio >= 2 / 3)
+                self.table.compare(f"`kv.get`, one at a time, client and server on one core, {share}",
+                                   medians(found, share + "_us", "ptwop", "redis"), "Redis", us, at_most=goal,
+                                   headline="a single read; Redis" if goal else "")
+            count = 200_000 // self.scale
+            ours, theirs = medians(driver("loop", **both, depth=DEPTH, count=count), "per_s", "ptwop", "redis")
+            theirs = max(theirs, redis.own_rate("get", self.rounds, count, connections=1, depth=DEPTH))
+        self.table.compare(f"`kv.get`, {DEPTH} in flight on one connection", (ours, theirs), "Redis", per_s, at_least=1,
+                           headline="pipelined reads; Redis")
 
     def writes(self):
         with self.offline("writes") as one, Redis(self.fresh("redis-durable"), durable=True) as redis:
             found = driver("loop", op="put", in_order=1, connections=CONNECTIONS, count=20_000 // self.scale,
                            value=VALUE_BYTES, rounds=self.rounds, ptwop=one.socket_path, redis=redis.socket_path)
-        ours, theirs = found["ptwop"]["per_s"], found["redis"]["per_s"]
-        ratio = ratio_of(ours, theirs)
-        self.table.add(f"durable `kv.put`, {CONNECTIONS} connections", per_s(statistics.median(ours)),
-                       f"redis `appendfsync always` {per_s(statistics.median(theirs))}", f"{ratio:.2f}×", "≥ 0.8×", ratio >= 0.8)
+            ours, theirs = medians(found, "per_s", "ptwop", "redis")
+            theirs = max(theirs, redis.own_rate("set", self.rounds, 20_000 // self.scale, connections=CONNECTIONS, depth=1))
+        self.table.compare(f"durable `kv.put`, {CONNECTIONS} connections", (ours, theirs), "Redis, `appendfsync always`", per_s, at_least=0.8,
+                           headline=f"durable writes, {CONNECTIONS} connections; Redis")
 
     def encryption(self):
         """What it costs that a channel is not public."""
@@ -302,9 +291,8 @@ class Bench:
                 for one, is_public in ((private, False), (public, True))[::-1 if number % 2 else 1]:
                     found[is_public] += driver("loop", op="put", in_order=1, connections=CONNECTIONS, rounds=1, value=VALUE_BYTES,
                                                count=20_000 // self.scale, ptwop=one.socket_path)["ptwop"]["per_s"]
-        ratio = ratio_of(found[False], found[True])
-        self.table.add(f"durable `kv.put`, {CONNECTIONS} connections, encrypted", per_s(statistics.median(found[False])),
-                       f"a `public` channel {per_s(statistics.median(found[True]))}", f"{ratio:.2f}×", "≥ 0.85×", ratio >= 0.85)
+        self.table.compare(f"durable `kv.put`, {CONNECTIONS} connections, encrypted", map(statistics.median, (found[False], found[True])),
+                           "a `public` channel", per_s, at_least=0.85)
 
     def mirror(self):
         if not mirror.AVAILABLE:
@@ -388,6 +376,8 @@ class Bench:
             one.restart()
             driver("loop", op="get", keys=KEYS, value=VALUE_BYTES, count=100_000 // self.scale, ptwop=one.socket_path)
             self.show_memory("the same after a restart and as many reads", one)
+        with self.pair() as (_, daemons):
+            self.idle(daemons)
 
     def show_memory(self, what, one):
         mebibytes = one.resident_bytes() / 2**20
@@ -488,7 +478,8 @@ class Bench:
                 writer.call("channel.create", name="bench", type="tables")
                 plain = self.fresh("plain.db")
                 figures = merged_rows.fill(writer, plain, rows)
-                self.table.compare(f"`tables`: {rows:,} inserts in transactions of 1,000", figures, "durable SQLite", in_s, at_most=2.5)
+                self.table.compare(f"`tables`: {rows:,} inserts in transactions of 1,000", figures, "durable SQLite", in_s, at_most=2.5,
+                                   headline=f"{rows:,} inserts into `tables`; SQLite")
                 peer.call("sql.import", channel="bench", file=str(plain))
                 for what, figures in merged_rows.reads((writer, peer), rows, self.rounds).items():
                     self.table.compare(f"`tables`: {what} among {rows:,} rows", figures, "`sql`, stale", us, at_most=1.1)
@@ -562,16 +553,12 @@ class Bench:
             one.call("kv.put", channel="bench", key="key-00000000", value=value_of(0))
             common = {"keys": 1, "rounds": self.rounds, "http": door, "token": one.call("token.add", name="bench", role="read")["token"]}
             found = driver("loop", **common, nginx=nginx.socket_path, connections=CONNECTIONS, count=100_000 // self.scale)
-            ours, theirs = found["http"]["per_s"], found["nginx"]["per_s"]
-            ratio = ratio_of(ours, theirs)
-            self.table.add(f"`GET /kv`, {CONNECTIONS} connections", per_s(statistics.median(ours)),
-                           f"nginx, a file of the same size {per_s(statistics.median(theirs))}", f"{ratio:.2f}×", "≥ 0.8×", ratio >= 0.8)
+            self.table.compare(f"`GET /kv`, {CONNECTIONS} connections", medians(found, "per_s", "http", "nginx"),
+                               "nginx, a file of the same size", per_s, at_least=1, headline=f"HTTP reads, {CONNECTIONS} connections; nginx")
             with on_one_core(one.process.pid):
                 found = driver("loop", **common, ptwop=one.socket_path, count=20_000 // self.scale)
-            ours, theirs = found["http"]["p50_us"], found["ptwop"]["p50_us"]
-            ratio = ratio_of(ours, theirs)
-            self.table.add("`GET /kv`, one at a time, client and server on one core, p50", us(statistics.median(ours)),
-                           f"`kv.get` {us(statistics.median(theirs))}", f"{ratio:.2f}×", "≤ 1.3×", ratio <= 1.3)
+            self.table.compare("`GET /kv`, one at a time, client and server on one core, p50", medians(found, "p50_us", "http", "ptwop"),
+                               "`kv.get`", us, at_most=1.3)
             self.event_streams(one, door, common["token"])
 
     def event_streams(self, one, door, token):
@@ -601,29 +588,21 @@ class Bench:
 
     # --- beside Kubo --------------------------------------------------------------------------------------------------
 
-    def pair(self, stack):
+    @contextlib.contextmanager
+    def pair(self):
         """Two daemons beside two connected Kubo nodes, sharing the channel `bench`."""
-        binary = kubo_nodes.find_ipfs()
-        nodes = [stack.enter_context(kubo_nodes.KuboNode(binary, self.fresh("kubo"))) for _ in range(2)]
-        kubo_nodes.connect(*nodes)
-        daemons = [stack.enter_context(ptwop.Daemon(self.fresh("beside"), kubo=node)) for node in nodes]
-        for one in daemons:
-            ptwop.wait_until(lambda: one.call("system.info")["kubo"]["state"] == "connected")
-        a, b = daemons
-        b.call("channel.join", address=a.call("channel.create", name="bench", type="kv")["address"], name="bench")
-        granted = a.call("channel.grant", channel="bench", id=b.call("identity.show")["id"], role="write")["at"]
-        b.call("channel.wait", channel="bench", at=granted, timeout_ms=30_000)
-        return nodes, daemons
-
-    def beside_kubo(self, sections):
         with contextlib.ExitStack() as stack:
-            nodes, daemons = self.pair(stack)
-            if "memory" in sections:
-                self.idle(daemons)
-            if "visible" in sections:
-                self.visible(nodes, daemons)
-            if "replicated" in sections:
-                self.replicated(daemons)
+            binary = kubo_nodes.find_ipfs()
+            nodes = [stack.enter_context(kubo_nodes.KuboNode(binary, self.fresh("kubo"))) for _ in range(2)]
+            kubo_nodes.connect(*nodes)
+            daemons = [stack.enter_context(ptwop.Daemon(self.fresh("beside"), kubo=node)) for node in nodes]
+            for one in daemons:
+                ptwop.wait_until(lambda: one.call("system.info")["kubo"]["state"] == "connected")
+            a, b = daemons
+            b.call("channel.join", address=a.call("channel.create", name="bench", type="kv")["address"], name="bench")
+            granted = a.call("channel.grant", channel="bench", id=b.call("identity.show")["id"], role="write")["at"]
+            b.call("channel.wait", channel="bench", at=granted, timeout_ms=30_000)
+            yield nodes, daemons
 
     def idle(self, daemons):
         seconds = 20 // min(self.scale, 2)
@@ -633,10 +612,12 @@ class Bench:
         percent = max(one.cpu_seconds() - spent for one, spent in zip(daemons, before)) / seconds * 100
         self.table.add(f"idle beside Kubo, of one core, over {seconds} s", f"{percent:.2f} %", "", "", "< 0.5 %", percent < 0.5)
 
-    def visible(self, nodes, daemons):
+    def visible(self):
         topic = "u" + base64.urlsafe_b64encode(b"ptwop-bench-raw").decode().rstrip("=")
-        found = driver("visible", a=daemons[0].socket_path, b=daemons[1].socket_path, count=400 // self.scale, topic=topic,
-                       value=VALUE_BYTES, api_a=nodes[0].url.rsplit(":", 1)[1], api_b=nodes[1].url.rsplit(":", 1)[1])
+        with self.pair() as (nodes, daemons):
+            time.sleep(SETTLE_S)
+            found = driver("visible", a=daemons[0].socket_path, b=daemons[1].socket_path, count=400 // self.scale, topic=topic,
+                           value=VALUE_BYTES, api_a=nodes[0].url.rsplit(":", 1)[1], api_b=nodes[1].url.rsplit(":", 1)[1])
         raw = found["pubsub_us"]
         for what, kind in (("`kv.put` → `kv.get` at the other shows it", "get_us"),
                            ("`kv.put` → durable at the other (`channel.wait`)", "wait_us")):
@@ -647,16 +628,17 @@ class Bench:
                                "≤ 1.5×" if goal else "", ratio <= 1.5 if goal else None)
         self.table.add("of which until `kv.put` is acknowledged, p50", us(found["acknowledged_us"]["p50"]), "", "", "", None)
 
-    def replicated(self, daemons):
+    def replicated(self):
         count = 20_000 // self.scale
-        found = driver("replicated", a=daemons[0].socket_path, b=daemons[1].socket_path, count=count, value=VALUE_BYTES)
-        must_have(daemons[1], count, "key-6")
-        self.table.add(f"{count:,} `kv.put` at {per_s(found['per_s'])} on A; from the last answer until all are on B",
-                       f"{found['lag_s']:.2f} s", "", "", "≤ 3 s", found["lag_s"] <= 3)
-        ptwop.wait_until(lambda: all(one.call("system.info")["outbox"] == 0 for one in daemons), timeout_s=60)
-        for name, one in zip("AB", daemons):
-            self.show_memory(f"resident afterwards, {name}", one)
-
+        with self.pair() as (_, daemons):
+            time.sleep(SETTLE_S)
+            found = driver("replicated", a=daemons[0].socket_path, b=daemons[1].socket_path, count=count, value=VALUE_BYTES)
+            must_have(daemons[1], count, "key-6")
+            self.table.add(f"{count:,} `kv.put` at {per_s(found['per_s'])} on A; from the last answer until all are on B",
+                           f"{found['lag_s']:.2f} s", "", "", "≤ 3 s", found["lag_s"] <= 3)
+            ptwop.wait_until(lambda: all(one.call("system.info")["outbox"] == 0 for one in daemons), timeout_s=60)
+            for name, one in zip("AB", daemons):
+                self.show_memory(f"resident afterwards, {name}", one)
 
     # --- long histories -----------------------------------------------------------------------------------------------
 
@@ -681,13 +663,12 @@ class Bench:
                        large / small <= 11)
 
     def cold_sync(self, stack, entries, how, write):
-        """A newcomer beside a fresh Kubo, and a file of as many bytes as the packs have, each from the same Kubo."""
+        """A newcomer beside a fresh Kubo, and a file of as many bytes as the channel's export, each from the same Kubo."""
         source, writer = stack.enter_context(self.beside_own_kubo("cold"))
         address = writer.call("channel.create", name="bench", type="kv")["address"]
         at = write(writer, entries)
         ptwop.wait_until(lambda: writer.call("system.info")["outbox"] == 0, timeout_s=300)
-        root = writer.call("channel.info", channel="bench")["root"]
-        size = packed_bytes(source, root)
+        size = writer.call("channel.export", channel="bench", to=str(self.fresh("all.car")))["bytes"]
         path = self.fresh("file")
         path.write_bytes(os.urandom(size))
         file = source.ipfs("add", "--quieter", str(path)).strip()
@@ -730,8 +711,7 @@ class Bench:
     def live(self):
         """The highest of LIVE_RATES at which what is written on A is on B as well soon after its last answer."""
         for rate in LIVE_RATES:
-            with contextlib.ExitStack() as stack:
-                _, (a, b) = self.pair(stack)
+            with self.pair() as (_, (a, b)):
                 time.sleep(SETTLE_S)
                 seconds = 20 // min(self.scale, 4)
                 took = offer(a, batches_of(rate * seconds), rate / BATCH)
@@ -742,11 +722,10 @@ class Bench:
             if reached >= 0.98 * rate and lag <= LIVE_LAG_S:
                 break
         self.table.add(f"`kv.put` offered in `kv.batch` of {BATCH} for {seconds} s, all on B {lag:.2f} s after the last answer", per_s(reached), "", "",
-                       f"≥ {per_s(LIVE_RATES[0])}, or what B keeps up with", lag <= LIVE_LAG_S)
+                       f"≥ {per_s(LIVE_RATES[0])}", reached >= 0.98 * LIVE_RATES[0] and lag <= LIVE_LAG_S)
 
     def gap(self):
-        with contextlib.ExitStack() as stack:
-            _, (a, b) = self.pair(stack)
+        with self.pair() as (_, (a, b)):
             count = 1_000_000 // self.scale
             self.write_batches(a, count)
             before = a.call("channel.clock", channel="bench")["at"]
@@ -763,10 +742,10 @@ class Bench:
             ptwop.wait_until(lambda: b.call("system.info")["kubo"]["state"] == "connected")
             lag = self.catch_up(b, after)
             stats = b.call("system.stats")
-            messages, beyond = stats["messages"]["sent"], stats["bytes"]["received"] - missed["bytes"]
+            messages, received = stats["messages"]["sent"], stats["bytes"]["received"]
             self.table.add(f"{missed['nodes']} nodes missed in a channel of {count:,} entries, caught up after {lag:.2f} s",
-                           f"{messages} messages sent, {beyond / 1024:.1f} KiB beyond the nodes", "", "", "≤ 5, ≤ 64 KiB",
-                           messages <= 5 and beyond <= 64 << 10)
+                           f"{messages} messages sent, {received / 1024:.1f} KiB received", f"their export {missed['bytes'] / 1024:.1f} KiB", "",
+                           "≤ 5, ≤ 64 KiB more", messages <= 5 and received <= missed["bytes"] + (64 << 10))
 
     def catch_up(self, one, at):
         started = time.monotonic()
@@ -845,14 +824,6 @@ def offer(one, calls, per_second):
     return took
 
 
-def packed_bytes(node, cid):
-    """What stands below this root."""
-    size = len(node.rpc("block/get", arg=cid))
-    for line in node.rpc("refs", arg=cid, recursive="true", unique="true").decode().splitlines():
-        size += len(node.rpc("block/get", arg=json.loads(line)["Ref"]))
-    return size
-
-
 def count_keys(one, prefix):
     count, after = 0, None
     while True:
@@ -875,29 +846,42 @@ def machine():
     return f"{model}, {os.cpu_count()} cores, {platform.system()} {platform.release()}"
 
 
+def git(*words):
+    return subprocess.check_output(["git", *words], cwd=REPO, text=True).strip()
+
+
 def main():
     parser = argparse.ArgumentParser()
-    parser.add_argument("--quick", action="store_true")
-    parser.add_argument("--only", default=",".join(SECTIONS))
+    purpose = parser.add_mutually_exclusive_group()
+    purpose.add_argument("--quick", action="store_true")
+    purpose.add_argument("--write", action="store_true")
+    parser.add_argument("--only")
     parser.add_argument("--folder")
     options = parser.parse_args()
-    sections = options.only.split(",")
+    sections = options.only.split(",") if options.only else SECTIONS + (ON_REQUEST if options.write else ())
     if unknown := set(sections) - {*SECTIONS, *ON_REQUEST}:
         parser.error(f"unknown: {', '.join(sorted(unknown))}")
+    commit = options.write and git("rev-parse", "--short=8", "HEAD")
+    if options.write and git("status", "--porcelain", "--", ".", ":!*.md", ":!*.svg"):
+        parser.error("--write measures a commit, and this checkout has other changes. Commit them first.")
     signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
     load_before = os.getloadavg()[0]
-    with tempfile.TemporaryDirectory(prefix="ptwop-bench-", dir=options.folder) as folder:
-        bench = Bench(folder, options.quick)
-        for section in SECTIONS + ON_REQUEST:
-            if section in sections and section not in ("visible", "replicated"):
-                say(section)
+    run = Run(RUNS / f"{commit} {machine().replace('/', '-')}.json" if options.write else None)
+    for section in sections:
+        if options.only or section not in run.sections:
+            say(section)
+            with tempfile.TemporaryDirectory(prefix="ptwop-bench-", dir=options.folder) as folder:
+                bench = Bench(folder, options.quick)
                 getattr(bench, section)()
-        if set(sections) & {"memory", "visible", "replicated"}:
-            say("beside Kubo")
-            bench.beside_kubo(sections)
-    print(bench.table.text())
+            run.add(section, bench.table)
+    print(run.table(sections))
     print(f"\n{datetime.date.today()}, {machine()}, load {load_before:.1f} before and {os.getloadavg()[0]:.1f} after.")
+    if options.write:
+        if missing := [section for section in SECTIONS + ON_REQUEST if not run.sections.get(section)]:
+            return say(f"The figures are kept. The pages are written once these have been measured too: {','.join(missing)}")
+        run.write(REPO, f"All figures are from commit `{commit}`, measured on {machine()}.")
+        say("Wrote the pages and the chart.")
 
 
 if __name__ == "__main__":
