@@ -174,6 +174,19 @@ class Alone(fixtures.FolderCase):
         wait_until(lambda: disk_mib(self.one) < 10)
 
 
+class Tables(fixtures.FolderCase):
+    def test_an_index_on_values_that_are_too_large_to_sort(self):
+        one = self.daemon("one", None)
+        one.call("channel.create", name="shop", type="tables")
+        change(one, "create table t(k integer primary key, body)", "create index i on t(body)")
+        for n in range(250):
+            change(one, f"insert into t(body) values (printf('%800000d', {n}))")
+        change(one, "alter table t add c")
+        self.assertEqual(
+            one.call("sql.query", channel="shop", sql="select count(*) from t indexed by i", timeout_ms=60_000)["rows"], [[250]]
+        )
+
+
 class Three(voters.ThreeCase):
     channel, kind = "shop", "sql"
 

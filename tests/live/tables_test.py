@@ -91,13 +91,6 @@ class TwoDaemons(fixtures.FolderCase):
         self.assertEqual(self.rows(self.van, "SELECT * FROM ptwop_conflicts"), [])
         self.assertEqual(self.van.call("query.run", sql='SELECT count(*) FROM "shop.Listed"')["rows"], [[6000]])
 
-    def test_an_index_on_values_that_are_too_large_to_sort(self):
-        self.write(self.till, "CREATE TABLE t(k INTEGER PRIMARY KEY, body)", "CREATE INDEX i ON t(body)")
-        for n in range(250):
-            self.write(self.till, f"INSERT INTO t(body) VALUES (printf('%800000d', {n}))")
-        self.write(self.till, "ALTER TABLE t ADD c")
-        self.assertEqual(self.rows(self.till, "SELECT count(*) FROM t INDEXED BY i"), [[250]])
-
     def test_a_refused_import_writes_nothing(self):
         file = self.plain("users.db", "CREATE TABLE u(id INTEGER PRIMARY KEY, mail); CREATE UNIQUE INDEX by_mail ON u(mail)")
         self.assertRegex(self.till.refusal("sql.import", channel="shop", file=file).message, "index by_mail.*UNIQUE")
