@@ -20,8 +20,11 @@ class Moments final : public Disk {
   Result<void> commit(engine::Changes changes, bool sync) override {
     for (const auto& weak : std::exchange(moments_, {}))
       if (const auto moment = weak.lock()) moment->keep();
+    if (committing) committing(changes);
     return Disk::commit(std::move(changes), sync);
   }
+  /// Unlike `committed`, it also sees the commit in which the process dies.
+  std::function<void(const engine::Changes&)> committing;
 
  private:
   class Moment final : public engine::StoreReader {

@@ -6,9 +6,8 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include <cerrno>
-
 #include "base/json_value.h"
+#include "engine/common/records.h"
 #include "seeds_main.h"
 #include "tables_model.h"
 #include "tables_replicas.h"
@@ -167,6 +166,30 @@ class TablesWorld {
     }
   }
 
+  /// Retries with an idempotency key while the replica dies. If a purge erases the stored response
+  /// before the retry, the model still needs it, so it is noted when it reaches the disk.
+  Result<std::string> exec_once(size_t i, const std::vector<std::string>& statements) {
+    const std::string request = fresh();
+    const Bytes key = engine::request_key(all_.channel(i)->number, request);
+    std::string stored;
+    bool is_purged = false;
+    all_.disk(i).committing = [&](const engine::Changes& changes) {
+      for (const engine::Change& change : changes) {
+        if (change.table != engine::Table::meta || change.key != key) continue;
+        const engine::Written written = must(engine::decode_request(change.value)).written;
+        const std::string start = written.result.id.value_or("");
+        is_purged = start.empty() && !stored.empty();
+        if (!start.empty()) stored = fmt::format(R"({}"at":"{}"}})", start, written.at);
+      }
+    };
+    auto response = all_.exec(i, statements, {}, request);
+    while (!response && response.error().code == Code::shutting_down)
+      response = all_.exec(i, statements, {}, request);
+    all_.disk(i).committing = nullptr;
+    if (!response && response.error().code == Code::too_large && is_purged) return stored;
+    return response;
+  }
+
   /// Runs a random transaction, and returns the node that it wrote.
   std::optional<ipld::Cid> write(size_t i) {
     Planned plan;
@@ -176,10 +199,7 @@ class TablesWorld {
     for (uint64_t key = 0; key < 6 && (!defines || random_.percent(30)); key += 2)
       if (random_.percent(50)) plan_change(plan, table, key);
     plan.add(fmt::format("INSERT INTO ledger(amount) VALUES ({0}), (-{0})", fresh()));
-    const std::string request = fresh();
-    auto response = all_.exec(i, plan.statements, {}, request);
-    while (!response && response.error().code == Code::shutting_down)
-      response = all_.exec(i, plan.statements, {}, request);
+    auto response = exec_once(i, plan.statements);
     trace(fmt::format("{}: {} -> {}", i, fmt::join(plan.statements, "; "),
                       response ? *response : response.error().message));
     if (!response && response.error().code == Code::invalid_params) return std::nullopt;
