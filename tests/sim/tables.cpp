@@ -77,7 +77,7 @@ class TablesWorld {
     const size_t i = any();
     const uint64_t dice = random_.below(100);
     if (dice < 70) {
-      write(i);
+      write(i, true);
     } else if (dice < 82) {
       const int side = random_.percent(50);
       trace(fmt::format("{} moves to side {}", i, side));
@@ -190,8 +190,27 @@ class TablesWorld {
     return response;
   }
 
+  /// Keeps a transaction open while another replica writes, and this one merges and derives.
+  Result<std::string> exec_slowly(size_t i, const std::vector<std::string>& statements) {
+    all_.disk(i).crash_after(0);
+    all_.run_ms(1);  // Restarts it if it has just died.
+    const std::string tx = all_.begin(i);
+    auto response = all_.exec(i, statements, tx);
+    if (!response) {
+      all_.roll_back(i, tx);
+      return response;
+    }
+    write((i + random_.between(1, kTablesReplicas - 1)) % kTablesReplicas);
+    all_.run_ms(random_.below(200));
+    must(all_.query(i, "SELECT 1"));
+    const auto end = all_.commit(i, tx);
+    if (end) return response->replace(response->size() - 1, 1, ',' + end->substr(1));
+    const bool is_overtaken = end.error().code == Code::other_version;
+    return is_overtaken ? fail(Code::invalid_params, end.error().message) : end.error();
+  }
+
   /// Runs a random transaction, and returns the node that it wrote.
-  std::optional<ipld::Cid> write(size_t i) {
+  std::optional<ipld::Cid> write(size_t i, bool may_linger = false) {
     Planned plan;
     const std::string table = fmt::format("t{}", random_.below(3));
     const bool defines = random_.percent(acknowledged_ < 6 ? 70 : 15);
@@ -199,7 +218,8 @@ class TablesWorld {
     for (uint64_t key = 0; key < 6 && (!defines || random_.percent(30)); key += 2)
       if (random_.percent(50)) plan_change(plan, table, key);
     plan.add(fmt::format("INSERT INTO ledger(amount) VALUES ({0}), (-{0})", fresh()));
-    auto response = exec_once(i, plan.statements);
+    auto response = may_linger && random_.percent(20) ? exec_slowly(i, plan.statements)
+                                                      : exec_once(i, plan.statements);
     trace(fmt::format("{}: {} -> {}", i, fmt::join(plan.statements, "; "),
                       response ? *response : response.error().message));
     if (!response && response.error().code == Code::invalid_params) return std::nullopt;

@@ -141,6 +141,10 @@ Result<std::string> TablesReplicas::commit(size_t i, const std::string& tx) {
   return ask(i, {.kind = sqldb::SqlTask::Kind::commit, .tx = tx});
 }
 
+void TablesReplicas::roll_back(size_t i, const std::string& tx) {
+  must(ask(i, {.kind = sqldb::SqlTask::Kind::rollback, .tx = tx}));
+}
+
 Result<std::string> TablesReplicas::query(size_t i, const std::string& sql) {
   PTWOP_TRY(const std::string response,
             ask(i, {.kind = sqldb::SqlTask::Kind::query, .statements = statements_json({sql})}));

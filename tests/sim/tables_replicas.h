@@ -33,6 +33,7 @@ class TablesReplicas {
                            const std::string& tx = {}, const std::string& request = {});
   std::string begin(size_t i);
   Result<std::string> commit(size_t i, const std::string& tx);
+  void roll_back(size_t i, const std::string& tx);
   /// Returns the rows as JSON.
   Result<std::string> query(size_t i, const std::string& sql);
   /// Returns the schema and all rows, with exact values and in an order that does not depend on how
