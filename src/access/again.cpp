@@ -1,5 +1,7 @@
 #include "access/again.h"
 
+#include <atomic>
+
 #include "access/admin_list.h"
 #include "access/excerpt.h"
 #include "base/mutant.h"
@@ -20,6 +22,20 @@ bool starts_with(const std::vector<Bytes>& ops, std::string_view word) {
   return !ops.empty() && ops.front().starts_with(ipld::CborWriter().array(2).text(word).out());
 }
 
+/// As in a list, a node's signature also covers the predecessor that it names by hash.
+bool are_signed(const std::vector<Repeated>& nodes, const ForEach& for_each) {
+  std::atomic<bool> valid = true;
+  for_each(nodes.size(), [&](size_t index) {
+    const list::Node& node = nodes[index].node;
+    const list::Node* next = index + 1 < nodes.size() ? &nodes[index + 1].node : nullptr;
+    const bool covered = next && next->id == node.id && next->prev == node.cid;
+    if (valid && !covered &&
+        !verify(node.list.writer, "node", list::encode_unsigned(node), node.signature))
+      valid = false;
+  });
+  return valid;
+}
+
 }  // namespace
 
 Bytes again_op(BytesView block) { return op_of(kAgain, block); }
@@ -38,7 +54,7 @@ bool is_again(const std::vector<Bytes>& ops) {
 }
 
 Result<std::vector<Repeated>> read_again(const list::Node& outer, const std::vector<Bytes>& ops,
-                                         bool by_admin) {
+                                         bool by_admin, const ForEach& for_each) {
   const bool settles = starts_with(ops, kSettle), excerpts = starts_with(ops, kExcerpt);
   if (excerpts && !may_carry_excerpts(outer.list))
     return fail(Code::invalid_params, "excerpts are not allowed in this list");
@@ -62,16 +78,8 @@ Result<std::vector<Repeated>> read_again(const list::Node& outer, const std::vec
       return fail(Code::invalid_params, "this node may not be re-appended here");
     out.push_back({std::move(node), Bytes(block)});
   }
-  // As in a list: a hash-successor's signature covers the nodes before it.
-  const list::Node* after = nullptr;
-  for (auto it = out.rbegin(); it != out.rend(); ++it) {
-    const list::Node& node = it->node;
-    const bool covered = after && after->id == node.id && after->prev == node.cid;
-    if (!covered && !PTWOP_MUTANT(again_unsigned) &&
-        !verify(node.list.writer, "node", list::encode_unsigned(node), node.signature))
-      return fail(Code::invalid_params, "a re-appended node has an invalid signature");
-    after = &node;
-  }
+  if (!PTWOP_MUTANT(again_unsigned) && !are_signed(out, for_each))
+    return fail(Code::invalid_params, "a re-appended node has an invalid signature");
   return out;
 }
 

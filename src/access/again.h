@@ -17,6 +17,7 @@
 // writer's own and, under a grant of `admin`, those of others.
 #pragma once
 #include "access/body.h"
+#include "base/for_each.h"
 
 namespace ptwop::access {
 
@@ -42,6 +43,7 @@ inline Repeated with_block(list::Node node) {
 /// kind, a node of another channel or sort, of another writer (`settle`: of the same), of the same
 /// list, not older, or of no valid signature. `by_admin`: whether `outer` may settle.
 Result<std::vector<Repeated>> read_again(const list::Node& outer, const std::vector<Bytes>& ops,
-                                         bool by_admin = false);
+                                         bool by_admin = false,
+                                         const ForEach& for_each = for_each_in_order);
 
 }  // namespace ptwop::access

@@ -18,6 +18,7 @@
 #include "app/inbox.h"
 #include "app/notify.h"
 #include "app/open_files.h"
+#include "app/parallel_loop.h"
 #include "app/passphrase.h"
 #include "app/repair.h"
 #include "app/scrubber.h"
@@ -121,6 +122,7 @@ class Daemon {
   std::atomic<bool> engine_beat_ = true;  ///< It went round since it was last asked to.
   std::vector<EngineJob> engine_jobs_;    ///< Not handed over yet.
   Inbox inbox_;
+  ParallelLoop verifiers_;
   Worker engine_worker_;
   Worker reader_worker_;
   FairWorker visitor_worker_{"ptwop-visitors"};  ///< Reads for clients without a token.
@@ -534,7 +536,7 @@ void Daemon::open_engine() {
                       [this](const auto& answering) { server_.together(answering); },
                       [this](const engine::IncomingRequest& call) { sql_.serve(call); },
                       SystemClock::id(), config_.trust_clock_after_ms,
-                      config_.no_connect ? nullptr : &adapter_, &adapter_},
+                      config_.no_connect ? nullptr : &adapter_, &adapter_, std::ref(verifiers_)},
         std::move(*identity_), files_.topics(config_.topics));
     const bool restored = folder_.has(store::kRestored);
     PTWOP_TRY(const bool kept, engine->open(restored));

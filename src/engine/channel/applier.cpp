@@ -45,6 +45,8 @@ bool Applier::apply(bool control) {
 void Applier::end_turn() {
   applied_bytes_ = applied_ops_ = core_.added_ops = core_.added_bytes = 0;
   began_ms_.reset();
+  last_carrier_.reset();
+  if (lists_.unapplied().empty()) records_.forget_ahead();
 }
 
 bool Applier::apply_next(const list::ListId& id, ListState& state) {
@@ -56,7 +58,10 @@ bool Applier::apply_next(const list::ListId& id, ListState& state) {
     return false;
   }
   const size_t ops_before = core_.added_ops;
-  if (!(node->list.control || dependencies_met(*node)) || !apply_node(*node, state)) return false;
+  if (!node->list.control && !dependencies_met(*node)) return false;
+  if (!node->list.control && core_.is_signed())
+    records_.check_ahead(*node, state.record.countable());
+  if (!apply_node(*node, state)) return false;
   forget_awaited(id, state.record);
   applied_bytes_ += node->body.size() + kNodeBytes;
   applied_ops_ += core_.added_ops - ops_before;
@@ -288,7 +293,7 @@ bool Applier::waits(uint64_t now) const {
 }
 
 void Applier::watch_keys() {
-  const bool fetches = core_.bulk.jobs() > 0;
+  const bool fetches = core_.bulk.jobs() > 0 || (fetches_ && behind_);
   if (fetches == std::exchange(fetches_, fetches)) return;
   keys_.reset();
   if (!fetches) return;

@@ -72,10 +72,7 @@ class Applier : ChannelPart {
                                                  std::vector<list::Node>* summed = nullptr) const;
   bool apply_again(const list::Node& node, const std::vector<Bytes>& ops);
   /// A plain node, or one node in a carrier.
-  struct Part {
-    list::Node node;
-    std::vector<Bytes> ops;
-  };
+  using Part = OpenedNode;
   /// Returns the parts of a node whose operations are `ops`. Fails with `no_read_key` if one of
   /// them cannot be read.
   Result<std::vector<Part>> parts_of(const list::Node& node, const std::vector<Bytes>& ops) const;
@@ -110,6 +107,15 @@ class Applier : ChannelPart {
     uint64_t since_ms = 0;  ///< Monotonic time.
     uint64_t number = 0;
   };
+  struct Carrier {
+    ipld::Cid cid;
+    bool by_admin = false;
+    Result<std::vector<access::Repeated>> copies;
+  };
+  /// Like access::read_again, but verifies the same carrier only once in a row.
+  Result<std::vector<access::Repeated>> read_carrier(const list::Node& node,
+                                                     const std::vector<Bytes>& ops,
+                                                     bool by_admin) const;
   void save_traceless();
   std::optional<std::vector<Bytes>> decrypt(const list::Node& node) const;
   bool apply_next(const list::ListId& id, ListState& state);
@@ -139,9 +145,10 @@ class Applier : ChannelPart {
   Roles& roles_;
   Stamps& stamps_;
   RecordChecker records_{core_};
+  mutable std::optional<Carrier> last_carrier_;  ///< Of the current turn.
   /// Keys in the state. Set only if the state was empty when the bulk fetch began.
   std::unique_ptr<KeyFilter> keys_;
-  bool fetches_ = false;  ///< Whether a bulk fetch was running in the last turn.
+  bool fetches_ = false;  ///< Whether a bulk fetch was running or being applied in the last turn.
   /// Lists that other nodes depend on, up to positions that are not applied here yet.
   std::map<list::ListId, Awaited> awaited_;
   uint64_t traceless_ms_ = 0;

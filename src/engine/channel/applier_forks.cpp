@@ -66,9 +66,9 @@ bool Applier::recount(const list::Node& node, const std::function<void()>& chang
     if (!PTWOP_MUTANT(members_stay_after_cut)) roles_.invalidate();
     return false;
   }
-  const auto before = core_.counted(Place(node));
+  const auto before = core_.counted(Place(node), &node);
   change();
-  const auto after = core_.counted(Place(node));
+  const auto after = core_.counted(Place(node), &node);
   if (!before || !after) {
     core_.break_turn(before ? after.error() : before.error());
     return false;
@@ -124,6 +124,15 @@ void Applier::undo_beyond(const list::ListId& id, ListState& state, uint64_t las
   }
 }
 
+Result<std::vector<access::Repeated>> Applier::read_carrier(const list::Node& node,
+                                                            const std::vector<Bytes>& ops,
+                                                            bool by_admin) const {
+  if (!last_carrier_ || last_carrier_->cid != node.cid || last_carrier_->by_admin != by_admin)
+    last_carrier_ = {node.cid, by_admin,
+                     access::read_again(node, ops, by_admin, world_.ports.for_each)};
+  return last_carrier_->copies;
+}
+
 Result<std::vector<access::Repeated>> Applier::repeated(const list::Node& node,
                                                         const std::vector<Bytes>& ops,
                                                         std::vector<list::Node>* summed) const {
@@ -132,12 +141,11 @@ Result<std::vector<access::Repeated>> Applier::repeated(const list::Node& node,
   // The grant of a list that is cut off as a whole is unknown. Adoption judges its parts singly.
   const bool is_cut_off =
       list == lists_.all().end() && !membership_->compactions().contains(node.id);
-  auto all =
-      access::read_again(node, ops, is_cut_off || membership_->settles(node.list.writer, grant));
+  auto all = read_carrier(node, ops, is_cut_off || membership_->settles(node.list.writer, grant));
   // Only the grant shows whether the writer was an admin. If it is cut off, it may never arrive.
   // The word of the admin that has named the list then stands in for it.
   if (!all && grant && lacks_grant(*membership_, list->second.record)) {
-    all = access::read_again(node, ops, true);
+    all = read_carrier(node, ops, true);
     if (all &&
         !(is_grant_cut_off(lists_, *grant) && is_vouched_for(*membership_, list->second.record)))
       return fail(Code::no_manifest, "the grant has not arrived yet");
@@ -185,6 +193,7 @@ bool Applier::apply_again(const list::Node& node, const std::vector<Bytes>& ops)
   const auto all = repeated(node, ops, &core_.summed_copies);
   // The node is void, and `decrypt` has already counted it as rejected.
   if (!all) return true;
+  if (!node.list.control && core_.is_signed()) records_.check_ahead(*all);
   for (const access::Repeated& inner : *all)
     if (!open_ops(inner.node)) return false;
   const list::At by = PTWOP_MUTANT(again_by_one) ? list::At{} : node.at();

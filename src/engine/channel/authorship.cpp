@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <atomic>
+
 #include "access/admin_list.h"
 #include "base/mutant.h"
 #include "types/owned.h"
@@ -10,7 +12,8 @@
 namespace ptwop::engine {
 namespace {
 
-constexpr size_t kRecentNodesMax = 1024;
+constexpr size_t kNodesMax = 1024;  ///< In each of RecordChecker's maps.
+constexpr size_t kAheadOps = 64;
 
 Error needs_admin(std::string_view own_prefix) {
   return fail(Code::not_admin,
@@ -32,18 +35,65 @@ Result<void> check_rights(const list::Node& node, const types::Operation& op) {
   return types::check_signed_time(op.signed_ms, node.time_ms());
 }
 
+bool RecordChecker::is_valid_operation(const list::Node& node, const Bytes& encoded) const {
+  const auto op = types::owned_type().read(encoded);
+  if (!op) return true;
+  if (!check_rights(node, *op)) return PTWOP_MUTANT(rights_unchecked);
+  return !types::is_record(*op) || PTWOP_MUTANT(record_unverified) ||
+         types::is_signed_by(types::owner_of(op->key)->value_or(node.list.writer),
+                             core_.view->address, encoded);
+}
+
 bool RecordChecker::is_valid(const list::Node& node, const std::vector<Bytes>& ops) const {
   if (const auto known = recent_.find(node.cid); known != recent_.end()) return known->second;
-  const bool valid = std::ranges::all_of(ops, [&](const Bytes& encoded) {
-    const auto op = types::owned_type().read(encoded);
-    if (!op) return true;
-    if (!check_rights(node, *op)) return PTWOP_MUTANT(rights_unchecked);
-    return !types::is_record(*op) || PTWOP_MUTANT(record_unverified) ||
-           types::is_signed_by(types::owner_of(op->key)->value_or(node.list.writer),
-                               core_.view->address, encoded);
+  if (recent_.size() >= kNodesMax) recent_.clear();
+  if (auto known = ahead_.extract(node.cid)) return recent_[node.cid] = known.mapped();
+  std::atomic<bool> valid = true;
+  world_.ports.for_each(ops.size(), [&](size_t index) {
+    if (valid && !is_valid_operation(node, ops[index])) valid = false;
   });
-  if (recent_.size() >= kRecentNodesMax) recent_.clear();
   return recent_[node.cid] = valid;
+}
+
+void RecordChecker::check_ahead(const list::Node& next, uint64_t last) {
+  if (next.number == last || ahead_.contains(next.cid) || ahead_.size() >= kNodesMax) return;
+  std::vector<OpenedNode> nodes;
+  for (size_t count = 0; count < kAheadOps && next.number + nodes.size() <= last;) {
+    auto node = lists_.node(next.id, next.number + nodes.size());
+    if (!node) break;
+    auto ops = open_operations(*node, membership_->epochs());
+    if (!ops || access::is_again(*ops)) break;
+    count += ops->size();
+    nodes.push_back({std::move(*node), std::move(*ops)});
+  }
+  check_together(nodes);
+}
+
+void RecordChecker::check_ahead(const std::vector<access::Repeated>& copies) {
+  if (ahead_.size() >= kNodesMax) return;
+  std::vector<OpenedNode> nodes;
+  for (const access::Repeated& copy : copies)
+    if (auto ops = open_operations(copy.node, membership_->epochs());
+        ops && !access::is_again(*ops))
+      nodes.push_back({copy.node, std::move(*ops)});
+  check_together(nodes);
+}
+
+void RecordChecker::check_together(const std::vector<OpenedNode>& nodes) {
+  struct Check {
+    const list::Node& node;
+    const Bytes& op;
+    bool valid = false;
+  };
+  std::vector<Check> checks;
+  for (const auto& [node, ops] : nodes)
+    if (!recent_.contains(node.cid) && !ahead_.contains(node.cid))
+      for (const Bytes& op : ops) checks.push_back({node, op});
+  world_.ports.for_each(checks.size(), [&](size_t index) {
+    checks[index].valid = is_valid_operation(checks[index].node, checks[index].op);
+  });
+  for (const Check& check : checks)
+    ahead_.try_emplace(check.node.cid, true).first->second &= check.valid;
 }
 
 Result<void> RecordSigner::complete(const types::StateReader& state, std::vector<Bytes>& ops) {

@@ -4,6 +4,7 @@
 #include <map>
 
 #include "engine/channel/core.h"
+#include "engine/lists/carrier_reader.h"
 
 namespace ptwop::engine {
 
@@ -19,7 +20,18 @@ class RecordChecker : ChannelPart {
   /// `ops` are the operations of `node`. Those that the type cannot read are skipped.
   bool is_valid(const list::Node& node, const std::vector<Bytes>& ops) const;
 
+  // These check several nodes before `is_valid` is asked, so that small ones keep all cores busy.
+  /// Checks `next`, and some of the nodes that follow it in its list, up to number `last`.
+  void check_ahead(const list::Node& next, uint64_t last);
+  void check_ahead(const std::vector<access::Repeated>& copies);
+  /// Forgets the results that were never asked for.
+  void forget_ahead() { ahead_.clear(); }
+
  private:
+  bool is_valid_operation(const list::Node& node, const Bytes& encoded) const;
+  void check_together(const std::vector<OpenedNode>& nodes);
+
+  mutable std::map<ipld::Cid, bool> ahead_;
   mutable std::map<ipld::Cid, bool> recent_;  ///< A node is often opened several times in a row.
 };
 

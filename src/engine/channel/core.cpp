@@ -98,7 +98,8 @@ list::ListName ChannelCore::own_list(bool control) const {
   return {world.me.key(), control ? record.control : record.data, control};
 }
 
-Result<std::optional<list::Node>> ChannelCore::counted(const Place& place) const {
+Result<std::optional<list::Node>> ChannelCore::counted(const Place& place,
+                                                       const list::Node* known) const {
   if (PTWOP_MUTANT(again_before_accepted) && again.any(place.list))
     if (auto first = again.at(place); first && *first) return first;
   if (const auto it = lists.all().find(place.list);
@@ -108,7 +109,7 @@ Result<std::optional<list::Node>> ChannelCore::counted(const Place& place) const
     if (node.time == place.time) return std::optional(std::move(node));
   }
   if (!again.any(place.list)) return std::optional<list::Node>();
-  return again.at(place);
+  return again.at(place, {}, known);
 }
 
 }  // namespace ptwop::engine

@@ -109,8 +109,9 @@ struct ChannelCore {
   void get_block(const ipld::Cid& cid, const list::PublicKey& holder) const;
   list::ListName own_list(bool control) const;
   /// Returns the node in effect at this log position: the applied original, else a re-appended
-  /// copy.
-  Result<std::optional<list::Node>> counted(const Place& place) const;
+  /// copy. A copy that equals `known` is not read again.
+  Result<std::optional<list::Node>> counted(const Place& place,
+                                            const list::Node* known = nullptr) const;
 };
 
 /// Base class for a channel's components. Provides shortcuts into ChannelCore.

@@ -9,6 +9,7 @@
 
 #include "base/bytes.h"
 #include "base/clock.h"
+#include "base/for_each.h"
 #include "base/result.h"
 #include "ipld/cid.h"
 #include "list/position.h"
@@ -225,6 +226,8 @@ struct Ports {
   uint64_t trust_clock_after_ms = kTrustClockAfterMsDefault;
   Connections* connections = nullptr;   ///< Null: no addresses are exchanged or dialled.
   LocalBlocks* local_blocks = nullptr;  ///< Null: blocks travel by bitswap only.
+  /// Verifies many signatures at once. The results do not depend on the number of threads.
+  ForEach for_each = for_each_in_order;
 };
 
 }  // namespace ptwop::engine

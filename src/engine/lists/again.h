@@ -66,14 +66,17 @@ class Again {
   static Result<std::vector<Bytes>> orphan_keys(const StoreReader& store, uint32_t channel);
 
   /// The one that counts of those at this place, or would without `but`.
-  Result<std::optional<list::Node>> at(const Place& place, const ipld::Cid& but = {}) const {
-    return at(world_.turn.txn, channel_, place, membership_->epochs(), carriers_, but);
+  /// If the result is `known`, it is not read again.
+  Result<std::optional<list::Node>> at(const Place& place, const ipld::Cid& but = {},
+                                       const list::Node* known = nullptr) const {
+    return at(world_.turn.txn, channel_, place, membership_->epochs(), carriers_, but, known);
   }
   /// As `reader` (a store, or a transaction over it) has it.
   template <class Reader>
   static Result<std::optional<list::Node>> at(const Reader& reader, uint32_t channel,
                                               const Place& place, const Epochs& epochs,
-                                              CarrierReader& carriers, const ipld::Cid& but = {});
+                                              CarrierReader& carriers, const ipld::Cid& but = {},
+                                              const list::Node* known = nullptr);
   Result<bool> has(const list::At& at) const;
   Result<std::optional<list::Node>> node(const list::At& at) const;
   /// Where what counts there was written again (without the tag: 0), if somewhere.
@@ -125,7 +128,8 @@ Result<list::Node> Again::read(const Reader& reader, uint32_t channel, BytesView
 template <class Reader>
 Result<std::optional<list::Node>> Again::at(const Reader& reader, uint32_t channel,
                                             const Place& place, const Epochs& epochs,
-                                            CarrierReader& carriers, const ipld::Cid& but) {
+                                            CarrierReader& carriers, const ipld::Cid& but,
+                                            const list::Node* known) {
   std::optional<std::pair<Bytes, Bytes>> first;
   const Bytes prefix = place_key(channel, place);
   PTWOP_CHECK(reader.scan(Table::meta, prefix, after_prefix(prefix), false,
@@ -135,6 +139,7 @@ Result<std::optional<list::Node>> Again::at(const Reader& reader, uint32_t chann
                             return PTWOP_MUTANT(again_biggest);
                           }));
   if (!first) return std::optional<list::Node>();
+  if (known && is_key_of(first->first, known->cid)) return std::optional(*known);
   PTWOP_TRY(list::Node node, read(reader, channel, first->first, first->second, epochs, carriers));
   return std::optional(std::move(node));
 }

@@ -9,6 +9,12 @@ namespace ptwop::engine {
 
 using Epochs = std::map<ipld::Cid, access::Epoch>;
 
+/// A node with its decrypted operations.
+struct OpenedNode {
+  list::Node node;
+  std::vector<Bytes> ops;
+};
+
 /// Returns the decrypted operations of an accepted node. Fails with `no_read_key` if its key is
 /// missing.
 Result<std::vector<Bytes>> open_operations(const list::Node& node, const Epochs& epochs);
