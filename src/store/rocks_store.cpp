@@ -14,7 +14,6 @@
 #include <set>
 #include <shared_mutex>
 #include <thread>
-#include <unordered_map>
 
 #if __has_include(<rocksdb/advanced_cache.h>)  // since RocksDB 8
 #include <rocksdb/advanced_cache.h>
@@ -22,6 +21,7 @@
 
 #include "base/log.h"
 #include "engine/repair/essential_rows.h"
+#include "store/ahead.h"
 #include "store/damage_alarm.h"
 #include "store/database.h"
 #include "store/database_files.h"
@@ -54,30 +54,6 @@ constexpr size_t kAheadBytes = 256 << 10;
 constexpr size_t kBatchKeptBytes = 4 << 20;
 constexpr milliseconds kHealEvery{100};
 constexpr milliseconds kReadersWaitMax{2000};
-
-/// A large batch on its way into the database: what it changes is read here.
-struct Ahead {
-  explicit Ahead(engine::Changes all) : changes(std::move(all)) {
-    by_key.reserve(changes.size());
-    for (const Change& change : changes) by_key[{change.table, change.key}] = &change;
-  }
-  const Change* find(Table table, BytesView key) const {
-    const auto it = by_key.find({table, key});
-    return it == by_key.end() ? nullptr : it->second;
-  }
-
-  const engine::Changes changes;
-  std::atomic<bool> over = false;
-
- private:
-  using Key = std::pair<Table, BytesView>;
-  struct Hash {
-    size_t operator()(const Key& key) const {
-      return std::hash<BytesView>()(key.second) + static_cast<size_t>(key.first);
-    }
-  };
-  std::unordered_map<Key, const Change*, Hash> by_key;
-};
 
 /// When a write that failed so is worth another try.
 std::string_view when_again(Code code) {
@@ -162,7 +138,7 @@ class RocksStore::Impl {
 
   Result<void> scan(const Scan& scan, const Visit& visit) const {
     if (!scan.until.empty() && scan.from >= scan.until) return {};
-    if (const auto ahead = this->ahead()) ahead->over.wait(false);
+    if (const auto ahead = this->ahead(); ahead && ahead->affects(scan)) ahead->over.wait(false);
     const std::shared_lock lock(database_mutex_);
     if (!database_) return closed();
     return scan_locked(scan, visit);

@@ -154,6 +154,10 @@ TEST_CASE("a large batch is read while it is on its way, and is there after a re
   };
   check();
   CHECK(**rig.store->get(Table::nodes, "new", ReadMode::memory) == large);
+  // These ranges have none of its rows, so they are read without waiting.
+  CHECK(keys_of(*rig.store, "", "old", false).empty());
+  CHECK(keys_of(*rig.store, "older", "", true).empty());
+  CHECK(rig.disk->hangs_given_up == 0);
   std::string keys;
   std::thread scan([&] { keys = keys_of(*rig.store, "", "", false); });  // waits for it
   while (rig.disk->hanging == 0) std::this_thread::sleep_for(std::chrono::milliseconds(1));
