@@ -54,16 +54,11 @@ void Replicator::on_nodes(const list::PublicKey& sender,
     ClockEntry& known = peer.clock[at.list];
     if (known.at.position.number < at.position.number) known.at = at;
   }
-  // What it writes meanwhile comes as well, and answers nothing. An answer has a largest size:
-  // where it ends within a list, what was asked of others may follow.
-  bool answers = last, full = false;
-  for (const auto& [list, at] : held_there) {
-    const auto it = wanted_.find(list);
-    if (it == wanted_.end() || !it->second.asked_any || it->second.asked != sender) continue;
-    answers |= at.position.number <= it->second.asked_to;
-    full |= at.position.number < it->second.asked_to;
-  }
-  if (!answers) return;
+  // What it writes meanwhile comes as well, and answers nothing.
+  const bool supplies = std::ranges::any_of(held_there, [&](const auto& item) {
+    return find_request(sender, item.first, item.second.position.number) != nullptr;
+  });
+  if (!last && !supplies) return;
   for (auto& [list, wanted] : wanted_) {
     if (!wanted.asked_any || wanted.asked != sender) continue;
     wanted.response_ended = last;
@@ -72,19 +67,51 @@ void Replicator::on_nodes(const list::PublicKey& sender,
     const auto came = held_there.find(list);
     const uint64_t number =
         std::max(held(list), came == held_there.end() ? 0 : came->second.position.number);
+    if (wanted.named_to > held(list)) continue;
     if (!last || (number > wanted.held_when_asked)) {
       wanted.answered = last;
       wanted.ask_at_ms = now_ms + (!last                                 ? kAnswerMs
                                    : held(list) > wanted.held_when_asked ? 0
                                                                          : backoff(wanted));
-    } else if (full) {
-      wanted.asked_any = false;
-      wanted.ask_at_ms = now_ms + kWantDelayMs;
-    } else if (const auto known = peer.clock.find(list); known != peer.clock.end()) {
-      known->second.at.position.number =
-          std::min(known->second.at.position.number, held(list));  // it has no more
+    } else if (supplies) {
+      note_left_out(wanted, now_ms);
     }
   }
+}
+
+void Replicator::on_named(const list::PublicKey& sender, const list::ListId& list,
+                          uint64_t number) {
+  if (Wanted* wanted = find_request(sender, list, number))
+    wanted->named_to = std::max(wanted->named_to, number);
+}
+
+Replicator::Wanted* Replicator::find_request(const list::PublicKey& peer, const list::ListId& list,
+                                             uint64_t number) {
+  const auto it = wanted_.find(list);
+  const bool asked = it != wanted_.end() && it->second.asked_any && it->second.asked == peer &&
+                     number <= it->second.asked_to;
+  return asked ? &it->second : nullptr;
+}
+
+// A response has a size limit, so the request has not failed. The list may turn to its root, but it
+// backs off only if the peer leaves it out for as long as a response may take to arrive.
+void Replicator::note_left_out(Wanted& wanted, uint64_t now_ms) {
+  if (now_ms < wanted.since_ms + kArrivingMsMax) {
+    wanted.tries = std::min(wanted.tries, kStreamTries);
+    wanted.unanswered = std::min(wanted.unanswered, kStreamTries);
+  }
+  wanted.asked_any = false;
+  wanted.ask_at_ms = now_ms + kWantDelayMs;
+}
+
+// The large nodes that a response has named are the end of that response.
+void Replicator::on_named_held(Wanted& answered, uint64_t now_ms) {
+  for (auto& [list, wanted] : wanted_)
+    if (wanted.asked_any && wanted.asked == answered.asked && !wanted.named_to &&
+        wanted.asked_ms == answered.asked_ms && held(list) == wanted.held_when_asked)
+      note_left_out(wanted, now_ms);
+  answered.named_to = 0;
+  answered.ask_at_ms = now_ms;
 }
 
 void Replicator::on_progress(const list::PublicKey& sender, uint64_t now_ms) {
@@ -131,6 +158,7 @@ void Replicator::on_held(const list::ListId& list, bool by_us, uint64_t now_ms) 
     it->second.tries = it->second.unanswered = 0;
     it->second.since_ms = now_ms;
     if (std::exchange(it->second.answered, false)) it->second.ask_at_ms = now_ms;
+    if (it->second.named_to && held(list) >= it->second.named_to) on_named_held(it->second, now_ms);
     if (satisfied(list, it->second)) forget(it);
   }
   suppressed_ = 0;
@@ -433,6 +461,7 @@ Replicator::Output Replicator::tick(uint64_t now_ms, bool need_manifest, const F
     ++wanted.unanswered;
     if (reaches(list, *peer)) wanted.ask_at_ms += kStreamAnswerMs;
     wanted.response_ended = false;
+    wanted.named_to = 0;
     wanted.asked = *peer;
     wanted.asked_any = true;
     wanted.asked_ms = now_ms;

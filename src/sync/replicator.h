@@ -87,6 +87,8 @@ class Replicator {
   /// `nodes` from a peer: it holds what it sends. `last`: its answer to our want ends here.
   void on_nodes(const list::PublicKey& sender, const std::map<list::ListId, list::At>& held_there,
                 bool last, uint64_t now_ms);
+  /// `sender` has named a node that is too large for a message. Call before `on_nodes`.
+  void on_named(const list::PublicKey& sender, const list::ListId& list, uint64_t number);
   /// A message from `sender` is arriving slowly. It may be a response, or delay one.
   void on_progress(const list::PublicKey& sender, uint64_t now_ms);
   /// Something that we hold names this position: it exists somewhere.
@@ -176,6 +178,7 @@ class Replicator {
     uint64_t asked_ms = 0;
     uint64_t held_when_asked = 0;
     uint64_t asked_to = 0;  ///< The highest number that was asked for.
+    uint64_t named_to = 0;  ///< The last large node in the response, until that is held.
     uint64_t root_to = 0;   ///< The last number under the root that is being fetched.
     bool asked_any = false;
     bool response_ended = false;
@@ -187,6 +190,10 @@ class Replicator {
   void want(const list::ListId& list, uint64_t to, uint64_t cut, bool by_member, uint64_t now_ms,
             uint64_t delay_ms);
   void forget(std::map<list::ListId, Wanted>::iterator& it);  ///< Moves on to the next.
+  /// Returns the list's entry if its last request asked `peer` for this node, and otherwise null.
+  Wanted* find_request(const list::PublicKey& peer, const list::ListId& list, uint64_t number);
+  void note_left_out(Wanted& wanted, uint64_t now_ms);
+  void on_named_held(Wanted& answered, uint64_t now_ms);
   bool satisfied(const list::ListId& list, const Wanted& wanted) const;
   /// Up to which number it is of use here.
   uint64_t useful_to(const list::ListId& list, const Wanted& wanted) const;

@@ -67,6 +67,7 @@ void Arrivals::take_message(std::string_view from, sync::Message message, bool b
           stray || lists_.would_fork(large.list, large.number, large.cid) ||
           ((state || may_open) && large.number > held && large.number - held <= kLargeAheadMax);
       if (useful && talk_.fetch(large.cid, trusted)) core_.get_block(large.cid, message.sender);
+      if (useful) replicator.on_named(message.sender, large.list, large.number);
     }
     const uint64_t refused = world_.refusals;
     // The sender evidently holds the nodes that it sends.

@@ -346,6 +346,56 @@ TEST_CASE_FIXTURE(Stage, "an answer that is full leaves other lists to be asked 
   CHECK(wants[2].second.ranges.at(0).list == id(2));
 }
 
+TEST_CASE_FIXTURE(Stage, "a list that many full responses leave out is requested without a pause") {
+  quiet();
+  clock(2, {{{id(1), {300, 1}}, 0}, {{id(2), {5, 1}}, 0}});
+  // The first list fills each response, and its last one exactly.
+  for (size_t served = 0; now < 4'000; run(50))
+    for (; served < wants.size(); served = wants.size()) {
+      const bool first = sync::number_held(holdings, id(1)) < 300;
+      const list::At at = first ? list::At{id(1), {sync::number_held(holdings, id(1)) + 10, 1}}
+                                : list::At{id(2), {5, 1}};
+      answer(2, true, {{at.list, at}});
+      holdings[at.list] = {at.position, 0};
+      r.on_held(at.list, false, now);
+    }
+  CHECK(sync::number_held(holdings, id(2)) == 5);
+}
+
+TEST_CASE_FIXTURE(Stage, "a peer that leaves a list out of every response is given up in the end") {
+  holdings[id(1)] = {{1, 1}, 0};
+  quiet();
+  clock(2, {{{id(1), {UINT32_MAX, 1}}, 0}, {{id(2), {5, 1}}, 0}});
+  for (uint64_t number = 2; now < 200'000; ++number) {
+    run(100);
+    answer(2, true, {{id(1), {id(1), {number, 1}}}});
+    holdings[id(1)] = {{number, 1}, 0};
+    r.on_held(id(1), false, now);
+  }
+  CHECK_FALSE(r.is_fetching(id(2)));
+}
+
+TEST_CASE_FIXTURE(Stage, "the next request follows once the large nodes of a response are held") {
+  bool last = false;
+  SUBCASE("the peer first had to store them in its Kubo") {}
+  SUBCASE("its Kubo had them") { last = true; }
+  quiet();
+  clock(2, {{{id(1), {9, 1}}, 0}, {{id(2), {5, 1}}, 0}});
+  run(200);
+  for (const uint64_t number : {1U, 2U}) r.on_named(key(2), id(1), number);
+  answer(2, last);
+  for (const uint64_t number : {1U, 2U}) {
+    run(100);
+    CHECK(wants.size() == 1);
+    holdings[id(1)] = {{number, 1}, 0};
+    r.on_held(id(1), false, now);
+  }
+  run(100);
+  REQUIRE(wants.size() == 3);
+  CHECK(wants[1].second.ranges.at(0).from == 3);
+  CHECK(wants[2].second.ranges.at(0).list == id(2));
+}
+
 TEST_CASE_FIXTURE(Stage, "answers that end without what was wanted do not make a storm") {
   quiet();
   clock(2, {{{id(1), {UINT64_MAX, 1}}, 0}});
