@@ -3,6 +3,8 @@
 #include <sodium.h>
 #include <zstd.h>
 
+#include <memory>
+
 #include "base/limits.h"
 #include "ipld/dag_cbor.h"
 
@@ -89,8 +91,12 @@ Bytes frame_ops(const std::vector<Bytes>& ops, bool may_compress) {
   const Bytes& plain = w.out();
   if (may_compress && plain.size() >= kCompressFrom) {
     Bytes compressed(1 + ZSTD_compressBound(plain.size()), kZstd);
-    const size_t size = ZSTD_compress(compressed.data() + 1, compressed.size() - 1, plain.data(),
-                                      plain.size(), kZstdLevel);
+    // Creating a context takes longer than compressing a small body.
+    thread_local const std::unique_ptr<ZSTD_CCtx, decltype(&ZSTD_freeCCtx)> context(
+        ZSTD_createCCtx(), ZSTD_freeCCtx);
+    const size_t size =
+        ZSTD_compressCCtx(context.get(), compressed.data() + 1, compressed.size() - 1, plain.data(),
+                          plain.size(), kZstdLevel);
     if (!ZSTD_isError(size) && size < plain.size() - plain.size() / 16) {
       compressed.resize(1 + size);
       return compressed;

@@ -88,6 +88,7 @@ class Daemon {
   using EngineJob = std::function<void(engine::Engine&)>;
   void to_engine(EngineJob job);
   void hand_over();
+  void run_on_engine(std::vector<EngineJob> all);
   Result<rpc::BackupDone> back_up(const std::string& to, uint64_t keep);
   using ImportDone = std::function<void(Result<rpc::Imported>)>;
   void import_identity(const std::string& from, ImportDone done);
@@ -216,8 +217,12 @@ void Daemon::to_engine(EngineJob job) {
 }
 
 void Daemon::hand_over() {
-  if (engine_jobs_.empty()) return;
-  engine_worker_.run([this, jobs = std::exchange(engine_jobs_, {})] {
+  if (!engine_jobs_.empty()) run_on_engine(std::exchange(engine_jobs_, {}));
+}
+
+// From any thread.
+void Daemon::run_on_engine(std::vector<EngineJob> all) {
+  engine_worker_.run([this, jobs = std::move(all)] {
     if (!engine_) return;
     for (const EngineJob& job : jobs) {
       if (!turn_began_ms_) turn_began_ms_ = app::mono_ms();
@@ -571,8 +576,14 @@ void Daemon::on_ready(const Result<void>& opened, bool damaged) {
   backend_.store = store_.get();
   std::error_code ignored;
   std::filesystem::remove_all(config_.data + '/' + sqldb::kImportFolder, ignored);  // by a crash
-  backend_.databases = sql_.open(clock_, entropy_, *store_, backend_.submit, config_.data,
-                                 config_.transaction_limit_ms);
+  // A transaction need not queue behind the event loop's requests, so it saves that thread switch.
+  const auto submit = [this](EngineJob job) {
+    std::vector<EngineJob> one;
+    one.push_back(std::move(job));
+    run_on_engine(std::move(one));
+  };
+  backend_.databases =
+      sql_.open(clock_, entropy_, *store_, submit, config_.data, config_.transaction_limit_ms);
   backend_.phase = rpc::Phase::ready;
   backend_.reason.clear();
   if (!announce("serving")) return stop();
