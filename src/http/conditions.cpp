@@ -1,5 +1,6 @@
 #include "http/conditions.h"
 
+#include <fmt/compile.h>
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -30,7 +31,7 @@ std::vector<int64_t> versions_in(const TagList& list, const ipld::Cid& channel, 
 }  // namespace
 
 std::string channel_suffix(const ipld::Cid& channel) {
-  return fmt::format("{}{:016x}", kChannelMark, channel.tag());
+  return fmt::format(FMT_COMPILE("{}{:016x}"), kChannelMark, channel.tag());
 }
 
 Result<std::optional<TagList>> tag_list(const Message& message, Field field) {

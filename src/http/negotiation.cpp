@@ -68,7 +68,7 @@ void negotiate(Response& response, const Message& to, bool may_compress) {
       may_gzip && (worth || !plain) && !response.type.empty() && to.method != Verb::head;
   const bool unchanged = read && client_has(response, to);
   if (!response.tag.empty())
-    response.tag = fmt::format("\"{}{}\"", response.tag, response.use_gzip ? kGzipSuffix : "");
+    response.tag.insert(0, 1, '"').append(response.use_gzip ? kGzipSuffix : "") += '"';
   if (!unchanged) return;
   response.status = 304;
   response.type = {};
