@@ -526,6 +526,8 @@ class Connection(BaseConnection):
         (name, value), on = statement.pragma, statement.flag
         if (row := self._settings.run(name, value)) is not None:
             return {**EMPTY_RESULT, "columns": list(row), "rows": [list(row.values())]}
+        if not self._tx and (name, value) == ("foreign_keys", None):
+            return {**EMPTY_RESULT, "columns": [name], "rows": [[int(self._session.get("foreign_keys", True))]]}
         if self._tx or on is None or name not in ("foreign_keys", *SESSION_FLAGS):
             return None
         session: dict[str, Any] = {**self._session, name: on}

@@ -20,6 +20,13 @@ from ptwop.django.batches import batch_size
 from ptwop.django.creation import DatabaseCreation
 from ptwop.django.functions import register as register_functions
 
+REFERRING_TABLES = """
+    WITH RECURSIVE
+      refs AS MATERIALIZED (SELECT t.name, k."table" AS parent FROM sqlite_schema t, pragma_foreign_key_list(t.name) k WHERE t.type = 'table'),
+      found(name) AS (SELECT %s UNION SELECT refs.name FROM refs JOIN found ON refs.parent = found.name COLLATE NOCASE)
+    SELECT name FROM found
+"""
+
 
 class Cursor(dbapi.Cursor):
     """Accepts Django's placeholders, `%s` and `%(name)s`."""
@@ -63,6 +70,11 @@ class DatabaseFeatures(features.DatabaseFeatures):
 class DatabaseOperations(operations.DatabaseOperations):
     def bulk_batch_size(self, fields: Sequence[Any], objs: Sequence[Any]) -> int:
         return batch_size(self.connection, fields, objs, super().bulk_batch_size(fields, objs))
+
+    def _references_graph(self, table_name: str) -> list[str]:
+        """Returns the tables that a cascading flush empties. The inherited query calls Python's REGEXP for each pair of tables."""
+        with self.connection.cursor() as cursor:
+            return [name for (name,) in cursor.execute(REFERRING_TABLES, [table_name]).fetchall()]
 
     def _quote_params_for_last_executed_query(self, params: Sequence[Any]) -> tuple[str, ...]:
         """Quotes locally. The inherited method would send a second query for each one that DEBUG logs."""

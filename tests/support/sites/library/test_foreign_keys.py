@@ -3,6 +3,7 @@ import json
 from unittest import mock
 
 from django.core.management import call_command
+from django.core.management.color import no_style
 from django.db import IntegrityError, OperationalError, connection, transaction
 from django.test import TransactionTestCase
 from ptwop import Disconnected
@@ -38,6 +39,16 @@ class ForeignKeys(TransactionTestCase):
 
     def test_an_orphan_in_a_many_to_many_field(self):
         self.assertRaises(IntegrityError, load, {"cites": [99]})
+
+    def test_a_cascading_flush_finds_the_tables_that_refer_to_one(self):
+        with connection.cursor() as cursor:
+            for name, columns in (("note", "id PRIMARY KEY, book REFERENCES LIBRARY_BOOK"), ("reply", "note REFERENCES [note]"), ("other", "id")):
+                cursor.execute(f"CREATE TABLE {name}({columns})")
+                self.addCleanup(lambda name=name: connection.cursor().execute(f"DROP TABLE {name}"))
+        self.assertCountEqual(
+            connection.ops.sql_flush(no_style(), ["library_book"], allow_cascade=True),
+            [f'DELETE FROM "{name}";' for name in ("library_book", "library_book_cites", "note", "reply")],
+        )
 
     def test_forward_references(self):
         load({"sequel": 8, "cites": [8]}, {})
