@@ -15,7 +15,8 @@ from collections.abc import Callable, Iterable
 
 SECTIONS = (
     "reads", "writes", "encryption", "growth", "memory", "visible", "replicated", "cold", "live", "gap", "million", "http", "order",
-    "databases", "tables", "owned", "crowd", "space", "mirror", "bulk", "repair", "worst_cases", "django", "readings",
+    "databases", "tables", "owned", "crowd", "space", "compacted", "mirror", "bulk", "repair", "worst_cases", "django", "django_tests",
+    "readings",
 )  # fmt: skip
 ON_REQUEST = ("networks", "traffic", "device_wear", "device_traffic")  # They need root.
 PAGES = ("tests/bench/README.md", "README.md")

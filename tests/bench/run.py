@@ -35,6 +35,7 @@ import damage  # noqa: E402
 import databases  # noqa: E402
 import devices  # noqa: E402
 import django_queries  # noqa: E402
+import django_suite  # noqa: E402
 import generator  # noqa: E402
 import growth  # noqa: E402
 import kubo_nodes  # noqa: E402
@@ -269,10 +270,12 @@ class Bench:
                                    medians(found, share + "_us", "ptwop", "redis"), "Redis", us, at_most=goal,
                                    headline="a single read; Redis" if goal else "")
             count = 200_000 // self.scale
-            ours, theirs = medians(driver("loop", **both, depth=DEPTH, count=count), "per_s", "ptwop", "redis")
-            theirs = max(theirs, redis.own_rate("get", self.rounds, count, connections=1, depth=DEPTH))
-        self.table.compare(f"`kv.get`, {DEPTH} in flight on one connection", (ours, theirs), "Redis", per_s, at_least=1,
-                           headline="pipelined reads; Redis")
+            for cores, how in ((contextlib.nullcontext(), ""), (on_one_core(one.process.pid, redis.process.pid), ", client and server on one core")):
+                with cores:
+                    ours, theirs = medians(driver("loop", **both, depth=DEPTH, count=count), "per_s", "ptwop", "redis")
+                    theirs = max(theirs, redis.own_rate("get", self.rounds, count, connections=1, depth=DEPTH))
+                self.table.compare(f"`kv.get`, {DEPTH} in flight on one connection{how}", (ours, theirs), "Redis", per_s, at_least=1,
+                                   headline=f"pipelined reads{how and ', one core'}; Redis")
 
     def writes(self):
         with self.offline("writes") as one, Redis(self.fresh("redis-durable"), durable=True) as redis:
@@ -350,6 +353,11 @@ class Bench:
             for what, times in django_queries.measure(one, self.fresh("django"), rows).items():
                 self.table.compare(f"Django, {rows:,} rows, {what}", times, "on `sqlite3`", lambda seconds: f"{seconds:.2f} s", at_most=1)
 
+    def django_tests(self):
+        modules = django_suite.FEW_MODULES if self.scale > 1 else ()
+        self.table.compare("Django's own database tests", django_suite.seconds(modules), "on `sqlite3` in memory", in_s, at_most=1.5,
+                           headline="Django's own tests; SQLite in memory")
+
     def worst_cases(self):
         for scenario in worst_cases.SCENARIOS:
             with ptwop.Daemon(self.fresh("worst")) as one:
@@ -423,6 +431,17 @@ class Bench:
                      lambda one: space.with_restarts(one, 50, loop("put", 10_000, million // 50)))
         self.left_of(f"a purge of {million:,} keys in batches of 500, of which one in each batch was deleted", "kv", million,
                      lambda one: space.purge_few(one, million, value_of))
+
+    def compacted(self):
+        """The first sync of a compacted channel, and of as many keys without compaction."""
+        keys, times = 1_000_000 // self.scale, {}
+        for what, write in space.CHANNELS.items():
+            with self.beside_own_kubo("writer") as (source, writer):
+                write(writer, keys, value_of)
+                times[what] = statistics.median(self.newcomer_takes(source, writer) for _ in range(self.growth_rounds))
+        plain = times.pop(None)
+        for what, seconds in times.items():
+            self.table.compare(f"first sync of {keys:,} keys after {what}", (seconds, plain), "without compaction", in_s, at_most=1.3)
 
     def left_of(self, what, kind, alive, write, quiet_s=45, tombstones=0):
         """In a channel without a history, of which so many keys stay. Gives what `write` does, and how long a newcomer takes.
@@ -507,13 +526,16 @@ class Bench:
     # --- signed records -----------------------------------------------------------------------------------------------
 
     def owned(self):
-        self.signed_writes(10_000 // self.scale)
+        verifications_per_s = self.signed_writes(10_000 // self.scale)
         count = 100_000 // self.scale
         entries = signed.entries(count, value_of)
+        owned, kv = (self.first_sync_s(kind, entries) for kind in ("owned", "kv"))
+        cores = len(os.sched_getaffinity(0))
         self.table.compare(f"first sync of {count:,} records by {count // signed.RECORDS_PER_AUTHOR:,} authors",
-                           [self.first_sync_s(kind, entries) for kind in ("owned", "kv")], "a `kv` channel", lambda seconds: f"{seconds:.2f} s")
+                           (owned, kv + count / verifications_per_s / cores), f"a `kv` channel, plus the signatures on {cores} cores", in_s, at_most=1.3)
 
     def signed_writes(self, count):
+        """Returns how many signatures one core verifies per second."""
         listener, file = self.fresh("listener"), self.fresh("records")
         with ptwop.Daemon(self.fresh("gateway"), extra=["--http", f"unix:{listener}"]) as one:
             address = one.call("channel.create", name="bench", type="owned", public=True)["address"]
@@ -527,6 +549,7 @@ class Bench:
             must_have(one, len(records), "~")
         self.table.compare(f"signed writes through a gateway, {CONNECTIONS} connections", map(statistics.median, (writes, verifications)),
                            "Ed25519 verifications on one core", per_s, at_least=0.5)
+        return statistics.median(verifications)
 
     def crowd(self):
         figures = crowd.measure(self.fresh("crowd"), signed.entries(20_000 // self.scale, value_of), self.rounds, CONNECTIONS)

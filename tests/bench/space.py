@@ -7,6 +7,7 @@ import daemon as ptwop
 
 LOOK_S = 0.005
 BATCH = 500
+PURGE_MS = 600_000
 TOMBSTONE_BYTES = 100  # the allowance for one with a short key, in the state and in its node
 
 
@@ -31,6 +32,32 @@ def purge_few(one, count, value_of):
         fill(connection, count, value_of)
         connection.call("kv.batch", channel="bench", ops=[{"del": {"key": f"key-{key:08}"}} for key in range(0, count, BATCH)])
         connection.call("channel.purge", channel="bench", timeout_ms=1)
+
+
+def uncompacted(one, count, value_of):
+    one.call("channel.create", name="bench", type="kv")
+    with one.connect(validate=False) as connection:
+        fill(connection, count, value_of)
+
+
+def purged(write, **retention):
+    def create(one, count, value_of):
+        one.call("channel.create", name="bench", type="kv", history_ms=0)
+        if retention:
+            one.call("channel.set", channel="bench", **retention)
+        write(one, count, value_of)
+        with one.connect(timeout_s=PURGE_MS / 1000 + 30) as connection:
+            assert connection.call("channel.purge", channel="bench", timeout_ms=PURGE_MS)["done"]
+
+    return create
+
+
+# What has happened to a channel, and the function that creates it.
+CHANNELS = {
+    None: uncompacted,
+    "a purge that rewrote every batch": purged(purge_few, tombstone_ms=0),
+    "nine in ten became tombstones": purged(thin_out),
+}
 
 
 def with_restarts(one, runs, write):
