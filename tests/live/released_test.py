@@ -17,6 +17,7 @@ WRITES = {
     "owned": ("kv.put", {"key": "written on", "value": 1}),
     "sql": ("sql.exec", {"statements": [{"sql": "INSERT INTO people VALUES (1000, 'written on', NULL)"}]}),
 }
+WRITES["tables"] = WRITES["sql"]
 
 
 class Released(fixtures.FolderCase):
@@ -69,7 +70,7 @@ class Released(fixtures.FolderCase):
         # They start together, because each first waits a few seconds for the other members.
         daemons = [(self.daemon(folder.name, None, extra=["--trust-clock-after", "0"]), expected) for folder, expected in self.unpacked()]
         for daemon, expected in daemons:
-            names = [name for name, before in expected["channels"].items() if before["type"] in ("kv", "doc", "log", "owned")]
+            names = [name for name, before in expected["channels"].items() if before["type"] in ("kv", "doc", "log", "owned", "tables")]
             purges = daemon.pipeline([("channel.purge", {"channel": name, "timeout_ms": 80_000}) for name in names])
             for name, purge in zip(names, purges):
                 self.assertTrue(purge["done"], name)

@@ -5,6 +5,7 @@ tests/released/NAME/ has `released.tar.xz` (the data folder `data`, its backup `
 `expected.json`. With each new data format one more is added, made by the version that is released:
 `PTWOP_BUILD=build tests/support/released.py tests/released/NAME`. (The data of `format-2` says format 3.)
 A state whose NAME starts with `owned` has only `owned` channels, and in `replays.json` the records that were relayed to each.
+One whose NAME starts with `tables` has a `tables` and a `doc` channel, in which two writers have left conflicts.
 """
 
 import json
@@ -61,14 +62,23 @@ def expected(state):
     return json.loads((state / "expected.json").read_text())
 
 
+def rows_of(daemon, name, sql, **more):
+    answer = daemon.call("sql.query", channel=name, sql=sql, **more)
+    return [dict(zip(answer["columns"], row)) for row in answer["rows"]]
+
+
 def show(daemon, name):
     """A channel: all of its entries, and who is in it."""
     info = daemon.call("channel.info", channel=name)
-    entries, after = [], {}
+    entries, conflicts, after = [], [], {}
     if info["type"] == "sql":
-        answer = daemon.call("sql.query", channel=name, sql="SELECT * FROM people ORDER BY id", partition="*")
-        entries = [dict(zip(answer["columns"], row)) for row in answer["rows"]]
-    while info["type"] != "sql":
+        entries = rows_of(daemon, name, "SELECT * FROM people ORDER BY id", partition="*")
+    if info["type"] == "tables":
+        entries = rows_of(daemon, name, "SELECT * FROM people ORDER BY id")
+        conflicts = rows_of(daemon, name, "SELECT * FROM ptwop_conflicts ORDER BY 1, 2, 3, 4")
+    if info["type"] == "doc":
+        conflicts = daemon.call("doc.conflicts", channel=name)["entries"]
+    while info["type"] in OF_AN_ENTRY:
         if info["type"] == "owned":
             page = daemon.call("kv.list", channel=name, limit=1000, details=True, **after)
         else:
@@ -80,6 +90,7 @@ def show(daemon, name):
     return {
         **{field: info[field] for field in OF_A_CHANNEL},
         "entries": [{field: entry[field] for field in OF_AN_ENTRY.get(info["type"], entry)} for entry in entries],
+        **({"conflicts": conflicts} if conflicts else {}),
         "members": [
             {field: member[field] for field in ("id", "role", "since_ms")}
             for member in daemon.call("channel.members", channel=name)["members"]
@@ -192,6 +203,44 @@ def write_owned(daemon):
     return replays
 
 
+def write_tables(daemon, other):
+    """Both daemons change the same rows and documents before they exchange them. Returns the channels' names."""
+    names = {"stock": "tables", "orders": "doc"}
+
+    def carry(source, target):
+        for name in names:
+            file = str(other.folder / "carried.car")
+            source.call("channel.export", channel=name, to=file)
+            target.call("channel.import", name=name, **{"from": file})
+            target.call("channel.wait", channel=name, at=source.call("channel.clock", channel=name)["at"], timeout_ms=60_000)
+
+    def execute(one, *statements):
+        one.call("sql.exec", channel="stock", statements=[{"sql": sql} for sql in statements])
+
+    for name, kind in names.items():
+        daemon.call("channel.create", name=name, type=kind)
+        daemon.call("channel.grant", channel=name, id=other.call("identity.show")["id"], role="write")
+    execute(
+        daemon,
+        "CREATE TABLE people(id INTEGER PRIMARY KEY, name TEXT, more)",
+        "CREATE INDEX by_name ON people(name)",
+        "CREATE VIEW names AS SELECT name FROM people",
+        "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 20) INSERT INTO people SELECT i, 'somebody ' || i, i / 4.0 FROM n",
+        "INSERT INTO people VALUES (-1, '日本語', x'00ff'), (9223372036854775807, '', NULL)",
+    )
+    daemon.call("doc.batch", channel="orders", ops=[{"put": {"id": key, "value": {"status": "open"}}} for key in "abcd"])
+    carry(daemon, other)
+    execute(daemon, "UPDATE people SET name = 'here' WHERE id IN (1, 2, 3)", "DELETE FROM people WHERE id = 4")
+    daemon.call("doc.batch", channel="orders", ops=[{"patch": {"id": key, "patch": {"status": "paid"}}} for key in "abc"])
+    execute(other, "UPDATE people SET name = 'there' WHERE id = 1", "UPDATE people SET more = 0 WHERE id = 2", "DELETE FROM people WHERE id = 3")
+    other.call("doc.patch", channel="orders", id="a", patch={"note": "no conflict"})
+    other.call("doc.patch", channel="orders", id="b", patch={"status": "cancelled"})
+    other.call("doc.del", channel="orders", id="c")
+    carry(other, daemon)
+    assert all(show(daemon, name)["conflicts"] for name in names)
+    return tuple(names)
+
+
 def make(state):
     state.mkdir(parents=True)
     with tempfile.TemporaryDirectory() as folder, Daemon(folder, extra=["--trust-clock-after", "0"]) as daemon:
@@ -201,6 +250,9 @@ def make(state):
             print("Waiting ten minutes, after which channel.info no longer counts the purged nodes", flush=True)
             time.sleep(601)
             (state / "replays.json").write_text(json.dumps(exported, indent=1) + "\n")
+        elif state.name.startswith("tables"):
+            with Daemon(folder / "other") as other:
+                exported = write_tables(daemon, other)
         else:
             write(daemon)
             exported = ("settings", "events", "config")
