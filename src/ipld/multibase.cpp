@@ -17,23 +17,23 @@ constexpr size_t kRadixCharsMax = 256;
 /// Digits of any base; each leading zero digit is a zero byte.
 std::optional<Bytes> from_radix(std::string_view text, std::string_view alphabet, bool fold) {
   if (text.size() > kRadixCharsMax) return std::nullopt;
-  std::vector<uint8_t> number;  // little-endian
+  std::vector<uint32_t> number;  // little-endian
   size_t zeros = 0;
   while (zeros < text.size() && text[zeros] == alphabet[0]) ++zeros;
   for (const char c : text.substr(zeros)) {
     const size_t digit = alphabet.find(fold ? lower(c) : c);
     if (digit == alphabet.npos) return std::nullopt;
-    size_t carry = digit;
-    for (uint8_t& byte : number) {
-      carry += byte * alphabet.size();
-      byte = static_cast<uint8_t>(carry);
-      carry >>= 8;
+    uint64_t carry = digit;
+    for (uint32_t& word : number) {
+      carry += uint64_t{word} * alphabet.size();
+      word = static_cast<uint32_t>(carry);
+      carry >>= 32;
     }
-    if (carry > 0) number.push_back(static_cast<uint8_t>(carry));
+    if (carry > 0) number.push_back(static_cast<uint32_t>(carry));
   }
-  Bytes out(zeros, '\0');
-  out.append(number.rbegin(), number.rend());
-  return out;
+  Bytes out;
+  for (auto word = number.rbegin(); word != number.rend(); ++word) append_be32(out, *word);
+  return out.replace(0, out.find_first_not_of('\0'), zeros, '\0');
 }
 
 }  // namespace

@@ -12,8 +12,8 @@
 namespace ptwop::engine {
 namespace {
 
-constexpr size_t kNodesMax = 1024;  ///< In each of RecordChecker's maps.
-constexpr size_t kAheadOps = 64;
+constexpr size_t kNodesMax = 2048;  ///< In each of RecordChecker's maps.
+constexpr size_t kAheadOps = 256;
 
 Error needs_admin(std::string_view own_prefix) {
   return fail(Code::not_admin,
