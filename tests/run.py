@@ -45,7 +45,7 @@ THREADED = ("live rpc", "live streams", "live sync", "live gateway", "live gatew
 DEEP_UNITS = ("access", "sync", "lane", "net", "kubo", "sql", "tables", "rpc", "ctl")
 DEEP = (*(f"{name} [build-" for name in THREADED), *(f"unit {name} [build-asan]" for name in DEEP_UNITS),
         *(f"sim {name} [build-asan]" for name in ("short", "sql", "owned", "tables")),
-        "sim forgetting", "sim older", "live older_sql", "live released", "crash damage")
+        "sim forgetting", "sim older", "live older_sql", "live upgrade", "live released", "crash damage")
 DOCTEST = re.compile(rb"\[doctest\] test cases: +(\d+) \| +(\d+) passed \| +(\d+) failed \| +(\d+) skipped")
 PYTHON = re.compile(rb"^\[suite\] (\d+) passed, (\d+) failed, (\d+) skipped$", re.MULTILINE)
 OUTPUT_SHOWN_BYTES = 20_000

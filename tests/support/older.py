@@ -11,10 +11,11 @@ import unittest
 
 from daemon import REPO, Daemon, Schemas
 
-RELEASED, RELEASED_WITH_SQL = "34ecff3", "9542e76"
-# The later release takes several times as long to build with optimization.
-OPTIONS = {RELEASED: [], RELEASED_WITH_SQL: ["-Doptimization=0", "-Dunity=on", "-Dunity_size=8"]}
-RELEASES_WITH_CLIENTS = (RELEASED_WITH_SQL, "77dcc7f")
+RELEASED, RELEASED_WITH_SQL, RELEASED_LAST = "34ecff3", "9542e76", "77dcc7f"
+# The later releases take several times as long to build with optimization.
+UNOPTIMIZED = ["-Doptimization=0", "-Dunity=on", "-Dunity_size=8"]
+OPTIONS = {RELEASED: [], RELEASED_WITH_SQL: UNOPTIMIZED, RELEASED_LAST: UNOPTIMIZED}
+RELEASES_WITH_CLIENTS = (RELEASED_WITH_SQL, RELEASED_LAST)
 CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "ptwopdb/released"
 
 
@@ -59,3 +60,7 @@ class OlderDaemon(Daemon):
 
 class OlderSqlDaemon(OlderDaemon):
     COMMIT = RELEASED_WITH_SQL
+
+
+class LastDaemon(OlderDaemon):
+    COMMIT = RELEASED_LAST

@@ -1,0 +1,133 @@
+"""Three voters of the last release are upgraded one at a time, while clients write to all of them."""
+
+import concurrent.futures
+import contextlib
+import threading
+import time
+
+import fixtures
+import older
+import voters
+from daemon import Daemon, RpcError, wait_until
+
+TIME_LIMIT_S = 3600  # The release may have to be built.
+WRITES_PER_STEP = 40  # By each client.
+PAUSE_S = 0.005
+# By channel type, which is also the channel's name: the call that writes a new key.
+WRITES = {
+    "raft": lambda key: ("raft.put", {"key": key, "value": key}),
+    "sql": lambda key: ("sql.exec", {"statements": [{"sql": "INSERT INTO t VALUES (?1, ?1)", "args": [key]}]}),
+    "kv": lambda key: ("kv.put", {"key": key, "value": key}),
+    "doc": lambda key: ("doc.put", {"id": key, "value": {"key": key}}),
+}
+CREATE_TABLE = [{"sql": "CREATE TABLE t(key PRIMARY KEY, value)"}]
+
+
+def setUpModule():
+    older.build(older.LastDaemon.COMMIT)
+
+
+class Client:
+    """Writes new keys to one channel of one daemon. A write that fails is not repeated."""
+
+    def __init__(self, daemon, channel):
+        self.daemon, self.channel = daemon, channel
+        self.sent, self.acknowledged = set(), set()
+
+    def run(self, stopping):
+        while not stopping.is_set():
+            with contextlib.suppress(OSError, RpcError), self.daemon.connect(validate=False) as connection:
+                while not stopping.wait(PAUSE_S):
+                    key = f"{self.daemon.folder.name}/{len(self.sent)}"
+                    self.sent.add(key)
+                    method, params = WRITES[self.channel](key)
+                    connection.call(method, channel=self.channel, **params)
+                    self.acknowledged.add(key)
+            time.sleep(PAUSE_S)
+
+
+def keys_of(daemon, channel):
+    """Returns the keys that have the value that was written."""
+    if channel in ("sql", "tables"):
+        return {key for (key,) in daemon.call("sql.query", channel=channel, sql="SELECT key FROM t WHERE value = key", limit=100_000)["rows"]}
+    keys, after = set(), None
+    while True:
+        page = daemon.call(f"{channel}.list", channel=channel, limit=1000, after=after)
+        named = ((entry.get("key") or entry["id"], entry["value"]) for entry in page["entries"])
+        keys |= {key for key, value in named if value in (key, {"key": key})}
+        if not (after := page["next"]):
+            return keys
+
+
+class RollingUpgrade(fixtures.FolderCase):
+    def upgrade(self, leader_first):
+        nodes = voters.start_nodes(self.stack, self.folder)
+        daemons = [self.stack.enter_context(older.LastDaemon(self.folder / f"d{number}", kubo=node)) for number, node in enumerate(nodes)]
+        wait_until(lambda: all(map(fixtures.connected, daemons)))
+        for kind in ("raft", "sql"):
+            voters.begin(daemons, kind, kind)
+        for kind in ("kv", "doc"):
+            fixtures.share(kind, kind, *daemons)
+        daemons[0].call("sql.exec", channel="sql", statements=CREATE_TABLE)
+        leader = wait_until(lambda: voters.leader_of(daemons, "raft"))
+        daemons.sort(key=lambda daemon: (daemon is leader) != leader_first)
+        clients = [Client(daemon, channel) for daemon in daemons for channel in WRITES]
+        with self.load(clients):
+            self.wait_for_writes(clients)
+            for daemon in daemons:
+                daemon.stop()
+                self.wait_for_writes([client for client in clients if client.daemon is not daemon])
+                current = Daemon(daemon.folder)
+                daemon.binary, daemon.schemas = current.binary, current.schemas
+                daemon.start()
+                if daemon is daemons[0]:
+                    self.share_new_type(*daemons)
+                self.wait_for_writes(clients)
+        for channel in WRITES:
+            self.check_channel(daemons, channel, [client for client in clients if client.channel == channel])
+        for daemon in daemons:
+            wait_until(lambda daemon=daemon: keys_of(daemon, "tables") == {"early"})
+            wait_until(lambda daemon=daemon: daemon.ctl("doctor").returncode == 0)
+
+    @contextlib.contextmanager
+    def load(self, clients):
+        stopping = threading.Event()
+        with concurrent.futures.ThreadPoolExecutor(len(clients)) as pool:
+            running = [pool.submit(client.run, stopping) for client in clients]
+            try:
+                yield
+            finally:
+                stopping.set()
+                for one in running:
+                    one.result()
+
+    def wait_for_writes(self, clients):
+        before = [len(client.acknowledged) for client in clients]
+        wait_until(lambda: all(len(client.acknowledged) >= count + WRITES_PER_STEP for client, count in zip(clients, before)))
+
+    def share_new_type(self, upgraded, *released):
+        """The released daemons store a `tables` channel, which they can show only after their upgrade."""
+        fixtures.share("tables", "tables", upgraded, *released)
+        insert = {"sql": "INSERT INTO t VALUES ('early', 'early')"}
+        at = upgraded.call("sql.exec", channel="tables", statements=[*CREATE_TABLE, insert])["at"]
+        for daemon in released:
+            fixtures.wait_for(upgraded, "tables", at, peer=fixtures.identity(daemon))
+
+    def check_channel(self, daemons, channel, clients):
+        acknowledged = set().union(*(client.acknowledged for client in clients))
+        sent = set().union(*(client.sent for client in clients))
+        if channel in ("kv", "doc"):
+            for at in [daemon.call("channel.clock", channel=channel)["at"] for daemon in daemons]:
+                for daemon in daemons:
+                    fixtures.wait_for(daemon, channel, at)
+        first, *others = (keys_of(daemon, channel) for daemon in daemons)
+        self.assertEqual(acknowledged - first, set(), f"{channel} lost these writes")
+        self.assertEqual(first - sent, set(), f"nobody wrote these keys to {channel}")
+        self.assertEqual(others, [first, first])
+        print(f"{channel}: all {len(acknowledged)} acknowledged writes are on all replicas; {len(sent - acknowledged)} others failed")
+
+    def test_leader_first(self):
+        self.upgrade(leader_first=True)
+
+    def test_leader_last(self):
+        self.upgrade(leader_first=False)
