@@ -49,7 +49,9 @@ class Client:
 def keys_of(daemon, channel):
     """Returns the keys that have the value that was written."""
     if channel in ("sql", "tables"):
-        return {key for (key,) in daemon.call("sql.query", channel=channel, sql="SELECT key FROM t WHERE value = key", limit=100_000)["rows"]}
+        return {
+            key for (key,) in daemon.call("sql.query", channel=channel, sql="SELECT key FROM t WHERE value = key", limit=100_000)["rows"]
+        }
     keys, after = set(), None
     while True:
         page = daemon.call(f"{channel}.list", channel=channel, limit=1000, after=after)

@@ -232,7 +232,9 @@ def write_tables(daemon, other):
     carry(daemon, other)
     execute(daemon, "UPDATE people SET name = 'here' WHERE id IN (1, 2, 3)", "DELETE FROM people WHERE id = 4")
     daemon.call("doc.batch", channel="orders", ops=[{"patch": {"id": key, "patch": {"status": "paid"}}} for key in "abc"])
-    execute(other, "UPDATE people SET name = 'there' WHERE id = 1", "UPDATE people SET more = 0 WHERE id = 2", "DELETE FROM people WHERE id = 3")
+    execute(
+        other, "UPDATE people SET name = 'there' WHERE id = 1", "UPDATE people SET more = 0 WHERE id = 2", "DELETE FROM people WHERE id = 3"
+    )
     other.call("doc.patch", channel="orders", id="a", patch={"note": "no conflict"})
     other.call("doc.patch", channel="orders", id="b", patch={"status": "cancelled"})
     other.call("doc.del", channel="orders", id="c")

@@ -42,7 +42,11 @@ class ForeignKeys(TransactionTestCase):
 
     def test_a_cascading_flush_finds_the_tables_that_refer_to_one(self):
         with connection.cursor() as cursor:
-            for name, columns in (("note", "id PRIMARY KEY, book REFERENCES LIBRARY_BOOK"), ("reply", "note REFERENCES [note]"), ("other", "id")):
+            for name, columns in (
+                ("note", "id PRIMARY KEY, book REFERENCES LIBRARY_BOOK"),
+                ("reply", "note REFERENCES [note]"),
+                ("other", "id"),
+            ):
                 cursor.execute(f"CREATE TABLE {name}({columns})")
                 self.addCleanup(lambda name=name: connection.cursor().execute(f"DROP TABLE {name}"))
         self.assertCountEqual(
