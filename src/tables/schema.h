@@ -1,10 +1,9 @@
 // Merges a channel's schema documents into the one schema that all replicas derive.
 //
 // Each document is {"sql": statement}. Their ids sort before those of rows:
-//   \x01 t hash of the statement → a table's definition. These are only ever added: ALTER TABLE
-//   adds
-//                                  the table's whole new definition.
-//   \x01 o name in lower case    → an index or a view. The last writer wins.
+// - \x01 t and the hash of the statement: a table's definition. These are only ever added, so
+//   ALTER TABLE adds the table's whole new definition.
+// - \x01 o and the name in lower case: an index or a view. The last writer wins.
 #pragma once
 #include <map>
 #include <memory>

@@ -1,4 +1,4 @@
-// sql.import on a `tables` channel. The other SQL methods need no code of their own for this type.
+// sql.import on a `tables` channel.
 #pragma once
 #include <functional>
 
