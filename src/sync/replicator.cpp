@@ -55,10 +55,13 @@ void Replicator::on_nodes(const list::PublicKey& sender,
     if (known.at.position.number < at.position.number) known.at = at;
   }
   // What it writes meanwhile comes as well, and answers nothing.
-  const bool supplies = std::ranges::any_of(held_there, [&](const auto& item) {
-    return find_request(sender, item.first, item.second.position.number) != nullptr;
-  });
-  if (!last && !supplies) return;
+  bool answers = last, advances = false;
+  for (const auto& [list, at] : held_there)
+    if (const Wanted* wanted = find_request(sender, list, at.position.number)) {
+      answers = true;
+      advances |= at.position.number > wanted->held_when_asked;
+    }
+  if (!answers) return;
   for (auto& [list, wanted] : wanted_) {
     if (!wanted.asked_any || wanted.asked != sender) continue;
     wanted.response_ended = last;
@@ -73,7 +76,7 @@ void Replicator::on_nodes(const list::PublicKey& sender,
       wanted.ask_at_ms = now_ms + (!last                                 ? kAnswerMs
                                    : held(list) > wanted.held_when_asked ? 0
                                                                          : backoff(wanted));
-    } else if (supplies) {
+    } else if (advances && came == held_there.end()) {
       note_left_out(wanted, now_ms);
     }
   }
@@ -96,7 +99,7 @@ Replicator::Wanted* Replicator::find_request(const list::PublicKey& peer, const 
 // A response has a size limit, so the request has not failed. The list may turn to its root, but it
 // backs off only if the peer leaves it out for as long as a response may take to arrive.
 void Replicator::note_left_out(Wanted& wanted, uint64_t now_ms) {
-  if (now_ms < wanted.since_ms + kArrivingMsMax) {
+  if (wanted.cuts.empty() && now_ms < wanted.since_ms + kArrivingMsMax) {
     wanted.tries = std::min(wanted.tries, kStreamTries);
     wanted.unanswered = std::min(wanted.unanswered, kStreamTries);
   }

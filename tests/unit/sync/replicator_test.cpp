@@ -396,6 +396,15 @@ TEST_CASE_FIXTURE(Stage, "the next request follows once the large nodes of a res
   CHECK(wants[2].second.ranges.at(0).list == id(2));
 }
 
+TEST_CASE_FIXTURE(Stage, "the search for a branch backs off if a peer sends only what is held") {
+  holdings[id(1)] = {{9, 1}, 0};
+  quiet();
+  clock(2, {{{id(1), {9, 1}}, 0}});
+  r.on_branch({id(1), {9, 2}}, now);
+  run(3'000, [&](const sync::Want&) { answer(2, true, {{id(1), {id(1), {9, 1}}}}); });
+  CHECK(wants.size() == 2);
+}
+
 TEST_CASE_FIXTURE(Stage, "answers that end without what was wanted do not make a storm") {
   quiet();
   clock(2, {{{id(1), {UINT64_MAX, 1}}, 0}});
