@@ -12,8 +12,8 @@
 namespace ptwop::engine {
 namespace {
 
-constexpr size_t kNodesMax = 2048;  ///< In each of RecordChecker's maps.
-constexpr size_t kAheadOps = 256;
+constexpr size_t kNodesMax = 2048;                        ///< In each of RecordChecker's maps.
+constexpr size_t kAheadOps = 256, kAheadBytes = 1 << 20;  ///< A look-ahead stops at either.
 
 Error needs_admin(std::string_view own_prefix) {
   return fail(Code::not_admin,
@@ -56,14 +56,16 @@ bool RecordChecker::is_valid(const list::Node& node, const std::vector<Bytes>& o
 }
 
 void RecordChecker::check_ahead(const list::Node& next, uint64_t last) {
-  if (next.number == last || ahead_.contains(next.cid) || ahead_.size() >= kNodesMax) return;
+  if (next.number == last || is_known(next.cid) || ahead_.size() >= kNodesMax) return;
   std::vector<OpenedNode> nodes;
-  for (size_t count = 0; count < kAheadOps && next.number + nodes.size() <= last;) {
+  size_t count = 0, bytes = 0;
+  while (count < kAheadOps && bytes < kAheadBytes && next.number + nodes.size() <= last) {
     auto node = lists_.node(next.id, next.number + nodes.size());
     if (!node) break;
     auto ops = open_operations(*node, membership_->epochs());
     if (!ops || access::is_again(*ops)) break;
     count += ops->size();
+    for (const Bytes& op : *ops) bytes += op.size();
     nodes.push_back({std::move(*node), std::move(*ops)});
   }
   check_together(nodes);
@@ -87,7 +89,7 @@ void RecordChecker::check_together(const std::vector<OpenedNode>& nodes) {
   };
   std::vector<Check> checks;
   for (const auto& [node, ops] : nodes)
-    if (!recent_.contains(node.cid) && !ahead_.contains(node.cid))
+    if (!is_known(node.cid))
       for (const Bytes& op : ops) checks.push_back({node, op});
   world_.ports.for_each(checks.size(), [&](size_t index) {
     checks[index].valid = is_valid_operation(checks[index].node, checks[index].op);

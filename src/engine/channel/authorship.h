@@ -28,6 +28,9 @@ class RecordChecker : ChannelPart {
   void forget_ahead() { ahead_.clear(); }
 
  private:
+  bool is_known(const ipld::Cid& cid) const {
+    return recent_.contains(cid) || ahead_.contains(cid);
+  }
   bool is_valid_operation(const list::Node& node, const Bytes& encoded) const;
   void check_together(const std::vector<OpenedNode>& nodes);
 
