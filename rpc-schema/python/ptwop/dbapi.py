@@ -526,7 +526,7 @@ class Connection(BaseConnection):
         (name, value), on = statement.pragma, statement.flag
         if (row := self._settings.run(name, value)) is not None:
             return {**EMPTY_RESULT, "columns": list(row), "rows": [list(row.values())]}
-        if not self._tx and (name, value) == ("foreign_keys", None):
+        if not self._tx and (name, value) == ("foreign_keys", None) and statement.last == name:
             return {**EMPTY_RESULT, "columns": [name], "rows": [[int(self._session.get("foreign_keys", True))]]}
         if self._tx or on is None or name not in ("foreign_keys", *SESSION_FLAGS):
             return None

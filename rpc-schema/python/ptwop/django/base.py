@@ -6,6 +6,7 @@ NAME is the channel. OPTIONS are keyword arguments of `dbapi.connect`.
 # mypy: disable-error-code="import-not-found,misc,untyped-decorator"
 import contextlib
 import itertools
+import json
 import sqlite3
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, Self
@@ -23,7 +24,8 @@ from ptwop.django.functions import register as register_functions
 REFERRING_TABLES = """
     WITH RECURSIVE
       refs AS MATERIALIZED (SELECT t.name, k."table" AS parent FROM sqlite_schema t, pragma_foreign_key_list(t.name) k WHERE t.type = 'table'),
-      found(name) AS (SELECT %s UNION SELECT refs.name FROM refs JOIN found ON refs.parent = found.name COLLATE NOCASE)
+      found(name) AS (SELECT value FROM json_each(%s)
+                      UNION SELECT refs.name FROM refs JOIN found ON refs.parent = found.name COLLATE NOCASE)
     SELECT name FROM found
 """
 
@@ -71,10 +73,12 @@ class DatabaseOperations(operations.DatabaseOperations):
     def bulk_batch_size(self, fields: Sequence[Any], objs: Sequence[Any]) -> int:
         return batch_size(self.connection, fields, objs, super().bulk_batch_size(fields, objs))
 
-    def _references_graph(self, table_name: str) -> list[str]:
-        """Returns the tables that a cascading flush empties. The inherited query calls Python's REGEXP for each pair of tables."""
-        with self.connection.cursor() as cursor:
-            return [name for (name,) in cursor.execute(REFERRING_TABLES, [table_name]).fetchall()]
+    def sql_flush(self, style: Any, tables: Iterable[str], *, reset_sequences: bool = False, allow_cascade: bool = False) -> Any:
+        """Finds the cascade in one query. The inherited method calls Python's REGEXP for each pair of tables."""
+        if tables and allow_cascade:
+            with self.connection.cursor() as cursor:
+                tables = [name for (name,) in cursor.execute(REFERRING_TABLES, [json.dumps(list(tables))]).fetchall()]
+        return super().sql_flush(style, tables, reset_sequences=reset_sequences)
 
     def _quote_params_for_last_executed_query(self, params: Sequence[Any]) -> tuple[str, ...]:
         """Quotes locally. The inherited method would send a second query for each one that DEBUG logs."""
