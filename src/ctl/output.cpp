@@ -66,7 +66,7 @@ void note(std::string_view message) { write_all(STDERR_FILENO, clean_lines(messa
 std::string_view next_step(Code code) {
   switch (code) {
     case Code::starting:
-      return "Try again in a moment, or use --wait. If this persists, run ptwopctl doctor.";
+      return "If it is only starting, --wait waits for it. Otherwise run ptwopctl doctor.";
     case Code::overloaded:
       return "The request was not run. Try again in a moment.";
     case Code::not_permitted:

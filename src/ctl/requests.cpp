@@ -128,6 +128,9 @@ class Request {
       complain(fmt::format("{}: {} ({}{}{})", call_.method, member_text(error, "message"),
                            static_cast<int>(code), kind.empty() ? "" : " ", kind));
       if (const std::string_view next = next_step(code); !next.empty()) note(next);
+      if (const json::Value* lost = data ? data->find("conflicts") : nullptr;
+          lost && !lost->items.empty())
+        note("Its conflicts: " + clean_json(to_json(*lost)));
     }
     return error_row(code).exit_code;
   }

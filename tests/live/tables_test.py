@@ -213,6 +213,7 @@ class TwoDaemons(fixtures.FolderCase):
         (lost,) = self.till.call("doc.get", channel="orders", id="b", conflicts=True)["conflicts"]
         self.assertEqual((lost["path"], lost["value"], lost["writer"]), ("/status", "paid", self.till.call("identity.show")["id"]))
         self.assertEqual(self.till.refusal("doc.get", channel="orders", id="c", conflicts=True).data["conflicts"], [lost])
+        self.assertIn('"value":"paid"', self.till.ctl("doc", "get", "orders", "c", "conflicts=true").stderr)
         first = self.till.call("doc.conflicts", channel="orders", limit=1)
         self.assertEqual(first["entries"], [{"id": "b", "conflicts": [lost]}])
         self.assertEqual(self.till.call("doc.conflicts", channel="orders", after=first["next"])["entries"][0]["id"], "c")

@@ -140,7 +140,9 @@ void check_lists(const ChannelInfo& info, const Report& report) {
   for (const engine::ListInfo& list : info.lists)
     if (!list.cut.empty())
       report.note(
-          fmt::format("the list {} of {} is cut off ({})", list.list, list.writer, list.cut),
+          fmt::format("the list {} of {} {}", list.list, list.writer,
+                      list.cut == "fork" ? "is cut off (fork)"
+                                         : "has ended with a revocation or key rotation"),
           list.cut == "fork"
               ? "Its writer used two copies of one data folder, or a restored copy. The cut-off "
                 "writes take effect once that writer's daemon re-appends them. Run only one copy."
