@@ -69,11 +69,14 @@ class Run:
 
     def __init__(self, file: pathlib.Path | None) -> None:
         self.file = file
-        stored = json.loads(file.read_text()) if file and file.exists() else {}
-        self.sections = {name: [Row(**row) for row in rows] for name, rows in stored.items()}
+        self.sections = self.stored()
+
+    def stored(self) -> dict[str, list[Row]]:
+        sections = json.loads(self.file.read_text()) if self.file and self.file.exists() else {}
+        return {name: [Row(**row) for row in rows] for name, rows in sections.items()}
 
     def add(self, section: str, table: Table) -> None:
-        self.sections[section] = table.rows
+        self.sections |= self.stored() | {section: table.rows}  # The sections that only wait can run at the same time.
         if self.file:
             self.file.parent.mkdir(parents=True, exist_ok=True)
             new = self.file.with_suffix(".new")

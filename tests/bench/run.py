@@ -221,7 +221,7 @@ class Bench:
                 self.table.compare(f"{many}, p99", puts["p99_us"], "etcd", us)
                 self.table.compare(f"{many}, CPU time per write", puts["cpu_us"], "etcd", us)
             worst = max(order.failover_s(ours) for _ in range(3))
-        self.table.add("from the leader's `kill -9` until a write is answered, worst", f"{worst * 1000:.0f} ms", "", "", "≤ 3 s", worst <= 3)
+        self.table.add("from the leader's `kill -9` until a write succeeds, worst of 3", f"{worst * 1000:.0f} ms", "", "", "≤ 3 s", worst <= 3)
 
     def databases(self):
         with contextlib.ExitStack() as stack:
@@ -294,8 +294,8 @@ class Bench:
                 for one, is_public in ((private, False), (public, True))[::-1 if number % 2 else 1]:
                     found[is_public] += driver("loop", op="put", in_order=1, connections=CONNECTIONS, rounds=1, value=VALUE_BYTES,
                                                count=20_000 // self.scale, ptwop=one.socket_path)["ptwop"]["per_s"]
-        self.table.compare(f"durable `kv.put`, {CONNECTIONS} connections, encrypted", map(statistics.median, (found[False], found[True])),
-                           "a `public` channel", per_s, at_least=0.85)
+        ratio = statistics.median(found[False]) / statistics.median(found[True])
+        self.table.add("the rate of those puts, which are encrypted", "", "on a `public` channel", f"{ratio:.2f}×", "≥ 0.85×", ratio >= 0.85)
 
     def mirror(self):
         if not mirror.AVAILABLE:
@@ -411,15 +411,15 @@ class Bench:
             return lambda one: driver("loop", op=op, connections=CONNECTIONS, keys=keys, count=count // rounds, rounds=rounds, value=VALUE_BYTES,
                                       ptwop=one.socket_path)["ptwop"]["per_s"]
 
-        rates, lean = self.left_of("a month of one value a second", "kv", 1, loop("put", 1, 30 * 86_400 // self.scale, rounds=13))
+        rates, lean = self.left_of("a month of one value a second, to one key", "kv", 1, loop("put", 1, 30 * 86_400 // self.scale, rounds=13))
         with self.beside_own_kubo("writer") as (source, writer):
             writer.call("channel.create", name="bench", type="kv")
             (alone,) = loop("put", 1, million)(writer)
             whole = self.newcomer_takes(source, writer)
         for which, rate in (("first", statistics.harmonic_mean(rates[:5])), ("last", statistics.harmonic_mean(rates[-5:]))):
-            self.table.add(f"…the {which} {million:,} of these, from {CONNECTIONS} connections without a pause", per_s(rate),
-                           f"all is kept: {per_s(alone)}", f"{rate / alone:.2f}×", "≥ 0.7×", rate >= 0.7 * alone)
-        self.table.add("…a newcomer", f"{lean:.1f} s", f"to {million:,} that are all kept: {whole:.1f} s", f"{lean / whole:.2f}×", "≤ 0.5×",
+            self.table.add(f"…the {which} {million:,} of these writes, from {CONNECTIONS} connections without a pause", per_s(rate),
+                           f"unlimited retention {per_s(alone)}", f"{rate / alone:.2f}×", "≥ 0.7×", rate >= 0.7 * alone)
+        self.table.add("…first sync", f"{lean:.1f} s", f"{million:,} retained writes {whole:.1f} s", f"{lean / whole:.2f}×", "≤ 0.5×",
                        lean <= whole / 2)
         self.left_of(f"{million:,} writes to a cache of 10,000 keys that live for a minute", "kv", 10_000, loop("cache", 10_000, million), 90)
         self.left_of(f"{million:,} additions to a counter", "count", 1, loop("add", 1, million))
@@ -459,9 +459,8 @@ class Bench:
             turn_ms = writer.call("system.stats")["compaction"]["longest_ms"]
             took = self.newcomer_takes(source, writer)
         bound = 3 * alive * VALUE_BYTES + 2 * LIST_BYTES + tombstones * space.TOMBSTONE_BYTES
-        self.table.add(f"after {what}: on disk; in Kubo; the most that compaction took of a turn; the longest wait for the engine; a newcomer",
-                       f"{disk / 2**20:.1f}; {blocks / 2**20:.1f} MiB; {turn_ms}; {waited_ms:.0f} ms; {took:.1f} s", "", "", f"≤ {bound / 2**20:.0f} MiB; ≤ 250 ms",
-                       max(disk, blocks) <= bound and max(turn_ms, waited_ms) <= 250)
+        self.table.add(what, f"disk {disk / 2**20:.1f} MiB, Kubo {blocks / 2**20:.1f} MiB; turn {turn_ms} ms, wait {waited_ms:.0f} ms", "", "",
+                       f"≤ {bound / 2**20:.0f} MiB; ≤ 250 ms", max(disk, blocks) <= bound and max(turn_ms, waited_ms) <= 250)
         return written, took
 
     def newcomer_takes(self, source, writer):
@@ -507,7 +506,7 @@ class Bench:
             with self.beside_own_kubo("doc") as (source, writer):
                 merged_rows.fill_documents(writer, rows)
                 theirs, _ = self.first_answer(source, writer, lambda one: one.call("doc.get", channel="bench", id="sale/0"))
-            self.table.compare(f"`tables`: a new replica of {rows:,} rows, until it answers", (ours, theirs), "`doc`", in_s, at_most=2)
+            self.table.compare(f"`tables`: a new replica of {rows:,} rows, until its first result", (ours, theirs), "`doc`", in_s, at_most=2)
             self.table.add(f"`tables`: peak memory of writer and new replica, {rows:,} rows", f"{peak:.0f} MiB", "", "", "< 160 MiB", peak < 160)
 
     def first_answer(self, source, writer, ask):
@@ -642,8 +641,8 @@ class Bench:
             found = driver("visible", a=daemons[0].socket_path, b=daemons[1].socket_path, count=400 // self.scale, topic=topic,
                            value=VALUE_BYTES, api_a=nodes[0].url.rsplit(":", 1)[1], api_b=nodes[1].url.rsplit(":", 1)[1])
         raw = found["pubsub_us"]
-        for what, kind in (("`kv.put` → `kv.get` at the other shows it", "get_us"),
-                           ("`kv.put` → durable at the other (`channel.wait`)", "wait_us")):
+        for what, kind in (("`kv.put` on A until `kv.get` on B returns it", "get_us"),
+                           ("`kv.put` on A until it is durable on B", "wait_us")):
             for share in ("p50", "p99"):
                 ratio = found[kind][share] / raw[share]
                 goal = share == "p50" and kind == "get_us"
@@ -657,7 +656,7 @@ class Bench:
             time.sleep(SETTLE_S)
             found = driver("replicated", a=daemons[0].socket_path, b=daemons[1].socket_path, count=count, value=VALUE_BYTES)
             must_have(daemons[1], count, "key-6")
-            self.table.add(f"{count:,} `kv.put` at {per_s(found['per_s'])} on A; from the last answer until all are on B",
+            self.table.add(f"{count:,} `kv.put` at {per_s(found['per_s'])} on A; from the last response until all are on B",
                            f"{found['lag_s']:.2f} s", "", "", "≤ 3 s", found["lag_s"] <= 3)
             ptwop.wait_until(lambda: all(one.call("system.info")["outbox"] == 0 for one in daemons), timeout_s=60)
             for name, one in zip("AB", daemons):
@@ -682,7 +681,7 @@ class Bench:
             with contextlib.ExitStack() as stack:
                 self.cold_sync(stack, entries // self.scale, how, write)
         small, large = self.cold_s
-        self.table.add("cold sync of ten times as much, in batches of 100", f"{large:.2f} s", f"{small:.2f} s", f"{large / small:.1f}×", "≤ 11×",
+        self.table.add("first sync of the larger channel in batches", "", "the smaller one", f"{large / small:.1f}×", "≤ 11×",
                        large / small <= 11)
 
     def cold_sync(self, stack, entries, how, write):
@@ -707,7 +706,7 @@ class Bench:
         ours, theirs = statistics.median(times), statistics.median(cats)
         rate = entries / ours
         batches = how != "one by one"
-        self.table.add(f"cold sync of {entries:,} entries of {VALUE_BYTES} B, written {how}", f"{ours:.2f} s, {per_s(rate)}",
+        self.table.add(f"first sync of {entries:,} entries of {VALUE_BYTES} B, written {how}", f"{ours:.2f} s, {per_s(rate)}",
                        f"`ipfs cat` of {size / 2**20:.1f} MiB {theirs:.2f} s", f"{ours / theirs:.1f}×", "≤ 3×" if batches else "≥ 20,000/s",
                        ours <= 3 * theirs if batches else rate >= 20_000)
         if batches:
@@ -744,7 +743,7 @@ class Bench:
             say(f"  {per_s(rate)} offered, {per_s(reached)} taken, all on B {lag:.2f} s after the last answer")
             if reached >= 0.98 * rate and lag <= LIVE_LAG_S:
                 break
-        self.table.add(f"`kv.put` offered in `kv.batch` of {BATCH} for {seconds} s, all on B {lag:.2f} s after the last answer", per_s(reached), "", "",
+        self.table.add(f"`kv.put` offered in `kv.batch` of {BATCH} for {seconds} s, all on B {lag:.2f} s after the last response", per_s(reached), "", "",
                        f"≥ {per_s(LIVE_RATES[0])}", reached >= 0.98 * LIVE_RATES[0] and lag <= LIVE_LAG_S)
 
     def gap(self):
@@ -903,7 +902,7 @@ def main():
     if options.write:
         if missing := [section for section in SECTIONS + ON_REQUEST if not run.sections.get(section)]:
             return say(f"The figures are kept. The pages are written once these have been measured too: {','.join(missing)}")
-        run.write(REPO, f"All figures are from commit `{commit}`, measured on {machine()}.")
+        run.write(REPO, f"The chart and all tables are from commit `{commit}`, measured on {machine()}.")
         say("Wrote the pages and the chart.")
 
 

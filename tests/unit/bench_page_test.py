@@ -40,6 +40,13 @@ class Pages(unittest.TestCase):
         self.assertIn("| fast | 4.00× |\n| slow & steady | 0.25× |", readme)
         self.assertEqual(self.write(), [text, readme])
 
+    def test_overlapping_runs_keep_each_others_sections(self):
+        file = self.repo / "overlapping.json"
+        first, second = page.Run(file), page.Run(file)
+        first.add("traffic", page.Table())
+        second.add("device_traffic", page.Table())
+        self.assertEqual(set(page.Run(file).sections), {"traffic", "device_traffic"})
+
     def test_a_loss_looks_as_large_as_a_win(self):
         self.write()
         _, win, loss = (
