@@ -59,8 +59,14 @@ constexpr size_t kMinimiseRuns = 400;
 constexpr double kMinimiseSeconds = 40;
 constexpr size_t kExplainedMax = 3;  ///< Of one call: the others are named only.
 constexpr size_t kTraceShown = 80, kActionsShown = 60;
-constexpr unsigned kSeedSecondsMax = 600;
 [[maybe_unused]] constexpr unsigned kMutantSecondsMax = 100;  // for builds with the mutants
+
+/// The processor time after which a seed counts as endless. The cost of a world grows with the
+/// square of its length, because every restart reads the history up to then.
+unsigned seed_seconds_max(const Options& options) {
+  constexpr unsigned kPerVirtualMinute = 600;
+  return kPerVirtualMinute * static_cast<unsigned>(options.minutes);
+}
 
 std::string replay_command(const Options& options, uint64_t seed) {
   std::string out = fmt::format("{} --seed {}", program_invocation_name, seed);
@@ -145,7 +151,7 @@ SeedResult run_seed(const Options& options, uint64_t seed, bool explained) {
     out.text = fmt::format("seed {} FAILED: two runs of it differ\n", seed);
   }
   if (outcome.failure && explained && !options.brief) {
-    limit_processor_time(kSeedSecondsMax);
+    limit_processor_time(seed_seconds_max(options));
     out.text += explain(options, plan, outcome);
   }
   return out;
@@ -193,7 +199,7 @@ int run_seeds(const Options& options) {
     return (!options.forgetting || std::ranges::any_of(channels, &ChannelPlan::forgets)) &&
            (options.type.empty() || std::ranges::all_of(channels, has_type));
   };
-  Pool(options.jobs, kSeedSecondsMax)
+  Pool(options.jobs, seed_seconds_max(options))
       .run(
           [&](uint64_t& seed) {
             while (next(seed))

@@ -44,5 +44,5 @@ else
   test('sim short', sim, args: ['--fixed', '200', '--fresh', '100'], suite: 'sim', timeout: 1200)
   test('sim more', sim, args: ['--from', '201', '--count', '300', '--fresh', '600'], suite: 'long', timeout: 3600)
   test('sim forgetting', sim, args: ['--seconds', '300', '--forgetting'], suite: 'long', timeout: 3600)
-  test('sim long', sim, args: ['--fixed', '25', '--fresh', '25', '--minutes', '10'], suite: 'long', timeout: 3600)
+  test('sim long', sim, args: ['--fixed', '25', '--fresh', '25', '--minutes', '10'], suite: 'long', timeout: 10800)
 endif
