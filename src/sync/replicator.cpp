@@ -55,11 +55,12 @@ void Replicator::on_nodes(const list::PublicKey& sender,
     if (known.at.position.number < at.position.number) known.at = at;
   }
   // What it writes meanwhile comes as well, and answers nothing.
-  bool answers = last, advances = false;
+  bool answers = last;
+  std::optional<uint64_t> request_ms;  // When the request that brought new nodes was sent.
   for (const auto& [list, at] : held_there)
     if (const Wanted* wanted = find_request(sender, list, at.position.number)) {
       answers = true;
-      advances |= at.position.number > wanted->held_when_asked;
+      if (at.position.number > wanted->held_when_asked) request_ms = wanted->asked_ms;
     }
   if (!answers) return;
   for (auto& [list, wanted] : wanted_) {
@@ -76,7 +77,9 @@ void Replicator::on_nodes(const list::PublicKey& sender,
       wanted.ask_at_ms = now_ms + (!last                                 ? kAnswerMs
                                    : held(list) > wanted.held_when_asked ? 0
                                                                          : backoff(wanted));
-    } else if (advances && came == held_there.end()) {
+    } else if (wanted.asked_ms == request_ms && came == held_there.end()) {
+      // Only lists of the same request: two lists whose nodes are refused would otherwise restart
+      // each other's requests.
       note_left_out(wanted, now_ms);
     }
   }

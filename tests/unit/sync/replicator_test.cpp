@@ -405,6 +405,22 @@ TEST_CASE_FIXTURE(Stage, "the search for a branch backs off if a peer sends only
   CHECK(wants.size() == 2);
 }
 
+TEST_CASE_FIXTURE(Stage, "requests for several lists back off if their nodes are never accepted") {
+  uint8_t lists = 2;
+  SUBCASE("two lists") {}
+  SUBCASE("five lists") { lists = 5; }
+  std::vector<sync::ClockEntry> entries;
+  for (uint8_t list = 1; list <= lists; ++list) entries.push_back({{id(list), {5, 1}}, 0});
+  quiet();
+  clock(2, entries);
+  run(20'000, [&](const sync::Want& want) {
+    const list::ListId first = want.ranges.at(0).list;
+    answer(2, true, {{first, {first, {5, 1}}}});
+  });
+  CHECK(wants.size() >= 2 * size_t{lists});
+  CHECK(wants.size() <= 4 * size_t{lists});
+}
+
 TEST_CASE_FIXTURE(Stage, "answers that end without what was wanted do not make a storm") {
   quiet();
   clock(2, {{{id(1), {UINT64_MAX, 1}}, 0}});
