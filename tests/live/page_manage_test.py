@@ -33,7 +33,7 @@ class Manage(PageCase):
         self.assertGreater(self.page.run("document.querySelector('dialog textarea').offsetHeight / innerHeight"), 0.6)
         self.keep("diff")
         self.daemon.call("kv.put", channel="my kv", key="json", value={"a": 1, "bb": "5"})
-        self.page.click("Close")
+        self.discard()
         self.page.click("json")
         self.page.wait("document.querySelector('dialog h2').innerText === 'json'")
         self.page.type("dialog textarea", '{"bb": 5, "a": 1}')

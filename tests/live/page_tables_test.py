@@ -251,6 +251,16 @@ class Tables(PageCase):
         self.closed()
         self.assertEqual(self.page.run("document.activeElement.innerText"), "m")
 
+    def test_close_warns_before_it_discards_an_edit(self):
+        self.daemon.call("kv.put", channel="my kv", key="m", value=1)
+        self.choose("kv")
+        self.has("1 key")
+        self.page.click("m")
+        self.page.wait("document.querySelector('dialog h2').innerText === 'm'")
+        self.page.keys("Tab", "2")
+        self.discard()
+        self.assertEqual(self.daemon.call("kv.get", channel="my kv", key="m")["value"], 1)
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -64,8 +64,7 @@ class Values(PageCase):
         for typed, refusal in (("1,", "not valid JSON"), ('1, "a": 2', "appears twice"), ("1" * 20, "cannot be stored exactly")):
             self.edit("object", "1", typed)
             self.has(refusal)
-            self.page.click("Close")
-            self.closed()
+            self.discard()
         self.assertEqual(self.daemon.call("kv.get", channel="my kv", key="object")["value"], {"a": 1})
 
     def test_a_key_is_not_overwritten_unseen(self):

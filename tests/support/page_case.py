@@ -84,6 +84,13 @@ class BrowserCase(fixtures.FolderCase):
     def closed(self):
         self.page.wait("!document.querySelector('dialog')")
 
+    def discard(self):
+        """Closes an editor that has unsaved changes."""
+        self.page.click("Close")
+        self.has("You have unsaved changes")
+        self.page.click("Close")
+        self.closed()
+
 
 class PageCase(BrowserCase):
     """A daemon without Kubo that has a channel of each type."""

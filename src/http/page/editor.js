@@ -57,12 +57,12 @@ export function history(method, params, restore) {
 
 /**
  * Opens an editor. `text` holds its input, with `state` above and `controls` below it. `side` is
- * shown beside them, after the images and links in `value`. While `isEdited()`, Escape warns once.
+ * shown beside them, after the images and links in `value`. While `isEdited()`, closing warns once.
  */
 export function openEditor(title, {state, text, controls, side, value, isEdited}) {
   const found = media(value);
   const warning = h("p", {class: "notice behind", role: "alert", hidden: true},
-    "You have unsaved changes. Press Escape again to discard them.");
+    "You have unsaved changes. Close again, or press Escape, to discard them.");
   const box = dialog(title, [h("div", {class: "editing"}, state, text, warning, controls),
     h("div", {class: "flow side", role: "group", "aria-label": "Changes and history", tabindex: "0"},
       found.length > 0 && [h("h3", {}, "Images and links"), h("div", {class: "media"}, found)], side)],
@@ -71,6 +71,7 @@ export function openEditor(title, {state, text, controls, side, value, isEdited}
     if (!warning.hidden || !isEdited()) return;
     event.preventDefault();
     warning.hidden = false;
+    warning.scrollIntoView({block: "nearest"});
   });
   text.addEventListener("input", () => {
     warning.hidden = true;

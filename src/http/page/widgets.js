@@ -85,14 +85,15 @@ export function table(label, columns, rows, {stack = false} = {}) {
         h("td", {class: align(i), "data-label": stack && heads[i].title}, cell)))))));
 }
 
-/** Opens a modal dialog, which is removed when it closes. */
+/** Opens a modal dialog, which is removed when it closes. Close emits `cancel` first, as Escape does. */
 export function dialog(title, parts, kind = "") {
   const opener = document.activeElement;
+  const requestClose = () => box.dispatchEvent(new Event("cancel", {cancelable: true})) && box.close();
   const box = h("dialog", {class: kind, "aria-label": title, onclose: () => {
     box.remove();
     if (!document.querySelector("dialog[open]")) refocus(opener);
   }}, h("div", {class: "card-head"}, h("h2", {}, title),
-    h("button", {class: "plain", onclick: () => box.close()}, "Close")),
+    h("button", {class: "plain", onclick: requestClose}, "Close")),
   h("div", {class: "dialog-body"}, parts));
   document.body.append(box);
   box.showModal();
