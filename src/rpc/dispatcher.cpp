@@ -215,9 +215,10 @@ Result<void> Dispatcher::permitted(const Method& method, const Bound& bound,
                                    const AccessToken& token) const {
   if (!token.valid(backend_.clock->wall_ms())) return token_removed();
   if (method.local)
-    return fail(Code::not_permitted, fmt::format("{} is available on the unix socket only, because "
-                                                 "it accesses this machine's files or keys.",
-                                                 method.name));
+    return fail(Code::not_permitted,
+                fmt::format("{} is available on the unix socket only, because it accesses this "
+                            "machine's files, keys or access settings. Use ptwopctl there.",
+                            method.name));
   const json::Value* const name = bound_param(method, bound, "channel");
   const bool restricted = !token.channels.empty() || !token.prefixes.empty();
   if ((!token.prefixes.empty() || (name && restricted)) && backend_.phase != Phase::ready)
