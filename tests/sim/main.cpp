@@ -61,8 +61,8 @@ constexpr size_t kExplainedMax = 3;  ///< Of one call: the others are named only
 constexpr size_t kTraceShown = 80, kActionsShown = 60;
 [[maybe_unused]] constexpr unsigned kMutantSecondsMax = 100;  // for builds with the mutants
 
-/// The processor time after which a seed counts as endless. The cost of a world grows with the
-/// square of its length, because every restart reads the history up to then.
+/// The processor time after which a seed counts as endless. It is generous, because a world with a
+/// failing disk reloads its channels after every failed commit.
 unsigned seed_seconds_max(const Options& options) {
   constexpr unsigned kPerVirtualMinute = 600;
   return kPerVirtualMinute * static_cast<unsigned>(options.minutes);
