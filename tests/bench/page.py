@@ -5,6 +5,7 @@ A page marks a place with `<!-- figures: NAME ... -->` and `<!-- end -->`. A nam
 """
 
 import dataclasses
+import fcntl
 import html
 import json
 import math
@@ -76,9 +77,13 @@ class Run:
         return {name: [Row(**row) for row in rows] for name, rows in sections.items()}
 
     def add(self, section: str, table: Table) -> None:
-        self.sections |= self.stored() | {section: table.rows}  # The sections that only wait can run at the same time.
-        if self.file:
-            self.file.parent.mkdir(parents=True, exist_ok=True)
+        self.sections[section] = table.rows
+        if not self.file:
+            return
+        self.file.parent.mkdir(parents=True, exist_ok=True)
+        with self.file.with_suffix(".lock").open("w") as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)  # The sections that only wait can run at the same time.
+            self.sections = self.stored() | {section: table.rows}
             new = self.file.with_suffix(".new")
             new.write_text(json.dumps(self.sections, default=dataclasses.asdict))
             new.replace(self.file)
