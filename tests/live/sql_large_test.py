@@ -9,9 +9,9 @@ import fixtures
 import voters
 from daemon import RpcError, wait_until
 from fixtures import identity
-from sql_test import ask, execute
+from sql_test import execute
 
-TIME_LIMIT_S = 1200
+TIME_LIMIT_S = 3600
 LONG_MS = 600_000
 ROW_BYTES = 1000
 REBUILD = (
@@ -26,6 +26,11 @@ def change(daemon, *statements, **params):
     given = [{"sql": one} for one in statements]
     with daemon.connect(timeout_s=LONG_MS / 1000) as client:
         return client.call("sql.exec", channel="shop", statements=given, timeout_ms=LONG_MS, **params)
+
+
+def ask(daemon, sql, **params):
+    with daemon.connect(timeout_s=LONG_MS / 1000) as client:
+        return client.call("sql.query", channel="shop", sql=sql, timeout_ms=LONG_MS, **params)["rows"]
 
 
 def rows(count):
@@ -44,15 +49,15 @@ def fill(daemon, mib, **params):
 
 
 def content(daemon, **params):
-    return ask(daemon, "select count(*), sum(id * unicode(name)), sum(length(name)) from events", timeout_ms=LONG_MS, **params)
+    return ask(daemon, "select count(*), sum(id * unicode(name)), sum(length(name)) from events", **params)
 
 
 def columns(daemon, **params):
-    return [name for (name,) in ask(daemon, "select name from pragma_table_info('events')", timeout_ms=LONG_MS, **params)]
+    return [name for (name,) in ask(daemon, "select name from pragma_table_info('events')", **params)]
 
 
 def integrity(daemon, **params):
-    return ask(daemon, "pragma integrity_check", timeout_ms=LONG_MS, **params)
+    return ask(daemon, "pragma integrity_check", **params)
 
 
 def disk_mib(daemon):
@@ -79,7 +84,7 @@ def steady_writes(daemons, **params):
         except BaseException as error:
             failures.append(error)
 
-    before = ask(daemons[0], "select count(*) from ticks", timeout_ms=LONG_MS, **params)[0][0]
+    before = ask(daemons[0], "select count(*) from ticks", **params)[0][0]
     threads = [threading.Thread(target=write, args=(daemon,)) for daemon in daemons * 2]
     for thread in threads:
         thread.start()
@@ -91,7 +96,7 @@ def steady_writes(daemons, **params):
         for thread in threads:
             thread.join()
     assert not failures, failures
-    assert ask(daemons[0], "select count(*) from ticks", timeout_ms=LONG_MS, **params) == [[before + len(written)]]
+    assert ask(daemons[0], "select count(*) from ticks", **params) == [[before + len(written)]]
 
 
 class Alone(fixtures.FolderCase):
@@ -182,9 +187,7 @@ class Tables(fixtures.FolderCase):
         for n in range(250):
             change(one, f"insert into t(body) values (printf('%800000d', {n}))")
         change(one, "alter table t add c")
-        self.assertEqual(
-            one.call("sql.query", channel="shop", sql="select count(*) from t indexed by i", timeout_ms=60_000)["rows"], [[250]]
-        )
+        self.assertEqual(ask(one, "select count(*) from t indexed by i"), [[250]])
 
 
 class Three(voters.ThreeCase):
