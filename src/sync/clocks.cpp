@@ -153,11 +153,13 @@ void Replicator::on_clock(const Message& message, bool member, uint64_t now_ms, 
         quiet_ = 0;
       peer.told_ms = now_ms;
       tell_.insert(lacking.begin(), lacking.end());
-      // During writes, most clocks are outdated when they arrive, and so are the replies. A large
-      // group that replied promptly would congest its topic.
-      const bool is_busy =
-          peers_.size() > kSmallGroup && spread_ms() > 0 && now_ms < received_ms_ + kTellAgainMs;
-      clock_within(now_ms, jitter_.between(20, 150 + (is_busy ? window_ms() : spread_ms())));
+      // During writes and repairs, most clocks are outdated when they arrive, and so are the
+      // replies. A large group that replied promptly to each would congest its topic.
+      const bool is_busy = now_ms < std::exchange(busy_ms_, now_ms) + kTellAgainMs;
+      if (is_busy && peers_.size() > kSmallGroup && spread_ms() > 0)
+        clock_in_window(now_ms, 0);
+      else
+        clock_within(now_ms, jitter_.between(20, 150 + spread_ms()));
     }
   } else if (member && all_same && is_covered(origin, now_ms)) {
     ++suppressed_;

@@ -27,6 +27,8 @@ constexpr uint64_t kMembersMs = 3'000;  ///< How long a newcomer's data waits fo
 /// While requests go unanswered, a large group publishes one per kBroadcastGapMs in all, after a
 /// burst from each member.
 constexpr uint64_t kBroadcastGapMs = 500, kBroadcastBurst = 2;
+/// The chance that a member of a large group publishes its request doubles this often.
+constexpr uint64_t kOddsHalveMs = 500;
 constexpr unsigned kBackoffMax = 5;
 constexpr unsigned kTriesMax = 12;
 constexpr unsigned kStreamTries = 2;  ///< Then its roots are tried.
@@ -82,6 +84,15 @@ void Replicator::on_nodes(const list::PublicKey& sender,
       // each other's requests.
       note_left_out(wanted, now_ms);
     }
+  }
+}
+
+void Replicator::on_overheard(const Want& request, uint64_t now_ms) {
+  for (const Range& range : request.ranges) {
+    const auto wanted = wanted_.find(range.list);
+    const uint64_t next = held(range.list) + 1;
+    if (wanted != wanted_.end() && range.from <= next && next <= range.to)
+      wanted->second.deferred_ms = now_ms;
   }
 }
 
@@ -171,17 +182,20 @@ void Replicator::on_held(const list::ListId& list, bool by_us, uint64_t now_ms) 
   quiet_ = 0;
   confirmations_due_ = kConfirmations;
   // What others sent us, others have too: only own writes need our clock soon.
-  if (!by_us) received_ms_ = now_ms;
+  if (!by_us) busy_ms_ = now_ms;
   if (by_us) written_ = list;
   if (by_us)
     clock_within(now_ms, kAfterChangeMs);
-  else if (!std::exchange(change_scheduled_, true))
-    clock_within(now_ms, 2 * kAfterChangeMs + jitter_.between(0, window_ms()));
+  else
+    clock_in_window(now_ms, 2 * kAfterChangeMs);
 }
 
-// It grows with the group, so that all members together send about two clocks a second at most.
-uint64_t Replicator::window_ms() const {
-  return kAfterChangeMs * (duties_.relays ? 1 : 1 + peers_.size() / 2);
+// The window grows with the group, so that all members together send about two clocks a second at
+// most. The time is drawn only once, because the earliest of many draws would be too soon.
+void Replicator::clock_in_window(uint64_t now_ms, uint64_t delay_ms) {
+  if (std::exchange(change_scheduled_, true)) return;
+  const uint64_t window_ms = kAfterChangeMs * (duties_.relays ? 1 : 1 + peers_.size() / 2);
+  clock_within(now_ms, delay_ms + jitter_.between(0, window_ms));
 }
 
 void Replicator::on_connected(uint64_t now_ms) {
@@ -246,6 +260,7 @@ void Replicator::want(const list::ListId& list, uint64_t to, uint64_t cut, bool 
     if ((by_member ? wanted_.size() : wanted_by_strangers_) >= max) return;
     it = wanted_.emplace(list, Wanted{}).first;
     it->second.since_ms = since_ms;
+    it->second.deferred_ms = now_ms;
     it->second.ask_at_ms = now_ms + delay_ms;
     it->second.by_member = by_member;
     wanted_by_strangers_ += !by_member;
@@ -310,12 +325,16 @@ uint64_t Replicator::backoff(const Wanted& wanted) {
   return (kAnswerMs << std::min(wanted.tries, kBackoffMax)) + jitter_.between(0, kAnswerMs / 4);
 }
 
-// Every member receives a published request. If the topic lags, all of them miss nodes and ask, and
-// their requests alone would keep it congested.
-bool Replicator::take_broadcast(uint64_t now_ms) {
+// Every member receives a published request. If the topic loses a message or lags, all of them miss
+// the same nodes, and their requests alone would congest it.
+bool Replicator::take_broadcast(const Wanted& wanted, uint64_t now_ms) {
   const auto members = static_cast<uint64_t>(
       std::ranges::count_if(peers_, [](const auto& peer) { return peer.second.member; }));
   if (members <= kSmallGroup) return true;
+  // One response serves everybody, so only one member in `odds` goes first.
+  const uint64_t halvings = std::min<uint64_t>((now_ms - wanted.deferred_ms) / kOddsHalveMs, 63);
+  const uint64_t odds = members >> halvings;
+  if (odds > 1 && jitter_.between(1, odds) > 1) return false;
   const uint64_t gap_ms = members * kBroadcastGapMs;
   if (broadcasts_until_ms_ >= now_ms + kBroadcastBurst * gap_ms) return false;
   broadcasts_until_ms_ = std::max(broadcasts_until_ms_, now_ms) + gap_ms;
@@ -411,8 +430,11 @@ Replicator::Output Replicator::tick(uint64_t now_ms, bool need_manifest, const F
     out.ask = std::exchange(ask_, false) || (clock_sent_ms_ == 0 && holdings_.empty());
     // Only peers that were heard recently are asked for nodes, and quiet peers say nothing.
     // Without the pause, two stalled replicas would answer each other's requests for ever.
+    // In a large group, the responses to another member's clock serve this replica too.
+    const bool has_overheard =
+        peers_.size() > kSmallGroup && now_ms < answered_ms_ + kPeerFreshMs / 2;
     out.ask |= backs_off(now_ms) && now_ms >= clock_sent_ms_ + kAskPauseMs &&
-               stalled_ms(now_ms) >= kPeerFreshMs / 2;
+               stalled_ms(now_ms) >= kPeerFreshMs / 2 && !has_overheard;
     clock_sent_ms_ = now_ms;
     suppressed_ = confirmations_due_ = 0;
     change_scheduled_ = false;
@@ -453,7 +475,7 @@ Replicator::Output Replicator::tick(uint64_t now_ms, bool need_manifest, const F
       wanted.ask_at_ms = now_ms + kWantDelayMs;
       continue;
     }
-    if (!by_peer.contains(*peer) && !reaches(list, *peer) && !take_broadcast(now_ms)) {
+    if (!by_peer.contains(*peer) && !reaches(list, *peer) && !take_broadcast(wanted, now_ms)) {
       // The lists that wait try again together, so that they share a request and none is starved.
       wanted.ask_at_ms = (now_ms / kAnswerMs + 1) * kAnswerMs;
       continue;

@@ -87,6 +87,8 @@ class Replicator {
   /// `nodes` from a peer: it holds what it sends. `last`: its answer to our want ends here.
   void on_nodes(const list::PublicKey& sender, const std::map<list::ListId, list::At>& held_there,
                 bool last, uint64_t now_ms);
+  /// A member has published a request to another peer. The response may serve this replica too.
+  void on_overheard(const Want& request, uint64_t now_ms);
   /// `sender` has named a node that is too large for a message. Call before `on_nodes`.
   void on_named(const list::PublicKey& sender, const list::ListId& list, uint64_t number);
   /// A message from `sender` is arriving slowly. It may be a response, or delay one.
@@ -171,6 +173,7 @@ class Replicator {
     /// another from being asked for.
     std::set<uint64_t> cuts;
     uint64_t since_ms = 0;  ///< When it was first wanted, or last grew.
+    uint64_t deferred_ms = 0;  ///< When it was first wanted, or another member last requested it.
     uint64_t ask_at_ms = 0;
     unsigned tries = 0;
     unsigned unanswered = 0;  ///< Requests and holders' clocks since it was last named or sent.
@@ -203,7 +206,7 @@ class Replicator {
                      const Reaches& reaches) const;
   uint64_t backoff(const Wanted& wanted);
   /// Whether a request may be published now. If so, it counts as published.
-  bool take_broadcast(uint64_t now_ms);
+  bool take_broadcast(const Wanted& wanted, uint64_t now_ms);
   bool is_arriving(const list::ListId& list, const Wanted& wanted, uint64_t now_ms) const;
   const list::PublicKey* choose(const list::ListId& list, const Wanted& wanted, uint64_t now_ms,
                                 const Reaches& reaches);
@@ -220,7 +223,8 @@ class Replicator {
   bool is_covered(ClockOrigin origin, uint64_t now_ms);
   /// Widens the delay of a response in a large group, so that the first suppresses the others.
   uint64_t spread_ms() const;
-  uint64_t window_ms() const;  ///< The period over which clocks after a change are spread.
+  /// Schedules a clock in a window that opens after `delay_ms`, unless one is scheduled that way.
+  void clock_in_window(uint64_t now_ms, uint64_t delay_ms);
   bool is_last_write_confirmed() const;
   uint64_t quiet_ms(uint64_t now_ms);
   void give_up(std::map<list::ListId, Wanted>::iterator& it, uint64_t now_ms);
@@ -251,8 +255,8 @@ class Replicator {
   unsigned confirmations_due_ =
       0;                           ///< Equal clocks to hear after a change, before ours is omitted.
   unsigned quiet_ = 0;             ///< Clocks since something changed here.
-  bool change_scheduled_ = false;  ///< A clock is scheduled because of another writer's change.
-  uint64_t received_ms_ = 0;       ///< When another writer's list last changed here.
+  bool change_scheduled_ = false;  ///< A clock is scheduled by `clock_in_window`.
+  uint64_t busy_ms_ = 0;  ///< When another writer's node or an outdated clock last arrived.
   std::optional<list::ListId> written_;  ///< The list of our last write.
   bool carries_ = true;
   std::set<list::ListId> ignored_;

@@ -100,6 +100,8 @@ void Arrivals::take_message(std::string_view from, sync::Message message, bool b
     if (want->to == world_.me.key() && (want->to_boot == 0 || want->to_boot == world_.boot)) {
       if (core_.is_member(message.sender)) core_.reach.topics.use(record_.cid, now);
       serve(*want, message.sender);
+    } else if (!by_stream && core_.is_member(message.sender)) {
+      replicator.on_overheard(*want, now);
     }
   } else if (auto* redeem = std::get_if<sync::Redeem>(&message.body)) {
     invitations_.take(*redeem, message.sender);

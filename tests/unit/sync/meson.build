@@ -1,2 +1,2 @@
-test('unit sync', executable('unit_sync', 'digest_test.cpp', 'message_test.cpp', 'replicator_test.cpp',
+test('unit sync', executable('unit_sync', 'crowd_test.cpp', 'digest_test.cpp', 'message_test.cpp', 'replicator_test.cpp',
   kwargs: unit_program, dependencies: [sync_dep], include_directories: include_directories('../..')), suite: 'unit')
