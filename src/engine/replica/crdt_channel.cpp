@@ -39,8 +39,8 @@ void CrdtChannel::apply() {
 void CrdtChannel::show() {
   if (core_.is_derived()) derived_.publish_keys();
   MemberChannel::show();
-  // After a bulk fetch, the rows can be derived in key order, which is faster.
-  if (core_.bulk.jobs() == 0 && std::exchange(core_.journal.has_news, false))
+  // Once a bulk fetch is applied in full, the rows can be derived in key order, which is faster.
+  if (core_.bulk.jobs() == 0 && !applier_.behind() && std::exchange(core_.journal.has_news, false))
     core_.world.on_journal_news(core_.view);
 }
 
