@@ -153,13 +153,8 @@ void Replicator::on_clock(const Message& message, bool member, uint64_t now_ms, 
         quiet_ = 0;
       peer.told_ms = now_ms;
       tell_.insert(lacking.begin(), lacking.end());
-      // During writes and repairs, most clocks are outdated when they arrive, and so are the
-      // replies. A large group that replied promptly to each would congest its topic.
-      const bool is_busy = now_ms < std::exchange(busy_ms_, now_ms) + kTellAgainMs;
-      if (is_busy && peers_.size() > kSmallGroup && spread_ms() > 0)
-        clock_in_window(now_ms, 0);
-      else
-        clock_within(now_ms, jitter_.between(20, 150 + spread_ms()));
+      reply_with_clock(now_ms, 20, 150);
+      busy_ms_ = now_ms;
     }
   } else if (member && all_same && is_covered(origin, now_ms)) {
     ++suppressed_;
@@ -283,6 +278,19 @@ uint64_t Replicator::quiet_ms(uint64_t now_ms) {
     factor = std::max(factor, std::min(grown, lacks ? kMissingFactorMax : kQuietFactorMax));
   }
   return factor * jitter_.between(kQuietMinMs, kQuietMaxMs);
+}
+
+// During writes and repairs, most clocks are outdated when they arrive, and so are the replies. A
+// large group that sent them promptly would congest its topic.
+bool Replicator::is_crowded(uint64_t now_ms) const {
+  return peers_.size() > kSmallGroup && now_ms < busy_ms_ + kTellAgainMs;
+}
+
+void Replicator::reply_with_clock(uint64_t now_ms, uint64_t low_ms, uint64_t high_ms) {
+  if (is_crowded(now_ms))
+    clock_in_window(now_ms, 0);
+  else
+    clock_within(now_ms, jitter_.between(low_ms, high_ms + spread_ms()));
 }
 
 // `apart`: from the last one.

@@ -43,8 +43,7 @@ bool Replicator::admit(const Message& message, bool member, uint64_t now_ms, uin
       return false;
     }
     *window = live ? Window{message.boot, 0, 0} : Window{message.boot, message.count, 1};
-    clock_within(now_ms,
-                 jitter_.between(10, 80 + spread_ms()));  // it just started: tell it what is here
+    reply_with_clock(now_ms, 10, 80);  // The peer may have just started.
   } else if (!live && !window->admit(message.count)) {
     return false;
   }

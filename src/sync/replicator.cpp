@@ -184,17 +184,20 @@ void Replicator::on_held(const list::ListId& list, bool by_us, uint64_t now_ms) 
   // What others sent us, others have too: only own writes need our clock soon.
   if (!by_us) busy_ms_ = now_ms;
   if (by_us) written_ = list;
-  if (by_us)
-    clock_within(now_ms, kAfterChangeMs);
-  else
+  if (!by_us)
     clock_in_window(now_ms, 2 * kAfterChangeMs);
+  else if (is_crowded(now_ms))
+    clock_within(now_ms, kAfterChangeMs + jitter_.between(0, 2 * spread_ms()));
+  else
+    clock_within(now_ms, kAfterChangeMs);
 }
 
 // The window grows with the group, so that all members together send about two clocks a second at
 // most. The time is drawn only once, because the earliest of many draws would be too soon.
 void Replicator::clock_in_window(uint64_t now_ms, uint64_t delay_ms) {
   if (std::exchange(change_scheduled_, true)) return;
-  const uint64_t window_ms = kAfterChangeMs * (duties_.relays ? 1 : 1 + peers_.size() / 2);
+  const uint64_t seconds = peers_.size() > kSmallGroup ? peers_.size() : 1 + peers_.size() / 2;
+  const uint64_t window_ms = kAfterChangeMs * (duties_.relays ? 1 : seconds);
   clock_within(now_ms, delay_ms + jitter_.between(0, window_ms));
 }
 

@@ -223,6 +223,10 @@ class Replicator {
   bool is_covered(ClockOrigin origin, uint64_t now_ms);
   /// Widens the delay of a response in a large group, so that the first suppresses the others.
   uint64_t spread_ms() const;
+  /// True if the group is large, and others have recently written or lacked nodes.
+  bool is_crowded(uint64_t now_ms) const;
+  /// Schedules a clock that a peer needs, but has not asked for.
+  void reply_with_clock(uint64_t now_ms, uint64_t low_ms, uint64_t high_ms);
   /// Schedules a clock in a window that opens after `delay_ms`, unless one is scheduled that way.
   void clock_in_window(uint64_t now_ms, uint64_t delay_ms);
   bool is_last_write_confirmed() const;

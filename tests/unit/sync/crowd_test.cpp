@@ -40,6 +40,11 @@ class Crowd {
       run(delivery_ms_);
     }
   }
+  // The last member starts again, and says so.
+  void restart_one() {
+    ++members_.back().boot;
+    publish({from(members_.back(), sync::Nodes{}), {}});
+  }
   // Every member learns of a node that none of them has.
   void claim_absent_node() {
     for (Member& member : members_)
@@ -69,7 +74,7 @@ class Crowd {
     list::PublicKey key;
     sync::Holdings holdings;
     sync::Replicator replicator;
-    uint64_t count = sync::kThisRelease.first_count();
+    uint64_t boot = 1, count = sync::kThisRelease.first_count();
   };
   struct Packet {
     sync::Message message;
@@ -77,7 +82,10 @@ class Crowd {
   };
 
   static sync::Message from(Member& sender, decltype(sync::Message::body) body) {
-    return {.sender = sender.key, .boot = 1, .count = ++sender.count, .body = std::move(body)};
+    return {.sender = sender.key,
+            .boot = sender.boot,
+            .count = ++sender.count,
+            .body = std::move(body)};
   }
   void publish(const Packet& packet) {
     for (auto& queue : kubos_)
@@ -157,6 +165,17 @@ TEST_CASE("crowd: a few requests repair the messages that most members have miss
       CHECK(crowd.requests <= 40);
       CHECK(crowd.clocks <= 50);
     }
+}
+
+TEST_CASE("crowd: writes cause few clocks, also during losses and restarts") {
+  constexpr size_t kRounds = 30;
+  Crowd crowd = settled_crowd(25, 1);
+  for (size_t round = 0; round < kRounds; ++round) {
+    crowd.write(1);
+    crowd.restart_one();
+    crowd.run(750);
+  }
+  CHECK(crowd.clocks <= kRounds * Crowd::kWriters / 2);
 }
 
 TEST_CASE("crowd: members that wait for an absent node do not all ask for clocks") {
