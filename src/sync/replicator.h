@@ -172,7 +172,7 @@ class Replicator {
     /// Forks that we have no proof of, and branches to compare. Some may be lies: none may keep
     /// another from being asked for.
     std::set<uint64_t> cuts;
-    uint64_t since_ms = 0;  ///< When it was first wanted, or last grew.
+    uint64_t since_ms = 0;     ///< When it was first wanted, or last grew.
     uint64_t deferred_ms = 0;  ///< When it was first wanted, or another member last requested it.
     uint64_t ask_at_ms = 0;
     unsigned tries = 0;
