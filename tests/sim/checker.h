@@ -231,6 +231,7 @@ class Checker {
     std::set<size_t> senders;
     bool by_stranger = false;
     size_t made_before = 0;  ///< How many nodes existed when it was first sent.
+    size_t number = 0;       ///< How many offers existed then, including this one.
   };
   struct Erased {
     const Made* made;
@@ -253,6 +254,8 @@ class Checker {
     std::set<ipld::Cid> orphans;
     std::vector<Erased> erased;       ///< By the present commit.
     std::vector<const Made*> unseen;  ///< May have arrived and been erased in that commit.
+    /// All nodes that it has erased, by the number of offers that existed then.
+    std::multimap<size_t, const Made*> erased_after;
     /// The data nodes and orphans that this folder holds or has erased.
     std::set<ipld::Cid> ever_stored;
     // Who is in it: from the control nodes that count, apart from what the engine keeps.
@@ -397,7 +400,7 @@ class Checker {
                       std::set<const list::Node*> arrived);
   void on_direct(size_t replica, const Mirror& mirror, BytesView bytes);
   void check_receipt(size_t replica, const Mirror& mirror, const std::vector<Made*>& nodes,
-                     bool from_writers, bool is_outdated);
+                     size_t offer, bool from_writers, bool is_outdated);
   void remember_erased(size_t replica, const Mirror& before, Mirror& mirror, bool had_skipped);
   std::vector<engine::CutOffItem> cut_off_items(size_t replica, BytesView prefix) const;
   void learn_stand_in(const ipld::Cid& channel, const access::CompactOp& op);

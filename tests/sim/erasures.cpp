@@ -292,6 +292,7 @@ void Checker::check_erasures(size_t replica, Mirror& mirror, const std::vector<S
       trace(fmt::format("{} erases {}{}", replica, one.from_list ? "" : "the orphan ",
                         where(*one.made)));
     made_.at(one.made->node.cid).was_erased = true;
+    mirror.erased_after.emplace(offers_.size(), one.made);
     for (const ipld::Cid& cid : one.made->again) made_.at(cid).was_erased = true;
   }
   if (erased.empty() || failure_) return;
@@ -385,7 +386,10 @@ void Checker::on_direct(size_t replica, const Mirror& mirror, BytesView bytes) {
     const uint64_t index = in.unsigned_integer();
     offer.pieces.resize(in.unsigned_integer());
     offer.pieces.at(index) = in.bytes();
-    if (offer.senders.empty()) offer.made_before = made_.size();
+    if (offer.senders.empty()) {
+      offer.made_before = made_.size();
+      offer.number = offers_.size();
+    }
     offer.senders.insert(replica);
     // A replica that does not know of its role yet speaks as a stranger.
     offer.by_stranger |= mirror.members->role(subjects_[replica].key) == access::Role::none;
@@ -420,13 +424,13 @@ void Checker::on_direct(size_t replica, const Mirror& mirror, BytesView bytes) {
              !named.contains(made_.at(carrier).node.id);
     });
   };
-  check_receipt(replica, mirror, nodes, from_writers,
+  check_receipt(replica, mirror, nodes, offer.number, from_writers,
                 is_cut_off || std::ranges::any_of(nodes, is_copied_since));
 }
 
 // The sender of a receipt has each offered write that matters, unless it may discard the node.
 void Checker::check_receipt(size_t replica, const Mirror& mirror, const std::vector<Made*>& nodes,
-                            bool from_writers, bool is_outdated) {
+                            size_t offer, bool from_writers, bool is_outdated) {
   const uint64_t horizon = horizon_ms(replica, mirror);
   Rows rows;
   for (Made* made : nodes) {
@@ -439,12 +443,22 @@ void Checker::check_receipt(size_t replica, const Mirror& mirror, const std::vec
         add_writes(*part, rows);
     }
   }
+  // A receipt waits for the next sync, and a later turn may drop the deletion that it relied on.
+  Rows dropped;
+  for (auto it = mirror.erased_after.lower_bound(offer); it != mirror.erased_after.end(); ++it)
+    for (const Made* part : parts_of(*it->second))
+      if (!is_revoked(mirror, part->node) && part->node.time_ms() < horizon)
+        add_writes(*part, dropped);
   const ReadTime time = erasure_time(replica, mirror);
-  for (const auto& [row, writes] : rows)
-    if (!are_dead(channels_.at(mirror.channel).type, writes, mirror.model.row_of(writes[0]), time,
-                  horizon))
+  const std::string& type = channels_.at(mirror.channel).type;
+  for (const auto& [row, writes] : rows) {
+    const Writes held = mirror.model.row_of(writes[0]);
+    const bool was_deleted = show_row(type, joined(dropped[row], writes), time).visible.empty() &&
+                             show_row(type, dropped[row], time).deleted_ms > 0;
+    if (!was_deleted && !are_dead(type, writes, held, time, horizon))
       return fail("erased", fmt::format("{} sends a receipt, and lacks {}", name(replica),
                                         place_name(writes[0].place)));
+  }
 }
 
 // After a restart. The nodes that were stored before it may have been lost with the crash.
