@@ -443,7 +443,8 @@ void Checker::check_receipt(size_t replica, const Mirror& mirror, const std::vec
         add_writes(*part, rows);
     }
   }
-  // A receipt waits for the next sync, and a later turn may drop the deletion that it relied on.
+  // A receipt waits for a sync and then for room on the topic. Meanwhile, later turns may drop the
+  // deletion that it relied on.
   Rows dropped;
   for (auto it = mirror.erased_after.lower_bound(offer); it != mirror.erased_after.end(); ++it)
     for (const Made* part : parts_of(*it->second))
@@ -453,8 +454,9 @@ void Checker::check_receipt(size_t replica, const Mirror& mirror, const std::vec
   const std::string& type = channels_.at(mirror.channel).type;
   for (const auto& [row, writes] : rows) {
     const Writes held = mirror.model.row_of(writes[0]);
-    const bool was_deleted = show_row(type, joined(dropped[row], writes), time).visible.empty() &&
-                             show_row(type, dropped[row], time).deleted_ms > 0;
+    const ShownRow before = show_row(type, dropped[row], time);
+    const bool was_deleted = before.visible.empty() && before.deleted_ms > 0 &&
+                             are_dead(type, writes, dropped[row], time, horizon);
     if (!was_deleted && !are_dead(type, writes, held, time, horizon))
       return fail("erased", fmt::format("{} sends a receipt, and lacks {}", name(replica),
                                         place_name(writes[0].place)));
