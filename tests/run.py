@@ -48,7 +48,9 @@ DEEP = (*(f"{name} [build-" for name in THREADED), *(f"unit {name} [build-asan]"
         "sim forgetting", "sim older", "live older_sql", "live upgrade", "live released", "crash damage")
 DOCTEST = re.compile(rb"\[doctest\] test cases: +(\d+) \| +(\d+) passed \| +(\d+) failed \| +(\d+) skipped")
 PYTHON = re.compile(rb"^\[suite\] (\d+) passed, (\d+) failed, (\d+) skipped$", re.MULTILINE)
+FAILURE = re.compile(rb"^(?:seed \d+ FAILED|replay:|FAIL:|ERROR:|TEST CASE:).*", re.MULTILINE)
 OUTPUT_SHOWN_BYTES = 20_000
+LINE_SHOWN_BYTES = 500
 SANITIZED_FACTOR = 5  # how much longer a suite may take there
 MESON_SKIP = 77  # the exit code by which a test says that it cannot run here
 AT_ONCE = (os.cpu_count() or 1) + 2  # live suites mostly wait
@@ -226,6 +228,15 @@ def read_counts(output):
     return outcome
 
 
+def shortened(output):
+    """The end of a long output, after the earlier lines that name a failure or replay it."""
+    cut = len(output) - OUTPUT_SHOWN_BYTES
+    if cut <= 0:
+        return output
+    named = b"".join(line[0][:LINE_SHOWN_BYTES] + b"\n" for line in FAILURE.finditer(output) if line.start() < cut)
+    return named[:OUTPUT_SHOWN_BYTES] + b"[...]\n" + output[cut:]
+
+
 def show(suite, outcome):
     word = "FAILED" if outcome.failed else "ok" if outcome.passed else "skipped"
     counts = f"{outcome.passed} passed"
@@ -234,7 +245,7 @@ def show(suite, outcome):
     note = f" ({outcome.note})" if outcome.note else ""
     print(f"{word:8}{outcome.seconds:7.1f} s  {suite.name}: {counts}{note}", flush=True)
     if outcome.failed:
-        text = outcome.output[-OUTPUT_SHOWN_BYTES:].decode(errors="replace")
+        text = shortened(outcome.output).decode(errors="replace")
         print(f"----- {suite.name}\n{text.rstrip()}\n-----", flush=True)
 
 

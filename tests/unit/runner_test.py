@@ -1,6 +1,8 @@
 #!/usr/bin/python3
 """tests/run.py and support/run_suite.py: nothing that goes wrong may be counted as passed."""
 
+import contextlib
+import io
 import json
 import os
 import pathlib
@@ -86,6 +88,17 @@ class Counting(unittest.TestCase):
             path = pathlib.Path(folder) / "mixed_test.py"
             path.write_text(SUITE)
             self.assertEqual(outcome(sys.executable, str(TESTS / "support/run_suite.py"), str(path)), (1, 4, 1))
+
+
+class Reporting(unittest.TestCase):
+    def test_a_long_output_still_names_its_failures(self):
+        named = "seed 17 FAILED at 1.000 s: erased\nreplay: sim --seed 17\nFAIL: test_bad\n"
+        output = named + "a step\n" * run.OUTPUT_SHOWN_BYTES + "seed 18 FAILED\n"
+        with contextlib.redirect_stdout(io.StringIO()) as shown:
+            run.show(run.Suite("a suite", [], 1, {}), run.Outcome(failed=3, output=output.encode()))
+        self.assertTrue(named in shown.getvalue())
+        self.assertEqual(shown.getvalue().count("seed 18 FAILED"), 1)
+        self.assertLess(len(shown.getvalue()), 2 * run.OUTPUT_SHOWN_BYTES)
 
 
 class Selection(unittest.TestCase):
