@@ -167,6 +167,17 @@ TEST_CASE("crowd: a few requests repair the messages that most members have miss
     }
 }
 
+TEST_CASE("crowd: a group whose repairs overload the topic converges, and becomes quiet") {
+  Crowd crowd = settled_crowd(250, 1);
+  crowd.write(Crowd::kWriters);
+  crowd.run(300'000);
+  CHECK(crowd.has_converged());
+  crowd.clocks = crowd.requests = 0;
+  crowd.run(100'000);
+  CHECK(crowd.requests == 0);
+  CHECK(crowd.clocks <= 10);
+}
+
 TEST_CASE("crowd: writes cause few clocks, also during losses and restarts") {
   constexpr size_t kRounds = 30;
   Crowd crowd = settled_crowd(25, 1);
