@@ -13,7 +13,7 @@ foreach folder : folders
     subdir(folder)
   endif
 endforeach
-foreach name : get_option('mutants') ? [] : ['rooms', 'runner', 'pages', 'limits', 'bench_page']
+foreach name : get_option('mutants') ? [] : ['rooms', 'runner', 'fixtures', 'pages', 'limits', 'bench_page']
   test('unit ' + name, import('python').find_installation(),
     args: [files('support/run_suite.py'), files('unit' / name + '_test.py')], suite: 'unit')
 endforeach

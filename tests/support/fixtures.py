@@ -2,6 +2,7 @@
 
 import base64
 import contextlib
+import fcntl
 import http.client
 import json
 import os
@@ -44,8 +45,13 @@ def needs_root(why):
 def python_with(*packages):
     """A Python that has them from PyPI, in the cache; without PyPI the test is skipped."""
     cache = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "ptwopdb"
-    folder = cache / ("python-" + "-".join(packages))
-    if not (folder / "ready").exists():
+    # The tests of released versions write to `python-*` without a lock, so those folders are not shared.
+    folder = cache / "python" / "-".join(packages)
+    folder.mkdir(parents=True, exist_ok=True)
+    with (folder / "lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)  # Another suite may be creating this environment.
+        if (folder / "ready").exists():
+            return folder / "bin/python"
         for command in (["/usr/bin/python3", "-m", "venv", folder], [folder / "bin/pip", "install", "--quiet", "--only-binary", ":all:", *packages]):
             done = subprocess.run(command, capture_output=True, text=True)
             if done.returncode:
