@@ -173,5 +173,5 @@ class Upgrades(TrioCase):
         at = self.a.call("doc.patch", channel=self.name, id="contested", patch={"status": "cancelled"})["at"]
         old.start()
         fixtures.wait_for(old, self.name, at)
-        (entry,) = self.upgraded(old, self.trio.k2).call("doc.conflicts", channel=self.name)["entries"]
+        (entry,) = self.upgraded(old, self.trio.k2).entries("doc.conflicts", channel=self.name)
         self.assertEqual((entry["id"], [one["value"] for one in entry["conflicts"]]), ("contested", ["paid"]))

@@ -214,11 +214,10 @@ class TwoDaemons(fixtures.FolderCase):
         self.assertEqual((lost["path"], lost["value"], lost["writer"]), ("/status", "paid", self.till.call("identity.show")["id"]))
         self.assertEqual(self.till.refusal("doc.get", channel="orders", id="c", conflicts=True).data["conflicts"], [lost])
         self.assertIn('"value":"paid"', self.till.ctl("doc", "get", "orders", "c", "conflicts=true").stderr)
-        first = self.till.call("doc.conflicts", channel="orders", limit=1)
-        self.assertEqual(first["entries"], [{"id": "b", "conflicts": [lost]}])
-        self.assertEqual(self.till.call("doc.conflicts", channel="orders", after=first["next"])["entries"][0]["id"], "c")
+        pages = [page for page in self.till.pages("doc.conflicts", channel="orders", limit=1) if page]
+        self.assertEqual(pages, [[{"id": key, "conflicts": [lost]}] for key in "bc"])
         self.till.call("doc.batch", channel="orders", ops=[{"patch": {"id": "b", "patch": {"status": "paid"}}}, {"del": {"id": "c"}}])
-        self.assertEqual(self.till.call("doc.conflicts", channel="orders")["entries"], [])
+        self.assertEqual(self.till.entries("doc.conflicts", channel="orders"), [])
 
 
 if __name__ == "__main__":

@@ -52,13 +52,8 @@ def keys_of(daemon, channel):
         return {
             key for (key,) in daemon.call("sql.query", channel=channel, sql="SELECT key FROM t WHERE value = key", limit=100_000)["rows"]
         }
-    keys, after = set(), None
-    while True:
-        page = daemon.call(f"{channel}.list", channel=channel, limit=1000, after=after)
-        named = ((entry.get("key") or entry["id"], entry["value"]) for entry in page["entries"])
-        keys |= {key for key, value in named if value in (key, {"key": key})}
-        if not (after := page["next"]):
-            return keys
+    named = ((entry.get("key") or entry["id"], entry["value"]) for entry in daemon.entries(f"{channel}.list", channel=channel, limit=1000))
+    return {key for key, value in named if value in (key, {"key": key})}
 
 
 class RollingUpgrade(fixtures.FolderCase):

@@ -320,6 +320,19 @@ class Daemon:
     def pipeline(self, calls, window=64):
         return self._on_connection(lambda connection: connection.pipeline(calls, window))
 
+    def pages(self, method, /, **params):
+        """Yields the entries of each page of a listing. On a slow machine, a page can be short or empty before the end."""
+        while True:
+            page = self.call(method, **params)
+            yield page["entries"]
+            if not page["next"]:
+                return
+            params["after"] = page["next"]
+
+    def entries(self, method, /, **params):
+        """Returns the entries of all pages of a listing."""
+        return [entry for page in self.pages(method, **params) for entry in page]
+
     def resident_bytes(self):
         pages = int(pathlib.Path(f"/proc/{self.process.pid}/statm").read_text().split()[1])
         return pages * os.sysconf("SC_PAGE_SIZE")

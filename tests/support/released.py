@@ -70,23 +70,18 @@ def rows_of(daemon, name, sql, **more):
 def show(daemon, name):
     """A channel: all of its entries, and who is in it."""
     info = daemon.call("channel.info", channel=name)
-    entries, conflicts, after = [], [], {}
+    entries, conflicts = [], []
     if info["type"] == "sql":
         entries = rows_of(daemon, name, "SELECT * FROM people ORDER BY id", partition="*")
     if info["type"] == "tables":
         entries = rows_of(daemon, name, "SELECT * FROM people ORDER BY id")
         conflicts = rows_of(daemon, name, "SELECT * FROM ptwop_conflicts ORDER BY 1, 2, 3, 4")
     if info["type"] == "doc":
-        conflicts = daemon.call("doc.conflicts", channel=name)["entries"]
-    while info["type"] in OF_AN_ENTRY:
-        if info["type"] == "owned":
-            page = daemon.call("kv.list", channel=name, limit=1000, details=True, **after)
-        else:
-            page = daemon.call(f"{info['type']}.list", channel=name, limit=1000, **after)
-        entries += page["entries"]
-        if not page["next"]:
-            break
-        after = {"after": page["next"]}
+        conflicts = daemon.entries("doc.conflicts", channel=name)
+    if info["type"] == "owned":
+        entries = daemon.entries("kv.list", channel=name, limit=1000, details=True)
+    elif info["type"] in OF_AN_ENTRY:
+        entries = daemon.entries(f"{info['type']}.list", channel=name, limit=1000)
     return {
         **{field: info[field] for field in OF_A_CHANNEL},
         "entries": [{field: entry[field] for field in OF_AN_ENTRY.get(info["type"], entry)} for entry in entries],
