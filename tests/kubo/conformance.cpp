@@ -547,15 +547,16 @@ TEST_CASE_FIXTURE(Streams,
   const auto begin = std::chrono::steady_clock::now();
   uint64_t offered = 0;
   a.sent.clear();
-  REQUIRE(run_until(
-      loop,
-      [&] {
-        for (; offered < kBytes && offered < (a.sent.size() + 8) * part.size();
-             offered += part.size())
-          a.client.send(b.key, 100, part, false);
-        return b.bytes_received >= kBytes;
-      },
-      60'000));
+  // The timeout detects a stall. The rate depends on the machine and the build.
+  while (b.bytes_received < kBytes) {
+    const auto has_progressed = [&, before = b.bytes_received] {
+      for (; offered < kBytes && offered < (a.sent.size() + 8) * part.size();
+           offered += part.size())
+        a.client.send(b.key, 100, part, false);
+      return b.bytes_received > before;
+    };
+    REQUIRE(run_until(loop, has_progressed, 60'000));
+  }
   const std::chrono::duration<double> took = std::chrono::steady_clock::now() - begin;
   MESSAGE("one stream, both ends in one thread: ",
           static_cast<int>(static_cast<double>(kBytes >> 20) / took.count()), " MiB/s");
