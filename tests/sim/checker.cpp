@@ -300,7 +300,9 @@ const list::Node* Checker::read_node(const Bytes& block) {
 void Checker::on_hostile_node(const Bytes& block) {
   const list::Node* node = read_node(block);
   if (!node) return;
-  learn(*node, true)->exposed = true;
+  Made& made = *learn(*node, true);
+  made.exposed = true;
+  if (trace) trace(fmt::format("an enemy writes {}:{}", where(made), content(made)));
 }
 
 std::optional<list::At> Checker::grant_of(const ipld::Cid& channel, const list::PublicKey& key,

@@ -83,8 +83,10 @@ std::string Checker::content(const Made& made) const {
       out += fmt::format(" grant {} {};", number_of_key(grant->id), access::role_name(grant->role));
     if (const auto* revoke = std::get_if<access::RevokeOp>(&*op))
       out += fmt::format(" revoke {};", number_of_key(revoke->id));
-    if (const auto* epoch = std::get_if<access::EpochOp>(&*op))
+    if (const auto* epoch = std::get_if<access::EpochOp>(&*op)) {
       out += fmt::format(" epoch {:.4};", hex(epoch->key));
+      for (const auto& prev : epoch->prev) out += fmt::format(" includes {:.4};", hex(prev.first));
+    }
     if (const auto* share = std::get_if<access::ShareOp>(&*op))
       out += fmt::format(" share {:.4};", hex(share->key));
   }
