@@ -4,6 +4,7 @@
 
 #include "engine/consensus/health_check.h"
 #include "engine/replica/raft_channel.h"
+#include "engine/services/missing_keys.h"
 
 namespace ptwop::engine {
 namespace {
@@ -61,8 +62,11 @@ void HealthMonitor::check_all(Done<Health> done) {
     Health& health = pending->health;
     health.problems = daemon_problems();
     health.can_write = std::ranges::none_of(health.problems, &HealthProblem::blocks_writes);
-    for (const auto& [number, channel] : channels_)
+    for (const auto& [number, channel] : channels_) {
       if (auto problem = damage_problem(*channel)) health.problems.push_back(std::move(*problem));
+      if (auto problem = missing_key_problem(*channel, world_.wall_ms()))
+        health.problems.push_back(std::move(*problem));
+    }
     std::ranges::sort(health.channels, {}, &ChannelHealth::name);
     for (const ChannelHealth& channel : health.channels)
       for (const HealthProblem& problem : channel.status.problems) {

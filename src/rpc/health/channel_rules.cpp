@@ -6,6 +6,7 @@
 #include <map>
 
 #include "base/phrases.h"
+#include "engine/services/missing_keys.h"
 #include "rpc/health/rules.h"
 
 namespace ptwop::rpc::health {
@@ -64,15 +65,18 @@ void check_access(const Facts& facts, const ChannelFacts& channel, const Report&
         "Any replica of the channel can supply it. Check the address, and that such a "
         "replica and both Kubo nodes are running.");
   if (view.readable && view.writable) return;
+  const auto me = std::ranges::find(channel.members, facts.identity, &engine::Member::id);
+  const std::string role = me == channel.members.end() ? "" : me->role;
+  if (!view.readable && !role.empty() && role != "send")
+    return report.problem(Kind::no_role,
+                          "the channel cannot be read yet, because its current key has not arrived",
+                          engine::missing_key_advice(view.address));
   const std::string advice = grant_advice(facts, channel.info, "write");
   if (view.writable)
     return report.note(
         "the channel can be written here but not read, as is usual for a hub or a sensor");
   if (!view.readable) return explain_no_role(facts, channel.info, report);
-  const bool is_reader = std::ranges::any_of(channel.members, [&](const engine::Member& member) {
-    return member.id == facts.identity && member.role == "read";
-  });
-  if (is_reader || channel.info.epoch == 0)
+  if (role == "read" || channel.info.epoch == 0)
     return report.note("the channel can be read here but not written", advice);
   report.problem(Kind::no_role, "the channel cannot be written, because no grant is known here",
                  advice);
@@ -129,8 +133,8 @@ void check_missing(const ChannelInfo& info, const Report& report) {
                       : ""),
       "A replica that has them must be online. Large values need a direct connection to it or to "
       "a hub, with Libp2pStreamMounting enabled. Nodes written by a clock that was ahead are "
-      "applied once their timestamp is reached. Nodes beyond a revocation or key rotation never "
-      "arrive, and may be reported for five minutes.");
+      "applied once their timestamp is reached. Nodes beyond a revocation or identity rotation "
+      "never arrive, and may be reported for five minutes.");
 }
 
 void check_lists(const ChannelInfo& info, const Report& report) {

@@ -154,7 +154,8 @@ Result<engine::ChannelRef> find_to_read(const Request& request, const types::Typ
   if (!channel->readable.load())
     return fail(Code::no_read_key,
                 fmt::format("This replica has no key to read \"{}\". Ask an admin of the channel "
-                            "to grant this identity read access.",
+                            "to grant this identity read access. If it has that already, run "
+                            "ptwopctl doctor.",
                             channel->name));
   return channel;
 }

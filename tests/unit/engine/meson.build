@@ -7,5 +7,5 @@ test('unit engine', executable('unit_engine',
   'members_test.cpp', 'nodes_test.cpp', 'packs_test.cpp', 'partitions_test.cpp', 'garbage_collector_test.cpp', 'topics_test.cpp', 'transaction_test.cpp', 'turn_test.cpp', 'verify_test.cpp',
   'expiry_test.cpp', 'writers_test.cpp', 'change_feed_test.cpp', 'trusted_clock_test.cpp', 'rescue_test.cpp', 'sweep_test.cpp',
   'long_work_test.cpp', 'contacts_test.cpp', 'dial_plan_test.cpp', 'hub_test.cpp', 'own_lists_only_test.cpp', 'quiet_test.cpp', 'cut_off_test.cpp', 'failed_seeds_test.cpp', 'recovery_test.cpp',
-  'write_queue_test.cpp', 'talk_test.cpp', 'redating_test.cpp',
+  'write_queue_test.cpp', 'talk_test.cpp', 'redating_test.cpp', 'missing_keys_test.cpp',
   kwargs: unit_program, dependencies: [replicas_dep]), suite: 'unit', timeout: 240)

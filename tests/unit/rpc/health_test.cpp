@@ -144,6 +144,10 @@ TEST_CASE_FIXTURE(Healthy, "health: a member is silent only for as long as this 
 TEST_CASE_FIXTURE(Healthy, "health: why a replica has no access") {
   view.readable = view.writable = false;
   CHECK(found() == "channel/no_role");
+  CHECK(says("its current key has not arrived"));
+  channel.members.erase(channel.members.begin());
+  CHECK(found() == "channel/no_role");
+  CHECK(says("has not received a grant"));
   info.ticket_expires_ms = kToday + 1;
   CHECK(says("waiting for an admin"));
   facts.now_ms += 2;
@@ -164,6 +168,7 @@ TEST_CASE_FIXTURE(Healthy, "health: limited access by design is a note") {
   SUBCASE("a reader") { channel.members[0].role = "read"; }
   SUBCASE("a public channel") { info.epoch = 0; }
   SUBCASE("a sensor") {
+    channel.members[0].role = "send";
     view.readable = false;
     view.writable = true;
   }
