@@ -16,7 +16,14 @@ constexpr uint32_t kRepairDoublings = 12;
 
 /// True if the current key, which `node` made, does not include a key whose epoch its author had
 /// seen. The author lacked that key, whatever the shares claim, and other readers may lack it too.
-bool omits_key(const access::Membership& members, const list::Node& node) {
+bool omits_key(const access::Membership& members, Lists& lists, const list::Node& node) {
+  // A node that is missing here may link the two keys, and may revoke a reader.
+  const auto is_applied = [&](const list::At& at) {
+    const ListState* list = lists.find(at.list);
+    if (!list || list->record.applied.number < at.position.number) return false;
+    const auto held = lists.position(at.list, *list, at.position.number);
+    return held && *held == at.position;
+  };
   const auto is_omitted = [&](const access::Epoch* head) {
     const list::At& made = head->place.at;
     return head->key != members.current_epoch()->key &&
@@ -24,7 +31,8 @@ bool omits_key(const access::Membership& members, const list::Node& node) {
              return at.list == made.list && at.position.number >= made.position.number;
            });
   };
-  return members.readable() && std::ranges::any_of(members.open_heads(), is_omitted);
+  return members.readable() && std::ranges::any_of(members.open_heads(), is_omitted) &&
+         std::ranges::all_of(node.seen, is_applied);
 }
 
 /// Also true if the current key was made after control nodes that are not here, and their author
@@ -34,7 +42,7 @@ Result<bool> needs_epoch(const access::Membership& members, Lists& lists) {
   const access::Epoch* epoch = members.current_epoch();
   if (!epoch || epoch->place.again || !lists.met(epoch->place.at)) return false;
   PTWOP_TRY(const auto node, lists.node(epoch->place.at.list, epoch->place.at.position.number));
-  if (omits_key(members, node)) return true;
+  if (omits_key(members, lists, node)) return true;
   return std::ranges::any_of(node.seen, [&](const list::At& at) {
     const ListState* list = lists.find(at.list);
     return list && !lists.met(at) &&
