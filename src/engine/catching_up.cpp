@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "engine/channel/head_queries.h"
 #include "engine/impl.h"
 
 namespace ptwop::engine {
@@ -13,8 +14,8 @@ constexpr size_t kChannelsNamedMax = 5;
 /// Tells whether this replica has all nodes of `writer` that the other members of a channel hold.
 class CatchUp {
  public:
-  CatchUp(const Channel& channel, const list::PublicKey& me, const list::PublicKey& writer)
-      : writer_(writer) {
+  CatchUp(Channel& channel, const list::PublicKey& me, const list::PublicKey& writer)
+      : query_(channel.head_queries().begin(writer)) {
     const auto& peers = channel.talk().replicator().peers();
     for (const access::Member& member : channel.membership()->members())
       if (const auto peer = peers.find(member.id); member.id != me && member.id != writer)
@@ -22,20 +23,25 @@ class CatchUp {
   }
 
   bool has_members() const { return !old_clocks_.empty(); }
-  /// True once each has sent a new version vector, and this replica has what those name.
+  /// True once each has reported what it holds, and this replica has that. An older daemon can only
+  /// report with a new version vector.
   bool operator()(const Channel& channel) const {
     const auto& peers = channel.talk().replicator().peers();
-    const auto has = [&](const auto& entry) {
-      const auto list = channel.lists().all().find(entry.first);
+    const auto has = [&](const list::At& at) {
+      const auto list = channel.lists().all().find(at.list);
       if (list == channel.lists().all().end()) return false;
       const ListRecord& record = list->second.record;
-      return record.name.writer != writer_ || record.ends_before(record.held.number + 1) ||
-             record.held.number >= entry.second.at.position.number;
+      return record.name.writer != query_->writer || record.ends_before(record.held.number + 1) ||
+             record.held.number >= at.position.number;
     };
+    const auto has_entry = [&](const auto& entry) { return has(entry.second.at); };
     return std::ranges::all_of(old_clocks_, [&](const auto& member) {
       const auto peer = peers.find(member.first);
-      return peer != peers.end() && clock_of(peer->second) != member.second &&
-             std::ranges::all_of(peer->second.clock, has);
+      if (peer == peers.end() || !std::ranges::all_of(peer->second.clock, has_entry)) return false;
+      if (peer->second.release < sync::since::kHeadQueries)
+        return clock_of(peer->second) != member.second;
+      const auto response = query_->responses.find(member.first);
+      return response != query_->responses.end() && std::ranges::all_of(response->second, has);
     });
   }
 
@@ -43,7 +49,7 @@ class CatchUp {
   using ClockId = std::pair<uint64_t, uint64_t>;
   static ClockId clock_of(const sync::Peer& peer) { return {peer.clock_boot, peer.clock_count}; }
 
-  list::PublicKey writer_;
+  std::shared_ptr<const HeadQuery> query_;
   std::map<list::PublicKey, ClockId> old_clocks_;
 };
 

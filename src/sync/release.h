@@ -46,6 +46,8 @@ inline constexpr Release kCompaction{"0.2.0"};  ///< Knows compaction and excerp
 inline constexpr Release kQuiet{"0.3.0"};       ///< Does not need regular messages from its peers.
 inline constexpr Release kNumbered{"0.4.0"};    ///< Sends its version number.
 inline constexpr Release kWriteQueue{"0.4.0"};  ///< As a leader, grants write leases.
+/// Responds to the requests of engine/channel/head_queries.h.
+inline constexpr Release kHeadQueries{"0.4.0"};
 }  // namespace since
 
 }  // namespace ptwop::sync

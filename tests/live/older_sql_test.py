@@ -136,6 +136,14 @@ class Snapshots(TrioCase):
         self.check_snapshot("to", self.a, self.b)
 
 
+class Revocations(TrioCase):
+    def test_a_revocation_catches_up_with_a_released_daemon(self):
+        share(self.name, "kv", self.a, self.b, self.c)
+        fixtures.wait_for(self.b, self.name, self.c.call("kv.put", channel=self.name, key="k", value=1)["at"])
+        wait_until(lambda: self.a.ctl("channel", "revoke", self.name, fixtures.identity(self.c), "only_if_safe=true").returncode == 0)
+        self.assertEqual(self.a.call("kv.get", channel=self.name, key="k")["value"], 1)
+
+
 class Upgrades(TrioCase):
     def upgraded(self, daemon, kubo):
         daemon.stop()

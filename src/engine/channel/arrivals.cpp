@@ -91,6 +91,7 @@ void Arrivals::take_message(std::string_view from, sync::Message message, bool b
     for (const sync::ClockEntry& entry : clock->entries)
       if (member && may_fork_earlier(lists_, entry))
         replicator.on_branch({entry.at.list, {entry.cut - 1, 0}}, now);
+    if (member) head_queries_.on_member_clock();
     if (from_admin) invitations_.on_admin_heard();
     if (member && replicator.wanted() > 0) {
       core_.reach.topics.use(record_.cid, now);
@@ -108,6 +109,8 @@ void Arrivals::take_message(std::string_view from, sync::Message message, bool b
   } else if (auto* direct = std::get_if<sync::Direct>(&message.body)) {
     if (direct->to != world_.me.key()) return;
     if (Contacts::is_for(direct->bytes)) return contacts_.on_message(message.sender, direct->bytes);
+    if (HeadQueries::is_for(direct->bytes))
+      return head_queries_.on_message(message.sender, direct->bytes);
     direct_(message.sender, direct->bytes);
   }
 }

@@ -5,6 +5,7 @@
 
 #include "engine/channel/contacts.h"
 #include "engine/channel/fork_recovery.h"
+#include "engine/channel/head_queries.h"
 #include "engine/channel/invitations.h"
 
 namespace ptwop::engine {
@@ -14,13 +15,14 @@ class Arrivals : ChannelPart {
   /// Callback for a message that a member addressed to this daemon only.
   using OnDirect = std::function<void(const list::PublicKey& from, BytesView bytes)>;
   Arrivals(ChannelCore& core, Roles& roles, Writer& writer, ForkRecovery& fork_recovery,
-           Invitations& invitations, Contacts& contacts, OnDirect direct)
+           Invitations& invitations, Contacts& contacts, HeadQueries& head_queries, OnDirect direct)
       : ChannelPart(core),
         roles_(roles),
         writer_(writer),
         fork_recovery_(fork_recovery),
         invitations_(invitations),
         contacts_(contacts),
+        head_queries_(head_queries),
         direct_(std::move(direct)) {}
 
   /// Handles a message. `peer` is the daemon whose stream carried it. If `peer` is null, the
@@ -46,6 +48,7 @@ class Arrivals : ChannelPart {
   ForkRecovery& fork_recovery_;
   Invitations& invitations_;
   Contacts& contacts_;
+  HeadQueries& head_queries_;
   const OnDirect direct_;
   /// Cache of the large nodes stored in Kubo since the daemon started.
   std::unordered_set<ipld::Cid> in_kubo_;

@@ -12,6 +12,7 @@
 
 namespace ptwop::engine {
 
+class HeadQueries;
 class Recovery;
 
 class Channel {
@@ -59,6 +60,7 @@ class Channel {
   /// Appends `ops` to this daemon's control list as one node, and returns its position. Admins
   /// only.
   virtual list::At govern(const std::vector<Bytes>& ops) = 0;
+  virtual HeadQueries& head_queries() = 0;
   /// Builds the operations that revoke all roles of `id`. Its writes that are held here stay valid.
   virtual Result<std::vector<Bytes>> revocation_of(const list::PublicKey& id) = 0;
   /// Returns the writer's lists that are partly or wholly invalid because it lacks a role, and

@@ -37,6 +37,7 @@ class MemberChannel : public Channel {
 
   void take_manifest(BytesView block) override { roles_.take_manifest(block); }
   list::At govern(const std::vector<Bytes>& ops) override { return writer_.write_control(ops); }
+  HeadQueries& head_queries() override { return head_queries_; }
   Result<std::vector<Bytes>> revocation_of(const list::PublicKey& id) override;
   std::vector<list::ListId> limited_of(const list::PublicKey& writer, bool as_admin) const override;
   Result<void> adopt_writes(const AdoptRequest& request, Adopted& state) override {
@@ -94,13 +95,12 @@ class MemberChannel : public Channel {
   Rescue rescue_{core_, stamps_, applier_, writer_, eraser_, cut_off_};
   Recovery recovery_{core_, stamps_, applier_, writer_};
   Invitations invitations_{core_, roles_, writer_};
-  Arrivals arrivals_{core_,
-                     roles_,
-                     writer_,
-                     fork_recovery_,
-                     invitations_,
-                     contacts_,
-                     [this](const auto& from, BytesView bytes) { on_direct(from, bytes); }};
+  HeadQueries head_queries_{core_, roles_};
+  Arrivals arrivals_{
+      core_,         roles_,
+      writer_,       fork_recovery_,
+      invitations_,  contacts_,
+      head_queries_, [this](const auto& from, BytesView bytes) { on_direct(from, bytes); }};
   uint64_t retry_at_ms_ = 0;
 };
 

@@ -9,6 +9,24 @@
 using namespace ptwop;
 using namespace test::forgetful;
 
+namespace {
+
+/// The owner catches up with the writes of `writer`. Returns the warning.
+std::string owner_catches_up(Firm& net, const list::PublicKey& writer) {
+  std::optional<std::string> warning;
+  CHECK(!net[kOwner]->catch_up("", writer, [&](std::string text) { warning = std::move(text); }));
+  net[kOwner]->turn();
+  REQUIRE(net.run_until(5'000, [&] { return warning.has_value(); }));
+  return warning.value_or("");
+}
+
+/// Delivers a range of the published messages again.
+void deliver_late(Firm& net, size_t first, size_t end) {
+  for (size_t i = first; i < end; ++i) net.inject(net.published[i].first, net.published[i].second);
+}
+
+}  // namespace
+
 TEST_CASE(
     "cut off: only the write that replaced an erased value stays, until the rest is adopted") {
   for (const char* type : {"kv", "doc"}) {
@@ -93,15 +111,77 @@ TEST_CASE("cut off: writes since a backup can be adopted after a rotation") {
     CHECK(net.adopt(old).writes == 1);
   }
   SUBCASE("after catching up") {
-    std::optional<std::string> warning;
-    CHECK(!net[kOwner]->catch_up("", old, [&](std::string text) { warning = std::move(text); }));
-    net[kOwner]->turn();
-    REQUIRE(net.run_until(5'000, [&] { return warning.has_value(); }));
-    CHECK(warning == "");
+    CHECK(owner_catches_up(net, old).empty());
     net[kOwner].rotate();
     net.run_ms(kOneMinuteMs);
   }
   net.check_both({{1, 1}, {2, 2}});
+}
+
+TEST_CASE("cut off: delayed messages do not end the catch-up before a revocation") {
+  Firm net;
+  const size_t first = net.published.size();
+  REQUIRE(owner_catches_up(net, net.key_of(kDeputy)).empty());
+  const size_t end = net.published.size();
+  net[kOwner].set_online(false);
+  net.set(kDeputy, 1, 1);
+  net[kDeputy].set_online(false);
+  net[kOwner].restart();
+  net[kOwner].set_online(true);
+  deliver_late(net, first, end);
+  SUBCASE("the member responds") {
+    CHECK(owner_catches_up(net, net.key_of(kDeputy)).empty());
+    net.check_both({{1, 1}});
+  }
+  SUBCASE("the member has gone offline") {
+    net[kShop].set_online(false);
+    CHECK(!owner_catches_up(net, net.key_of(kDeputy)).empty());
+  }
+}
+
+TEST_CASE("cut off: a digest that hides a write does not end the catch-up") {
+  Firm net;
+  for (int lists = 0; lists < 10; ++lists) {
+    net[kShop].restart(true);
+    net.set(kShop, 1, 1);
+  }
+  net[kOwner].set_online(false);
+  net.set(kDeputy, 1, 2);
+  net[kDeputy].set_online(false);
+  net.run_ms(kOneMinuteMs);
+  net[kOwner].unheard_by = {kShop};
+  net[kOwner].set_online(true);
+  net[kShop].restart();  // It sends its digest, without entries.
+  CHECK(!owner_catches_up(net, net.key_of(kDeputy)).empty());
+  net[kOwner].unheard_by.clear();
+  CHECK(owner_catches_up(net, net.key_of(kDeputy)).empty());
+  net.check_both({{1, 2}});
+}
+
+TEST_CASE("cut off: the catch-up fetches a write that only a reader holds") {
+  for (const bool streams : {false, true}) {
+    Firm net("kv", 5, 30 * kOneDayMs, streams);
+    for (const size_t i : {kOwner, kShop, kBranch}) net[i].set_online(false);
+    net.set(kDeputy, 1, 1);
+    net[kDeputy].set_online(false);
+    for (const size_t i : {kOwner, kShop, kBranch}) net[i].set_online(true);
+    CHECK(owner_catches_up(net, net.key_of(kDeputy)).empty());
+    CHECK(net.numbers(kOwner)[1] == 1);
+    net.run_ms(10 * kOneMinuteMs);
+    CHECK(owner_catches_up(net, net.key_of(kDeputy)).empty());
+  }
+}
+
+TEST_CASE("cut off: the catch-up succeeds in a large group, and after a purge") {
+  Firm net("kv", 20);
+  net[kOwner].set_online(false);
+  for (const uint64_t value : {1U, 2U}) net.set(kDeputy, 1, value);
+  net.purge_by(kDeputy);
+  REQUIRE(net.erased(kShop) > 0);
+  net[kOwner].set_online(true);
+  net.run_ms(kOneMinuteMs);
+  net[kOwner].restart();
+  CHECK(owner_catches_up(net, net.key_of(kDeputy)).empty());
 }
 
 TEST_CASE("cut off: a creator that rotates from a backup can read the epochs since that backup") {
