@@ -15,42 +15,54 @@ constexpr size_t kChannelsNamedMax = 5;
 class CatchUp {
  public:
   CatchUp(Channel& channel, const list::PublicKey& me, const list::PublicKey& writer)
-      : query_(channel.head_queries().begin(writer)) {
-    const auto& peers = channel.talk().replicator().peers();
-    for (const access::Member& member : channel.membership()->members())
-      if (const auto peer = peers.find(member.id); member.id != me && member.id != writer)
-        old_clocks_[member.id] = peer == peers.end() ? ClockId() : clock_of(peer->second);
+      : me_(me), query_(channel.head_queries().begin(writer)) {
+    for (const auto& [key, peer] : channel.talk().replicator().peers())
+      old_clocks_.insert(clock_of(key, peer));
   }
 
-  bool has_members() const { return !old_clocks_.empty(); }
-  /// True once each has reported what it holds, and this replica has that. An older daemon can only
-  /// report with a new version vector.
+  bool has_members(const Channel& channel) const {
+    return std::ranges::any_of(channel.membership()->members(),
+                               [&](const auto& member) { return is_other(member.id); });
+  }
+  /// The members are read each time, because grants may arrive during the wait.
   bool operator()(const Channel& channel) const {
-    const auto& peers = channel.talk().replicator().peers();
-    const auto has = [&](const list::At& at) {
-      const auto list = channel.lists().all().find(at.list);
-      if (list == channel.lists().all().end()) return false;
-      const ListRecord& record = list->second.record;
-      return record.name.writer != query_->writer || record.ends_before(record.held.number + 1) ||
-             record.held.number >= at.position.number;
-    };
-    const auto has_entry = [&](const auto& entry) { return has(entry.second.at); };
-    return std::ranges::all_of(old_clocks_, [&](const auto& member) {
-      const auto peer = peers.find(member.first);
-      if (peer == peers.end() || !std::ranges::all_of(peer->second.clock, has_entry)) return false;
-      if (peer->second.release < sync::since::kHeadQueries)
-        return clock_of(peer->second) != member.second;
-      const auto response = query_->responses.find(member.first);
-      return response != query_->responses.end() && std::ranges::all_of(response->second, has);
+    return std::ranges::all_of(channel.membership()->members(), [&](const auto& member) {
+      return !is_other(member.id) || has_all_of(channel, member.id);
     });
   }
 
  private:
-  using ClockId = std::pair<uint64_t, uint64_t>;
-  static ClockId clock_of(const sync::Peer& peer) { return {peer.clock_boot, peer.clock_count}; }
+  using ClockId = std::tuple<list::PublicKey, uint64_t, uint64_t>;
+  static ClockId clock_of(const list::PublicKey& key, const sync::Peer& peer) {
+    return {key, peer.clock_boot, peer.clock_count};
+  }
+  bool is_other(const list::PublicKey& id) const { return id != me_ && id != query_->writer; }
 
+  /// True once the member has reported what it holds, and this replica has the writer's nodes and
+  /// the control nodes among that. An older daemon can only report with a new version vector.
+  bool has_all_of(const Channel& channel, const list::PublicKey& member) const {
+    const auto has = [&](const list::At& at) {
+      const auto list = channel.lists().all().find(at.list);
+      if (list == channel.lists().all().end()) return false;
+      const ListRecord& record = list->second.record;
+      if (record.name.writer != query_->writer && !record.name.control) return true;
+      return record.ends_before(record.held.number + 1) || record.held.number >= at.position.number;
+    };
+    const auto& peers = channel.talk().replicator().peers();
+    const auto found = peers.find(member);
+    if (found == peers.end()) return false;
+    const sync::Peer& peer = found->second;
+    if (!std::ranges::all_of(peer.clock, [&](const auto& entry) { return has(entry.second.at); }))
+      return false;
+    if (peer.release < sync::since::kHeadQueries)
+      return peer.clock_count > 0 && !old_clocks_.contains(clock_of(member, peer));
+    const auto response = query_->responses.find(member);
+    return response != query_->responses.end() && std::ranges::all_of(response->second, has);
+  }
+
+  list::PublicKey me_;
   std::shared_ptr<const HeadQuery> query_;
-  std::map<list::PublicKey, ClockId> old_clocks_;
+  std::set<ClockId> old_clocks_;
 };
 
 std::string catch_up_warning(std::vector<std::string> channels) {
@@ -85,8 +97,9 @@ std::optional<std::string> Engine::catch_up(const std::string& name, const list:
          (&*channel != e.channels.find(name) || !channel->membership()->may_revoke(me, writer))))
       continue;
     CatchUp caught_up(*channel, me, writer);
-    if (!caught_up.has_members() && (writer == me || e.world.kubo.connected)) continue;
-    if (!caught_up.has_members() || !may_hear) {
+    const bool has_members = caught_up.has_members(*channel);
+    if (!has_members && (writer == me || e.world.kubo.connected)) continue;
+    if (!has_members || !may_hear) {
       outcome->behind.push_back(channel->view()->name);
       continue;
     }

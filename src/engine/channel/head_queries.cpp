@@ -66,7 +66,10 @@ void HeadQueries::on_message(const list::PublicKey& from, BytesView message) {
 
 void HeadQueries::respond(const list::PublicKey& to, BytesView nonce,
                           const list::PublicKey& writer) {
-  const list::ClockMap heads = roles_.accepted_of(writer);
+  list::ClockMap heads = roles_.accepted_of(writer);
+  // The control lists may name members that the requester does not know yet.
+  for (const auto& [list, held] : lists_.holdings())
+    if (held.control) heads.emplace(list, held.position);
   ipld::CborWriter out;
   out.array(3).boolean(false).bytes(nonce).array(heads.size());
   for (const auto& [list, position] : heads) list::write_at(out, {list, position});

@@ -172,6 +172,26 @@ TEST_CASE("cut off: the catch-up fetches a write that only a reader holds") {
   }
 }
 
+TEST_CASE("cut off: the catch-up waits for a member that was added while the owner was offline") {
+  Firm net("kv", 4);
+  net.revoke(net[kBranch].did());
+  net.run_ms(2'000);
+  REQUIRE(net[kDeputy].grant("c", net[kShop].did(), "admin").ok());
+  net.run_ms(2'000);
+  net[kOwner].set_online(false);
+  REQUIRE(net[kDeputy].grant("c", net[kBranch].did(), "read").ok());
+  net.run_ms(kOneMinuteMs);
+  net[kDeputy].set_online(false);
+  net.set(kShop, 1, 1);
+  REQUIRE(net.numbers(kBranch)[1] == 1);
+  for (const size_t i : {kShop, kBranch}) net[i].set_online(false);
+  for (const size_t i : {kOwner, kDeputy}) net[i].set_online(true);
+  CHECK(!owner_catches_up(net, net.key_of(kShop)).empty());
+  net[kBranch].set_online(true);
+  CHECK(owner_catches_up(net, net.key_of(kShop)).empty());
+  CHECK(net.numbers(kOwner)[1] == 1);
+}
+
 TEST_CASE("cut off: the catch-up succeeds in a large group, and after a purge") {
   Firm net("kv", 20);
   net[kOwner].set_online(false);
