@@ -231,7 +231,7 @@ class Daemon : public Backing {
   std::thread loop_thread;
 };
 
-/// A client that waits at most five seconds for anything.
+/// A blocking client. Its timeout only ends a test that hangs, and allows for sanitized builds.
 class Client {
  public:
   explicit Client(const std::string& path) : fd_(socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0)) {
@@ -239,7 +239,7 @@ class Client {
     address.sun_family = AF_UNIX;
     path.copy(address.sun_path, sizeof address.sun_path - 1);
     connected = connect(fd_, reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0;
-    const timeval limit{5, 0};
+    const timeval limit{90, 0};
     setsockopt(fd_, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit);
     setsockopt(fd_, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit);
   }
