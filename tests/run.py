@@ -119,6 +119,7 @@ def with_daemon_of(build):
     for suite in python_suites():
         if suite.name in THREADED:
             suite.name += f" [{build.name}]"
+            suite.limit_s *= SANITIZED_FACTOR
             suite.environment = {"PTWOP_BUILD": str(build), "TSAN_OPTIONS": f"history_size=7:suppressions='{REPO}/tests/support/thread_sanitizer.txt'"}
             yield suite
 

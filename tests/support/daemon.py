@@ -18,7 +18,8 @@ BUILD = pathlib.Path(os.environ.get("PTWOP_BUILD", REPO / "build"))
 PTWOPD = BUILD / "src/app/ptwopd"
 PTWOPCTL = BUILD / "src/ctl/ptwopctl"
 # How long a test waits for what must come: enough for a machine that has other work too. What is slow the benchmarks say.
-PATIENCE_S = 90.0
+# Under the thread sanitizer, an import takes about 25 times as long.
+PATIENCE_S = 270.0 if BUILD.name == "build-tsan" else 90.0
 STOP_LIMIT_S = 30.0
 
 
