@@ -13,36 +13,11 @@
 namespace ptwop::sim {
 namespace {
 
-using Writes = std::vector<RowWrite>;
 using Rows = std::map<std::string, Writes>;
 
 void add_writes(const Made& made, Rows& rows) {
   for (const RowWrite& write : writes_of(made.node, made.operations))
     rows[row_name(write)].push_back(write);
-}
-
-/// A whole node ranks above all of its excerpts.
-uint64_t form_rank(const list::Node& node) { return node.excerpt ? node.excerpt : UINT64_MAX; }
-
-/// Adds the writes of `more` to `row`. Of two forms of one write, the larger is used.
-Writes joined(Writes row, const Writes& more) {
-  for (const RowWrite& write : more) {
-    const auto same = std::ranges::find(row, write.place, &RowWrite::place);
-    if (same == row.end())
-      row.push_back(write);
-    else if (form_rank(*write.node) > form_rank(*same->node))
-      *same = write;
-  }
-  return row;
-}
-
-/// Whether `writes` make no difference in a row that has `others`.
-bool are_dead(std::string_view type, const Writes& writes, const Writes& others, ReadTime time,
-              uint64_t horizon_ms) {
-  const ShownRow with = show_row(type, joined(others, writes), time),
-                 without = show_row(type, others, time);
-  return with.visible == without.visible &&
-         (with.deleted_ms <= without.deleted_ms || with.deleted_ms < horizon_ms);
 }
 
 std::string described(const ShownRow& row) {
@@ -455,11 +430,7 @@ void Checker::check_receipt(size_t replica, const Mirror& mirror, const std::vec
   const ReadTime time = erasure_time(replica, mirror);
   const std::string& type = channels_.at(mirror.channel).type;
   for (const auto& [row, writes] : rows) {
-    const Writes held = mirror.model.row_of(writes[0]);
-    const ShownRow before = show_row(type, dropped[row], time);
-    const bool was_deleted = before.visible.empty() && before.deleted_ms > 0 &&
-                             are_dead(type, writes, dropped[row], time, horizon);
-    if (!was_deleted && !are_dead(type, writes, held, time, horizon))
+    if (!may_confirm(type, writes, mirror.model.row_of(writes[0]), dropped[row], time, horizon))
       return fail("erased", fmt::format("{} sends a receipt, and lacks {}", name(replica),
                                         place_name(writes[0].place)));
   }

@@ -19,6 +19,8 @@ tables_sim = executable('tables_sim', 'tables.cpp', 'tables_model.cpp', 'tables_
   'seeds_main.cpp', 'signatures.cpp', '../support/replicas.cpp',
   dependencies: [sqldb_dep, cli11_dep, sodium_dep, threads_dep, cpp.find_library('dl', required: false)])
 if not get_option('mutants')
+  test('sim rows', executable('rows_test', 'rows_test.cpp', 'rows.cpp', kwargs: unit_program,
+    include_directories: include_directories('../support'), dependencies: [engine_dep]), suite: 'sim')
   test('sim tables', tables_sim, suite: 'sim', timeout: 600)
   test('sim sql', sql_sim, suite: 'sim', timeout: 600)
   test('sim owned', owned_sim, suite: 'sim', timeout: 600)

@@ -13,6 +13,9 @@ namespace {
 
 using Kind = Operation::Kind;
 
+/// A whole node ranks above all of its excerpts.
+uint64_t form_rank(const list::Node& node) { return node.excerpt ? node.excerpt : UINT64_MAX; }
+
 bool has_expired(const Operation& op, uint64_t now_ms) {
   return op.expires_ms && op.expires_ms <= now_ms;
 }
@@ -90,6 +93,33 @@ ShownRow show_row(std::string_view type, std::vector<RowWrite> writes, ReadTime 
   if (type == "kv") return show_key(writes.back(), time.now_ms);
   return type == "log" ? show_entry(writes, time.entries_since_ms)
                        : show_document(writes, time.now_ms);
+}
+
+Writes joined(Writes row, const Writes& more) {
+  for (const RowWrite& write : more) {
+    const auto same = std::ranges::find(row, write.place, &RowWrite::place);
+    if (same == row.end())
+      row.push_back(write);
+    else if (form_rank(*write.node) > form_rank(*same->node))
+      *same = write;
+  }
+  return row;
+}
+
+bool are_dead(std::string_view type, const Writes& writes, const Writes& others, ReadTime time,
+              uint64_t horizon_ms) {
+  const ShownRow with = show_row(type, joined(others, writes), time),
+                 without = show_row(type, others, time);
+  return with.visible == without.visible &&
+         (with.deleted_ms <= without.deleted_ms || with.deleted_ms < horizon_ms);
+}
+
+bool may_confirm(std::string_view type, const Writes& offered, const Writes& held,
+                 const Writes& dropped, ReadTime time, uint64_t horizon_ms) {
+  if (are_dead(type, offered, held, time, horizon_ms)) return true;
+  const ShownRow before = show_row(type, dropped, time);
+  return before.visible.empty() && before.deleted_ms > 0 &&
+         are_dead(type, offered, dropped, time, horizon_ms);
 }
 
 bool may_revive(std::string_view type, const std::vector<RowWrite>& writes) {

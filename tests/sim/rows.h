@@ -8,6 +8,8 @@
 
 namespace ptwop::sim {
 
+using Writes = std::vector<RowWrite>;
+
 /// The time at which rows are read.
 struct ReadTime {
   uint64_t now_ms = 0;
@@ -30,6 +32,18 @@ std::string row_name(const RowWrite& write);
 /// `writes` must all belong to one row of a `kv`, `doc` or `log` channel. Their order is
 /// irrelevant.
 ShownRow show_row(std::string_view type, std::vector<RowWrite> writes, ReadTime time);
+
+/// Adds the writes of `more` to `row`. Of two forms of one write, the larger is used.
+Writes joined(Writes row, const Writes& more);
+
+/// Whether `writes` make no difference in a row that has `others`.
+bool are_dead(std::string_view type, const Writes& writes, const Writes& others, ReadTime time,
+              uint64_t horizon_ms);
+
+/// Whether a replica may send a receipt for `offered`: these writes add nothing to those that it
+/// holds, or to a deletion among those that it has `dropped` since the offer.
+bool may_confirm(std::string_view type, const Writes& offered, const Writes& held,
+                 const Writes& dropped, ReadTime time, uint64_t horizon_ms);
 
 /// True if erasing dead writes can have changed the result of later writes to the row. That holds
 /// for a document that is patched, held or released after it was deleted or expired: its old
