@@ -153,6 +153,23 @@ bool Membership::wants_epoch() const {
          (shares != shared_once_.end() && std::ranges::any_of(shares->second, may_leak));
 }
 
+std::set<list::At> Membership::seen_by_key_givers() const {
+  const Epoch* epoch = current_epoch();
+  if (!epoch) return {};
+  std::set<list::At> out;
+  const auto add = [&](const ControlPlace& place) {
+    const std::vector<list::At>& named = *clocks_.at(place.at);
+    out.insert(named.begin(), named.end());
+  };
+  add(epoch->place);
+  if (const auto shares = shares_.find(epoch->key); shares != shares_.end())
+    for (const auto& [list, first_and_last] : shares->second) {
+      add(first_and_last.first);
+      add(first_and_last.second);
+    }
+  return out;
+}
+
 std::vector<PublicKey> Membership::half_revoked() const {
   std::set<PublicKey> out;
   const auto is_sealed = [this](size_t i) { return !revocations_[i].sealed.empty(); };

@@ -224,6 +224,8 @@ class Membership {
   /// True if a revoked reader may have the current key: its author may not have known of the
   /// revocation, or an invalid node or a concurrent epoch has passed the key on.
   bool wants_epoch() const;
+  /// The control nodes that admins named as seen when they made or shared the current key.
+  std::set<list::At> seen_by_key_givers() const;
   /// Members of whom a sealed revocation says that they are none.
   std::vector<PublicKey> half_revoked() const;
   /// Readers to whom nobody gave the keys of all open_heads().

@@ -14,16 +14,25 @@ namespace {
 constexpr uint64_t kRepairMs = 1'000;
 constexpr uint32_t kRepairDoublings = 12;
 
+/// True if exactly this node is stored. `Lists::met` also accepts a node of another branch.
+Result<bool> is_stored(Lists& lists, const list::At& at) {
+  const ListState* list = lists.find(at.list);
+  const uint64_t number = at.position.number;
+  if (!list || number <= list->record.compacted.number || number > list->record.held.number)
+    return false;
+  PTWOP_TRY(const list::Position stored, lists.position(at.list, *list, number));
+  return stored == at.position;
+}
+
+/// True if the node with this number is applied, on whichever branch.
+bool is_reached(Lists& lists, const list::At& at) {
+  const ListState* list = lists.find(at.list);
+  return list && list->record.applied.number >= at.position.number;
+}
+
 /// True if the current key, which `node` made, does not include a key whose epoch its author had
 /// seen. The author lacked that key, whatever the shares claim, and other readers may lack it too.
-bool omits_key(const access::Membership& members, Lists& lists, const list::Node& node) {
-  // A node that is missing here may link the two keys, and may revoke a reader.
-  const auto is_applied = [&](const list::At& at) {
-    const ListState* list = lists.find(at.list);
-    if (!list || list->record.applied.number < at.position.number) return false;
-    const auto held = lists.position(at.list, *list, at.position.number);
-    return held && *held == at.position;
-  };
+Result<bool> omits_key(const access::Membership& members, Lists& lists, const list::Node& node) {
   const auto is_omitted = [&](const access::Epoch* head) {
     const list::At& made = head->place.at;
     return head->key != members.current_epoch()->key &&
@@ -31,25 +40,37 @@ bool omits_key(const access::Membership& members, Lists& lists, const list::Node
              return at.list == made.list && at.position.number >= made.position.number;
            });
   };
-  return members.readable() && std::ranges::any_of(members.open_heads(), is_omitted) &&
-         std::ranges::all_of(node.seen, is_applied);
+  if (!members.readable() || std::ranges::none_of(members.open_heads(), is_omitted)) return false;
+  // A node that is missing here may link the two keys, and may revoke a reader.
+  for (const list::At& at : node.seen) {
+    PTWOP_TRY(const bool stored, is_stored(lists, at));
+    if (!stored || !is_reached(lists, at)) return false;
+  }
+  return true;
 }
 
-/// Also true if the current key was made after control nodes that are not here, and their author
-/// has revoked someone. They may be on a branch without that revocation.
+/// True if the current key was made or shared after a control node that is not here, and whose
+/// author has revoked someone. That node may be on a branch without the revocation.
+Result<bool> may_miss_revocation(const access::Membership& members, Lists& lists) {
+  std::set<list::PublicKey> revokers;
+  for (const access::MemberEvent& event : members.history())
+    if (event.role == access::Role::none) revokers.insert(event.by);
+  for (const list::At& at : members.seen_by_key_givers()) {
+    const ListState* list = lists.find(at.list);
+    if (!list || !revokers.contains(list->record.name.writer)) continue;
+    PTWOP_TRY(const bool stored, is_stored(lists, at));
+    if (!stored) return true;
+  }
+  return false;
+}
+
 Result<bool> needs_epoch(const access::Membership& members, Lists& lists) {
-  if (members.wants_epoch()) return true;
+  PTWOP_TRY(const bool may_miss, may_miss_revocation(members, lists));
+  if (may_miss || members.wants_epoch()) return true;
   const access::Epoch* epoch = members.current_epoch();
   if (!epoch || epoch->place.again || !lists.met(epoch->place.at)) return false;
   PTWOP_TRY(const auto node, lists.node(epoch->place.at.list, epoch->place.at.position.number));
-  if (omits_key(members, lists, node)) return true;
-  return std::ranges::any_of(node.seen, [&](const list::At& at) {
-    const ListState* list = lists.find(at.list);
-    return list && !lists.met(at) &&
-           std::ranges::any_of(members.history(), [&](const access::MemberEvent& event) {
-             return event.role == access::Role::none && event.by == list->record.name.writer;
-           });
-  });
+  return omits_key(members, lists, node);
 }
 
 }  // namespace
@@ -183,13 +204,18 @@ std::vector<list::PublicKey> Roles::half_revoked() const {
 // True if every control node that other admins had seen is applied here. A missing one could be a
 // revocation.
 bool Roles::knows_controls() {
-  return std::ranges::all_of(lists_.all(), [this](const auto& item) {
+  const auto is_known = [this](const list::At& at) {
+    if (!is_reached(lists_, at)) return lists_.met(at);
+    const auto stored = is_stored(lists_, at);
+    if (!stored) core_.break_turn(stored.error());
+    return stored && *stored;
+  };
+  return std::ranges::all_of(lists_.all(), [&](const auto& item) {
     const ListRecord& record = item.second.record;
     if (!record.name.control || record.applied.number == 0) return true;
     const auto last = lists_.node(item.first, record.applied.number);
     if (!last) core_.break_turn(last.error());
-    return last &&
-           std::ranges::all_of(last->seen, [this](const list::At& at) { return lists_.met(at); });
+    return last && std::ranges::all_of(last->seen, is_known);
   });
 }
 

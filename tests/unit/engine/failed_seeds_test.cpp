@@ -38,6 +38,22 @@ void carry_control_nodes(Erasing& net, size_t from, size_t to, const list::ListI
       engine::read_archive(net[from].store(), *net[from]->directory().find("c"), {}, take).ok());
 }
 
+/// Whether the owner's control nodes give `reader` the key of the owner's next write.
+bool has_owners_key(Firm& net, const access::Identity& reader) {
+  const list::Node written = net.node_of(kOwner, net.apply(kOwner, {put_op(1, "value")}));
+  std::optional<access::Membership> keys;
+  const auto take = [&](BytesView block) -> Result<void> {
+    if (!keys) keys.emplace(*access::read_manifest(block));
+    if (const auto node = list::decode(block); node && node->list.control)
+      keys->remember(*node, *access::unframe_ops(node->body), reader);
+    return {};
+  };
+  test::Replica& owner = net[kOwner];
+  REQUIRE(engine::read_archive(owner.store(), *owner->directory().find("c"), {}, take).ok());
+  keys->evaluate();
+  return !keys->epoch(written.epoch)->secret.empty();
+}
+
 list::Node in_list(const Puppet& writer, list::Node node, char name) {
   node.list.incarnation.raw[0] = static_cast<uint8_t>(name);
   return writer.sign(std::move(node));
@@ -687,8 +703,12 @@ TEST_CASE("cut off: a node that follows an unreadable one does not stay in effec
   CHECK(net.values(kShop) == net.values(kOwner));
 }
 
-// From the seeds 9517211 and 51.
+// From the seeds 9517211, 51 and 228321347584150.
 TEST_CASE("cut off: a key from a branch without the revocation is renewed, and only once") {
+  uint64_t nodes_after_revocation = 0;
+  SUBCASE("that branch is longer") {}
+  SUBCASE("that branch is equally long") { nodes_after_revocation = 2; }
+  SUBCASE("that branch is shorter") { nodes_after_revocation = 3; }
   Firm net;
   test::MemoryStore image;
   image.copy_from(net[kOwner].store());
@@ -697,14 +717,52 @@ TEST_CASE("cut off: a key from a branch without the revocation is renewed, and o
   net[kOwner].set_online(false);
   net[kOwner].restart_from(image);
   net.revoke(net[kShop].did());
+  for (uint64_t i = 0; i < nodes_after_revocation; ++i) net.keep((40 + i) * kOneDayMs);
   net.run_ms(10'000);
   engine::Written rekeyed;
   net[kDeputy]->rekey("c", [&](const auto& at) { rekeyed.at = *at; });
   net.run_ms(1'000);
   const uint64_t before = net[kOwner].info("c").epoch;
   net.import(kOwner, {list::encode(net.node_of(kDeputy, rekeyed))});
+  // The owner first waits for the missing branch, which may hold another revocation.
+  net.run_ms(limits::kSeenWaitMs / 2);
+  CHECK(net[kOwner].info("c").epoch == before + 1);
   net.run_ms(10 * kOneMinuteMs);
   CHECK(net[kOwner].info("c").epoch == before + 2);
+  CHECK_FALSE(has_owners_key(net, net[kShop]->identity()));
+}
+
+TEST_CASE("cut off: a key that was shared on a branch without the revocation is renewed") {
+  uint64_t lost_nodes = 3;
+  SUBCASE("that branch is shorter") {}
+  SUBCASE("that branch is longer") { lost_nodes = 5; }
+  Firm net;
+  const Puppet guest(net, 'g', "");
+  test::MemoryStore image;
+  image.copy_from(net[kOwner].store());
+  REQUIRE(net[kDeputy].grant("c", guest.did(), "write").ok());
+  for (uint64_t i = 0; i < lost_nodes; ++i) net.keep((31 + i) * kOneDayMs);
+  net.run_ms(10'000);
+
+  net[kOwner].set_online(false);
+  net[kOwner].restart_from(image);
+  const auto granted = list::At::from_token(*net[kOwner].grant("c", guest.did(), "write"));
+  net.revoke(guest.did());
+  for (const uint64_t days : {40, 41}) net.keep(days * kOneDayMs);
+  begin_anew(net[kOwner]);
+  net[kOwner]->rekey("c", [](const auto& at) { REQUIRE(at.ok()); });
+  net.run_ms(1'000);
+  const uint64_t before = net[kOwner].info("c").epoch;
+
+  // The key does not follow the deputy's grant, so the deputy shares it with the guest.
+  carry_control_nodes(net, kOwner, kDeputy, granted->list);
+  net.run_ms(kOneMinuteMs);
+  carry_control_nodes(net, kDeputy, kOwner, granted->list);
+  REQUIRE(net[kOwner].info("c").epoch == before);
+  REQUIRE(has_owners_key(net, guest.me));
+  net.run_ms(10 * kOneMinuteMs);
+  CHECK(net[kOwner].info("c").epoch == before + 1);
+  CHECK_FALSE(has_owners_key(net, guest.me));
 }
 
 // From the seed 9804673.
