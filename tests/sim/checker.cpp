@@ -524,6 +524,14 @@ bool Checker::knows_shares(const ChannelFacts& facts, const std::set<Fed>& fed,
   });
 }
 
+// Whether honest admins gave `who` the key of this epoch, and `fed` has all nodes that share it.
+bool Checker::was_given(const ChannelFacts& facts, const std::set<Fed>& fed, const ipld::Cid& epoch,
+                        size_t who) const {
+  const access::Epoch* known = facts.given[who].epoch(epoch);
+  return !facts.hostile_epochs.contains(epoch) && known && !known->secret.empty() &&
+         knows_shares(facts, fed, known->key);
+}
+
 // What is written is under the key of the moment, which nobody has who was revoked.
 void Checker::check_key(size_t replica, const Mirror& mirror, const Made& made) {
   const Sound sound;
@@ -548,7 +556,7 @@ void Checker::check_key(size_t replica, const Mirror& mirror, const Made& made) 
     const auto is_missing = [&](const list::At& at) {
       const auto list = mirror.lists.find(at.list);
       return forked(at.list, at.position.number) && list != mirror.lists.end() &&
-             !list->second.cut && list->second.held.number < at.position.number;
+             !list->second.cut && !holds(mirror, at);
     };
     // Another admin may know of a fork that cuts the revocation off, and have passed the key on.
     const auto may_be_cut = [&](const auto& revocation) {
@@ -565,11 +573,9 @@ void Checker::check_key(size_t replica, const Mirror& mirror, const Made& made) 
                        std::ranges::none_of(made_.at(made.node.epoch).node.seen, is_missing);
     for (size_t i = 0; wrong.empty() && i < facts.opened.size() && knows; ++i)
       if (lost_the_key(mirror.channel, **members, *fed, i) && !may_be_member(i) &&
-          !facts.hostile_epochs.contains(made.node.epoch))
-        if (const access::Epoch* epoch = facts.given[i].epoch(made.node.epoch);
-            epoch && !epoch->secret.empty() && knows_shares(facts, *fed, epoch->key))
-          wrong = fmt::format("a key that {} has, who was revoked",
-                              i < subjects_.size() ? name(i) : "the enemy");
+          was_given(facts, *fed, made.node.epoch, i))
+        wrong = fmt::format("a key that {} has, who was revoked",
+                            i < subjects_.size() ? name(i) : "the enemy");
     if (wrong.empty()) return;  // right as it was before this turn, or as it is after
   }
   fail("key", fmt::format("{} wrote {} under {}: {}", name(replica), where(made), wrong,
@@ -1579,8 +1585,11 @@ void Checker::on_published(size_t replica, const ipld::Cid& channel, BytesView b
       const auto list = mirror->lists.find(node.id);
       const bool gone = list == mirror->lists.end() ? mirror->forgotten.contains(node.id)
                                                     : node.number <= list->second.compacted.number;
+      // The turn that composed the message may have erased the node from the end of its list.
+      const auto is_erased = [&](const auto& item) { return !held && item.second == &it->second; };
       if (!kept && !heard && !gone && !(other && *other == block) &&
-          !written_again(*mirror, it->second.node.at()))
+          !written_again(*mirror, it->second.node.at()) &&
+          std::ranges::none_of(mirror->erased_after, is_erased))
         return fail("durable", fmt::format("{} sends {}, which a crash could still take away",
                                            name(replica), where(it->second)));
       it->second.exposed = true;
@@ -2293,6 +2302,11 @@ std::string Checker::different_members(const std::vector<size_t>& connected) con
     if (!current || facts.hostile_epochs.contains(current->cid) ||
         facts.hostile_shares.contains(current->key))
       continue;
+    evaluate(const_cast<ChannelFacts&>(facts));
+    for (size_t i = 0; i < facts.given.size(); ++i)
+      if (lost_the_key(cid, *admin, at_admin->fed, i) &&
+          was_given(facts, at_admin->fed, current->cid, i))
+        return "a revoked member has the current key, and no admin renews it";
     // The key's maker may have left a reader out because of a revocation that is lost.
     const auto is_lost = [&](const auto& revocation) {
       return made_.at(revocation.second).node.time < current->place.time &&

@@ -309,6 +309,8 @@ class Checker {
   void forget_ticket(size_t replica, const Mirror& mirror);
   bool lost_the_key(const ipld::Cid& channel, const access::Membership& members,
                     const std::set<Fed>& fed, size_t who) const;
+  bool was_given(const ChannelFacts& facts, const std::set<Fed>& fed, const ipld::Cid& epoch,
+                 size_t who) const;
   bool knows_shares(const ChannelFacts& facts, const std::set<Fed>& fed, const Bytes& key) const;
   void check_limits(size_t replica, const Mirror& mirror);
   void check_key(size_t replica, const Mirror& mirror, const Made& made);
