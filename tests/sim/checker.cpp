@@ -1585,7 +1585,7 @@ void Checker::on_published(size_t replica, const ipld::Cid& channel, BytesView b
       const auto list = mirror->lists.find(node.id);
       const bool gone = list == mirror->lists.end() ? mirror->forgotten.contains(node.id)
                                                     : node.number <= list->second.compacted.number;
-      // The turn that composed the message may have erased the node from the end of its list.
+      // The node may have been erased from the end of its list while the message was queued.
       const auto is_erased = [&](const auto& item) { return !held && item.second == &it->second; };
       if (!kept && !heard && !gone && !(other && *other == block) &&
           !written_again(*mirror, it->second.node.at()) &&
