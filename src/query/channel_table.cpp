@@ -75,7 +75,7 @@ int connect(sqlite3* connection, void* aux, int, const char* const*, sqlite3_vta
   std::string columns = columns_of(*table->type, table->paths);
   for (const auto& [path, hidden] : its.paths) {
     // HIDDEN without a type would give the column numeric affinity.
-    columns += fmt::format(", {} BLOB{}", sql::quoted(path), hidden ? " HIDDEN" : "");
+    columns += fmt::format(", {} BLOB{}", sql::quote_name(path), hidden ? " HIDDEN" : "");
     table->paths.push_back(path);
   }
   if (table->is_log()) columns += ", log_order TEXT HIDDEN";
@@ -192,7 +192,7 @@ const sqlite3_module kModule = [] {
 std::string columns_of(const types::Type& type, const std::vector<std::string>& indexed) {
   std::string columns = fmt::format("{} TEXT, value {}", type.place_word(),
                                     type.is_sum() ? "INT" : "TEXT, writer TEXT, time_ms INT");
-  for (const std::string& path : indexed) columns += ", " + sql::quoted(path);
+  for (const std::string& path : indexed) columns += ", " + sql::quote_name(path);
   return columns;
 }
 

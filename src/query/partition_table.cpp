@@ -20,7 +20,7 @@ constexpr size_t kPrefetchPartitions = 8;
 /// The largest IN list that is passed on to a partition. With a larger one, all rows are read.
 constexpr size_t kListValuesMax = 20'000, kListBytesMax = 256 << 10;
 
-using sql::quoted;
+using sql::quote_name;
 
 /// A scan that xBestIndex has planned.
 struct Plan {
@@ -68,7 +68,8 @@ std::string term_for(const sqldb::TableKind::Column& column, const Condition& co
   if (operand.too_large || column.affinity.empty() ||
       (column.affinity == "TEXT" && operand.has_number))
     return "1";
-  const std::string name = fmt::format("t.{} COLLATE {}", quoted(column.name), condition.collation);
+  const std::string name =
+      fmt::format("t.{} COLLATE {}", quote_name(column.name), condition.collation);
   const bool widened = keeps_text && operand.may_match_numeric_text;
   if (widened && !operand.has_number) return fmt::format("{} < '{}'", name, kAfterNumericText);
   std::string marks;
@@ -85,7 +86,7 @@ std::string term_for(const sqldb::TableKind::Column& column, const Condition& co
 /// Returns the column's quoted name. A column named "partition" is renamed, because the added first
 /// column has that name.
 std::string declared_name(const sqldb::TableKind::Column& column) {
-  return quoted(lower(column.name) == "partition" ? column.name + ":1" : column.name);
+  return quote_name(lower(column.name) == "partition" ? column.name + ":1" : column.name);
 }
 
 struct PartitionTable : sqlite3_vtab {
@@ -199,7 +200,7 @@ int PartitionTable::best_index(sqlite3_vtab* vtab, sqlite3_index_info* info) {
       const auto& [number, backwards] = info->aOrderBy[i];
       if (number < kAddedColumns) break;
       plan.order += fmt::format("{}t.{} COLLATE {}{}", i > 0 ? ", " : " ORDER BY ",
-                                quoted(self.column(number).name), self.column(number).collation,
+                                quote_name(self.column(number).name), self.column(number).collation,
                                 backwards ? " DESC" : "");
       info->orderByConsumed = i + 1 == info->nOrderBy;
     }
@@ -224,9 +225,9 @@ PartitionQuery PartitionTable::query_for(const sqldb::TableKind& kind, const Pla
   for (size_t i = 0; i < its.columns.size() && !plan.counts; ++i) {
     const std::string& name = its.columns[i].name;
     const bool used = plan.used >> std::min<size_t>(i + size_t{kAddedColumns}, 63) & 1;
-    out.sql += used && kind.has(name) ? ", t." + quoted(name) : ", NULL";
+    out.sql += used && kind.has(name) ? ", t." + quote_name(name) : ", NULL";
   }
-  out.sql += fmt::format(" FROM {} AS t WHERE 1", quoted(its.table));
+  out.sql += fmt::format(" FROM {} AS t WHERE 1", quote_name(its.table));
   for (size_t i = 0; i < operands.size(); ++i) {
     const Condition& condition = plan.conditions[i];
     if (condition.column < kAddedColumns) continue;
@@ -403,8 +404,8 @@ bool add_view(sqlite3* connection, const std::string& name, const std::string& s
   for (const sqldb::TableKind::Column& column : table.columns)
     columns += fmt::format("{0}{1}{2} AS {2}", columns.empty() ? "" : ", ",
                            column.affinity.empty() ? "+" : "", declared_name(column));
-  const std::string create =
-      fmt::format("CREATE VIEW {} AS SELECT {} FROM {}", quoted(name), columns, quoted(source));
+  const std::string create = fmt::format("CREATE VIEW {} AS SELECT {} FROM {}", quote_name(name),
+                                         columns, quote_name(source));
   context.trusted = true;
   const int code = sqlite3_exec(connection, create.c_str(), nullptr, nullptr, nullptr);
   context.trusted = false;

@@ -56,8 +56,8 @@ Result<bool> PathColumns::has_values(sqlite3* connection, const std::string& pat
     if (only_logs && !table.is_log()) continue;
     if (table.is_log() && has_column_name(table.indexed, path)) return true;
     const std::string search = fmt::format(
-        "SELECT 1 FROM (SELECT t.{} AS v FROM {} AS t {}) WHERE v IS NOT NULL", sql::quoted(path),
-        sql::quoted(name),
+        "SELECT 1 FROM (SELECT t.{} AS v FROM {} AS t {}) WHERE v IS NOT NULL",
+        sql::quote_name(path), sql::quote_name(name),
         table.is_log() ? fmt::format("ORDER BY log_order DESC LIMIT {}", kEntriesProbed) : "");
     PTWOP_TRY(const sql::Statement statement, sql::prepare(connection, search));
     const int code = sqlite3_step(statement.get());

@@ -48,9 +48,9 @@ Result<void> ViewColumns::probe(sqldb::TableKind& kind, size_t first,
   std::string query;
   for (size_t i = 0; i < count; ++i) {
     query += i == 0 ? "SELECT " : ", ";
-    query += fmt::format(
-        kColumnProbe, fmt::format("SELECT t.{} FROM {} AS t WHERE 0",
-                                  sql::quoted(kind.columns[first + i].name), sql::quoted(name_)));
+    query += fmt::format(kColumnProbe, fmt::format("SELECT t.{} FROM {} AS t WHERE 0",
+                                                   sql::quote_name(kind.columns[first + i].name),
+                                                   sql::quote_name(name_)));
   }
   PTWOP_TRY(const auto rows, prepare(std::move(query), 2 * count));
   PTWOP_CHECK(rows->begin({}));

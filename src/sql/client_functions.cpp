@@ -53,7 +53,7 @@ Error used_by_schema(const RoutineName& routine, std::string_view object) {
   return fail(Code::invalid_params,
               fmt::format("The {} cannot be user-defined, because the definition of {} uses that "
                           "name. The statement was not run. Choose another name.",
-                          described(routine), quoted(object.substr(0, 64))));
+                          described(routine), quote_name(object.substr(0, 64))));
 }
 
 /// Recent versions of SQLite report a schema that uses a stand-in as damaged when they load it.

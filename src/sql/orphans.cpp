@@ -45,7 +45,7 @@ Result<Parents> read_parents(sqlite3* connection) {
 /// The rows are (table, rowid, parent table, key), ordered by rowid. A WITHOUT ROWID table gives
 /// NULL for it, so there only the number of orphans can be compared.
 Result<Statement> orphans_of(sqlite3* connection, const std::string& table) {
-  return prepare(connection, "PRAGMA foreign_key_check(" + quoted(table) + ")");
+  return prepare(connection, "PRAGMA foreign_key_check(" + quote_name(table) + ")");
 }
 
 /// Consumes `orphans` up to `rowid`. Returns whether that row was among them.
@@ -77,7 +77,7 @@ Result<void> verify_table(sqlite3* now, sqlite3* before, const std::string& tabl
   if (!orphans && orphans.error().code != Code::invalid_params) return orphans.error();
   if (!orphans)
     return orphan_error(
-        fmt::format("table {} cannot be checked. {}", quoted(table), orphans.error().message));
+        fmt::format("table {} cannot be checked. {}", quote_name(table), orphans.error().message));
   for (;;) {
     PTWOP_TRY(const bool found, next_row(*orphans));
     if (!found) return {};
@@ -86,7 +86,8 @@ Result<void> verify_table(sqlite3* now, sqlite3* before, const std::string& tabl
               old ? skip_to(*old, sqlite3_column_int64(row, 1)) : Result<bool>(false));
     if (!was_orphan)
       return orphan_error(fmt::format("table {} has rows that refer to missing rows of {}.",
-                                      quoted(text_column(row, 0)), quoted(text_column(row, 2))));
+                                      quote_name(text_column(row, 0)),
+                                      quote_name(text_column(row, 2))));
   }
 }
 

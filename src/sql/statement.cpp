@@ -170,7 +170,7 @@ Error sqlite_error(sqlite3* connection, int code, std::string_view sql) {
   return error;
 }
 
-std::string quoted(std::string_view name) {
+std::string quote_name(std::string_view name) {
   std::string out = "\"";
   for (const char c : name) out.append(c == '"' ? 2 : 1, c);
   return out += '"';

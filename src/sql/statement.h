@@ -35,7 +35,7 @@ Result<void> check_query_memory();
 Error sqlite_error(sqlite3* connection, int code, std::string_view sql = {});
 
 /// Quotes `name` as a SQL identifier.
-std::string quoted(std::string_view name);
+std::string quote_name(std::string_view name);
 
 /// Prepares `sql`. Fails unless it contains exactly one statement.
 Result<Statement> prepare(sqlite3* connection, std::string_view sql);

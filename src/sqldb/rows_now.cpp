@@ -71,7 +71,7 @@ Result<sqlite3_stmt*> RowsNow::lookup_for(const std::string& table, bool by_rowi
     const std::string name(text ? text : "");
     names.insert(lower(name));
     if (sqlite3_column_int(columns.get(), 1) > 0)
-      keys += (keys.empty() ? "" : " AND ") + sql::quoted(name) + " IS ?";
+      keys += (keys.empty() ? "" : " AND ") + sql::quote_name(name) + " IS ?";
   }
   if (code != SQLITE_DONE) return connection_.step_error(code);
   if (names.empty()) return nullptr;
@@ -80,7 +80,7 @@ Result<sqlite3_stmt*> RowsNow::lookup_for(const std::string& table, bool by_rowi
       if (!names.contains(name)) keys = std::string(name) + " IS ?";
   }
   PTWOP_TRY(at->second, connection_.prepare_query(
-                            "SELECT * FROM " + sql::quoted(table) + " WHERE " + keys, bounds_));
+                            "SELECT * FROM " + sql::quote_name(table) + " WHERE " + keys, bounds_));
   return at->second.get();
 }
 

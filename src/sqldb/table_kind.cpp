@@ -44,7 +44,7 @@ bool TableKind::Column::is_valid() const {
 
 Result<std::optional<TableKind>> kind_of(sql::Connection& connection, const sql::Bounds& bounds,
                                          const std::string& table) {
-  const auto all = connection.prepare_query("SELECT * FROM " + sql::quoted(table), bounds);
+  const auto all = connection.prepare_query("SELECT * FROM " + sql::quote_name(table), bounds);
   if (!all && all.error().message.ends_with(fmt::format("no such table: {}.", table)))
     return std::optional<TableKind>();
   if (!all) return all.error();
@@ -65,11 +65,11 @@ Result<std::optional<TableKind>> kind_of(sql::Connection& connection, const sql:
     const std::string order = lower(std::string(collation ? collation : ""));
     kind.columns.push_back(
         {name, affinity(type, strict), order == "nocase" || order == "rtrim" ? order : "binary"});
-    if (in_key) key += (key.empty() ? "quote(" : " || ',' || quote(") + sql::quoted(name) + ")";
+    if (in_key) key += (key.empty() ? "quote(" : " || ',' || quote(") + sql::quote_name(name) + ")";
   }
   for (const char* const name : {"rowid", "_rowid_", "oid"})
     if (kind.row.empty() && !kind.has(name) &&
-        connection.prepare_query(fmt::format("SELECT {} FROM {}", name, sql::quoted(table)),
+        connection.prepare_query(fmt::format("SELECT {} FROM {}", name, sql::quote_name(table)),
                                  bounds))
       kind.row = name;
   if (kind.row.empty()) kind.row = key;

@@ -128,7 +128,7 @@ class ConflictSearch {
     conflict.table = table.name();
     auto found = execute(connection_,
                          fmt::format("SELECT {} FROM {} WHERE {}", table.key_list(),
-                                     sql::quoted(table.name()), condition),
+                                     sql::quote_name(table.name()), condition),
                          [&](sqlite3_stmt* row) {
                            conflict.key = cells_of(row);
                            add(conflict);
@@ -175,12 +175,13 @@ class ConflictSearch {
         " ON iif(f.\"to\" IS NULL, p.pk = f.seq + 1, p.name = f.\"to\" COLLATE NOCASE)",
         [&](sqlite3_stmt* row) {
           ForeignKey& key = keys[sqlite3_column_int(row, 0)];
-          const std::string child = sql::quoted(table.name()) + '.' + sql::quoted(text_at(row, 2));
+          const std::string child =
+              sql::quote_name(table.name()) + '.' + sql::quote_name(text_at(row, 2));
           key.parent = text_at(row, 1);
           key.columns += (key.columns.empty() ? "" : ", ") + text_at(row, 2);
           key.has_values += fmt::format(" AND {} IS NOT NULL", child);
           key.matches +=
-              fmt::format(" AND ptwop_parent.{} = +{}", sql::quoted(text_at(row, 3)), child);
+              fmt::format(" AND ptwop_parent.{} = +{}", sql::quote_name(text_at(row, 3)), child);
           key.has_parent &= !text_at(row, 3).empty();
           return true;
         },
@@ -188,7 +189,7 @@ class ConflictSearch {
     for (const auto& [id, key] : keys) {
       const std::string lacks_parent =
           fmt::format("NOT EXISTS (SELECT 1 FROM {} ptwop_parent WHERE 1{})",
-                      sql::quoted(key.parent), key.matches);
+                      sql::quote_name(key.parent), key.matches);
       PTWOP_CHECK(add_rows(
           table, (key.has_parent ? lacks_parent : "1") + key.has_values,
           {.kind = "foreign_key", .column = key.columns, .detail = "REFERENCES " + key.parent}));

@@ -75,7 +75,7 @@ std::optional<TableText> split_table(std::string_view sql) {
 }
 
 std::string join_table(const TableText& text) {
-  return fmt::format("CREATE TABLE {} (\n  {}{}{}\n){}{}", sql::quoted(text.name),
+  return fmt::format("CREATE TABLE {} (\n  {}{}{}\n){}{}", sql::quote_name(text.name),
                      fmt::join(text.columns, ",\n  "), text.constraints.empty() ? "" : ",\n  ",
                      fmt::join(text.constraints, ",\n  "), text.options.empty() ? "" : " ",
                      text.options);

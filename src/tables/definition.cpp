@@ -47,7 +47,7 @@ Result<void> check_name(const std::string& name) {
   return fail(Code::invalid_params,
               fmt::format("A name in a tables channel must have 1 to {} bytes and no control "
                           "characters, and must not begin with \"ptwop_\". Change the name {}.",
-                          kNameBytesMax, sql::quoted(valid_utf8(name) ? name : "?")));
+                          kNameBytesMax, sql::quote_name(valid_utf8(name) ? name : "?")));
 }
 
 /// https://sqlite.org/datatype3.html#determination_of_column_affinity
@@ -174,8 +174,8 @@ std::string joined_names(const Definition& table, const std::vector<size_t>& ind
                          std::string_view after, std::string_view between) {
   std::string out;
   for (const size_t index : indexes)
-    out += fmt::format("{}{}{}", out.empty() ? "" : between, sql::quoted(table.columns[index].name),
-                       after);
+    out += fmt::format("{}{}{}", out.empty() ? "" : between,
+                       sql::quote_name(table.columns[index].name), after);
   return out;
 }
 
@@ -219,9 +219,9 @@ Result<Definition> describe_table(std::string_view sql) {
 Result<Definition> displace(const Definition& table) {
   PTWOP_TRY(const sql::Handle scratch, open_scratch());
   PTWOP_CHECK(execute(scratch.get(), table.sql));
-  PTWOP_CHECK(
-      execute(scratch.get(), fmt::format("ALTER TABLE {} RENAME TO {}", sql::quoted(table.name()),
-                                         sql::quoted(table.displaced_name()))));
+  PTWOP_CHECK(execute(scratch.get(),
+                      fmt::format("ALTER TABLE {} RENAME TO {}", sql::quote_name(table.name()),
+                                  sql::quote_name(table.displaced_name()))));
   PTWOP_TRY(const auto objects, read_objects(scratch.get()));
   return describe_table(objects.front().sql);
 }

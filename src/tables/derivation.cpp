@@ -55,8 +55,8 @@ std::string without_not_null(const std::string& text, const Column& column) {
     out += terms[i].source;
   }
   return fmt::format("{} CONSTRAINT {} CHECK ({} IS NOT NULL)", out,
-                     sql::quoted(fmt::format("{} {}", kRelaxedName, column.name)),
-                     sql::quoted(column.name));
+                     sql::quote_name(fmt::format("{} {}", kRelaxedName, column.name)),
+                     sql::quote_name(column.name));
 }
 
 std::string upsert_of(const Definition& table) {
@@ -65,10 +65,10 @@ std::string upsert_of(const Definition& table) {
     values += values.empty() ? "?" : ", ?";
     if (column.in_key && table.is_keyed_by_rowid) continue;
     updates += fmt::format("{0}{1} = excluded.{1}", updates.empty() ? "UPDATE SET " : ", ",
-                           sql::quoted(column.name));
+                           sql::quote_name(column.name));
   }
   return fmt::format("INSERT OR ABORT INTO {} AS t ({}) VALUES ({}) ON CONFLICT DO {}",
-                     sql::quoted(table.name()), table.column_list(), values,
+                     sql::quote_name(table.name()), table.column_list(), values,
                      updates.empty() ? "NOTHING" : updates);
 }
 
@@ -137,7 +137,7 @@ class Derivation {
     for (const SchemaObject& object : objects)
       if (missing.erase(object.sql) == 0)
         PTWOP_CHECK(execute(connection_, fmt::format("DROP {} IF EXISTS {}", object.type,
-                                                     sql::quoted(object.name))));
+                                                     sql::quote_name(object.name))));
     for (const auto& [sql, table] : missing) {
       if (!table) continue;
       PTWOP_CHECK(execute(connection_, sql));
@@ -200,7 +200,7 @@ class Derivation {
     if (&table != std::exchange(prepared_for_, &table)) {
       PTWOP_TRY(upsert_, sql::prepare(connection_, upsert_of(table)));
       PTWOP_TRY(delete_, sql::prepare(connection_, fmt::format("DELETE FROM {} WHERE {}",
-                                                               sql::quoted(table.name()),
+                                                               sql::quote_name(table.name()),
                                                                table.key_condition())));
     }
     PTWOP_TRY(const auto object, document_of(state_, id, stored));
@@ -226,8 +226,8 @@ class Derivation {
       bool has_null = false;
       PTWOP_CHECK(execute(connection_,
                           fmt::format("SELECT 1 FROM {} WHERE {} IS NULL",
-                                      sql::quoted(schema_.table_of(column->first)->name()),
-                                      sql::quoted(column->second)),
+                                      sql::quote_name(schema_.table_of(column->first)->name()),
+                                      sql::quote_name(column->second)),
                           [&](sqlite3_stmt*) { return !(has_null = true); }));
       column = has_null ? std::next(column) : progress_.relaxed.erase(column);
     }

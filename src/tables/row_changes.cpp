@@ -156,7 +156,7 @@ Result<void> RowChanges::append_ops(sqlite3* connection, std::vector<Bytes>& ops
                   "A changed row has a key that cannot be replicated. Nothing was written.");
     if (table != std::exchange(prepared_for, table)) {
       PTWOP_TRY(select, sql::prepare(connection, fmt::format("SELECT * FROM {} WHERE {}",
-                                                             sql::quoted(table->name()),
+                                                             sql::quote_name(table->name()),
                                                              table->key_condition())));
     }
     std::optional<Cells> now;

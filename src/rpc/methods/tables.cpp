@@ -102,7 +102,7 @@ class RowImport {
 
   Result<void> count_rows(sqlite3* file) {
     for (const tables::Definition& table : tables_)
-      PTWOP_CHECK(tables::execute(file, "SELECT count(*) FROM " + sql::quoted(table.name()),
+      PTWOP_CHECK(tables::execute(file, "SELECT count(*) FROM " + sql::quote_name(table.name()),
                                   [this](sqlite3_stmt* row) {
                                     all_rows_ += std::stoull(tables::text_at(row, 0));
                                     return false;
@@ -112,12 +112,12 @@ class RowImport {
 
   Result<void> copy_rows(sqlite3* file, const tables::Definition& table) {
     const std::string insert = fmt::format("INSERT OR REPLACE INTO {} ({}) VALUES (",
-                                           sql::quoted(table.name()), table.column_list());
+                                           sql::quote_name(table.name()), table.column_list());
     std::vector<std::string> batch;
     size_t bytes = 0;
     Result<void> written;
-    PTWOP_CHECK(
-        tables::execute(file, "SELECT * FROM " + sql::quoted(table.name()), [&](sqlite3_stmt* row) {
+    PTWOP_CHECK(tables::execute(
+        file, "SELECT * FROM " + sql::quote_name(table.name()), [&](sqlite3_stmt* row) {
           std::string sql = insert, args;
           for (const Bytes& cell : tables::cells_of(row)) {
             const tables::Value value = *tables::decode_cell(cell);
