@@ -83,7 +83,6 @@ Result<void> Connection::open() {
   PTWOP_CHECK(add_regexp(made));
   PTWOP_CHECK(add_django_functions(made));
   sqlite3_db_config(made, SQLITE_DBCONFIG_DEFENSIVE, 1, nullptr);
-  distrust_schema(made);
   for (const char* const settings :
        {kSettings, writes_ ? "" : kKeepCache,
         low_memory_ ? "PRAGMA temp_store=MEMORY; PRAGMA cache_size=-400" : "",

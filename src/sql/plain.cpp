@@ -106,7 +106,6 @@ class FileCopier {
     for (const auto& [setting, on] :
          {std::pair{SQLITE_DBCONFIG_DEFENSIVE, 1}, {SQLITE_DBCONFIG_ENABLE_TRIGGER, 0}})
       sqlite3_db_config(made, setting, on, nullptr);
-    distrust_schema(made);
     sqlite3_progress_handler(
         made, kProgressInterval,
         [](void* self) {

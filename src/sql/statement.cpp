@@ -113,26 +113,11 @@ Result<void> apply_limits(sqlite3* connection) {
   sqlite3_limit(connection, SQLITE_LIMIT_WORKER_THREADS, 0);
   sqlite3_limit(connection, SQLITE_LIMIT_LENGTH, kTextBytesMax);
   sqlite3_limit(connection, SQLITE_LIMIT_LIKE_PATTERN_LENGTH, kPatternBytesMax);
+  // Otherwise a view or trigger could not search an FTS5 table or read pragma_table_info. SQLite
+  // still bars the functions and tables that it marks as dangerous from every schema.
+  sqlite3_db_config(connection, SQLITE_DBCONFIG_TRUSTED_SCHEMA, 1, nullptr);
   const int code = replace_slow_functions(connection);
   return code == SQLITE_OK ? Result<void>() : sqlite_error(connection, code);
-}
-
-void distrust_schema(sqlite3* connection) {
-  static const bool json_unsafe = [] {
-    sqlite3* made = nullptr;
-    sqlite3_open(":memory:", &made);
-    const Handle any(made);
-    bool found = false;
-    sqlite3_exec(
-        made, "SELECT 1 FROM pragma_function_list WHERE name = 'json' AND NOT flags & 0x200000",
-        [](void* flag, int, char**, char**) {
-          *static_cast<bool*>(flag) = true;
-          return 0;
-        },
-        &found, nullptr);
-    return found;
-  }();
-  sqlite3_db_config(connection, SQLITE_DBCONFIG_TRUSTED_SCHEMA, json_unsafe ? 1 : 0, nullptr);
 }
 
 Result<void> check_query_memory() {

@@ -21,11 +21,6 @@ inline constexpr int kProgressInterval = 10'000;
 /// (functions.h). The first call also sets the process-wide limit on SQLite's heap.
 Result<void> apply_limits(sqlite3* connection);
 
-/// Lets a schema call only harmless built-in functions. SQLite 3.40 wrongly marks its JSON
-/// functions as unsafe, so there the schema stays trusted; SQLite still bars the dangerous
-/// functions from it.
-void distrust_schema(sqlite3* connection);
-
 /// Fails with too_large if SQLite's heap is so full that transactions may soon run out of memory. A
 /// query must then abort, because SQLite does not report which connection uses the memory.
 Result<void> check_query_memory();

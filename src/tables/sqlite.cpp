@@ -48,7 +48,6 @@ Result<sql::Handle> open_scratch() {
   sql::Handle handle(made);
   if (code != SQLITE_OK) return sql::sqlite_error(made, code);
   PTWOP_CHECK(sql::apply_limits(made));
-  sql::distrust_schema(made);
   PTWOP_CHECK(execute(made, "PRAGMA page_size=512"));
   // Merely compiling a PRAGMA can change the whole process.
   const auto authorize = [](void*, int action, const char* name, const char*, const char*,

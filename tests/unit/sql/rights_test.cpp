@@ -82,6 +82,25 @@ TEST_CASE("what says something of the database is there") {
   CHECK(client.rows("SELECT count(*) FROM t") == "[[0]]");
 }
 
+TEST_CASE("views and triggers can use full-text search and pragma tables") {
+  Client client;
+  client.change({"CREATE VIRTUAL TABLE f USING fts5(x)", "INSERT INTO f VALUES ('green tea')",
+                 "CREATE VIRTUAL TABLE terms USING fts5vocab(f, row)", "CREATE TABLE t(word, hits)",
+                 "CREATE VIEW found AS SELECT highlight(f, 0, '<', '>') FROM f WHERE f MATCH 'tea'",
+                 "CREATE VIEW words AS SELECT term FROM terms",
+                 "CREATE VIEW names AS SELECT name FROM pragma_table_info('t')",
+                 "CREATE VIEW files AS SELECT file FROM pragma_database_list"});
+  client.change(
+      {"CREATE TRIGGER count_hits AFTER INSERT ON t BEGIN "
+       "UPDATE t SET hits = (SELECT count(*) FROM f WHERE f MATCH new.word); END",
+       "INSERT INTO t(word) VALUES ('tea')"});
+  CHECK(client.rows("SELECT * FROM found") == R"([["green <tea>"]])");
+  CHECK(client.rows("SELECT * FROM words") == R"([["green"],["tea"]])");
+  CHECK(client.rows("SELECT * FROM names") == R"([["word"],["hits"]])");
+  CHECK(client.rows("SELECT hits FROM t") == "[[1]]");
+  CHECK(client.ask("SELECT * FROM files") == "PRAGMA database_list is not available.");
+}
+
 TEST_CASE("a question changes nothing") {
   Client client;
   client.change({"CREATE TABLE t(x)"});
