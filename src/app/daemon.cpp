@@ -522,6 +522,11 @@ void Daemon::on_damage() {
 
 // On the engine's thread: opening may take a while, and whoever connects meanwhile is told so.
 void Daemon::open_engine() {
+  if (SystemClock::id().empty())
+    log::warn("app",
+              "cannot read the boot ID in /proc/sys/kernel/random, so times to live pause while "
+              "the daemon is stopped, and a crash looks like a power cut; make it readable (in a "
+              "systemd unit: ProcSubset=all)");
   bool has_key = false;
   const auto open = [&]() -> Result<void> {
     if (is_repair_requested(folder_))

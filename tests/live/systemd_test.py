@@ -150,6 +150,17 @@ class Booted(fixtures.FolderCase):
             self.assertEqual(self.machine.run("ptwopctl --raw kv get notes greeting", "alice").stdout, "hello\n")
         self.assertNotRegex(self.journal(), "(?i)error|cannot|swapped out")
 
+    def test_a_hidden_boot_id_is_reported(self):
+        self.edit("ProcSubset=pid")
+        self.install()
+        wait_until(lambda: "cannot read the boot ID" in self.journal())
+
+    def test_exports_to_temporary_folders_outlast_the_service(self):
+        self.install()
+        self.machine.run("ptwopctl channel create notes kv && ptwopctl channel export notes /var/tmp/notes.car")
+        self.machine.run("ptwopctl backup /tmp/backup && systemctl stop ptwopd")
+        self.machine.run("test -s /var/tmp/notes.car && test -f /tmp/backup/BACKUP")
+
     def test_for_a_person(self):
         self.machine.run("adduser --disabled-password --gecos '' alice && loginctl enable-linger alice")
         as_if_logged_in = "export XDG_RUNTIME_DIR=/run/user/$(id -u) && "
