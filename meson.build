@@ -2,7 +2,9 @@ project('ptwopdb', 'cpp',
   version: '0.4.0',
   license: 'Apache-2.0',
   meson_version: '>=1.0.0',
-  default_options: ['cpp_std=c++20', 'warning_level=3', 'buildtype=release', 'b_ndebug=false'])
+  default_options: ['cpp_std=c++20', 'warning_level=3', 'buildtype=release', 'b_ndebug=false',
+    # No shared library links ours. With -fPIC, g++ would not inline one of our functions into another.
+    'b_staticpic=false'])
 
 fs = import('fs')
 cpp = meson.get_compiler('cpp')

@@ -1,47 +1,29 @@
 // Result<T>: a value or an Error. (std::expected is C++23.)
 #pragma once
 #include <cassert>
+#include <memory>
 #include <optional>
 #include <utility>
-#include <variant>
 
 #include "base/error.h"
 
 namespace ptwop {
 
 template <class T>
-class [[nodiscard]] Result {
- public:
-  Result(T value) : data_(std::in_place_index<0>, std::move(value)) {}      // NOLINT: implicit
-  Result(Error error) : data_(std::in_place_index<1>, std::move(error)) {}  // NOLINT: implicit
-  bool ok() const { return data_.index() == 0; }
-  explicit operator bool() const { return ok(); }
-  T& value() {
-    assert(ok());
-    return std::get<0>(data_);
-  }
-  const T& value() const {
-    assert(ok());
-    return std::get<0>(data_);
-  }
-  T& operator*() { return value(); }
-  const T& operator*() const { return value(); }
-  T* operator->() { return &value(); }
-  const T* operator->() const { return &value(); }
-  const Error& error() const {
-    assert(!ok());
-    return std::get<1>(data_);
-  }
+class Result;
 
- private:
-  std::variant<T, Error> data_;
-};
-
+/// Almost every function returns a Result, so it must be cheap to compile. The error is behind a
+/// pointer, which keeps the code that copies it out of each caller.
 template <>
 class [[nodiscard]] Result<void> {
  public:
   Result() = default;
-  Result(Error error) : error_(std::move(error)) {}  // NOLINT: implicit
+  Result(const Error& error);  // NOLINT: implicit
+  Result(const Result&) = default;
+  Result& operator=(const Result&) = default;
+  /// Copies the pointer, so that a failure remains one after it has been moved from.
+  Result(Result&& other) noexcept : error_(other.error_) {}  // NOLINT
+  Result& operator=(Result&& other) noexcept { return *this = other; }
   bool ok() const { return !error_; }
   explicit operator bool() const { return ok(); }
   const Error& error() const {
@@ -50,10 +32,36 @@ class [[nodiscard]] Result<void> {
   }
 
  private:
-  std::optional<Error> error_;
+  std::shared_ptr<const Error> error_;
 };
 
-inline Error fail(Code code, std::string message) { return Error{code, std::move(message), {}}; }
+template <class T>
+class [[nodiscard]] Result {
+ public:
+  Result(T value) : value_(std::in_place, std::move(value)) {}  // NOLINT: implicit
+  Result(const Error& error) : status_(error) {}                // NOLINT: implicit
+  bool ok() const { return value_.has_value(); }
+  explicit operator bool() const { return ok(); }
+  T& value() {
+    assert(ok());
+    return *value_;
+  }
+  const T& value() const {
+    assert(ok());
+    return *value_;
+  }
+  T& operator*() { return value(); }
+  const T& operator*() const { return value(); }
+  T* operator->() { return &value(); }
+  const T* operator->() const { return &value(); }
+  const Error& error() const { return status_.error(); }
+
+ private:
+  std::optional<T> value_;
+  Result<void> status_;
+};
+
+Error fail(Code code, std::string message);
 
 // PTWOP_CHECK(expr): returns the error of a Result expression, if it is one.
 // PTWOP_TRY(declaration, expr): the same, else binds the value: PTWOP_TRY(auto cid,
