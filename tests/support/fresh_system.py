@@ -1,4 +1,4 @@
-"""A minimal Debian bookworm with one ordinary user, who has sudo and reaches the same package registries as this machine.
+"""A minimal Debian with one ordinary user, who has sudo and reaches the same package registries as this machine.
 
 The system has its own mount and process namespaces and shares this machine's network. Its changes are kept in memory. Its
 first process waits on a pipe from the test, so the kernel removes its processes and mounts however the test ends.
@@ -16,6 +16,8 @@ import unittest
 import debian_root
 from daemon import PATIENCE_S
 
+RELEASES = {"12": "bookworm", "13": "trixie"}
+QUESTION = "Install them? [Y/n] "
 USER, UID = "newcomer", 1000
 HOME = f"/home/{USER}"
 SHARED = "/mnt/shared"
@@ -100,8 +102,8 @@ class Terminal:
 class FreshSystem:
     """Add files under `path()`, then call `start`. `stop` ends everything that runs in it."""
 
-    def __init__(self, folder, pins=""):
-        self.root = debian_root.cached("bookworm", "sudo", pins)
+    def __init__(self, folder, release, pins=""):
+        self.root = debian_root.cached(RELEASES[release], "sudo", pins)
         self.folder = folder
         self.password = secrets.token_hex(8)
         self.environment = {"HOME": HOME, "USER": USER, "PATH": "/usr/local/bin:/usr/bin:/bin", "TERM": "xterm"}
@@ -112,6 +114,10 @@ class FreshSystem:
         path = self.folder / "files" / str(inside).lstrip("/")
         path.parent.mkdir(parents=True, exist_ok=True)
         return path
+
+    def clone(self, repository):
+        """Puts the repository's last commit at the same path in the system."""
+        subprocess.run(["git", "clone", "--quiet", "--no-local", repository, self.path(repository)], check=True)
 
     def _copy_registry_settings(self):
         config = pathlib.Path(os.environ.get("XDG_CONFIG_HOME") or pathlib.Path.home() / ".config")
@@ -197,6 +203,6 @@ class FreshSystem:
             self._as_user(line, folder), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True, check=True, timeout=PATIENCE_S
         ).stdout
 
-    def terminal(self, line, folder, answers):
-        """Starts a shell command as the user on a terminal, where sudo's prompt is answered too."""
-        return Terminal(self._as_user(line, folder), {f"password for {USER}: ": self.password, **answers})
+    def terminal(self, line, folder):
+        """Starts a shell command as the user on a terminal. The prompts of sudo and scripts/setup are answered."""
+        return Terminal(self._as_user(line, folder), {f"password for {USER}: ": self.password, QUESTION: "y"})
