@@ -22,13 +22,14 @@ ctl_lib = static_library('ctl',
 ctl_dep = declare_dependency(link_with: ctl_lib, dependencies: [rpc_wire_dep, base_dep])
 ptwopctl = executable('ptwopctl', 'main.cpp', dependencies: [ctl_dep], install: true)
 
+generated_files = []
 foreach page, section : {'ptwopctl': '1', 'ptwopd': '8'}
   name = page + '.' + section
-  custom_target(name, output: name, command: [ptwopctl, 'man', page], capture: true, build_by_default: true,
+  generated_files += custom_target(name, output: name, command: [ptwopctl, 'man', page], capture: true, build_by_default: true,
     install: true, install_dir: get_option('mandir') / 'man' + section, install_tag: 'man')
 endforeach
 foreach shell, where : {'bash': ['ptwopctl.bash', 'bash-completion/completions'], 'zsh': ['_ptwopctl', 'zsh/site-functions'],
                         'fish': ['ptwopctl.fish', 'fish/vendor_completions.d']}
-  custom_target('completion ' + shell, output: where[0], command: [ptwopctl, 'completion', shell], capture: true,
+  generated_files += custom_target('completion ' + shell, output: where[0], command: [ptwopctl, 'completion', shell], capture: true,
     build_by_default: true, install: true, install_dir: get_option('datadir') / where[1])
 endforeach

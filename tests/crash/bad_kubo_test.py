@@ -1,5 +1,8 @@
-"""A proxy in front of Kubo's API that delays, cuts, truncates, repeats, garbles and refuses: nothing is lost, nothing doubled,
-the daemon stays as it is, and once the API is well again everything arrives."""
+"""A proxy delays, cuts, truncates, repeats, garbles and refuses Kubo's API. Nothing is lost or doubled, the daemon keeps running,
+and everything arrives once the API works again.
+
+Run it when you change `kubo`, `store`.
+"""
 
 import contextlib
 import os

@@ -1,7 +1,10 @@
-"""Damages a real daemon's files. Each run must end with all acknowledged data, or with a reported problem.
+"""A flipped bit, a zeroed block, a truncated or missing file, or `EIO`, alone and in a group of three. Each run ends with all
+acknowledged data or with a reported problem. 12 seeds (`PTWOP_SEEDS`, starting at `PTWOP_SEED`).
 
 A seed chooses the writes, the file, the fault and its moment. PTWOP_SEEDS says how many run, from PTWOP_SEED on.
 Of four seeds, two run alone without Kubo, one alone with Kubo, and one in a group of three, which must lose nothing.
+
+Run it when you change `engine/repair`, `app/repair`, `store`.
 """
 
 import collections

@@ -1,7 +1,9 @@
-"""kill -9 at random moments of the daemon and of its Kubo, under load from several clients, while another replica follows.
+"""`kill -9` of the daemon and its Kubo at random moments, under load from several clients, while another replica follows.
 
 After each restart everything acknowledged is there exactly once, what was not acknowledged is there at most once, and the
 daemon is ready after a second of work at most. PTWOP_KILLS and PTWOP_SEED choose how often and with which chance.
+
+Run it when you change `store`, `engine/turn`.
 """
 
 import collections

@@ -1,10 +1,14 @@
-"""Clients of a `raft` channel see what one machine would answer, whichever daemon falls meanwhile.
+"""A `raft` channel stays linearizable while daemons are killed and paused, and while voters leave, are removed, lose their folder,
+or start from an old image or a backup. Porcupine (https://github.com/anishathalye/porcupine) checks the histories, with 250
+responses per kill (`PTWOP_KILLS`).
 
 Threads on three daemons beside three Kubo nodes read, write and lock at random, while one daemon after the other, often the
 leader, is killed with kill -9 or stopped for a while. In between, voters leave and rejoin, lose their folder, start from an old
 image or a backup, and are removed and added (tests/support/mishaps.py). Each answer goes into a history, for which
 tests/support/linearizable looks for an order that explains all of it. PTWOP_KILLS and PTWOP_SEED choose how often and with which
 chance; a history that has no order is kept, and its path printed.
+
+Run it when you change `raft`, `engine/consensus/group`, `types/raft`.
 """
 
 import collections

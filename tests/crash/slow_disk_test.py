@@ -1,7 +1,9 @@
-"""A disk that is slow, and one that hangs: nothing is acknowledged before it is synced, reads and the loop go on meanwhile, and
-`kill -9` in the middle of a sync loses nothing that was acknowledged.
+"""On a slow or hanging disk, nothing is acknowledged before it is synced, and reads continue. `kill -9` during a sync loses no
+acknowledged write.
 
 slow_disk.cpp, loaded before libc, makes the daemon's own calls slow: that needs neither root nor a device.
+
+Run it when you change `kubo`, `store`.
 """
 
 import contextlib

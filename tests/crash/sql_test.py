@@ -1,4 +1,5 @@
-"""Transactions on a `sql` channel happen once, whole, and one after the other, whichever daemon falls meanwhile.
+"""Transactions on a `sql` channel apply once, atomically and in one order while daemons are killed and paused and voters change. A
+model replays them at the end, with 120 responses per kill (`PTWOP_KILLS`).
 
 Threads on three daemons beside three Kubo nodes move money between accounts and append to lists, while one daemon after the
 other is killed with kill -9 or stopped for a while. In between, voters leave and rejoin, lose their folder, start from an old
@@ -8,6 +9,8 @@ Each transaction writes its name into a table, so the database itself says
 in which order they came. At the end a model goes through them in that order: each answer has to be what it says, each
 transaction has to stand between those that ended before it began and those that began after its end, and what was answered as
 not written may not be there. PTWOP_KILLS and PTWOP_SEED choose how often and with which chance.
+
+Run it when you change `sqldb/databases`, `types/sql`, `types/consensus_type`, `sql`.
 """
 
 import collections

@@ -1,7 +1,9 @@
-"""Every fuzz target for PTWOP_FUZZ_S seconds (20), from good inputs and from what earlier runs kept.
+"""libFuzzer on every decoder, the socket and a replica, for 20 s each (`PTWOP_FUZZ_S`). DAG-CBOR is compared with `cbor2`.
 
 A finding fails, prints its input in base64, and keeps it in the target's corpus folder ($PTWOP_FUZZ_CORPUS, else one that is gone
 afterwards). What the target for DAG-CBOR came upon is then held against cbor2, a decoder of other people's.
+
+Run it when you change a decoder.
 """
 
 import base64
@@ -22,7 +24,8 @@ from daemon import REPO, Schemas
 
 SECONDS = int(os.environ.get("PTWOP_FUZZ_S", 20))
 BUILD = pathlib.Path(os.environ.get("PTWOP_FUZZ_BUILD", REPO / "build-asan")) / "tests/fuzz"
-TIME_LIMIT_S = 1800 + 12 * SECONDS
+TIME_LIMIT_S = 1800
+ASAN_TARGETS = ("fuzz",)
 TARGETS = sorted(path.stem for path in pathlib.Path(__file__).parent.glob("*.cpp") if path.stem not in ("seeds", "verdicts"))
 # What one input may cost: memory with the sanitizers' own, and time beside other work.
 LIMITS = ["-rss_limit_mb=2048", "-timeout=20"]

@@ -1,4 +1,8 @@
-"""The arm64 package, run by qemu-user with only the libraries that it depends on. Daemon b is the arm64 one."""
+"""The cross-built arm64 package opens the released data and replicates with x86 daemons. It runs under qemu-user, with only the
+libraries that it depends on, as daemon b.
+
+Run it when you change `scripts/package`, `scripts/debian`, `meson.build`, `scripts/sysroot`, any encoding.
+"""
 
 import contextlib
 import functools

@@ -1,4 +1,7 @@
-"""The signed form of records: the Python client and the daemon agree with the shared test vectors."""
+"""The signed form of records: the Python client and the daemon agree with the shared test vectors.
+
+Run it when you change `rpc-schema/python`, the record format.
+"""
 
 import base64
 import json

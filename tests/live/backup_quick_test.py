@@ -1,4 +1,7 @@
-"""Backups and restores without Kubo. The suite `live backup` covers the details."""
+"""Backups and restores without Kubo. The suite `live backup` covers the details.
+
+Run it when you change `store/backup`, `store/restore`.
+"""
 
 import unittest
 

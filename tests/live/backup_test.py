@@ -1,4 +1,7 @@
-"""Backups of a data folder in use, and what a daemon does that was restored from one."""
+"""Backups of a data folder that is in use, and daemons that are restored from them.
+
+Run it when you change `store/backup`, `ipld/car`, `app/identity_file`, `engine/blocks/verify`.
+"""
 
 import contextlib
 import json

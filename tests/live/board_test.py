@@ -1,4 +1,8 @@
-"""The message board of src/manual/start-dapp.md in a real browser, against two gateways beside two real Kubos."""
+"""The message board of src/manual/start-dapp.md in a real browser, with two gateways and Kubos: authorship, offline use, failover,
+moderation and hostile posts. The tutorial and `scripts/demo --board` work as printed.
+
+Run it when you change `src/manual/board`, `rpc-schema/typescript`, gateways.
+"""
 
 import contextlib
 import json

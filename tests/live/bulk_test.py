@@ -1,5 +1,11 @@
 #!/usr/bin/python3
-"""ptwopctl load and dump: data survives both, a bad file writes nothing, and a repeated load adds nothing twice."""
+"""ptwopctl load and dump: data survives both, a bad file writes nothing, and a repeated load adds nothing twice.
+
+`ptwopctl load` and `dump`: round trips, CSV types, JSON arrays, duplicate and nested keys, bad rows, and repeats after an
+interruption. `load --follow`: bad lines, restarts, signals and the role `send`.
+
+Run it when you change `ctl/bulk`, `rpc/methods/batch`.
+"""
 
 import codecs
 import csv

@@ -1,5 +1,8 @@
 #!/usr/bin/python3
-"""ptwopctl load and dump with other tools: DuckDB and pandas, from PyPI, and the MQTT broker Mosquitto."""
+"""DuckDB and pandas read dumps, and `load` reads their files. Needs PyPI. The manual's MQTT recipe runs with Mosquitto.
+
+Run it when you change `ctl/bulk`, `ctl/csv/writer`.
+"""
 
 import json
 import pathlib

@@ -1,4 +1,7 @@
-"""The JavaScript client as users get it: packed, installed, type-checked, bundled, and run in a real browser. Needs the npm registry."""
+"""The JavaScript client as users get it: packed, installed, type-checked, bundled, and run in a real browser. Needs the npm registry.
+
+Run it when you change `rpc-schema/typescript`.
+"""
 
 import contextlib
 import functools

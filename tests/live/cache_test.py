@@ -1,4 +1,8 @@
-"""The cache backends: their shared core, and Django and Flask-Caching under gunicorn on two daemons."""
+"""The cache backends: split values, signatures, expiry and atomicity. With Django and Flask under gunicorn, a page cached on one
+daemon is a hit on another. Needs PyPI.
+
+Run it when you change `rpc-schema/python/ptwop/cache.py`, the backends, `kv.*` methods.
+"""
 
 import contextlib
 import os

@@ -1,4 +1,7 @@
-"""A channel as a file: carried between machines that never meet, read by Kubo, damaged, forged, found by its writer."""
+"""Channel export and import: between machines that never meet, read by Kubo, damaged, forged, or returned to the writer.
+
+Run it when you change `store/backup`, `ipld/car`, `app/identity_file`, `engine/blocks/verify`.
+"""
 
 import hashlib
 import os

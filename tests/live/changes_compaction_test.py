@@ -1,4 +1,7 @@
-"""Followers of `channel.changes` miss nothing and see nothing twice when lists are compacted."""
+"""Followers of `channel.changes` miss nothing and see nothing twice when lists are compacted.
+
+Run it when you change `engine/channel/change_feed`, `engine/channel/applier_feed`, `engine/compaction/eraser`.
+"""
 
 import base64
 import json

@@ -1,4 +1,7 @@
-"""A change feed that resumes on a daemon started from a disk snapshot, or on a replica that is behind."""
+"""A change feed that resumes on a daemon started from a disk snapshot, or on a replica that is behind.
+
+Run it when you change `engine/channel/change_feed`, `rpc/feed_cursor`.
+"""
 
 import base64
 import shutil

@@ -1,4 +1,7 @@
-"""`channel.changes`: a client that does no more than it is told has what the channel has, whatever happens meanwhile."""
+"""The change feed misses nothing.
+
+Run it when you change `engine/channel/change_feed`, `engine/services/watchers`.
+"""
 
 import json
 import random

@@ -1,4 +1,7 @@
-"""The commands of `ptwopctl lock`, `watch` and `keep` end with ptwopctl, and before a lock's next holder starts."""
+"""The commands of `ptwopctl lock`, `watch` and `keep` end with ptwopctl, and before a lock's next holder starts.
+
+Run it when you change `ctl/lock`, `ctl/process/shell`, `ctl/process/child`, `ctl/process/supervisor`.
+"""
 
 import os
 import pty

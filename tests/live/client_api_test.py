@@ -1,4 +1,7 @@
-"""Both clients keep the public interface of each release. No daemon is needed."""
+"""Both clients keep the public names and parameters of each release, and the Python client keeps its types. Needs git history.
+
+Run it when you change `rpc-schema/`.
+"""
 
 import os
 import re

@@ -1,4 +1,8 @@
-"""Each release's client tests and TypeScript programs work with the current daemon and clients."""
+"""Each release's client tests pass with the current daemon and clients, and its TypeScript types still fit. The suite lists the
+deliberate differences. Needs git history, `npm` and PyPI.
+
+Run it when you change `rpc-schema/`.
+"""
 
 import os
 import re

@@ -1,4 +1,7 @@
-"""Users of this machine other than the daemon's own: who may connect, and what each may ask for."""
+"""Other users of the machine: who may connect, and what each may call. Needs root.
+
+Run it when you change `rpc`, `types`.
+"""
 
 import json
 import os

@@ -1,4 +1,7 @@
-"""A clock that jumps forward erases nothing until another member's clock or uptime confirms it."""
+"""A clock that jumps forward erases nothing until another member's clock or uptime confirms it.
+
+Run it when you change `engine/turn/trusted_clock`, `engine/channel/redating`, `engine/services/maintenance`.
+"""
 
 import json
 import os

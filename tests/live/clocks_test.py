@@ -1,4 +1,7 @@
-"""Machines whose clocks are wrong by hours: what is written there counts, and expires, as anywhere else."""
+"""With system clocks that are wrong by hours, writes still win and expire as usual.
+
+Run it when you change `types/lww`, `types/lww_type`, `engine/channel/stamps`.
+"""
 
 import time
 import unittest

@@ -1,4 +1,7 @@
-"""A hundred daemons on five Kubos share one channel."""
+"""100 daemons on five Kubos converge, with bounded streams and traffic.
+
+Run it when you change `sync`, `engine/talk`.
+"""
 
 import statistics
 import unittest

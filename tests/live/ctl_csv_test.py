@@ -1,5 +1,8 @@
 #!/usr/bin/python3
-"""ptwopctl --csv and --spreadsheet: cells read back as they were, and an export is complete or fails."""
+"""ptwopctl --csv and --spreadsheet: cells read back as they were, and an export is complete or fails.
+
+Run it when you change `ctl/csv/writer`, `ctl/requests`.
+"""
 
 import codecs
 import csv

@@ -1,5 +1,8 @@
 #!/usr/bin/python3
-"""ptwopctl: the built program against a real ptwopd without Kubo, and against a fake where a real one would not misbehave."""
+"""ptwopctl: the built program against a real ptwopd without Kubo, and against a fake where a real one would not misbehave.
+
+Run it when you change `ctl`.
+"""
 
 import contextlib
 import functools

@@ -1,4 +1,7 @@
-"""Revocations and key rotations by a daemon that is behind."""
+"""A revocation or rotation catches up first, or warns. Cut-off writes are reported, and can be adopted.
+
+Run it when you change `engine/rescue`, `engine/catching_up`.
+"""
 
 import unittest
 

@@ -1,4 +1,7 @@
-"""What a daemon without Kubo keeps and gives back: values, sizes, pages, what is not there, requests sent twice."""
+"""A daemon without Kubo returns what it stored: values, sizes, pages, missing keys and repeated requests.
+
+Run it when you change `rpc`, `types`.
+"""
 
 import json
 import random

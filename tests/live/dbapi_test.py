@@ -1,4 +1,7 @@
-"""`ptwop.dbapi`: programs for Python's sqlite3, and SQLAlchemy, on a `sql` channel."""
+"""A program written for `sqlite3` gets the same results on a `sql` channel. So does SQLAlchemy.
+
+Run it when you change `rpc-schema/`, `sqldb/databases`, `sql`.
+"""
 
 import contextlib
 import datetime

@@ -1,4 +1,7 @@
-"""A client that closes its socket releases what it held. One that only stops sending still gets its responses."""
+"""A client that closes its socket releases what it held. One that only stops sending still gets its responses.
+
+Run it when you change `net/unix_stream`, `rpc/session`, `http/connection`.
+"""
 
 import json
 import socket

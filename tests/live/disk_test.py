@@ -1,4 +1,7 @@
-"""A full disk: writes are refused, reads go on, and with space again writes go on as well."""
+"""On a full disk, writes are refused and reads continue. Writes resume once there is space.
+
+Run it when you change `store`, `engine/talk/talk`, `engine/talk/topics`, `kubo`.
+"""
 
 import contextlib
 import errno

@@ -1,4 +1,8 @@
-"""The daemon's built-in versions of Django's SQL functions. PTWOP_SEED selects other random input."""
+"""The built-in date and random functions match Django's on random input (`PTWOP_SEED`) and at every zone's clock changes. Schemas
+cannot use them. Needs PyPI.
+
+Run it when you change `sql/django_functions`, `sql/django_values`, `sql/time_zones`.
+"""
 
 import contextlib
 import datetime

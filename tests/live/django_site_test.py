@@ -1,4 +1,8 @@
-"""One Django site under gunicorn on each of three voters. PTWOP_REQUESTS sets the number of requests in each measurement."""
+"""A site under gunicorn on three voters loses no update. Through a leader's kill and a rolling restart, only requests in flight
+fail. It prints its rates (`PTWOP_REQUESTS`). Needs PyPI.
+
+Run it when you change `sql/django_functions`, `sql/django_values`, `sql/time_zones`, `sqldb/lease`.
+"""
 
 import concurrent.futures
 import contextlib

@@ -1,4 +1,7 @@
-"""`ENGINE = "ptwop.django"`: management commands, the ORM and the admin on a `sql` channel."""
+"""Django's migrations, ORM, admin and management commands on a `sql` channel, also on two daemons and without a quorum. Needs PyPI.
+
+Run it when you change `rpc-schema/python/ptwop/django`, `ptwop.dbapi`.
+"""
 
 import json
 

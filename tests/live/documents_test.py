@@ -1,4 +1,7 @@
-"""`doc` on a daemon without Kubo, and what `doc` and `kv` say of versions."""
+"""`doc` channels and `if_version`.
+
+Run it when you change `types/doc`, `types/document`, `types/merge_patch`.
+"""
 
 import time
 

@@ -1,4 +1,7 @@
-"""Partitions of `sql` channels that are used from a machine on which they are not: three daemons beside three real Kubo nodes."""
+"""Requests for remote partitions are forwarded, without fetching the partitions. Three daemons with real Kubos.
+
+Run it when you change `engine/consensus/forwarder`, `sqldb/forwarding`, `query/partition_table`.
+"""
 
 import contextlib
 import json

@@ -1,4 +1,7 @@
-"""system.health, doctor and the metrics report the same problems."""
+"""`system.health`, `doctor` and the metrics report the same problems.
+
+Run it when you change `rpc/health`.
+"""
 
 import json
 import unittest

@@ -1,4 +1,7 @@
-"""An open channel in a real browser: other origins can read it, and its data never runs."""
+"""An open channel in a real browser: other origins can read it, and its data never runs.
+
+Run it when you change `http/guard`, `http/message`.
+"""
 
 import base64
 import json

@@ -1,4 +1,7 @@
-"""Open channels and key prefixes: what a client can read without a token, or with a confined one."""
+"""Open channels and key prefixes: what a client can read without a token, or with a confined one.
+
+Run it when you change `http`, `rpc/visitors`, `rpc/key_prefixes`.
+"""
 
 import base64
 import contextlib

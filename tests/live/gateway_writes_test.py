@@ -1,4 +1,7 @@
-"""Signed writes without a token, and their limits."""
+"""Signed writes without a token, and each of their limits.
+
+Run it when you change `rpc/allowances`, `http/client_address`.
+"""
 
 import base64
 import sys

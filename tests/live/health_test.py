@@ -1,4 +1,7 @@
-"""doctor, status, raft.status, /metrics and /readyz report the state of Raft groups, also of idle ones."""
+"""`doctor`, `raft.status`, `/metrics` and `/readyz` report voters that are away, stuck or catching up, also in idle partitions.
+
+Run it when you change `engine/consensus/assessment`, `engine/consensus/health_check`, `engine/consensus/health_probe`.
+"""
 
 import contextlib
 import os

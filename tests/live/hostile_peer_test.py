@@ -1,4 +1,7 @@
-"""Whatever anybody puts on a channel's topic is refused and counted, and does nothing to state, memory or later writes."""
+"""Hostile messages on a channel's topic are refused and counted, and do not affect state, memory or later writes.
+
+Run it when you change `rpc/framing`, `net`, `sync/message`.
+"""
 
 import hashlib
 import json

@@ -1,4 +1,7 @@
-"""What comes in at the socket is bounded and, where it is hostile, refused, and the next good request is as good."""
+"""Input from the socket is bounded. Hostile input is refused, and does not affect the next request.
+
+Run it when you change `rpc/framing`, `net`, `sync/message`.
+"""
 
 import contextlib
 import json

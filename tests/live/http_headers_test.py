@@ -1,4 +1,7 @@
-"""Request headers and query parameters are honoured or refused, never ignored."""
+"""Conditional requests, ranges, charsets, encodings, `Accept` and query parameters are honoured or refused.
+
+Run it when you change `http`.
+"""
 
 import concurrent.futures
 import gzip

@@ -1,4 +1,7 @@
-"""The HTTP door: routes, who may, and what the web could try."""
+"""HTTP routes, access tokens and cross-site requests.
+
+Run it when you change `http`, `rpc/access_tokens`.
+"""
 
 import gzip
 import http.client

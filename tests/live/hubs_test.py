@@ -1,4 +1,8 @@
-"""A hub in a cloud with devices behind NAT: its address is passed on, and `doctor` explains failed connections."""
+"""The hub tutorial, the address of a hub in a cloud, a reader behind it, and what `doctor` says about failed connections. It needs
+root.
+
+Run it when you change `kubo`, `rpc/health`, `engine/channel/contacts`.
+"""
 
 import json
 import os

@@ -1,4 +1,7 @@
-"""The private key: under a passphrase, exported, imported, and out of others' sight."""
+"""The private key: its passphrase, export and import, and that others cannot read it.
+
+Run it when you change `store/backup`, `ipld/car`, `app/identity_file`, `engine/blocks/verify`.
+"""
 
 import contextlib
 import os

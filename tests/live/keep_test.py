@@ -1,4 +1,7 @@
-"""`ptwopctl keep`: the document survives a restart of the daemon, and is never missing without a message."""
+"""`ptwopctl keep`: the document survives a restart of the daemon, and is never missing without a message.
+
+Run it when you change `ctl/keep`, `engine/channel/ephemerals`.
+"""
 
 import signal
 import subprocess

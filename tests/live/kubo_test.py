@@ -1,4 +1,7 @@
-"""How the daemon gets on with a Kubo that is not as it should be: pubsub off, secrets, other addresses, restarts."""
+"""The daemon copes with a Kubo that has pubsub off, needs a secret, has another address or restarts.
+
+Run it when you change `store`, `engine/talk/talk`, `engine/talk/topics`, `kubo`.
+"""
 
 import contextlib
 import re

@@ -1,4 +1,7 @@
-"""The kv methods that caches need: reading many keys, changing an expiry and deleting by prefix."""
+"""The kv methods that caches need: reading many keys, changing an expiry and deleting by prefix.
+
+Run it when you change `src/rpc/methods`, `src/ctl`.
+"""
 
 import time
 

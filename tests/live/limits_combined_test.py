@@ -1,4 +1,7 @@
-"""Like limits_test.py, with inputs that are large in ways that one parameter's schema cannot express."""
+"""Like limits_test.py, with inputs that are large in ways that one parameter's schema cannot express.
+
+Run it when you change `rpc-schema/`, `rpc`, `base/json_lazy`, `rpc/input_budget`, `types/document`.
+"""
 
 import itertools
 import json

@@ -4,6 +4,8 @@ Each request must be served or refused with a documented error, while another cl
 are generated from the schemas (tests/support/limit_inputs.py), and replace one parameter of the method's first example at a time.
 PTWOP_METHODS=kv.,doc.put restricts the run to the methods with these prefixes, and prints each request's outcome.
 All clients send each input at the same time. With PTWOP_SHARE_INPUTS=1, as in the quick check, they send different ones.
+
+Run it when you change `rpc-schema/`, `rpc`, `base/json_lazy`.
 """
 
 import itertools

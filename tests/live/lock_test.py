@@ -1,4 +1,7 @@
-"""`ptwopctl lock`: a command that runs while a lock is held, on a daemon without Kubo."""
+"""`ptwopctl lock` runs one command at a time, and ends it if the lock is lost.
+
+Run it when you change `ctl/lock`, `rpc/methods/raft`.
+"""
 
 import json
 import signal

@@ -1,4 +1,7 @@
-"""A distant site gets its turn, and a slow line carries nothing twice."""
+"""A distant site's SQL transactions do not starve, and a slow line carries nothing twice. Needs root.
+
+Run it when you change `sync`, `kubo`, `sqldb/contention`.
+"""
 
 import unittest
 

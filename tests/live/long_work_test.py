@@ -1,4 +1,7 @@
-"""Work that grows with a channel's size is spread over many turns, and survives a crash."""
+"""Index builds take many turns, show their progress and survive a crash.
+
+Run it when you change `types/doc_index_builder`, `engine/replica/indexer`.
+"""
 
 import json
 

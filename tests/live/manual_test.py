@@ -1,6 +1,8 @@
 """Runs the `console` blocks of the README and the manual as printed (tests/support/console.py).
 
 Each page is one test. A `sh` block whose second line is `# NAME` is saved as the script NAME.
+
+Run it when you change the output of `ptwopctl`.
 """
 
 import re

@@ -1,5 +1,7 @@
-"""Who may do what in a channel, on real daemons: admins, revocations, new keys. a and c stand beside one Kubo, b beside
-another."""
+"""Roles, revocations and new keys on real daemons. Daemons a and c share one Kubo, and b has another.
+
+Run it when you change `access`, `engine`, `sync`, `lane`, `kubo`.
+"""
 
 import unittest
 

@@ -1,4 +1,4 @@
 # Loaded into the daemon by clocks_test.py; a sanitizer's runtime has to come first.
 if get_option('b_sanitize') == 'none'
-  shared_module('wrong_clock', 'wrong_clock.cpp')
+  programs += shared_module('wrong_clock', 'wrong_clock.cpp')
 endif

@@ -1,4 +1,7 @@
-"""What apps build on mirrors, in a real browser: timelines, counts, private values, a second device and failed writes."""
+"""What apps build on mirrors, in a real browser: timelines, counts, private values, a second device and failed writes.
+
+Run it when you change `rpc-schema/typescript`.
+"""
 
 import re
 import threading

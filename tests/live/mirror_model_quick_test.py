@@ -1,4 +1,7 @@
-"""A few seeds of the suite `live mirror_model`, and its fixed situations."""
+"""A few seeds of the suite `live mirror_model`, and its fixed situations.
+
+Run it when you change `rpc-schema/typescript`.
+"""
 
 import unittest
 

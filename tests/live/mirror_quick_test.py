@@ -1,4 +1,7 @@
-"""One short walk through a mirror in a real browser. The suite `live mirror` covers the details."""
+"""One short walk through a mirror in a real browser. The suite `live mirror` covers the details.
+
+Run it when you change `rpc-schema/typescript`.
+"""
 
 import unittest
 

@@ -1,4 +1,7 @@
-"""What a real browser does to a mirror: full and cleared storage, frozen tabs, few connections, and data of version 0.3."""
+"""What a real browser does to a mirror: full and cleared storage, frozen tabs, few connections, and data of version 0.3.
+
+Run it when you change `rpc-schema/typescript`.
+"""
 
 import shutil
 import unittest

@@ -1,4 +1,7 @@
-"""Authors and mirrors of the JavaScript client in a real browser, behind proxies that fail and lie."""
+"""Authors and mirrors in a real browser: reloads, tabs, outages, conflicts, wrong clocks, moderation, and gateways that lie.
+
+Run it when you change `rpc-schema/typescript`.
+"""
 
 import contextlib
 import json

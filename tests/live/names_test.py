@@ -1,4 +1,7 @@
-"""Local names of members, in the daemon and in ptwopctl."""
+"""Local names of members, in the daemon and in ptwopctl.
+
+Run it when you change `src/rpc/methods`, `src/ctl`.
+"""
 
 import json
 import subprocess

@@ -1,4 +1,8 @@
-"""Members find each other and exchange all data between public addresses and behind NAT, without a DHT."""
+"""Members find each other and exchange large values and snapshots between public addresses and behind NAT, through a hub and
+through a DHT. It builds network namespaces, and is skipped without root.
+
+Run it when you change `kubo`, `engine/talk`, `engine/channel/contacts`, `engine/consensus/snapshot_transfer`.
+"""
 
 import json
 import os

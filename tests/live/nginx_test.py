@@ -1,4 +1,7 @@
-"""The nginx recipe of src/manual/proxy.md, with a real nginx and curl. Only the daemon's port is replaced."""
+"""The nginx recipe of src/manual/proxy.md, with a real nginx and curl. Only the daemon's port is replaced.
+
+Run it when you change `http`.
+"""
 
 import json
 import os

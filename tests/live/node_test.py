@@ -1,4 +1,7 @@
-"""The client for Node and browsers, over the socket and over HTTP, with the `node` of the PATH."""
+"""The client for Node and browsers, over the socket and over HTTP, with the `node` of the PATH.
+
+Run it when you change `rpc-schema/`, `src/http`.
+"""
 
 import contextlib
 import json

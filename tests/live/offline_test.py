@@ -1,4 +1,7 @@
-"""Replicas that were apart: stopped, cut off, copied, or without their Kubo for a while."""
+"""Replicas converge after they were stopped, disconnected, copied, or without their Kubo.
+
+Run it when you change `store`, `engine/talk/talk`, `engine/talk/topics`, `kubo`.
+"""
 
 import json
 import shutil

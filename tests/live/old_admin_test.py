@@ -1,4 +1,7 @@
-"""An admin that starts from an old disk image revokes a member, on a new branch of its control list."""
+"""An admin that starts from an old disk image renews a key that a revoked member received on the lost branch.
+
+Run it when you change `engine/channel/roles`, `access/epochs`.
+"""
 
 import itertools
 import shutil

@@ -1,4 +1,8 @@
-"""A daemon of the release with `raft` and `sql` channels (b) works beside those of today."""
+"""A daemon of release 0.2.0 (b), built from git history, works with current ones: Raft snapshots, and queries that are forwarded to
+a daemon without cursors.
+
+Run it when you change `engine/consensus`, `sqldb/forwarding`.
+"""
 
 import contextlib
 import os

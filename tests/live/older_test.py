@@ -1,5 +1,8 @@
-"""Daemons of a released main go on syncing with those of today: b is one of then in the suites `sync`, `members` and
-`offline`. What its answers did not say then is left out by name."""
+"""A released daemon, built from git history, syncs with the current one. It is daemon b in the tests of `live sync`, `live members`
+and `live offline`. Result fields that it lacks are left out by name.
+
+Run it when you change formats, peer messages.
+"""
 
 import fixtures
 import members_test

@@ -1,4 +1,9 @@
-"""`owned` channels: only a key's author can write it, and every replica checks that. The daemons exchange files."""
+"""`owned` channels: only a key's author can write it, and every replica checks that. The daemons exchange files.
+
+`owned` channels: ownership, replays, moderation, changes of role, and compaction.
+
+Run it when you change `types/owned`, `types/record`, `rpc/methods/owned`.
+"""
 
 import base64
 import hashlib

@@ -1,4 +1,8 @@
-"""What scripts/package makes, where nothing else of this project is: installed, upgraded, removed, beside a real Kubo."""
+"""The packages install on a clean machine. Upgrades and reinstalls keep the data and the enabled state, and obey `policy-rc.d`.
+Lintian has no warning.
+
+Run it when you change `scripts/package`, `scripts/debian`, `meson.build`.
+"""
 
 import contextlib
 import json

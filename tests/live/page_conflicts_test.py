@@ -1,4 +1,7 @@
-"""The web console on `tables` channels, and its Conflicts tab."""
+"""The web console on `tables` channels, and its Conflicts tab.
+
+Run it when you change `src/http/page`.
+"""
 
 import unittest
 

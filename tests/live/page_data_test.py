@@ -1,4 +1,7 @@
-"""Daily work in the web console: filters by field, columns, forms, rows of SQL tables, and a log's time range and plot."""
+"""Daily work in the web console: filters by field, columns, forms, rows of SQL tables, and a log's time range and plot.
+
+Run it when you change `src/http/page`.
+"""
 
 import datetime
 import time

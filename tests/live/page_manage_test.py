@@ -1,4 +1,7 @@
-"""Managing channels in the web console: diffs, history, reverting, moderation, tickets, and what a token may see."""
+"""Managing channels in the web console: diffs, history, reverting, moderation, tickets, and what a token may see.
+
+Run it when you change `src/http/page`.
+"""
 
 import datetime
 import time

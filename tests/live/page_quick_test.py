@@ -1,4 +1,7 @@
-"""One short walk through the web console in a real browser. The other page suites cover the details."""
+"""One short walk through the web console in a real browser. The other page suites cover the details.
+
+Run it when you change `src/http/page`.
+"""
 
 import unittest
 

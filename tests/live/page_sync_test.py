@@ -1,4 +1,7 @@
-"""The web console's first screen, with real daemons and Kubos: it says "in sync" only when that is true."""
+"""The web console's first screen, with real daemons and Kubos: it says "in sync" only when that is true.
+
+Run it when you change `src/http/page`, `rpc/health`.
+"""
 
 import json
 import signal

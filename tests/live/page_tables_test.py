@@ -1,4 +1,7 @@
-"""The web console's tables: sorting, filtering, counting and export cover all rows, and stored data stays inert."""
+"""The web console's tables: sorting, filtering, counting and export cover all rows, and stored data stays inert.
+
+Run it when you change `src/http/page`.
+"""
 
 import base64
 import csv

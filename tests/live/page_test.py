@@ -1,4 +1,8 @@
-"""The daemon's page in a real browser: each control, and other people's text. PTWOP_PICTURES keeps what it looks like."""
+"""The web console's editors, SQL and voters in a real browser, also on a phone, with hostile text and when responses are lost.
+PTWOP_PICTURES names a folder for screenshots.
+
+Run it when you change `src/http/page`.
+"""
 
 import subprocess
 import unittest

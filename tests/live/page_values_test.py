@@ -1,4 +1,7 @@
-"""The daemon's page shows values exactly, and Save changes only what was edited."""
+"""The daemon's page shows values exactly, and Save changes only what was edited.
+
+Run it when you change `src/http/page`, `rpc/health`.
+"""
 
 import unittest
 

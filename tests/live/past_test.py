@@ -1,4 +1,7 @@
-"""What was is read, and made the present again: beside a second machine, and with the daemon killed meanwhile."""
+"""Reading past states, and reverting to them.
+
+Run it when you change `types/past`, `rpc/methods/channel_revert`.
+"""
 
 import threading
 import time

@@ -1,4 +1,7 @@
-"""Reading an `owned` channel across authors: listings, counts and feeds by path."""
+"""Reading an `owned` channel across authors: listings, counts and feeds by path.
+
+Run it when you change `types/owned_paths`, `rpc/key_prefixes`.
+"""
 
 import json
 import sys

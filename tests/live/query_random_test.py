@@ -1,6 +1,9 @@
-"""`query.run` and `sql.query` over all partitions return what plain SQLite returns, for random data and queries.
+"""Random queries over random data return what plain SQLite returns. 2 data sets of 1,700 queries (`PTWOP_SEEDS`, starting at
+`PTWOP_SEED`).
 
 PTWOP_SEEDS sets the number of data sets, and PTWOP_SEED the first one.
+
+Run it when you change `query`.
 """
 
 import contextlib

@@ -1,4 +1,7 @@
-"""`query.run`: SQL over the channels of one moment, and nothing but that."""
+"""SQL queries can read channels, and can do nothing else.
+
+Run it when you change `query`, `sql/statement`.
+"""
 
 import itertools
 import json

@@ -1,4 +1,7 @@
-"""A replica takes a large Raft snapshot in bounded memory, atomically, and also when it is killed meanwhile."""
+"""A replica takes a large Raft snapshot in bounded memory, atomically, and also when it is killed meanwhile.
+
+Run it when you change `engine/consensus/snapshot_transfer`, `engine/common/directory`.
+"""
 
 import os
 import pathlib

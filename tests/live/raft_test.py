@@ -1,4 +1,7 @@
-"""Channels of one order: three daemons beside three real Kubo nodes decide together."""
+"""Three daemons with three real Kubos form a Raft group, and survive the loss of one.
+
+Run it when you change `raft`, `engine/consensus/group`, `types/raft`.
+"""
 
 import os
 import subprocess

@@ -1,4 +1,7 @@
-"""`channel.wait` and `--sync` on `raft` and `sql` channels: three daemons beside three real Kubo nodes."""
+"""`channel.wait` and `--sync` work on `raft` and `sql` channels, on every replica and after restarts.
+
+Run it when you change `engine/consensus/confirmations`, `engine/consensus/group_status`, `ctl/sync`.
+"""
 
 import itertools
 import unittest

@@ -1,4 +1,7 @@
-"""Runs each procedure of the manual's recovery page as printed. A test causes the failure, and checks the result."""
+"""Runs each procedure of the manual's recovery page as printed. A test causes the failure, and checks the result.
+
+Run it when you change `raft`, `engine/consensus/group_restore`.
+"""
 
 import shutil
 import unittest

@@ -1,4 +1,7 @@
-"""Data that released versions made: this one opens it whole, shows the same, and writes on."""
+"""Data folders and backups of every released format open with their contents intact.
+
+Run it when you change `store`, `list`, any encoding.
+"""
 
 import json
 import subprocess

@@ -1,4 +1,8 @@
-"""What users see of a damaged data folder and of its repair. `crash damage` varies the damage."""
+"""Damage is reported everywhere, and a power cut is not. A repair survives a kill, uses Kubo, resets feeds, and keeps a damaged
+voter out of the quorum.
+
+Run it when you change `engine/repair`, `app/repair`, `store`.
+"""
 
 import json
 import pathlib

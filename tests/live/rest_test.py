@@ -1,4 +1,7 @@
-"""What rests on a disk: data folders, backups and logs tell nothing to whoever searches them."""
+"""Encryption at rest: data folders, backups and logs contain no plain data.
+
+Run it when you change `store/backup`, `ipld/car`, `app/identity_file`, `engine/blocks/verify`.
+"""
 
 import contextlib
 import json

@@ -1,4 +1,7 @@
-"""What clients see after a restore from backup or `raft.restore`: rising versions, reset feeds, writable partitions."""
+"""What clients see after a restore from backup or `raft.restore`: rising versions, reset feeds, writable partitions.
+
+Run it when you change `engine/consensus/group_restore`, `types/version_jump`, `engine/channel/change_feed`, `store/backup`.
+"""
 
 import concurrent.futures
 import json

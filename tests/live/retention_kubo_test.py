@@ -1,4 +1,7 @@
-"""Erasure and the rescue of live writes, among daemons that have a real Kubo each."""
+"""Erasure and the rescue of live writes, among daemons that have a real Kubo each.
+
+Run it when you change `engine/compaction`, `types/retention`.
+"""
 
 import kubo_nodes
 from daemon import wait_until

@@ -1,4 +1,10 @@
-"""Deleted values are erased on time or by a purge, and live ones never. These daemons exchange files."""
+"""Deleted values are erased on time or by a purge, and live ones never. These daemons exchange files.
+
+Deleted values are erased on time or by a purge, also from batches and documents. Tombstones, late writes, old disk images and
+restarts.
+
+Run it when you change `engine/compaction`, `types/retention`.
+"""
 
 import contextlib
 import json

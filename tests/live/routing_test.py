@@ -1,4 +1,7 @@
-"""Members who know only a channel's address find each other by Kubo's routing, over nodes that have no part in it."""
+"""Members that know only a channel's address find each other through Kubo's routing, over unrelated nodes.
+
+Run it when you change `store`, `engine/talk/talk`, `engine/talk/topics`, `kubo`.
+"""
 
 import unittest
 

@@ -1,4 +1,7 @@
-"""The JSON-RPC surface on a daemon without Kubo: requests, answers, and the methods with their errors."""
+"""JSON-RPC requests, responses and errors, on a daemon without Kubo.
+
+Run it when you change `rpc`, `types`.
+"""
 
 import copy
 import json

@@ -1,4 +1,7 @@
-"""The scripts a newcomer starts with: arguments, where paths point, and what is left when they are killed."""
+"""The scripts: their arguments, their paths, and what is left when they are killed.
+
+Run it when you change `scripts/`.
+"""
 
 import contextlib
 import os

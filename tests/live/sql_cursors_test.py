@@ -1,4 +1,9 @@
-"""Results of `sql` channels that take several responses: one execution, one snapshot, every row or an error."""
+"""Results of `sql` channels that take several responses: one execution, one snapshot, every row or an error.
+
+Results that take several responses come from one execution and snapshot, also in a transaction, in the shell and in a dump.
+
+Run it when you change `sqldb/cursors`, `sqldb/readers`, `sql/spool`, `ctl/sql/shell`, `ctl/sql/dump`.
+"""
 
 import json
 import subprocess

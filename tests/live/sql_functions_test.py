@@ -1,4 +1,10 @@
-"""User-defined functions in `sql` channels, through `ptwop.dbapi` and on the wire, and the built-in REGEXP."""
+"""User-defined functions in `sql` channels, through `ptwop.dbapi` and on the wire, and the built-in REGEXP.
+
+User-defined functions give the same results as in `sqlite3`, stay out of schemas and other connections, and cannot hold a writer.
+`REGEXP`.
+
+Run it when you change `sql/client_functions`, `sql/schema_calls`, `sql/regexp`, `sqldb/callbacks`, `rpc-schema/python`.
+"""
 
 import re
 import sqlite3

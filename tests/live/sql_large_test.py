@@ -1,4 +1,10 @@
-"""Transactions and schema changes above 32 MiB, and the disk space that dropped data gives back."""
+"""Transactions and schema changes above 32 MiB, and the disk space that dropped data gives back.
+
+Schema changes of up to 256 MiB are atomic, also beside other writers and when a daemon is killed. The procedure for larger ones
+works. Dropped data frees its disk space.
+
+Run it when you change `sqldb/staging`, `sqldb/write_lock`, `sql/blocks`.
+"""
 
 import contextlib
 import sqlite3

@@ -1,4 +1,7 @@
-"""BEGIN IMMEDIATE takes a partition's write lock across machines, and clients find out whether they have committed."""
+"""`BEGIN IMMEDIATE` meets no conflict across machines. Holders that hang or die, timeouts, and commits whose response is lost.
+
+Run it when you change `sqldb/lease`, `sqldb/writer`, `engine/consensus/leases`.
+"""
 
 import concurrent.futures
 import contextlib

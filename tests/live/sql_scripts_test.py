@@ -1,4 +1,7 @@
-"""Scripts and dumps give the same result on a `sql` channel as with the sqlite3 program."""
+"""Scripts, dumps and Alembic migrations give the same result as with `sqlite3`.
+
+Run it when you change `ctl/sql/shell`, `ctl/sql/dump`, `sql/orphans`.
+"""
 
 import contextlib
 import itertools

@@ -1,4 +1,7 @@
-"""`ptwopctl sql CHANNEL`, typed at a terminal and run by scripts, on a daemon without Kubo."""
+"""`ptwopctl sql CHANNEL`, at a terminal and in scripts.
+
+Run it when you change `ctl/sql/entry`, `ctl/sql/line_editor`.
+"""
 
 import contextlib
 import csv

@@ -1,4 +1,7 @@
-"""Databases of `sql` channels: one daemon without Kubo, and three beside real Kubo nodes."""
+"""`sql` channels: atomic transactions, many writers, SQLite files, and three daemons with real Kubos.
+
+Run it when you change `sql`, `sqldb/databases`, `types/sql`.
+"""
 
 import contextlib
 import json

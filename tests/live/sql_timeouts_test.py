@@ -1,4 +1,7 @@
-"""A slow SQL statement ends at its deadline, when its client leaves, and at shutdown."""
+"""A slow SQL statement ends at its deadline, when its client leaves, and at shutdown.
+
+Run it when you change `sql/watchdog`, `sql/functions`, `sql/json_patch`.
+"""
 
 import contextlib
 import itertools

@@ -1,4 +1,7 @@
-"""How the daemon starts, is told what to do, and ends: configuration, exit codes, socket, signals, systemd, data."""
+"""Configuration, exit codes, the socket, signals and the data folder.
+
+Run it when you change `app`.
+"""
 
 import contextlib
 import os

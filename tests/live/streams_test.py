@@ -1,4 +1,7 @@
-"""The second lane: streams between daemons through real Kubo nodes, beside pubsub and in its place."""
+"""Daemons converge over peer streams through real Kubos, with and without pubsub.
+
+Run it when you change `access`, `engine`, `sync`, `lane`, `kubo`.
+"""
 
 import contextlib
 import json

@@ -1,4 +1,7 @@
-"""Daemons beside real Kubo nodes converge: a and c stand beside one Kubo, b beside another."""
+"""Daemons with real Kubos converge. Daemons a and c share one Kubo, and b has another.
+
+Run it when you change `access`, `engine`, `sync`, `lane`, `kubo`.
+"""
 
 import base64
 import contextlib

@@ -1,4 +1,7 @@
-"""The systemd units: what systemd itself says about them, and the commands of the manual on a machine that runs one."""
+"""The systemd units: systemd's own verdict on them, and the manual's commands on a booted system.
+
+Run it when you change `scripts/`.
+"""
 
 import contextlib
 import os

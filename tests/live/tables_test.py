@@ -1,4 +1,8 @@
-"""`tables` channels through the real clients: the tutorial, the shell, dbapi, files, the change feed and kills."""
+"""`tables` channels: the tutorial on SQLAlchemy, SQLite files, the shell, `dbapi`, the change feed and kills. Conflicts in
+documents. Needs PyPI.
+
+Run it when you change `tables`, `types/doc_conflicts`.
+"""
 
 import contextlib
 import re

@@ -1,4 +1,7 @@
-"""More channels than topics that are listened to: they take turns, and nothing that is written stays unheard."""
+"""With more channels than topics, the channels take turns, and every write still arrives.
+
+Run it when you change `store`, `engine/talk/talk`, `engine/talk/topics`, `kubo`.
+"""
 
 import contextlib
 import json

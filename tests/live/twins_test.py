@@ -1,4 +1,7 @@
-"""A second running daemon with the same identity is detected, and nothing else is mistaken for one."""
+"""A second running daemon with the same identity is detected, and nothing else is mistaken for one.
+
+Run it when you change `engine/turn/twin_detector`, `engine/talk/lane`.
+"""
 
 import json
 import shutil

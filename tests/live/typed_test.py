@@ -1,4 +1,7 @@
-"""The typed client for Python, over the socket and over HTTP."""
+"""The Python client: forks, interrupts, asyncio, restarts and failing proxies.
+
+Run it when you change `rpc-schema/`, `src/http`.
+"""
 
 import asyncio
 import concurrent.futures

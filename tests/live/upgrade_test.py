@@ -1,4 +1,7 @@
-"""Three voters of the last release are upgraded one at a time, while clients write to all of them."""
+"""Three voters of the last release are upgraded one at a time, while clients write to all of them.
+
+Run it when you change formats, peer messages, `engine/consensus`.
+"""
 
 import concurrent.futures
 import contextlib

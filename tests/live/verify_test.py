@@ -1,4 +1,7 @@
-"""channel.verify beside a real Kubo: what Kubo lost is named, and put back by `repair`."""
+"""`channel.verify` names the blocks that a real Kubo has lost, and `repair` puts them back.
+
+Run it when you change `store/backup`, `ipld/car`, `app/identity_file`, `engine/blocks/verify`.
+"""
 
 import json
 import random

@@ -1,4 +1,7 @@
-"""Operators' mishaps with voters: three daemons beside three real Kubo nodes."""
+"""A voter that left, was wiped or starts from an old image loses no write. `channel leave` and `raft remove` protect the quorum.
+
+Run it when you change `raft`, `engine/consensus/voters`, `engine/stop_voting`.
+"""
 
 import contextlib
 import os

@@ -1,4 +1,7 @@
-"""The recipe of src/manual/yjs.md as printed, with the real Yjs, on real daemons and Kubos. Needs the npm registry."""
+"""The recipe of src/manual/yjs.md as printed, with the real Yjs, on real daemons and Kubos. Needs the npm registry.
+
+Run it when you change `engine/channel/change_feed`.
+"""
 
 import contextlib
 import json

@@ -1,8 +1,11 @@
-"""The core of src/raft decides as etcd's does.
+"""The Raft core behaves like etcd's (https://github.com/etcd-io/raft) on known hard schedules and 500 random ones
+(`PTWOP_SCHEDULES`, starting at `PTWOP_SEED`). `tests/support/beside_etcd/main.go` lists the intended differences.
 
 Both get the same schedules (tests/sim/beside.cpp says what is in one): fixed ones for what is hard, and random ones, which are
 made while the core goes through them, so that each step means something. PTWOP_SEED and PTWOP_SCHEDULES choose which and how many.
 What differs on purpose stands at the top of tests/support/beside_etcd/main.go.
+
+Run it when you change `raft`.
 """
 
 import collections
@@ -18,6 +21,7 @@ from go_program import go_program
 SEED = int(os.environ.get("PTWOP_SEED", 1))
 SCHEDULES = int(os.environ.get("PTWOP_SCHEDULES", 500))
 STEPS = 60
+BUILD_TARGETS = ("tests/sim/beside",)
 CORE = BUILD / "tests/sim/beside"
 BUGS = ("any_term", "votes_for_shorter", "no_first_entry", "change_at_once")  # of tests/sim/group_mutants.txt
 LEASE_TICKS = 10  # Core::kElectionTicks

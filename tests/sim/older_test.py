@@ -1,4 +1,8 @@
-"""Runs older.cpp: the engine of a released main, built from the history, among today's."""
+"""A released engine, built from git history, runs among current ones in a channel with retention. Members go offline, lose power,
+revert to old disk images, are revoked and upgrade. All must show what was written. 300 seeds (`PTWOP_SEEDS`).
+
+Run it when you change `engine/compaction`.
+"""
 
 import os
 import subprocess
@@ -8,6 +12,7 @@ import older
 from daemon import BUILD, REPO
 
 TIME_LIMIT_S = 3600  # it may have to be built
+BUILD_TARGETS = ("tests/sim/older_sim",)
 ROOMS = ("engine", "sync", "types", "access", "list", "ipld", "base")
 
 

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Runs one Python suite (a file of unittest cases): `run_suite.py FILE [name ...]`.
+"""Runs one Python suite (a file of unittest cases): `run_suite.py FILE [--without-slow | --only-slow | name ...]`.
 
 unittest's own summary cannot be added up: skipped classes and failing subtests are counted apart from tests. This one
 counts every test once and ends with `[suite] N passed, N failed, N skipped`, which tests/run.py reads.
@@ -10,6 +10,8 @@ import pathlib
 import sys
 import time
 import unittest
+
+from slow import is_slow
 
 SUPPORT = pathlib.Path(__file__).resolve().parent
 
@@ -72,6 +74,11 @@ class Result(unittest.TextTestResult):
         return list(self.outcomes.values()).count(outcome)
 
 
+def cases_of(suite):
+    for one in suite:
+        yield from cases_of(one) if isinstance(one, unittest.TestSuite) else [one]
+
+
 def main(path, *names):
     path = pathlib.Path(path).resolve()
     sys.path[:0] = [str(SUPPORT), str(path.parent)]
@@ -80,7 +87,11 @@ def main(path, *names):
     sys.modules[path.stem] = module
     spec.loader.exec_module(module)
     loader = unittest.defaultTestLoader
-    suite = loader.loadTestsFromNames(names, module) if names else loader.loadTestsFromModule(module)
+    if names in (("--without-slow",), ("--only-slow",)):
+        wanted = names == ("--only-slow",)
+        suite = unittest.TestSuite(case for case in cases_of(loader.loadTestsFromModule(module)) if is_slow(case) == wanted)
+    else:
+        suite = loader.loadTestsFromNames(names, module) if names else loader.loadTestsFromModule(module)
     result = unittest.TextTestRunner(stream=sys.stdout, verbosity=0, resultclass=Result).run(suite)
     print(f"[suite] {result.count('passed')} passed, {result.count('failed')} failed, {result.count('skipped')} skipped")
     return 1 if result.count("failed") else 0

@@ -1,4 +1,4 @@
-"""Links in the pages lead somewhere, and files that pages and comments name are there."""
+"""Links lead somewhere, the files that pages and comments name exist, and generated pages are current."""
 
 import pathlib
 import re

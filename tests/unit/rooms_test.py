@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Holds the includes in src/ against the table of rooms in src/README.md."""
+"""The includes in src/ follow the table of modules in src/README.md."""
 
 import pathlib
 import re

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""tests/run.py and support/run_suite.py: nothing that goes wrong may be counted as passed."""
+"""The test runner counts no failure as a pass, and selects the right suites."""
 
 import contextlib
 import io
@@ -11,10 +11,12 @@ import subprocess
 import sys
 import tempfile
 import unittest
+import unittest.mock
 
 TESTS = pathlib.Path(__file__).resolve().parents[1]
 sys.path.insert(0, str(TESTS))
 import run  # noqa: E402
+import suites  # noqa: E402
 
 DOCTEST_OK = "[doctest] test cases:  3 |  2 passed | 0 failed | 1 skipped"
 DOCTEST_BAD = "[doctest] test cases:  3 |  2 passed | 1 failed | 0 skipped"
@@ -45,9 +47,26 @@ class NoFixture(unittest.TestCase):
         pass
 """
 
+PARTLY_SLOW = """
+import unittest
+from slow import slow
+
+class Some(unittest.TestCase):
+    def test_quick(self):
+        pass
+    @slow
+    def test_slow(self):
+        self.fail()
+
+@slow
+class All(unittest.TestCase):
+    def test_slow(self):
+        self.fail()
+"""
+
 
 def outcome(*command, limit_s=20):
-    done = run.Runner(dict(os.environ)).run(run.Suite("a suite", list(command), limit_s, {}))
+    done = run.Runner(dict(os.environ)).run(suites.Suite("a suite", list(command), limit_s, {}))
     return done.passed, done.failed, done.skipped
 
 
@@ -89,13 +108,22 @@ class Counting(unittest.TestCase):
             path.write_text(SUITE)
             self.assertEqual(outcome(sys.executable, str(TESTS / "support/run_suite.py"), str(path)), (1, 4, 1))
 
+    def test_each_test_is_in_exactly_one_part_of_its_suite(self):
+        with tempfile.TemporaryDirectory() as folder:
+            path = pathlib.Path(folder) / "partly_test.py"
+            path.write_text(PARTLY_SLOW)
+            command = (sys.executable, str(TESTS / "support/run_suite.py"), str(path))
+            self.assertEqual(outcome(*command), (1, 2, 0))
+            self.assertEqual(outcome(*command, "--without-slow"), (1, 0, 0))
+            self.assertEqual(outcome(*command, "--only-slow"), (0, 2, 0))
+
 
 class Reporting(unittest.TestCase):
     def test_a_long_output_still_names_its_failures(self):
         named = "seed 17 FAILED at 1.000 s: erased\nreplay: sim --seed 17\nFAIL: test_bad\n"
         output = named + "a step\n" * run.OUTPUT_SHOWN_BYTES + "seed 18 FAILED\n"
         with contextlib.redirect_stdout(io.StringIO()) as shown:
-            run.show(run.Suite("a suite", [], 1, {}), run.Outcome(failed=3, output=output.encode()))
+            run.show(suites.Suite("a suite", [], 1, {}), run.Outcome(failed=3, output=output.encode()))
         self.assertTrue(named in shown.getvalue())
         self.assertEqual(shown.getvalue().count("seed 18 FAILED"), 1)
         self.assertLess(len(shown.getvalue()), 2 * run.OUTPUT_SHOWN_BYTES)
@@ -105,7 +133,7 @@ class Selection(unittest.TestCase):
     def run_py(self, *arguments, ci=""):
         """Runs tests/run.py with a meson that lists one long test."""
         with tempfile.TemporaryDirectory() as folder:
-            listed = [{"name": "sim long", "cmd": ["false"], "timeout": 1, "env": {}, "workdir": None, "suite": ["ptwopdb:long"]}]
+            listed = [{"name": "sim long", "cmd": ["false"], "timeout": 1, "env": {}, "workdir": None, "suite": ["ptwopdb:all"]}]
             meson = pathlib.Path(folder) / "meson"
             meson.write_text(f"#!/bin/sh\necho '{json.dumps(listed)}'\n")
             meson.chmod(0o755)
@@ -128,11 +156,27 @@ class Selection(unittest.TestCase):
 
     def test_every_purpose_for_a_suite_names_one(self):
         packages = re.sub("#.*", "", (TESTS.parent / "scripts/packages.txt").read_text())
-        named = set(re.findall(rf"[ ,]((?:{'|'.join(run.PYTHON_KINDS)})-\w+)", packages))
+        named = set(re.findall(rf"[ ,]((?:{'|'.join(suites.PYTHON_KINDS)})-\w+)", packages))
         self.assertEqual(self.purposes("--all"), named | {"lint"})
 
     def test_list_names_suites_outside_the_quick_check(self):
-        self.assertLessEqual({"live rpc", "live page", "lint", "sim long"}, set(self.run_py("--list").stdout.splitlines()))
+        listed = self.run_py("--list").stdout.splitlines()
+        self.assertLessEqual({"live rpc", "live page", "lint", "sim long"}, {line[:34].strip() for line in listed})
+
+    def test_only_the_selected_suites_are_built(self):
+        def targets(name):
+            return self.run_py("--targets", TESTS.parent / "build", name).stdout.split()
+
+        self.assertEqual(targets("unit pages"), [])
+        self.assertEqual(targets("live rpc"), ["programs"])
+        self.assertEqual(targets("sim beside"), ["programs", "tests/sim/beside"])
+
+    def test_only_the_quick_check_has_a_fixed_seed(self):
+        with unittest.mock.patch.dict(os.environ, clear=True), contextlib.redirect_stdout(io.StringIO()) as shown:
+            self.assertEqual(run.environment_for(TESTS, "quick")["PTWOP_SEED"], "1")
+            fresh = run.environment_for(TESTS, "deep")["PTWOP_SEED"]
+        self.assertNotEqual(fresh, "1")
+        self.assertIn(fresh, shown.getvalue())
 
     def test_a_name_that_selects_nothing_is_an_error(self):
         done = self.run_py("--list", "live rpc", "live rcp")
@@ -151,24 +195,32 @@ class Resuming(unittest.TestCase):
 
             (folder / "source").write_text("one")
             for suite, outcome in (("good", run.Outcome(2)), ("failed", run.Outcome(2, 1)), ("skipped", run.Outcome(2, 0, 1))):
-                passes().add(run.Suite(suite, [], 1, {}), outcome)
+                passes().add(suites.Suite(suite, [], 1, {}), outcome)
             self.assertEqual(passes().counts, {"good": 2})
             self.assertEqual(passes(PTWOP_SEEDS="9").counts, {})
             (folder / "source").write_text("two")
             self.assertEqual(passes().counts, {})
 
 
-class Table(unittest.TestCase):
-    """tests/README.md says of each suite whether the quick check has it."""
+class Catalogue(unittest.TestCase):
+    def setUp(self):
+        self.python = list(suites.python_suites(TESTS))
+        declared = "".join(path.read_text() for path in TESTS.rglob("meson.build"))
+        self.compiled = set(re.findall(r"^ *test\('([^']+)'", declared, re.MULTILINE))
 
-    def test_it_names_every_suite_rightly(self):
-        quick = {}
-        for row in (TESTS / "README.md").read_text().splitlines():
-            if row.startswith("| `"):
-                names, _, marked = row.split(" | ")[:3]
-                quick.update(dict.fromkeys(re.findall("`([^`]+)`", names), marked == "yes"))
-        for suite in run.python_suites():
-            self.assertIs(quick.get(suite.name), suite.quick, suite.name)
+    def test_every_suite_has_a_description(self):
+        self.assertEqual([suite.name for suite in self.python if not suite.description], [])
+        self.assertIn("unit engine", self.compiled)
+        self.assertEqual(self.compiled - set(suites.meson_descriptions()), set())
+
+    def test_the_lists_name_suites_that_exist(self):
+        self.assertEqual((suites.QUICK | suites.DEEP | suites.THREADED) - {suite.name for suite in self.python}, set())
+        self.assertEqual(suites.DEEP_ASAN - self.compiled, set())
+
+    def test_suites_with_their_own_system_or_cross_build_run_only_in_all(self):
+        for path in suites.python_files():
+            if re.search(r"^(import|from) (booted|debian_root|fresh_system|packages)\b", path.read_text(), re.MULTILINE):
+                self.assertEqual(suites.python_suite(path, TESTS).levels, set(), path.name)
 
 
 if __name__ == "__main__":

@@ -1,0 +1,172 @@
+"""The catalogue of suites: which exist, when they run, and what they need. tests/run.py runs them.
+
+A suite is a test of meson, a file tests/KIND/NAME_test.py, or the linters. A Python file may set these at its top level:
+
+    TIME_LIMIT_S = 1800                    the runner kills the suite after this time
+    RUNS_ALONE = True                      it runs after the other suites, by itself
+    BUILD_TARGETS = ("tests/sim/beside",)  what it needs from the build, besides the daemon and ptwopctl
+    ASAN_TARGETS = ("tests/sim/sim",)      the same, from build-asan
+"""
+
+import ast
+import dataclasses
+import json
+import os
+import pathlib
+import re
+import subprocess
+import sys
+
+REPO = pathlib.Path(__file__).resolve().parents[1]
+PYTHON_KINDS = ("live", "kubo", "crash", "sim", "fuzz", "unit")
+SUITE_LIMIT_S = 900
+LINT_LIMIT_S = 1800
+SANITIZED_FACTOR = 5  # how much longer a suite may take under a sanitizer
+
+
+def live(names):
+    return {f"live {name}" for name in names.split()}
+
+
+# The Python suites of the quick check, besides those in tests/unit. Their tests that are marked `slow` run in --deep.
+QUICK = live("""
+    author backup_quick bulk changes changes_compaction changes_replicas children client_api clients clock_jump clocks ctl ctl_csv
+    cut_off data dbapi disconnect documents findings gateway gateway_writes http http_headers keep kv_cache limits lock long_work
+    manual members mirror_model_quick mirror_quick names networks node owned page_quick past paths query query_random raft
+    raft_snapshot raft_wait released released_programs repair restore retention rpc sql sql_cursors sql_functions sql_import
+    sql_lock sql_scripts sql_shell sql_timeouts start streams sync tables typed voters
+""") | {"crash damage", "crash kill", "crash order", "sim beside"}
+# The Python suites that --deep runs whole: those with seeds, which are fresh there, and those with released daemons.
+DEEP = live("older_sql query_random upgrade") | {"crash damage", "crash kill", "crash order", "sim beside", "sim compilers", "sim older"}
+# These also run with the daemon of each sanitized build, in --deep.
+THREADED = live("cut_off gateway gateway_writes repair rpc sql_functions sql_lock streams sync tables")
+# The programs of build-asan that run in --deep. `unit engine` would take most of its time, and the simulators run the same code.
+DEEP_ASAN = {f"unit {name}" for name in ("access", "sync", "lane", "net", "kubo", "sql", "tables", "rpc", "ctl")} | {
+    f"sim {name}" for name in ("short", "sql", "owned", "tables")
+}
+
+
+@dataclasses.dataclass
+class Suite:
+    name: str
+    command: list
+    limit_s: float
+    environment: dict
+    folder: pathlib.Path = REPO
+    description: str = ""
+    levels: frozenset = frozenset()  # "quick" and "deep"; --all runs every suite
+    targets: tuple = ()  # pairs of a build folder and a ninja target
+    alone: bool = False
+
+
+def levels(quick=False, deep=False):
+    return frozenset(name for name, chosen in (("quick", quick), ("deep", deep)) if chosen)
+
+
+def meson_descriptions():
+    """Maps the name of each test in a meson.build to the comment above it."""
+    text = "".join(path.read_text() for path in sorted((REPO / "tests").rglob("meson.build")))
+    found = re.findall(r"((?:^ *#.*\n)+) *test\('([^']+)'", text, re.MULTILINE)
+    return {name: " ".join(line.strip("# ") for line in comment.splitlines()) for comment, name in found}
+
+
+def meson_suites(build):
+    listed = subprocess.run(["meson", "introspect", "--tests", str(build)], check=True, capture_output=True).stdout
+    descriptions = meson_descriptions()
+    for test in json.loads(listed):
+        programs = [path for path in map(pathlib.Path, test["cmd"]) if build in path.parents]
+        yield Suite(
+            test["name"],
+            test["cmd"],
+            max(test["timeout"] or 0, SUITE_LIMIT_S),
+            test["env"],
+            pathlib.Path(test["workdir"] or build),
+            descriptions.get(test["name"], ""),
+            levels("ptwopdb:quick" in test["suite"], "ptwopdb:deep" in test["suite"]),
+            tuple((build, str(path.relative_to(build))) for path in programs),
+        )
+
+
+def python_suite(path, build):
+    """The whole file as one suite. The file is parsed, not imported."""
+    module = ast.parse(path.read_text())
+    assigned = {ast.unparse(line.targets[0]): line.value for line in module.body if isinstance(line, ast.Assign)}
+
+    def setting(name, default):
+        return ast.literal_eval(assigned[name]) if name in assigned else default
+
+    kind = path.parent.name
+    name = f"{kind} {path.stem.removesuffix('_test')}"
+    targets = [(build, target) for target in (*(() if kind == "unit" else ("programs",)), *setting("BUILD_TARGETS", ()))]
+    targets += [(REPO / "build-asan", target) for target in setting("ASAN_TARGETS", ())]
+    return Suite(
+        name,
+        [sys.executable, str(REPO / "tests/support/run_suite.py"), str(path)],
+        setting("TIME_LIMIT_S", SUITE_LIMIT_S),
+        {},
+        description=" ".join((ast.get_docstring(module) or "").partition("\n\n")[0].split()),
+        levels=levels(name in QUICK or kind == "unit", name in DEEP),
+        targets=tuple(targets),
+        alone=setting("RUNS_ALONE", False),
+    )
+
+
+def python_files():
+    return [path for kind in PYTHON_KINDS for path in sorted((REPO / "tests" / kind).glob("*_test.py"))]
+
+
+def python_suites(build):
+    """A file of the quick check that has slow tests gives two suites, `NAME` and `NAME slow`."""
+    for path in python_files():
+        suite = python_suite(path, build)
+        if "quick" in suite.levels and re.search(r"^ *@slow$", path.read_text(), re.MULTILINE):
+            yield dataclasses.replace(suite, command=[*suite.command, "--without-slow"])
+            yield dataclasses.replace(
+                suite,
+                name=f"{suite.name} slow",
+                command=[*suite.command, "--only-slow"],
+                description=f"The slow tests of `{suite.name}`.",
+                levels=levels(deep=True),
+            )
+        else:
+            yield suite
+
+
+def lint_suite():
+    description = "Formatters, linters and the type checker. The quick check includes them only if CI is set."
+    return Suite("lint", [str(REPO / "scripts/lint")], LINT_LIMIT_S, {}, REPO, description, levels(quick=os.environ.get("CI")))
+
+
+def instrumented_suites(build):
+    """The suites of a build with a sanitizer or with injected bugs."""
+
+    def labelled(suite, deep, **changes):
+        name, limit_s = f"{suite.name} [{build.name}]", suite.limit_s * SANITIZED_FACTOR
+        return dataclasses.replace(suite, name=name, limit_s=limit_s, levels=levels("quick" in suite.levels, deep), **changes)
+
+    if build.name != "build-mutants":
+        options = f"history_size=7:suppressions='{REPO}/tests/support/thread_sanitizer.txt'"
+        for suite in (python_suite(path, build) for path in python_files()):
+            if suite.name in THREADED:
+                yield labelled(suite, True, environment={"PTWOP_BUILD": str(build), "TSAN_OPTIONS": options})
+    for suite in meson_suites(build):
+        if build in pathlib.Path(suite.command[0]).parents:
+            yield labelled(suite, build.name == "build-asan" and suite.name in DEEP_ASAN)
+
+
+def chosen(suites, names, level):
+    """The suites whose names contain one of `names`. Without names, those of the level "quick", "deep" or "all"."""
+    if names:
+        return [suite for suite in suites if any(name in suite.name for name in names)]
+    return [suite for suite in suites if level == "all" or level in suite.levels]
+
+
+def package_purposes(suites):
+    """The purposes in scripts/packages.txt that name one of these suites: `live-page` names `live page`."""
+    lines = (REPO / "scripts/packages.txt").read_text().splitlines()
+    known = {purpose for line in lines if line.strip() and not line.startswith("#") for purpose in line.split()[1].split(",")}
+    return sorted(known & {"-".join(suite.name.split()[:2]) for suite in suites})
+
+
+def targets_in(build, suites):
+    return sorted({target for suite in suites for folder, target in suite.targets if folder == build})
