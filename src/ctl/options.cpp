@@ -157,8 +157,9 @@ constexpr std::array kFlags = {
          "With channel revert: the time to revert to (10m or 2h ago, or \"2026-12-19 14:00\")",
          set_any<&Options::to>, "channel.revert"},
     Flag{"--yes", Takes::nothing, "",
-         "With channel revert and gateway open: do not ask for confirmation",
-         set_true<&Options::yes>, "channel.revert gateway.open call"},
+         "With a command that may ask for confirmation: go ahead without asking",
+         set_true<&Options::yes>,
+         "channel.leave channel.revert channel.revoke gateway.open identity.rotate call"},
     Flag{"--wait", Takes::optional, "SEC",
          "Wait up to SEC seconds (default 30) for the daemon to start; with lock: also for the "
          "lock",

@@ -50,7 +50,9 @@ class Request {
       if (!may) complain(may.error().message);
       if (!may || !*may) return may ? kFailed : kUsage;
     }
-    if (call_.method == "channel.leave" && !may_leave(connection_, call_.params)) return kFailed;
+    const bool may_ask = !call_.direct && !options_.yes;
+    if (may_ask && call_.method == "channel.leave" && !may_leave(connection_, call_.params))
+      return kFailed;
     std::optional<Progress> progress;
     if (const json::Value* channel = call_.params.find("channel");
         (call_.method == "channel.wait" || call_.method.ends_with(".index")) && channel &&
@@ -64,9 +66,9 @@ class Request {
     } else if (takes_long(call_)) {
       progress.emplace(connection_.client().path(), "system.info", "{}", work_line);
     }
-    const auto outcome = ends_membership(call_.method)
+    const auto outcome = may_ask && ends_membership(call_.method)
                              ? end_membership(connection_, call_.method, call_.params)
-                         : call_.method == "gateway.open" && !call_.direct
+                         : may_ask && call_.method == "gateway.open"
                              ? open_channel(connection_, call_.params)
                              : connection_.call(call_.method, call_.params, answer_ms(call_));
     progress.reset();

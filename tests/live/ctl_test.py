@@ -409,6 +409,22 @@ class Outcomes(Live):
         lines = b"channel revert settings 1d\nchannel revert settings 1d --yes\n"
         self.assertEqual(run(self.daemon.socket_path, "batch", stdin=lines).stdout.count(b'{"changed":0}'), 1)
 
+    def test_yes_and_call_skip_the_questions_about_membership(self):
+        member = "did:key:z6MkhaXgBZDvotDkL5257faiztiGiC2QtKLGpbnnEGta2doK"
+        revoke, leave = ("channel", "revoke", "team", member), ("channel", "leave", "team")
+        for asking, skipping in (
+            (revoke, (*revoke, "--yes")),
+            (leave, (*leave, "--yes")),
+            (leave, ("call", "channel.leave", '{"channel":"team"}')),
+        ):
+            self.ctl("channel", "create", "team", "kv")
+            self.ctl("channel", "grant", "team", member, "write")
+            self.ctl("kv", "put", "team", "colour", "blue")
+            self.assertEqual(on_terminal(self.daemon.socket_path, *asking, typed=b"no\n")[0], FAILED, asking)
+            self.assertEqual(on_terminal(self.daemon.socket_path, *skipping, typed=b"no\n")[0], DONE, skipping)
+            if asking == revoke:
+                self.ctl(*leave)
+
     def test_an_export_says_what_it_is(self):
         for name, said in (("notes.json", b"ptwopctl kv list notes --all"), ("notes.car", b"")):
             result = run(self.daemon.socket_path, "channel", "export", "notes", str(self.folder / name))
