@@ -3,23 +3,37 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
+#include <algorithm>
+#include <array>
+
 #include "ctl/sql/shell.h"
 #include "ctl/text.h"
 #include "ctl/values.h"
 #include "rpc/method.h"
 
 namespace ptwop::ctl {
+namespace {
+
+constexpr std::string_view kName = "channel=";
+/// The methods of the first release with a shell. Never add one: scripts may use a channel that has
+/// its name.
+constexpr std::array<std::string_view, 10> kReservedNames = {
+    "begin",   "commit",     "exec",  "export", "import",
+    "migrate", "partitions", "place", "query",  "rollback"};
+
+}  // namespace
 
 bool is_sql_shell(const Options& options) {
   const auto& words = options.words;
   // The shell takes at most CHANNEL and SQL. More arguments suggest a misspelled subcommand, which
   // find_command() reports.
-  return words.size() > 1 && words.size() <= 3 && words[0].text == "sql" &&
+  if (words.size() < 2 || words.size() > 3 || words[0].text != "sql") return false;
+  if (std::ranges::find(kReservedNames, words[1].text) != kReservedNames.end()) return false;
+  return words.size() == 2 || !words[2].text.starts_with(kName) ||
          !rpc::find_method("sql." + words[1].text);
 }
 
 int run_sql(const Options& options, Output& out) {
-  constexpr std::string_view kName = "channel=";
   const Word& first = options.words[1];
   const std::string channel = !first.literal && first.text.starts_with(kName)
                                   ? first.text.substr(kName.size())
