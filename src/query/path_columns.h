@@ -5,6 +5,7 @@
 #include <map>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "query/channel_table.h"
@@ -26,8 +27,11 @@ class PathColumns {
   /// Declares the tables again with the paths as columns, and prepares the query. No statement of
   /// the connection may be open.
   Result<sql::Statement> prepare(sqlite3* connection, std::string_view sql);
+  /// Says, once, how prepare() read the names that could be both a log's path and a string.
+  std::string take_warning() { return std::exchange(warning_, {}); }
 
  private:
+  enum class Among : uint8_t { docs, logs, all };
   struct DocTable {
     engine::ChannelRef channel;
     std::vector<std::string> indexed;
@@ -35,8 +39,9 @@ class PathColumns {
     bool is_log() const { return channel->has(types::Feature::sequence); }
   };
   bool is_indexed(const std::string& path) const;
-  Result<bool> has_values(sqlite3* connection, const std::string& path, bool only_logs);
-  Result<std::vector<std::string>> named_paths(sqlite3* connection);
+  Result<bool> has_values(sqlite3* connection, const std::string& path, Among among);
+  Result<bool> is_string_in_a_log(sqlite3* connection, const std::string& text);
+  Result<std::vector<std::string>> named_paths(sqlite3* connection, Among among);
   Result<sql::Statement> prepare_with(sqlite3* connection, std::string_view sql,
                                       std::vector<std::string> paths, bool in_logs);
   /// A path is left out of `*` unless `all_visible`, or the last statement read it in that table.
@@ -45,6 +50,7 @@ class PathColumns {
 
   QueryContext& context_;
   std::map<std::string, DocTable> tables_;
+  std::string warning_;
 };
 
 }  // namespace ptwop::query

@@ -18,6 +18,8 @@ struct SqlText {
     std::string pointer;
     /// The name appears only where a string is equally plausible, as in `id = "/etc/hosts"`.
     bool may_be_string = false;
+    /// The name appears at least once where a string makes no sense.
+    bool is_column = false;
   };
   std::vector<Path> paths;  ///< Each once, in order of appearance.
   /// The query with backticks around every name that makes no sense as a string, such as the left
@@ -30,6 +32,7 @@ struct SqlText {
   bool has_star = false;         ///< `SELECT *`, `table.*` or NATURAL; not `EXISTS (SELECT *`.
   bool has_nested_star = false;  ///< There is a `*` whose columns an outer query can name.
   bool has_collate = false;
+  bool extracts_json = false;  ///< It has `->`, `->>` or a function such as json_extract().
   bool names_partition = false;
 
   /// The names on the left of `(a, b) IN (…)`, in lower case.

@@ -197,6 +197,21 @@ class Questions(OfflineCase):
         self.assertEqual(self.connection.call("log.index", channel="readings", path="/sensor", drop=True), {"paths": []})
         self.assertEqual(self.ask(latest), cases[latest])
 
+    def test_a_name_that_could_be_a_string_or_a_path_of_a_log_has_a_warning(self):
+        self.create("log", "visits")
+        self.connection.call("log.add", channel="visits", value={"page": "/status", "status": 200, "limit": 200})
+        for condition, count, warning in (
+            ("""value ->> 'page' = "/status" """, 1, '"/status" was not read as a path'),
+            ("""value ->> 'status' = "/limit" """, 1, '"/limit" was read as a path'),
+            ("""instr(value, "/limit")""", 1, '"/limit" was read as a path'),
+            ("""value ->> 'page' = visits."/status" """, 0, "^$"),
+            ("""value ->> 'page' = "/other" """, 0, "^$"),
+            ('"/limit" = "/status"', 1, "^$"),
+        ):
+            result = self.connection.call("query.run", sql=f"SELECT count(*) FROM visits WHERE {condition}")
+            self.assertEqual(result["rows"], [[count]], condition)
+            self.assertRegex(result.get("warning", ""), warning, condition)
+
     def test_an_index_omits_entries_beyond_keep_ms(self):
         self.connection.call("channel.create", name="brief", type="log", keep_ms=1000)
         self.connection.call("log.index", channel="brief", path="/n")
