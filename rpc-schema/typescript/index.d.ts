@@ -8,14 +8,17 @@ export class Link {
   readonly cid: string;
 }
 
+/** Any `bigint`. Unlike that type, it can be assigned to a variable that holds a `ResultValue<never>`. */
+export type LongInteger = bigint & {};
+
 /** Bytes are always returned as a Uint8Array. */
-export type Value = null | boolean | number | bigint | string | Uint8Array | ArrayBuffer | Link | Value[] | { [name: string]: Value };
+export type Value = null | boolean | number | LongInteger | string | Uint8Array | ArrayBuffer | Link | Value[] | { [name: string]: Value };
 
 /**
  * A value in a result. `Long` is `never` where no BigInt is returned. Members are `any`, so that a
  * program can both assign a `Value` to one and read it as a narrower type.
  */
-export type ResultValue<Long = bigint> = null | boolean | number | Long | string | Uint8Array | Link | any[] | { [name: string]: any };
+export type ResultValue<Long = LongInteger> = null | boolean | number | Long | string | Uint8Array | Link | any[] | { [name: string]: any };
 
 /** The request was refused. `kind` and `code` name the error; `retryable` says if the same request may succeed later. */
 export class PtwopError extends Error {
@@ -136,7 +139,7 @@ export interface MirrorStatus {
  */
 export type MirrorEvent =
   | { type: "change"; keys: string[]; replaced?: MirrorEntry }
-  | { type: "status"; status: MirrorStatus }
+  | { type: "status"; status: Mirror["status"] }
   | { type: "conflict"; key: string; value?: Value; deleted?: true; private?: true }
   | { type: "rejected"; key: string; value?: Value; deleted?: true; private?: true; error: PtwopError }
   | { type: "invalid"; key: string; gateway: string; error: PtwopError };
@@ -176,14 +179,20 @@ export interface Mirror {
 export const Client: {
   // The type parameter hides this overload from `extends Client`, which needs a single instance type.
   /** `where` is a socket path or an `http://…` URL; the default is the local daemon. */
-  new <Off extends false>(where?: string, options?: { token?: string; timeoutMs?: number; bigint?: Off }): Client<never>;
+  new <Off extends false>(where?: string, options?: { token?: string; timeoutMs?: number; bigint?: Off }): PlainClient;
   /** With `bigint`, reads return integers beyond 2^53 as BigInt; without it they fail if digits would be lost. */
   new (where?: string, options?: { token?: string; timeoutMs?: number; bigint?: boolean }): Client;
   readonly prototype: Client;
 };
 
+/** A client without the option `bigint`. Unlike a `Client<never>`, a variable of this type accepts any `Client`. */
+export interface PlainClient extends Client<never> {
+  // Without a member of its own, TypeScript treats this as `Client<never>` and compares only the type arguments.
+  close(): Promise<void>;
+}
+
 /** `Client<never>` is a client without the option `bigint`. */
-export interface Client<Long = bigint> extends Methods<Long> {
+export interface Client<Long = LongInteger> extends Methods<Long> {
   /** Calls any method, including one that is newer than this client. */
   call(method: string, params?: { [name: string]: Value | undefined }): Promise<unknown>;
   /**

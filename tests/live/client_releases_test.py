@@ -107,7 +107,7 @@ import type * as New from "./new/index.js";
 
 type Keys<T> = T extends object ? (string extends keyof T ? never : keyof T) : never;
 type Call<F> = F extends (...given: infer A) => infer R ? [(...given: A) => R, (option: Keys<A[number]>) => void] : F;
-type Strict<T> = { [K in keyof T]-?: Call<T[K]> };
+type Strict<T> = T extends bigint ? bigint : { [K in keyof T]-?: Call<T[K]> };
 type Fits<Released, Current extends Released> = Current;
 """
 
