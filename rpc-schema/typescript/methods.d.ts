@@ -1392,7 +1392,7 @@ export interface Methods<Long = bigint> {
   };
   sql: {
     /** Begin an interactive transaction. */
-    begin(channel: string, more?: { partition?: string; wait_ms?: number; immediate?: boolean }): Promise<SqlBeginResult>;
+    begin(channel: string, more?: { partition?: string; wait_ms?: number; immediate?: boolean; yield_when_idle?: boolean }): Promise<SqlBeginResult>;
     /** Commit a transaction. */
     commit(tx: string, more?: { timeout_ms?: number; busy_timeout_ms?: number }): Promise<SqlCommitResult>;
     /** Run SQL statements in one atomic transaction. */

@@ -17,16 +17,19 @@ class OpenTransaction {
 
   void keep_alive(uint64_t now_ms) { used_ms_ = now_ms; }
   uint64_t age_ms(uint64_t now_ms) const { return now_ms - since_ms_; }
-  /// An immediate transaction expires at its limit, or if its client is gone while others wait. Any
-  /// other expires after kOpenMsMax. If others are waiting, it expires after kOpenMs, or after
+  /// An immediate transaction expires at its limit. If others are waiting, it expires when its
+  /// client is gone or, with `yields_when_idle`, after kIdleMs without a statement.
+  /// Any other expires after kOpenMsMax. If others are waiting, it expires after kOpenMs, or after
   /// kIdleMs without a statement. For a bulk transaction, kBulkMs replaces both kOpenMsMax and
   /// kOpenMs.
   bool is_expired(uint64_t now_ms, bool is_running, bool others_wait) const {
+    const bool is_idle = !is_running && now_ms >= used_ms_ + kIdleMs;
     if (begun_by.is_immediate)
       return (limit_ms_ && age_ms(now_ms) >= limit_ms_) ||
-             (others_wait && is_client_gone(now_ms, is_running));
+             (others_wait &&
+              (is_client_gone(now_ms, is_running) || (is_idle && begun_by.yields_when_idle)));
     others_wait |= begun_by.claim != nullptr;  // Writers may be waiting on other daemons.
-    if (others_wait && !is_running && now_ms >= used_ms_ + kIdleMs) return true;
+    if (others_wait && is_idle) return true;
     return age_ms(now_ms) >= (is_bulk ? kBulkMs : others_wait ? kOpenMs : kOpenMsMax);
   }
 

@@ -68,6 +68,8 @@ struct SqlTask {
   /// Set if the statements may call functions in the client; see Callbacks::attach().
   std::shared_ptr<Conversation> conversation = nullptr;
   bool is_immediate = false;  ///< The transaction holds the Lease from its beginning.
+  /// An immediate transaction expires like any other if it is idle while others wait.
+  bool yields_when_idle = false;
   /// Becomes true when the client's connection closes. Null over HTTP, and outside a transaction.
   engine::ClosedFlag client_closed = nullptr;
   /// Returns true once nobody reads the response. Null unless a client of this daemon sent the

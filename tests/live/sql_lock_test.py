@@ -183,14 +183,21 @@ class OneMachine(Case):
                 client.call("sql.rollback", tx=self.begin(client, channel="other", immediate=False))
         self.assertIn("at", self.one.call("sql.commit", tx=tx, timeout_ms=LONG_MS))
 
-    def test_a_replay_takes_the_lock(self):
+    def test_a_replay_holds_the_lock_until_it_is_idle(self):
         db = self.start()
         db.executescript(f"begin; {ADD}")
         self.run_sql(self.one, ADD)
         db.execute(ADD)
-        self.assert_locked(self.one, 2)
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            other = pool.submit(self.run_sql, self.one, ADD)
+            until = time.monotonic() + 6  # Without the lock, it would expire after 5 s.
+            while time.monotonic() < until:
+                db.execute("select 1")
+                time.sleep(0.05)
+            self.assertFalse(other.done())
+        other.result()
         db.commit()
-        self.assertEqual(db.execute(READ).fetchall(), [(3,)])
+        self.assertEqual(db.execute(READ).fetchall(), [(4,)])
 
     def test_a_commit_happens_once_if_the_daemon_dies_before_or_after_it(self):
         db = self.start()

@@ -156,7 +156,8 @@ class Connection(BaseConnection):
     An IMMEDIATE transaction holds the write lock across machines. Any other is aborted if clients are
     waiting and it has been open for 5 s or idle for 1 s, or if another write comes first. The connection
     then takes the lock and replays the transaction's statements, and continues if they return the same
-    results. Otherwise it raises OperationalError, and nothing was written.
+    results. Otherwise it raises OperationalError, and nothing was written. A replayed transaction is
+    aborted again if it is idle for 1 s while clients are waiting.
     """
 
     Warning, Error, InterfaceError, DatabaseError, DataError = Warning, Error, InterfaceError, DatabaseError, DataError
@@ -356,7 +357,7 @@ class Connection(BaseConnection):
     def _begin_attempt(self, immediate: bool) -> None:
         self._unsent_session = self._with_types(self._session_at_begin)
         try:
-            self._tx = self._transactions.begin(immediate)
+            self._tx = self._transactions.begin(immediate, yield_when_idle=immediate and not self._is_immediate)
         except errors.TimedOut as error:
             raise locked(error) from error
 

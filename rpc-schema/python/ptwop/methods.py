@@ -1603,9 +1603,9 @@ class Sql:
     def __init__(self, call: Call) -> None:
         self._call = call
 
-    def begin(self, channel: str, *, partition: str | None = None, wait_ms: int | None = None, immediate: bool | None = None) -> SqlBeginResult:
+    def begin(self, channel: str, *, partition: str | None = None, wait_ms: int | None = None, immediate: bool | None = None, yield_when_idle: bool | None = None) -> SqlBeginResult:
         """Begin an interactive transaction."""
-        return cast("SqlBeginResult", self._call("sql.begin", {"channel": channel, "partition": partition, "wait_ms": wait_ms, "immediate": immediate}))
+        return cast("SqlBeginResult", self._call("sql.begin", {"channel": channel, "partition": partition, "wait_ms": wait_ms, "immediate": immediate, "yield_when_idle": yield_when_idle}))
 
     def commit(self, tx: str, *, timeout_ms: int | None = None, busy_timeout_ms: int | None = None) -> SqlCommitResult:
         """Commit a transaction."""
@@ -2121,9 +2121,9 @@ class AsyncSql:
     def __init__(self, call: AsyncCall) -> None:
         self._call = call
 
-    async def begin(self, channel: str, *, partition: str | None = None, wait_ms: int | None = None, immediate: bool | None = None) -> SqlBeginResult:
+    async def begin(self, channel: str, *, partition: str | None = None, wait_ms: int | None = None, immediate: bool | None = None, yield_when_idle: bool | None = None) -> SqlBeginResult:
         """Begin an interactive transaction."""
-        return cast("SqlBeginResult", await self._call("sql.begin", {"channel": channel, "partition": partition, "wait_ms": wait_ms, "immediate": immediate}))
+        return cast("SqlBeginResult", await self._call("sql.begin", {"channel": channel, "partition": partition, "wait_ms": wait_ms, "immediate": immediate, "yield_when_idle": yield_when_idle}))
 
     async def commit(self, tx: str, *, timeout_ms: int | None = None, busy_timeout_ms: int | None = None) -> SqlCommitResult:
         """Commit a transaction."""

@@ -273,6 +273,7 @@ Result<void> sql_begin(Request& request, const SqlBeginParams& params) {
   SqlTask task = task_of(request, wait_ms);
   task.kind = SqlTask::Kind::begin;
   task.is_immediate = params.immediate;
+  task.yields_when_idle = params.yield_when_idle;
   if (request.on_socket()) task.client_closed = request.ended();
   task.channel = channel;
   task.partition = partition;
