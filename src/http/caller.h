@@ -13,7 +13,7 @@ class Caller : public Exchange, protected rpc::Caller {
  public:
   Caller(Peer& peer, const Services& services, Token token) : peer_(peer), services_(services) {
     if (token) set_token(std::move(token));
-    watch_half_close(peer.half_closed());
+    set_probe(peer.client_probe());
   }
 
  protected:

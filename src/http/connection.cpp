@@ -1,10 +1,13 @@
 #include "http/connection.h"
 
 #include <fmt/format.h>
+#include <linux/sockios.h>
+#include <sys/ioctl.h>
 
 #include <boost/asio/buffer.hpp>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/post.hpp>
+#include <boost/asio/steady_timer.hpp>
 
 #include "base/limits.h"
 #include "base/result.h"
@@ -28,11 +31,16 @@ constexpr uint64_t kTimeSliceMs = 2;  ///< Time slice after which a connection y
 constexpr uint64_t kRequestTimeoutMs = 30'000, kSendTimeoutMs = 60'000, kIdleTimeoutMs = 120'000,
                    kProbeDelayMs = 1'000;
 constexpr std::string_view kContinue = "HTTP/1.1 100 Continue\r\n\r\n";
+/// Every status line starts with this.
+constexpr std::string_view kStatusStart = "HTTP/1.1 ";
+/// A client has 3 s to acknowledge a probe.
+constexpr std::chrono::milliseconds kAcknowledgementPoll{20};
+constexpr int kAcknowledgementPolls = 150;
 
 }  // namespace
 
 void Connection::on_end() {
-  *ended_ = true;
+  ended_ = true;
   since_ms_ = 0;
   advance();
 }
@@ -94,7 +102,7 @@ void Connection::advance() {
       posted_ = false;
       advance();
     });
-  if (open() && *ended_ && !later && state_ == State::reading && unsent() <= kUnsentMax) finish();
+  if (open() && ended_ && !later && state_ == State::reading && unsent() <= kUnsentMax) finish();
   flush();
 }
 
@@ -239,7 +247,9 @@ void Connection::respond(Response response) {
   // Compression runs on the event loop, so visitors could slow down all other clients with it.
   negotiate(response, message, !sender_.visitor);
   response.headers += cors_headers();
+  const size_t head_at = out().size();
   append(out(), response, message);
+  omit_early_bytes(head_at);
   if (!response.needs_compression()) return done();
   state_ = State::handling;
   chunked_ = true;
@@ -251,7 +261,9 @@ void Connection::begin_stream(std::string_view type, std::string_view filler) {
   filler_ = filler;
   chunked_ = message.version >= 11;
   keep_alive_ = keep_alive_ && chunked_;
+  const size_t head_at = out().size();
   append_head(out(), 200);
+  omit_early_bytes(head_at);
   out() += kSandbox;
   out() += "X-Accel-Buffering: no\r\n";  // Stops nginx from buffering the stream.
   out() += fmt::format("Content-Type: {}\r\nCache-Control: no-store\r\n{}{}{}\r\n", type,
@@ -279,7 +291,7 @@ void Connection::done() {
 void Connection::check_timeouts(uint64_t now_ms) {
   // The client is waiting for the server.
   const bool waits = state_ == State::handling && unsent() == 0;
-  const bool ended = *ended_ || (waits && input().size() > kHeadBytesMax && other_side_ended());
+  const bool ended = ended_ || (waits && input().size() > kHeadBytesMax && other_side_ended());
   const bool moved = unsent() != std::exchange(seen_unsent_, unsent());
   if (since_ms_ == 0 || moved || (waits && !ended)) since_ms_ = now_ms;
   const uint64_t timeout_ms = waits          ? kProbeDelayMs
@@ -296,11 +308,55 @@ void Connection::probe() {
   if (!filler_.empty())
     stream(filler_);
   else if (parser_->message.version >= 11)
-    out() += kContinue;
+    out() += kContinue.substr(std::exchange(early_bytes_, 0));
   else
     return close();  // HTTP/1.0 has no interim responses
   watch_for_hang_up();
   flush();
+}
+
+std::shared_ptr<const rpc::ClientProbe> Connection::client_probe() {
+  if (client_probe_) return client_probe_;
+  const std::weak_ptr weak = std::static_pointer_cast<Connection>(shared_from_this());
+  client_probe_ = std::make_shared<rpc::ClientProbe>([&loop = loop_, weak](auto then) {
+    boost::asio::post(loop, [weak, then = std::move(then)] {
+      const auto self = weak.lock();
+      self ? self->check_client(then) : then(false);
+    });
+  });
+  return client_probe_;
+}
+
+/// A half-closed socket acknowledges data, whereas a closed one resets the connection. The data is
+/// the next byte of the coming status line, so that the client reads an ordinary response.
+void Connection::check_client(std::function<void(bool waits)> then) {
+  if (!open() || state_ != State::handling || gzip_) return then(false);
+  if (!other_side_ended()) return then(true);
+  if (filler_.empty() && early_bytes_ < kStatusStart.size()) {
+    out() += kStatusStart[early_bytes_++];
+    watch_for_hang_up();
+    flush();
+  } else {
+    probe();
+  }
+  await_acknowledgement(kAcknowledgementPolls, std::move(then));
+}
+
+void Connection::await_acknowledgement(int polls_left, std::function<void(bool waits)> then) {
+  const auto timer = std::make_shared<boost::asio::steady_timer>(loop_, kAcknowledgementPoll);
+  timer->async_wait([this, self = shared_from_this(), timer, polls_left,
+                     then = std::move(then)](boost::system::error_code) {
+    int unacknowledged = 0;
+    if (!open() || polls_left == 0 || ::ioctl(fd_, SIOCOUTQ, &unacknowledged) != 0)
+      return then(false);
+    if (unsent() == 0 && unacknowledged == 0) return then(true);
+    await_acknowledgement(polls_left - 1, then);
+  });
+}
+
+/// Removes what check_client() has sent from the status line at `head_at` in the output.
+void Connection::omit_early_bytes(size_t head_at) {
+  out().erase(head_at, std::exchange(early_bytes_, 0));
 }
 
 }  // namespace ptwop::http

@@ -15,6 +15,7 @@ class Connection final : public net::UnixStream, Peer {
   Connection(boost::asio::io_context& loop, int fd, std::shared_ptr<ServerState> server)
       : UnixStream(loop, fd),
         loop_(loop),
+        fd_(fd),
         server_(std::move(server)),
         sender_{.peer = peer_ip(fd)},
         last_event_(++server_->events) {}
@@ -41,7 +42,7 @@ class Connection final : public net::UnixStream, Peer {
   void on_hang_up() override { close(); }
 
   net::Connection& connection() override { return *this; }
-  std::shared_ptr<const std::atomic<bool>> half_closed() const override { return ended_; }
+  std::shared_ptr<const rpc::ClientProbe> client_probe() override;
   const Message& message() const override { return parser_->message; }
   void respond(Response response) override;
   void begin_stream(std::string_view type, std::string_view filler) override;
@@ -61,11 +62,15 @@ class Connection final : public net::UnixStream, Peer {
   void done();
   void update_memory_use();
   void probe();
+  void check_client(std::function<void(bool waits)> then);
+  void await_acknowledgement(int polls_left, std::function<void(bool waits)> then);
+  void omit_early_bytes(size_t head_at);
 
   /// The progress of the current request.
   enum class State : uint8_t { reading, handling, responded };
 
   boost::asio::io_context& loop_;
+  const int fd_;
   const std::shared_ptr<ServerState> server_;
   Sender sender_;
   uint64_t last_event_;
@@ -80,8 +85,9 @@ class Connection final : public net::UnixStream, Peer {
   bool keep_alive_ = true;  ///< Another request may follow the current one.
   bool chunked_ = false;
   std::string_view filler_;  ///< Keep-alive text for the streamed response; empty if none.
-  /// The client has shut down its sending side.
-  const std::shared_ptr<std::atomic<bool>> ended_ = std::make_shared<std::atomic<bool>>(false);
+  bool ended_ = false;       ///< The client has shut down its sending side.
+  size_t early_bytes_ = 0;   ///< How much of the next status line check_client() has sent.
+  std::shared_ptr<const rpc::ClientProbe> client_probe_;
   bool advancing_ = false;
   /// Monotonic time at which the current timeout started; 0 if it has not started.
   uint64_t since_ms_ = 0;

@@ -18,8 +18,7 @@ class Peer {
  public:
   virtual ~Peer() = default;
   virtual net::Connection& connection() = 0;
-  /// Becomes true when the client shuts down its sending side.
-  virtual std::shared_ptr<const std::atomic<bool>> half_closed() const = 0;
+  virtual std::shared_ptr<const rpc::ClientProbe> client_probe() = 0;
   virtual const Message& message() const = 0;
   /// Queues a complete response.
   virtual void respond(Response response) = 0;

@@ -32,7 +32,7 @@ class Rpc final : public Exchange {
   class Body final : public net::Connection {
    public:
     Body(Rpc& owner, const rpc::SessionPart& rpc) : session(*this, rpc), owner_(&owner) {
-      session.watch_half_close(owner.peer_.half_closed());
+      session.set_probe(owner.peer_.client_probe());
     }
     void detach() {
       open_ = false;

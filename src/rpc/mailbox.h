@@ -25,6 +25,10 @@ namespace ptwop::rpc {
 /// nothing is done for it until something happens.
 enum class AnswerSize : uint8_t { small, large, waits };
 
+/// Finds out whether a TCP client still waits for its response, and passes that to its argument.
+/// May be called on any thread. The argument runs on the loop's thread.
+using ClientProbe = std::function<void(std::function<void(bool waits)>)>;
+
 /// Whoever sent requests. Lives on the loop's thread.
 class Caller {
  public:
@@ -52,18 +56,16 @@ class Caller {
   }
   /// It has. True: somebody asked for `ended`.
   bool end() { return ended_ && !ended_->exchange(true); }
-  /// `flag` becomes true when a TCP client shuts down its sending side. Call before any request.
-  void watch_half_close(std::shared_ptr<const std::atomic<bool>> flag) {
-    half_closed_ = std::move(flag);
-  }
+  /// Call before any request.
+  void set_probe(std::shared_ptr<const ClientProbe> probe) { probe_ = std::move(probe); }
 
   // From any thread.
   virtual bool left() const = 0;  ///< Nobody reads its answers any more.
   /// Its unfinished writes may be dropped too. Implies `left`, but stays false for a client that
   /// sent its requests to the unix socket and then closed it.
   virtual bool cancelled() const { return left(); }
-  /// Like `left`, but also true while a closed connection cannot be told from a half-closed one.
-  bool may_have_left() const { return left() || (half_closed_ && *half_closed_); }
+  /// Set over TCP, where `left` cannot tell a closed connection from a half-closed one.
+  const std::shared_ptr<const ClientProbe>& probe() const { return probe_; }
   /// So much is unread that no more pages are to be made for it.
   virtual bool behind() const = 0;
 
@@ -72,7 +74,7 @@ class Caller {
   ClientRole role_ = ClientRole::read;
   std::shared_ptr<const AccessToken> token_;
   bool answered_ = false;  ///< In this turn.
-  std::shared_ptr<const std::atomic<bool>> half_closed_;
+  std::shared_ptr<const ClientProbe> probe_;
   std::shared_ptr<std::atomic<bool>> ended_;
 };
 

@@ -177,7 +177,7 @@ void Later::result(std::string_view object) const { state_->result(object); }
 bool Later::left() const {
   return state_->caller->left() || (state_->visit && state_->visit->ended());
 }
-bool Later::may_have_left() const { return state_->caller->may_have_left(); }
+std::shared_ptr<const ClientProbe> Later::probe() const { return state_->caller->probe(); }
 bool Later::cancelled() const { return state_->caller->cancelled(); }
 bool Later::behind() const { return state_->caller->behind(); }
 void Later::fail(const Error& error) const { state_->fail(error); }

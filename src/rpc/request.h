@@ -48,7 +48,7 @@ class Later {
 
   // Whoever waits for it, as in Caller. Not after it was given.
   bool left() const;
-  bool may_have_left() const;
+  std::shared_ptr<const ClientProbe> probe() const;
   bool cancelled() const;
   bool behind() const;
 

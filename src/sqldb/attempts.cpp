@@ -27,8 +27,18 @@ struct Attempts {
   std::function<void(SqlTask)> run;
 };
 
+void run_with_key(const std::shared_ptr<const Attempts>& attempts, int number);
+
+/// Every derived key needs a new probe: the client may have left and retried since the last one.
+void run_if_client_waits(const std::shared_ptr<const Attempts>& attempts, int number) {
+  const auto proceed = [attempts, number](bool waits) {
+    if (!waits || attempts->task.client_left()) return attempts->task.done(failed_before());
+    run_with_key(attempts, number);
+  };
+  attempts->task.probe_client ? (*attempts->task.probe_client)(proceed) : proceed(true);
+}
+
 void run_with_key(const std::shared_ptr<const Attempts>& attempts, int number) {
-  if (number > 0 && attempts->task.client_left()) return attempts->task.done(failed_before());
   SqlTask task = attempts->task;
   task.client_left = nullptr;
   if (number > 0) {
@@ -39,7 +49,7 @@ void run_with_key(const std::shared_ptr<const Attempts>& attempts, int number) {
     if (response || response.error().data != kFailedData || number == kLastKey)
       return attempts->task.done(response);
     attempts->ports.after(number == 0 ? kHangUpMs : 0,
-                          [attempts, number] { run_with_key(attempts, number + 1); });
+                          [attempts, number] { run_if_client_waits(attempts, number + 1); });
   };
   attempts->run(std::move(task));
 }

@@ -30,6 +30,7 @@ void Callbacks::attach(SqlTask& task, std::vector<sql::FunctionSpec> functions,
   task.client_left = [conversation, disconnected = std::move(disconnected)] {
     return disconnected() || conversation->abandoned();
   };
+  task.probe_client = nullptr;  // The conversation may continue on another connection.
   task.done = [conversation](const Result<std::string>& outcome) { conversation->finish(outcome); };
 }
 

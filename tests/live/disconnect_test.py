@@ -5,6 +5,7 @@ Run it when you change `net/unix_stream`, `rpc/session`, `http/connection`.
 
 import json
 import socket
+import time
 
 from daemon import wait_until
 from fixtures import NO_TOKEN
@@ -66,6 +67,25 @@ class Disconnect(HttpCase):
         self.daemon.call("kv.put", channel="kv", key="socket", value=1)
         self.assertEqual(one.read_reply()["result"]["changes"][0]["key"], "socket")
         self.assertIsNone(one.read_line())
+
+    def test_a_failed_request_runs_again_only_while_its_client_waits(self):
+        params = {"channel": "sql", "request": "again", "statements": [{"sql": "INSERT INTO again VALUES (1)"}]}
+        self.daemon.refusal("sql.exec", **params)
+        self.daemon.call("sql.exec", channel="sql", statements=[{"sql": "CREATE TABLE again(n)"}])
+        body = request("sql.exec", params, id=1)
+        data = self.head("POST /rpc", "Content-Type: application/json", f"Content-Length: {len(body)}") + body
+
+        def count():
+            return self.daemon.call("sql.query", channel="sql", sql="SELECT count(*) FROM again")["rows"][0][0]
+
+        self.open(data).close()
+        time.sleep(0.5)
+        self.wait_for(in_flight=0)
+        self.assertEqual(count(), 0)
+        with self.open(data) as one, one.makefile("rb") as response:
+            one.shutdown(socket.SHUT_WR)
+            self.assertRegex(response.read(), rb'(?s)^(HTTP/1.1 100 Continue\s+)*HTTP/1.1 200 OK.*"result"')
+        self.assertEqual(count(), 1)
 
     def test_http(self):
         body = request(*CHANGES, id=1)

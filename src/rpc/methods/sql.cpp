@@ -93,7 +93,8 @@ SqlTask task_of(Request& request, uint64_t timeout_ms, std::optional<int64_t> bu
   task.abandoned = [&backend, later, writes] {
     return backend.ending() || (writes ? later.cancelled() : later.left());
   };
-  task.client_left = [later] { return later.may_have_left(); };
+  task.client_left = [later] { return later.left(); };
+  task.probe_client = later.probe();
   task.done = [later](const Result<std::string>& answer) { later.answer(answer); };
   return task;
 }
