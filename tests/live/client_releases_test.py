@@ -13,6 +13,7 @@ import unittest
 
 import fixtures
 import older
+import released_programs_test
 from bundle_test import TYPESCRIPT
 from daemon import BUILD, REPO
 
@@ -163,6 +164,9 @@ class Releases(fixtures.FolderCase):
         for package in (old, new):
             (package / "program.ts").write_text(EVERY_PROGRAM + PROGRAMS.get(commit, ""))
         self.command(*tsc, "old/program.ts", "new/program.ts")
+        # The programs of a release use only what it had.
+        programs = (released_programs_test.PROGRAMS / commit).glob("*.mts")
+        self.assertEqual(released_programs_test.compile_programs(self.folder / "programs", programs, old), [])
 
         text = (old / "index.d.ts").read_text()
         # A deliberate difference: Value has grown since 9542e76.

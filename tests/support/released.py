@@ -47,7 +47,7 @@ VALUES = [
 
 
 def states():
-    found = sorted(STATES.iterdir())
+    found = sorted(path.parent for path in STATES.glob("*/expected.json"))
     assert found, f"no released state in {STATES}"
     return found
 
