@@ -196,12 +196,11 @@ void World::burst(const Action& action) {
     Write write;
     write.replica = action.who;
     write.channel = action.channel;
-    while (std::ssize(write.operations) < size)
-      write.operations.push_back(make_operation(channel, action.channel, random,
-                                                random.percent(!channel.forgets ? 70
-                                                               : size > 1       ? 88
-                                                                                : 95),
-                                                random.below(action.b)));
+    while (std::ssize(write.operations) < size) {
+      const size_t bytes = random.below(action.b);
+      const bool hot = random.percent(!channel.forgets ? 70 : size > 1 ? 88 : 95);
+      write.operations.push_back(make_operation(channel, action.channel, random, hot, bytes));
+    }
     writes_.push_back(std::move(write));
     at(now_ms_ + static_cast<uint64_t>(i) * gap_ms, action.who,
        [this, number = writes_.size() - 1] { submit(number); });

@@ -542,7 +542,10 @@ access::ControlOp Hostile::control_op(Random& random, uint64_t kind) {
                          {}};
       if (random.percent(30)) op.key = noise(32);
       if (random.percent(30)) op.commitment = noise(32);
-      if (random.percent(30)) op.prev.emplace_back(noise(32), noise(access::kSecretBytes + 16));
+      if (random.percent(30)) {
+        const Bytes sealed = noise(access::kSecretBytes + 16);
+        op.prev.emplace_back(noise(32), sealed);
+      }
       if (const access::Epoch* current = membership.current_epoch(); current && random.percent(50))
         op.prev.emplace_back(current->key, noise(access::kSecretBytes + 16));
       return op;
@@ -684,10 +687,11 @@ void Hostile::act(const Action& action) {
     case 9:  // after another node
       if (node.number > 1) node.prev = ipld::Cid::of("another");
       break;
-    case 10:  // void
-      operations.insert(operations.begin() + static_cast<ptrdiff_t>(random.below(2)),
-                        operation(random, false));
+    case 10: {  // void
+      const Bytes invalid = operation(random, false);
+      operations.insert(operations.begin() + static_cast<ptrdiff_t>(random.below(2)), invalid);
       break;
+    }
     case 11:  // a body that is not what it says
       if (node.epoch) node.epoch = random.percent(85) ? ipld::Cid{} : ipld::Cid::of("no epoch");
       if (!node.epoch) node.nonce.clear();

@@ -91,8 +91,10 @@ OwnedOp Authors::hostile_op(const access::Identity& member, uint64_t now_ms) {
     case 3:
       return sign(member, key, now_ms, address_);
     case 4:
-    case 5:
-      return sign(random_.percent(75) ? member : victim, admins_key(), now_ms, address_);
+    case 5: {
+      const std::string reserved = admins_key();
+      return sign(random_.percent(75) ? member : victim, reserved, now_ms, address_);
+    }
     case 6:
       return sign(member, random_.pick<std::string>({"~", "~x/", '~' + member.did()}), now_ms,
                   address_);

@@ -35,7 +35,8 @@ class Planner {
   }
 
   Plan make() {
-    plan_.replicas = 2 + std::min(random_.below(kReplicasMax - 1), random_.below(kReplicasMax - 1));
+    plan_.replicas =
+        2 + std::min({random_.below(kReplicasMax - 1), random_.below(kReplicasMax - 1)});
     plan_.latency_ms_max = random_.percent(50) ? 5 : random_.between(10, 400);
     for (size_t i = 0; i < plan_.replicas; ++i)
       plan_.turn_ms.push_back(random_.percent(70) ? 0 : random_.between(1, 60));
@@ -143,7 +144,10 @@ class Planner {
       }
       add(at, Act::write, who).a = static_cast<int64_t>(
           random_.percent(85) ? random_.between(1, 3) : random_.between(4, 20));
-      if (random_.percent(5)) add(at + random_.below(2'000), Act::wait, anyone());
+      if (random_.percent(5)) {
+        const uint8_t waiter = anyone();
+        add(at + random_.below(2'000), Act::wait, waiter);
+      }
     }
     family(40, 4'000, [&](uint64_t at) { add(at, Act::twins, anyone()); });
     family(15, 30'000, [&](uint64_t at) {
@@ -192,9 +196,10 @@ class Planner {
         }
         if (random_.percent(20)) deep_fork(who, again, away_ms);
         // Somebody waits for what is about to be cut off.
-        for (int i = 0; i < 10; ++i)
-          add(again + random_.below(away_ms + 3'000), Act::wait,
-              static_cast<uint8_t>(random_.below(plan_.replicas)));
+        for (int i = 0; i < 10; ++i) {
+          const auto waiter = static_cast<uint8_t>(any_of());
+          add(again + random_.below(away_ms + 3'000), Act::wait, waiter);
+        }
         // It goes on writing, perhaps before it hears of its past, and after.
         const uint8_t channel = any_channel();
         for (const uint64_t after_ms : {random_.below(300), random_.between(500, 3'000)}) {
@@ -375,6 +380,14 @@ class Planner {
     action.b = static_cast<uint64_t>(role);
   }
 
+  /// One of `admins` grants `who` a random role, less than `delay_ms` after `at_ms`.
+  void admit_later(uint64_t at_ms, uint64_t delay_ms, uint8_t channel,
+                   const std::vector<size_t>& admins, size_t who) {
+    const access::Role role = any_role();
+    const size_t by = random_.pick(admins);
+    govern(at_ms + random_.below(delay_ms), Act::admit, channel, by, who, role);
+  }
+
   // In half of all worlds channels have several admins, who do not always agree.
   void admins() {
     for (const ChannelPlan& channel : plan_.channels) admins_.push_back({channel.creator});
@@ -427,8 +440,8 @@ class Planner {
           default:
             govern(then, Act::revoke, c, by, whom);
         }
-        Action& write = add(then + random_.below(1'000), Act::write,
-                            static_cast<uint8_t>(random_.percent(50) ? by : who));
+        const auto writer = static_cast<uint8_t>(random_.percent(50) ? by : who);
+        Action& write = add(then + random_.below(1'000), Act::write, writer);
         write.channel = c;
         write.a = 2;
       }
@@ -452,11 +465,11 @@ class Planner {
       write.channel = c;
       write.a = 1;
     }
-    for (int i = 0; i < 4; ++i)
-      add(at + random_.below(2 * length_ms), Act::wait, static_cast<uint8_t>(any_of())).channel = c;
-    if (random_.percent(60))
-      govern(at + length_ms + random_.below(6'000), Act::admit, c, random_.pick(admins), who,
-             any_role());
+    for (int i = 0; i < 4; ++i) {
+      const auto waiter = static_cast<uint8_t>(any_of());
+      add(at + random_.below(2 * length_ms), Act::wait, waiter).channel = c;
+    }
+    if (random_.percent(60)) admit_later(at + length_ms, 6'000, c, admins, who);
   }
 
   // An admin's folder goes back to an old copy: both branches of the control list grant and revoke.
@@ -475,9 +488,11 @@ class Planner {
           case 0:
             govern(at, Act::rekey, c, restore.who, restore.who);
             break;
-          case 1:
-            govern(at, Act::admit, c, restore.who, any_of(), any_role());
+          case 1: {
+            const access::Role role = any_role();
+            govern(at, Act::admit, c, restore.who, any_of(), role);
             break;
+          }
           default:
             govern(at, Act::revoke, c, restore.who,
                    random_.percent(30) ? random_.pick(admins) : any_of());
@@ -498,9 +513,7 @@ class Planner {
     if (random_.percent(60)) {
       const uint64_t end = random_.between(from, plan_.length_ms);
       govern(end, Act::revoke, c, random_.pick(admins), kReplicasMax);
-      if (random_.percent(30))
-        govern(end + random_.below(10'000), Act::admit, c, random_.pick(admins), kReplicasMax,
-               any_role());
+      if (random_.percent(30)) admit_later(end, 10'000, c, admins, kReplicasMax);
     }
   }
 
@@ -519,11 +532,15 @@ class Planner {
     if (random_.percent(20)) return govern(at, Act::rekey, c, by, by);
     if (random_.percent(25)) return govern(at, Act::admit, c, by, who, role);
     govern(at, Act::revoke, c, by, who);
-    if (random_.percent(30))  // at the same time, or nearly so
-      govern(at + random_.below(100), Act::revoke, c, random_.pick(admins),
-             random_.percent(50) ? who : random_.pick(admins));
-    if (random_.percent(75))
-      govern(at + random_.between(1, 8'000), Act::admit, c, random_.pick(admins), who, role);
+    if (random_.percent(30)) {  // at the same time, or nearly so
+      const size_t revoked = random_.percent(50) ? who : random_.pick(admins);
+      const size_t revoker = random_.pick(admins);
+      govern(at + random_.below(100), Act::revoke, c, revoker, revoked);
+    }
+    if (random_.percent(75)) {
+      const size_t granter = random_.pick(admins);
+      govern(at + random_.between(1, 8'000), Act::admit, c, granter, who, role);
+    }
   }
 
   // Some come by a ticket instead of a grant: one after the other, or two at once by one that is

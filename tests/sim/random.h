@@ -1,6 +1,13 @@
 // All chance of a simulation: generators that follow from one seed. Each part of the world draws
 // from its own, so that leaving an action out of a schedule disturbs the rest as little as
 // possible.
+//
+// A seed must give the same world with every compiler, which compilers_test.py checks. So:
+// - At most one argument of a call, or one operand of an operator, may draw. C++ leaves their order
+//   open. Draw into named variables first. Braced lists, `&&`, `||`, `?:` and `=` have a fixed
+//   order.
+// - Use Random instead of the distributions of <random>, whose results depend on the library.
+// - Do not let a run depend on the order of pointers.
 #pragma once
 #include <cstddef>
 #include <cstdint>

@@ -57,8 +57,10 @@ class RetentionPlanner {
   }
 
   void purges(const std::vector<size_t>& admins) {
-    for (uint64_t left = random_.between(1, 3); left > 0; --left)
-      add(any_time(), Act::purge, random_.pick(admins));
+    for (uint64_t left = random_.between(1, 3); left > 0; --left) {
+      const size_t admin = random_.pick(admins);
+      add(any_time(), Act::purge, admin);
+    }
   }
 
   // At least one period, so that a sweep is due.

@@ -148,8 +148,9 @@ class TablesWorld {
     const std::string where = fmt::format("WHERE k = {}", key + flip);
     if (dice < 35) {
       const bool has_e = random_.percent(35);
+      const std::string a = fresh(), born = fresh();
       plan.add(fmt::format("REPLACE INTO {}(k, born, a{}) VALUES ({}, {}, {}{}) RETURNING *", table,
-                           has_e ? ", e" : "", key + flip, fresh(), fresh(), has_e ? ", 9" : ""),
+                           has_e ? ", e" : "", key + flip, born, a, has_e ? ", 9" : ""),
                as(RowEvent::Kind::insert));
     } else if (dice < 80) {
       const auto column = random_.pick<std::string>({"a", "a", "a", "a", "b", "c", "d", "e"});

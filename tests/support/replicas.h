@@ -190,7 +190,7 @@ class Network {
     bool operator==(const Stream&) const = default;
   };
   void look_at_streams();
-  bool chance(double p) { return std::uniform_real_distribution<double>(0, 1)(random) < p; }
+  bool chance(double p) { return static_cast<double>(random() >> 11) * 0x1p-53 < p; }
   uint64_t delay() { return 1 + random() % faults.delay_ms_max; }
   std::vector<std::unique_ptr<Replica>> replicas_;
   std::multimap<uint64_t, Event> events_;
