@@ -1,7 +1,7 @@
 // Groups of raft::Core under loss, delay, cuts, kills, changes of members, snapshots and lost
 // disks, each from one seed.
 //
-//   group_sim --from S --count N          the seeds S, S+1, …
+//   group_sim --from S --count N          the seeds S, S+1, …; seed_options.h has the defaults
 //   group_sim --seed S --trace            one of them, and what happened in it
 //   group_sim --mutants FILE              which deliberate bugs are caught
 #include <fmt/format.h>
@@ -17,6 +17,7 @@
 #include "mutant_list.h"
 #include "raft/core.h"
 #include "random.h"
+#include "seed_options.h"
 
 using namespace ptwop;
 using namespace ptwop::raft;
@@ -115,6 +116,8 @@ class Group {
     return failure_;
   }
   uint64_t committed() const { return committed_.size(); }
+  /// Covers every delivered message and its time.
+  uint64_t digest() const { return digest_; }
   /// True if the run ended early, at a loss that the manual names.
   bool excused() const { return excused_; }
 
@@ -194,7 +197,9 @@ class Group {
     const size_t to = number_of(letter.message.to);
     Replica& r = replicas_[to];
     if (!r.core || cut_.contains({number_of(letter.message.from), to})) return;
-    const auto sent = decode(encode(letter.message));
+    const Bytes encoded = encode(letter.message);
+    digest_ = sim::mix_bytes(digest_ + now_ms_, encoded);
+    const auto sent = decode(encoded);
     if (!sent) return fail("a message cannot be read: " + sent.error().message);
     Message message = *sent;
     message.from = letter.message.from;
@@ -507,7 +512,7 @@ class Group {
   bool excused_ = false;
   std::vector<Id> voters_;  ///< As last committed.
   Disk wiped_;              ///< An empty disk. The first voters are known from elsewhere.
-  uint64_t proposals_ = 0, answered_ = 0;
+  uint64_t proposals_ = 0, answered_ = 0, digest_ = 0;
   std::vector<std::tuple<uint64_t, Bytes, uint64_t>> committed_;
   std::map<uint64_t, size_t> leaders_;                     ///< By term.
   std::map<std::pair<size_t, uint64_t>, uint64_t> reads_;  ///< What was committed when they began.
@@ -525,23 +530,22 @@ std::optional<std::string> first_failure(uint64_t from, uint64_t count) {
 }  // namespace
 
 int main(int argc, char** argv) {
-  uint64_t from = 1, count = 1;
+  sim::SeedOptions seeds(1'000);
   std::optional<uint64_t> seed;
   std::string mutant, mutants;
   bool trace = false;
   CLI::App app("Simulates groups that agree on one order");
   app.add_option("--seed", seed, "this one");
-  app.add_option("--from", from, "the first seed");
-  app.add_option("--count", count, "how many");
+  seeds.add_to(app);
   app.add_option("--mutant", mutant, "with this bug");
   app.add_option("--mutants", mutants, "with each bug of this list");
   app.add_flag("--trace", trace, "print all that happens");
   CLI11_PARSE(app, argc, argv);
   if (!mutants.empty())
-    return sim::run_mutants(sim::mutant_names(mutants), count,
-                            [&] { return first_failure(from, count); });
+    return sim::run_mutants(sim::mutant_names(mutants), seeds.count,
+                            [&] { return first_failure(seeds.first_for_mutants(), seeds.count); });
   active_mutant = mutant;
-  if (seed) from = *seed;
+  const uint64_t from = seed.value_or(seeds.first()), count = seed ? 1 : seeds.count;
   size_t failed = 0, excused = 0;
   uint64_t committed = 0;
   for (uint64_t s = from; s < from + count; ++s) {
@@ -549,6 +553,7 @@ int main(int argc, char** argv) {
     const std::string failure = group.run();
     committed += group.committed();
     excused += group.excused();
+    seeds.report_digest(s, group.digest());
     if (failure.empty()) continue;
     ++failed;
     fmt::print("seed {} FAILED {}\nreplay: {} --seed {} --trace\n", s, failure, argv[0], s);

@@ -1,16 +1,15 @@
 // tests/sim: many replicas in a simulated world, from one seed.
 //
 //   sim --seed S [--trace]          replays one seed: what came of it, and how if it failed
-//   sim --from S --count N          the seeds S, S+1, …
-//   sim --fixed N --fresh N         the seeds 1 to N, and N that nobody has tried
-//   sim --seconds N [--write DIR]   fresh seeds for so long; each that fails is written down
+//   sim --from S --count N          the seeds S, S+1, …; seed_options.h has the defaults
+//   sim --seconds N [--write DIR]   seeds from S on for so long; writes a file for each failure
 //   sim --mutants FILE [--some K]   (option `mutants` only) which deliberate bugs are caught
 // and with each --minutes M: so long are the worlds; --forgetting: only those in which a
 // channel forgets.
 //
 // A seed that fails is made smaller: what is printed is the least schedule that still fails in the
-// same way, how to replay it, and what happened in it. A seed always gives the same run, but only
-// with the same compiler: compilers evaluate arguments in different orders.
+// same way, how to replay it, and what happened in it. A seed gives the same run with every
+// compiler (random.h).
 #include <fmt/format.h>
 #include <sodium.h>
 #include <unistd.h>
@@ -22,10 +21,7 @@
 #include <cerrno>
 #include <chrono>
 #include <cstdio>
-#include <cstdlib>
-#include <cstring>
 #include <fstream>
-#include <random>
 #include <thread>
 
 #include "base/log.h"
@@ -33,6 +29,7 @@
 #include "minimise.h"
 #include "mutant_list.h"
 #include "pool.h"
+#include "seed_options.h"
 #include "world.h"
 
 using namespace ptwop;
@@ -42,8 +39,7 @@ namespace {
 
 struct Options {
   std::optional<uint64_t> seed;
-  std::optional<uint64_t> from;
-  uint64_t count = 0, fixed = 0, fresh = 0;
+  SeedOptions seeds{200};
   uint64_t minutes = 1;
   size_t jobs = std::max(1u, std::thread::hardware_concurrency());
   double seconds = 0;
@@ -144,6 +140,7 @@ SeedResult run_seed(const Options& options, uint64_t seed, bool explained) {
                  outcome.fetched,
                  outcome.compacted,
                  outcome.excerpts,
+                 outcome.digest,
                  {}};
   if (outcome.failure) out.text = failure_of(options, plan, outcome);
   if (!out.failed && seed % kTwiceEvery == 0 && World(plan, false).run().digest != outcome.digest) {
@@ -157,26 +154,7 @@ SeedResult run_seed(const Options& options, uint64_t seed, bool explained) {
   return out;
 }
 
-/// Where fresh seeds begin. One commit (PTWOP_COMMIT, its id in hexadecimal) always has the same,
-/// so that whoever tests it again sees the same; without it they are random.
-uint64_t fresh_base() {
-  constexpr size_t kDigits = 12;
-  const char* commit = std::getenv("PTWOP_COMMIT");  // NOLINT(concurrency-mt-unsafe)
-  if (commit && std::strspn(commit, "0123456789abcdef") >= kDigits)
-    return std::stoull(std::string(commit, kDigits), nullptr, 16);
-  std::random_device device;
-  return (uint64_t{device()} << 32 | device()) >> 16;
-}
-
 int run_seeds(const Options& options) {
-  std::vector<uint64_t> seeds;
-  for (uint64_t i = 0; i < options.count; ++i) seeds.push_back(options.from.value_or(1) + i);
-  for (uint64_t i = 0; i < options.fixed; ++i) seeds.push_back(1 + i);
-  const uint64_t base = fresh_base();
-  for (uint64_t i = 0; i < options.fresh; ++i) seeds.push_back(base + i);
-  if (options.fresh)
-    fmt::print("{} seeds; {} of them are fresh: from {} on\n", seeds.size(), options.fresh, base);
-
   size_t at = 0, passed = 0, failed = 0;
   uint64_t virtual_ms = 0, acknowledged = 0, messages = 0, settle_ms_max = 0;
   uint64_t fetched = 0, with_packs = 0, compacted = 0, forgetful = 0, with_excerpts = 0;
@@ -185,13 +163,8 @@ int run_seeds(const Options& options) {
     return std::chrono::duration<double>(std::chrono::steady_clock::now() - started).count();
   };
   const auto next = [&](uint64_t& seed) {
-    if (options.seconds > 0) {  // as long as there is time
-      seed = options.from.value_or(base) + at++;
-      return seconds() < options.seconds;
-    }
-    if (at == seeds.size()) return false;
-    seed = seeds[at++];
-    return true;
+    seed = options.seeds.first() + at++;
+    return options.seconds > 0 ? seconds() < options.seconds : at <= options.seeds.count;
   };
   const auto is_wanted = [&](uint64_t seed) {
     const auto channels = make_plan(seed, options.minutes * 60'000).channels;
@@ -220,6 +193,7 @@ int run_seeds(const Options& options) {
             with_excerpts += result.excerpts > 0;
             settle_ms_max = std::max(settle_ms_max, result.settle_ms);
             ++(result.failed ? failed : passed);
+            options.seeds.report_digest(result.seed, result.digest);
             fmt::print("{}", result.text);
             std::fflush(stdout);
             if (result.failed && !options.write.empty())
@@ -245,14 +219,14 @@ int run_seeds(const Options& options) {
 int try_mutants(Options options) {
   std::vector<std::string> names = mutant_names(options.mutants);
   if (options.some && options.some < names.size()) {
-    const auto first = static_cast<ptrdiff_t>(fresh_base() % names.size());
+    const auto first = static_cast<ptrdiff_t>(test::first_seed() % names.size());
     std::rotate(names.begin(), names.begin() + first, names.end());
     names.resize(options.some);
   }
-  return run_mutants(names, options.count, [&]() -> std::optional<std::string> {
+  return run_mutants(names, options.seeds.count, [&]() -> std::optional<std::string> {
     options.mutant = std::string(active_mutant);
-    uint64_t seed = options.from.value_or(1), tried = 0;
-    const uint64_t last = seed + options.count;
+    uint64_t seed = options.seeds.first_for_mutants(), tried = 0;
+    const uint64_t last = seed + options.seeds.count;
     std::optional<std::string> by;
     Pool(options.jobs, kMutantSecondsMax)
         .run(
@@ -278,11 +252,8 @@ int main(int argc, char** argv) {
   Options options;
   CLI::App app("Simulates PtwopDB");
   app.add_option("--seed", options.seed, "replay this seed");
-  app.add_option("--from", options.from, "the first seed");
-  app.add_option("--count", options.count, "how many");
-  app.add_option("--fixed", options.fixed, "so many seeds from 1 on");
-  app.add_option("--fresh", options.fresh, "so many seeds that were never tried");
-  app.add_option("--seconds", options.seconds, "seeds from --from on, or fresh ones, for so long");
+  options.seeds.add_to(app);
+  app.add_option("--seconds", options.seconds, "run for this long, instead of --count seeds");
   app.add_option("--minutes", options.minutes, "virtual minutes with faults");
   app.add_option("--jobs", options.jobs, "seeds at a time");
   app.add_option("--write", options.write,
@@ -291,7 +262,7 @@ int main(int argc, char** argv) {
 #ifdef PTWOP_MUTANTS
   app.add_option("--mutant", options.mutant, "with this bug");
   app.add_option("--mutants", options.mutants, "with each bug of this list");
-  app.add_option("--some", options.some, "with --mutants: only so many, others for each commit");
+  app.add_option("--some", options.some, "with --mutants: only so many, selected by $PTWOP_SEED");
 #endif
   app.add_flag("--forgetting", options.forgetting,
                "of these seeds only those with a channel that forgets");

@@ -4,6 +4,9 @@
 // they lack something, or were put back. Once these are updated all show what was written.
 //
 //   older_sim LIBRARY --from S --count N [--trace]    older_test.py builds the library
+//
+// Without LIBRARY the current engine also plays the released one, for compilers_test.py.
+// seed_options.h has the default seeds.
 #include <dlfcn.h>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -15,10 +18,10 @@
 #include <set>
 #include <thread>
 
-#include "../support/seeds.h"
 #include "older_daemon.h"
 #include "pool.h"
 #include "random.h"
+#include "seed_options.h"
 
 namespace older {
 namespace {
@@ -121,10 +124,12 @@ class Mixed {
     around_.now_ms += kStepMs;
     for (size_t from = 0; from < machines_.size(); ++from) {
       Daemon& daemon = *machines_[from].daemon;
-      for (const std::string& message : daemon.step())
+      for (const std::string& message : daemon.step()) {
+        result_.digest = ptwop::sim::mix_bytes(result_.digest, message);
         for (size_t to = 0; to < machines_.size(); ++to)
           if (to != from && is_there(from) && is_there(to) && !random_.percent(loss_percent_))
             machines_[to].daemon->hear(std::to_string(from), message);
+      }
       if (daemon.crashed()) start(from, daemon.folder());
     }
   }
@@ -256,37 +261,39 @@ class Mixed {
 int main(int argc, char** argv) {
   using namespace older;
   std::string library;
-  uint64_t from = 1, count = ptwop::test::seeds(300);
+  ptwop::sim::SeedOptions seeds(300);
   bool trace = false;
   CLI::App app("Simulates daemons of a released main among today's");
-  app.add_option("library", library, "older_daemon.cpp with the released engine")->required();
-  app.add_option("--from", from, "the first seed");
-  app.add_option("--count", count, "how many; else $PTWOP_SEEDS, or 300");
+  app.add_option("library", library, "older_daemon.cpp with the released engine");
+  seeds.add_to(app);
   app.add_flag("--trace", trace, "print all that happens");
   CLI11_PARSE(app, argc, argv);
-  void* const loaded = dlopen(library.c_str(), RTLD_NOW);
-  void* const start_older = loaded ? dlsym(loaded, "start_daemon") : nullptr;
+  StartDaemon start_older = start_daemon;
+  if (!library.empty()) {
+    void* const loaded = dlopen(library.c_str(), RTLD_NOW);
+    start_older = reinterpret_cast<StartDaemon>(loaded ? dlsym(loaded, "start_daemon") : nullptr);
+  }
   if (!start_older) fmt::print(stderr, "{}\n", dlerror());
   if (!start_older || sodium_init() < 0) return 1;
   if (!trace && !std::freopen("/dev/null", "w", stderr)) return 1;  // the engines' logs
 
   uint64_t failed = 0, acknowledged = 0, forgetful = 0;
-  const uint64_t last = from + count;
+  uint64_t from = seeds.first();
+  const uint64_t last = from + seeds.count;
   ptwop::sim::Pool(std::max(1u, std::thread::hardware_concurrency()), kSeedSecondsMax)
       .run([&](uint64_t& seed) { return (seed = from++) < last; },
-           [&](uint64_t seed) {
-             return Mixed(seed, reinterpret_cast<StartDaemon>(start_older), trace).run();
-           },
+           [&](uint64_t seed) { return Mixed(seed, start_older, trace).run(); },
            [&](const SeedResult& result) {
              failed += result.failed;
              acknowledged += result.acknowledged;
              forgetful += result.compacted > 0;
+             seeds.report_digest(result.seed, result.digest);
              if (result.failed)
                fmt::print("{}replay: {} {} --from {} --count 1 --trace\n", result.text, argv[0],
                           library, result.seed);
              std::fflush(stdout);
            });
   fmt::print("{} writes; lists were compacted in {} seeds of {}; {} failed\n", acknowledged,
-             forgetful, count, failed);
+             forgetful, seeds.count, failed);
   return failed || !forgetful;
 }

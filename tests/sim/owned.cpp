@@ -12,6 +12,7 @@
 #include "../support/replicas.h"
 #include "access/again.h"
 #include "engine/channel/change_feed.h"
+#include "network_digest.h"
 #include "owned_authors.h"
 #include "seeds_main.h"
 
@@ -58,6 +59,7 @@ class OwnedWorld {
       if (forgets_ && random_.percent(50)) compact();
     }
     out.acknowledged = acknowledged_;
+    out.digest = digest_of(net_);
     for (size_t i = 0; i < kOwnedReplicas; ++i) out.compacted += net_[i]->stats().lists_compacted;
   }
 

@@ -24,7 +24,7 @@ struct Child {
 // The numbers as they are in memory: both ends are one program.
 struct Numbers {
   bool failed;
-  uint64_t virtual_ms, settle_ms, acknowledged, messages, fetched, compacted, excerpts;
+  uint64_t virtual_ms, settle_ms, acknowledged, messages, fetched, compacted, excerpts, digest;
 };
 
 void write_all(int to, const void* bytes, size_t size) {
@@ -51,6 +51,7 @@ SeedResult result_of(const Child& child, int status) {
   out.fetched = numbers.fetched;
   out.compacted = numbers.compacted;
   out.excerpts = numbers.excerpts;
+  out.digest = numbers.digest;
   if (!WIFEXITED(status) || WEXITSTATUS(status) != 0 || child.said.size() < sizeof numbers) {
     out.failed = true;
     const int signal = WIFSIGNALED(status) ? WTERMSIG(status) : 0;
@@ -90,7 +91,7 @@ void Pool::run(const std::function<bool(uint64_t& seed)>& next,
         const SeedResult result = work(seed);
         const Numbers numbers{result.failed,       result.virtual_ms, result.settle_ms,
                               result.acknowledged, result.messages,   result.fetched,
-                              result.compacted,    result.excerpts};
+                              result.compacted,    result.excerpts,   result.digest};
         write_all(ends[1], &numbers, sizeof numbers);
         write_all(ends[1], result.text.data(), result.text.size());
         ::_exit(0);

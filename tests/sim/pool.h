@@ -14,7 +14,8 @@ struct SeedResult {
   bool failed = false;
   uint64_t virtual_ms = 0, settle_ms = 0, acknowledged = 0, messages = 0, fetched = 0,
            compacted = 0, excerpts = 0;
-  std::string text;  ///< What to print: empty if all is well.
+  uint64_t digest = 0;  ///< Equal for equal runs.
+  std::string text;     ///< What to print: empty if all is well.
 };
 
 /// Ends this process after that much more processor time, which a busy machine does not use up.

@@ -11,6 +11,8 @@
 #pragma once
 #include <cstddef>
 #include <cstdint>
+#include <functional>
+#include <string_view>
 #include <vector>
 
 namespace ptwop::sim {
@@ -23,6 +25,9 @@ inline uint64_t mix(uint64_t x) {
   return x ^ (x >> 31);
 }
 inline uint64_t mix(uint64_t a, uint64_t b) { return mix(mix(a) ^ b); }
+inline uint64_t mix_bytes(uint64_t a, std::string_view b) {
+  return mix(a, std::hash<std::string_view>()(b));
+}
 
 class Random {
  public:

@@ -8,9 +8,9 @@
 #include <cstdio>
 #include <thread>
 
-#include "../support/seeds.h"
 #include "base/mutant.h"
 #include "mutant_list.h"
+#include "seed_options.h"
 
 namespace ptwop::sim {
 namespace {
@@ -48,14 +48,12 @@ std::optional<std::string> first_failure(const Simulator& simulator, uint64_t fr
 }  // namespace
 
 int seeds_main(int argc, char** argv, const Simulator& simulator) {
-  uint64_t from = 1, count = test::seeds(simulator.seeds);
+  SeedOptions seeds(simulator.seeds);
   std::optional<uint64_t> seed;
   bool trace = false;
   CLI::App app(simulator.description);
   app.add_option("--seed", seed, "this one");
-  app.add_option("--from", from, "the first seed");
-  app.add_option("--count", count,
-                 fmt::format("how many; else $PTWOP_SEEDS, or {}", simulator.seeds));
+  seeds.add_to(app);
   app.add_flag("--trace", trace, "print all that happens");
 #ifdef PTWOP_MUTANTS
   std::string mutant, mutants;
@@ -69,15 +67,16 @@ int seeds_main(int argc, char** argv, const Simulator& simulator) {
 #ifdef PTWOP_MUTANTS
   active_mutant = mutant;
   if (!mutants.empty())
-    return run_mutants(mutant_names(mutants), count,
-                       [&] { return first_failure(simulator, from, count); });
+    return run_mutants(mutant_names(mutants), seeds.count, [&] {
+      return first_failure(simulator, seeds.first_for_mutants(), seeds.count);
+    });
 #endif
   if (seed && trace) {
     const SeedResult result = simulator.run_seed(*seed, true);
     fmt::print("{}\n", result.failed ? result.text : "it is well");
     return result.failed;
   }
-  if (seed) from = *seed, count = 1;
+  const uint64_t from = seed.value_or(seeds.first()), count = seed ? 1 : seeds.count;
   size_t failed = 0;
   SeedResult sum;
   run_seeds(simulator, from, count, false, [&](const SeedResult& result) {
@@ -85,6 +84,7 @@ int seeds_main(int argc, char** argv, const Simulator& simulator) {
     sum.acknowledged += result.acknowledged;
     sum.compacted += result.compacted;
     sum.excerpts += result.excerpts;
+    seeds.report_digest(result.seed, result.digest);
     fmt::print("{}", result.text);
     std::fflush(stdout);
   });

@@ -1,6 +1,6 @@
 // The command line of a simulator whose runs are determined by one seed each:
 //
-//   PROGRAM --from S --count N    the seeds S, S+1, …
+//   PROGRAM --from S --count N    the seeds S, S+1, …; seed_options.h has the defaults
 //   PROGRAM --seed S --trace      one of them, and what happened in it
 //   PROGRAM --mutants FILE        (option `mutants` only) which deliberate bugs are caught
 #pragma once

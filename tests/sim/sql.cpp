@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "network_digest.h"
 #include "seeds_main.h"
 #include "sql_clients.h"
 #include "sql_replicas.h"
@@ -84,6 +85,7 @@ SeedResult run_seed(uint64_t seed, bool trace) {
   SeedResult out;
   out.seed = seed;
   out.failed = !replicas.failure.empty();
+  out.digest = mix_bytes(digest_of(replicas.network()), replicas.rows(0, kMain));
   out.acknowledged = static_cast<uint64_t>(std::ranges::count(
       clients.history().all, SqlHistory::Fate::done, &SqlHistory::Transaction::fate));
   if (out.failed)

@@ -46,6 +46,7 @@ class SqlReplicas {
     return false;
   }
   uint64_t now_ms() const { return net_.now_ms; }
+  const test::Network& network() const { return net_; }
 
   /// A client's; the answer comes to `then`. shutting_down: the process fell.
   void ask(size_t at, uint64_t in_ms, sqldb::SqlTask task, Then then);

@@ -8,6 +8,7 @@
 
 #include "base/json_value.h"
 #include "engine/common/records.h"
+#include "network_digest.h"
 #include "seeds_main.h"
 #include "tables_model.h"
 #include "tables_replicas.h"
@@ -63,6 +64,7 @@ class TablesWorld {
       if (forgets_ && random_.percent(60)) compact();
     }
     out.acknowledged = acknowledged_;
+    out.digest = digest_of(all_.net);
     for (size_t i = 0; i < kTablesReplicas; ++i) out.compacted += all_[i]->stats().lists_compacted;
   }
 
