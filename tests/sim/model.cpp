@@ -412,18 +412,27 @@ std::string Model::compare_replayed(const types::StateReader& state) const {
   for (const types::Space space : {types::Space::state, types::Space::index}) {
     const auto& rows = space == types::Space::state ? expected.state : expected.index;
     auto row = rows.begin();
-    bool same = true;
+    std::optional<Bytes> differing;
     const auto read = state.scan(space, {}, {}, false, [&](BytesView key, BytesView value) {
       // Hints at conflicts depend on the order of arrival. tables_sim checks that none is missing.
       if (type_ == "doc" && space == types::Space::index && key.starts_with(types::kDocHintPrefix))
         return true;
-      same = row != rows.end() && row->first == key && row->second == value;
-      if (same) ++row;
-      return same;
+      if (row == rows.end() || row->first != key || row->second != value)
+        differing = row == rows.end() ? key : std::min<BytesView>(key, row->first);
+      else
+        ++row;
+      return !differing;
     });
     if (!read) return read.error().message;
-    if (!same || row != rows.end())
-      return "the state is not what its operations give in the channel's order";
+    if (!differing && row != rows.end()) differing = row->first;
+    if (!differing) continue;
+    const auto stored = state.get(space, *differing);
+    return fmt::format(
+        "the state is not what its operations give in the channel's order: the {} row {} is {} "
+        "instead of {}",
+        space == types::Space::state ? "state" : "index", hex(*differing),
+        stored && *stored ? hex(**stored) : "absent",
+        rows.contains(*differing) ? hex(rows.at(*differing)) : "absent");
   }
   return {};
 }
