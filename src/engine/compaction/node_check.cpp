@@ -28,22 +28,32 @@ Result<RowChanges> NodeCheck::observe(const list::Node& part, const std::vector<
                                       const Step& step) {
   RowSnapshot::Options options{world_.trusted_ms()};
   options.first_row = first_shown(membership_->kept().keep_ms, entries_at_ms_);
-  // An excerpt may hold reduced operations, which have the same IDs as the whole ones.
+  // The other form of the node, which applies while `part` does not, and its operations.
+  std::vector<Bytes> next;
   if (again_.any(part.id)) {
     PTWOP_TRY(const auto other, again_.at(Place(part), part.cid));
+    if (other) next = applier_.open_ops(*other).value_or(std::vector<Bytes>());
+    // An excerpt may hold reduced operations, which have the same IDs as the whole ones.
     options.with_values = other && other->excerpt;
     // After a restore, a writer's next excerpt can hold operations that this one lacks. Their rows
     // are not compared, because hiding them must not make this excerpt needed.
-    if (options.with_values && other->excerpt <= part.excerpt)
-      if (const auto next = applier_.open_ops(*other); next && holds_more(*next, ops))
-        applier_.reset_followers();
+    if (options.with_values && other->excerpt <= part.excerpt && holds_more(next, ops))
+      applier_.reset_followers();
   }
+  applier_.finish();  // A rebuild that earlier writes left pending is no effect of this step.
+  const types::CrdtType& type = *core_.type();
   ChannelState state = applier_.state();
   PTWOP_TRY(const RowSnapshot before,
-            RowSnapshot::take(*core_.type(), state, part, ops, std::move(options)));
+            RowSnapshot::take(type, state, part, ops, std::move(options)));
   step();
   if (turn_.broken) return *turn_.broken;
-  return before.compare(state, *applier_.make_source(nullptr));
+  // The step has changed the rows of both forms. `compare` finishes only those of `part`.
+  const auto source = applier_.make_source(nullptr);
+  for (uint32_t index = 0; index < next.size(); ++index)
+    if (const auto op = type.read(next[index]))
+      PTWOP_CHECK(type.finish_row(state, *source,
+                                  type.row_of({part.time, part.id, part.number, index}, *op)));
+  return before.compare(state, *source);
 }
 
 bool NodeCheck::matters(const RowChanges& changes) const {

@@ -92,6 +92,7 @@ void MemberChannel::apply() {
   for (const list::Node& copy : std::exchange(core_.summed_copies, {}))
     if (const auto ok = cut_off_.add(copy); !ok) core_.break_turn(ok.error());
   recovery_.advance();
+  applier_.finish();  // No row may await its rebuild in a commit: a restart would not resume it.
   core_.lists.save();
   applier_.end_turn();
 }

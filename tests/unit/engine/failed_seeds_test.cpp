@@ -2194,3 +2194,40 @@ TEST_CASE("tombstones: a document that is held, released and deleted in one node
     CHECK(net.values(i) == std::map<std::string, Bytes>{{"b", "\xa0"}});
   CHECK(net.holders().empty());
 }
+
+// From the seed 8900000756. A restored writer has made a second excerpt of a node.
+TEST_CASE("compaction: a document that only the next excerpt of a node writes is rebuilt") {
+  const auto object = [](std::string_view field) {
+    return ipld::CborWriter().map(1).key(field).unsigned_integer(1).take();
+  };
+  for (const bool larger_is_needed : {false, true}) {
+    CAPTURE(larger_is_needed);
+    Erasing net(1, 1, "doc", true);
+    Puppet writer(net, 'w', "write"), admin(net, 'a', "admin");
+    // A document is rebuilt after a late hold, and after its content is undone.
+    const std::vector ops{types::doc_put_op("a", object("x"), {}, true),
+                          types::doc_put_op("b", object("kept"), {}),
+                          types::doc_put_op("c", object("a longer field"), {})};
+    const list::Node whole = writer.node(ops);
+    const auto carrier = [&](const std::vector<uint32_t>& needed, const Bytes& name) {
+      const access::Repeated excerpt =
+          access::make_excerpt(whole, ops, needed, "", writer.me, net[0].entropy());
+      list::Node node = writer.node({access::excerpt_op(excerpt.block)});
+      node.list.incarnation = list::Incarnation::from(Bytes(access::kExcerptList) + name);
+      return writer.sign(std::move(node));
+    };
+    const list::Node larger = carrier({1, 2}, "new."), smaller = carrier({0, 1}, "old.");
+    net.import(0, {list::encode(larger), list::encode(smaller)});
+    net.run_ms(1'000);
+    net.apply(0, {types::doc_patch_op("a", object("y"))});
+    if (!larger_is_needed) net.apply(0, {types::doc_put_op("c", object("new"), {})});
+    REQUIRE(net.values(0).at("a") == object("y"));
+
+    admin.govern({access::encode(admin.compaction(larger, larger))});
+    REQUIRE(becomes(net, kOneMinuteMs, [&] { return net.erased(0) > 0; }));
+    ipld::CborWriter both;
+    both.map(2).key("x").unsigned_integer(1).key("y").unsigned_integer(1);
+    CHECK(net.values(0).at("a") == (larger_is_needed ? object("y") : both.take()));
+    CHECK_FALSE(*net.type().unfinished(engine::StateView(net[0].store(), net.channel->number)));
+  }
+}
