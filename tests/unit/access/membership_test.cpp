@@ -213,7 +213,8 @@ class Story {
   Story(uint64_t seed, bool hostile) : hostile_(hostile), random(seed), world(below(4) == 0) {
     for (int step = 0; step < 25; ++step) {
       hear(kNames[below(kNames.size())]);
-      act(kNames[below(hostile_ ? kNames.size() : 4)], kNames[below(kNames.size())]);
+      const auto target = kNames[below(kNames.size())];
+      act(kNames[below(hostile_ ? kNames.size() : 4)], target);
     }
   }
   size_t below(size_t n) { return static_cast<size_t>(random() % n); }

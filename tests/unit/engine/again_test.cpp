@@ -204,7 +204,8 @@ TEST_CASE(
     Kv maker;
     std::vector<list::Node> all;
     const auto op = [&] {
-      return kv_put(std::string(1, static_cast<char>('a' + random() % 4)), random() % 1000);
+      const uint64_t value = random() % 1000;
+      return kv_put(std::string(1, static_cast<char>('a' + random() % 4)), value);
     };
     const auto ops = [&] {
       std::vector<Bytes> out;

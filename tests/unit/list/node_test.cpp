@@ -167,7 +167,10 @@ TEST_CASE("nothing but the one canonical form is read") {
     for (size_t round = 0; round < 20'000; ++round) {
       Bytes other = block;
       other[random() % other.size()] = static_cast<char>(random());
-      if (random() % 4 == 0) other.insert(random() % other.size(), 1, static_cast<char>(random()));
+      if (random() % 4 == 0) {
+        const auto byte = static_cast<char>(random());
+        other.insert(random() % other.size(), 1, byte);
+      }
       if (random() % 4 == 0) other.erase(random() % other.size(), 1);
       if (const auto read = list::decode(other); read.ok()) CHECK(list::encode(*read) == other);
     }

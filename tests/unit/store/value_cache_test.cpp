@@ -24,7 +24,8 @@ TEST_CASE("what the cache gives is what was put last, whatever it has thrown awa
     size_t found = 0;
     for (int i = 0; i < 20'000; ++i) {
       const Bytes key = "key" + std::to_string(random() % 200);
-      const Bytes value(random() % 120, static_cast<char>('a' + random() % 26));
+      const auto letter = static_cast<char>('a' + random() % 26);
+      const Bytes value(random() % 120, letter);
       switch (random() % 8) {
         case 0:
           truth.erase(key);

@@ -96,7 +96,10 @@ TEST_CASE("nothing but the one canonical form is read") {
     for (int round = 0; round < 10'000; ++round) {
       Bytes other = bytes;
       other[random() % other.size()] = static_cast<char>(random());
-      if (random() % 4 == 0) other.insert(random() % other.size(), 1, static_cast<char>(random()));
+      if (random() % 4 == 0) {
+        const auto byte = static_cast<char>(random());
+        other.insert(random() % other.size(), 1, byte);
+      }
       if (random() % 4 == 0) other.erase(random() % other.size(), 1);
       const auto read = sync::decode(other, covered);
       if (!read.ok()) continue;

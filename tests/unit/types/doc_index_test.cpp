@@ -37,8 +37,9 @@ std::set<Bytes> expected_entries(const types::StateReader& state, const std::str
 
 Bytes random_document_op(std::mt19937_64& random) {
   const std::string id = std::to_string(random() % kIndexedDocuments);
-  const Bytes value = cbor("{\"" + std::string(1, static_cast<char>('a' + random() % 3)) +
-                           "\":" + std::to_string(random() % 5) + "}");
+  const std::string number = std::to_string(random() % 5);
+  const Bytes value =
+      cbor("{\"" + std::string(1, static_cast<char>('a' + random() % 3)) + "\":" + number + "}");
   const uint64_t kind = random() % 5;
   if (kind == 0) return types::doc_del_op(id);
   return kind < 3 ? types::doc_put_op(id, value, {}) : types::doc_patch_op(id, value);
