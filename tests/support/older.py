@@ -12,9 +12,8 @@ import unittest
 from daemon import REPO, Daemon, Schemas
 
 RELEASED, RELEASED_WITH_SQL, RELEASED_LAST = "34ecff3", "9542e76", "77dcc7f"
-# The later releases take several times as long to build with optimization.
-UNOPTIMIZED = ["-Doptimization=0", "-Dunity=on", "-Dunity_size=8"]
-OPTIONS = {RELEASED: [], RELEASED_WITH_SQL: UNOPTIMIZED, RELEASED_LAST: UNOPTIMIZED}
+# Only the first release runs in a simulator, and is worth optimizing.
+OPTIMIZATION = {RELEASED: 1, RELEASED_WITH_SQL: 0, RELEASED_LAST: 0}
 RELEASES_WITH_CLIENTS = (RELEASED_WITH_SQL, RELEASED_LAST)
 CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "ptwopdb/released"
 
@@ -41,7 +40,8 @@ def build(commit=RELEASED):
         new = pathlib.Path(tempfile.mkdtemp(prefix=".new-", dir=CACHE))
         stack.callback(shutil.rmtree, new, ignore_errors=True)
         extract(commit, new)
-        subprocess.run(["meson", "setup", "build", "--buildtype=release", *OPTIONS[commit]], cwd=new, check=True)
+        options = ["--buildtype=release", f"-Doptimization={OPTIMIZATION[commit]}", "-Dunity=on", "-Dunity_size=100"]
+        subprocess.run(["meson", "setup", "build", *options], cwd=new, check=True)
         subprocess.run(["ninja", "-C", "build", "src/app/ptwopd"], cwd=new, check=True)
         new.rename(folder)
     return folder
