@@ -90,7 +90,7 @@ def meson_suites(build):
 def python_suite(path, build):
     """The whole file as one suite. The file is parsed, not imported."""
     module = ast.parse(path.read_text())
-    assigned = {ast.unparse(line.targets[0]): line.value for line in module.body if isinstance(line, ast.Assign)}
+    assigned = {ast.unparse(name): line.value for line in module.body if isinstance(line, ast.Assign) for name in line.targets}
 
     def setting(name, default):
         return ast.literal_eval(assigned[name]) if name in assigned else default

@@ -13,6 +13,7 @@ import unittest
 import beside_test
 from daemon import BUILD, REPO
 
+BUILD_TARGETS = ASAN_TARGETS = ("simulators",)
 OTHER = pathlib.Path(os.environ.get("PTWOP_OTHER_BUILD", REPO / "build-asan"))
 
 

@@ -11,13 +11,14 @@ sql_sim = executable('sql_sim', 'sql.cpp', 'sql_clients.cpp', 'sql_history.cpp',
   dependencies: [seeds_main_dep, sqldb_dep, sqlite_dep])
 owned_sim = executable('owned_sim', 'owned.cpp', 'owned_authors.cpp', 'owned_model.cpp', dependencies: [seeds_main_dep])
 tables_sim = executable('tables_sim', 'tables.cpp', 'tables_model.cpp', 'tables_replicas.cpp', dependencies: [seeds_main_dep, sqldb_dep])
-executable('older_sim', 'older.cpp', 'older_daemon.cpp', export_dynamic: true, dependencies: [sim_dep, cli11_dep])
+older_sim = executable('older_sim', 'older.cpp', 'older_daemon.cpp', export_dynamic: true, dependencies: [sim_dep, cli11_dep])
 
 # The Raft core is small enough to have its injected bugs in every build.
 raft_mutants_dep = declare_dependency(compile_args: '-DPTWOP_MUTANTS', dependencies: [list_dep, cli11_dep],
   link_with: static_library('raft_mutants', raft_sources, cpp_args: '-DPTWOP_MUTANTS', dependencies: [list_dep]))
 group_sim = executable('group_sim', 'groups.cpp', dependencies: [raft_mutants_dep])
-executable('beside', 'beside.cpp', dependencies: [raft_mutants_dep])
+beside = executable('beside', 'beside.cpp', dependencies: [raft_mutants_dep])
+alias_target('simulators', sim, sql_sim, owned_sim, tables_sim, older_sim, group_sim, beside)
 
 if get_option('mutants')
   # `sim` catches a dozen of the injected bugs in mutants.txt.
@@ -39,9 +40,44 @@ endif
 # The checker of `sim` rejects erasures and receipts that lose a write or a recent deletion.
 test('sim rows', executable('rows_test', 'rows_test.cpp', 'rows.cpp', kwargs: unit_program,
   include_directories: include_directories('../support'), dependencies: [engine_dep]), suite: 'quick')
-test('sim groups', group_sim, args: ['--count', '1000'], suite: 'quick', timeout: 600)
-test('sim group mutants', group_sim, args: ['--count', '1000', '--mutants', files('group_mutants.txt')], suite: 'quick', timeout: 600)
-test('sim tables', tables_sim, suite: 'quick', timeout: 600)
-test('sim sql', sql_sim, suite: 'quick', timeout: 600)
-test('sim owned', owned_sim, suite: 'quick', timeout: 600)
+# The Raft core under message loss, network partitions, crashes, membership changes, wiped disks, backups and old images.
+test('sim groups', group_sim, suite: ['quick', 'deep'])
+# `sim groups` catches every injected bug in group_mutants.txt.
+test('sim group mutants', group_sim, args: ['--count', '1000', '--mutants', files('group_mutants.txt')], suite: 'quick')
+
+# A `tables` channel on four replicas, with network partitions, kills, full disks, concurrent schema changes, revocations,
+# compaction and purges. Rows and lost values match a naive model and a rebuild.
+test('sim tables', tables_sim, args: ['--count', '3'], suite: 'quick')
+# The same as `sim tables`, with more seeds.
+test('sim tables slow', tables_sim, suite: 'deep')
+
+# `sql` channels on five replicas, with crashes, full disks, network failures, partitions that move, end and restart, and a voter
+# that is removed, rejoins, is wiped, is restored or starts from an old image. Acknowledged writes apply once, replicas hold the
+# same bytes, and plain SQLite agrees. Some worlds stage small transactions as if they were large.
+test('sim sql', sql_sim, args: ['--count', '8'], suite: 'quick')
+# The same as `sim sql`, with more seeds.
+test('sim sql slow', sql_sim, suite: 'deep')
+
+# A public `owned` channel on four replicas, compared with a naive model that verifies signatures itself. Records are relayed and
+# replayed, with ties, expiry, admins' deletions and blocks. A hostile gateway and a hostile admin send forged and unauthorised
+# nodes. The faults are network partitions, restarts, forks, revocations, compaction and purges. Change feeds must agree too.
+test('sim owned', owned_sim, args: ['--count', '6'], suite: 'quick')
+# The same as `sim owned`, with more seeds.
+test('sim owned slow', owned_sim, suite: 'deep')
+
+# Worlds of one minute, in which a seed determines the replicas, disks, clocks, Kubos and attackers. Every step is compared with a
+# naive model. A quarter of the worlds use retention, with purges, clocks that are wrong by years, key rotations, and admins that
+# are rolled back or revoke while they are behind. No erasure may change what is shown, and a purge must leave no superseded value.
 test('sim short', sim, args: ['--count', '40'], suite: 'quick', timeout: 1200)
+if get_option('b_sanitize') == 'none'
+  # The same as `sim short`, with more seeds.
+  test('sim short slow', sim, args: ['--count', '200'], suite: 'deep', timeout: 1200)
+  # The same as `sim short`, but only worlds with retention.
+  test('sim forgetting', sim, args: ['--seconds', '120', '--forgetting'], suite: 'deep', timeout: 3600)
+  # The same as `sim short`, with the first 500 seeds and never fresh ones.
+  test('sim fixed', sim, args: ['--from', '1', '--count', '500'], suite: 'all', timeout: 3600)
+  # The same as `sim short`, with 600 seeds.
+  test('sim more', sim, args: ['--count', '600'], suite: 'all', timeout: 3600)
+  # The same as `sim short`, with worlds of ten minutes.
+  test('sim long', sim, args: ['--count', '50', '--minutes', '10'], suite: 'all', timeout: 10800)
+endif
