@@ -22,7 +22,7 @@ import time
 import suites as catalogue
 from suites import REPO
 
-QUICK_KILLS = "8"
+KILLS = {"quick": "4", "deep": "8"}  # --all leaves the number to each suite
 DOCTEST = re.compile(rb"\[doctest\] test cases: +(\d+) \| +(\d+) passed \| +(\d+) failed \| +(\d+) skipped")
 PYTHON = re.compile(rb"^\[suite\] (\d+) passed, (\d+) failed, (\d+) skipped$", re.MULTILINE)
 FAILURE = re.compile(rb"^(?:seed \d+ FAILED|replay:|FAIL:|ERROR:|TEST CASE:).*", re.MULTILINE)
@@ -119,8 +119,8 @@ class Runner:
         except OSError as error:
             return Outcome(failed=1, note=f"cannot be started: {error}")
         outcome = read_counts(output)
-        if any(str(word).startswith("--test-suite") for word in suite.command):
-            outcome.skipped = 0  # doctest counts the cases that belong to the program's other suite
+        if "PTWOP_SHORT" in self.environment and DOCTEST.search(output):
+            outcome.skipped = 0  # doctest counts the slow cases, which are not part of the short form
         outcome.output, outcome.cpu_seconds = output, cpu_seconds
         outcome.seconds = time.monotonic() - started
         if code is None:
@@ -201,13 +201,15 @@ def parse_arguments():
     return parser.parse_args()
 
 
-def environment_for(build, level):
+def environment_for(build, level, by_name):
     environment = os.environ | {"PTWOP_BUILD": str(build), "PYTHONDONTWRITEBYTECODE": "1"}
     # By default the undefined behaviour sanitizer only prints its report, and the suite passes.
     environment.setdefault("UBSAN_OPTIONS", "halt_on_error=1:print_stacktrace=1")
     if level != "all":
-        environment.setdefault("PTWOP_KILLS", QUICK_KILLS)
+        environment.setdefault("PTWOP_KILLS", KILLS[level])
         environment.setdefault("PTWOP_SHARE_INPUTS", "1")
+    if level == "quick" and not by_name:
+        environment["PTWOP_SHORT"] = "1"
     if level == "quick":
         environment.setdefault("PTWOP_SEED", "1")
     else:
@@ -241,7 +243,7 @@ def main():
         print(*catalogue.targets_in(arguments.targets.resolve(), suites))
         return 0
 
-    environment = environment_for(build, level)
+    environment = environment_for(build, level, bool(names))
     runner = Runner(environment)
     total = Outcome()
     passes = Passes(build / "passed.json", state_of(REPO, os.environ)) if level == "all" and (REPO / ".git").exists() else None

@@ -1,6 +1,6 @@
 """The catalogue of suites: which exist, when they run, and what they need. tests/run.py runs them.
 
-A suite is a test of meson, a file tests/KIND/NAME_test.py, or the linters. A Python file may set these at its top level:
+A suite is a test of meson, a file tests/KIND/NAME_test.py, or the linters. A Python file may set these to literals:
 
     TIME_LIMIT_S = 1800                    the runner kills the suite after this time
     RUNS_ALONE = True                      it runs after the other suites, by itself
@@ -28,16 +28,16 @@ def live(names):
     return {f"live {name}" for name in names.split()}
 
 
-# The Python suites of the quick check, besides those in tests/unit. Their tests that are marked `slow` run in --deep.
+# The Python suites of the quick check, besides those in tests/unit.
 QUICK = live("""
     author backup_quick bulk changes changes_compaction changes_replicas children client_api clients clock_jump clocks ctl ctl_csv
     cut_off data dbapi disconnect documents findings gateway gateway_writes http http_headers keep kv_cache limits lock long_work
     manual members mirror_model_quick mirror_quick names networks node owned page_quick past paths query query_random raft
     raft_snapshot raft_wait released released_programs repair restore retention rpc sql sql_cursors sql_functions sql_import
     sql_lock sql_scripts sql_shell sql_timeouts start streams sync tables typed voters
-""") | {"crash damage", "crash kill", "crash order", "sim beside"}
-# The Python suites that --deep runs whole: those with seeds, which are fresh there, and those with released daemons.
-DEEP = live("older_sql query_random upgrade") | {"crash damage", "crash kill", "crash order", "sim beside", "sim compilers", "sim older"}
+""") | {"crash damage", "crash kill", "crash order"}
+# The Python suites of --deep, besides those that have a short form (support/slow.py).
+DEEP = live("older_sql upgrade") | {"crash kill", "crash order", "sim beside", "sim compilers", "sim older"}
 # These also run with the daemon of each sanitized build, in --deep.
 THREADED = live("cut_off gateway gateway_writes repair rpc sql_functions sql_lock streams sync tables")
 # The programs of build-asan that run in --deep. `unit engine` would take most of its time, and the simulators run the same code.
@@ -74,7 +74,7 @@ def meson_suites(build):
     listed = subprocess.run(["meson", "introspect", "--tests", str(build)], check=True, capture_output=True).stdout
     descriptions = meson_descriptions()
     for test in json.loads(listed):
-        programs = [path for path in map(pathlib.Path, test["cmd"]) if build in path.parents]
+        paths = [pathlib.Path(os.path.normpath(word)) for word in test["cmd"]]
         yield Suite(
             test["name"],
             test["cmd"],
@@ -83,13 +83,14 @@ def meson_suites(build):
             pathlib.Path(test["workdir"] or build),
             descriptions.get(test["name"], ""),
             levels("ptwopdb:quick" in test["suite"], "ptwopdb:deep" in test["suite"]),
-            tuple((build, str(path.relative_to(build))) for path in programs),
+            tuple((build, str(path.relative_to(build))) for path in paths if build in path.parents),
         )
 
 
 def python_suite(path, build):
-    """The whole file as one suite. The file is parsed, not imported."""
-    module = ast.parse(path.read_text())
+    """Reads the suite's settings without importing it."""
+    text = path.read_text()
+    module = ast.parse(text)
     assigned = {ast.unparse(name): line.value for line in module.body if isinstance(line, ast.Assign) for name in line.targets}
 
     def setting(name, default):
@@ -105,7 +106,7 @@ def python_suite(path, build):
         setting("TIME_LIMIT_S", SUITE_LIMIT_S),
         {},
         description=" ".join((ast.get_docstring(module) or "").partition("\n\n")[0].split()),
-        levels=levels(name in QUICK or kind == "unit", name in DEEP),
+        levels=levels(name in QUICK or kind == "unit", name in DEEP or "\nfrom slow import" in text),
         targets=tuple(targets),
         alone=setting("RUNS_ALONE", False),
     )
@@ -116,20 +117,7 @@ def python_files():
 
 
 def python_suites(build):
-    """A file of the quick check that has slow tests gives two suites, `NAME` and `NAME slow`."""
-    for path in python_files():
-        suite = python_suite(path, build)
-        if "quick" in suite.levels and re.search(r"^ *@slow$", path.read_text(), re.MULTILINE):
-            yield dataclasses.replace(suite, command=[*suite.command, "--without-slow"])
-            yield dataclasses.replace(
-                suite,
-                name=f"{suite.name} slow",
-                command=[*suite.command, "--only-slow"],
-                description=f"The slow tests of `{suite.name}`.",
-                levels=levels(deep=True),
-            )
-        else:
-            yield suite
+    return [python_suite(path, build) for path in python_files()]
 
 
 def lint_suite():
@@ -146,7 +134,7 @@ def instrumented_suites(build):
 
     if build.name != "build-mutants":
         options = f"history_size=7:suppressions='{REPO}/tests/support/thread_sanitizer.txt'"
-        for suite in (python_suite(path, build) for path in python_files()):
+        for suite in python_suites(build):
             if suite.name in THREADED:
                 yield labelled(suite, True, environment={"PTWOP_BUILD": str(build), "TSAN_OPTIONS": options})
     for suite in meson_suites(build):

@@ -18,7 +18,7 @@ from daemon import Daemon, wait_until
 
 BAD_S = float(os.environ.get("PTWOP_BAD_S", 20))
 SEED = int(os.environ.get("PTWOP_SEED", random.SystemRandom().randrange(1 << 32)))
-TIME_LIMIT_S = 300 + int(BAD_S)
+TIME_LIMIT_S = 300
 SETTLE_S = 90 + int(BAD_S)  # what piled up meanwhile has to get through
 RESIDENT_MAX_BYTES = 150 << 20
 

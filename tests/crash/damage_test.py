@@ -1,5 +1,5 @@
 """A flipped bit, a zeroed block, a truncated or missing file, or `EIO`, alone and in a group of three. Each run ends with all
-acknowledged data or with a reported problem. 12 seeds (`PTWOP_SEEDS`, starting at `PTWOP_SEED`).
+acknowledged data or with a reported problem.
 
 A seed chooses the writes, the file, the fault and its moment. PTWOP_SEEDS says how many run, from PTWOP_SEED on.
 Of four seeds, two run alone without Kubo, one alone with Kubo, and one in a group of three, which must lose nothing.
@@ -19,9 +19,10 @@ import damage
 import fixtures
 import voters
 from daemon import BUILD, PATIENCE_S, Daemon, RpcError, wait_until
+from slow import SHORT
 
 FIRST_SEED = int(os.environ.get("PTWOP_SEED", "0"))
-SEEDS = int(os.environ.get("PTWOP_SEEDS", "12"))
+SEEDS = int(os.environ.get("PTWOP_SEEDS", 3 if SHORT else 12))
 CRDTS = ("kv", "doc", "log", "count", "owned")
 PARTITIONS = ("main", "north")
 FAILING_DISK = BUILD / "tests/crash/libfailing_disk.so"

@@ -209,7 +209,8 @@ void Member::publish(const ipld::Cid& channel, Bytes message) {
 
 }  // namespace
 
-TEST_CASE_FIXTURE(Day, "a write every ten seconds for a day fills no disk") {
+TEST_CASE_FIXTURE(Day, "a write every ten seconds for a day fills no disk" *
+                           doctest::test_suite("slow")) {
   const uint64_t before = repo_bytes();
   write_for(24 * kHourMs);
   const uint64_t nodes = one.node_bytes(), grown = repo_bytes() - before;

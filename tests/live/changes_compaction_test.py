@@ -10,6 +10,7 @@ import subprocess
 
 from daemon import BUILD, PTWOPCTL, Daemon, wait_until
 from fixtures import FolderCase, identity
+from slow import slow
 
 LARGE = base64.b64encode(random.Random(1).randbytes(600_000)).decode()
 
@@ -65,6 +66,7 @@ class Compaction(FolderCase):
         self.stack.callback(process.kill)
         return lambda: [json.loads(line) for line in path.read_text().split("\n")[:-1]]
 
+    @slow
     def test_no_log_entry_is_repeated(self):
         self.create("log")
         self.office.call("log.add", channel="c", value="first")

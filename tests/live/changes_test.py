@@ -10,6 +10,7 @@ import time
 
 from daemon import Daemon, RpcError, wait_until
 from fixtures import OfflineCase
+from slow import slow
 
 
 class Follower:
@@ -128,6 +129,7 @@ class Changes(OfflineCase):
                     self.assertEqual(follower.copy, self.entries(kind, channel))
                     self.assertEqual(follower.follow(), [])
 
+    @slow
     def test_a_copy_of_databases(self):
         chance = random.Random(11)
         channel = self.create("sql")

@@ -8,6 +8,7 @@ import unittest
 
 from daemon import BUILD, Daemon, RpcError, wait_until
 from fixtures import FolderCase, identity
+from slow import slow
 
 SHIM = BUILD / "tests/live/libwrong_clock.so"
 HOUR_S = 3600
@@ -81,6 +82,7 @@ class Clocks(FolderCase):
         self.carry(self.two, self.one)
         self.assertEqual(self.value(self.one), "third")
 
+    @slow
     def test_a_clock_that_was_two_hours_ahead_for_a_moment(self):
         self.put(self.one, "first")
         self.carry(self.one, self.two)

@@ -24,6 +24,7 @@ from voters import ThreeCase
 sys.path.insert(0, str(REPO / "rpc-schema/python"))
 import ptwop  # noqa: E402
 from ptwop import dbapi  # noqa: E402
+from slow import slow
 
 SQLALCHEMY = "sqlalchemy==2.1.10"
 WITH_SQLALCHEMY = """
@@ -429,6 +430,7 @@ class DbApi(fixtures.FolderCase):
         with self.assertRaisesRegex(dbapi.OperationalError, "rollback"):
             db.execute("insert into t values (4)")
 
+    @slow
     def test_many_rows(self):
         db = self.connect()
         db.execute("create table t(a, b)")
@@ -507,6 +509,7 @@ class DbApi(fixtures.FolderCase):
         db.commit()
         self.assertEqual(db.execute("select min(a), max(a) from t").fetchall(), [(1002, 1100)])
 
+    @slow
     def test_a_replay_compares_the_rows_of_every_page(self):
         self.wide_table()
         db = self.connect(timeout=60)
@@ -517,6 +520,7 @@ class DbApi(fixtures.FolderCase):
         with self.assertRaisesRegex(dbapi.OperationalError, "different results"):
             db.execute("delete from t")
 
+    @slow
     def test_large_answers_are_whole_without_cursors(self):
         db = self.connect()
         db._has_cursors = False  # as with a released daemon

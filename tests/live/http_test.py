@@ -18,6 +18,7 @@ import fixtures
 from daemon import PTWOPCTL, Daemon, wait_until
 from http_case import BYTES, JSON, PLAIN, HttpCase
 from kubo_nodes import free_port
+from slow import slow
 from terminal import on_terminal
 
 
@@ -251,6 +252,7 @@ class Http(HttpCase):
             self.assertEqual((answer.startswith(b"HTTP/1.1 501"), answer.count(b"HTTP/1.1")), (True, 1), coding)
         self.assertNotIn(b"\r\n\r\n:", self.raw(self.head("HEAD /changes/kv", "Accept: text/event-stream")))
 
+    @slow
     def test_who_has_gone_holds_nothing(self):
         fixtures.needs_root("only root can count the daemon's open files")
         files = lambda: len(list(pathlib.Path(f"/proc/{self.daemon.process.pid}/fd").iterdir()))
@@ -323,6 +325,7 @@ class Http(HttpCase):
             self.assertLess(self.daemon.resident_bytes() - before, 30 << 20)
             time.sleep(0.002)
 
+    @slow
     def test_unread_answers_are_bounded(self):
         """Who reads nothing is cut off before it keeps others' memory."""
         self.ask("PUT", "/kv/kv/unread", "x" * 900_000, Content_Type="text/plain")

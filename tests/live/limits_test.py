@@ -3,7 +3,7 @@
 Each request must be served or refused with a documented error, while another client goes on reading and writing. The inputs
 are generated from the schemas (tests/support/limit_inputs.py), and replace one parameter of the method's first example at a time.
 PTWOP_METHODS=kv.,doc.put restricts the run to the methods with these prefixes, and prints each request's outcome.
-All clients send each input at the same time. With PTWOP_SHARE_INPUTS=1, as in the quick check, they send different ones.
+All clients send each input at the same time. With PTWOP_SHARE_INPUTS=1, which only --all leaves unset, they send different ones.
 
 Run it when you change `rpc-schema/`, `rpc`, `base/json_lazy`.
 """
@@ -25,9 +25,11 @@ from limit_inputs import (
     dumps,
     repeated,
 )
+from slow import SHORT
 
 SIZE_ERRORS = {"too_large", "invalid_params", "invalid_request"}
 ONLY = tuple(filter(None, os.environ.get("PTWOP_METHODS", "").split(",")))
+SAMPLE = ("kv.put", "doc.batch", "sql.exec")  # The short form runs only the examples of the other methods.
 SHARE_INPUTS = bool(os.environ.get("PTWOP_SHARE_INPUTS"))
 SAMPLES = {"did": "did:key:z6MkhaXgBZDvotDkL5257faiztiGiC2QtKLGpbnnEGta2doK", "token": NO_TOKEN, "channel": "visits", "sql": "select 1"}
 
@@ -65,7 +67,7 @@ class EveryMethod(limit_case.LimitCase):
         self.assertEqual(set(self.document["x-example-order"]), set(self.schemas.methods))
         for method in self.document["x-example-order"]:
             served = set()
-            inputs = list(self.inputs(method)) if method.startswith(ONLY or "") else []
+            inputs = list(self.inputs(method)) if method.startswith(ONLY or (SAMPLE if SHORT else "")) else []
             step = CLIENTS if SHARE_INPUTS else 1
             for group in (inputs[at : at + step] for at in range(0, len(inputs), step)):
                 with self.subTest(method):

@@ -6,9 +6,11 @@ Run it when you change `rpc-schema/typescript`.
 import unittest
 
 import mirror_model_test
+from slow import slow
 
 
 class Quick(mirror_model_test.Case):
+    @slow
     def test_seeds(self):
         self.model("1", "12")
 

@@ -12,6 +12,7 @@ import voters
 from daemon import wait_until
 from fixtures import identity, wait_for
 from networks import NetworkCase, invite, switched_off
+from slow import slow
 
 LARGE = os.urandom(100_000).hex()  # more than fits into an announcement
 
@@ -60,6 +61,7 @@ class PublicAddresses(NetworkCase):
         b.restart().call("channel.leave", channel="seats")
         wait_until(lambda: second.peerings() == {stranger.peer_id})
 
+    @slow
     def test_no_connect_leaves_kubo_alone(self):
         first, second = self.world.public("a"), self.world.public("b")
         a, b = first.daemon(extra=["--no-connect"]), second.daemon(extra=["--no-connect"])
@@ -99,6 +101,7 @@ class Hub(NetworkCase):
         wait_for(self.b, "c", at)
         self.assertEqual(self.b.call("kv.get", channel="c", key="large")["value"], LARGE)
 
+    @slow
     def test_the_hub_votes_and_passes_on_a_snapshot(self):
         self.start("raft")
         for voter in (self.hub, self.b):
@@ -113,6 +116,7 @@ class Hub(NetworkCase):
         self.assertGreater(self.b.call("system.stats")["blocks"]["fetched"], 0)
         self.b.call("raft.put", channel="c", key="without a", value=1, timeout_ms=60_000)
 
+    @slow
     def test_a_snapshot_crosses_the_hub_between_two_natted_members(self):
         self.start("raft")
         with switched_off(self.hosts[1], self.b):

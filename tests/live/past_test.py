@@ -8,6 +8,7 @@ import time
 
 from daemon import PATIENCE_S, Daemon, RpcError, wait_until
 from fixtures import FolderCase, identity
+from slow import slow
 
 
 def now_ms():
@@ -126,6 +127,7 @@ class Past(FolderCase):
         self.assertEqual(self.one.call("channel.revert", **revert)["changed"], 10_000 - reverted)
         self.assertEqual(self.listed("c")["0"], "later")
 
+    @slow
     def test_what_should_be_gone_waits_for_an_admin(self):
         two = self.machine("two")
         self.one.call("channel.create", name="c", type="count", public=True)

@@ -1,7 +1,6 @@
-"""Random queries over random data return what plain SQLite returns. 2 data sets of 1,700 queries (`PTWOP_SEEDS`, starting at
-`PTWOP_SEED`).
+"""`query.run` and `sql.query` over all partitions return what plain SQLite returns, for random data and queries.
 
-PTWOP_SEEDS sets the number of data sets, and PTWOP_SEED the first one.
+PTWOP_SEEDS sets the number of data sets, of 1,700 queries each, and PTWOP_SEED the first one.
 
 Run it when you change `query`.
 """
@@ -11,8 +10,9 @@ import os
 
 from fixtures import OfflineCase
 from random_queries import PARTITIONS, World, all_partitions, query_run
+from slow import SHORT
 
-FIRST_SEED, SEEDS = int(os.environ.get("PTWOP_SEED", "1")), int(os.environ.get("PTWOP_SEEDS", "2"))
+FIRST_SEED, SEEDS = int(os.environ.get("PTWOP_SEED", "1")), int(os.environ.get("PTWOP_SEEDS", 1 if SHORT else 2))
 
 
 class RandomQueries(OfflineCase):

@@ -10,6 +10,7 @@ import time
 
 from daemon import PATIENCE_S, Daemon, wait_until
 from fixtures import OfflineCase
+from slow import slow
 
 
 class Questions(OfflineCase):
@@ -218,6 +219,7 @@ class Questions(OfflineCase):
         self.connection.call("log.add", channel="brief", value={"n": 1})
         wait_until(lambda: self.ask('SELECT id FROM brief WHERE "/n" = 1') == [])
 
+    @slow
     def test_nearly_equal_values_are_sorted_in_several_passes(self):
         self.create("doc", "nearly")
         self.connection.call("doc.index", channel="nearly", path="/n")

@@ -11,6 +11,7 @@ import fixtures
 import voters
 from daemon import wait_until
 from fixtures import identity
+from slow import slow
 
 VALUES, VALUE_BYTES = 100, 800_000
 
@@ -54,6 +55,7 @@ class Snapshots(fixtures.FolderCase):
         rows = self.replica.call("query.run", sql="SELECT key, CAST(value AS INTEGER) FROM seats WHERE key < 'large' OR key > 'm'")["rows"]
         return dict(rows)
 
+    @slow
     def test_memory_does_not_follow_the_size_of_the_state(self):
         self.outrun(VALUES, {"first": 1, "old": None, "the last": 1})
         self.replica.start()
@@ -62,6 +64,7 @@ class Snapshots(fixtures.FolderCase):
         self.assertLess(peak_bytes(self.replica) - before, VALUES * VALUE_BYTES)
         self.assertEqual(self.small_keys(), {"first": 1, "the last": 1})
 
+    @slow
     def test_each_snapshot_replaces_the_state_at_once_despite_kills(self):
         old = {"first": 0, "old": 0, "the last": 0}
         for round_ in (1, 2):

@@ -12,6 +12,7 @@ import fixtures
 import voters
 from daemon import PATIENCE_S, PTWOPCTL, Daemon, RpcError, wait_until
 from fixtures import identity
+from slow import slow
 from voters import ThreeCase
 
 SOMEBODY = "did:key:z6MkhaXgBZDvotDkL5257faiztiGiC2QtKLGpbnnEGta2doK"
@@ -100,6 +101,7 @@ class Three(SeatsCase):
         a.call("raft.add", channel="seats", id=identity(b), timeout_ms=20_000)
         wait_until(lambda: self.states(a) == ["follower", "leader"])
 
+    @slow
     def test_who_has_nothing_to_say_is_silent(self):
         a, b, c = self.daemons
         lock = b.call("raft.lock", channel="seats", name="l", ttl_ms=6000)
@@ -140,6 +142,7 @@ class Three(SeatsCase):
         a.call("channel.revoke", channel="seats", id=identity(blind))
         wait_until(lambda: len(self.states(a)) == 2)
 
+    @slow
     def test_who_joins_late_gets_the_state(self):
         a = self.daemons[0]
         value = os.urandom(400_000).hex()
@@ -233,6 +236,7 @@ class Alone(fixtures.FolderCase):
 
 
 class Seven(fixtures.FolderCase):
+    @slow
     def test_four_of_seven_decide(self):
         nodes = voters.start_nodes(self.stack, self.folder)
         daemons = [self.daemon(f"d{number}", nodes[number % 3]) for number in range(7)]

@@ -18,6 +18,7 @@ import released
 import voters
 from daemon import wait_until
 from kubo_nodes import free_port
+from slow import slow
 
 KEYS = {f"key-{number:03}": random.Random(number).randbytes(100).hex() for number in range(100)}
 
@@ -142,6 +143,7 @@ class Alone(fixtures.FolderCase):
         one.call("system.repair", accept_loss=True, force=True)
         wait_until(lambda: contents(one) == KEYS)
 
+    @slow
     def test_a_repair_survives_a_kill(self):
         one = self.one
         one.call("channel.create", name="large", type="kv")
@@ -269,6 +271,7 @@ class WithKubo(voters.ThreeCase):
         (problem,) = damage.health(one)["problems"]
         self.assertIn("100 of the channel's nodes", problem["message"])
 
+    @slow
     def test_a_damaged_voter_forms_no_quorum_with_one_that_is_behind(self):
         intact, damaged, behind = self.daemons
         voters.begin(self.daemons, "raft")

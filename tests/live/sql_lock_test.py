@@ -20,6 +20,7 @@ from kubo_nodes import free_port
 sys.path.insert(0, str(REPO / "rpc-schema/python"))
 import ptwop  # noqa: E402
 from ptwop import dbapi  # noqa: E402
+from slow import slow
 
 TABLE = "create table t(id integer primary key, n); insert into t values (1, 0)"
 ADD, READ = "update t set n = n + 1 where id = 1", "select n from t where id = 1"
@@ -93,6 +94,7 @@ class ThreeMachines(Case):
                     job.result()
             self.assertEqual(self.connect(self.b, partition=partition).execute(READ).fetchall(), [(180,)])
 
+    @slow
     def test_the_holder_wins_against_earlier_and_later_writers(self):
         earlier = self.begin(self.leader, immediate=False)
         self.run_sql(self.leader, ADD, tx=earlier)
@@ -114,6 +116,7 @@ class ThreeMachines(Case):
         self.assertEqual(self.b.refusal("sql.commit", tx=plain).data["kind"], "other_version")
         self.a.call("sql.commit", tx=later, timeout_ms=LONG_MS)
 
+    @slow
     def test_a_holder_that_hangs_or_dies_loses_the_lock(self):
         stale = self.begin(self.a)
         self.run_sql(self.a, "update t set n = 100", tx=stale)
@@ -133,6 +136,7 @@ class ThreeMachines(Case):
         for sql in (READ, ADD, "begin immediate"):
             self.assertRaises(dbapi.OperationalError, self.connect(self.a, timeout=1, statement_timeout=600).execute, sql)
 
+    @slow
     def test_the_shell_waits_for_a_quorum_until_its_timeout(self):
         for daemon in (self.leader, self.b):
             daemon.process.send_signal(signal.SIGSTOP)
@@ -156,6 +160,7 @@ class OneMachine(Case):
         db.executescript(TABLE)
         return db
 
+    @slow
     def test_only_a_live_client_keeps_its_transaction(self):
         db = self.start()
         live = self.connect(self.one, isolation_level="IMMEDIATE", **self.http)
@@ -174,6 +179,7 @@ class OneMachine(Case):
         db.execute(ADD)
         self.assertIn("transaction-limit", str(self.one.refusal("sql.commit", tx=tx)))
 
+    @slow
     def test_many_other_transactions_do_not_displace_the_holder(self):
         self.start()
         tx = self.begin(self.one)

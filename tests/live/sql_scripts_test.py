@@ -20,6 +20,7 @@ from daemon import PATIENCE_S, PTWOPCTL, REPO, Daemon
 sys.path.insert(0, str(REPO / "rpc-schema/python"))
 from ptwop import dbapi  # noqa: E402
 from ptwop.statements import split  # noqa: E402
+from slow import slow
 
 TABLES = """create table maker(id integer primary key, name); create table part(maker references maker on delete cascade);
             insert into maker values (1, 'a'); insert into part values (1);"""
@@ -168,6 +169,7 @@ class Scripts(unittest.TestCase):
         self.assertEqual(failed["partition"], "main")
         self.assertIn("FOREIGN KEY", failed["reason"])
 
+    @slow
     def test_alembic_changes_a_column_in_batch_mode(self):
         python = fixtures.python_with(*ALEMBIC)
         self.shell(TABLES)

@@ -16,6 +16,7 @@ import fixtures
 from daemon import RpcError, wait_until
 from fixtures import identity
 from kubo_nodes import free_port
+from slow import slow
 from voters import ThreeCase, leader_of
 
 
@@ -263,6 +264,7 @@ class Alone(fixtures.FolderCase):
         self.assertEqual([one.get("value", {}).get("c", "?") for one in told[:3]], [5, "?", None])
         self.assertEqual(told[1], {"partition": "main", "table": "part", "key": 2})
 
+    @slow
     def test_a_large_transaction(self):
         execute(
             self.one,
@@ -355,6 +357,7 @@ class Alone(fixtures.FolderCase):
             self.assertEqual(self.one.refusal("sql.query", channel="shop", sql=sql, partition="*").code, -32602, sql)
         self.assertEqual(self.one.refusal("sql.exec", channel="shop", statements=[{"sql": "select 1"}], partition="*").code, -32602)
 
+    @slow
     def test_counts_over_a_thousand_partitions(self):
         self.one.call("sql.migrate", channel="shop", version=1, statements=[{"sql": "create table t(a integer primary key, b)"}])
         with self.one.connect() as client:
@@ -560,6 +563,7 @@ class Files(fixtures.FolderCase):
             sorted((one["partition"], one["key"], one["value"]["a"]) for one in told), [("main", 1, 5), ("other", 1, 5), ("other", 2, 2)]
         )
 
+    @slow
     def test_an_import_that_is_killed_leaves_nothing(self):
         file = make_file(self.folder / "large.db", 50)
         failures = []
@@ -684,6 +688,7 @@ class Three(ThreeCase):
             told = daemon.call("channel.changes", channel="shop", since=since, wait_ms=30_000)["changes"]
             self.assertEqual(told, [{"partition": "north", "table": "t", "key": 7, "value": {"a": 7}}])
 
+    @slow
     def test_who_waits_is_answered_in_time(self):
         """Also where one who asked before has more patience, and there is no majority."""
         one, *others = self.daemons
@@ -753,6 +758,7 @@ class Three(ThreeCase):
         wait_until(lambda: not any("paris" in str(daemon.call("sql.partitions", channel="shop")["entries"]) for daemon in self.daemons))
         self.assertIn("no such table", str(a.refusal("sql.query", channel="shop", sql="select * from t", partition="paris")))
 
+    @slow
     def test_a_file_reaches_all(self):
         file = make_file(self.folder / "x.db", 10)
         self.daemons[1].call("sql.import", channel="shop", file=file)

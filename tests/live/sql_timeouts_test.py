@@ -14,6 +14,7 @@ import time
 import fixtures
 from daemon import RpcError, wait_until
 from http_case import HttpCase
+from slow import slow
 from slow_sql import QUADRATIC_IN_SQLITE, SLOW, SLOW_ROWS
 
 
@@ -56,6 +57,7 @@ class Interruption(HttpCase):
         done = self.daemon.call("sql.exec", channel="sql", statements=[{"sql": "select count(*), upper('abc') from t"}])
         self.assertEqual(done["results"][0]["rows"], [[0, "ABC"]])
 
+    @slow
     def test_a_query_ends_when_its_client_leaves(self):
         def over_socket(body):
             client = self.daemon.connect()

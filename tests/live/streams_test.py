@@ -15,6 +15,7 @@ import fixtures
 import kubo_nodes
 from daemon import BUILD, PATIENCE_S, wait_until
 from fixtures import connected, identity, pinned, share, wait_for
+from slow import slow
 
 
 def lane(daemon, channel, peer):
@@ -78,6 +79,7 @@ class StreamsCase(fixtures.FolderCase):
 
 
 class BesidePubsub(StreamsCase):
+    @slow
     def test_a_long_history_comes_over_the_stream(self):
         a, b = self.daemon("a", self.k1), self.daemon("b", self.k2)
         share("met", "count", a, b)
@@ -128,6 +130,7 @@ class BesidePubsub(StreamsCase):
         wait_for(a, self.name, b.call("kv.put", channel=self.name, key="from b", value=1)["at"])
         self.linked(a, b)
 
+    @slow
     def test_without_streams_in_kubo_nothing_is_amiss(self):
         """Then a long history comes by roots and packs, also after a garbage collection everywhere."""
         self.k2.stop()

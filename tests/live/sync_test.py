@@ -27,6 +27,7 @@ from fixtures import (
     topic_of,
     wait_for,
 )
+from slow import slow
 
 setUpModule = fixtures.set_up_trio
 
@@ -365,6 +366,7 @@ class InKubo(TrioCase):
         self.refused(101, self.b, "kv.get", channel=self.name, key="k")
         self.assertIn(address, pinned(self.trio.k1))
 
+    @slow
     def test_a_root_that_is_collected_before_it_is_pinned_is_made_again(self):
         """Pins change every five seconds at most: here the garbage collection comes between root and pin."""
         address = cid_of(share(self.name, "kv", self.a, self.b))

@@ -17,6 +17,7 @@ from daemon import REPO, Daemon, wait_until
 
 sys.path.insert(0, str(REPO / "rpc-schema/python"))
 from ptwop import dbapi  # noqa: E402
+from slow import slow
 
 # The second line does what the client's entry point does where it is installed.
 PYTHON = """#!/bin/sh
@@ -83,6 +84,7 @@ class TwoDaemons(fixtures.FolderCase):
             db.executescript(script)
         return str(self.folder / name)
 
+    @slow
     def test_a_file_arrives_exactly_on_another_replica(self):
         music, copy = self.plain("music.db", MUSIC), str(self.folder / "copy.db")
         self.till.call("sql.import", channel="shop", file=music)

@@ -14,6 +14,7 @@ import unittest
 import voters
 from daemon import PATIENCE_S, PTWOPCTL, RpcError, wait_until
 from fixtures import identity
+from slow import slow
 from voters import ThreeCase
 
 NO_MAJORITY, OUTCOME_UNKNOWN, OTHER_VERSION, INVALID_PARAMS = 601, 602, 603, -32602
@@ -65,6 +66,7 @@ class Seats(ThreeCase):
         leader = wait_until(lambda: voters.leader_of(self.daemons, "seats"))
         return leader, *(daemon for daemon in self.daemons if daemon is not leader)
 
+    @slow
     def test_a_wiped_voter_does_not_help_to_elect_a_voter_that_is_behind(self):
         a, b, c = self.daemons
         address = a.call("channel.info", channel="seats")["address"]
@@ -97,6 +99,7 @@ class Seats(ThreeCase):
             self.assertEqual(error.code, INVALID_PARAMS)
             return None
 
+    @slow
     def test_a_voter_that_cannot_remove_itself_is_warned_and_later_loses_no_write(self):
         a, b, c = self.daemons
         address = a.call("channel.info", channel="seats")["address"]
@@ -128,6 +131,7 @@ class Seats(ThreeCase):
         follower.start()
         self.assertEqual(follower.call("raft.get", channel="seats", key="12a", **PATIENT)["value"], "ada")
 
+    @slow
     def test_an_idle_replica_that_does_not_vote_finds_the_next_leader(self):
         a, b, c = self.daemons
         a.call("raft.remove", channel="seats", id=identity(c), **PATIENT)

@@ -43,35 +43,27 @@ test('sim rows', executable('rows_test', 'rows_test.cpp', 'rows.cpp', kwargs: un
 # The Raft core under message loss, network partitions, crashes, membership changes, wiped disks, backups and old images.
 test('sim groups', group_sim, suite: ['quick', 'deep'])
 # `sim groups` catches every injected bug in group_mutants.txt.
-test('sim group mutants', group_sim, args: ['--count', '1000', '--mutants', files('group_mutants.txt')], suite: 'quick')
+test('sim group mutants', group_sim, args: ['--count', '1000', '--mutants', files('group_mutants.txt')], suite: 'deep')
 
 # A `tables` channel on four replicas, with network partitions, kills, full disks, concurrent schema changes, revocations,
 # compaction and purges. Rows and lost values match a naive model and a rebuild.
-test('sim tables', tables_sim, args: ['--count', '3'], suite: 'quick')
-# The same as `sim tables`, with more seeds.
-test('sim tables slow', tables_sim, suite: 'deep')
+test('sim tables', tables_sim, suite: ['quick', 'deep'])
 
 # `sql` channels on five replicas, with crashes, full disks, network failures, partitions that move, end and restart, and a voter
 # that is removed, rejoins, is wiped, is restored or starts from an old image. Acknowledged writes apply once, replicas hold the
 # same bytes, and plain SQLite agrees. Some worlds stage small transactions as if they were large.
-test('sim sql', sql_sim, args: ['--count', '8'], suite: 'quick')
-# The same as `sim sql`, with more seeds.
-test('sim sql slow', sql_sim, suite: 'deep')
+test('sim sql', sql_sim, suite: ['quick', 'deep'])
 
 # A public `owned` channel on four replicas, compared with a naive model that verifies signatures itself. Records are relayed and
 # replayed, with ties, expiry, admins' deletions and blocks. A hostile gateway and a hostile admin send forged and unauthorised
 # nodes. The faults are network partitions, restarts, forks, revocations, compaction and purges. Change feeds must agree too.
-test('sim owned', owned_sim, args: ['--count', '6'], suite: 'quick')
-# The same as `sim owned`, with more seeds.
-test('sim owned slow', owned_sim, suite: 'deep')
+test('sim owned', owned_sim, suite: ['quick', 'deep'])
 
 # Worlds of one minute, in which a seed determines the replicas, disks, clocks, Kubos and attackers. Every step is compared with a
 # naive model. A quarter of the worlds use retention, with purges, clocks that are wrong by years, key rotations, and admins that
 # are rolled back or revoke while they are behind. No erasure may change what is shown, and a purge must leave no superseded value.
-test('sim short', sim, args: ['--count', '40'], suite: 'quick', timeout: 1200)
+test('sim short', sim, suite: ['quick', 'deep'], timeout: 1200)
 if get_option('b_sanitize') == 'none'
-  # The same as `sim short`, with more seeds.
-  test('sim short slow', sim, args: ['--count', '200'], suite: 'deep', timeout: 1200)
   # The same as `sim short`, but only worlds with retention.
   test('sim forgetting', sim, args: ['--seconds', '120', '--forgetting'], suite: 'deep', timeout: 3600)
   # The same as `sim short`, with the first 500 seeds and never fresh ones.

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Runs one Python suite (a file of unittest cases): `run_suite.py FILE [--without-slow | --only-slow | name ...]`.
+"""Runs one Python suite (a file of unittest cases): `run_suite.py FILE [name ...]`.
 
 unittest's own summary cannot be added up: skipped classes and failing subtests are counted apart from tests. This one
 counts every test once and ends with `[suite] N passed, N failed, N skipped`, which tests/run.py reads.
@@ -11,7 +11,7 @@ import sys
 import time
 import unittest
 
-from slow import is_slow
+from slow import SHORT, is_slow
 
 SUPPORT = pathlib.Path(__file__).resolve().parent
 
@@ -87,11 +87,9 @@ def main(path, *names):
     sys.modules[path.stem] = module
     spec.loader.exec_module(module)
     loader = unittest.defaultTestLoader
-    if names in (("--without-slow",), ("--only-slow",)):
-        wanted = names == ("--only-slow",)
-        suite = unittest.TestSuite(case for case in cases_of(loader.loadTestsFromModule(module)) if is_slow(case) == wanted)
-    else:
-        suite = loader.loadTestsFromNames(names, module) if names else loader.loadTestsFromModule(module)
+    suite = loader.loadTestsFromNames(names, module) if names else loader.loadTestsFromModule(module)
+    if SHORT:
+        suite = unittest.TestSuite(case for case in cases_of(suite) if not is_slow(case))
     result = unittest.TextTestRunner(stream=sys.stdout, verbosity=0, resultclass=Result).run(suite)
     print(f"[suite] {result.count('passed')} passed, {result.count('failed')} failed, {result.count('skipped')} skipped")
     return 1 if result.count("failed") else 0

@@ -13,14 +13,17 @@ namespace ptwop::test {
 #endif
 #endif
 
-/// $PTWOP_SEEDS, else `count`; under the address sanitizer, where each takes five times as long, a
-/// fifth of that, rounded up: all have the same memory errors to find.
+/// Whether the suite runs in its short form, as in the quick check (tests/README.md).
+inline bool is_short() { return std::getenv("PTWOP_SHORT") != nullptr; }
+
+/// $PTWOP_SEEDS, else `count`. The short form uses a fifth of `count`, rounded up. So does the
+/// address sanitizer, under which each seed takes five times as long.
 inline uint64_t seeds(uint64_t count) {
   if (const char* given = std::getenv("PTWOP_SEEDS")) return std::strtoull(given, nullptr, 10);
-#ifdef PTWOP_SANITIZED
-  count = (count + 4) / 5;
+#ifndef PTWOP_SANITIZED
+  if (!is_short()) return count;
 #endif
-  return count;
+  return (count + 4) / 5;
 }
 
 /// $PTWOP_SEED, else 1.

@@ -1,8 +1,12 @@
-"""Marks the tests that the quick check leaves to `scripts/test --deep`."""
+"""The short form of a Python suite, which the quick check runs. `scripts/test --deep` runs the suites that import this whole."""
+
+import os
+
+SHORT = "PTWOP_SHORT" in os.environ
 
 
 def slow(test):
-    """Decorates a test method or a test class."""
+    """Leaves a test method or a test class out of the short form."""
     test.marked_slow = True
     return test
 

@@ -66,7 +66,8 @@ class All(unittest.TestCase):
 
 
 def outcome(*command, limit_s=20):
-    done = run.Runner(dict(os.environ)).run(suites.Suite("a suite", list(command), limit_s, {}))
+    environment = {name: value for name, value in os.environ.items() if name != "PTWOP_SHORT"}
+    done = run.Runner(environment).run(suites.Suite("a suite", list(command), limit_s, {}))
     return done.passed, done.failed, done.skipped
 
 
@@ -108,14 +109,13 @@ class Counting(unittest.TestCase):
             path.write_text(SUITE)
             self.assertEqual(outcome(sys.executable, str(TESTS / "support/run_suite.py"), str(path)), (1, 4, 1))
 
-    def test_each_test_is_in_exactly_one_part_of_its_suite(self):
+    def test_only_the_short_form_leaves_out_slow_tests(self):
         with tempfile.TemporaryDirectory() as folder:
             path = pathlib.Path(folder) / "partly_test.py"
             path.write_text(PARTLY_SLOW)
             command = (sys.executable, str(TESTS / "support/run_suite.py"), str(path))
             self.assertEqual(outcome(*command), (1, 2, 0))
-            self.assertEqual(outcome(*command, "--without-slow"), (1, 0, 0))
-            self.assertEqual(outcome(*command, "--only-slow"), (0, 2, 0))
+            self.assertEqual(outcome("env", "PTWOP_SHORT=1", *command), (1, 0, 0))
 
 
 class Reporting(unittest.TestCase):
@@ -171,12 +171,12 @@ class Selection(unittest.TestCase):
         self.assertEqual(targets("live rpc"), ["programs"])
         self.assertEqual(targets("sim beside"), ["programs", "tests/sim/beside"])
 
-    def test_only_the_quick_check_has_a_fixed_seed(self):
+    def test_only_the_quick_check_is_short_and_has_a_fixed_seed(self):
         with unittest.mock.patch.dict(os.environ, clear=True), contextlib.redirect_stdout(io.StringIO()) as shown:
-            self.assertEqual(run.environment_for(TESTS, "quick")["PTWOP_SEED"], "1")
-            fresh = run.environment_for(TESTS, "deep")["PTWOP_SEED"]
-        self.assertNotEqual(fresh, "1")
-        self.assertIn(fresh, shown.getvalue())
+            quick, named, deep = (run.environment_for(TESTS, *how) for how in (("quick", False), ("quick", True), ("deep", False)))
+        self.assertEqual(["PTWOP_SHORT" in one for one in (quick, named, deep)], [True, False, False])
+        self.assertEqual([one["PTWOP_SEED"] == "1" for one in (quick, named, deep)], [True, True, False])
+        self.assertIn(deep["PTWOP_SEED"], shown.getvalue())
 
     def test_a_name_that_selects_nothing_is_an_error(self):
         done = self.run_py("--list", "live rpc", "live rcp")
@@ -216,6 +216,11 @@ class Catalogue(unittest.TestCase):
     def test_the_lists_name_suites_that_exist(self):
         self.assertEqual((suites.QUICK | suites.DEEP | suites.THREADED) - {suite.name for suite in self.python}, set())
         self.assertEqual(suites.DEEP_ASAN - self.compiled, set())
+
+    def test_deep_runs_every_program_with_slow_cases(self):
+        marked = {path.parent for path in TESTS.rglob("*.cpp") if 'test_suite("slow")' in path.read_text()}
+        self.assertIn(TESTS / "unit/engine", marked)
+        self.assertEqual([folder for folder in marked if "'deep'" not in (folder / "meson.build").read_text()], [])
 
     def test_suites_with_their_own_system_or_cross_build_run_only_in_all(self):
         for path in suites.python_files():

@@ -56,7 +56,8 @@ TEST_CASE("a key in clear is its 32 bytes") {
   }
 }
 
-TEST_CASE("every byte of a key file counts, and none makes another key of it") {
+TEST_CASE("every byte of a key file counts, and none makes another key of it" *
+          doctest::test_suite("slow")) {
   Random random;
   const auto file = access::seal_key_file(with_seed('m'), "p", random);
   REQUIRE(file.ok());

@@ -320,7 +320,8 @@ TEST_CASE("the creator is the admin, and what they grant holds") {
   CHECK(list::encode(write).find(w.key('w').view()) != Bytes::npos);
 }
 
-TEST_CASE("a channel takes as many readers as can be given a new key") {
+TEST_CASE("a channel takes as many readers as can be given a new key" *
+          doctest::test_suite("slow")) {
   World w;
   std::vector<Bytes> grants;
   for (size_t i = 2; i < limits::kReadersMax; ++i) {  // with the creator and one more
@@ -1496,7 +1497,7 @@ TEST_CASE("also of those that are written again") {
   }
 }
 
-TEST_CASE("a thousand members: what a grant and a revocation take") {
+TEST_CASE("a thousand members: what a grant and a revocation take" * doctest::test_suite("slow")) {
   World w;
   std::vector<access::PublicKey> keys;
   for (int i = 0; i < 1'000; ++i) {

@@ -118,7 +118,8 @@ TEST_CASE("what is open goes out before: a client's write and an import in one t
   CHECK(c.value(0) == 12);
 }
 
-TEST_CASE("what waited long is applied bit by bit, and others are served meanwhile") {
+TEST_CASE("what waited long is applied bit by bit, and others are served meanwhile" *
+          doctest::test_suite("slow")) {
   constexpr uint64_t kNodes = 18'000;
   test::Alone alone;
   alone.join("count");

@@ -59,7 +59,8 @@ TEST_CASE("a list is erased while many clients write at once") {
   }
 }
 
-TEST_CASE("where too many lists wait, they go at the pace of those who write") {
+TEST_CASE("where too many lists wait, they go at the pace of those who write" *
+          doctest::test_suite("slow")) {
   constexpr size_t kLists = 40, kOps = 2'000, kTurns = 1'500, kClients = 16;
   Forgetful net(1, 1);
   for (size_t list = 0; list < kLists; ++list) {
@@ -78,7 +79,8 @@ TEST_CASE("where too many lists wait, they go at the pace of those who write") {
   CHECK(net.overwritten(0) < kLists / 2 * kOps + kTurns * kClients);
 }
 
-TEST_CASE("they keep that pace with one client who writes much at once") {
+TEST_CASE("they keep that pace with one client who writes much at once" *
+          doctest::test_suite("slow")) {
   constexpr size_t kLists = 80, kOps = 1'000, kTurns = 100;
   Forgetful net(1, 1);
   const auto write = [&](int key) {
@@ -200,7 +202,8 @@ TEST_CASE("who comes later is spared what is gone, and lacks nothing") {
   CHECK(becomes(net, kOneMinuteMs, [&] { return nodes(net[2]) < 40; }));
 }
 
-TEST_CASE("who comes later is not held up by each list that the channel ever had") {
+TEST_CASE("who comes later is not held up by each list that the channel ever had" *
+          doctest::test_suite("slow")) {
   constexpr int kLists = 400, kAdds = 10;
   Forgetful net(3, 1, "count");
   net.keep(0);
@@ -403,7 +406,8 @@ TEST_CASE("what an admin wrote again of a list that is gone stays when they are 
   CHECK(becomes(net, 5 * kOneMinuteMs, [&] { return shown(net[0]) == before; }));
 }
 
-TEST_CASE("who believed an admin that was revoked shows what the others show") {
+TEST_CASE("who believed an admin that was revoked shows what the others show" *
+          doctest::test_suite("slow")) {
   Forgetful net(4, 4);
   REQUIRE(net[0].grant("c", net[1].did(), "admin").ok());
   REQUIRE(net[3].write("c", types::kv_type(), {put_op(77, "still there")}).ok());
@@ -623,7 +627,8 @@ TEST_CASE("who comes later to a counter gets its sum, and who was away the rest 
   CHECK(becomes(net, kOneMinuteMs, [&] { return is(0, 933) && is(3, 933); }));
 }
 
-TEST_CASE("who believed what a revoked admin said of a counter counts what the others do") {
+TEST_CASE("who believed what a revoked admin said of a counter counts what the others do" *
+          doctest::test_suite("slow")) {
   Network net(3, 1);
   const auto channel = net[0].create("c", "count");
   for (const size_t i : {1u, 2u}) {

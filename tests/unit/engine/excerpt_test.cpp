@@ -100,7 +100,8 @@ struct ByHand : test::Alone {
 
 }  // namespace
 
-TEST_CASE("batches of which most was deleted shrink to what is left of them") {
+TEST_CASE("batches of which most was deleted shrink to what is left of them" *
+          doctest::test_suite("slow")) {
   Thinned net(4, 3);
   size_t writer = 0;
   SUBCASE("those of an admin") {}

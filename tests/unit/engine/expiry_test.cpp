@@ -105,7 +105,8 @@ TEST_CASE("a TTL continues through frequent restarts, whatever the wall clock sa
   }
 }
 
-TEST_CASE("keys that expire together delay the next key by round trips, not by ticks") {
+TEST_CASE("keys that expire together delay the next key by round trips, not by ticks" *
+          doctest::test_suite("slow")) {
   for (const size_t count : {size_t{1}, size_t{3}}) {
     Expiring net(count, count);
     const size_t leader = net.leader();

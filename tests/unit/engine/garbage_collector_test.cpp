@@ -66,7 +66,8 @@ void check_clean(Network& net, size_t i) {
 
 }  // namespace
 
-TEST_CASE("a write every ten seconds for a day leaves a little more than its nodes in Kubo") {
+TEST_CASE("a write every ten seconds for a day leaves a little more than its nodes in Kubo" *
+          doctest::test_suite("slow")) {
   Network net(2, 1);
   const auto ref = net[0].create("c", "kv", true);
   net[1].join(ref->address, "c");

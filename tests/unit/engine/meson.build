@@ -8,4 +8,4 @@ engine_tests = static_library('engine_tests',
 # The linker keeps the first copy of an inline function. The tests are not optimised, so they come last.
 unit_engine = executable('unit_engine', link_whole: [replicas_lib, engine_lib, engine_tests], dependencies: [signature_cache_dep])
 # The engine, alone and as several replicas in virtual time.
-test('unit engine', unit_engine, suite: 'quick', timeout: 240)
+test('unit engine', unit_engine, suite: ['quick', 'deep'], timeout: 240)

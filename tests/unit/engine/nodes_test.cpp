@@ -169,7 +169,8 @@ TEST_CASE_FIXTURE(Count, "what was awaited and came, or never will, is forgotten
   CHECK(engine->stats().awaited == 0);
 }
 
-TEST_CASE_FIXTURE(Count, "lists that are named and never come do not end the wait for others") {
+TEST_CASE_FIXTURE(Count, "lists that are named and never come do not end the wait for others" *
+                             doctest::test_suite("slow")) {
   const auto naming = [&](uint32_t first, uint32_t count, uint8_t incarnation) {
     std::vector<list::At> seen;
     for (uint32_t i = first; i < first + count; ++i) {

@@ -130,7 +130,8 @@ Costs costs_with(size_t count) {
 
 }  // namespace
 
-TEST_CASE("a thousand writers: a newcomer gets all, and what goes on costs what it says") {
+TEST_CASE("a thousand writers: a newcomer gets all, and what goes on costs what it says" *
+          doctest::test_suite("slow")) {
   const Costs few = costs_with(100), many = costs_with(1'000);
   CHECK(many.newcomer.virtual_ms <= 20'000);
   CHECK(many.newcomer.messages <= 12 * few.newcomer.messages);

@@ -185,7 +185,8 @@ void check_refused(const Root& root) { CHECK_FALSE(list::decode_root(list::encod
 
 }  // namespace
 
-TEST_CASE("packing in any steps gives the same root as packing from the first node on") {
+TEST_CASE("packing in any steps gives the same root as packing from the first node on" *
+          doctest::test_suite("slow")) {
   for (const uint64_t seed : {1, 2, 3}) {
     const Nodes nodes = mixed(900, seed);
     const Bytes whole = root_of(nodes, {nodes.size()});

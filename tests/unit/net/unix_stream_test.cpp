@@ -99,7 +99,8 @@ TEST_CASE_FIXTURE(Streamed, "while paused nothing is read") {
 }
 
 TEST_CASE_FIXTURE(
-    Streamed, "what the other side does not read waits here, and it is told when there is room") {
+    Streamed, "what the other side does not read waits here, and it is told when there is room" *
+                  doctest::test_suite("slow")) {
   std::string big;
   for (int i = 0; big.size() < (8 << 20); ++i) big += std::to_string(i) + ",";
   stream->out() += big;

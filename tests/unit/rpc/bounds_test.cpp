@@ -46,7 +46,7 @@ TEST_CASE("at most 64 requests of a connection are in flight, and other connecti
   sender.join();
 }
 
-TEST_CASE("unread answers stop what would make more of them") {
+TEST_CASE("unread answers stop what would make more of them" * doctest::test_suite("slow")) {
   Daemon daemon;
   Client client(daemon);
   put_big(client, 500'000);

@@ -180,7 +180,7 @@ TEST_CASE("a large transaction overflows to a file, and yields the whole databas
   CHECK(client.rows("PRAGMA integrity_check") == R"([["ok"]])");
 }
 
-TEST_CASE("what is sorted has bounds, and is no change") {
+TEST_CASE("what is sorted has bounds, and is no change" * doctest::test_suite("slow")) {
   Client client;
   client.change({"CREATE TABLE t(x)"});
   const std::string some =

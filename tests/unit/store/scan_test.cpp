@@ -9,6 +9,7 @@
 #include <thread>
 
 #include "faulty_disk.h"
+#include "support/seeds.h"
 
 namespace ptwop::store {
 namespace {
@@ -81,7 +82,7 @@ TEST_CASE("scans agree with a map, whatever is written into the ranges that they
   Rig rig;
   std::map<Bytes, Bytes> model, old_model;
   auto old = rig.store->as_now();
-  for (int round = 0; round < 400; ++round) {
+  for (uint64_t round = 0; round < test::seeds(400); ++round) {
     const uint64_t kind = random() % 8, first = random() % kKeys;
     const Bytes value = std::to_string(kind < 3 ? random() % 4 : 9);
     engine::Changes changes;
@@ -124,7 +125,7 @@ TEST_CASE("a row that is written while a scan passes its place is found by the n
   }
 }
 
-TEST_CASE("scans beside a writer miss no row") {
+TEST_CASE("scans beside a writer miss no row" * doctest::test_suite("slow")) {
   constexpr uint64_t kKeys = 2000;
   Rig rig;
   engine::Changes all;

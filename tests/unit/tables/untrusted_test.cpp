@@ -144,7 +144,7 @@ TEST_CASE("no NOT NULL clause stops a merge") {
   }
 }
 
-TEST_CASE("views cannot take all of SQLite's memory") {
+TEST_CASE("views cannot take all of SQLite's memory" * doctest::test_suite("slow")) {
   Shop shop;
   std::string ones;
   while (ones.size() < 60'000) ones += ",1";

@@ -2,6 +2,7 @@
 #include <set>
 
 #include "channel.h"
+#include "support/seeds.h"
 #include "types/doc.h"
 #include "types/doc_index_builder.h"
 #include "types/keys.h"
@@ -49,7 +50,7 @@ Bytes random_document_op(std::mt19937_64& random) {
 
 TEST_CASE("an index that is built beside writes, undos and restarts is exact once it is listed") {
   size_t checked = 0;
-  for (uint64_t seed = 0; seed < 20; ++seed) {
+  for (uint64_t seed = 0; seed < test::seeds(20); ++seed) {
     CAPTURE(seed);
     std::mt19937_64 random(seed);
     Channel channel(types::doc_type());

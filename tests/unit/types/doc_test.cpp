@@ -1,4 +1,5 @@
 #include "types/doc.h"
+#include "support/seeds.h"
 
 #include <random>
 #include <ranges>
@@ -366,7 +367,7 @@ TEST_CASE("any writers, any order, and all that was undone") {
                                              R"({"a":{"b":null}})",
                                              R"({"a":{"b":{"c":[]}},"d":4})",
                                              R"({"d":{"a":5}})"};
-  for (uint64_t seed = 0; seed < 3000; ++seed) {
+  for (uint64_t seed = 0; seed < test::seeds(3000); ++seed) {
     CAPTURE(seed);
     std::mt19937_64 random(seed);
     Writers w;

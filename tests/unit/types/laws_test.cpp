@@ -5,6 +5,7 @@
 
 #include "compacting.h"
 #include "support/operations.h"
+#include "support/seeds.h"
 #include "types/document.h"
 #include "types/keys.h"
 #include "types/kv.h"
@@ -146,7 +147,7 @@ TEST_CASE("the table") {
 TEST_CASE("any order gives the same state; undone operations leave no trace") {
   for (const types::CrdtType* type : types::crdt_types()) {
     CAPTURE(type->name());
-    for (uint64_t seed = 0; seed < 1000; ++seed) {
+    for (uint64_t seed = 0; seed < test::seeds(1000); ++seed) {
       CAPTURE(seed);
       Random random(seed);
       Channel channel(*type);
@@ -197,7 +198,7 @@ TEST_CASE("what has had its day can go: nobody sees a difference, whatever comes
   for (const types::CrdtType* type : types::crdt_types()) {
     CAPTURE(type->name());
     size_t gone = 0;
-    for (uint64_t seed = 0; seed < (type->name() == "doc" ? 3000 : 1000); ++seed) {
+    for (uint64_t seed = 0; seed < test::seeds(type->name() == "doc" ? 3000 : 1000); ++seed) {
       CAPTURE(seed);
       Random random(seed);
       Channel whole(*type);
@@ -322,7 +323,7 @@ TEST_CASE("reads are what the remaining operations say, worked out by hand") {
 // Each writer has some of what the others wrote, and a clock that says whatever it likes.
 TEST_CASE("a write replaces what its writer had seen, whatever the clocks said") {
   const types::CrdtType& type = types::kv_type();
-  for (uint64_t seed = 0; seed < 1000; ++seed) {
+  for (uint64_t seed = 0; seed < test::seeds(1000); ++seed) {
     CAPTURE(seed);
     Random random(seed);
     struct Writer {

@@ -1,5 +1,6 @@
 // Reads of the past against a naive model: a state that never met what was written later.
 #include "types/past.h"
+#include "support/seeds.h"
 
 #include <random>
 
@@ -113,7 +114,7 @@ TEST_CASE("the past is what the nodes up to then give by themselves") {
   for (const types::CrdtType* type : {&types::kv_type(), &types::doc_type()}) {
     CAPTURE(type->name());
     size_t other = 0, gone = 0;
-    for (uint64_t seed = 0; seed < 2000; ++seed) {
+    for (uint64_t seed = 0; seed < test::seeds(2000); ++seed) {
       CAPTURE(seed);
       std::mt19937_64 random(seed);
       Channel channel(*type);

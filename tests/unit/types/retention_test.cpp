@@ -2,6 +2,7 @@
 #include <random>
 
 #include "compacting.h"
+#include "support/seeds.h"
 #include "types/doc.h"
 #include "types/kv.h"
 #include "types/past.h"
@@ -206,11 +207,10 @@ void check_no_dead_values(const Compacting& channel, const types::RetentionWindo
 }  // namespace
 
 TEST_CASE("compaction changes no read, and leaves no value that cannot be read") {
-  const char* seeds = std::getenv("PTWOP_SEEDS");
   for (const types::CrdtType* type : {&types::kv_type(), &types::doc_type()}) {
     CAPTURE(type->name());
     std::map<Fate, size_t> fates;
-    for (uint64_t seed = 0; seed < (seeds ? std::stoull(seeds) : 150); ++seed) {
+    for (uint64_t seed = 0; seed < test::seeds(150); ++seed) {
       CAPTURE(seed);
       RandomHistory history(seed);
       Compacting lean(*type);
