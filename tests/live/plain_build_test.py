@@ -18,12 +18,13 @@ class PlainBuild(fixtures.FolderCase):
     def test_it_builds_and_installs(self):
         system = fresh_system.FreshSystem(self.folder, "13")
         system.clone(REPO)
+        system.share_compiler_cache()
         system.start(owned=REPO)
         self.stack.callback(system.stop)
         commands = re.search(r"^meson setup .*", (REPO / "src/manual/install.md").read_text(), re.MULTILINE)[0]
         for line in (
             "scripts/setup --packages-only && sudo apt-get install --yes --no-install-recommends g++-13",
-            "export CXX=g++-13 DESTDIR=~/installed && " + commands.replace("--buildtype=release", "--buildtype=plain"),
+            "export CXX='ccache g++-13' CCACHE_BASEDIR=$PWD DESTDIR=~/installed && " + commands.replace("--buildtype=release", "--buildtype=plain"),
         ):
             self.assertEqual(system.terminal(line, REPO).finish(), 0, line)
         self.assertIn("ptwopd", system.run("~/installed/usr/local/bin/ptwopd --version", REPO))

@@ -19,7 +19,7 @@ import fixtures
 import fresh_system
 import kubo_nodes
 from daemon import BUILD, REPO
-from debian_root import output_of, pins_like_this_machine
+from debian_root import pins_like_this_machine
 
 TIME_LIMIT_S = 10800  # a cold build, Kubo and the quick check, possibly beside other suites
 RELEASE = os.environ.get("PTWOP_DEBIAN", "13")
@@ -37,34 +37,19 @@ class Readme(fixtures.FolderCase):
         pins = pins_like_this_machine("libc6-dev", "libstdc++6", "linux-libc-dev") if share else ""
         self.system = fresh_system.FreshSystem(self.folder, RELEASE, pins)
         self.system.clone(REPO)
-        cache = None
         if share:
             self.share_kubo()
-            cache = self.share_compiler_cache()
-        self.system.start(owned=REPO, shared=cache)
+            self.system.share_compiler_cache()
+            # -Werror is part of ccache's keys, although it changes no object.
+            options = BUILD / ".setup-options"
+            if options.exists() and "-Dwerror=true" in options.read_text():
+                self.system.environment["CXXFLAGS"] = "-Werror"
+        self.system.start(owned=REPO)
         self.stack.callback(self.system.stop)
 
     def share_kubo(self):
         if kubo := kubo_nodes.find_ipfs():
             shutil.copy(kubo, self.system.path("/usr/local/bin/ipfs"))
-
-    def share_compiler_cache(self):
-        """Returns the cache's folder, or None if there is none."""
-        cache = shutil.which("ccache") and output_of("ccache", "--get-config", "cache_dir").strip()
-        if not cache or not os.path.isdir(cache):
-            return None
-        self.system.environment |= {
-            "CCACHE_DIR": fresh_system.SHARED,
-            "CCACHE_READONLY": "1",
-            "CCACHE_NOSTATS": "1",
-            "CCACHE_TEMPDIR": "/tmp/ccache",
-        }
-        # The locale and -Werror are part of ccache's keys, although they change no object.
-        self.system.environment |= {name: os.environ[name] for name in ("LANG", "LC_ALL", "LC_CTYPE", "LC_MESSAGES") if name in os.environ}
-        options = BUILD / ".setup-options"
-        if options.exists() and "-Dwerror=true" in options.read_text():
-            self.system.environment["CXXFLAGS"] = "-Werror"
-        return cache
 
     def check_run(self, command):
         terminal = self.system.terminal(command, REPO)

@@ -41,6 +41,23 @@ class Arguments(unittest.TestCase):
             self.assertTrue(done.stderr.startswith("setup: --"), done.stderr)
 
 
+class Memory(fixtures.FolderCase):
+    def jobs(self, available_mib, limit="max"):
+        """What scripts/setup chooses on 16 cores, in a mount namespace that shows this much free memory and this cgroup limit."""
+        fixtures.needs_small_disk()
+        (self.folder / "meminfo").write_text(f"MemTotal: {64 << 20} kB\nMemAvailable: {available_mib << 10} kB\n")
+        script = f"""mount --bind {self.folder}/meminfo /proc/meminfo && mount -t tmpfs none /sys/fs/cgroup && cd /sys/fs/cgroup &&
+            mkdir memory && echo {limit} | tee memory.max >memory/memory.limit_in_bytes && OMP_NUM_THREADS=16 {REPO}/scripts/setup --jobs"""
+        return int(run(*fixtures.NAMESPACES, "sh", "-c", script, check=True).stdout)
+
+    def test_the_compilers_fit_into_the_free_memory(self):
+        self.assertEqual([self.jobs(mib) for mib in (60_000, 8_000, 500)], [16, 4, 1])
+
+    def test_a_cgroup_limits_them_too(self):
+        self.assertEqual(self.jobs(60_000, limit=4 << 30), 2)
+        self.assertEqual(self.jobs(60_000, limit=3 << 30), 3)  # with smaller units
+
+
 class Packages(fixtures.FolderCase):
     """A copy of the scripts on a system that has only npm, provided by another package, and where apt-get only records its arguments."""
 

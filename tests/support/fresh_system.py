@@ -105,6 +105,7 @@ class FreshSystem:
     def __init__(self, folder, release, pins=""):
         self.root = debian_root.cached(RELEASES[release], "sudo", pins)
         self.folder = folder
+        self.shared = folder / "empty"  # mounted read-only at SHARED
         self.password = secrets.token_hex(8)
         self.environment = {"HOME": HOME, "USER": USER, "PATH": "/usr/local/bin:/usr/bin:/bin", "TERM": "xterm"}
         self._copy_registry_settings()
@@ -132,8 +133,18 @@ class FreshSystem:
         self.path("/etc/sudoers.d/proxy").write_text(f'Defaults env_keep += "{" ".join(PROXY_VARIABLES)}"\n')
         self.environment |= {name: os.environ[name] for name in REGISTRY_VARIABLES if name in os.environ}
 
-    def start(self, owned, shared=None):
-        """Gives the folder `owned` to the user, and mounts this machine's folder `shared` read-only at SHARED."""
+    def share_compiler_cache(self):
+        """Lets the system read this machine's compiler cache, if there is one. Call it before `start`."""
+        cache = shutil.which("ccache") and debian_root.output_of("ccache", "--get-config", "cache_dir").strip()
+        if not cache or not os.path.isdir(cache):
+            return
+        self.shared = cache
+        self.environment |= {"CCACHE_DIR": SHARED, "CCACHE_READONLY": "1", "CCACHE_NOSTATS": "1", "CCACHE_TEMPDIR": "/tmp/ccache"}
+        # The locale is part of ccache's keys.
+        self.environment |= {name: os.environ[name] for name in ("LANG", "LC_ALL", "LC_CTYPE", "LC_MESSAGES") if name in os.environ}
+
+    def start(self, owned):
+        """Gives the folder `owned` to the user."""
         for name in ("mounts", "empty"):
             (self.folder / name).mkdir()
         self.process = subprocess.Popen(
@@ -149,7 +160,7 @@ class FreshSystem:
                 "bash",
                 self.folder / "mounts",
                 f"{self.folder}/files:{self.root}",
-                shared or self.folder / "empty",
+                self.shared,
             ],
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
