@@ -288,8 +288,7 @@ constexpr std::array kExtras = {
         "connection, even inside a transaction. DROP TABLE never cascades.\n\n"
         "`sqlite3 x.db .dump | ptwopctl sql CHANNEL` loads a dump as one transaction. For a\n"
         "larger database, or one with a contentless FTS5 table, use `sql import`.\n\n"
-        "If a channel is named like a command below that 0.2.0 already had, such as exec, write:\n"
-        "ptwopctl sql channel=exec\n\n"
+        "If a channel has the same name as a command below, write: ptwopctl sql channel=exec\n\n"
         "See manual/sql-shell.md, manual/sql.md and manual/sql-import.md."},
     Extra{
         "load", run_load, Operands::channel_and_file, "load CHANNEL FILE [--key COLUMN]",

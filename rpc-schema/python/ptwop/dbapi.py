@@ -448,7 +448,7 @@ class Connection(BaseConnection):
         reason = (
             "Another client wrote first"
             if isinstance(why, errors.OtherVersion)
-            else "The transaction was open for too long, or the daemon restarted"
+            else "The transaction was open for too long or idle while another client waited to write, or the daemon restarted"
             if isinstance(why, (errors.NotFound, errors.TimedOut))
             else "The connection to the daemon was lost"
         )

@@ -125,7 +125,7 @@ Result<void> gateway_open(Request& request, const GatewayOpenParams& params) {
         Code::invalid_params,
         fmt::format("The channel \"{}\" is private, and opening it lets anyone who reaches "
                     "the HTTP server read it. Nothing was changed. To confirm, set "
-                    "\"allow_private\", or give ptwopctl --yes.",
+                    "\"allow_private\", or use `ptwopctl gateway open` with --yes.",
                     channel->name),
         R"("private":true)"};
   opening->address = channel->address;
