@@ -1,5 +1,6 @@
-"""The cross-built arm64 package opens the released data and replicates with x86 daemons. It runs under qemu-user, with only the
-libraries that it depends on, as daemon b.
+"""The cross-built arm64 package opens the released data and replicates with x86 daemons.
+
+It runs under qemu-user, with only the libraries that it depends on. Daemon b is the arm64 one.
 
 Run it when you change `scripts/package`, `scripts/debian`, `meson.build`, `scripts/sysroot`, any encoding.
 """

@@ -1,4 +1,5 @@
-"""Like limits_test.py, with inputs that are large in ways that one parameter's schema cannot express.
+"""Under a 256 MiB memory limit: HTTP routes, large responses, patches with long paths, stored values of tiny elements, and 63
+clients at once. `live limits` covers what one parameter's schema can express.
 
 Run it when you change `rpc-schema/`, `rpc`, `base/json_lazy`, `rpc/input_budget`, `types/document`.
 """

@@ -1,4 +1,4 @@
-"""A distant site's SQL transactions do not starve, and a slow line carries nothing twice. Needs root.
+"""A distant site's SQL transactions do not starve, and no data is sent twice over a slow connection. Needs root.
 
 Run it when you change `sync`, `kubo`, `sqldb/contention`.
 """

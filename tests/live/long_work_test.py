@@ -1,4 +1,4 @@
-"""Index builds take many turns, show their progress and survive a crash.
+"""Index builds do not block other requests, show their progress and survive a crash.
 
 Run it when you change `types/doc_index_builder`, `engine/replica/indexer`.
 """

@@ -1,7 +1,6 @@
-"""The mirror against its two rules, in seeded runs of mirror_model/. `PTWOP_MIRROR_SEED=N` traces one seed.
+"""The mirror loses no write and reports no false status, in 1,000 seeded runs with virtual time and modelled gateways.
 
-The mirror loses no write and reports no false status, in 1,000 seeded runs with virtual time and modelled gateways. The model finds
-planted faults. Needs `npm` and its registry.
+The model in mirror_model/ also finds planted faults. `PTWOP_MIRROR_SEED=N` traces one seed. Needs `npm` and its registry.
 
 Run it when you change `rpc-schema/typescript`.
 """

@@ -37,7 +37,7 @@ if get_option('mutants')
   subdir_done()
 endif
 
-# The checker of `sim` rejects erasures and receipts that lose a write or a recent deletion.
+# The checker of `sim short` rejects erasures and receipts that lose a write or a recent deletion.
 test('sim rows', executable('rows_test', 'rows_test.cpp', 'rows.cpp', kwargs: unit_program,
   include_directories: include_directories('../support'), dependencies: [engine_dep]), suite: 'quick')
 # The Raft core under message loss, network partitions, crashes, membership changes, wiped disks, backups and old images.

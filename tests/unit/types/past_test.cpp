@@ -138,7 +138,7 @@ TEST_CASE("the past is what the nodes up to then give by themselves") {
         for (size_t i = 0; i < is->size(); ++i) CHECK((*is)[i].id == (*was)[i].id);
       }
     }
-    CHECK(other > 500);  // else nothing was shown
+    CHECK(other > test::seeds(2000) / 4);  // else nothing was shown
     CHECK(gone < 1000);
   }
 }
