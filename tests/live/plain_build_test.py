@@ -22,9 +22,10 @@ class PlainBuild(fixtures.FolderCase):
         system.start(owned=REPO)
         self.stack.callback(system.stop)
         commands = re.search(r"^meson setup .*", (REPO / "src/manual/install.md").read_text(), re.MULTILINE)[0]
+        commands = commands.replace("--buildtype=release", "--buildtype=plain")
         for line in (
             "scripts/setup --packages-only && sudo apt-get install --yes --no-install-recommends g++-13",
-            "export CXX='ccache g++-13' CCACHE_BASEDIR=$PWD DESTDIR=~/installed && " + commands.replace("--buildtype=release", "--buildtype=plain"),
+            "export CXX='ccache g++-13' CCACHE_BASEDIR=$PWD DESTDIR=~/installed && " + commands,
         ):
             self.assertEqual(system.terminal(line, REPO).finish(), 0, line)
         self.assertIn("ptwopd", system.run("~/installed/usr/local/bin/ptwopd --version", REPO))

@@ -74,15 +74,16 @@ class Terminal:
 
     def read(self):
         """Waits for more output and answers a prompt at its end. Returns false once the command has closed the terminal."""
-        text = ""
+        data = b""
         with contextlib.suppress(OSError):
-            text = os.read(self.descriptor, 65536).decode(errors="replace").replace("\r", "")
+            data = os.read(self.descriptor, 65536)
+        text = data.decode(errors="replace").replace("\r", "")
         print(text, end="", flush=True)
         self.screen += text
         for prompt, answer in self.answers.items():
             if text and self.screen.endswith(prompt):
                 self.type(answer + "\n")
-        return bool(text)
+        return bool(data)
 
     def type(self, text):
         os.write(self.descriptor, text.encode())
