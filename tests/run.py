@@ -119,7 +119,7 @@ class Runner:
         except OSError as error:
             return Outcome(failed=1, note=f"cannot be started: {error}")
         outcome = read_counts(output)
-        if "PTWOP_SHORT" in self.environment and DOCTEST.search(output):
+        if "PTWOP_SHORT" in self.environment | suite.environment and DOCTEST.search(output):
             outcome.skipped = 0  # doctest counts the slow cases, which are not part of the short form
         outcome.output, outcome.cpu_seconds = output, cpu_seconds
         outcome.seconds = time.monotonic() - started
@@ -228,7 +228,7 @@ def main():
         return 0
     suites += catalogue.meson_suites(build)
     for folder in arguments.sanitized:
-        suites += catalogue.instrumented_suites(folder.resolve())
+        suites += catalogue.instrumented_suites(folder.resolve(), level)
     for name in names:
         if not catalogue.chosen(suites, [name], level):
             print(f"No suite's name contains '{name}', so nothing was run. --list shows the names; "

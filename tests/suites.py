@@ -125,18 +125,23 @@ def lint_suite():
     return Suite("lint", [str(REPO / "scripts/lint")], LINT_LIMIT_S, {}, REPO, description, levels(quick=os.environ.get("CI")))
 
 
-def instrumented_suites(build):
-    """The suites of a build with a sanitizer or with injected bugs."""
+def instrumented_suites(build, level):
+    """The suites of a build with a sanitizer or with injected bugs. Only --all runs them whole, because they are much slower."""
 
-    def labelled(suite, deep, **changes):
-        name, limit_s = f"{suite.name} [{build.name}]", suite.limit_s * SANITIZED_FACTOR
-        return dataclasses.replace(suite, name=name, limit_s=limit_s, levels=levels("quick" in suite.levels, deep), **changes)
+    def labelled(suite, deep, **environment):
+        return dataclasses.replace(
+            suite,
+            name=f"{suite.name} [{build.name}]",
+            limit_s=suite.limit_s * SANITIZED_FACTOR,
+            levels=levels("quick" in suite.levels, deep),
+            environment=suite.environment | environment | ({} if level == "all" else {"PTWOP_SHORT": "1"}),
+        )
 
     if build.name != "build-mutants":
         options = f"history_size=7:suppressions='{REPO}/tests/support/thread_sanitizer.txt'"
         for suite in python_suites(build):
             if suite.name in THREADED:
-                yield labelled(suite, True, environment={"PTWOP_BUILD": str(build), "TSAN_OPTIONS": options})
+                yield labelled(suite, True, PTWOP_BUILD=str(build), TSAN_OPTIONS=options)
     for suite in meson_suites(build):
         if build in pathlib.Path(suite.command[0]).parents:
             yield labelled(suite, build.name == "build-asan" and suite.name in DEEP_ASAN)
