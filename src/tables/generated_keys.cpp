@@ -74,14 +74,15 @@ std::optional<std::string> source_with_key(Terms source, size_t key, size_t coun
   if (!is_list) {
     std::vector<std::string> names;
     for (size_t i = 0; i < count; ++i) names.push_back(fmt::format("c{}", i));
-    // As a subquery, a compound would convert all values to the affinities of its first arm.
+    // As a subquery, a compound would convert all values to the affinities of its first arm
+    // that has any. BLOB converts nothing.
     const auto arm = std::ranges::find_if(source, [](auto& one) {
       return one.is({"select", "values"});
     });
     const std::string neutral =
         has_term(text_of(source), {"union"})
             ? fmt::format("SELECT {} WHERE 0 UNION ALL",
-                          fmt::join(std::vector<std::string>(count, "NULL"), ", "))
+                          fmt::join(std::vector<std::string>(count, "CAST(NULL AS BLOB)"), ", "))
             : "";
     return fmt::format("WITH ptwop_rows({}) AS ({} {} {}) SELECT {} FROM ptwop_rows WHERE 1",
                        fmt::join(names, ", "), text_of({source.begin(), arm}), neutral,

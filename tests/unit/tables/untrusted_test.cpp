@@ -1,4 +1,6 @@
 // A member can write any operation. No such write may stop a replica, or make two replicas differ.
+#include <sqlite3.h>
+
 #include "base/json.h"
 #include "ipld/dag_json.h"
 #include "shop.h"
@@ -133,9 +135,11 @@ TEST_CASE("damaged pages are derived again") {
 }
 
 TEST_CASE("no NOT NULL clause stops a merge") {
-  for (const std::string column :
-       {"a DEFAULT 0x1NOT NULL", "a NOT NULL ON CONFLICT REPLACE DEFAULT (now())",
-        "a CONSTRAINT c NOT NULL DEFAULT x'00' NOT/**/NULL"}) {
+  // SQLite 3.46 and later need a space after a hexadecimal number.
+  const bool needs_space = sqlite3_libversion_number() >= 3'046'000;
+  for (const std::string column : {needs_space ? "a DEFAULT 0x1 NOT NULL" : "a DEFAULT 0x1NOT NULL",
+                                   "a NOT NULL ON CONFLICT REPLACE DEFAULT (now())",
+                                   "a CONSTRAINT c NOT NULL DEFAULT x'00' NOT/**/NULL"}) {
     const std::string sql = "CREATE TABLE t(k INTEGER PRIMARY KEY, " + column + ")";
     Shop shop({sql});
     put(shop, must(tables::describe_table(sql)).prefix + "A1",
