@@ -1,6 +1,7 @@
 // A problem that a health check found. Every report of the daemon's health is made of these.
 #pragma once
 #include <array>
+#include <cstdint>
 #include <string>
 #include <string_view>
 #include <vector>
