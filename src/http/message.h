@@ -1,8 +1,9 @@
 // HTTP requests and responses.
 #pragma once
+#include <cstdint>
+// field.hpp of Boost 1.83 does not include <cstdint> itself.
 #include <boost/beast/http/field.hpp>
 #include <boost/beast/http/verb.hpp>
-#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
