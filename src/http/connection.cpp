@@ -315,10 +315,10 @@ void Connection::probe() {
   flush();
 }
 
-std::shared_ptr<const rpc::ClientProbe> Connection::client_probe() {
+std::shared_ptr<const ClientProbe> Connection::client_probe() {
   if (client_probe_) return client_probe_;
   const std::weak_ptr weak = std::static_pointer_cast<Connection>(shared_from_this());
-  client_probe_ = std::make_shared<rpc::ClientProbe>([&loop = loop_, weak](auto then) {
+  client_probe_ = std::make_shared<ClientProbe>([&loop = loop_, weak](auto then) {
     boost::asio::post(loop, [weak, then = std::move(then)] {
       const auto self = weak.lock();
       self ? self->check_client(then) : then(false);

@@ -42,7 +42,7 @@ class Connection final : public net::UnixStream, Peer {
   void on_hang_up() override { close(); }
 
   net::Connection& connection() override { return *this; }
-  std::shared_ptr<const rpc::ClientProbe> client_probe() override;
+  std::shared_ptr<const ClientProbe> client_probe() override;
   const Message& message() const override { return parser_->message; }
   void respond(Response response) override;
   void begin_stream(std::string_view type, std::string_view filler) override;
@@ -87,7 +87,7 @@ class Connection final : public net::UnixStream, Peer {
   std::string_view filler_;  ///< Keep-alive text for the streamed response; empty if none.
   bool ended_ = false;       ///< The client has shut down its sending side.
   size_t early_bytes_ = 0;   ///< How much of the next status line check_client() has sent.
-  std::shared_ptr<const rpc::ClientProbe> client_probe_;
+  std::shared_ptr<const ClientProbe> client_probe_;
   bool advancing_ = false;
   /// Monotonic time at which the current timeout started; 0 if it has not started.
   uint64_t since_ms_ = 0;

@@ -18,7 +18,7 @@ class Peer {
  public:
   virtual ~Peer() = default;
   virtual net::Connection& connection() = 0;
-  virtual std::shared_ptr<const rpc::ClientProbe> client_probe() = 0;
+  virtual std::shared_ptr<const ClientProbe> client_probe() = 0;
   virtual const Message& message() const = 0;
   /// Queues a complete response.
   virtual void respond(Response response) = 0;
@@ -64,6 +64,9 @@ std::unique_ptr<Exchange> conditional_write_exchange(Peer& peer, const Services&
 /// Handles GET /changes/CHANNEL as server-sent events.
 std::unique_ptr<Exchange> events_exchange(Peer& peer, const Services& services, Token token,
                                           const rpc::Method& method, Target target);
+/// An event stream that ends at once. An EventSource then reconnects, whereas any other status
+/// would end it for good.
+Response retry_events();
 /// Handles GET /readyz.
 std::unique_ptr<Exchange> readiness_exchange(Peer& peer, const Services& services);
 /// Handles GET /metrics.

@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "base/client_probe.h"
 #include "base/error.h"
 #include "rpc/access_tokens.h"
 #include "rpc/method.h"
@@ -24,10 +25,6 @@ namespace ptwop::rpc {
 /// What an answer that comes later may grow to: `large` for those that hold stored values. `waits`:
 /// nothing is done for it until something happens.
 enum class AnswerSize : uint8_t { small, large, waits };
-
-/// Finds out whether a TCP client still waits for its response, and passes that to its argument.
-/// May be called on any thread. The argument runs on the loop's thread.
-using ClientProbe = std::function<void(std::function<void(bool waits)>)>;
 
 /// Whoever sent requests. Lives on the loop's thread.
 class Caller {

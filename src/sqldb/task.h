@@ -6,6 +6,7 @@
 #include <optional>
 #include <string>
 
+#include "base/client_probe.h"
 #include "base/clock.h"
 #include "engine/common/consensus_results.h"
 #include "engine/common/directory.h"
@@ -75,8 +76,8 @@ struct SqlTask {
   /// Returns true once nobody reads the response. Null unless a client of this daemon sent the
   /// task. May be called on any thread.
   std::function<bool()> client_left = nullptr;
-  /// Set if `client_left` can miss a closed connection. See rpc::ClientProbe.
-  std::shared_ptr<const std::function<void(std::function<void(bool waits)>)>> probe_client = {};
+  /// Set if `client_left` can miss a closed connection.
+  std::shared_ptr<const ClientProbe> probe_client = {};
   /// If not 0, limits each wait for the lock or a quorum. See start_waiting().
   uint64_t busy_ms = 0, busy_until_ms = UINT64_MAX;
 
