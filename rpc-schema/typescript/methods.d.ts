@@ -68,6 +68,7 @@ export interface ChannelImportResult {
   cut_off: number;
   waiting: number;
   length_unknown?: boolean;
+  damaged?: number;
 }
 
 export interface ChannelInfoResult {
@@ -778,6 +779,10 @@ export interface RaftDelResult {
   at: string;
 }
 
+export interface RaftDismissResult {
+  dismissed: boolean;
+}
+
 export interface RaftGetResult<V = Value> {
   value: V;
   version: number;
@@ -1067,11 +1072,17 @@ export interface SystemBackupResult {
   private_key: boolean;
   keep?: number;
   older?: Array<SystemBackupResultOlder>;
+  warning?: string;
+  aside?: Array<string>;
 }
 
 export interface SystemBackupResultOlder {
   path: string;
   damaged: boolean;
+}
+
+export interface SystemDismissResult {
+  dismissed: boolean;
 }
 
 export interface SystemHealthResult {
@@ -1082,6 +1093,7 @@ export interface SystemHealthResult {
   set_aside?: Array<string>;
   repair?: SystemHealthResultRepair;
   channels: Array<SystemHealthResultChannels>;
+  backups?: Array<SystemHealthResultBackups>;
 }
 
 export interface SystemHealthResultFindings {
@@ -1110,6 +1122,17 @@ export interface SystemHealthResultChannels {
   failures_tolerated: number;
   partitions: number;
   partitions_unavailable: number;
+}
+
+export interface SystemHealthResultBackups {
+  path: string;
+  failed: boolean;
+  success_ms: number | null;
+  error_ms: number | null;
+  error: string | null;
+  interval_ms: number | null;
+  vanished_ms: number | null;
+  overdue: boolean;
 }
 
 export interface SystemInfoResult {
@@ -1220,7 +1243,7 @@ export interface Methods<Long = bigint> {
     /** Join a channel by address, ticket or invitation. */
     join(address: string, more?: { name?: string; via?: string; carry?: boolean }): Promise<ChannelOpened>;
     /** Leave a channel and remove its local data. */
-    leave(channel: string, more?: { only_if_safe?: boolean }): Promise<ChannelLeaveResult>;
+    leave(channel: string, more?: { only_if_safe?: boolean; force?: boolean }): Promise<ChannelLeaveResult>;
     /** List the channels on this replica. */
     list(): Promise<ChannelListResult>;
     /** List a channel's members and their roles. */
@@ -1288,7 +1311,7 @@ export interface Methods<Long = bigint> {
     /** Replace this daemon's identity with a key from a file. */
     import(from_: string): Promise<IdentityImportResult>;
     /** Rotate the private key, keeping all channel roles. */
-    rotate(more?: { now?: boolean; only_if_safe?: boolean }): Promise<IdentityRotateResult>;
+    rotate(more?: { now?: boolean; only_if_safe?: boolean; force?: boolean }): Promise<IdentityRotateResult>;
     /** Show this daemon's identity. */
     show(): Promise<IdentityShowResult>;
   };
@@ -1356,11 +1379,13 @@ export interface Methods<Long = bigint> {
   };
   raft: {
     /** Add a voter to a channel's Raft group. */
-    add(channel: string, id: string, more?: { timeout_ms?: number }): Promise<RaftAddResult>;
+    add(channel: string, id: string, more?: { timeout_ms?: number; force?: boolean }): Promise<RaftAddResult>;
     /** List the writes discarded by `raft.restore`. */
     aside(channel: string, more?: { after?: string; limit?: number }): Promise<RaftAsideResult<ResultValue<Long>>>;
     /** Delete a key. */
     del(channel: string, key: string, more?: { if_version?: number; request?: string; timeout_ms?: number }): Promise<RaftDelResult>;
+    /** Delete the writes discarded by `raft.restore`. */
+    dismiss(channel: string): Promise<RaftDismissResult>;
     /** Read a key. */
     get(channel: string, key: string, more?: { stale?: boolean; timeout_ms?: number }): Promise<RaftGetResult<ResultValue<Long>>>;
     /** List keys and values. */
@@ -1376,7 +1401,7 @@ export interface Methods<Long = bigint> {
     /** Extend a lock's lease. */
     renew(channel: string, name: string, token: number, more?: { ttl_ms?: number; timeout_ms?: number }): Promise<RaftRenewResult>;
     /** Force a new Raft group after a permanent loss of quorum. */
-    restore(channel: string, more?: { timeout_ms?: number; partition?: string }): Promise<RaftRestoreResult<ResultValue>>;
+    restore(channel: string, more?: { timeout_ms?: number; partition?: string; from?: string; force?: boolean }): Promise<RaftRestoreResult<ResultValue>>;
     /** Show the Raft leader, voters and quorum status. */
     status(channel: string, more?: { partition?: string }): Promise<RaftStatusResult<ResultValue<Long>>>;
     /** Show a key's remaining time to live. */
@@ -1398,7 +1423,7 @@ export interface Methods<Long = bigint> {
     /** Run SQL statements in one atomic transaction. */
     exec(channel: string, statements: Array<SqlExecStatements<Value>>, more?: { partition?: string; request?: string; tx?: string; timeout_ms?: number; session?: Session; cursor?: boolean; functions?: Array<Functions<Value>>; busy_timeout_ms?: number }): Promise<SqlExecResult<ResultValue>>;
     /** Export a database to a plain SQLite file. */
-    export(channel: string, file: string, more?: { partition?: string }): Promise<SqlExportResult>;
+    export(channel: string, file: string, more?: { partition?: string; stale?: boolean; aside?: number; force?: boolean }): Promise<SqlExportResult>;
     /** Import a plain SQLite file into a channel. */
     import(channel: string, file: string, more?: { partition?: string; schema?: number; replace?: boolean }): Promise<SqlImportResult>;
     /** Apply a schema migration to all databases of a channel. */
@@ -1416,7 +1441,9 @@ export interface Methods<Long = bigint> {
   };
   system: {
     /** Back up the data folder while the daemon runs. */
-    backup(to: string, more?: { keep?: number }): Promise<SystemBackupResult>;
+    backup(to: string, more?: { keep?: number; interval_ms?: number; force?: boolean }): Promise<SystemBackupResult>;
+    /** Stop monitoring a backup folder. */
+    dismiss(backup: string): Promise<SystemDismissResult>;
     /** Check the daemon, Kubo and every channel. */
     health(more?: { writes_only?: boolean }): Promise<SystemHealthResult>;
     /** Show the version, identity, Kubo status and pending work. */

@@ -13,6 +13,7 @@
 #include "app/identity_file.h"
 #include "app/repair.h"
 #include "app/system.h"
+#include "base/files.h"
 #include "engine/common/directory.h"
 #include "store/backup.h"
 #include "store/data_folder.h"
@@ -94,6 +95,11 @@ int restore(const Config& config) {
                 "The folder's previous identity, which had no channels, was moved to {}/{}.\n",
                 config.data, store::kReplaced)
           : "");
+  for (const std::string& list : done->aside)
+    fmt::print(
+        stderr,
+        "ptwopd: {} was set aside by a later backup, and may hold data that this one lacks.\n",
+        list);
   return kExitStopped;
 }
 
@@ -101,6 +107,7 @@ int repair(const Config& config) {
   ::umask(0077);
   const auto run = [&config]() -> Result<std::string> {
     if (sodium_init() < 0) return fail(Code::internal, "libsodium cannot start");
+    PTWOP_CHECK(files::check_permitted(config.data));
     if (!std::filesystem::exists(config.data + "/store.key") &&
         !std::filesystem::exists(config.data + "/rocksdb"))
       return fail(Code::not_found, fmt::format("there is no data folder {}", config.data));
@@ -132,6 +139,7 @@ int repair(const Config& config) {
 int change_passphrase(const Config& config) {
   ::umask(0077);
   const auto change = [&config]() -> Result<void> {
+    PTWOP_CHECK(files::check_permitted(config.data));
     // Not made here where there is none.
     if (!std::filesystem::exists(config.data))
       return fail(Code::not_found, fmt::format("there is no data folder {}", config.data));

@@ -13,6 +13,7 @@
 #include <csignal>
 #include <filesystem>
 
+#include "app/backup.h"
 #include "app/fair_worker.h"
 #include "app/identity_file.h"
 #include "app/inbox.h"
@@ -46,6 +47,7 @@ namespace asio = boost::asio;
 /// A turn takes no further requests after this time. Its changes are held in memory until the
 /// commit, and a single request can change 100,000 rows.
 constexpr uint64_t kTurnMsMax = 50;
+constexpr uint64_t kPermissionPollMs = 250;
 /// Holds the identity that was last backed up or exported.
 constexpr const char* kBackedUp = "BACKED-UP";
 
@@ -71,6 +73,8 @@ class Daemon {
  private:
   bool listen(std::optional<int> passed = {});
   void load_small_files();
+  void load_when_permitted();
+  void note_key_saved();
   bool announce(const std::string& status);
   void repair();
   Result<void> start_repair(bool attended, const std::set<uint32_t>& suspects);
@@ -89,7 +93,6 @@ class Daemon {
   void to_engine(EngineJob job);
   void hand_over();
   void run_on_engine(std::vector<EngineJob> all);
-  Result<rpc::BackupDone> back_up(const std::string& to, uint64_t keep);
   using ImportDone = std::function<void(Result<rpc::Imported>)>;
   void import_identity(const std::string& from, ImportDone done);
   Result<std::string> rotate_identity();
@@ -105,7 +108,7 @@ class Daemon {
   SystemEntropy entropy_;
   asio::io_context loop_{1};
   asio::signal_set signals_{loop_, SIGINT, SIGTERM, SIGHUP};
-  asio::steady_timer watchdog_{loop_};
+  asio::steady_timer watchdog_{loop_}, permission_poll_{loop_};
   std::optional<asio::steady_timer> auto_repair_;  ///< Set while one is due.
   std::optional<rpc::RepairStatus> repaired_;      ///< Reported once the database is open again.
   bool announced_ = false, restarts_ = false;
@@ -182,14 +185,18 @@ Daemon::Daemon(Config& config, const store::DataFolder& folder, DiskMonitor& dis
   };
   backend_.kubo_blocks = &look_;
   backend_.ending = [this] { return ending_.load(); };
-  backend_.backup = [this](const std::string& to, uint64_t keep) { return back_up(to, keep); };
+  backend_.backup = [this](const rpc::BackupRequest& wanted) -> Result<rpc::BackupDone> {
+    PTWOP_CHECK(disk_.check_accessible());
+    PTWOP_TRY(auto done, back_up(folder_, *store_, backend_, wanted));
+    note_key_saved();
+    return done;
+  };
+  backend_.last_backup_ms = [this](const std::string& to) {
+    return store::last_backup_ms(to, backend_.identity).value_or(0);
+  };
   backend_.export_identity = [this](const std::string& to, bool clear) -> Result<void> {
-    if (!disk_.is_identity_intact())
-      return fail(Code::corrupt,
-                  "The file identity is damaged, so nothing was exported. Run ptwopctl repair, "
-                  "without stopping the daemon.");
-    PTWOP_CHECK(export_identity(folder_, engine_->identity(), to, clear));
-    (void)folder_.write(kBackedUp, backend_.identity);
+    PTWOP_CHECK(export_identity(folder_, engine_->identity(), disk_.identity_file(), to, clear));
+    note_key_saved();
     return {};
   };
   backend_.import_identity = [this](const std::string& from, auto done) {
@@ -328,25 +335,6 @@ void Daemon::follow_kubo() {
                                 : "serving offline: Kubo is unreachable");
 }
 
-// On the files' thread.
-Result<rpc::BackupDone> Daemon::back_up(const std::string& to, uint64_t keep) {
-  const auto progress = [this](uint64_t done, uint64_t all) {
-    backend_.progress->tell(done, all);
-    return !ending_;
-  };
-  const auto check_source = [&]() -> Result<void> {
-    PTWOP_CHECK(check_disk());
-    return check_may_replace_backup(*store_, to);
-  };
-  PTWOP_TRY(const auto done, store::back_up(folder_, *store_, backend_.identity, to,
-                                            clock_.wall_ms(), progress, {keep, check_source}));
-  (void)folder_.write(kBackedUp, backend_.identity);  // It only silences a note of `doctor`.
-  log::info("app", "backed up",
-            {{"to", to}, {"bytes", done.bytes}, {"copied_bytes", done.copied_bytes}});
-  return rpc::BackupDone{done.files,    done.bytes, done.copied_files, done.copied_bytes,
-                         done.identity, done.keep,  done.older,        done.damaged};
-}
-
 // On the files' thread. While the engine looks whether there are channels nobody may make one, and
 // afterwards the daemon ends: the new identity is for the next start.
 void Daemon::import_identity(const std::string& from, ImportDone done) {
@@ -432,15 +420,32 @@ void Daemon::load_small_files() {
                {{"why", open.error().message}});
   if (const auto names = backend_.member_names.load(folder_.in(store::kMemberNames)); !names)
     log::error("app", "cannot load the members' names", {{"why", names.error().message}});
+  if (const auto known = backend_.backup_folders.load(folder_.in(store::kBackupFolders)); !known)
+    log::error("app", "cannot load the backup folders", {{"why", known.error().message}});
   disk_.check_small_files();
 }
 
+void Daemon::load_when_permitted() {
+  permission_poll_.expires_after(std::chrono::milliseconds(kPermissionPollMs));
+  permission_poll_.async_wait([this](const boost::system::error_code& cancelled) {
+    if (cancelled || ending_) return;
+    disk_.denied_file() ? load_when_permitted() : load_small_files();
+  });
+}
+
+// It only silences a note of `doctor`.
+void Daemon::note_key_saved() {
+  if (!folder_.is_gone()) (void)folder_.write(kBackedUp, backend_.identity);
+}
+
 std::optional<int> Daemon::run() {
+  const bool is_denied = disk_.denied_file().has_value();
   load_small_files();
   if (passed_)
     config_.socket = "passed in by systemd";
   else if (!listen())
     return exit_code_;
+  if (is_denied) load_when_permitted();
   watch_signals();
   log::info("app", "starting",
             {{"version", PTWOP_VERSION},
@@ -483,6 +488,7 @@ void Daemon::repair() {
 // On the files' thread.
 Result<void> Daemon::start_repair(bool attended, const std::set<uint32_t>& suspects) {
   if (const auto last = disk_.status().repair; last && last->running) return {};
+  PTWOP_CHECK(disk_.check_accessible());
   PTWOP_CHECK(request_repair(folder_, attended, suspects));
   disk_.set_repair({});
   asio::post(loop_, [this] {
@@ -546,7 +552,8 @@ void Daemon::open_engine() {
                       [this](const auto& answering) { server_.together(answering); },
                       [this](const engine::IncomingRequest& call) { sql_.serve(call); },
                       SystemClock::id(), config_.trust_clock_after_ms,
-                      config_.no_connect ? nullptr : &adapter_, &adapter_, std::ref(verifiers_)},
+                      config_.no_connect ? nullptr : &adapter_, &adapter_, std::ref(verifiers_),
+                      backend_.uses_kubo},
         std::move(*identity_), files_.topics(config_.topics));
     const bool restored = folder_.has(store::kRestored);
     PTWOP_TRY(const bool kept, engine->open(restored));
@@ -666,6 +673,7 @@ void Daemon::stop() {
   server_.stop_listening();
   if (http_server_) http_server_->stop_listening();
   watchdog_.cancel();
+  permission_poll_.cancel();
   auto_repair_.reset();
   scrubber_.reset();
   signals_.cancel();

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "app/identity_file.h"
+#include "base/files.h"
 #include "base/log.h"
 #include "base/spare_file.h"
 #include "store/backup.h"
@@ -15,8 +16,12 @@
 namespace ptwop::app {
 namespace {
 
-constexpr std::array kFilesWithSpare = {"FORMAT", "store.key", store::kHttpTokens,
-                                        store::kOpenChannels, store::kMemberNames};
+constexpr std::array kFilesWithSpare = {"FORMAT",
+                                        "store.key",
+                                        store::kHttpTokens,
+                                        store::kOpenChannels,
+                                        store::kMemberNames,
+                                        store::kBackupFolders};
 /// Exists while the database is known to be damaged.
 constexpr const char* kDamagedMarker = "DAMAGED";
 /// Empty. Its modification time is that of the last check.
@@ -44,10 +49,27 @@ DiskMonitor::DiskMonitor(const store::DataFolder& folder) : folder_(folder) {
 }
 
 rpc::DiskStatus DiskMonitor::status() const {
+  rpc::DiskStatus out{.is_deleted = folder_.is_gone(), .denied = denied_file().value_or("")};
   const std::lock_guard lock(mutex_);
-  rpc::DiskStatus out{.repair = repair_};
+  out.repair = repair_;
   for (const auto& [name, cause] : damage_) out.damage.push_back(cause);
   return out;
+}
+
+std::optional<std::string> DiskMonitor::denied_file() const {
+  std::vector paths{folder_.path(), folder_.in("identity")};
+  for (const char* name : kFilesWithSpare) paths.push_back(folder_.in(name));
+  const auto denied = std::ranges::find_if(paths, files::is_denied);
+  return denied != paths.end() ? *denied : store::denied_database_file(folder_.in("rocksdb"));
+}
+
+Result<void> DiskMonitor::check_accessible() const {
+  if (folder_.is_gone())
+    return fail(Code::would_lose_data,
+                fmt::format("The data folder {} was deleted or moved. Nothing was changed. {}",
+                            folder_.path(), rpc::kFolderDeletedAdvice));
+  const auto denied = denied_file();
+  return denied ? files::check_permitted(*denied) : Result<void>();
 }
 
 void DiskMonitor::set_repair(rpc::RepairStatus repair) {
@@ -73,7 +95,7 @@ bool DiskMonitor::set_damage(const std::string& name, const std::string& cause) 
 }
 
 void DiskMonitor::set_store_damage(const std::string& cause) {
-  if (!set_damage("rocksdb", cause)) return;
+  if (folder_.is_gone() || !set_damage("rocksdb", cause)) return;
   // If this fails, the next check corrects it.
   (void)(cause.empty() ? folder_.remove(kDamagedMarker)
                        : files::write_unsynced(folder_.in(kDamagedMarker), {}));
@@ -85,11 +107,13 @@ bool DiskMonitor::is_identity_intact() const {
 }
 
 void DiskMonitor::check_small_files() {
+  if (folder_.is_gone()) return;
   for (const char* name : kFilesWithSpare)
-    set_damage(name, files::spare_if_damaged(folder_.in(name))
-                         ? fmt::format("the file {} is corrupt or missing", name)
-                         : "");
-  set_damage("identity", is_identity_intact()
+    set_damage(name,
+               !files::is_denied(folder_.in(name)) && files::spare_if_damaged(folder_.in(name))
+                   ? fmt::format("the file {} is corrupt or missing", name)
+                   : "");
+  set_damage("identity", files::is_denied(folder_.in("identity")) || is_identity_intact()
                              ? ""
                              : "the file identity is corrupt or missing, and only this running "
                                "daemon still has the private key: do not stop it");
@@ -97,6 +121,7 @@ void DiskMonitor::check_small_files() {
 
 Result<void> DiskMonitor::check(store::RocksStore& store,
                                 const store::RocksStore::CheckStep& step) {
+  PTWOP_CHECK(check_accessible());
   check_small_files();
   const auto intact = store.check(step);
   if (!intact && intact.error().code != Code::corrupt) return intact.error();
@@ -115,6 +140,7 @@ uint64_t DiskMonitor::last_check_ms() const {
 }
 
 Result<std::vector<std::string>> DiskMonitor::restore_small_files() {
+  PTWOP_CHECK(check_accessible());
   std::vector<std::string> report;
   if (identity_file_ && !is_identity_intact()) {
     PTWOP_CHECK(folder_.write("identity", *identity_file_));

@@ -26,7 +26,12 @@ class DiskMonitor {
   void set_store_damage(const std::string& cause);
   /// Compares the files outside the database with their spare copies.
   void check_small_files();
-  bool is_identity_intact() const;
+  /// The file `identity` as it was at the start; unset if the key is a credential.
+  const std::optional<access::Secret>& identity_file() const { return identity_file_; }
+  /// Returns a file that the daemon needs, and lacks the permission for.
+  std::optional<std::string> denied_file() const;
+  /// Fails if the folder is deleted or inaccessible. That is not damage, and no repair can help.
+  Result<void> check_accessible() const;
   /// Reads all files. Fails with `corrupt` if one is damaged, and otherwise clears earlier damage.
   Result<void> check(store::RocksStore& store, const store::RocksStore::CheckStep& step);
   /// Returns the wall-clock time at which a check last ended, or the folder was first monitored.
@@ -36,11 +41,12 @@ class DiskMonitor {
   Result<std::vector<std::string>> restore_small_files();
 
  private:
+  bool is_identity_intact() const;
   /// Returns true if that is news.
   bool set_damage(const std::string& name, const std::string& cause);
 
   const store::DataFolder& folder_;
-  /// The file `identity` as it was at the start. A private key gets no spare copy on the disk.
+  /// A private key gets no spare copy on the disk.
   std::optional<access::Secret> identity_file_;
   mutable std::mutex mutex_;
   std::map<std::string, std::string> damage_;  ///< The cause, by file name.

@@ -19,6 +19,7 @@ constexpr const char* kFile = "identity";
 constexpr const char* kNext = "identity.next";
 constexpr const char* kSuccessor = "identity.successor";
 constexpr const char* kReplaced = "replaced";  // the database of who the folder was
+constexpr const char* kBeforeImport = "before-import";
 constexpr const char* kCredential = "ptwop-identity";
 constexpr const char* kStored = "the file `identity` in the data folder";
 
@@ -81,9 +82,26 @@ Result<void> write_new_file(const std::string& to, BytesView bytes) {
   return file.finish();
 }
 
+/// Copies the key that an import replaces, because it may have roles in others' channels. Only it
+/// and the store key can open what a repair has left in the folder.
+Result<void> set_key_aside(const store::DataFolder& folder, BytesView imported) {
+  PTWOP_TRY(const auto file, read_key(folder.in(kFile)));
+  const auto owner = file ? access::owner_of(*file) : fail(Code::not_found, "");
+  if (!owner || BytesView(*file) == imported) return {};
+  const std::string did = access::did_from(*owner);
+  const std::string aside = fmt::format("{}/{}/", kBeforeImport, did.substr(did.rfind(':') + 1));
+  std::error_code ignored;  // The write below reports it.
+  std::filesystem::create_directories(folder.in(aside), ignored);
+  PTWOP_TRY(const auto store_key, folder.read("store.key"));
+  if (store_key) PTWOP_CHECK(folder.write(aside + "store.key", *store_key));
+  log::info("app", "keeping the replaced private key", {{"file", folder.in(aside + kFile)}});
+  return folder.write(aside + kFile, *file);
+}
+
 /// What an import left for this start. Every step can be done again after a crash: `identity.next`
 /// goes last. The folder had no channels.
 Result<void> take_place(const store::DataFolder& folder, BytesView file) {
+  PTWOP_CHECK(set_key_aside(folder, file));
   std::error_code error;
   std::filesystem::remove_all(folder.in(kReplaced), error);
   std::filesystem::rename(folder.in("rocksdb"), folder.in(kReplaced), error);
@@ -160,10 +178,10 @@ Result<void> change_passphrase(const store::DataFolder& folder, Entropy& entropy
 }
 
 Result<void> export_identity(const store::DataFolder& folder, const access::Identity& identity,
-                             const std::string& to, bool clear) {
+                             const std::optional<Secret>& stored, const std::string& to,
+                             bool clear) {
   PTWOP_CHECK(check_new_file(to, folder.path()));
   if (clear) return write_new_file(to, identity.seed());
-  PTWOP_TRY(const auto stored, read_key(folder.in(kFile)));
   if (!stored || !access::has_passphrase(*stored))
     return fail(Code::invalid_params,
                 "The private key has no passphrase. Export it with one (ptwopctl identity "

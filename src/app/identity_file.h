@@ -24,8 +24,10 @@ Result<void> change_passphrase(const store::DataFolder& folder, Entropy& entropy
 /// Writes the key to a new file (0600) outside of the folder: as it rests, under its passphrase, or
 /// in clear. Errors: invalid_params (in clear was not asked for and there is no passphrase; no
 /// place for it), exists (a file is there), not_found (no such folder), disk_full, internal.
+/// `stored` is the folder's key file as it was loaded, so the folder may be damaged or gone.
 Result<void> export_identity(const store::DataFolder& folder, const access::Identity& identity,
-                             const std::string& to, bool clear);
+                             const std::optional<access::Secret>& stored, const std::string& to,
+                             bool clear);
 /// The same under a passphrase of its own. `folder` is a path: a daemon may use it meanwhile, since
 /// its key file is only ever replaced whole. Errors: also those of load_identity.
 Result<void> export_identity_under(const std::string& folder, const std::string& to,

@@ -18,6 +18,7 @@
 #include "base/spare_file.h"
 #include "engine/engine.h"
 #include "kubo/look.h"
+#include "sqldb/integrity.h"
 #include "store/salvage.h"
 #include "store/spare_ends.h"
 #include "store/spare_rows.h"
@@ -139,6 +140,11 @@ class Repair {
                                            input.progress));
     input.spare_rows = store::SpareRows(folder_, key).rows();
     input.ends = store::SpareEnds(folder_).read();
+    input.check = [&](uint32_t channel, const std::string& partition) -> Result<engine::Integrity> {
+      PTWOP_TRY(auto checked,
+                sqldb::check_partition(fresh->as_now(), channel, partition, clock_, ending_));
+      return std::move(checked.integrity);
+    };
     std::optional<KuboReader> kubo;
     if (config_.kubo != "none") input.kubo = &kubo.emplace(config_, ending_).blocks();
     PTWOP_TRY(access::Identity own, access::Identity::from_seed(identity_.seed()));
@@ -210,15 +216,6 @@ rpc::RepairStatus run_repair(const Config& config, const store::DataFolder& fold
     if (auto removed = folder.remove(kRepairRequest); done) done = std::move(removed);
   if (!done) status.error = done.error().message;
   return status;
-}
-
-Result<void> check_may_replace_backup(const engine::StoreReader& store, const std::string& to) {
-  std::error_code ignored;
-  PTWOP_TRY(const bool lossy, engine::has_loss_records(store));
-  if (!lossy || !std::filesystem::exists(to + "/BACKUP", ignored)) return {};
-  return fail(Code::corrupt,
-              "the earlier backup may hold writes that a repair has not recovered: run ptwopctl "
-              "doctor, or back up into a new folder");
 }
 
 std::vector<std::string> set_aside_folders(const store::DataFolder& folder) {

@@ -21,9 +21,6 @@ rpc::RepairStatus run_repair(const Config& config, const store::DataFolder& fold
                              const access::Identity& identity, DiskMonitor& monitor,
                              const std::function<bool()>& ending);
 
-/// Fails if a backup into `to` could replace the only copy of writes that damage has destroyed.
-Result<void> check_may_replace_backup(const engine::StoreReader& store, const std::string& to);
-
 /// Returns the folders in which repairs have kept the damaged files.
 std::vector<std::string> set_aside_folders(const store::DataFolder& folder);
 

@@ -42,6 +42,7 @@ enum class Code : int {
   blocked = 405,
   disk_full = 501,
   corrupt = 502,
+  would_lose_data = 503,
   no_majority = 601,
   outcome_unknown = 602,
   other_version = 603,

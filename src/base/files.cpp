@@ -80,6 +80,26 @@ bool is_private(int fd) {
   return true;
 }
 
+bool is_same_file(int fd, const std::string& path) {
+  struct stat open {
+  }, named{};
+  if (::stat(path.c_str(), &named) != 0) return errno != ENOENT && errno != ENOTDIR;
+  return ::fstat(fd, &open) == 0 && open.st_dev == named.st_dev && open.st_ino == named.st_ino;
+}
+
+bool is_denied(const std::string& path) {
+  std::error_code ignored;
+  const int wanted = std::filesystem::is_directory(path, ignored) ? R_OK | W_OK | X_OK : R_OK;
+  return ::access(path.c_str(), wanted) != 0 && errno == EACCES;
+}
+
+Result<void> check_permitted(const std::string& path) {
+  if (!is_denied(path)) return {};
+  return fail(Code::internal, fmt::format("permission denied for {}: give the user with the ID {} "
+                                          "access to it, with chown or chmod",
+                                          path, ::getuid()));
+}
+
 bool write_all(int fd, BytesView bytes) {
   while (!bytes.empty()) {
     const ssize_t n = ::write(fd, bytes.data(), bytes.size());

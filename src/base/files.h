@@ -37,6 +37,14 @@ bool is_outside(const std::string& path, const std::string& folder);
 /// one, its access control list, as systemd gives a service its credentials.
 bool is_private(int fd);
 
+/// False if `path` no longer leads to the open file or folder `fd`.
+bool is_same_file(int fd, const std::string& path);
+
+/// True if the file's permissions keep this process from reading it, or from using it as a folder.
+bool is_denied(const std::string& path);
+/// Fails with `internal` if `is_denied`. The message says how to correct the permissions.
+Result<void> check_permitted(const std::string& path);
+
 /// False: errno says why.
 bool write_all(int fd, BytesView bytes);
 /// What was made, renamed or removed in the folder is durable then. False: errno says why.

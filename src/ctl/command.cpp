@@ -64,6 +64,7 @@ Result<Call> read_call(const Options& options, Input& input) {
   std::vector<Word> words(options.words.begin() + 2, options.words.end());
   if (!options.role.empty()) words.push_back({"role=" + options.role});
   if (options.keep) words.push_back({"keep=" + *options.keep});
+  if (options.interval) words.push_back({"interval_ms=" + *options.interval});
   if (options.to) words.push_back({"to=" + *options.to});
   PTWOP_TRY(Arguments arguments, read_arguments(*method, words, options.value_as, input));
   json::Value& params = arguments.params;
@@ -118,7 +119,7 @@ Result<std::vector<std::string>> split_words(std::string_view line) {
 bool takes_long(const Call& call) {
   const rpc::Method* method = rpc::find_method(call.method);
   return method && (param_of_type(*method, rpc::ParamType::path) || find_param(*method, "repair") ||
-                    find_param(*method, "dry_run"));
+                    find_param(*method, "dry_run") || call.method == "raft.restore");
 }
 
 uint64_t answer_ms(const Call& call) {

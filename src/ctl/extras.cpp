@@ -180,12 +180,15 @@ constexpr std::array kExtras = {
           "Checks the daemon and its socket, Kubo, pubsub, p2p streams, clocks, disk space, peers\n"
           "and each channel. Exits with 0 if there is no problem, and with 1 otherwise.\n\n"
           "See manual/troubleshoot.md."},
-    Extra{"backup", nullptr, Operands::paths, "backup TO [--keep N]",
+    Extra{"backup", nullptr, Operands::paths, "backup TO [--keep N] [--interval TIME]",
           "Back up the data folder while the daemon runs",
           "Same as `system backup`. TO is a new folder or a previous backup. A previous backup is\n"
           "updated incrementally, and stays usable until the update is complete.\n\n"
           "--keep N keeps the newest N generations, which share unchanged files. The folder\n"
           "remembers N. Each older generation is a file TO/BACKUP-TIME-NUMBER.\n\n"
+          "doctor reports a backup that fails. With --interval, it also reports one that is\n"
+          "overdue. If the earlier backup is the better copy, the command refuses; force=true\n"
+          "then sets that backup aside.\n\n"
           "The backup contains the private key, unless that is stored outside the data folder.\n"
           "Protect the backup as you protect the key. See manual/backup.md."},
     Extra{

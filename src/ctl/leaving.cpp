@@ -22,11 +22,11 @@ bool confirms_leaving() {
 
 }  // namespace
 
-bool may_leave(Connection& connection, const json::Value& params) {
-  if (!can_ask_to_leave()) return true;
+Consent ask_to_leave(Connection& connection, const json::Value& params) {
+  if (!can_ask_to_leave() || member_true(params, "force")) return Consent::not_asked;
   const auto info = connection.call("channel.info", params);
   // If channel.info fails, proceed: channel.leave will report the error.
-  if (!info || !info->ok || member_integer(info->body, "only_here") == 0) return true;
+  if (!info || !info->ok || member_integer(info->body, "only_here") == 0) return Consent::not_asked;
   const std::string name(member_text(info->body, "name"));
   const bool uses_raft = has_feature(info->body, "consensus");  // these cannot be exported
   note(fmt::format(
@@ -34,9 +34,9 @@ bool may_leave(Connection& connection, const json::Value& params) {
       "To keep a copy first: ptwopctl {1}\n"
       "Leave {0} anyway? (yes/no)",
       name, uses_raft ? "backup TO" : fmt::format("channel export {} FILE", shell_quoted(name))));
-  if (confirms_leaving()) return true;
+  if (confirms_leaving()) return Consent::given;
   note("Cancelled. Nothing was changed.");
-  return false;
+  return Consent::declined;
 }
 
 bool ends_membership(std::string_view method) {

@@ -4,10 +4,10 @@
 
 namespace ptwop::ctl {
 
-/// Asks for confirmation if the channel has data that no other replica is known to have. Returns
-/// false if the user declines. Without a terminal, returns true without asking. `params` are the
-/// parameters of channel.leave.
-bool may_leave(Connection& connection, const json::Value& params);
+enum class Consent : uint8_t { not_asked, given, declined };
+/// Asks for confirmation if the channel has data that no other replica is known to have, unless
+/// there is no terminal. `params` are the parameters of channel.leave.
+Consent ask_to_leave(Connection& connection, const json::Value& params);
 
 /// True for channel.leave, channel.revoke and identity.rotate.
 bool ends_membership(std::string_view method);

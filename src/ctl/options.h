@@ -80,6 +80,7 @@ struct Options {
   std::optional<uint64_t> expires_ms;   ///< --expires: after so long
   std::optional<std::string> to;        ///< --to
   std::optional<std::string> keep;      ///< --keep
+  std::optional<std::string> interval;  ///< --interval
   bool yes = false;                     ///< --yes
   std::optional<std::string> fallback;  ///< --default
   std::optional<std::string> sync;      ///< --sync: a did:key, or "any".

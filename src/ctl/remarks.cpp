@@ -18,8 +18,10 @@ std::string about_backup(const json::Value& result) {
     for (const json::Value& generation : older->items)
       if (member_true(generation, "damaged"))
         paths += "\n  " + clean(member_text(generation, "path"));
-  if (paths.empty()) return "";
-  return "The new backup is intact, but check its disk. These older generations are damaged:" +
+  const std::string warning = clean(member_text(result, "warning"));
+  if (paths.empty()) return warning;
+  return warning + (warning.empty() ? "" : "\n") +
+         "The new backup is intact, but check its disk. These older generations are damaged:" +
          paths;
 }
 
@@ -28,12 +30,20 @@ std::string about_import(const json::Value& result) {
     return "The file holds only the channel's manifest. Unless it is an empty export from an older "
            "version, it is truncated: copy it again.";
   std::string out;
-  if (const int64_t spoiled = member_integer(result, "refused"); spoiled > 0)
+  const int64_t refused = member_integer(result, "refused");
+  const int64_t damaged = member_integer(result, "damaged", refused);  // Older daemons omit it.
+  if (damaged > 0)
     out = fmt::format(
-        "Refused nodes: {}. The file is damaged, or contains unauthorized writes. All valid nodes "
-        "were imported. If it is damaged, export the channel again to get the rest. Writes that a "
-        "revocation or key rotation has cut off wait for ptwopctl channel adopt.",
-        spoiled);
+        "Damaged nodes: {}. The file is damaged. All valid nodes were imported. Export the channel "
+        "again to get the rest.",
+        damaged);
+  if (refused > damaged)
+    out += fmt::format(
+        "{}Refused nodes: {}. Their writers have no valid role for them, as after a revocation or "
+        "key rotation. All valid nodes were imported. ptwopctl doctor lists the writes that an "
+        "admin "
+        "can accept with ptwopctl channel adopt.",
+        out.empty() ? "" : "\n", refused - damaged);
   if (const int64_t cut = member_integer(result, "cut_off"); cut > 0)
     out += fmt::format(
         "{}Cut-off nodes: {}. They are on the losing branch of a forked list, and were not "

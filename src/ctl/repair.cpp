@@ -37,7 +37,8 @@ std::string unrepaired(const json::Value& health) {
   std::string text;
   for (const json::Value& problem : member(health, "problems").items)
     if (const auto kind = member_text(problem, "kind");
-        kind == "damaged" || kind == "data_missing" || member_true(problem, "blocks_writes"))
+        kind == "damaged" || kind == "data_missing" || kind == "sql_corrupt" ||
+        member_true(problem, "blocks_writes"))
       text += fmt::format("\n  {}. {}", clean(member_text(problem, "message")),
                           clean(member_text(problem, "advice")));
   return text;

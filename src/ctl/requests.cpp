@@ -51,8 +51,10 @@ class Request {
       if (!may || !*may) return may ? kFailed : kUsage;
     }
     const bool may_ask = !call_.direct && !options_.yes;
-    if (may_ask && call_.method == "channel.leave" && !may_leave(connection_, call_.params))
-      return kFailed;
+    Consent consent = Consent::not_asked;
+    if (call_.method == "channel.leave" && !call_.direct)
+      consent = options_.yes ? Consent::given : ask_to_leave(connection_, call_.params);
+    if (consent == Consent::declined) return kFailed;
     std::optional<Progress> progress;
     if (const json::Value* channel = call_.params.find("channel");
         (call_.method == "channel.wait" || call_.method.ends_with(".index")) && channel &&
@@ -66,13 +68,18 @@ class Request {
     } else if (takes_long(call_)) {
       progress.emplace(connection_.client().path(), "system.info", "{}", work_line);
     }
-    const auto outcome = may_ask && ends_membership(call_.method)
-                             ? end_membership(connection_, call_.method, call_.params)
-                         : may_ask && call_.method == "gateway.open"
-                             ? open_channel(connection_, call_.params)
-                             : connection_.call(call_.method, call_.params, answer_ms(call_));
+    auto outcome = may_ask && ends_membership(call_.method)
+                       ? end_membership(connection_, call_.method, call_.params)
+                   : may_ask && call_.method == "gateway.open"
+                       ? open_channel(connection_, call_.params)
+                       : connection_.call(call_.method, call_.params, answer_ms(call_));
     progress.reset();
     if (!outcome) return kFailed;
+    if (consent == Consent::given && says(*outcome, Code::would_lose_data)) {
+      json::Value forced = call_.params;
+      set(forced, "force", boolean_value(true));
+      outcome = connection_.call(call_.method, forced);
+    }
     const Result<Answer>& answer = *outcome;
     if (!answer) return lost(answer.error());
     if (!answer->ok) return refused(answer->body);

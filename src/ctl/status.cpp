@@ -58,6 +58,21 @@ std::string channel_table(const Overview& overview, int64_t now_ms, size_t colum
   return more == 0 ? out : out + fmt::format("and {} more: ptwopctl channel list\n", more);
 }
 
+std::string backups_text(const json::Value& health, int64_t now_ms) {
+  const auto ago = [&](const json::Value& folder, std::string_view name) {
+    return rough_duration(std::max<int64_t>(0, now_ms - member_integer(folder, name))) + " ago";
+  };
+  std::string out;
+  for (const json::Value& folder : member(health, "backups").items)
+    out +=
+        fmt::format("Backup    {}: {}{}{}\n", clean(member_text(folder, "path")),
+                    member_integer(folder, "success_ms") ? "succeeded " + ago(folder, "success_ms")
+                                                         : "no success",
+                    member_integer(folder, "error_ms") ? ", failed " + ago(folder, "error_ms") : "",
+                    member_true(folder, "overdue") ? ", overdue" : "");
+  return out;
+}
+
 /// Lists the quorum of each `raft` and `sql` channel, and then all problems.
 std::string health_text(const json::Value& health, size_t columns) {
   std::vector<std::vector<std::string>> rows;
@@ -166,6 +181,7 @@ std::string status_text(const Overview& overview, int64_t now_ms, size_t columns
                        member_integer(*work, "done_bytes") >> 20,
                        all > 0 ? fmt::format(" of {}", all >> 20) : "");
   }
+  out += backups_text(overview.health, now_ms);
   out += fmt::format(
       "Pending   {} queued for Kubo, {} not received yet, {} waiting for dependencies\n\n",
       counted(member_integer(overview.info, "outbox"), "node"), missing,

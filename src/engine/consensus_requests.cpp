@@ -147,9 +147,16 @@ void Engine::applied(const GroupRef& of, Done<std::string> done) {
   if (!channel) return impl_->refuse(done, channel.error());
   if (!of.partition.empty() && !(*channel)->partitions().holds(of.partition))
     return read_barrier(of, kPartitionWaitMs, std::move(done));
-  impl_->with_group(of, false, kPartitionWaitMs, [this, done](const Result<Group*>& group) mutable {
-    if (!group) return impl_->refuse(done, group.error());
-    impl_->world.turn.reply<std::string>(done, (*group)->applied().token());
+  const auto read_position = [this, of](const Done<std::string>& respond) {
+    impl_->with_group(of, false, kPartitionWaitMs, [of, respond](const Result<Group*>& group) {
+      if (!group) return respond(group.error());
+      *group ? respond((*group)->applied().token()) : respond(no_partition(of));
+    });
+  };
+  // If the turn's commit fails, as on a full disk, the position is that of the stored state.
+  read_position([this, read_position, done](const Result<std::string>& at) {
+    impl_->world.turn.replies.emplace_back(
+        [=](const Error* failed) { failed ? read_position(done) : done(at); });
   });
 }
 
@@ -302,14 +309,21 @@ void Engine::end_partition(const GroupRef& of, uint64_t timeout_ms, Done<std::st
       });
 }
 
-void Engine::force_new_group(const GroupRef& of, Done<std::string> done) {
-  Impl& e = *impl_;
-  e.with_group(of, false, kPartitionWaitMs, [=, &e](const Result<Group*>& group) mutable {
-    if (!group || !*group) return e.refuse(done, group ? no_partition(of) : group.error());
+void Engine::Impl::with_group_to_force(const GroupRef& of, const UseGroup& use) {
+  with_group(of, false, kPartitionWaitMs, [=, this](const Result<Group*>& group) {
+    if (!group || !*group) return use(group ? no_partition(of) : group.error());
     // A partition's only voter needs no admin: it decides everything there anyway.
     const bool own = !of.partition.empty() && (*group)->is_sole_voter() &&
-                     e.channels.find(of.channel)->membership()->may_write(e.world.me.key());
-    if (const auto may = e.governed(of.channel); !may && !own) return e.refuse(done, may.error());
+                     channels.find(of.channel)->membership()->may_write(world.me.key());
+    if (const auto may = governed(of.channel); !may && !own) return use(may.error());
+    use(group);
+  });
+}
+
+void Engine::force_new_group(const GroupRef& of, Done<std::string> done) {
+  Impl& e = *impl_;
+  e.with_group_to_force(of, [=, &e](const Result<Group*>& group) mutable {
+    if (!group) return e.refuse(done, group.error());
     // One of two voters has everything that was committed, even if that is nothing.
     const bool complete = (*group)->voters().size() == 2 && !(*group)->lost_log();
     if (!of.partition.empty() && (*group)->applied().position.number == 0 && !complete)
@@ -320,6 +334,23 @@ void Engine::force_new_group(const GroupRef& of, Done<std::string> done) {
     if (!gone) return e.refuse(done, gone.error());
     e.world.turn.reply<std::string>(done, (*group)->applied().token());
   });
+}
+
+void Engine::dismiss_discarded(const std::string& name, Done<bool> done) {
+  const auto channel = impl_->raft_channel(name);
+  const auto dismissed = channel ? (*channel)->dismiss_discarded() : channel.error();
+  if (!dismissed) return impl_->refuse(done, dismissed.error());
+  impl_->world.turn.reply<bool>(std::move(done), true);
+}
+
+void Engine::note_integrity(const ChannelRef& channel, const Integrity& checked, Done<bool> done) {
+  if (!impl_->channels.at(channel->number)) return impl_->refuse(done, no_channel(channel->name));
+  Turn& turn = impl_->world.turn;
+  Change row = integrity_row(channel->number, checked);
+  row.kind == Change::Kind::put ? turn.txn.put(row.table, row.key, std::move(row.value))
+                                : turn.txn.erase(row.table, row.key);
+  turn.sync_with_commit();
+  turn.reply<bool>(std::move(done), true);
 }
 
 void Engine::discarded_writes(const std::string& name, const std::string& after, size_t limit,

@@ -362,7 +362,18 @@ void Engine::health(Done<Health> done) { impl_->health.check_all(std::move(done)
 std::optional<ChannelFacts> Engine::inspect(const std::string& name) {
   Channel* channel = impl_->channels.find(name);
   if (!channel) return std::nullopt;
-  return ChannelFacts{channel->info(), channel->members(), impl_->talks.ask_if_silent(*channel)};
+  ChannelFacts facts{channel->info(), channel->members(), impl_->talks.ask_if_silent(*channel)};
+  RaftChannel* const raft = as_raft(channel);
+  if (!raft || raft->aside()) return facts;
+  // A row that cannot be read is reported as damage by the store.
+  const StateStore& store = impl_->world.ports.store;
+  if (auto corrupt = corrupt_databases(store, raft->view()->number))
+    facts.corrupt_databases = std::move(*corrupt);
+  if (auto kept = kept_databases(store, raft->view()->number))
+    facts.kept_databases = std::move(*kept);
+  const auto discarded = raft->group().transfer().discarded_writes("", 1);
+  facts.has_discarded_writes = discarded && !discarded->entries.empty();
+  return facts;
 }
 
 EngineStats Engine::stats() const {

@@ -17,8 +17,10 @@
 
 #include "access/identity.h"
 #include "base/limits.h"
+#include "base/loss.h"
 #include "engine/common/channel_results.h"
 #include "engine/common/consensus_results.h"
+#include "engine/common/databases.h"
 #include "engine/common/derived.h"
 #include "engine/common/directory.h"
 #include "engine/common/done.h"
@@ -174,6 +176,23 @@ class Engine {
   /// What was written in a group that was replaced, and is not in the one that did.
   void discarded_writes(const std::string& channel, const std::string& after, size_t limit,
                         Done<DiscardedWrites> done);
+  /// Deletes those writes, and the databases that were kept with them.
+  void dismiss_discarded(const std::string& channel, Done<bool> done);
+  /// Records the outcome of an integrity check.
+  void note_integrity(const ChannelRef& channel, const Integrity& checked, Done<bool> done);
+
+  // What a command would destroy (best_copy.cpp). These may ask the other members for a few
+  // seconds. If there is nothing to ask, they call `done` at once.
+  using LossDone = Done<std::optional<Loss>>;
+  /// Call before `force_new_group`. If the member `from` has a better copy, fetches that first.
+  /// Errors: those of `force_new_group`, and not_reached if `from` has not supplied its copy.
+  void check_forcing(const GroupRef& of, const std::optional<list::PublicKey>& from, LossDone done);
+  /// Call before `set_voter` adds this daemon, which resumes its restored groups.
+  void check_resuming(const std::string& channel, LossDone done);
+  /// Call between `stop_voting` and `leave`.
+  void check_leaving(const std::string& channel, LossDone done);
+  std::optional<Loss> check_rotating();
+
   /// This daemon is about to stop: where it leads, another one is to.
   void resign();
   /// A connection that held something has.

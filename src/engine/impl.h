@@ -88,6 +88,15 @@ struct Engine::Impl {
   using UseGroup = std::function<void(Result<Group*>)>;
   void with_group(const GroupRef& of, bool begin, uint64_t timeout_ms, const UseGroup& use,
                   bool looked = false);
+  /// The same for a group that this daemon may replace with a new one. It is never null.
+  void with_group_to_force(const GroupRef& of, const UseGroup& use);
+  /// Calls `then` at the end of a turn once `holds`, or after `timeout_ms`. Unlike the callback of
+  /// a waiter, it may use the engine.
+  void await(const Channel& channel, Waiters::Condition holds, uint64_t timeout_ms,
+             std::function<void()> then);
+  /// Asks the members about their copies of the groups, and then calls `then`.
+  void compare_copies(RaftChannel& channel, const std::vector<Group*>& groups,
+                      std::function<void()> then);
   void govern(Channel& channel, const Result<std::vector<Bytes>>& ops, Done<std::string> done);
 
   Result<void> commit();

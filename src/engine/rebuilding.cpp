@@ -12,9 +12,13 @@ namespace {
 class ChannelRebuild {
  public:
   /// `turn` runs one turn in which the channel takes part.
-  ChannelRebuild(Channels& channels, const RepairedChannel& repaired, const Rebuild& input,
-                 std::function<Result<void>()> turn)
-      : channels_(channels), repaired_(repaired), input_(input), turn_(std::move(turn)) {}
+  ChannelRebuild(Channels& channels, StateStore& store, const RepairedChannel& repaired,
+                 const Rebuild& input, std::function<Result<void>()> turn)
+      : channels_(channels),
+        store_(store),
+        repaired_(repaired),
+        input_(input),
+        turn_(std::move(turn)) {}
 
   /// Returns the outcome, for the operator. `old` is the store before the repair changed any row.
   Result<std::string> run(const StoreReader& old) {
@@ -25,6 +29,7 @@ class ChannelRebuild {
     if (repaired_.has_old_state) PTWOP_CHECK(salvage_values(old, text));
     if (input_.attended) PTWOP_CHECK(resume_groups(text));
     if (channel().aside()) return channel().aside()->message;
+    PTWOP_CHECK(check_databases(text));
     if (const auto problem = recovery().problem()) text += "; " + problem->cause;
     return text;
   }
@@ -56,6 +61,23 @@ class ChannelRebuild {
     return settle();
   }
 
+  /// A salvaged database may mix pages of different ages.
+  Result<void> check_databases(std::string& text) {
+    RaftChannel* raft = as_raft(&channel());
+    const ChannelView& view = *channel().view();
+    if (!raft || !input_.check || !view.has(types::Feature::tables) || !view.readable) return {};
+    std::vector<std::string> partitions = raft->partitions().names();
+    partitions.insert(partitions.begin(), "main");
+    for (size_t i = 0; i < partitions.size(); ++i) {
+      PTWOP_CHECK(input_.progress("checking the databases of " + view.name, i, partitions.size()));
+      PTWOP_TRY(const Integrity checked, input_.check(view.number, partitions[i]));
+      PTWOP_CHECK(store_.commit({integrity_row(view.number, checked)}, false));
+      if (!checked.fault.empty())
+        text += fmt::format("; partition {} fails SQLite's integrity check", partitions[i]);
+    }
+    return {};
+  }
+
   /// Applies the rule for a restore, unless that would replace a reader's state with a partial one.
   Result<void> resume_groups(std::string& text) {
     RaftChannel* raft = as_raft(&channel());
@@ -64,7 +86,7 @@ class ChannelRebuild {
     bool forced = false;
     const auto resume = [&](Group& group) {
       if (!group.awaits_resume()) return;
-      group.begin_anew();
+      group.begin_anew(!repaired_.loss.uncertain);
       forced |= !group.lost_log();
     };
     resume(raft->group());
@@ -74,6 +96,7 @@ class ChannelRebuild {
   }
 
   Channels& channels_;
+  StateStore& store_;
   const RepairedChannel& repaired_;
   const Rebuild& input_;
   const std::function<Result<void>()> turn_;
@@ -99,7 +122,7 @@ Result<std::vector<std::string>> Engine::rebuild(const Rebuild& input) {
       return world.failed_commit ? *world.failed_commit : Result<void>();
     };
     PTWOP_TRY(const std::string outcome,
-              ChannelRebuild(e.channels, one, input, run_turn).run(*old));
+              ChannelRebuild(e.channels, world.ports.store, one, input, run_turn).run(*old));
     report.push_back(fmt::format("{}: {}", one.record.name, outcome));
   }
   PTWOP_CHECK(world.ports.store.sync());
@@ -107,17 +130,21 @@ Result<std::vector<std::string>> Engine::rebuild(const Rebuild& input) {
 }
 
 void Engine::accept_losses(bool force, Done<std::vector<std::string>> done) {
-  for (const auto& [number, channel] : impl_->channels)
-    if (!force && !channel->aside() && channel->recovery().awaits_members())
-      return impl_->refuse(
-          done, fail(Code::not_reached,
-                     fmt::format("a member of {} has not synced yet, and may have the missing "
-                                 "writes, which would then apply twice. Nothing was changed. "
-                                 "Connect or revoke it, or pass force=true if it is gone for good",
-                                 channel->view()->name)));
+  for (const auto& [number, channel] : impl_->channels) {
+    if (channel->aside() || !channel->recovery().awaits_members()) continue;
+    const Loss loss{fmt::format("A member of {} has not synced yet, and may have the missing "
+                                "writes, which would then apply twice.",
+                                channel->view()->name),
+                    "Connect that member, or revoke it if it is gone for good.", Code::not_reached};
+    if (const auto may = refuse_loss(loss, force); !may) return impl_->refuse(done, may.error());
+  }
   std::vector<std::string> names;
   for (const auto& [number, channel] : impl_->channels) {
-    if (channel->aside() || !channel->recovery().has_loss()) continue;
+    if (channel->aside()) continue;
+    ChannelInfo losses;
+    if (channel->membership()) channel->add_losses(losses);
+    if (!losses.lost.empty()) channel->recovery().accept_lost_lists();
+    if (losses.lost.empty() && !channel->recovery().has_loss()) continue;
     impl_->touch(*channel).recovery().accept_loss();
     names.push_back(channel->view()->name);
   }

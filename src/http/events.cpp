@@ -15,6 +15,11 @@ constexpr int64_t kWaitMs = 15'000;
 /// Polling pauses while more output than this is unsent.
 constexpr size_t kBacklogMax = 256 << 10;
 
+bool is_unready(std::string_view error) {
+  const std::string_view kind = json::member_text(json::member_text(error, "data"), "kind");
+  return kind == R"("starting")" || kind == R"("shutting_down")";
+}
+
 class Events final : public Caller {
  public:
   Events(Peer& peer, const Services& services, Token token, const rpc::Method& method,
@@ -38,7 +43,8 @@ class Events final : public Caller {
     params_ = std::move(params->call);
     if (!last.empty()) json::set(params_, "since", json::text_value(last));
     if (!params->wait) return poll(0);
-    wait(*params->wait, [this] { poll(0); });
+    call(*rpc::find_method("channel.wait"), *params->wait,
+         [this](const Outcome& reached) { reached.error.empty() ? poll(0) : end(reached.error); });
   }
 
   void on_room() override {
@@ -53,9 +59,13 @@ class Events final : public Caller {
     call(method_, params_, [this](const Outcome& outcome) { send_event(outcome); });
   }
 
+  void end(std::string_view error) {
+    if (begun_) return peer_.end_stream();
+    peer_.respond(is_unready(error) ? retry_events() : problem_from(error));
+  }
+
   void send_event(const Outcome& outcome) {
-    if (!outcome.error.empty())
-      return begun_ ? peer_.end_stream() : peer_.respond(problem_from(outcome.error));
+    if (!outcome.error.empty()) return end(outcome.error);
     if (!std::exchange(begun_, true)) peer_.begin_stream(kEvents, ":\n\n");
     if (const auto& visitor = token()->visitor) visitor->streams = true;
     std::string_view at = json::member_text(outcome.result, "at");
@@ -85,6 +95,11 @@ class Events final : public Caller {
 };
 
 }  // namespace
+
+Response retry_events() {
+  return {
+      .type = kEvents, .body = ": the daemon is not ready\n\n", .headers = "Retry-After: 1\r\n"};
+}
 
 std::unique_ptr<Exchange> events_exchange(Peer& peer, const Services& services, Token token,
                                           const rpc::Method& method, Target target) {

@@ -73,6 +73,40 @@ int64_t gauge_of(const json::Value& value) {
   return value.is(json::Kind::string) || (value.is(json::Kind::boolean) && value.boolean) ? 1 : 0;
 }
 
+struct BackupMetric {
+  std::string_view member;  ///< In an item of system.health's `backups`.
+  std::string_view name, help;
+};
+
+constexpr std::array kBackupMetrics = {
+    BackupMetric{"success_ms", "last_success_timestamp_seconds",
+                 "When a backup last succeeded, or 0"},
+    BackupMetric{"error_ms", "last_error_timestamp_seconds", "When a backup last failed, or 0"},
+    BackupMetric{"failed", "failed", "Whether the last backup has failed"},
+    BackupMetric{"overdue", "overdue", "Whether a backup is overdue"},
+};
+
+std::string label_value(std::string_view text) {
+  std::string out;
+  for (const char c : text) {
+    if (c == '\\' || c == '"' || c == '\n') out += '\\';
+    out += c == '\n' ? 'n' : c;
+  }
+  return out;
+}
+
+void append_backups(std::string& out, const json::Value& backups) {
+  for (const BackupMetric& metric : kBackupMetrics) {
+    out += fmt::format("# HELP ptwop_backup_{0} {1}.\n# TYPE ptwop_backup_{0} gauge\n", metric.name,
+                       metric.help);
+    for (const json::Value& folder : backups.items)
+      out += fmt::format("ptwop_backup_{}{{folder=\"{}\"}} {}\n", metric.name,
+                         label_value(json::member_text(folder, "path")),
+                         gauge_of(json::member(folder, metric.member)) /
+                             (metric.member.ends_with("_ms") ? 1000 : 1));
+  }
+}
+
 void append_health(std::string& out, const json::Value& health) {
   append(out, "can_write", "Whether the daemon can write, as /readyz reports it",
          json::member_true(health, "can_write") ? "1" : "0");
@@ -83,6 +117,7 @@ void append_health(std::string& out, const json::Value& health) {
                        std::ranges::count(problems, kind, [](const json::Value& problem) {
                          return json::member_text(problem, "kind");
                        }));
+  append_backups(out, json::member(health, "backups"));
   for (const ChannelMetric& metric : kChannelMetrics) {
     out += fmt::format("# HELP ptwop_raft_{0} {1}.\n# TYPE ptwop_raft_{0} gauge\n", metric.name,
                        metric.help);

@@ -204,6 +204,10 @@ Begun begin(Peer& peer, ServerState& server, Sender& sender) {
   }
   if (!target->channel && target->noun == "session") return session(message, server);
   Token token = token_of(message, server.services.backend);
+  // A repair may be about to restore the file with the token.
+  if (!token && target->noun == "changes" && wants_events(message) &&
+      server.services.backend.is_closed_for_repair())
+    return retry_events();
   if (!token) return unauthorized();
   sender.has_token = true;
   if (asset != files.end()) return message.reads() ? file(*asset) : wrong_verb("GET");

@@ -6,7 +6,6 @@
 #include <algorithm>
 
 #include "base/json.h"
-#include "rpc/json_file.h"
 
 namespace ptwop::rpc {
 namespace {
@@ -53,9 +52,8 @@ bool AccessToken::sees(std::string_view address) const {
 
 Result<void> AccessTokens::open(std::string path) {
   const std::lock_guard lock(mutex_);
-  path_ = std::move(path);
-  const Error damaged = fail(Code::corrupt, fmt::format("{} is damaged: make new tokens", path_));
-  PTWOP_TRY(const json::Value all, read_json_file(path_, damaged));
+  const Error damaged = fail(Code::corrupt, fmt::format("{} is damaged: make new tokens", path));
+  PTWOP_TRY(const json::Value all, file_.read(std::move(path), damaged));
   for (const json::Value& stored : all.items) {
     auto token = token_from(stored);
     auto hash = from_hex(text_of(stored, "hash"));
@@ -82,7 +80,7 @@ Result<void> AccessTokens::save(ByHash tokens) {
     w.end_array().end_object();
   }
   w.end_array();
-  PTWOP_CHECK(write_json_file(path_, text));
+  PTWOP_CHECK(file_.write(text));
   by_hash_ = std::move(tokens);
   return {};
 }

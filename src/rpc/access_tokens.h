@@ -12,6 +12,7 @@
 
 #include "base/clock.h"
 #include "base/result.h"
+#include "rpc/json_file.h"
 #include "rpc/method.h"
 
 namespace ptwop::rpc {
@@ -65,7 +66,7 @@ class AccessTokens {
   static std::string put(ByHash& tokens, AccessToken token);
 
   mutable std::mutex mutex_;
-  std::string path_;
+  JsonFile file_;
   ByHash by_hash_;
 };
 

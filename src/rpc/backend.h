@@ -13,6 +13,7 @@
 #include "engine/common/directory.h"
 #include "engine/common/ports.h"
 #include "rpc/access_tokens.h"
+#include "rpc/backup_folders.h"
 #include "rpc/clients.h"
 #include "rpc/disk.h"
 #include "rpc/member_names.h"
@@ -50,6 +51,14 @@ struct BackupDone {
   bool identity = false;                        ///< The private key is in it.
   uint64_t keep = 1;
   std::vector<std::string> older, damaged;  ///< Paths of older generations.
+  std::vector<std::string> aside = {};      ///< These three: see store::BackupDone.
+  uint64_t previous_ms = 0;
+  std::string warning = {};
+};
+struct BackupRequest {
+  std::string to;
+  uint64_t keep = 0;  ///< 0 if the caller gave none.
+  bool force = false;
 };
 
 struct Imported {
@@ -84,6 +93,7 @@ struct Backend {
   AccessTokens tokens;
   Openings openings;
   MemberNames member_names;
+  BackupFolders backup_folders;
   bool serves_http = false;
   std::string http;       ///< Where the page is: http://127.0.0.1:8421; empty: nowhere.
   bool uses_kubo = true;  ///< False with --kubo none.
@@ -130,8 +140,10 @@ struct Backend {
   /// The daemon is to end: what takes long gives up. From any thread.
   std::function<bool()> ending;
   std::shared_ptr<WorkProgress> progress = std::make_shared<WorkProgress>();
-  /// On the files' thread. `keep` is 0 if the caller gave none.
-  std::function<Result<BackupDone>(const std::string& to, uint64_t keep)> backup;
+  /// On the files' thread.
+  std::function<Result<BackupDone>(const BackupRequest&)> backup;
+  /// When this identity's newest backup in a folder was made, or 0. On the files' thread.
+  std::function<uint64_t(const std::string& folder)> last_backup_ms = [](const auto&) { return 0; };
   /// Writes the private key to a new file. On the files' thread.
   std::function<Result<void>(const std::string& to, bool clear)> export_identity;
   /// Reads a key file and keeps it for the next start; `done` gets whose it is. If it was taken,

@@ -5,6 +5,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/result.h"
@@ -19,9 +20,16 @@ struct RepairStatus {
   std::string error;  ///< Empty unless the repair has failed.
 };
 
+inline constexpr std::string_view kFolderDeletedAdvice =
+    "Do not stop the daemon yet. If the folder was moved, move it back. Otherwise save the key "
+    "first: ptwopctl identity export FILE clear=true. Then save the channels, as "
+    "manual/recover.md describes under \"Save a deleted folder\".";
+
 struct DiskStatus {
   std::vector<std::string> damage;     ///< Lowercase phrases.
   std::optional<RepairStatus> repair;  ///< The last one of this process.
+  bool is_deleted = false;  ///< The folder is gone. Only the daemon's open files have its data.
+  std::string denied = {};  ///< A file that the daemon needs, and lacks the permission for.
 };
 
 /// The defaults are those of a store without files.

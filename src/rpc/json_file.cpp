@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "base/files.h"
 #include "base/spare_file.h"
 
 namespace ptwop::rpc {
@@ -25,10 +26,13 @@ Result<void> adopt_json_file(const std::string& path) {
 
 }  // namespace
 
-Result<json::Value> read_json_file(const std::string& path, const Error& damaged) {
-  PTWOP_CHECK(adopt_json_file(path));
-  PTWOP_CHECK(check_against_spare(path));
-  const auto text = files::read_all(path);
+Result<json::Value> JsonFile::read(std::string path, const Error& damaged) {
+  path_ = std::move(path);
+  was_denied_ = files::is_denied(path_);
+  PTWOP_CHECK(files::check_permitted(path_));
+  PTWOP_CHECK(adopt_json_file(path_));
+  PTWOP_CHECK(check_against_spare(path_));
+  const auto text = files::read_all(path_);
   if (!text && text.error().code == Code::not_found) return json::Value();
   if (!text) return text.error();
   auto content = json::parse(*text);
@@ -36,10 +40,14 @@ Result<json::Value> read_json_file(const std::string& path, const Error& damaged
   return content;
 }
 
-Result<void> write_json_file(const std::string& path, std::string_view text) {
-  PTWOP_CHECK(check_against_spare(path));
-  PTWOP_CHECK(files::replace(path, text));
-  return check_against_spare(path);
+Result<void> JsonFile::write(std::string_view text) const {
+  PTWOP_CHECK(files::check_permitted(path_));
+  if (was_denied_)
+    return fail(Code::overloaded,
+                fmt::format("{} is not loaded yet, and was not changed: try again", path_));
+  PTWOP_CHECK(check_against_spare(path_));
+  PTWOP_CHECK(files::replace(path_, text));
+  return check_against_spare(path_);
 }
 
 }  // namespace ptwop::rpc

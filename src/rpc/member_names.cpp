@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include "base/json_value.h"
-#include "rpc/json_file.h"
 
 namespace ptwop::rpc {
 namespace {
@@ -14,10 +13,9 @@ constexpr size_t kMemberNamesMax = 10'000;
 
 Result<void> MemberNames::load(std::string path) {
   const std::lock_guard lock(mutex_);
-  path_ = std::move(path);
   const Error damaged =
-      fail(Code::corrupt, fmt::format("{} is damaged: run ptwopctl member name again", path_));
-  PTWOP_TRY(const json::Value stored, read_json_file(path_, damaged));
+      fail(Code::corrupt, fmt::format("{} is damaged: run ptwopctl member name again", path));
+  PTWOP_TRY(const json::Value stored, file_.read(std::move(path), damaged));
   DidByName loaded;
   for (const json::Value& entry : stored.items) {
     const std::string name(json::member_text(entry, "name")), did(json::member_text(entry, "did"));
@@ -46,7 +44,7 @@ Result<void> MemberNames::set(const std::string& did, const std::string& name) {
   for (const auto& [its_name, its_did] : names)
     w.object().key("name").string(its_name).key("did").string(its_did).end_object();
   w.end_array();
-  PTWOP_CHECK(write_json_file(path_, text));
+  PTWOP_CHECK(file_.write(text));
   const std::lock_guard lock(mutex_);
   names_ = std::move(names);
   return {};

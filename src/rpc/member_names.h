@@ -5,6 +5,7 @@
 #include <string>
 
 #include "base/result.h"
+#include "rpc/json_file.h"
 
 namespace ptwop::rpc {
 
@@ -23,7 +24,7 @@ class MemberNames {
 
  private:
   mutable std::mutex mutex_;
-  std::string path_;
+  JsonFile file_;
   DidByName names_;
 };
 

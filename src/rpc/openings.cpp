@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include "base/json_value.h"
-#include "rpc/json_file.h"
 #include "rpc/key_prefixes.h"
 
 namespace ptwop::rpc {
@@ -44,10 +43,9 @@ void Opening::write_settings(json::Writer& w) const {
 
 Result<void> Openings::load(std::string path, const Clock& clock) {
   const std::lock_guard lock(mutex_);
-  path_ = std::move(path);
   const Error damaged =
-      fail(Code::corrupt, fmt::format("{} is damaged: run ptwopctl gateway open again", path_));
-  PTWOP_TRY(const json::Value all, read_json_file(path_, damaged));
+      fail(Code::corrupt, fmt::format("{} is damaged: run ptwopctl gateway open again", path));
+  PTWOP_TRY(const json::Value all, file_.read(std::move(path), damaged));
   std::map<std::string, OpeningRef> loaded;
   for (const json::Value& stored : all.items) {
     const OpeningRef opening = stored_opening(stored, clock);
@@ -71,7 +69,7 @@ Result<void> Openings::save() const {
   }
   lock.unlock();
   w.end_array();
-  return write_json_file(path_, text);
+  return file_.write(text);
 }
 
 void Openings::open(const std::shared_ptr<Opening>& opening, const Clock& clock) {

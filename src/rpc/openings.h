@@ -11,6 +11,7 @@
 #include "base/json.h"
 #include "engine/common/directory.h"
 #include "rpc/allowances.h"
+#include "rpc/json_file.h"
 
 namespace ptwop::rpc {
 
@@ -55,7 +56,7 @@ class Openings {
 
  private:
   mutable std::mutex mutex_;
-  std::string path_;
+  JsonFile file_;
   std::map<std::string, OpeningRef> by_address_;
 };
 

@@ -54,12 +54,16 @@ Result<SharedView> Databases::current_view(const engine::ChannelRef& channel, ui
   return std::move(*all[0]);
 }
 
+SharedView Databases::stored_view(const engine::ChannelRef& channel) {
+  const auto view = deriver(channel)->view_of(ports_.store.as_now());
+  return view && view->is_complete() ? std::make_shared<tables::View>(*view) : nullptr;
+}
+
 void Databases::query_derived(SqlTask task) {
   const auto shared = std::make_shared<const SqlTask>(std::move(task));
   const auto respond = [this, shared, its = deriver(shared->channel)](Result<SharedView> view) {
     if (!view && view.error().code == Code::disk_full && shared->stale)
-      if (const auto old = its->view_of(ports_.store.as_now()); old && old->is_complete())
-        view = SharedView(std::make_shared<tables::View>(*old));
+      if (SharedView stored = stored_view(shared->channel)) view = std::move(stored);
     const auto response = view ? readers_.query(*shared, *view) : view.error();
     if (view) its->note(response);
     shared->done(response);

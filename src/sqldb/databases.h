@@ -31,6 +31,8 @@ class Databases {
   /// Blocks until the database of a `tables` channel is up to date, or until `ending` returns true.
   Result<SharedView> current_view(const engine::ChannelRef& channel, uint64_t until_ms,
                                   const std::function<bool()>& ending);
+  /// Returns that database as it is stored, which may be behind, or null if it is incomplete.
+  SharedView stored_view(const engine::ChannelRef& channel);
   /// Handles a request forwarded by another daemon. Call on the engine thread.
   void serve(const engine::IncomingRequest& call) { forwarding_.serve(call); }
   const Forwarding& forwarding() const { return forwarding_; }

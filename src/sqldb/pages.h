@@ -39,6 +39,10 @@ class StoredPages : public sql::Pages {
       : store_(std::move(store)), channel_(channel), partition_(std::move(partition)) {}
   Result<void> open() {
     PTWOP_TRY(const uint32_t number, state_number_of(*store_, channel_, partition_));
+    return open(number);
+  }
+  /// Reads the state with this storage number, which need not be the current one.
+  Result<void> open(uint32_t number) {
     local_ = number > 0;
     state_.emplace(*store_, number);
     PTWOP_TRY(head_, types::sql_head(*state_, partition_));

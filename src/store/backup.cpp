@@ -9,10 +9,13 @@
 #include <filesystem>
 #include <map>
 #include <set>
+#include <sstream>
 
 #include "base/log.h"
+#include "base/spare_file.h"
 #include "ipld/cid.h"
 #include "store/backup_list.h"
+#include "store/backup_order.h"
 #include "store/database_files.h"
 
 namespace ptwop::store {
@@ -36,9 +39,11 @@ struct OldGeneration {
 /// Adds one generation to a backup folder. The earlier ones stay usable until `commit`.
 class Backup {
  public:
-  Backup(std::string to, const Progress& progress) : to_(std::move(to)), progress_(progress) {}
+  Backup(const DataFolder& folder, const RocksStore& store, std::string to,
+         const Progress& progress)
+      : folder_(folder), store_(store), to_(std::move(to)), progress_(progress) {}
 
-  Result<void> open(const std::string& identity, uint64_t keep) {
+  Result<void> open(const std::string& identity, const BackupOptions& options) {
     if (::mkdir(to_.c_str(), 0700) != 0 && errno != EEXIST) {
       Error error = files::system_error("make", to_);
       if (error.code != Code::disk_full) error.code = Code::invalid_params;  // not a place of ours
@@ -46,20 +51,19 @@ class Backup {
     }
     PTWOP_TRY(lock_, lock_backup(to_, LOCK_EX));
     PTWOP_CHECK(find_generations());
+    list_.identity = identity;
+    list_.channels = options.channels;
     for (const auto& [number, old] : old_) {
-      if (old.list && old.list->identity != identity)
-        return fail(Code::exists, fmt::format("{} contains the backup of another data folder "
-                                              "(identity {}): choose another folder",
-                                              to_, old.list->identity));
       list_.generation = number + 1;
       list_.keep = old.list ? old.list->keep : std::max<uint64_t>(list_.keep, old_.size());
     }
-    if (keep > 0) list_.keep = keep;
+    if (options.keep > 0) list_.keep = options.keep;
+    PTWOP_CHECK(protect_previous(options));
+    remove_unused_files();  // first, so that a full disk can be cleared
     while (old_.size() >= list_.keep) expired_.push_back(old_.extract(old_.begin()).mapped().name);
     if (::mkdir(in("files").c_str(), 0700) != 0 && errno != EEXIST)
       return files::system_error("make", in("files"));
     files::sync_folder(in(".."));  // fails if we may write to the parent, but not read it
-    list_.identity = identity;
     return {};
   }
 
@@ -75,9 +79,12 @@ class Backup {
   /// Verifies the older generations that stay. Their damage is reported, and is not an error.
   Result<void> check_older() {
     for (const auto& [number, old] : old_) {
-      bool intact = old.list.ok();
-      for (size_t i = 0; intact && i < old.list->files.size(); ++i) {
-        PTWOP_TRY(intact, has_copy(old.list->files[i]));
+      // What this daemon may not read is not known to be damaged.
+      bool intact = old.list.ok() || files::is_denied(in(old.name));
+      for (size_t i = 0; intact && old.list && i < old.list->files.size(); ++i) {
+        const BackupFile& file = old.list->files[i];
+        PTWOP_TRY(intact, has_copy(file));
+        intact |= files::is_denied(in("files/" + file.hash));
       }
       done_.older.push_back(in(old.name));
       if (intact) continue;
@@ -98,6 +105,11 @@ class Backup {
       PTWOP_CHECK(write_list(name, list ? encode_backup_list(*list) : ""));
       if (!files::sync_folder(to_)) return files::system_error("sync", to_);
     }
+    if (!new_aside_.empty()) {
+      created_.push_back(in(new_aside_));
+      PTWOP_CHECK(write_list(new_aside_, encode_backup_list(*aside_.at(new_aside_))));
+      if (!files::sync_folder(to_)) return files::system_error("sync", to_);
+    }
     return write_list(kNewestList, encode_backup_list(list_));
   }
 
@@ -107,15 +119,8 @@ class Backup {
     done_.keep = list_.keep;
     for (const std::string& name : expired_) ::unlink(in(name).c_str());
     ::unlink(in(kReleasedPart).c_str());
-    std::set<std::string> used;
-    for (const BackupFile& file : list_.files) used.insert(file.hash);
-    for (const auto& [number, old] : old_) {
-      if (!old.list) return done_;  // it may need any file, and may become readable again
-      for (const BackupFile& file : old.list->files) used.insert(file.hash);
-    }
-    std::error_code ignored;
-    for (const auto& entry : fs::directory_iterator(in("files"), ignored))
-      if (!used.contains(entry.path().filename())) fs::remove(entry.path(), ignored);
+    remove_unused_files();
+    for (const auto& [name, list] : aside_) done_.aside.push_back(in(name));
     return done_;
   }
 
@@ -133,24 +138,91 @@ class Backup {
 
   std::string in(const std::string& name) const { return to_ + '/' + name; }
 
+  void remove_unused_files() const {
+    std::set<std::string> used;
+    for (const BackupFile& file : list_.files) used.insert(file.hash);
+    const auto add = [&](const Result<BackupList>& list) {
+      if (list)
+        for (const BackupFile& file : list->files) used.insert(file.hash);
+      return list.ok();
+    };
+    // An unreadable list may need any file, and may become readable again.
+    if (!std::ranges::all_of(old_, [&](const auto& one) { return add(one.second.list); }) ||
+        !std::ranges::all_of(aside_, [&](const auto& one) { return add(one.second); }))
+      return;
+    std::error_code ignored;
+    for (const auto& entry : fs::directory_iterator(in("files"), ignored))
+      if (!used.contains(entry.path().filename())) fs::remove(entry.path(), ignored);
+  }
+
+  /// True if the generation is encrypted with this folder's store key, which outlasts a rotation.
+  bool has_own_key(const BackupList& list) const {
+    const BackupFile *const key = list.find("store.key"), *const current =
+                                                              list.find("rocksdb/CURRENT");
+    const auto sealed = files::read_all(folder_.in("store.key"));
+    return (key && sealed && key->hash == hex(ipld::sha256(*sealed))) ||
+           (current && store_.is_own_current(in("files/" + current->hash)));
+  }
+
+  bool was_passed_over_by_restore(const BackupList& list) const {
+    const auto text = files::read_all(folder_.in(kRestoredFrom));
+    std::istringstream times(text ? *text : "");
+    uint64_t made_ms = 0, restored_ms = 0;
+    times >> made_ms >> restored_ms;
+    return list.made_ms > made_ms && list.made_ms <= restored_ms;
+  }
+
+  /// Fails if the newest readable generation must not be displaced, or sets it aside.
+  Result<void> protect_previous(const BackupOptions& options) {
+    const auto newest = std::find_if(old_.rbegin(), old_.rend(),
+                                     [](const auto& one) { return one.second.list.ok(); });
+    if (newest == old_.rend()) return {};
+    const auto [number, old] = *newest;
+    const bool own_key = has_own_key(*old.list);
+    if (!own_key && old.list->identity != list_.identity)
+      return fail(Code::exists, fmt::format("{} contains the backup of another data folder "
+                                            "(identity {}): choose another folder",
+                                            to_, old.list->identity));
+    done_.previous_ms = old.list->made_ms;
+    const Origin origin =
+        own_key && !was_passed_over_by_restore(*old.list) ? Origin::own : Origin::other_history;
+    const auto loss = loss_by_backup(to_, *old.list, origin, options, list_.keep);
+    PTWOP_CHECK(refuse_loss(loss, options.force));
+    if (!loss && origin == Origin::own) return {};
+    new_aside_ = aside_list_name(*old.list);
+    aside_.insert_or_assign(new_aside_, old.list);
+    expired_.push_back(old.name);
+    old_.erase(number);
+    done_.warning = fmt::format(
+        "The earlier backup may hold data that this daemon lacks. It is kept as {} until you "
+        "delete "
+        "that file.",
+        in(new_aside_));
+    return {};
+  }
+
   Result<void> find_generations() {
     std::error_code error;
-    bool ours = true;
+    std::string foreign;
     for (const auto& entry : fs::directory_iterator(to_, error)) {
       const std::string name = entry.path().filename();
       if (const auto number = generation_in(name)) {
         drop_cached_pages(in(name));
-        ours &= old_.emplace(*number, OldGeneration{name, read_backup_list(in(name))}).second;
-      } else {
-        ours &= name == "files" || name == kNewestList || name == kReleasedPart;
+        if (!old_.emplace(*number, OldGeneration{name, read_backup_list(in(name))}).second)
+          foreign = name;
+      } else if (is_aside_list(name)) {
+        aside_.emplace(name, read_backup_list(in(name)));
+      } else if (name != "files" && name != kNewestList && name != kReleasedPart &&
+                 !is_system_file(name)) {
+        foreign = name;
       }
     }
-    if (error || !ours)
-      return fail(
-          Code::exists,
-          fmt::format(
-              "{} contains files that are not a PtwopDB backup: choose an empty or new folder",
-              to_));
+    if (error) return fail(Code::internal, fmt::format("cannot read {}: {}", to_, error.message()));
+    if (!foreign.empty())
+      return fail(Code::exists,
+                  fmt::format("{} contains files that are not a PtwopDB backup, such as {}: move "
+                              "them away, or choose an empty or new folder",
+                              to_, valid_utf8(foreign) ? foreign : hex(foreign)));
     const auto list = read_backup_list(in(kNewestList));
     if (!list && list.error().code == Code::not_found) return {};
     if (!list && list.error().code != Code::corrupt) return list.error();
@@ -171,7 +243,7 @@ class Backup {
     const std::string path = in("files/" + hash);
     if (::access(path.c_str(), F_OK) != 0 && errno == ENOENT)
       created_.push_back(path);
-    else
+    else if (!files::is_denied(path))
       log::warn("store", "replacing a damaged file in the backup", {{"file", path}});
     PTWOP_TRY(auto copy, files::NewFile::make(in(kPart), ""));
     const auto write = [&](BytesView piece) -> Result<void> {
@@ -253,14 +325,18 @@ class Backup {
     return fail(Code::shutting_down, "The daemon is stopping. Back up again after the restart.");
   }
 
+  const DataFolder& folder_;
+  const RocksStore& store_;
   const std::string to_;
   const Progress& progress_;
   files::Fd lock_;
-  std::map<uint64_t, OldGeneration> old_;  ///< The generations that stay, by number.
-  uint64_t previous_ = 0;                  ///< The generation in `kNewestList`, if any.
-  std::vector<std::string> expired_;       ///< Names of the lists that `finish` removes.
-  std::vector<std::string> created_;       ///< Paths that `abandon` removes.
-  std::map<std::string, bool> intact_;     ///< By hash.
+  std::map<uint64_t, OldGeneration> old_;            ///< The generations that stay, by number.
+  uint64_t previous_ = 0;                            ///< The generation in `kNewestList`, if any.
+  std::map<std::string, Result<BackupList>> aside_;  ///< By name.
+  std::string new_aside_;               ///< The one of `aside_` that `commit` writes, if any.
+  std::vector<std::string> expired_;    ///< Names of the lists that `finish` removes.
+  std::vector<std::string> created_;    ///< Paths that `abandon` removes.
+  std::map<std::string, bool> intact_;  ///< By hash.
   BackupList list_;
   BackupDone done_;
   uint64_t finished_bytes_ = 0;
@@ -314,7 +390,7 @@ Result<BackupDone> back_up(const DataFolder& folder, RocksStore& store, const st
     return fail(Code::invalid_params, fmt::format("cannot back up to {}: choose a folder outside "
                                                   "the data folder, preferably on another disk",
                                                   to));
-  Backup backup(to, progress);
+  Backup backup(folder, store, to, progress);
   const auto write = [&]() -> Result<void> {
     const Snapshot snapshot(folder.in(kSnapshot));
     PTWOP_TRY(const auto sources, sources_of(folder, store, snapshot));
@@ -324,19 +400,26 @@ Result<BackupDone> back_up(const DataFolder& folder, RocksStore& store, const st
     return backup.commit(wall_ms);
   };
   const auto run = [&]() -> Result<BackupDone> {
-    PTWOP_CHECK(backup.open(identity, options.keep));
+    PTWOP_CHECK(backup.open(identity, options));
     const auto written = write();
     if (written) return backup.finish();
     backup.abandon();
     Error error = written.error();
     if (!error.message.ends_with('.')) error.message += '.';
     error.message += " Nothing was backed up, and any earlier backup is unchanged.";
+    if (error.code == Code::disk_full)
+      error.message += " To free its space, delete older BACKUP-* lists, and back up again.";
     return error;
   };
   auto done = run();
   if (!done && done.error().code == Code::not_found)  // the place went away meanwhile
     return fail(Code::internal, done.error().message);
   return done;
+}
+
+std::optional<uint64_t> last_backup_ms(const std::string& to, const std::string& identity) {
+  const auto list = read_backup_list(to + '/' + kNewestList);
+  return list && list->identity == identity ? std::optional(list->made_ms) : std::nullopt;
 }
 
 }  // namespace ptwop::store

@@ -3,12 +3,14 @@
 //
 //   TO/BACKUP          the newest generation: a list of files and hashes; replaced last
 //   TO/BACKUP-TIME-N   the list of the older generation number N
+//   TO/ASIDE-TIME-N    the list of a generation that is kept until the operator deletes it
 //   TO/files/<sha256>  the files' bytes as they are on disk: what is encrypted stays so
 //
 // It is not laid out as a data folder, so that nobody starts a daemon on it by mistake: that would
 // fork the lists of its owner.
 #pragma once
 #include <functional>
+#include <map>
 
 #include "store/data_folder.h"
 #include "store/rocks_store.h"
@@ -21,6 +23,8 @@ inline constexpr const char* kHttpTokens = "http-tokens";
 inline constexpr const char* kOpenChannels = "open-channels";
 /// The file in the data folder that holds the local names of members.
 inline constexpr const char* kMemberNames = "member-names";
+/// The file in the data folder that records the backups. It is not part of them.
+inline constexpr const char* kBackupFolders = "backup-folders";
 
 struct BackupDone {
   uint64_t files = 0, bytes = 0;                ///< Of the whole backup.
@@ -29,7 +33,19 @@ struct BackupDone {
   uint64_t keep = 1;                            ///< How many generations the folder keeps.
   std::vector<std::string> older;               ///< The lists of older generations, oldest first.
   std::vector<std::string> damaged;             ///< Those of `older` that cannot be restored.
+  std::vector<std::string> aside;               ///< The lists that are kept beyond `keep`.
+  uint64_t previous_ms = 0;  ///< When the folder's previous generation was made; 0 if it had none.
+  std::string warning;       ///< Set if this backup has set that generation aside.
 };
+
+/// A channel, as a generation records it.
+struct BackupChannel {
+  uint64_t nodes = 0;
+  bool sound = true;  ///< False if its data is known to be corrupt or salvaged.
+};
+/// By a hash of the address, because the lists are not encrypted.
+using BackupChannels = std::map<std::string, BackupChannel>;
+std::string backup_channel_id(std::string_view address);
 
 struct BackupOptions {
   /// How many generations to keep, including the new one. With 0, as many as last time, or one.
@@ -37,6 +53,10 @@ struct BackupOptions {
   /// Verifies the data folder; may be empty. Called after copying, while `kSnapshot` still exists,
   /// and before the new list replaces the old one. Its error fails the backup.
   std::function<Result<void>()> check_source = {};
+  BackupChannels channels = {};
+  bool awaits_lost_writes = false;  ///< A repair has not brought everything back yet.
+  /// Go on even if the previous generation is the better copy (backup_order.h).
+  bool force = false;
 };
 
 /// Told how far it has come; false: give up.
@@ -46,10 +66,14 @@ using Progress = std::function<bool(uint64_t done_bytes, uint64_t bytes)>;
 /// committed before the call. `identity` is the data folder's did:key. Every file of the backup,
 /// copied or reused, is read from the disk and verified. A backup that fails or is interrupted
 /// leaves the earlier ones usable. One at a time. Errors: invalid_params (no place for a backup),
-/// exists (there is something else), disk_full, shutting_down (given up), corrupt, internal.
+/// exists (there is something else), would_lose_data, disk_full, shutting_down (given up), corrupt,
+/// internal.
 Result<BackupDone> back_up(const DataFolder& folder, RocksStore& store, const std::string& identity,
                            const std::string& to, uint64_t wall_ms, const Progress& progress,
                            const BackupOptions& options = {});
+
+/// Returns when the newest generation in `to` was made, if it is one of `identity`.
+std::optional<uint64_t> last_backup_ms(const std::string& to, const std::string& identity);
 
 struct RestoreDone {
   uint64_t files = 0, bytes = 0;
@@ -59,6 +83,7 @@ struct RestoreDone {
   bool replaced = false;    ///< What was in the folder is in `kReplaced` now.
   bool has_tokens = false;  ///< The HTTP access tokens came with it.
   bool has_open_channels = false;
+  std::vector<std::string> aside;  ///< The backup's lists that were set aside, except `from`.
 };
 
 /// Whether what is in a data folder may make room.

@@ -16,7 +16,7 @@ namespace ptwop::store {
 namespace {
 
 constexpr std::string_view kFirstLine = "ptwopdb backup 1\n";
-constexpr std::string_view kOlderPrefix = "BACKUP-";
+constexpr std::string_view kOlderPrefix = "BACKUP-", kAsidePrefix = "ASIDE-";
 constexpr size_t kListBytesMax = 64 << 20;
 
 /// Returns the first word of the file's line in the list. Older releases skip a line with a word
@@ -72,10 +72,16 @@ Error damaged(const std::string& path) {
 
 }  // namespace
 
+std::string backup_channel_id(std::string_view address) { return hex(ipld::sha256(address)); }
+
+const BackupFile* BackupList::find(std::string_view name) const {
+  const auto found = std::ranges::find(files, name, &BackupFile::name);
+  return found == files.end() ? nullptr : &*found;
+}
+
 const char* BackupList::missing_file() const {
   for (const char* name : {"FORMAT", "store.key", "rocksdb/CURRENT"})
-    if (std::ranges::find(files, std::string_view(name), &BackupFile::name) == files.end())
-      return name;
+    if (!find(name)) return name;
   return nullptr;
 }
 
@@ -84,6 +90,12 @@ std::string encode_backup_list(const BackupList& list) {
   out += fmt::format("made by ptwopd {}\nidentity {}\ntime_ms {}\n", PTWOP_VERSION, list.identity,
                      list.made_ms);
   out += fmt::format("generation {}\nkeep {}\n", list.generation, list.keep);
+  if (list.channels) {
+    out += "channels\n";
+    for (const auto& [id, channel] : *list.channels)
+      out +=
+          fmt::format("channel {} {} {}\n", id, channel.nodes, channel.sound ? "sound" : "flawed");
+  }
   for (const BackupFile& file : list.files)
     out += fmt::format("{} {} {} {}\n", list_word(file.name), file.hash, file.size, file.name);
   return out + fmt::format("sha256 {}\n", hex(ipld::sha256(out)));
@@ -116,6 +128,12 @@ Result<BackupList> read_backup_list(const std::string& path) {
     if (word == "time_ms") list.made_ms = number_from(line).value_or(0);
     if (word == "generation") list.generation = number_from(line).value_or(1);
     if (word == "keep") list.keep = number_from(line).value_or(1);
+    if (word == "channels") list.channels.emplace();
+    if (word == "channel" && list.channels) {
+      BackupChannel& channel = (*list.channels)[std::string(cut(line, ' '))];
+      channel.nodes = number_from(cut(line, ' ')).value_or(0);
+      channel.sound = cut(line, ' ') == "sound";
+    }
     if (word != "file" && word != "extra" && word != "gateway" && word != "names") continue;
     const std::string_view hash = cut(line, ' ');
     const auto bytes = number_from(cut(line, ' '));
@@ -136,6 +154,42 @@ std::optional<uint64_t> generation_in(std::string_view name) {
   const size_t at = name.rfind("Z-");
   if (!name.starts_with(kOlderPrefix) || at == name.npos) return std::nullopt;
   return number_from(name.substr(at + 2));
+}
+
+std::string aside_list_name(const BackupList& list) {
+  return std::string(kAsidePrefix) +
+         older_list_name(list.made_ms, list.generation).substr(kOlderPrefix.size());
+}
+
+bool is_aside_list(std::string_view name) { return name.starts_with(kAsidePrefix); }
+
+bool is_system_file(std::string_view name) {
+  constexpr auto kNames = std::to_array<std::string_view>({"lost+found",
+                                                           ".DS_Store",
+                                                           ".fseventsd",
+                                                           ".localized",
+                                                           ".TemporaryItems",
+                                                           ".VolumeIcon.icns",
+                                                           ".com.apple.timemachine.donotpresent",
+                                                           ".metadata_never_index",
+                                                           ".directory",
+                                                           ".hidden",
+                                                           "System Volume Information",
+                                                           "$RECYCLE.BIN",
+                                                           "Thumbs.db",
+                                                           "desktop.ini",
+                                                           "@eaDir",
+                                                           "#recycle",
+                                                           "#snapshot",
+                                                           ".zfs",
+                                                           ".stfolder",
+                                                           "aquota.user",
+                                                           "aquota.group"});
+  constexpr auto kPrefixes = std::to_array<std::string_view>(
+      {"._", ".Spotlight-", ".DocumentRevisions-", ".Trash", ".snapshot", ".nfs", ".fuse_hidden"});
+  return std::ranges::count(kNames, name) > 0 ||
+         std::ranges::any_of(kPrefixes,
+                             [&](std::string_view one) { return name.starts_with(one); });
 }
 
 Result<files::Fd> lock_backup(const std::string& path, int how) {

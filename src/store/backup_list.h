@@ -27,7 +27,9 @@ struct BackupList {
   uint64_t generation = 1;  ///< Orders the generations, because the clock may go back.
   uint64_t keep = 1;        ///< How many generations the folder keeps.
   std::vector<BackupFile> files;
+  std::optional<BackupChannels> channels;  ///< Releases up to 0.4.0 do not record them.
 
+  const BackupFile* find(std::string_view name) const;
   /// Returns the name of a file that every data folder needs and this list lacks, or null.
   const char* missing_file() const;
 };
@@ -40,6 +42,12 @@ Result<BackupList> read_backup_list(const std::string& path);
 std::string older_list_name(uint64_t made_ms, uint64_t generation);
 /// Returns the generation in such a name, or nothing for any other name.
 std::optional<uint64_t> generation_in(std::string_view name);
+
+/// Returns the name that a list gets when it is set aside.
+std::string aside_list_name(const BackupList& list);
+bool is_aside_list(std::string_view name);
+/// True for what operating systems, file managers and file servers put into any folder.
+bool is_system_file(std::string_view name);
 
 /// Locks a backup folder with LOCK_EX or LOCK_SH. Fails with `exists` if it is in use.
 Result<files::Fd> lock_backup(const std::string& path, int how);

@@ -16,6 +16,7 @@
 #include "base/files.h"
 #include "base/log.h"
 #include "base/spare_file.h"
+#include "store/database_files.h"
 
 namespace ptwop::store {
 namespace {
@@ -145,6 +146,10 @@ bool DataFolder::has(std::string_view name) const {
   return ::lstat(in(name).c_str(), &info) == 0;
 }
 
+bool DataFolder::is_gone() const {
+  return !files::is_same_file(lock_fd_, in("LOCK")) && (has("LOCK") || !has("FORMAT"));
+}
+
 Result<void> DataFolder::remove(std::string_view name) const {
   PTWOP_CHECK(files::remove_spare(in(name)));
   if (::unlink(in(name).c_str()) != 0 && errno != ENOENT)
@@ -155,6 +160,18 @@ Result<void> DataFolder::remove(std::string_view name) const {
 
 Result<void> DataFolder::write(std::string_view name, BytesView bytes) const {
   return files::replace(in(name), bytes);
+}
+
+std::optional<std::string> denied_database_file(const std::string& folder) {
+  if (files::is_denied(folder)) return folder;
+  std::error_code missing;
+  for (const auto& entry : std::filesystem::directory_iterator(folder, missing)) {
+    const std::string name = entry.path().filename();
+    const bool is_needed =
+        kind_of(name) != FileKind::other || name == "CURRENT" || name == "SYNCED";
+    if (is_needed && files::is_denied(entry.path())) return entry.path();
+  }
+  return std::nullopt;
 }
 
 }  // namespace ptwop::store

@@ -28,6 +28,10 @@ inline constexpr const char* kReplaced = "before-restore";
 /// The folder was made from a backup: at its first start every list of its own must begin anew.
 inline constexpr const char* kRestored = "RESTORED";
 
+/// Two times in milliseconds: when the backup was made that the folder was last restored from, and
+/// when it was restored. A backup from between them may hold writes that the folder lacks.
+inline constexpr const char* kRestoredFrom = "RESTORED-FROM";
+
 /// Holds the folder's lock until destroyed.
 class DataFolder {
  public:
@@ -53,6 +57,8 @@ class DataFolder {
   bool has(std::string_view name) const;
   /// Durably; fine if there is none.
   Result<void> remove(std::string_view name) const;
+  /// True if the folder was deleted or moved since it was locked. Another may be in its place.
+  bool is_gone() const;
   /// What `open` looks at after `lock`.
   Result<void> check_format() const;
 
@@ -61,5 +67,8 @@ class DataFolder {
   std::string path_;
   int lock_fd_ = -1;
 };
+
+/// Returns the database's folder or one of its files, if this process lacks the permission for it.
+std::optional<std::string> denied_database_file(const std::string& folder);
 
 }  // namespace ptwop::store

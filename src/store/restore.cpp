@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 
 #include <algorithm>
+#include <chrono>
 #include <filesystem>
 
 #include "ipld/cid.h"
@@ -17,6 +18,11 @@ namespace fs = std::filesystem;
 
 constexpr size_t kNamedMax = 10;
 
+/// False for the names that a restore leaves where they are.
+bool is_content(std::string_view name) {
+  return name != "LOCK" && name != kReplaced && !is_system_file(name);
+}
+
 /// All that a restore made in a folder that was empty.
 void take_back(const DataFolder& folder) {
   std::error_code ignored;
@@ -25,8 +31,8 @@ void take_back(const DataFolder& folder) {
     for (const std::string& file : {name, name + ".new"}) fs::remove(folder.in(file), ignored);
   for (const char* name : kExtraFiles)
     for (const char* suffix : {"", ".new"}) fs::remove(folder.in(name) + suffix, ignored);
-  fs::remove(folder.in(kRestored), ignored);
-  fs::remove(folder.in(kRestoring), ignored);
+  for (const char* name : {kRestored, kRestoredFrom, kRestoring})
+    fs::remove(folder.in(name), ignored);
 }
 
 /// Moves all that is in a data folder into `kReplaced`, or back. Without `FORMAT` what an
@@ -38,8 +44,7 @@ Result<void> move_all(const DataFolder& folder, bool back) {
   std::error_code error;
   std::vector<std::string> names;
   for (const auto& entry : fs::directory_iterator(from, error))
-    if (const std::string name = entry.path().filename(); name != "LOCK" && name != kReplaced)
-      names.push_back(name);
+    if (const std::string name = entry.path().filename(); is_content(name)) names.push_back(name);
   std::partition(names.begin(), names.end(),
                  [back](const std::string& name) { return (name == "FORMAT") != back; });
   for (const std::string& name : names) {
@@ -62,8 +67,7 @@ Result<bool> make_empty(const DataFolder& folder, const IsUnused& is_unused) {
   std::error_code error;
   std::string found;
   for (const auto& entry : fs::directory_iterator(folder.path(), error))
-    if (const std::string name = entry.path().filename(); name != "LOCK" && name != kReplaced)
-      found = name;
+    if (const std::string name = entry.path().filename(); is_content(name)) found = name;
   if (error) return fail(Code::internal, error.message());
   if (found.empty()) return false;
   const std::string replaced = folder.in(kReplaced);
@@ -88,8 +92,13 @@ void put_back(const DataFolder& folder, bool replaced) {
 /// Copies one file if it is what its hash says; else says what is wrong with it.
 Result<std::string> restore_file(const std::string& from, const BackupFile& file,
                                  const std::string& to) {
-  auto input = files::Input::open(from + "/files/" + file.hash, false);
-  if (!input) return std::string("missing");
+  const std::string path = from + "/files/" + file.hash;
+  if (files::is_denied(path))
+    return fail(Code::internal, fmt::format("permission denied for {}: run the restore as a user "
+                                            "that may read the backup; nothing was restored",
+                                            path));
+  auto input = files::Input::open(path, false);
+  if (!input) return input.error().code == Code::not_found ? "missing" : input.error().message;
   if (input->size() != file.size)
     return fmt::format("{} bytes long instead of {}", input->size(), file.size);
   PTWOP_TRY(auto output, files::NewFile::make(to));
@@ -135,6 +144,9 @@ Result<RestoreDone> restore_into(const DataFolder& folder, const std::string& fr
                     fmt::join(wrong, "; "),
                     count > kNamedMax ? fmt::format("; and {} more", count - kNamedMax) : ""));
   PTWOP_CHECK(folder.write(kRestored, fmt::format("from the backup of {}\n", list.made_ms)));
+  const auto now = std::chrono::duration_cast<std::chrono::milliseconds>(
+      std::chrono::system_clock::now().time_since_epoch());
+  PTWOP_CHECK(folder.write(kRestoredFrom, fmt::format("{} {}\n", list.made_ms, now.count())));
   if (::rename(folder.in("FORMAT.new").c_str(), folder.in("FORMAT").c_str()) != 0)
     return files::system_error("rename", folder.in("FORMAT.new"));
   PTWOP_CHECK(folder.remove(kRestoring));
@@ -164,10 +176,14 @@ Result<RestoreDone> restore(const std::string& from, const std::string& data,
   PTWOP_TRY(const DataFolder folder, DataFolder::lock(data));
   PTWOP_TRY(const bool replaced, make_empty(folder, is_unused));
   auto done = restore_into(folder, backup, *list);
-  if (done)
-    done->replaced = replaced;
-  else
+  if (!done) {
     put_back(folder, replaced);
+    return done;
+  }
+  done->replaced = replaced;
+  for (const auto& entry : fs::directory_iterator(backup, ignored))
+    if (is_aside_list(entry.path().filename().native()) && !fs::equivalent(entry, from, ignored))
+      done->aside.push_back(entry.path());
   return done;
 }
 

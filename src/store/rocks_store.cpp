@@ -16,9 +16,11 @@
 #include <thread>
 
 #if __has_include(<rocksdb/advanced_cache.h>)  // since RocksDB 8
+#include <fcntl.h>
 #include <rocksdb/advanced_cache.h>
 #endif
 
+#include "base/files.h"
 #include "base/log.h"
 #include "engine/repair/essential_rows.h"
 #include "store/ahead.h"
@@ -203,6 +205,7 @@ class RocksStore::Impl {
   Result<void> commit(engine::Changes changes, bool sync) {
     const std::lock_guard lock(commit_mutex_);
     PTWOP_CHECK(settle());
+    PTWOP_CHECK(check_in_place());
     PTWOP_CHECK(heal());
     if (alarm_->take_failed_compaction()) {
       database_->set_automatic_compactions(false);
@@ -237,6 +240,7 @@ class RocksStore::Impl {
 
   Result<void> check_writable() {
     const std::lock_guard lock(commit_mutex_);
+    PTWOP_CHECK(check_in_place());
     // The outcome of a batch that was written ahead must be left for the next commit.
     if (!written_.valid()) PTWOP_CHECK(heal());
     return check_space(0);
@@ -264,6 +268,7 @@ class RocksStore::Impl {
   Result<void> flush_if_writable() {
     const std::shared_lock reading(database_mutex_);
     if (!writable_) return {};
+    PTWOP_CHECK(check_in_place());
     return database_ ? flush() : closed();
   }
 
@@ -319,6 +324,11 @@ class RocksStore::Impl {
     reclaimer_.wake();
   }
 
+  bool is_own_current(const std::string& path) const {
+    std::string text;
+    return rocksdb::ReadFileToString(env_.get(), path, &text).ok() && text.starts_with("MANIFEST-");
+  }
+
   bool writing() const { return !std::unique_lock(commit_mutex_, std::try_to_lock).owns_lock(); }
 
   StoreStats stats() const {
@@ -357,8 +367,17 @@ class RocksStore::Impl {
                       !files_of(path_, FileKind::log).empty() || !spares_.channels().empty();
     if (used && !is_current_intact(*env_, path_)) damaged.emplace_back("CURRENT");
     if (damaged.empty()) return {};
+    if (const auto denied = denied_database_file(path_)) return files::check_permitted(*denied);
     return fail(Code::corrupt,
                 fmt::format("the file rocksdb/{} is corrupt, truncated or missing", damaged[0]));
+  }
+
+  /// Writes to deleted files would succeed, and be gone at the next start.
+  Result<void> check_in_place() const {
+    if (files::is_same_file(opened_folder_.get(), path_)) return {};
+    return fail(Code::internal, fmt::format("{} was deleted or moved, so nothing was written; do "
+                                            "not stop the daemon, and run ptwopctl doctor",
+                                            path_));
   }
 
   bool cut_log() {
@@ -596,6 +615,7 @@ class RocksStore::Impl {
 
   const std::string folder_;
   const std::string path_;
+  const files::Fd opened_folder_{::open(path_.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC)};
   const uint64_t free_bytes_min_;
   const size_t open_files_max_;
   const SpareRows spares_;
@@ -678,6 +698,9 @@ Result<void> RocksStore::check_writable() { return impl_->check_writable(); }
 Result<void> RocksStore::compact() { return impl_->compact(); }
 Result<std::vector<SnapshotFile>> RocksStore::snapshot(const std::string& folder) {
   return impl_->snapshot(folder);
+}
+bool RocksStore::is_own_current(const std::string& path) const {
+  return impl_->is_own_current(path);
 }
 bool RocksStore::writing() const { return impl_->writing(); }
 StoreStats RocksStore::stats() const { return impl_->stats(); }

@@ -69,6 +69,8 @@ class RocksStore final : public engine::StateStore {
   /// must be empty: all that was committed until then, and nothing of what comes after. Commits
   /// wait meanwhile (some ms: what is in memory is written out before). From any thread.
   Result<std::vector<SnapshotFile>> snapshot(const std::string& folder);
+  /// True if `path` is a copy of a database's file CURRENT that this store's key decrypts.
+  bool is_own_current(const std::string& path) const;
   /// A commit or a sync is under way now: whoever waits for it waits for the disk.
   bool writing() const;
   /// Walks the database's folder: some 100 µs.

@@ -5,6 +5,7 @@
 
 #include <filesystem>
 
+#include "base/files.h"
 #include "base/log.h"
 #include "base/spare_file.h"
 
@@ -31,7 +32,10 @@ Result<void> restore_store_key(const DataFolder& folder, const access::Identity&
       sealed && unseal_key(*sealed, identity))
     return files::remove_spare(folder.in(kKeyFile));
   if (!unseal_key(*spare, identity)) return {};
-  log::error("store", "restoring a damaged file from its spare copy",
+  log::error("store",
+             files::is_denied(folder.in(kKeyFile))
+                 ? "permission denied for a file: replacing it with its spare copy"
+                 : "restoring a damaged file from its spare copy",
              {{"file", folder.in(kKeyFile)}});
   return folder.write(kKeyFile, *spare);
 }

@@ -533,19 +533,20 @@ bool Replicator::is_fetching(const list::ListId& list) const {
          wanted->second.unanswered <= 2 * kTriesMax;
 }
 
-uint64_t Replicator::missing() const {
+uint64_t Replicator::missing(const Skip& skip) const {
   uint64_t sum = 0;
   for (const auto& [list, wanted] : wanted_) {
     const uint64_t to = useful_to(list, wanted);
-    if (wanted.by_member && to > held(list)) sum += std::min(to - held(list), kMissingMax - sum);
+    if (wanted.by_member && to > held(list) && !(skip && skip(list)))
+      sum += std::min(to - held(list), kMissingMax - sum);
   }
   return sum;
 }
 
-uint64_t Replicator::stalled_ms(uint64_t now_ms) const {
+uint64_t Replicator::stalled_ms(uint64_t now_ms, const Skip& skip) const {
   uint64_t longest_ms = 0;
   for (const auto& [list, wanted] : wanted_)
-    if (wanted.by_member && useful_to(list, wanted) > held(list))
+    if (wanted.by_member && useful_to(list, wanted) > held(list) && !(skip && skip(list)))
       longest_ms = std::max(longest_ms, now_ms - wanted.since_ms);
   return longest_ms;
 }

@@ -72,6 +72,9 @@ struct Duties {
 
 class Replicator {
  public:
+  /// Selects the lists that a figure leaves out.
+  using Skip = std::function<bool(const list::ListId&)>;
+
   /// `holdings` belongs to the caller and outlives this.
   Replicator(const Holdings& holdings, uint64_t jitter_seed)
       : holdings_(holdings), jitter_(jitter_seed) {}
@@ -146,9 +149,9 @@ class Replicator {
   uint64_t next_tick_ms() const;
 
   /// Nodes known from clocks and claims, not here.
-  uint64_t missing() const;
+  uint64_t missing(const Skip& skip = nullptr) const;
   /// The longest time for which a list with missing nodes has not grown.
-  uint64_t stalled_ms(uint64_t now_ms) const;
+  uint64_t stalled_ms(uint64_t now_ms, const Skip& skip = nullptr) const;
   /// Lists that are asked for.
   size_t wanted() const { return wanted_.size(); }
   const std::map<list::PublicKey, Peer>& peers() const { return peers_; }

@@ -134,7 +134,8 @@ Result<uint64_t> next_expiry_time(const StateReader& state);
 /// Records that a new Raft group was forced from one replica's state after a permanent loss of
 /// quorum (`raft.restore`).
 struct ForcedRestart {
-  uint64_t version = 0;          ///< Last version that the old group is known to have committed.
+  /// Last version that the old group is known to have committed; 0 if the state was damaged.
+  uint64_t version = 0;
   uint64_t last = 0, first = 0;  ///< Last log index of the old group; first of the new one.
   uint64_t term = 0;             ///< First term of the new group; unique to this restart.
   bool operator==(const ForcedRestart&) const = default;

@@ -183,7 +183,7 @@ class Methods(OfflineCase):
     # What cannot be provoked on a healthy daemon without Kubo. sync_test.py has those of roles.
     TESTED_IN_OTHER_SUITES = {"starting", "shutting_down", "no_read_key", "no_write_role", "not_admin", "disk_full", "forgotten", "overloaded",
                               "corrupt", "unreachable", "no_majority", "outcome_unknown", "outdated",
-                              "not_author", "blocked", "future_time", "rate_limited"}
+                              "not_author", "blocked", "future_time", "rate_limited", "would_lose_data"}
 
     def test_every_error_of_every_method(self):
         self.daemon.call("channel.create", name="errors", type="count")
@@ -269,6 +269,8 @@ class Methods(OfflineCase):
             ("sql.migrate", "timed_out"): None,
             ("sql.query", "too_large"): {"channel": "sql", "sql": "select 1", "partition": "k" * 1025},
             ("raft.restore", "not_found"): None,  # partitions_test.cpp
+            ("raft.restore", "not_reached"): None,  # advice_test.py
+            ("system.dismiss", "not_found"): {"backup": str(self.folder / "never")},
             ("raft.status", "not_found"): {"channel": "sql", "partition": "nothing"},
             ("raft.status", "too_large"): {"channel": "sql", "partition": "k" * 1025},
             ("sql.place", "too_large"): {"channel": "sql", "partition": "k" * 1025},

@@ -80,6 +80,7 @@ class ChannelImportResult(TypedDict):
     cut_off: int
     waiting: int
     length_unknown: NotRequired[bool]
+    damaged: NotRequired[int]
 
 
 class ChannelInfoResult(TypedDict):
@@ -785,6 +786,10 @@ class RaftDelResult(TypedDict):
     at: str
 
 
+class RaftDismissResult(TypedDict):
+    dismissed: bool
+
+
 class RaftGetResult(TypedDict):
     value: Value
     version: int
@@ -1073,11 +1078,17 @@ class SystemBackupResult(TypedDict):
     private_key: bool
     keep: NotRequired[int]
     older: NotRequired[List[SystemBackupResultOlder]]
+    warning: NotRequired[str]
+    aside: NotRequired[List[str]]
 
 
 class SystemBackupResultOlder(TypedDict):
     path: str
     damaged: bool
+
+
+class SystemDismissResult(TypedDict):
+    dismissed: bool
 
 
 class SystemHealthResult(TypedDict):
@@ -1088,6 +1099,7 @@ class SystemHealthResult(TypedDict):
     set_aside: NotRequired[List[str]]
     repair: NotRequired[SystemHealthResultRepair]
     channels: List[SystemHealthResultChannels]
+    backups: NotRequired[List[SystemHealthResultBackups]]
 
 
 class SystemHealthResultFindings(TypedDict):
@@ -1116,6 +1128,17 @@ class SystemHealthResultChannels(TypedDict):
     failures_tolerated: int
     partitions: int
     partitions_unavailable: int
+
+
+class SystemHealthResultBackups(TypedDict):
+    path: str
+    failed: bool
+    success_ms: int | None
+    error_ms: int | None
+    error: str | None
+    interval_ms: int | None
+    vanished_ms: int | None
+    overdue: bool
 
 
 class SystemInfoResult(TypedDict):
@@ -1247,9 +1270,9 @@ class Channel:
         """Join a channel by address, ticket or invitation."""
         return cast("ChannelOpened", self._call("channel.join", {"address": address, "name": name, "via": via, "carry": carry}))
 
-    def leave(self, channel: str, *, only_if_safe: bool | None = None) -> ChannelLeaveResult:
+    def leave(self, channel: str, *, only_if_safe: bool | None = None, force: bool | None = None) -> ChannelLeaveResult:
         """Leave a channel and remove its local data."""
-        return cast("ChannelLeaveResult", self._call("channel.leave", {"channel": channel, "only_if_safe": only_if_safe}))
+        return cast("ChannelLeaveResult", self._call("channel.leave", {"channel": channel, "only_if_safe": only_if_safe, "force": force}))
 
     def list(self) -> ChannelListResult:
         """List the channels on this replica."""
@@ -1387,9 +1410,9 @@ class Identity:
         """Replace this daemon's identity with a key from a file."""
         return cast("IdentityImportResult", self._call("identity.import", {"from": from_}))
 
-    def rotate(self, *, now: bool | None = None, only_if_safe: bool | None = None) -> IdentityRotateResult:
+    def rotate(self, *, now: bool | None = None, only_if_safe: bool | None = None, force: bool | None = None) -> IdentityRotateResult:
         """Rotate the private key, keeping all channel roles."""
-        return cast("IdentityRotateResult", self._call("identity.rotate", {"now": now, "only_if_safe": only_if_safe}))
+        return cast("IdentityRotateResult", self._call("identity.rotate", {"now": now, "only_if_safe": only_if_safe, "force": force}))
 
     def show(self) -> IdentityShowResult:
         """Show this daemon's identity."""
@@ -1529,9 +1552,9 @@ class Raft:
     def __init__(self, call: Call) -> None:
         self._call = call
 
-    def add(self, channel: str, id: str, *, timeout_ms: int | None = None) -> RaftAddResult:
+    def add(self, channel: str, id: str, *, timeout_ms: int | None = None, force: bool | None = None) -> RaftAddResult:
         """Add a voter to a channel's Raft group."""
-        return cast("RaftAddResult", self._call("raft.add", {"channel": channel, "id": id, "timeout_ms": timeout_ms}))
+        return cast("RaftAddResult", self._call("raft.add", {"channel": channel, "id": id, "timeout_ms": timeout_ms, "force": force}))
 
     def aside(self, channel: str, *, after: str | None = None, limit: int | None = None) -> RaftAsideResult:
         """List the writes discarded by `raft.restore`."""
@@ -1540,6 +1563,10 @@ class Raft:
     def del_(self, channel: str, key: str, *, if_version: int | None = None, request: str | None = None, timeout_ms: int | None = None) -> RaftDelResult:
         """Delete a key."""
         return cast("RaftDelResult", self._call("raft.del", {"channel": channel, "key": key, "if_version": if_version, "request": request, "timeout_ms": timeout_ms}))
+
+    def dismiss(self, channel: str) -> RaftDismissResult:
+        """Delete the writes discarded by `raft.restore`."""
+        return cast("RaftDismissResult", self._call("raft.dismiss", {"channel": channel}))
 
     def get(self, channel: str, key: str, *, stale: bool | None = None, timeout_ms: int | None = None) -> RaftGetResult:
         """Read a key."""
@@ -1569,9 +1596,9 @@ class Raft:
         """Extend a lock's lease."""
         return cast("RaftRenewResult", self._call("raft.renew", {"channel": channel, "name": name, "token": token, "ttl_ms": ttl_ms, "timeout_ms": timeout_ms}))
 
-    def restore(self, channel: str, *, timeout_ms: int | None = None, partition: str | None = None) -> RaftRestoreResult:
+    def restore(self, channel: str, *, timeout_ms: int | None = None, partition: str | None = None, from_: str | None = None, force: bool | None = None) -> RaftRestoreResult:
         """Force a new Raft group after a permanent loss of quorum."""
-        return cast("RaftRestoreResult", self._call("raft.restore", {"channel": channel, "timeout_ms": timeout_ms, "partition": partition}))
+        return cast("RaftRestoreResult", self._call("raft.restore", {"channel": channel, "timeout_ms": timeout_ms, "partition": partition, "from": from_, "force": force}))
 
     def status(self, channel: str, *, partition: str | None = None) -> RaftStatusResult:
         """Show the Raft leader, voters and quorum status."""
@@ -1615,9 +1642,9 @@ class Sql:
         """Run SQL statements in one atomic transaction."""
         return cast("SqlExecResult", self._call("sql.exec", {"channel": channel, "statements": statements, "partition": partition, "request": request, "tx": tx, "timeout_ms": timeout_ms, "session": session, "cursor": cursor, "functions": functions, "busy_timeout_ms": busy_timeout_ms}))
 
-    def export(self, channel: str, file: str, *, partition: str | None = None) -> SqlExportResult:
+    def export(self, channel: str, file: str, *, partition: str | None = None, stale: bool | None = None, aside: int | None = None, force: bool | None = None) -> SqlExportResult:
         """Export a database to a plain SQLite file."""
-        return cast("SqlExportResult", self._call("sql.export", {"channel": channel, "file": file, "partition": partition}))
+        return cast("SqlExportResult", self._call("sql.export", {"channel": channel, "file": file, "partition": partition, "stale": stale, "aside": aside, "force": force}))
 
     def import_(self, channel: str, file: str, *, partition: str | None = None, schema: int | None = None, replace: bool | None = None) -> SqlImportResult:
         """Import a plain SQLite file into a channel."""
@@ -1652,9 +1679,13 @@ class System:
     def __init__(self, call: Call) -> None:
         self._call = call
 
-    def backup(self, to: str, *, keep: int | None = None) -> SystemBackupResult:
+    def backup(self, to: str, *, keep: int | None = None, interval_ms: int | None = None, force: bool | None = None) -> SystemBackupResult:
         """Back up the data folder while the daemon runs."""
-        return cast("SystemBackupResult", self._call("system.backup", {"to": to, "keep": keep}))
+        return cast("SystemBackupResult", self._call("system.backup", {"to": to, "keep": keep, "interval_ms": interval_ms, "force": force}))
+
+    def dismiss(self, backup: str) -> SystemDismissResult:
+        """Stop monitoring a backup folder."""
+        return cast("SystemDismissResult", self._call("system.dismiss", {"backup": backup}))
 
     def health(self, *, writes_only: bool | None = None) -> SystemHealthResult:
         """Check the daemon, Kubo and every channel."""
@@ -1765,9 +1796,9 @@ class AsyncChannel:
         """Join a channel by address, ticket or invitation."""
         return cast("ChannelOpened", await self._call("channel.join", {"address": address, "name": name, "via": via, "carry": carry}))
 
-    async def leave(self, channel: str, *, only_if_safe: bool | None = None) -> ChannelLeaveResult:
+    async def leave(self, channel: str, *, only_if_safe: bool | None = None, force: bool | None = None) -> ChannelLeaveResult:
         """Leave a channel and remove its local data."""
-        return cast("ChannelLeaveResult", await self._call("channel.leave", {"channel": channel, "only_if_safe": only_if_safe}))
+        return cast("ChannelLeaveResult", await self._call("channel.leave", {"channel": channel, "only_if_safe": only_if_safe, "force": force}))
 
     async def list(self) -> ChannelListResult:
         """List the channels on this replica."""
@@ -1905,9 +1936,9 @@ class AsyncIdentity:
         """Replace this daemon's identity with a key from a file."""
         return cast("IdentityImportResult", await self._call("identity.import", {"from": from_}))
 
-    async def rotate(self, *, now: bool | None = None, only_if_safe: bool | None = None) -> IdentityRotateResult:
+    async def rotate(self, *, now: bool | None = None, only_if_safe: bool | None = None, force: bool | None = None) -> IdentityRotateResult:
         """Rotate the private key, keeping all channel roles."""
-        return cast("IdentityRotateResult", await self._call("identity.rotate", {"now": now, "only_if_safe": only_if_safe}))
+        return cast("IdentityRotateResult", await self._call("identity.rotate", {"now": now, "only_if_safe": only_if_safe, "force": force}))
 
     async def show(self) -> IdentityShowResult:
         """Show this daemon's identity."""
@@ -2047,9 +2078,9 @@ class AsyncRaft:
     def __init__(self, call: AsyncCall) -> None:
         self._call = call
 
-    async def add(self, channel: str, id: str, *, timeout_ms: int | None = None) -> RaftAddResult:
+    async def add(self, channel: str, id: str, *, timeout_ms: int | None = None, force: bool | None = None) -> RaftAddResult:
         """Add a voter to a channel's Raft group."""
-        return cast("RaftAddResult", await self._call("raft.add", {"channel": channel, "id": id, "timeout_ms": timeout_ms}))
+        return cast("RaftAddResult", await self._call("raft.add", {"channel": channel, "id": id, "timeout_ms": timeout_ms, "force": force}))
 
     async def aside(self, channel: str, *, after: str | None = None, limit: int | None = None) -> RaftAsideResult:
         """List the writes discarded by `raft.restore`."""
@@ -2058,6 +2089,10 @@ class AsyncRaft:
     async def del_(self, channel: str, key: str, *, if_version: int | None = None, request: str | None = None, timeout_ms: int | None = None) -> RaftDelResult:
         """Delete a key."""
         return cast("RaftDelResult", await self._call("raft.del", {"channel": channel, "key": key, "if_version": if_version, "request": request, "timeout_ms": timeout_ms}))
+
+    async def dismiss(self, channel: str) -> RaftDismissResult:
+        """Delete the writes discarded by `raft.restore`."""
+        return cast("RaftDismissResult", await self._call("raft.dismiss", {"channel": channel}))
 
     async def get(self, channel: str, key: str, *, stale: bool | None = None, timeout_ms: int | None = None) -> RaftGetResult:
         """Read a key."""
@@ -2087,9 +2122,9 @@ class AsyncRaft:
         """Extend a lock's lease."""
         return cast("RaftRenewResult", await self._call("raft.renew", {"channel": channel, "name": name, "token": token, "ttl_ms": ttl_ms, "timeout_ms": timeout_ms}))
 
-    async def restore(self, channel: str, *, timeout_ms: int | None = None, partition: str | None = None) -> RaftRestoreResult:
+    async def restore(self, channel: str, *, timeout_ms: int | None = None, partition: str | None = None, from_: str | None = None, force: bool | None = None) -> RaftRestoreResult:
         """Force a new Raft group after a permanent loss of quorum."""
-        return cast("RaftRestoreResult", await self._call("raft.restore", {"channel": channel, "timeout_ms": timeout_ms, "partition": partition}))
+        return cast("RaftRestoreResult", await self._call("raft.restore", {"channel": channel, "timeout_ms": timeout_ms, "partition": partition, "from": from_, "force": force}))
 
     async def status(self, channel: str, *, partition: str | None = None) -> RaftStatusResult:
         """Show the Raft leader, voters and quorum status."""
@@ -2133,9 +2168,9 @@ class AsyncSql:
         """Run SQL statements in one atomic transaction."""
         return cast("SqlExecResult", await self._call("sql.exec", {"channel": channel, "statements": statements, "partition": partition, "request": request, "tx": tx, "timeout_ms": timeout_ms, "session": session, "cursor": cursor, "functions": functions, "busy_timeout_ms": busy_timeout_ms}))
 
-    async def export(self, channel: str, file: str, *, partition: str | None = None) -> SqlExportResult:
+    async def export(self, channel: str, file: str, *, partition: str | None = None, stale: bool | None = None, aside: int | None = None, force: bool | None = None) -> SqlExportResult:
         """Export a database to a plain SQLite file."""
-        return cast("SqlExportResult", await self._call("sql.export", {"channel": channel, "file": file, "partition": partition}))
+        return cast("SqlExportResult", await self._call("sql.export", {"channel": channel, "file": file, "partition": partition, "stale": stale, "aside": aside, "force": force}))
 
     async def import_(self, channel: str, file: str, *, partition: str | None = None, schema: int | None = None, replace: bool | None = None) -> SqlImportResult:
         """Import a plain SQLite file into a channel."""
@@ -2170,9 +2205,13 @@ class AsyncSystem:
     def __init__(self, call: AsyncCall) -> None:
         self._call = call
 
-    async def backup(self, to: str, *, keep: int | None = None) -> SystemBackupResult:
+    async def backup(self, to: str, *, keep: int | None = None, interval_ms: int | None = None, force: bool | None = None) -> SystemBackupResult:
         """Back up the data folder while the daemon runs."""
-        return cast("SystemBackupResult", await self._call("system.backup", {"to": to, "keep": keep}))
+        return cast("SystemBackupResult", await self._call("system.backup", {"to": to, "keep": keep, "interval_ms": interval_ms, "force": force}))
+
+    async def dismiss(self, backup: str) -> SystemDismissResult:
+        """Stop monitoring a backup folder."""
+        return cast("SystemDismissResult", await self._call("system.dismiss", {"backup": backup}))
 
     async def health(self, *, writes_only: bool | None = None) -> SystemHealthResult:
         """Check the daemon, Kubo and every channel."""

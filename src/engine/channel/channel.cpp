@@ -235,8 +235,9 @@ ChannelInfo Channel::info() const {
     add_losses(out);
   }
   out.late = {core_.marks.late_nodes, core_.marks.late_writer, core_.marks.late_seen_ms};
-  out.missing = core_.talk.replicator().missing();
-  out.missing_for_ms = core_.talk.replicator().stalled_ms(core_.world.now_ms());
+  const auto is_void = [this](const list::ListId& id) { return will_never_arrive(id); };
+  out.missing = core_.talk.replicator().missing(is_void);
+  out.missing_for_ms = core_.talk.replicator().stalled_ms(core_.world.now_ms(), is_void);
   out.carries = core_.carries;
   out.only_here = only_here();
   out.listening = core_.reach.topics.listens(core_.record.cid);

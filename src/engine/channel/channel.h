@@ -75,8 +75,10 @@ class Channel {
   virtual Result<Settled> settle(const list::ListId& id, uint64_t upto) = 0;
   /// See Adoption::adopt.
   virtual Result<void> adopt_writes(const AdoptRequest& request, Adopted& state) = 0;
-  /// Fills `cut_off` and `lost`.
+  /// Fills `cut_off`, `lost` and `rotations`.
   virtual void add_losses(ChannelInfo& to) const = 0;
+  /// True for a list of which a revocation has left nothing, although other nodes refer to it.
+  virtual bool will_never_arrive(const list::ListId& id) const = 0;
 
   /// The numbers that prefix this channel's rows in the store.
   virtual std::vector<uint32_t> numbers() const { return {core_.number}; }

@@ -178,7 +178,8 @@ void Invitations::take(const sync::Redeem& redeem, const list::PublicKey& sender
   const Bytes written = offer->moved ? roles_.written_by(claim->ticket) : Bytes();
   if (!access::proves(*claim, record_.cid, written)) {
     if (!offer->moved) return world_.refuse("forged_ticket");
-    if (access::proves(*claim, record_.cid, sender.view())) new_keys_[claim->ticket] = sender;
+    if (access::proves(*claim, record_.cid, sender.view()))
+      new_keys_[claim->ticket] = {claim->newcomer, sender};
     return;
   }
   redeemers_.try_emplace(
@@ -188,8 +189,20 @@ void Invitations::take(const sync::Redeem& redeem, const list::PublicKey& sender
 
 bool Invitations::is_new_key_of_member(const list::PublicKey& key) const {
   return std::ranges::any_of(new_keys_, [&](const auto& move) {
-    return move.second == key && core_.is_member(move.first);
+    return move.second.sender == key && core_.is_member(move.first);
   });
+}
+
+std::vector<PendingRotation> Invitations::pending_rotations() const {
+  std::vector<PendingRotation> out;
+  const auto add = [&](const list::PublicKey& old_key, const list::PublicKey& new_key) {
+    if (const access::Role role = membership_->role(old_key); role != access::Role::none)
+      out.push_back({access::did_from(old_key), access::did_from(new_key),
+                     std::string(access::role_name(role))});
+  };
+  for (const access::Identity& old : core_.former) add(old.key(), world_.me.key());
+  for (const auto& [old_key, new_key] : new_keys_) add(old_key, new_key.id);
+  return out;
 }
 
 /// The role that their ticket offers, or who moves to another key the one that they had.

@@ -31,6 +31,8 @@ class Invitations : ChannelPart {
   /// True if a member has proven that `key` is its new key or alias. Its role moves only once this
   /// replica has carried out the same compactions, which may need that member to confirm the clock.
   bool is_new_key_of_member(const list::PublicKey& key) const;
+  /// Returns this daemon's rotation, and those whose claim this admin cannot verify.
+  std::vector<PendingRotation> pending_rotations() const;
 
   uint64_t due_ms() const;
 
@@ -56,7 +58,11 @@ class Invitations : ChannelPart {
   Writer& writer_;
   /// Pending requests, by the requester's key.
   std::map<list::PublicKey, Redeemer> redeemers_;
-  std::map<list::PublicKey, list::PublicKey> new_keys_;  ///< By the old key.
+  struct NewKey {
+    list::PublicKey id;
+    list::PublicKey sender;  ///< `id`, or its alias.
+  };
+  std::map<list::PublicKey, NewKey> new_keys_;  ///< By the old key.
   /// Monotonic time at which to present this daemon's ticket again.
   uint64_t redeem_at_ms_ = 0;
   uint64_t redeem_after_ms_ = 0;  ///< The current backoff between those attempts.

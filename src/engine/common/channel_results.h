@@ -117,6 +117,11 @@ struct PeerInfo {
   int64_t clock_lead_ms = 0;  ///< its clock minus ours, when it last told
   bool stream = false;        ///< A stream to it is open; else there is pubsub only.
 };
+/// A member's key rotation whose role has not moved to the new key yet.
+struct PendingRotation {
+  std::string old_id, new_id;  ///< did:key
+  std::string role;            ///< Of the old key.
+};
 struct ChannelInfo {
   ChannelRef channel;
   std::vector<ListInfo> lists;
@@ -139,6 +144,7 @@ struct ChannelInfo {
   LateWrites late;
   CutOffReport cut_off;
   std::vector<LostList> lost;
+  std::vector<PendingRotation> rotations;  ///< This daemon's own, and on an admin those of others.
   bool only_admin = false;     ///< The channel has other members, and no admin but this daemon.
   std::string damaged;         ///< What is the matter with its part of the store; empty: nothing.
   bool not_for_older = false;  ///< An older daemon that joins now lacks some of what is shown.
@@ -155,6 +161,9 @@ struct ChannelFacts {
   ChannelInfo info;
   std::vector<Member> members;
   std::optional<Silence> silence;
+  std::map<std::string, std::string> corrupt_databases = {};  ///< These two: see databases.h.
+  std::map<uint32_t, std::string> kept_databases = {};
+  bool has_discarded_writes = false;  ///< See Engine::discarded_writes.
 };
 
 struct Imported {

@@ -228,6 +228,7 @@ struct Ports {
   LocalBlocks* local_blocks = nullptr;  ///< Null: blocks travel by bitswap only.
   /// Verifies many signatures at once. The results do not depend on the number of threads.
   ForEach for_each = for_each_in_order;
+  bool has_kubo = true;  ///< False if Kubo is disabled, so that no member can ever respond.
 };
 
 }  // namespace ptwop::engine

@@ -23,6 +23,12 @@ struct HealthProblem {
     damaged,       ///< A file of the data folder, or a channel's rows.
     data_missing,  ///< A repair has not brought back everything.
     // The rules in rpc/health/ find these.
+    sql_corrupt,
+    no_permission,
+    folder_deleted,
+    backup_failed,
+    backup_overdue,
+    backup_vanished,
     disk_low,
     kubo_unreachable,
     no_pubsub,
@@ -40,15 +46,17 @@ struct HealthProblem {
     data_lost,
   };
   static constexpr auto kKindNames =
-      std::to_array<std::string_view>({"no_leader",    "restored",          "voter_away",
-                                       "voter_behind", "voter_catching_up", "no_fault_tolerance",
-                                       "disk_full",    "storage_failed",    "duplicate_identity",
-                                       "outdated",     "damaged",           "data_missing",
-                                       "disk_low",     "kubo_unreachable",  "no_pubsub",
-                                       "outbox_stuck", "relayed",           "clock_skew",
-                                       "no_manifest",  "no_role",           "revoked",
-                                       "no_peers",     "sync_stuck",        "unconfirmed",
-                                       "sum_differs",  "cut_off",           "data_lost"});
+      std::to_array<std::string_view>({"no_leader",     "restored",          "voter_away",
+                                       "voter_behind",  "voter_catching_up", "no_fault_tolerance",
+                                       "disk_full",     "storage_failed",    "duplicate_identity",
+                                       "outdated",      "damaged",           "data_missing",
+                                       "sql_corrupt",   "no_permission",     "folder_deleted",
+                                       "backup_failed", "backup_overdue",    "backup_vanished",
+                                       "disk_low",      "kubo_unreachable",  "no_pubsub",
+                                       "outbox_stuck",  "relayed",           "clock_skew",
+                                       "no_manifest",   "no_role",           "revoked",
+                                       "no_peers",      "sync_stuck",        "unconfirmed",
+                                       "sum_differs",   "cut_off",           "data_lost"});
   static std::string_view name_of(Kind kind) { return kKindNames[static_cast<size_t>(kind)]; }
 
   Kind kind = Kind::no_leader;

@@ -10,6 +10,10 @@
 //                                               what stands in it (blocks/outbox.cpp)
 //   meta    "O" channel                       → nothing: it was joined with carry=false
 //           "L" channel                       → LossRecord
+//           "N" channel                       → when the operator last accepted lost lists (wall)
+//           "B" channel state                 → the partition of a kept database (databases.h)
+//           "U" channel partition             → why its database is corrupt (databases.h)
+//           "R" number                        → nothing: see Group::begin_anew
 //           "D" channel list number(8)        → a detached node (repair/recovery.h); an orphan has
 //                                               the longer key that it had under "a"
 //           "S" channel row                   → the row's hash, and a write that salvages its value
@@ -87,8 +91,8 @@ inline constexpr size_t kPieceBytes = 1 << 20;
 
 inline constexpr size_t kNumberBytes = 4;
 /// The kinds of rows in `meta` that go with their channel: one row each, or many.
-inline constexpr std::string_view kSingleRowKinds = "LOcdeghosyz",
-                                  kManyRowKinds = "ACDGHKSVXYaiklfmqrtu";
+inline constexpr std::string_view kSingleRowKinds = "LNORcdeghosyz",
+                                  kManyRowKinds = "ABCDGHKSUVXYaiklfmqrtu";
 
 /// Returns the id under which a Raft log is stored, in place of a list id. By default that is the
 /// channel's main log.

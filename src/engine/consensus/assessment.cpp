@@ -6,6 +6,8 @@
 #include <algorithm>
 
 #include "access/identity.h"
+#include "base/phrases.h"
+#include "engine/consensus/copies.h"
 
 namespace ptwop::engine {
 namespace {
@@ -163,11 +165,21 @@ class Assessment {
   static constexpr const char* kNoKubo =
       "This daemon is not connected to Kubo. Start Kubo, and check ptwopd's --kubo.";
 
-  std::string advice_for(ProblemKind kind) const {
+  /// The command that changes this group's voters by adding or removing `id`.
+  std::string change_command(std::string_view verb, std::string_view id) const {
+    const std::string name = shell_quoted(channel_.view->name);
+    return group_.partition.empty()
+               ? fmt::format("ptwopctl raft {} {} {}", verb, name, id)
+               : fmt::format("ptwopctl sql place {} PARTITION voters=LIST", name);
+  }
+
+  std::string advice_for(ProblemKind kind, std::string_view voter) const {
     switch (kind) {
       case ProblemKind::voter_away:
         if (!world_.kubo.connected) return kNoKubo;
-        return "Start it, or check its Kubo and network. If it is gone for good, replace it.";
+        return fmt::format(
+            "Start it, or check its Kubo and network. If it is gone for good, an admin runs: {}.",
+            change_command("remove", voter));
       case ProblemKind::disk_full:
         return kFreeSpaceThere;
       case ProblemKind::voter_catching_up:
@@ -186,8 +198,10 @@ class Assessment {
     out_.voters.push_back({did, state, last_seen(id), kind});
     // This daemon's other conditions block its writes, and are reported as such.
     if (kind && (id != me_ || kind == ProblemKind::voter_catching_up))
-      out_.problems.push_back(
-          {.kind = *kind, .voter = did, .cause = describe(id, *kind), .advice = advice_for(*kind)});
+      out_.problems.push_back({.kind = *kind,
+                               .voter = did,
+                               .cause = describe(id, *kind),
+                               .advice = advice_for(*kind, did)});
   }
 
   void block(ProblemKind kind, std::string cause, std::string advice) {
@@ -207,8 +221,10 @@ class Assessment {
       out_.problems.clear();  // there is no other voter to catch up from
       return block(ProblemKind::restored,
                    "this copy is from a backup or a repair, and may be missing later writes",
-                   "Connect it to the other members. If none of them has later writes, run "
-                   "raft.add with this daemon's own id, or raft.restore with partition=*.");
+                   group_.loss ? group_.loss->cause + ' ' + group_.loss->remedy
+                               : fmt::format("Connect it to the other members, which may have "
+                                             "later writes. Then run: {}.",
+                                             restore_command(*channel_.view)));
     }
     std::vector<std::string> causes;
     for (size_t i = 0; i < voters.size(); ++i)
@@ -221,17 +237,21 @@ class Assessment {
                    fmt::format("too few voters have free disk space ({}): {}", needed,
                                fmt::join(causes, ", ")),
                    "Free some space there; writes then resume automatically.");
-    const char* const advice =
+    const std::string restore = restore_command(*channel_.view);
+    const std::string advice =
         count(ProblemKind::voter_away) > 0 && !world_.kubo.connected ? kNoKubo
         : count(ProblemKind::voter_away) > 0
-            ? "Start the unreachable voters, or check their Kubo and network. Use raft.restore "
-              "only if they are gone for good, because it can discard writes. If no admin is "
-              "left, move to a new channel (manual/recover.md)."
+            ? fmt::format(
+                  "Start the unreachable voters, or check their Kubo and network. Only if they are "
+                  "gone for good, because this can discard writes, an admin runs: {}. If no admin "
+                  "is left, move to a new channel (manual/recover.md).",
+                  restore)
         : voters.size() - count(ProblemKind::voter_catching_up) >= quorum_
             ? "Repair those disks; writes then resume automatically."
-            : "Compare `applied` in raft.status on all members, to find the one with the most "
-              "data. Too few voters have their state to recover by themselves, so then run "
-              "raft.restore there.";
+            : fmt::format(
+                  "Too few voters have their state to recover by themselves. Connect all members, "
+                  "so that the best copy is found. Then one admin runs: {}.",
+                  restore);
     block(ProblemKind::no_leader,
           fmt::format("no quorum is reachable ({}): {}", needed, fmt::join(causes, ", ")), advice);
   }
@@ -258,9 +278,8 @@ class Assessment {
         {.kind = ProblemKind::no_fault_tolerance,
          .cause = "no failure can be tolerated: writes stop if one more voter fails",
          .advice = !two ? "Bring the affected voters back before you stop or restart another one."
-                   : group_.partition.empty()
-                       ? "Two voters need each other. Add a third with raft.add."
-                       : "Two voters need each other. Add a third with sql.place."});
+                        : fmt::format("Two voters need each other. Add a third: {}.",
+                                      change_command("add", "DID"))});
   }
 
   const ChannelCore& channel_;

@@ -1,6 +1,7 @@
 // Judges the health of one Raft group from this replica's state and the other voters' reports. This
 // is the only place that decides what is wrong with a group, and what to advise.
 #pragma once
+#include "base/loss.h"
 #include "engine/channel/core.h"
 #include "engine/common/consensus_results.h"
 #include "raft/core.h"
@@ -20,7 +21,9 @@ struct GroupFacts {
   const raft::Core* core = nullptr;    ///< Null unless the group is loaded.
   /// False for an idle partition, which elects a leader when it is next used.
   bool needs_leader = false;
-  bool outdated = false;  ///< This replica has stopped at an operation that it does not know.
+  bool outdated = false;      ///< This replica has stopped at an operation that it does not know.
+  bool is_comparing = false;  ///< It is asking the members about their copies (copies.h).
+  std::optional<Loss> loss = {};  ///< What resuming a restored group would destroy.
 };
 
 /// Returns the progress of `voter` in the group, if it is known.

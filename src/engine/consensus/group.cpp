@@ -102,7 +102,10 @@ Result<void> Group::load() {
   raft_.emplace(std::move(start));
   PTWOP_CHECK(clock_.load(*raft_));
   PTWOP_CHECK(load_forgotten_version());
-  if (raft_->members().voters == std::vector{world_.me.key()}) raft_->campaign();
+  if (is_sole_voter() && can_store()) raft_->campaign();
+  PTWOP_TRY(const auto resumes, world_.ports.store.get(Table::meta, meta_key('R', home_.number)));
+  resumes_by_itself_ = resumes.has_value();
+  if (awaits_resume() && membership_) copies_.compare();
   PTWOP_CHECK(transfer_.load());
   return proposals_.load();
 }
@@ -137,7 +140,8 @@ void Group::on_message(const list::PublicKey& from, BytesView message) {
   const BytesView rest = message.substr(1);
   if (message[0] != 'r') wake();
   if (message[0] == 'p') return on_proposal(from, rest);
-  if (message[0] == 's' && role != access::Role::read) return on_snapshot(from, rest);
+  if (message[0] == 's' && (role != access::Role::read || (source_ && source_->id == from)))
+    return on_snapshot(from, rest);
   if (message[0] == 'w') return transfer_.request_for(from);
   if (message[0] == 'm') return voters_.on_message(*raft_, group_ms(), from, rest);
   auto decoded = raft::decode(rest);
@@ -267,8 +271,12 @@ void Group::wake() {
 }
 
 bool Group::idle() const {
-  return proposals_.idle() && voters_.idle() && transfer_.idle() && leases_.idle();
+  return proposals_.idle() && voters_.idle() && transfer_.idle() && leases_.idle() &&
+         !copies_.is_comparing();
 }
+
+/// An election on a full disk would fail every turn, and with it the reads of all channels.
+bool Group::can_store() const { return world_.ports.store.check_writable().ok(); }
 
 void Group::tick() {
   const uint64_t now = world_.now_ms();
@@ -284,8 +292,9 @@ void Group::tick() {
   const uint64_t pause = tick_ms();
   next_tick_ms_ = now - now % pause + pause;
   for (const raft::Id& id : raft_->members().voters) core_.reach.lane.require(id);
-  raft_->tick();
+  if (raft_->has_leader() || can_store()) raft_->tick();
   maintain_voters();
+  if (membership_) tick_copies();
   if (membership_) log_store_.renew_kept_snapshot(*raft_, outgoing_);
   if (raft_->can_quiesce() && idle() && now > active_ms_ + kQuiesceAfterMs &&
       now < expiry_.due_ms(is_leader())) {

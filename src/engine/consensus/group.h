@@ -18,6 +18,7 @@
 #include <optional>
 
 #include "engine/consensus/assessment.h"
+#include "engine/consensus/copies.h"
 #include "engine/consensus/expiry.h"
 #include "engine/consensus/leases.h"
 #include "engine/consensus/log_store.h"
@@ -53,8 +54,9 @@ class Group : GroupPart {
   void hand_over(const list::PublicKey& next);
   /// Call after a restore from backup. If other members could have committed entries since, this
   /// replica stops voting until it has caught up (raft::Config::lost_log). Otherwise it forces a
-  /// new group, so that no version is issued twice.
-  void begin_anew();
+  /// new group, so that no version is issued twice. Unless the state `is_complete`, it first asks
+  /// the readers, and leaves the decision to the operator if one has a better copy.
+  void begin_anew(bool is_complete = false);
   bool is_sole_voter() const;
   /// True if this replica is the only voter, comes from a backup, and has found no later group.
   bool awaits_resume() const;
@@ -62,7 +64,19 @@ class Group : GroupPart {
   /// Implements `raft.restore`: commits the whole local log and starts a new era with this daemon
   /// as the only voter. Replicas of the old group join the new one when they learn of it. Fails
   /// with no_read_key if some entries cannot be applied yet.
-  Result<void> force_new_group();
+  Result<void> force_new_group(bool is_complete = false);
+
+  CopyStatus own_copy() const;
+  const Copies& copies() const { return copies_; }
+  /// Asks the other readers about their copies. See Copies::is_comparing.
+  void compare_copies();
+  /// Handles a notice of copies.h.
+  void on_copy_notice(const list::PublicKey& from, const Notice& notice);
+  /// Replaces this replica's state with a snapshot from `member`, whose copy must be better.
+  void fetch_copy(const list::PublicKey& member);
+  /// False once that has succeeded, or has made no progress for two minutes.
+  bool is_fetching_copy() const { return source_.has_value(); }
+  bool has_fetched_copy() const { return has_fetched_copy_; }
 
   /// Returns the queue of client writes and reads, and wakes the group.
   Proposals& proposals() {
@@ -151,6 +165,7 @@ class Group : GroupPart {
  private:
   uint64_t group_ms() const { return clock_.now_ms(); }
   bool idle() const;
+  bool can_store() const;
   bool has_streams() const;
   uint64_t tick_ms() const;
   void send_to_leader();
@@ -159,6 +174,8 @@ class Group : GroupPart {
   void on_snapshot(const list::PublicKey& from, BytesView block);
   void fetch_snapshot();
   void restore(const Snapshot& snapshot);
+  void tick_copies();
+  void set_resumes_by_itself(bool resumes);
   Result<void> apply_whole_log();
   void start_era(const raft::Point& at);
   bool handle_earlier_restore(const raft::Message& message);
@@ -185,6 +202,14 @@ class Group : GroupPart {
   Voters voters_;
   LogStore log_store_{core_, home_, transfer_};
   Leases leases_{core_, home_};
+  Copies copies_{core_, home_};
+  bool resumes_by_itself_ = false, has_fetched_copy_ = false;
+  /// The member whose copy is being fetched.
+  struct Source {
+    list::PublicKey id;
+    uint64_t until_ms = 0, ask_at_ms = 0;
+  };
+  std::optional<Source> source_;
   Expiry expiry_{core_, home_, state_machine_, clock_};
   /// Leader only: timestamp of each writer's last accepted proposal in this term, to drop resends.
   std::map<list::PublicKey, uint64_t> last_accepted_;

@@ -16,6 +16,7 @@ struct GroupLocation {
   uint32_t state = 0;   ///< Storage number of the state; a snapshot can change it.
   list::ListId order;   ///< Identifies the log in position tokens.
   Bytes address;        ///< Prefix of its messages; empty for the main group.
+  std::string partition = "main";
 };
 
 class GroupPart : protected ChannelPart {

@@ -10,18 +10,26 @@ namespace {
 /// A restored group overtakes only terms this close to its first one. That covers dozens of earlier
 /// restores, and bounds how often a peer can make it start a new era.
 constexpr uint64_t kOvertakeTermsMax = uint64_t{1} << 36;
+/// How long a member may take to build the snapshot of its copy.
+constexpr uint64_t kSourceMs = 120'000;
 
 }  // namespace
 
-void Group::begin_anew() {
+void Group::begin_anew(bool is_complete) {
   if (!raft_) return;
   const auto may_vote = [this](const access::Member& member) {
     return member.id != world_.me.key() && member.role != access::Role::read;
   };
   if (is_sole_voter() && membership_ && membership_->readable() &&
       std::ranges::none_of(membership_->members(), may_vote)) {
-    if (const auto forced = force_new_group(); !forced) core_.break_turn(forced.error());
-    return;
+    const bool asks = !is_complete && world_.ports.has_kubo && !copies_.readers().empty();
+    set_resumes_by_itself(asks);
+    if (!asks) {
+      if (const auto forced = force_new_group(is_complete); !forced)
+        core_.break_turn(forced.error());
+      return;
+    }
+    copies_.compare();
   }
   const raft::Core& core = *raft_;
   raft_.emplace(raft::Config{.me = world_.me.key(),
@@ -40,9 +48,62 @@ bool Group::awaits_resume() const {
   return raft_ && is_sole_voter() && raft_->lost_log() && !raft_->has_leader();
 }
 
-Result<void> Group::force_new_group() {
+void Group::set_resumes_by_itself(bool resumes) {
+  if (std::exchange(resumes_by_itself_, resumes) == resumes) return;
+  const Bytes key = meta_key('R', home_.number);
+  resumes ? turn_.txn.put(Table::meta, key, {}) : turn_.txn.erase(Table::meta, key);
+  turn_.sync_with_commit();
+}
+
+CopyStatus Group::own_copy() const {
+  const raft::Log& log = raft_->log();
+  const auto version = types::last_held_version(state_now());
+  if (!version || !membership_->readable() || state_machine_.number() < log.base().index) return {};
+  CopyStatus own{log.last(), *version, !is_salvaged()};
+  for (uint64_t index = state_machine_.number() + 1; index <= log.last_index(); ++index)
+    own.version += log.at(index).data.empty() ? 0 : 1;
+  return own;
+}
+
+void Group::compare_copies() {
+  copies_.compare();
+  wake();
+  next_tick_ms_ = 0;
+}
+
+void Group::on_copy_notice(const list::PublicKey& from, const Notice& notice) {
+  if (notice.kind == Notice::Kind::copy_report) return copies_.on_report(from, notice.payload);
+  Copies::report(core_, from, home_.order, own_copy());
+}
+
+void Group::fetch_copy(const list::PublicKey& member) {
+  source_ = {member, world_.now_ms() + kSourceMs};
+  has_fetched_copy_ = false;
+}
+
+void Group::tick_copies() {
+  const uint64_t now = world_.now_ms();
+  // A group that waits for its operator keeps asking, so that `doctor` can name the best copy.
+  if (copies_.is_comparing() || awaits_resume()) copies_.tick();
+  if (source_ && transfer_.receiving()) {
+    source_->until_ms = now + kSourceMs;
+  } else if (source_ && (now >= source_->until_ms || raft_->has_leader())) {
+    source_.reset();
+  } else if (source_ && now >= source_->ask_at_ms) {
+    source_->ask_at_ms = now + kResendMs;
+    outgoing_.emplace_back(source_->id, 'w', "");
+  }
+  if (!resumes_by_itself_ || copies_.is_comparing() || !can_store()) return;
+  set_resumes_by_itself(false);
+  if (!awaits_resume() || copies_.loss_by_forcing(own_copy())) return;
+  if (const auto forced = force_new_group(); !forced) core_.break_turn(forced.error());
+}
+
+Result<void> Group::force_new_group(bool is_complete) {
   ChannelState state = state_now();
-  PTWOP_TRY(const uint64_t version, types::last_write_version(state));
+  PTWOP_TRY(uint64_t version, types::last_write_version(state));
+  // A salvaged state vouches for no write, so the other replicas set theirs aside.
+  if (is_salvaged() && !is_complete) version = 0;
   const uint64_t last = state_machine_.number();
   PTWOP_CHECK(apply_whole_log());
   PTWOP_TRY(const uint64_t first,

@@ -26,6 +26,7 @@ void Group::fetch_snapshot() {
   if (!raft_->outdated()) transfer_.cancel_up_to(state_machine_.number());
   const auto taken = transfer_.fetch(state_machine_.number());
   if (!taken) return;
+  has_fetched_copy_ = std::exchange(source_, std::nullopt).has_value();
   transfer_.install(taken->number);
   ChannelState state = state_now();
   restore(taken->snapshot);

@@ -21,7 +21,9 @@ GroupFacts Group::facts() const {
           .own = ReplicaProgress{core.committed(), applied, core.lost_log()},
           .core = &core,
           .needs_leader = home_.address.empty() || !idle(),
-          .outdated = state_machine_.outdated()};
+          .outdated = state_machine_.outdated(),
+          .is_comparing = resumes_by_itself_ || copies_.is_comparing(),
+          .loss = awaits_resume() ? copies_.loss_by_forcing(own_copy()) : std::nullopt};
 }
 
 GroupStatus Group::status() const {

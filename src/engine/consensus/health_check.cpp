@@ -61,7 +61,9 @@ Result<std::optional<ChannelHealth>> HealthCheck::advance(const Parts& parts) {
     answers_due_ms_ = channel.world.now_ms() + 2 * kProbeAgainMs + kHealthWaitMs;
   bool lags = false;
   for (const GroupFacts& group : groups) lags |= await_group(parts, group, !storage);
-  if ((silent && now < *answers_due_ms_) || (lags && now < started_ms_ + kHealthWaitMs))
+  const bool compares = std::ranges::any_of(groups, &GroupFacts::is_comparing);
+  if ((silent && now < *answers_due_ms_) || (lags && now < started_ms_ + kHealthWaitMs) ||
+      (compares && !storage && now < started_ms_ + kCompareMs + kHealthWaitMs))
     return std::optional<ChannelHealth>();
   ChannelHealth out = conclude(parts, groups, storage);
   if (partition_.empty() || selected) {

@@ -4,6 +4,7 @@
 #include <iterator>
 
 #include "access/identity.h"
+#include "engine/common/databases.h"
 #include "types/sql.h"
 
 namespace ptwop::engine {
@@ -23,7 +24,7 @@ constexpr uint64_t kSizeReportBytes = 1 << 20;
 
 GroupLocation Partitions::home_of(const std::string& name, uint64_t made, uint32_t number) const {
   const auto order = raft_log_id(record_.cid, name, made);
-  return {number, number, order, 'P' + Bytes(order.view())};
+  return {number, number, order, 'P' + Bytes(order.view()), name};
 }
 
 bool Partitions::lists_me(const types::Placement& placement) const {
@@ -51,7 +52,13 @@ Result<void> Partitions::load() {
         names_[held.home.order] = name;
         return true;
       }));
-  return damage;
+  PTWOP_CHECK(damage);
+  for (auto& [name, held] : held_) {  // See Group::begin_anew.
+    PTWOP_TRY(const auto resumes,
+              world_.ports.store.get(Table::meta, meta_key('R', held.home.number)));
+    if (resumes) PTWOP_CHECK(wake(held));
+  }
+  return {};
 }
 
 Partitions::Held& Partitions::hold(const std::string& name, const types::Placement& placement) {
@@ -98,13 +105,20 @@ void Partitions::end_turn() {
   }
 }
 
-void Partitions::drop(const std::string& name) {
+void Partitions::drop(const std::string& name, bool keeps_database) {
   const auto held = held_.find(name);
-  for (const uint32_t number : numbers_of(held->second))
-    for (const Table table : {Table::nodes, Table::state, Table::index})
+  const uint32_t state = held->second.home.state;
+  const auto kept = kept_databases(world_.ports.store, core_.number);
+  if (!kept) return core_.break_turn(kept.error());
+  if (keeps_database) turn_.txn.put(Table::meta, kept_database_key(core_.number, state), name);
+  for (const uint32_t number : numbers_of(held->second)) {
+    turn_.txn.erase_prefix(Table::nodes, channel_prefix(number));
+    if (kept->contains(number) || (keeps_database && number == state)) continue;
+    for (const Table table : {Table::state, Table::index})
       turn_.txn.erase_prefix(table, channel_prefix(number));
+  }
   const uint32_t number = held->second.home.number;
-  for (const char kind : {'g', 'y'}) turn_.txn.erase(Table::meta, meta_key(kind, number));
+  for (const char kind : {'R', 'g', 'y'}) turn_.txn.erase(Table::meta, meta_key(kind, number));
   for (const char kind : {'i', 'u'}) turn_.txn.erase_prefix(Table::meta, meta_key(kind, number));
   turn_.txn.erase(Table::meta, meta_key('t', core_.number, name));
   turn_.sync_with_commit();
@@ -239,6 +253,12 @@ Result<std::vector<PartitionStatus>> Partitions::status(const std::string& after
   return out;
 }
 
+/// True if a forced new main group has discarded the write that created the partition.
+bool Partitions::was_discarded(const Held& held) const {
+  const auto restart = types::last_forced_restart(main_.state_now());
+  return restart && *restart && held.made > (*restart)->version && held.made < (*restart)->first;
+}
+
 void Partitions::follow(const StateMachine::PlacementChanges& placed) {
   if (placed.any || !placed.names.empty()) unknown_.clear();
   std::set<std::string> names = placed.names;
@@ -258,7 +278,8 @@ void Partitions::follow(const StateMachine::PlacementChanges& placed) {
     if (*placement && placed_names_)
       placed_names_->emplace(home_of(name, (*placement)->made, 0).order, name);
     const auto held = held_.find(name);
-    if (held != held_.end() && (!*placement || (*placement)->made != held->second.made)) drop(name);
+    if (held != held_.end() && (!*placement || (*placement)->made != held->second.made))
+      drop(name, placed.any && was_discarded(held->second));
     if (*placement && !held_.contains(name) && lists_me(**placement)) hold(name, **placement);
     const auto now_held = held_.find(name);
     if (now_held == held_.end()) continue;

@@ -123,7 +123,8 @@ class Partitions : ChannelPart {
   /// Returns the group of a loaded partition, and includes it in the next turn.
   Group& activate(const std::string& name);
   void unload(Held& held);
-  void drop(const std::string& name);
+  void drop(const std::string& name, bool keeps_database = false);
+  bool was_discarded(const Held& held) const;
   void drop_unused();
   void on_unknown_group(const list::ListId& order);
   /// Returns the name and placement of the partition with this log id, or nullopt if there is none.

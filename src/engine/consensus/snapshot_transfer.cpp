@@ -4,6 +4,8 @@
 
 #include "base/limits.h"
 #include "base/log.h"
+#include "engine/common/databases.h"
+#include "types/version_jump.h"
 
 namespace ptwop::engine {
 namespace {
@@ -89,10 +91,15 @@ void SnapshotTransfer::drop(uint32_t number) {
 }
 
 void SnapshotTransfer::install(uint32_t number) {
+  const auto discards = types::discards_writes(state_now(), ChannelState(turn_.txn, number));
   turn_.txn.erase(Table::meta, marker_key(number));
-  turn_.txn.put(Table::meta, marker_key(home_.state), Bytes(kReplacedMarker));
-  unused_.insert(std::exchange(home_.state, number));
+  const uint32_t replaced = std::exchange(home_.state, number);
   turn_.sync_with_commit();
+  // `save_discarded` lists the keys of a `raft` channel. A database can only be kept whole.
+  if (discards && *discards && core_.view->has(types::Feature::tables))
+    return turn_.txn.put(Table::meta, kept_database_key(core_.number, replaced), home_.partition);
+  turn_.txn.put(Table::meta, marker_key(replaced), Bytes(kReplacedMarker));
+  unused_.insert(replaced);
 }
 
 void SnapshotTransfer::erase_unused() {

@@ -56,7 +56,7 @@ class SnapshotTransfer : GroupPart {
   /// Abandons the download if its snapshot is not later than log index `index`.
   void cancel_up_to(uint64_t index);
   /// Makes the rows under `number` the group's state, without copying them. The previous state
-  /// stays readable until `erase_unused`.
+  /// stays readable until `erase_unused`. A database that loses writes is kept (databases.h).
   void install(uint32_t number);
   /// Call after a commit. Deletes replaced states and interrupted downloads with the next one.
   void erase_unused();

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "engine/common/databases.h"
 #include "engine/common/records.h"
 #include "engine/consensus/group_record.h"
 
@@ -45,6 +46,15 @@ Result<std::vector<Problem>> check_groups(const StateStore& store, const Channel
     problems.push_back({.kind = "damaged", .list = home.log, .why = checked.error().message});
   }
   return problems;
+}
+
+Result<bool> are_groups_sound(const StoreReader& store, const ChannelView& channel) {
+  PTWOP_TRY(const auto homes, read_group_homes(store, channel.number, channel.cid));
+  for (const auto& [name, home] : homes)
+    if (const auto group = read_group(store, home.number); group && group->base == kSalvagedBase)
+      return false;
+  PTWOP_TRY(const auto corrupt, corrupt_databases(store, channel.number));
+  return corrupt.empty();
 }
 
 }  // namespace ptwop::engine

@@ -10,4 +10,8 @@ namespace ptwop::engine {
 Result<std::vector<Problem>> check_groups(const StateStore& store, const ChannelView& channel,
                                           const Looked& looked);
 
+/// False if a local database of the channel is corrupt, or a state is still the one that a repair
+/// has salvaged.
+Result<bool> are_groups_sound(const StoreReader& store, const ChannelView& channel);
+
 }  // namespace ptwop::engine

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "engine/common/databases.h"
 #include "engine/common/records.h"
 
 namespace ptwop::engine {
@@ -62,6 +63,8 @@ struct Rebuild {
   /// An operator has asked for the repair, and reads its report.
   bool attended = false;
   RepairProgress progress;
+  /// Runs SQLite's integrity check on a partition in the new store. May be unset.
+  std::function<Result<Integrity>(uint32_t channel, const std::string& partition)> check = {};
 };
 
 }  // namespace ptwop::engine

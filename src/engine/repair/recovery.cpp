@@ -17,6 +17,8 @@ constexpr size_t kRowHashBytes = 32;
 }  // namespace
 
 Result<void> Recovery::load() {
+  PTWOP_TRY(const auto accepted, world_.ports.store.get(Table::meta, meta_key('N', core_.number)));
+  if (accepted && accepted->size() == sizeof accepted_ms_) accepted_ms_ = read_be64(*accepted);
   PTWOP_TRY(const auto row, world_.ports.store.get(Table::meta, meta_key('L', core_.number)));
   if (!row) return {};
   PTWOP_TRY(loss_, decode_loss(*row));
@@ -57,6 +59,13 @@ void Recovery::accept_loss() {
   if (!loss_) return;
   loss_->accepted = busy_ = true;
   save();
+  turn_.sync_with_commit();
+}
+
+void Recovery::accept_lost_lists() {
+  Bytes row;
+  append_be64(row, accepted_ms_ = world_.wall_ms());
+  turn_.txn.put(Table::meta, meta_key('N', core_.number), std::move(row));
   turn_.sync_with_commit();
 }
 
@@ -195,7 +204,7 @@ std::optional<HealthProblem> Recovery::problem() const {
   out.advice = is_only_replica()
                    ? "No other member has this channel. Restore a backup, or check the data and"
                    : "Connect the other members, which send what they have. If this problem stays,";
-  out.advice += " run ptwopctl system repair accept_loss=true.";
+  out.advice += " run: ptwopctl system repair accept_loss=true.";
   if (loss_->saved_values > 0)
     out.advice += fmt::format(" That also writes {} salvaged values again.", loss_->saved_values);
   if (awaits_members())

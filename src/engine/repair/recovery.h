@@ -24,6 +24,9 @@ class Recovery : ChannelPart {
   Result<bool> save_lost_values(const types::StateReader& old, Bytes& from);
   /// Stops waiting for the missing nodes, and writes the saved values again.
   void accept_loss();
+  /// Stops reporting the compacted lists that are known to be lost now (LostList).
+  void accept_lost_lists();
+  bool is_accepted(const LostList& list) const { return list.seen_ms <= accepted_ms_; }
 
   /// True if values are saved, and a member that may hold their nodes has not sent them yet. If
   /// those nodes arrived after `accept_loss`, their writes would apply twice.
@@ -49,6 +52,7 @@ class Recovery : ChannelPart {
   Writer& writer_;
   std::optional<LossRecord> loss_;
   bool has_detached_ = false, busy_ = false;
+  uint64_t accepted_ms_ = 0;
 };
 
 }  // namespace ptwop::engine

@@ -1,4 +1,5 @@
 // The part of RowRepair that repairs Raft groups.
+#include "engine/common/databases.h"
 #include "engine/common/directory.h"
 #include "engine/consensus/group_record.h"
 #include "engine/repair/row_repair.h"
@@ -27,11 +28,14 @@ Result<raft::Point> find_log_end(const StoreReader& store, const GroupHome& home
 Result<bool> RowRepair::repair_groups(RepairedChannel& channel) {
   PTWOP_TRY(const auto homes, read_group_homes(store_, channel.number, channel.record.cid));
   const StateView main(store_, homes.at("").state);
+  PTWOP_TRY(const auto kept, kept_databases(store_, channel.number));
+  for (const auto& [state, partition] : kept) owned_.insert(state);
   bool touched = false;
   for (const auto& [name, home] : homes) {
     owned_.insert({home.number, home.state});
     // A state that a snapshot has replaced may be left under the log's number.
-    if (home.state != home.number) PTWOP_CHECK(erase_state(home.number));
+    if (home.state != home.number && !kept.contains(home.number))
+      PTWOP_CHECK(erase_state(home.number));
     const auto placement = types::placement(main, name);
     const auto voters =
         placement && *placement ? (*placement)->voters : std::vector{world_.me.key()};

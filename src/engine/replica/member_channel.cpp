@@ -262,6 +262,13 @@ std::vector<list::ListId> MemberChannel::limited_of(const list::PublicKey& write
   return lists;
 }
 
+void MemberChannel::add_losses(ChannelInfo& to) const {
+  to.cut_off = adoption_.report();
+  to.lost = eraser_.pending().lost();
+  std::erase_if(to.lost, [this](const LostList& list) { return recovery_.is_accepted(list); });
+  to.rotations = invitations_.pending_rotations();
+}
+
 Imported MemberChannel::import_blocks(std::vector<Bytes> blocks) {
   const auto orphans = std::ranges::stable_partition(
       blocks, [](const Bytes& block) { return !unwrap_orphan(block); });

@@ -43,10 +43,8 @@ class MemberChannel : public Channel {
   Result<void> adopt_writes(const AdoptRequest& request, Adopted& state) override {
     return adoption_.adopt(request, state);
   }
-  void add_losses(ChannelInfo& to) const override {
-    to.cut_off = adoption_.report();
-    to.lost = eraser_.pending().lost();
-  }
+  void add_losses(ChannelInfo& to) const override;
+  bool will_never_arrive(const list::ListId& id) const override { return cut_off_.is_void(id); }
   void set_ticket(std::optional<access::Ticket> ticket) override {
     invitations_.set_ticket(std::move(ticket));
   }

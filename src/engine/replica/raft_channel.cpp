@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <iterator>
 
+#include "engine/common/databases.h"
 #include "engine/common/records.h"
 #include "types/version_jump.h"
 
@@ -131,15 +132,31 @@ Result<void> RaftChannel::load() {
   return partitions_.load();
 }
 
-Result<void> RaftChannel::resume_from_backup() {
+std::vector<Group*> RaftChannel::groups_to_resume() {
   if (!group_.awaits_resume()) return {};
-  Result<void> forced = group_.force_new_group();
+  std::vector<Group*> groups{&group_};
   partitions_.each([&](Group& its) {
     // A replica that has applied nothing is a placeholder, not a copy of the partition.
-    if (forced && its.awaits_resume() && its.applied().position.number > 0)
-      forced = its.force_new_group();
+    if (its.awaits_resume() && its.applied().position.number > 0) groups.push_back(&its);
   });
-  return forced;
+  return groups;
+}
+
+Result<void> RaftChannel::resume_from_backup() {
+  for (Group* group : groups_to_resume()) PTWOP_CHECK(group->force_new_group());
+  return {};
+}
+
+Result<void> RaftChannel::dismiss_discarded() {
+  Turn& turn = core_.world.turn;
+  PTWOP_TRY(const auto kept, kept_databases(core_.world.ports.store, core_.number));
+  for (const auto& [state, partition] : kept)
+    for (const Table table : {Table::state, Table::index})
+      turn.txn.erase_prefix(table, channel_prefix(state));
+  turn.txn.erase_prefix(Table::meta, meta_key('B', core_.number));
+  for (const uint32_t number : numbers()) turn.txn.erase_prefix(Table::meta, meta_key('k', number));
+  turn.sync_with_commit();
+  return {};
 }
 
 void RaftChannel::on_message(std::string_view from, const list::PublicKey* peer, BytesView bytes) {
@@ -229,19 +246,29 @@ void RaftChannel::on_direct(const list::PublicKey& from, BytesView bytes) {
 void RaftChannel::on_notice(const list::PublicKey& from, const Notice& notice) {
   if (notice.kind == Notice::Kind::probe) return probe_.on_probe(from, notice.payload);
   if (notice.kind == Notice::Kind::report) return probe_.on_report(from, notice.payload);
-  if (Notice::is_about_lease(notice.kind)) return on_lease_notice(from, notice);
+  if (Notice::is_about_lease(notice.kind) || Notice::is_about_copies(notice.kind))
+    return on_group_notice(from, notice);
   if (notice.kind != Notice::Kind::time) return confirmations_.on_notice(from, notice);
   if (notice.log == home_.order) return group_.on_time(from, notice.payload);
   partitions_.on_time(notice.log, from, notice.payload);
 }
 
-void RaftChannel::on_lease_notice(const list::PublicKey& from, const Notice& notice) {
+/// Handles a notice that needs its group loaded.
+void RaftChannel::on_group_notice(const list::PublicKey& from, const Notice& notice) {
   if (!core_.is_member(from)) return core_.world.refuse("stranger");
-  if (notice.log == home_.order) return group_.leases().on_notice(from, notice);
-  const std::string* const name = partitions_.name_of(notice.log);
-  if (!name) return;
-  if (const auto group = partitions_.find(*name); group && *group)
-    (*group)->leases().on_notice(from, notice);
+  Group* group = notice.log == home_.order ? &group_ : nullptr;
+  if (const std::string* const name = partitions_.name_of(notice.log)) {
+    const auto found = partitions_.find(*name);
+    if (!found) return;
+    group = *found;
+  }
+  if (!group) {
+    if (notice.kind == Notice::Kind::copy_query) Copies::report(core_, from, notice.log, {});
+  } else if (Notice::is_about_lease(notice.kind)) {
+    group->leases().on_notice(from, notice);
+  } else {
+    group->on_copy_notice(from, notice);
+  }
 }
 
 std::vector<uint32_t> RaftChannel::numbers() const {
@@ -249,6 +276,8 @@ std::vector<uint32_t> RaftChannel::numbers() const {
   out.push_back(core_.number);
   if (home_.state != core_.number) out.push_back(home_.state);
   std::ranges::copy(group_.spare_numbers(), std::back_inserter(out));
+  if (const auto kept = kept_databases(core_.world.ports.store, core_.number))
+    for (const auto& [state, partition] : *kept) out.push_back(state);
   return out;
 }
 

@@ -31,7 +31,15 @@ class RaftChannel final : public MemberChannel {
   /// new main group, and a new group for each partition in the same state. Does nothing unless the
   /// main group waits for this (Group::awaits_resume).
   Result<void> resume_from_backup();
+  /// Returns the groups that `resume_from_backup` would force.
+  std::vector<Group*> groups_to_resume();
+  /// Deletes the discarded writes and the kept databases.
+  Result<void> dismiss_discarded();
   Group& group() { return group_; }
+  /// Returns the group with this log id, if it is loaded.
+  const Group* loaded(const list::ListId& log) const {
+    return log == home_.order ? &group_ : partitions_.loaded(log);
+  }
   Partitions& partitions() { return partitions_; }
   Forwarder& forwarder() { return forwarder_; }
   HealthProbe& probe() { return probe_; }
@@ -61,7 +69,7 @@ class RaftChannel final : public MemberChannel {
  private:
   void on_direct(const list::PublicKey& from, BytesView bytes) override;
   void on_notice(const list::PublicKey& from, const Notice& notice);
-  void on_lease_notice(const list::PublicKey& from, const Notice& notice);
+  void on_group_notice(const list::PublicKey& from, const Notice& notice);
 
   GroupLocation home_{core_.number, core_.number, Group::order_of(core_.record.cid), {}};
   Group group_{core_, home_};
@@ -77,5 +85,8 @@ class RaftChannel final : public MemberChannel {
 
 /// Returns null if `channel` is null or has no Raft group.
 inline RaftChannel* as_raft(Channel* channel) { return dynamic_cast<RaftChannel*>(channel); }
+inline const RaftChannel* as_raft(const Channel* channel) {
+  return dynamic_cast<const RaftChannel*>(channel);
+}
 
 }  // namespace ptwop::engine

@@ -166,6 +166,22 @@ bool CutOffNodes::is_beyond_revocation(const list::Node& node) const {
   return core_.is_cut_off(node.list.writer, node.at());
 }
 
+bool CutOffNodes::is_void(const list::ListId& id) const {
+  if (!membership_ || lists_.find(id)) return false;
+  bool found = false;
+  for (const char kind : {'X', 'Y'}) {
+    const Bytes prefix = meta_key(kind, core_.number, id.view());
+    (void)turn_.txn.scan(
+        Table::meta, prefix, after_prefix(prefix), false, [&](BytesView, BytesView row) {
+          const auto node = node_in_item(row);
+          found |=
+              node ? is_beyond_revocation(*node) : row.starts_with(static_cast<char>(End::decided));
+          return false;
+        });
+  }
+  return found;
+}
+
 bool CutOffNodes::is_beyond_doubt(const list::Node& node, uint64_t horizon_ms) const {
   const list::PublicKey& writer = node.list.writer;
   const ListState* list = lists_.find(node.id);

@@ -45,6 +45,8 @@ class CutOffNodes : ChannelPart {
 
   /// True if a revocation has cut the node off, and no remaining admin has compacted it.
   bool is_beyond_revocation(const list::Node& node) const;
+  /// True if the list is known only from nodes that a revocation has cut off.
+  bool is_void(const list::ListId& id) const;
   /// True if neither a revocation nor a fork can apply to the node, and it is too new to be a
   /// replay of deleted data.
   bool is_beyond_doubt(const list::Node& node, uint64_t horizon_ms) const;

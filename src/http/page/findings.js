@@ -98,8 +98,8 @@ function judgeChannel(channel, known) {
 }
 
 /**
- * Judges what the monitor knows. Returns {system, samples, level, findings, channels}, where each
- * channel is its channel.info with `members`, `others`, `level`, `label` and `findings`.
+ * Judges what the monitor knows. Returns {system, samples, backups, level, findings, channels}, where
+ * each channel is its channel.info with `members`, `others`, `level`, `label` and `findings`.
  */
 export function judge(known) {
   const channels = known.channels.map((channel) => judgeChannel(channel, known));
@@ -107,5 +107,6 @@ export function judge(known) {
   const shared = channels.filter((channel) => channel.level !== "local");
   const level = worst([...own, ...shared].map((one) => one.level).concat(shared.length ? [] : "local"));
   const {system, samples} = known;
-  return {system, samples, level, channels, findings: own.filter((one) => one.text)};
+  const backups = known.health?.backups ?? [];
+  return {system, samples, backups, level, channels, findings: own.filter((one) => one.text)};
 }

@@ -57,13 +57,47 @@ void explain_no_role(const Facts& facts, const ChannelInfo& info, const Report& 
                  advice);
 }
 
+/// Returns true if this daemon's own role has yet to move to its new key.
+bool check_rotations(const Facts& facts, const ChannelFacts& channel, const Report& report) {
+  bool is_waiting = false;
+  for (const auto& [old_id, new_id, role] : channel.info.rotations) {
+    const std::string& address = channel.info.channel->address;
+    const std::string revoke = fmt::format("ptwopctl channel revoke {} {}", address, old_id);
+    const std::string commands =
+        fmt::format("ptwopctl channel grant {} {} {} && {}", address, new_id, role, revoke);
+    if (std::ranges::count(channel.members, new_id, &engine::Member::id) > 0) {
+      report.note(fmt::format("the key {} still has a role, although it was rotated", old_id),
+                  fmt::format("An admin runs: {}.", revoke));
+    } else if (new_id == facts.identity) {
+      is_waiting = true;
+      report.problem(
+          Kind::no_role, "this daemon's role has not moved to its new key yet",
+          fmt::format("It moves once an admin's daemon is online and has all writes of "
+                      "the old key. If it does not, as with carry=false, ask an admin to "
+                      "run: {}.",
+                      commands));
+    } else {
+      report.problem(Kind::no_role,
+                     fmt::format("the member {} has rotated its key, and has no role under the new "
+                                 "one, because its earlier writes cannot be verified here",
+                                 old_id),
+                     fmt::format("If it joined with carry=false, or once its writes have arrived, "
+                                 "run: {}.",
+                                 commands));
+    }
+  }
+  return is_waiting;
+}
+
 void check_access(const Facts& facts, const ChannelFacts& channel, const Report& report) {
   const engine::ChannelView& view = *channel.info.channel;
   if (!view.type.load())
     return report.problem(
         Kind::no_manifest, "its manifest has not been received, so its type is unknown",
         "Any replica of the channel can supply it. Check the address, and that such a "
-        "replica and both Kubo nodes are running.");
+        "replica and both Kubo nodes are running. If the address is wrong, run: ptwopctl channel "
+        "leave " +
+            shell_quoted(report.channel) + '.');
   if (view.readable && view.writable) return;
   const auto me = std::ranges::find(channel.members, facts.identity, &engine::Member::id);
   const std::string role = me == channel.members.end() ? "" : me->role;
@@ -142,15 +176,38 @@ void check_lists(const ChannelInfo& info, const Report& report) {
     report.problem(Kind::outdated, "this version of ptwopd is too old to read the data",
                    "Update ptwopd. The data already received is kept, and becomes readable then.");
   for (const engine::ListInfo& list : info.lists)
-    if (!list.cut.empty())
+    if (list.cut == "fork")
       report.note(
-          fmt::format("the list {} of {} {}", list.list, list.writer,
-                      list.cut == "fork" ? "is cut off (fork)"
-                                         : "has ended with a revocation or key rotation"),
-          list.cut == "fork"
-              ? "Its writer used two copies of one data folder, or a restored copy. The cut-off "
-                "writes take effect once that writer's daemon re-appends them. Run only one copy."
-              : "");
+          fmt::format("the list {} of {} is cut off (fork)", list.list, list.writer),
+          "Its writer used two copies of one data folder, or a restored copy. The cut-off "
+          "writes take effect once that writer's daemon re-appends them. Run only one copy.");
+}
+
+void check_databases(const ChannelFacts& channel, const Report& report) {
+  const std::string name = shell_quoted(report.channel);
+  for (const auto& [partition, fault] : channel.corrupt_databases)
+    report.problem(
+        Kind::sql_corrupt,
+        fmt::format("partition {} fails SQLite's integrity check, so queries may give wrong "
+                    "results: {}",
+                    partition, fault),
+        fmt::format("{}estore a backup, or save the readable rows as manual/repair.md describes "
+                    "under \"When a database is corrupt\".",
+                    channel.members.size() > 1
+                        ? fmt::format("If another member has an intact copy, run: ptwopctl channel "
+                                      "verify {} --repair. Otherwise r",
+                                      name)
+                        : "R"));
+  const std::string dismiss = fmt::format("To delete them, run: ptwopctl raft dismiss {}.", name);
+  for (const auto& [number, partition] : channel.kept_databases)
+    report.note(fmt::format("a forced new group has replaced partition {}, and may lack some of "
+                            "its writes; the earlier database is kept",
+                            partition),
+                fmt::format("To read those writes, run: ptwopctl sql export {} FILE aside={}. {}",
+                            name, number, dismiss));
+  if (channel.has_discarded_writes && channel.kept_databases.empty())
+    report.note("a forced new group has discarded writes that this replica had",
+                fmt::format("To list them, run: ptwopctl raft aside {}. {}", name, dismiss));
 }
 
 }  // namespace
@@ -160,7 +217,8 @@ void check_channel(const Facts& facts, const ChannelFacts& channel, Findings& ou
   if (!info.damaged.empty()) return;  // The engine reports it, and its state is incomplete.
   const Report report{out, "channel", info.channel->name};
   const size_t before = out.size();
-  check_access(facts, channel, report);
+  if (!check_rotations(facts, channel, report)) check_access(facts, channel, report);
+  check_databases(channel, report);
   check_peers(facts, channel, {out, "peers", report.channel});
   check_dials(facts, *info.channel, {out, "network", report.channel});
   check_missing(info, report);

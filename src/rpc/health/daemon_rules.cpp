@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include <unistd.h>
 #include <algorithm>
 
 #include "base/limits.h"
@@ -74,6 +75,23 @@ void check_clock(const Facts& facts, const Report& report) {
                     rough_duration(facts.stats.clock_left_ms)));
 }
 
+/// A problem that also explains why files seem damaged, or writes fail.
+std::optional<engine::HealthProblem> folder_problem(const Facts& facts) {
+  if (facts.disk.is_deleted)
+    return {{.kind = Kind::folder_deleted,
+             .blocks_writes = true,
+             .cause = fmt::format("the data folder {} was deleted or moved, and only this running "
+                                  "daemon may still have its data and its private key",
+                                  facts.data_folder),
+             .advice = std::string(kFolderDeletedAdvice)}};
+  if (facts.disk.denied.empty()) return std::nullopt;
+  return {{.kind = Kind::no_permission,
+           .blocks_writes = !facts.engine.can_write,
+           .cause = fmt::format("permission denied for {}", facts.disk.denied),
+           .advice = fmt::format("As root, run: chown -R {0} {1} && chmod -R u+rwX {1}.",
+                                 ::getuid(), shell_quoted(facts.data_folder))}};
+}
+
 std::optional<engine::HealthProblem> disk_damage(const DiskStatus& disk, bool is_closed) {
   engine::HealthProblem problem{.kind = Kind::damaged,
                                 .blocks_writes = is_closed,
@@ -82,13 +100,15 @@ std::optional<engine::HealthProblem> disk_damage(const DiskStatus& disk, bool is
   if (disk.repair && disk.repair->running) return problem;
   if (disk.damage.empty()) return std::nullopt;
   problem.cause = fmt::format("the data folder is damaged: {}", fmt::join(disk.damage, "; "));
-  problem.advice = "Run ptwopctl repair, and check the disk. See manual/repair.md.";
+  problem.advice = "Check the disk (manual/repair.md), and run: ptwopctl repair.";
   if (disk.repair && !disk.repair->error.empty())
     problem.advice += " The last repair failed: " + disk.repair->error;
   return problem;
 }
 
 void check_disk(const Facts& facts, Findings& out) {
+  if (const auto problem = folder_problem(facts))
+    return out.push_back({"disk", Verdict::problem, *problem});
   const size_t before = out.size();
   if (const auto damage = disk_damage(facts.disk, facts.is_closed))
     out.push_back({"disk", Verdict::problem, *damage});
@@ -116,6 +136,8 @@ void check_disk(const Facts& facts, Findings& out) {
 Findings examine(const Facts& facts) {
   Findings out;
   check_disk(facts, out);
+  for (const BackupFolder& folder : facts.backups)
+    check_backup(folder, facts.now_ms, {out, "backup"});
   if (facts.is_closed) return out;
   check_kubo(facts, out);
   check_clock(facts, {out, "clock"});

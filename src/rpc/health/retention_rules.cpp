@@ -23,12 +23,13 @@ constexpr struct {
      "This replica keeps them until their writer or an admin has re-appended or confirmed them. "
      "Bring one of those daemons online, or run ptwopctl channel export {0} FILE here and ptwopctl "
      "channel import FILE there. Do not leave the channel before that. A revoked daemon gets no "
-     "confirmation, and reports this until it leaves."},
+     "confirmation, and reports this until it leaves: ptwopctl channel leave {0}."},
     {"sum_differs", Kind::sum_differs,
      "adds up to other totals than the admin's compaction states, so replicas may show different "
      "sums",
      "This replica keeps those lists. Compare ptwopctl count list {0} with an admin's replica, and "
-     "run ptwopctl channel verify {0} on both."},
+     "run ptwopctl channel verify {0} on both. To take the admin's sums, export the channel, and "
+     "then leave it and join it again."},
     {"admin_away",
      {},
      "cannot be reclaimed until an admin's daemon has been online",
@@ -137,7 +138,8 @@ void check_lost(const engine::ChannelInfo& info, uint64_t now_ms, const Report& 
                       "had all of its data",
                       list.writer, list.list),
           "They return if a replica that has them comes online, or is restored from a backup. "
-          "Otherwise write them again. This is reported for 30 days.");
+          "Otherwise write them again. This is reported for 30 days, or until you run: ptwopctl "
+          "system repair accept_loss=true.");
 }
 
 void check_older(const engine::ChannelInfo& info, const Report& report) {

@@ -20,6 +20,7 @@ struct Facts {
   std::optional<uint64_t> free_bytes;
   std::vector<std::string> set_aside;
   bool backed_up = false;
+  std::vector<BackupFolder> backups;
   engine::EngineStats stats;
   engine::Health engine;
   std::vector<engine::ChannelFacts> channels;
@@ -31,6 +32,7 @@ struct Facts {
 Findings examine(const Facts& facts);
 
 // The parts of `examine`.
+void check_backup(const BackupFolder& folder, uint64_t now_ms, const Report& report);
 void check_kubo(const Facts& facts, Findings& out);
 void check_channel(const Facts& facts, const engine::ChannelFacts& channel, Findings& out);
 void check_dials(const Facts& facts, const engine::ChannelView& channel, const Report& report);

@@ -357,7 +357,7 @@ Result<void> channel_info(Request& request, const ChannelInfoParams&) {
 Result<void> channel_leave(Request& request, const ChannelLeaveParams& params) {
   constexpr uint64_t kStopVotingMs = 10'000;
   return with_channel(
-      request, [only_if_safe = params.only_if_safe](
+      request, [only_if_safe = params.only_if_safe, force = params.force](
                    engine::Engine& engine, const std::string& channel, const Later& later) {
         engine.stop_voting(channel, kStopVotingMs, [=, &engine](const Result<std::string>& risk) {
           const auto done = later.done<uint64_t>([risk](json::Writer& w, uint64_t only_here) {
@@ -367,7 +367,11 @@ Result<void> channel_leave(Request& request, const ChannelLeaveParams& params) {
           if (!risk) return done(risk.error());
           if (only_if_safe && !risk->empty())
             return done(fail(Code::no_majority, "The channel was not left. " + *risk));
-          engine.leave(channel, done);
+          if (force) return engine.leave(channel, done);
+          engine.check_leaving(channel, [=, &engine](const Result<std::optional<Loss>>& loss) {
+            const auto may = loss ? refuse_loss(*loss, false) : loss.error();
+            may ? engine.leave(channel, done) : done(may.error());
+          });
         });
       });
 }

@@ -110,7 +110,9 @@ Result<std::string> run_export(Backend& backend, const Export& what,
                                const engine::ChannelRef& channel) {
   constexpr int kAttemptsMax = 5;
   for (int attempt = 1;; ++attempt) {
+    const uint64_t nodes = channel->nodes;
     auto done = write_export(backend, what, channel);
+    if (done) channel->saved_nodes = nodes;
     if (done || done.error().code != Code::overloaded) return done;
     if (attempt == kAttemptsMax) return fail(Code::internal, done.error().message);
   }
@@ -202,6 +204,7 @@ class Import {
     const auto cid = ipld::Cid::from_bytes(block.cid);
     if (!cid || ipld::Cid::of(block.bytes) != *cid) {
       ++refused_;
+      ++damaged_;
       return;
     }
     batch_.emplace_back(block.bytes);
@@ -242,6 +245,7 @@ class Import {
         .number(cut_off_)
         .key("waiting")
         .number(blocks_ - std::min(blocks_, taken + known));
+    if (refused_ > 0) w.key("damaged").number(damaged_);
     if (!length_) w.key("length_unknown").boolean(true);
     w.end_object();
     return out;
@@ -253,7 +257,7 @@ class Import {
   std::optional<uint64_t> length_;  ///< As the file states it.
   std::vector<Bytes> batch_;
   size_t batch_bytes_ = 0;
-  uint64_t blocks_ = 0, here_ = 0, refused_ = 0, cut_off_ = 0, held_ = 0;
+  uint64_t blocks_ = 0, here_ = 0, refused_ = 0, damaged_ = 0, cut_off_ = 0, held_ = 0;
   bool behind_ = false;
 };
 

@@ -6,7 +6,6 @@
 #include <chrono>
 #include <thread>
 
-#include "base/json_text.h"
 #include "engine/blocks/pins.h"
 #include "engine/blocks/verify.h"
 #include "engine/consensus/verify_groups.h"
@@ -14,6 +13,7 @@
 #include "rpc/methods/work.h"
 #include "rpc/reply.h"
 #include "sqldb/databases.h"
+#include "sqldb/integrity.h"
 #include "types/sql.h"
 
 namespace ptwop::rpc {
@@ -32,7 +32,6 @@ constexpr int kLooksMax = 3;
 constexpr uint64_t kStillMs = 60'000;
 constexpr auto kPollEvery = std::chrono::milliseconds(50);
 constexpr uint64_t kPollMs = 250;
-constexpr uint64_t kIntegrityCheckMs = 3'600'000;
 
 class Verify {
  public:
@@ -103,7 +102,7 @@ class Verify {
     PTWOP_TRY(lists_, engine::check_lists(*backend_.store, *channel_, looked()));
     violations_ = 0;
     const types::Type* type = channel_->type;
-    if (channel_->is_derived() && channel_->readable) return check_partition("main");
+    if (channel_->is_derived() && channel_->readable) return check_derived();
     if (!type || type->is_crdt()) return {};
     PTWOP_TRY(auto problems, engine::check_groups(*backend_.store, *channel_, looked()));
     for (Problem& problem : problems) add_problem(std::move(problem));
@@ -114,37 +113,35 @@ class Verify {
     return {};
   }
 
-  /// Runs SQLite's integrity check on this replica's pages.
+  /// A merge may break a CHECK. Anything else can be derived again.
+  Result<void> check_derived() {
+    auto view = backend_.databases->current_view(channel_, UINT64_MAX, backend_.ending);
+    if (!view && view.error().code == Code::disk_full)
+      if (auto stored = backend_.databases->stored_view(channel_)) view = std::move(stored);
+    const auto found =
+        view ? sqldb::check_integrity(*view, *backend_.clock, backend_.ending) : view.error();
+    if (!found && found.error().code != Code::corrupt) return found.error();
+    if (!found || !found->fault.empty() || found->violation.starts_with("NULL "))
+      backend_.databases->deriver(channel_)->rebuild("they fail SQLite's integrity check");
+    return {};
+  }
+
+  /// Runs SQLite's integrity check on this replica's pages, and records a change of its outcome.
   Result<void> check_partition(const std::string& name) {
-    const auto answers = std::make_shared<Answers<std::string>>(1);
-    backend_.databases->run(
-        {.kind = sqldb::SqlTask::Kind::query,
-         .channel = channel_,
-         .partition = name,
-         .statements = R"json([{"sql":"PRAGMA integrity_check(1)","args":null}])json",
-         .until_ms = now_ms() + kIntegrityCheckMs,
-         .local = true,
-         .abandoned = backend_.ending,
-         .done = [answers](const Result<std::string>& answer) { answers->bring(0, answer); },
-         .rows = 1,
-         .stale = true,
-         .dispatch = [&backend =
-                          backend_](auto job) { return backend.ask(std::move(job), false); }});
-    PTWOP_TRY(const auto all, answers->wait(backend_.ending));
-    const Result<std::string>& answer = *all[0];
-    if (!answer && answer.error().code != Code::corrupt) return answer.error();
-    const std::string verdict(answer ? json::member_text(*answer, "rows") : answer.error().message);
-    if (verdict == R"([["ok"]])") return {};
-    if (channel_->is_derived()) {  // A merge may break a CHECK. Anything else can be derived again.
-      if (!verdict.starts_with(R"([["CHECK )"))
-        backend_.databases->deriver(channel_)->rebuild("they fail SQLite's integrity check");
-      return {};
-    }
-    // Every replica has the same rows, so no repair can satisfy a constraint.
-    violations_ += verdict.starts_with(R"([["CHECK )") || verdict.starts_with(R"([["NULL )");
-    add_problem(
-        {.kind = "damaged",
-         .why = fmt::format("partition {} fails SQLite's integrity check: {}", name, verdict)});
+    const auto store = backend_.store->as_now();
+    PTWOP_TRY(const auto checked, sqldb::check_partition(store, channel_->number, name,
+                                                         *backend_.clock, backend_.ending));
+    const std::string& fault = checked.integrity.fault;
+    PTWOP_TRY(const auto known, engine::corrupt_databases(*store, channel_->number));
+    if (fault.empty() == known.contains(name))  // A full disk must not hide the result.
+      (void)ask_engine<bool>(backend_, [channel = channel_, checked](Engine& engine, auto done) {
+        engine.note_integrity(channel, checked.integrity, done);
+      });
+    if (fault.empty() && checked.violation.empty()) return {};
+    violations_ += fault.empty();  // Every replica has the same rows, so no repair can help.
+    add_problem({.kind = "damaged",
+                 .why = fmt::format("partition {} fails SQLite's integrity check: {}", name,
+                                    fault.empty() ? checked.violation : fault)});
     return {};
   }
 

@@ -83,6 +83,15 @@ void write_repair(json::Writer& w, const RepairStatus& repair) {
   w.end_object();
 }
 
+void write_backups(json::Writer& w, const health::Facts& facts) {
+  w.key("backups").array();
+  for (const BackupFolder& folder : facts.backups) {
+    write_backup_folder(w.object(), folder);
+    w.key("overdue").boolean(folder.is_overdue(facts.now_ms)).end_object();
+  }
+  w.end_array();
+}
+
 void write_findings(json::Writer& w, const health::Findings& findings) {
   w.key("findings").array();
   for (const auto& [check, verdict, what] : findings) {
@@ -115,6 +124,7 @@ void write_health(json::Writer& w, const health::Facts& facts, bool writes_only)
   }
   w.end_array();
   if (facts.backed_up) w.key("backed_up").boolean(true);
+  if (!writes_only && !facts.backups.empty()) write_backups(w, facts);
   if (facts.disk.repair) write_repair(w, *facts.disk.repair);
   if (!facts.set_aside.empty()) write_strings(w, "set_aside", facts.set_aside);
 }
@@ -171,6 +181,7 @@ class Examination : public std::enable_shared_from_this<Examination> {
     facts_.disk = backend_.disk.status();
     facts_.set_aside = backend_.disk.set_aside();
     facts_.backed_up = backend_.disk.is_backed_up();
+    facts_.backups = backend_.backup_folders.all();
     std::error_code unknown;
     const auto space = std::filesystem::space(facts_.data_folder, unknown);
     if (!unknown) facts_.free_bytes = space.available;

@@ -1,7 +1,28 @@
+#include <fmt/format.h>
+#include <algorithm>
 #include "rpc/methods/catch_up.h"
 #include "rpc/methods/channels.h"
 
 namespace ptwop::rpc {
+namespace {
+
+/// Returns a warning if a group cannot spare this daemon's vote at present.
+std::string quorum_warning(const engine::Health& health, const std::string& me) {
+  for (const engine::ChannelHealth& channel : health.channels) {
+    const engine::GroupStatus& group = channel.status;
+    if (group.voter_count > 2 &&
+        std::ranges::count(group.voters, me, &engine::GroupStatus::Voter::id) &&
+        std::ranges::count(group.problems, engine::HealthProblem::Kind::no_fault_tolerance,
+                           &engine::HealthProblem::kind))
+      return fmt::format(
+          "{} needs this daemon's vote, so its writes stop until another voter is back. ptwopctl "
+          "doctor names that voter.",
+          channel.name);
+  }
+  return "";
+}
+
+}  // namespace
 
 Result<void> identity_export(Request& request, const IdentityExportParams& params) {
   PTWOP_CHECK(check_path(params.to));
@@ -38,12 +59,25 @@ Result<void> identity_rotate(Request& request, const IdentityRotateParams& param
     })(next);
     if (next) backend.stop();
   };
-  backend.submit([=, &backend](engine::Engine& engine) {
-    catch_up.run(backend, engine, "", later,
-                 [rotate, &backend](engine::Engine&, const std::string& warning) {
-                   backend.work([=] { rotate(warning); });
-                 });
-  });
+  const auto proceed = [=, &backend](engine::Engine& engine, const std::string& quorum) {
+    if (catch_up.only_if_safe && !quorum.empty())
+      return later.fail(fail(Code::not_reached, quorum + " Nothing was changed."));
+    catch_up.run(
+        backend, engine, "", later, [=, &backend](engine::Engine&, const std::string& writes) {
+          backend.work(
+              [=] { rotate(quorum + (quorum.empty() || writes.empty() ? "" : " ") + writes); });
+        });
+  };
+  backend.submit(
+      [=, &backend, force = params.force, id = backend.identity](engine::Engine& engine) {
+        if (const auto may = refuse_loss(engine.check_rotating(), force); !may)
+          return later.fail(may.error());
+        if (catch_up.skipped) return proceed(engine, "");
+        engine.health([=, &backend](const Result<engine::Health>& health) {
+          const std::string quorum = health ? quorum_warning(*health, id) : "";
+          backend.submit([=](engine::Engine& now) { proceed(now, quorum); });
+        });
+      });
   return {};
 }
 

@@ -225,12 +225,20 @@ void read_linearizable(Request& request, const engine::ChannelRef& channel, uint
 template <class Params>
 Result<void> set_voter(Request& request, const Params& params, engine::VoterChange how) {
   PTWOP_CHECK(check_channel(request.channel()));
-  request.backend.submit(
-      [channel = std::string(request.channel()), id = std::string(params.id), how,
-       timeout_ms = params.timeout_ms,
-       done = request.later().done<std::string>([](json::Writer& w, const std::string& at) {
-         w.key("at").string(at);
-       })](engine::Engine& engine) { engine.set_voter(channel, id, how, timeout_ms, done); });
+  // A restored daemon that adds itself forces a new group.
+  const bool may_resume =
+      how == engine::VoterChange::add && !params.force && params.id == request.backend.identity;
+  const auto done = request.later().done<std::string>(
+      [](json::Writer& w, const std::string& at) { w.key("at").string(at); });
+  request.backend.submit([channel = std::string(request.channel()), id = std::string(params.id),
+                          how, timeout_ms = params.timeout_ms, may_resume,
+                          done](engine::Engine& engine) {
+    if (!may_resume) return engine.set_voter(channel, id, how, timeout_ms, done);
+    engine.check_resuming(channel, [=, &engine](const Result<std::optional<Loss>>& loss) {
+      const auto may = loss ? refuse_loss(*loss, false) : loss.error();
+      may ? engine.set_voter(channel, id, how, timeout_ms, done) : done(may.error());
+    });
+  });
   return {};
 }
 

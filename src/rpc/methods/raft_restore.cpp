@@ -1,4 +1,5 @@
 // raft.restore: forces a new Raft group for a channel, for one partition, or for all of them.
+// raft.dismiss: deletes what that has discarded.
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
@@ -16,18 +17,33 @@ struct RestoreResult {
   bool replaced = false;  ///< False if the group had a quorum.
 };
 
-/// Forces a new group unless the old one reaches a quorum within `timeout_ms`. Call on the engine
-/// thread.
+struct RestoreOptions {
+  uint64_t timeout_ms = 0;
+  std::optional<list::PublicKey> from;
+  bool force = false;
+};
+
+/// Forces a new group, unless that would replace a better copy. Call on the engine thread.
+void force_if_best(engine::Engine& engine, const engine::GroupRef& of,
+                   const RestoreOptions& options, const engine::Done<RestoreResult>& done) {
+  const auto force = [=, &engine](const Result<std::optional<Loss>>& loss) {
+    if (const auto may = loss ? refuse_loss(*loss, options.force) : loss.error(); !may)
+      return done(may.error());
+    engine.force_new_group(of, [done](const Result<std::string>& at) {
+      at ? done(RestoreResult{*at, true}) : done(at.error());
+    });
+  };
+  if (options.force && !options.from) return force(std::optional<Loss>());
+  engine.check_forcing(of, options.from, force);
+}
+
+/// The same, unless the old group reaches a quorum in time.
 void restore_if_lost(Backend& backend, engine::Engine& engine, const engine::GroupRef& of,
-                     uint64_t timeout_ms, const engine::Done<RestoreResult>& done) {
-  engine.read_barrier(of, timeout_ms, [=, &backend](const Result<std::string>& barrier) {
+                     const RestoreOptions& options, const engine::Done<RestoreResult>& done) {
+  engine.read_barrier(of, options.timeout_ms, [=, &backend](const Result<std::string>& barrier) {
     if (barrier) return done(RestoreResult{*barrier, false});
     if (barrier.error().code != Code::no_majority) return done(barrier.error());
-    backend.submit([of, done](engine::Engine& now) {
-      now.force_new_group(of, [done](const Result<std::string>& at) {
-        at ? done(RestoreResult{*at, true}) : done(at.error());
-      });
-    });
+    backend.submit([=](engine::Engine& now) { force_if_best(now, of, options, done); });
   });
 }
 
@@ -71,11 +87,12 @@ std::string render_outcomes(const std::string& at, const std::vector<PartitionOu
 
 /// Restores the main group first, because it records which partitions exist, and then all local
 /// partitions in parallel. Blocks, so call it on the files thread.
-Result<std::string> restore_all(Backend& backend, const std::string& channel, uint64_t timeout_ms) {
+Result<std::string> restore_all(Backend& backend, const std::string& channel,
+                                const RestoreOptions& options) {
   const Shown shown(backend, "raft.restore");
   PTWOP_TRY(const RestoreResult main,
             ask_engine<RestoreResult>(backend, [=, &backend](engine::Engine& engine, auto done) {
-              restore_if_lost(backend, engine, channel, timeout_ms, done);
+              restore_if_lost(backend, engine, channel, options, done);
             }));
   PTWOP_TRY(const auto partitions, ask_engine<std::vector<engine::PartitionStatus>>(
                                        backend, [=](engine::Engine& engine, auto done) {
@@ -87,7 +104,7 @@ Result<std::string> restore_all(Backend& backend, const std::string& channel, ui
   const auto answers = std::make_shared<Answers<RestoreResult>>(local.size());
   backend.submit([=, &backend](engine::Engine& engine) {
     for (size_t i = 0; i < local.size(); ++i)
-      restore_if_lost(backend, engine, {channel, local[i]}, timeout_ms,
+      restore_if_lost(backend, engine, {channel, local[i]}, options,
                       [answers, i](const Result<RestoreResult>& one) { answers->bring(i, one); });
   });
   PTWOP_TRY(const auto results, answers->wait(backend.ending));
@@ -104,11 +121,15 @@ Result<void> raft_restore(Request& request, const RaftRestoreParams& params) {
   const std::string channel(params.channel);
   PTWOP_CHECK(check_channel(channel));
   Backend& backend = request.backend;
-  const auto timeout_ms = static_cast<uint64_t>(params.timeout_ms);
+  RestoreOptions options{.timeout_ms = static_cast<uint64_t>(params.timeout_ms),
+                         .force = params.force};
+  if (params.from) {
+    PTWOP_TRY(options.from, access::key_from_did(*params.from));
+  }
   const std::string partition(params.partition == "main" ? "" : params.partition.value_or(""));
   if (partition == "*") {
     backend.work([=, &backend, later = request.later(AnswerSize::large)] {
-      later.answer(restore_all(backend, channel, timeout_ms));
+      later.answer(restore_all(backend, channel, options));
     });
     return {};
   }
@@ -121,7 +142,17 @@ Result<void> raft_restore(Request& request, const RaftRestoreParams& params) {
     later.result(fmt::format(R"({{"at":"{}"}})", result->at));
   };
   backend.submit([=, &backend](engine::Engine& engine) {
-    restore_if_lost(backend, engine, {channel, partition}, timeout_ms, respond);
+    restore_if_lost(backend, engine, {channel, partition}, options, respond);
+  });
+  return {};
+}
+
+Result<void> raft_dismiss(Request& request, const RaftDismissParams& params) {
+  PTWOP_CHECK(check_channel(params.channel));
+  const auto render = [](json::Writer& w, bool) { w.key("dismissed").boolean(true); };
+  request.backend.submit([channel = std::string(params.channel),
+                          done = request.later().done<bool>(render)](engine::Engine& engine) {
+    engine.dismiss_discarded(channel, done);
   });
   return {};
 }

@@ -47,6 +47,12 @@ Result<std::string> catch_up(const Backend& backend, const Database& database) {
   });
 }
 
+/// Returns the position of the local copy. Needs no quorum.
+Result<std::string> local_position(const Backend& backend, const Database& database) {
+  return ask_engine<std::string>(
+      backend, [of = group_of(database)](Engine& engine, auto done) { engine.applied(of, done); });
+}
+
 // --- export --------------------------------------------------------------------------------------
 
 /// Fails if a non-empty journal or WAL exists for `path`. SQLite would apply it to the exported
@@ -66,24 +72,69 @@ struct Exported {
   std::string at;
 };
 
-Result<Exported> read_current(Backend& backend, const Database& database) {
-  if (database.channel->is_derived()) {
-    PTWOP_TRY(const auto view,
-              backend.databases->current_view(database.channel, UINT64_MAX, backend.ending));
-    return Exported{view, 0, view->head().at};
-  }
-  PTWOP_TRY(std::string at, catch_up(backend, database));
+struct ExportOptions {
+  std::string to;
+  bool stale = false, force = false;
+  std::optional<int64_t> aside;
+};
+
+Result<Exported> read_derived(Backend& backend, const engine::ChannelRef& channel, bool stale) {
+  auto view = backend.databases->current_view(channel, UINT64_MAX, backend.ending);
+  if (!view && view.error().code == Code::disk_full && stale)
+    if (auto stored = backend.databases->stored_view(channel)) view = std::move(stored);
+  if (!view) return view.error();
+  return Exported{*view, 0, (*view)->head().at};
+}
+
+/// Reads a database that was kept when a forced new group replaced it.
+Result<Exported> read_kept(Backend& backend, const engine::ChannelRef& channel, int64_t number) {
+  const auto store = backend.store->as_now();
+  PTWOP_TRY(const auto kept, engine::kept_databases(*store, channel->number));
+  const auto found =
+      std::ranges::find_if(kept, [&](const auto& one) { return one.first == number; });
+  if (found == kept.end())
+    return fail(Code::not_found,
+                "No database is kept under that number. ptwopctl doctor lists them.");
+  const auto pages = std::make_shared<sqldb::StoredPages>(store, channel->number, found->second);
+  PTWOP_CHECK(pages->open(found->first));
+  PTWOP_TRY(std::string at, local_position(backend, {channel, "main"}));
+  return Exported{pages, pages->head().schema, std::move(at)};
+}
+
+Result<Exported> read_database(Backend& backend, const Database& database,
+                               const ExportOptions& options) {
+  if (options.aside) return read_kept(backend, database.channel, *options.aside);
+  if (database.channel->is_derived()) return read_derived(backend, database.channel, options.stale);
+  PTWOP_TRY(std::string at, (options.stale ? local_position : catch_up)(backend, database));
   PTWOP_TRY(const auto pages, sqldb::stored_pages(backend.store->as_now(), database.channel->number,
                                                   database.partition));
   return Exported{pages, pages->head().schema, std::move(at)};
 }
 
+Result<void> check_may_overwrite(const Backend& backend, const Database& database,
+                                 const ExportOptions& options) {
+  PTWOP_TRY(const auto corrupt,
+            engine::corrupt_databases(*backend.store, database.channel->number));
+  std::error_code ignored;
+  if (options.aside || !corrupt.contains(database.partition) ||
+      !std::filesystem::exists(options.to, ignored))
+    return {};
+  return refuse_loss(
+      Loss{fmt::format("This database is corrupt, and {} may be an intact export of it.",
+                       options.to),
+           "Export to another file."},
+      options.force);
+}
+
 Result<std::string> export_database(Backend& backend, const Database& database,
-                                    const std::string& to) {
+                                    const ExportOptions& options) {
+  const std::string& to = options.to;
   PTWOP_CHECK(check_outside(backend, to));
   PTWOP_CHECK(check_no_journal(to));
+  PTWOP_CHECK(check_may_overwrite(backend, database, options));
   Shown shown(backend, "sql.export");
-  PTWOP_TRY(const Exported current, read_current(backend, database));
+  const uint64_t nodes = database.channel->nodes;
+  PTWOP_TRY(const Exported current, read_database(backend, database, options));
   const uint32_t count = current.pages->count();
   if (count == 0)
     return fail(
@@ -104,6 +155,7 @@ Result<std::string> export_database(Backend& backend, const Database& database,
     shown.tell(file->written(), uint64_t{count} * types::kSqlPageBytes);
   }
   if (const auto finished = file->finish(); !finished) return path_error(finished.error());
+  if (!options.aside) database.channel->saved_nodes = nodes;
   return fmt::format(R"({{"bytes":{},"schema":{},"at":"{}"}})", file->written(), current.schema,
                      current.at);
 }
@@ -356,7 +408,10 @@ Result<void> sql_export(Request& request, const SqlExportParams& params) {
   PTWOP_TRY(const std::string partition, partition_of(*channel, params.partition));
   request.backend.work(
       [&backend = request.backend, later = request.later(), database = Database{channel, partition},
-       to = std::string(params.file)] { later.answer(export_database(backend, database, to)); });
+       options =
+           ExportOptions{std::string(params.file), params.stale, params.force, params.aside}] {
+        later.answer(export_database(backend, database, options));
+      });
   return {};
 }
 

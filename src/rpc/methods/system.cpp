@@ -123,37 +123,7 @@ std::string render_stats(const Stats& rpc, const Outside& outside,
   return out;
 }
 
-void render_backup(json::Writer& w, const BackupDone& done) {
-  w.key("files").number(done.files).key("bytes").number(done.bytes);
-  w.key("copied_files").number(done.copied_files);
-  w.key("copied_bytes").number(done.copied_bytes);
-  w.key("private_key").boolean(done.identity);
-  if (done.keep == 1) return;
-  w.key("keep").number(done.keep).key("older").array();
-  for (const std::string& path : done.older) {
-    const bool damaged = std::ranges::count(done.damaged, path) > 0;
-    w.object().key("path").string(path).key("damaged").boolean(damaged).end_object();
-  }
-  w.end_array();
-}
-
 }  // namespace
-
-Result<void> system_backup(Request& request, const SystemBackupParams& params) {
-  PTWOP_CHECK(check_path(params.to));
-  const auto keep = static_cast<uint64_t>(params.keep.value_or(0));
-  constexpr uint64_t kKeepMax = 1000;
-  if (params.keep && (keep < 1 || keep > kKeepMax))
-    return fail(Code::invalid_params, fmt::format("\"keep\" must be from 1 to {}.", kKeepMax));
-  request.backend.work(
-      [&backend = request.backend, later = request.later(), keep, to = std::string(params.to)] {
-        backend.progress->begin("system.backup");
-        const auto done = backend.backup(to, keep);
-        backend.progress->end();
-        later.done<BackupDone>(render_backup)(done);
-      });
-  return {};
-}
 
 Result<void> system_info(Request& request, const SystemInfoParams&) {
   std::string head = info_head(request.backend, request.role());

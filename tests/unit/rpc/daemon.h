@@ -150,7 +150,8 @@ struct Backing {
     backend.directory = &engine.directory();
     backend.store = &store;
     backend.ending = [this] { return ending.load(); };
-    backend.backup = [](const std::string& to, uint64_t) -> Result<rpc::BackupDone> {
+    backend.backup = [](const rpc::BackupRequest& wanted) -> Result<rpc::BackupDone> {
+      const std::string& to = wanted.to;
       std::filesystem::create_directory(to);
       return rpc::BackupDone{9, 41822, 9, 41822, true, 1, {}, {}};
     };

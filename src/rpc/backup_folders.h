@@ -1,0 +1,56 @@
+// Remembers how the backups into each folder have ended. Safe from any thread.
+#pragma once
+#include <map>
+#include <mutex>
+#include <optional>
+#include <vector>
+
+#include "rpc/json_file.h"
+
+namespace ptwop::rpc {
+
+/// All times are on the wall clock, and 0 stands for never.
+struct BackupFolder {
+  std::string path;
+  uint64_t first_ms = 0;  ///< The first attempt.
+  uint64_t success_ms = 0, error_ms = 0;
+  std::string error;
+  bool has_failed = false;   ///< The last attempt has.
+  uint64_t interval_ms = 0;  ///< How often a backup is expected; 0 if none is.
+  uint64_t vanished_ms = 0;  ///< When the earlier backup was found gone, unless it is back.
+
+  /// True once a quarter of the interval has passed beyond it, since timers spread their runs.
+  bool is_overdue(uint64_t now_ms) const;
+};
+
+class BackupFolders {
+ public:
+  Result<void> load(std::string path);
+  std::vector<BackupFolder> all() const;
+
+  struct Attempt {
+    std::string path;
+    uint64_t at_ms = 0;
+    std::optional<uint64_t> interval_ms;  ///< Unset: as before.
+    std::optional<std::string> error;
+    uint64_t previous_ms = 0;  ///< When the backup that the folder held was made; 0: none.
+  };
+  /// Returns true if the folder's earlier backup has vanished. If the file cannot be written, the
+  /// attempt is still remembered until the daemon stops.
+  bool record(const Attempt& attempt);
+  /// Forgets a folder. Errors: not_found, and those of JsonFile::write.
+  Result<void> dismiss(const std::string& path);
+
+ private:
+  using ByPath = std::map<std::string, BackupFolder>;
+  Result<void> save(const ByPath& folders) const;
+
+  mutable std::mutex mutex_;
+  JsonFile file_;
+  ByPath folders_;
+};
+
+/// Writes the members of a folder, as in the file and in the result of system.health.
+void write_backup_folder(json::Writer& w, const BackupFolder& folder);
+
+}  // namespace ptwop::rpc

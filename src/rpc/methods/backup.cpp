@@ -1,0 +1,76 @@
+// system.backup and system.dismiss. On the files' thread.
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "base/log.h"
+#include "rpc/methods/channels.h"
+#include "rpc/methods/work.h"
+#include "rpc/reply.h"
+
+namespace ptwop::rpc {
+namespace {
+
+void render_backup(json::Writer& w, const BackupDone& done) {
+  w.key("files").number(done.files).key("bytes").number(done.bytes);
+  w.key("copied_files").number(done.copied_files);
+  w.key("copied_bytes").number(done.copied_bytes);
+  w.key("private_key").boolean(done.identity);
+  if (!done.warning.empty()) w.key("warning").string(done.warning);
+  if (!done.aside.empty()) write_strings(w, "aside", done.aside);
+  if (done.keep == 1) return;
+  w.key("keep").number(done.keep).key("older").array();
+  for (const std::string& path : done.older) {
+    const bool damaged = std::ranges::count(done.damaged, path) > 0;
+    w.object().key("path").string(path).key("damaged").boolean(damaged).end_object();
+  }
+  w.end_array();
+}
+
+Result<BackupDone> back_up_and_record(Backend& backend, const BackupRequest& wanted,
+                                      std::optional<uint64_t> interval_ms) {
+  const Shown shown(backend, "system.backup");
+  BackupFolders::Attempt attempt{wanted.to, backend.clock->wall_ms(), interval_ms};
+  auto done = backend.backup(wanted);
+  if (!done && done.error().code == Code::shutting_down) return done;
+  attempt.previous_ms = done ? done->previous_ms : backend.last_backup_ms(wanted.to);
+  if (!done) attempt.error = done.error().message;
+  if (backend.backup_folders.record(attempt))
+    done->warning = fmt::format(
+        "The earlier backup in {} is gone. If its disk is not mounted, the new backup{} is on "
+        "another disk: delete it, mount the disk, and back up again.",
+        wanted.to, done->identity ? ", with the private key," : "");
+  if (!done) log::error("app", "a backup failed", {{"to", wanted.to}, {"why", *attempt.error}});
+  if (done && !done->warning.empty()) log::warn("app", done->warning);
+  return done;
+}
+
+}  // namespace
+
+Result<void> system_backup(Request& request, const SystemBackupParams& params) {
+  constexpr uint64_t kKeepMax = 1000;
+  constexpr int64_t kIntervalMsMax = int64_t{3660} * 86'400'000;
+  PTWOP_CHECK(check_path(params.to));
+  const auto keep = static_cast<uint64_t>(params.keep.value_or(0));
+  if (params.keep && (keep < 1 || keep > kKeepMax))
+    return fail(Code::invalid_params, fmt::format("\"keep\" must be from 1 to {}.", kKeepMax));
+  if (params.interval_ms && (*params.interval_ms < 0 || *params.interval_ms > kIntervalMsMax))
+    return fail(Code::invalid_params, "\"interval_ms\" must be from 0 to ten years.");
+  request.backend.work([&backend = request.backend, later = request.later(),
+                        wanted = BackupRequest{std::string(params.to), keep, params.force},
+                        interval_ms = std::optional<uint64_t>(params.interval_ms)] {
+    later.done<BackupDone>(render_backup)(back_up_and_record(backend, wanted, interval_ms));
+  });
+  return {};
+}
+
+Result<void> system_dismiss(Request& request, const SystemDismissParams& params) {
+  PTWOP_CHECK(check_path(params.backup));
+  request.backend.work(
+      [&backend = request.backend, later = request.later(), path = std::string(params.backup)] {
+        later.answer(backend.backup_folders.dismiss(path), R"({"dismissed":true})");
+      });
+  return {};
+}
+
+}  // namespace ptwop::rpc
